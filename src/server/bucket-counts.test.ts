@@ -1,4 +1,4 @@
-/** The servers count once a day what each bucket has. */
+/** Bucket usage is counted once a day. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { utf8 } from '../platform/base/index.ts'
@@ -11,7 +11,7 @@ const DAY_MS = 600_000
 const VERSIONING = '<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>'
 
 story(
-  'a list of buckets says what each had last night, and a new bucket is not counted yet',
+  'the bucket list shows usage from the last daily count, and none for a new bucket',
   { servers: 1, seed: 1, dayMs: DAY_MS },
   async ({ ask, simulation, cluster }) => {
     const process = simulation.process('client')
@@ -52,7 +52,7 @@ story(
   },
 )
 
-test('a cluster that has never had files lists no bucket', async () => {
+test('a cluster that has never stored objects lists no buckets', async () => {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const cluster = createSimCluster(simulation, 1)
   await simulation.runAsync(async () => {

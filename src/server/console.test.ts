@@ -1,4 +1,4 @@
-/** Asks a simulated server for the console as browsers do, its own pages and those of strangers. */
+/** Browser-like requests for the console, same-origin and cross-origin, against a simulated server. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Result } from '../platform/base/index.ts'
@@ -17,7 +17,7 @@ type Fields = Readonly<Record<string, string>>
 type Answer = { readonly status: number; readonly fields: ReadonlyMap<string, string>; readonly body: string }
 type Room = {
   readonly get: (path: string, fields?: Fields) => Promise<Answer>
-  /** Asks for a WebSocket as a page of the same server does, with these fields in place of others. */
+  /** Makes a same-origin WebSocket upgrade request, with these header overrides. */
   readonly upgrade: (fields?: Fields) => Promise<Answer>
   readonly client: Client
 }
@@ -28,7 +28,7 @@ const FILES = new Map([
   ['notes.txt', utf8('not a part of the page')],
 ])
 
-/** Starts a server that listens on `listen`, and lets `tell` ask it. */
+/** Starts a server on `listen` and runs the test body against it. */
 async function withServer(
   listen: string,
   options: Partial<ServerOptions>,
@@ -84,7 +84,7 @@ async function withServer(
 
 const BROWSER = { accept: 'text/html,*/*;q=0.8' }
 
-test('the page has the headers that hold it to its own script and to the members', async () => {
+test('the page’s CSP allows only its own script and connections to members', async () => {
   await withServer(LOCAL, {}, async ({ get }) => {
     const page = await get('/console/')
     assert.deepEqual([page.status, page.body], [200, '<!doctype html>'])
@@ -101,7 +101,7 @@ test('the page has the headers that hold it to its own script and to the members
   })
 })
 
-test('browsers are led from / to the page, and programs get their old answer', async () => {
+test('/ redirects browsers to the console, and other clients get the usual response', async () => {
   await withServer(LOCAL, {}, async ({ get }) => {
     for (const path of ['/', '/console']) {
       const { status, fields } = await get(path, BROWSER)
@@ -111,7 +111,7 @@ test('browsers are led from / to the page, and programs get their old answer', a
   })
 })
 
-test('a page whose name was pointed to this server gets nothing', async () => {
+test('DNS rebinding is rejected', async () => {
   for (const listen of [LOCAL, 'S1:7701'])
     await withServer(listen, { httpHosts: ['skein.example'], console: true }, async ({ get, upgrade }) => {
       const evil = { host: 'evil.example:7701', origin: 'http://evil.example:7701' }
@@ -127,7 +127,7 @@ test('a page whose name was pointed to this server gets nothing', async () => {
     })
 })
 
-test('only pages of members and those that --cors names open a WebSocket', async () => {
+test('only member and --cors origins may open a WebSocket', async () => {
   await withServer(LOCAL, { cors: ['*', 'http://tools.example'] }, async ({ upgrade }) => {
     const statusFor = async (origin: string): Promise<number> => (await upgrade({ origin })).status
     for (const origin of ['http://127.0.0.1:7701', 'http://localhost:7701', 'http://tools.example'])
@@ -137,13 +137,13 @@ test('only pages of members and those that --cors names open a WebSocket', async
   })
 })
 
-test('a server that everybody reaches and that lets everybody in keeps the console off', async () => {
+test('a public server without auth keeps the console off', async () => {
   await withServer('S1:7701', {}, async ({ get, upgrade, client }) => {
     const { status, body } = await get('/console/')
     assert.equal(status, 403)
     assert.match(body, /auth enable.*--client-cert-auth.*--console/)
     assert.equal((await upgrade()).status, 403)
-    // Users can be turned on at any time.
+    // Auth can be enabled at runtime.
     await client.users.add('root', 'a long password')
     await client.users.grant('root', 'root')
     await client.users.enable()

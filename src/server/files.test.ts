@@ -1,11 +1,11 @@
-/** Tests who may use files through a server that has missed something about users. */
+/** S3 access through a server whose user data is stale. */
 import assert from 'node:assert/strict'
 import { connectClient } from '../client/index.ts'
 import { askS3 } from '../objects/placement-groups/sim-s3.testkit.ts'
 import { contentOf, story } from '../objects/placement-groups/story.testkit.ts'
 import { FILES_SPACE } from '../protocol/wire/index.ts'
 
-story('a server that was down while users were made takes no access key from before', { seed: 1 }, async (b) => {
+story('a server that was down while users were created rejects earlier access keys', { seed: 1 }, async (b) => {
   const { simulation, cluster } = b
   const get = { method: 'GET', path: '/photos/a' }
   assert.equal((await b.ask(0, { method: 'PUT', path: '/photos/a', body: contentOf(100, 1) })).status, 200)
@@ -32,7 +32,7 @@ story('a server that was down while users were made takes no access key from bef
 })
 
 story(
-  'a server that hears no leader of default serves users for some minutes only',
+  'a server partitioned from the leader of default serves users for only a few minutes',
   { seed: 1, servers: 5 },
   async (b) => {
     const { simulation, cluster } = b
@@ -50,14 +50,14 @@ story(
     await simulation.sleep(10_000)
     const { spaces } = await root.spaces.drain()
     root.close()
-    // Behind its three copies, the list has the servers that can keep the content of large files.
+    // The first three entries are metadata replicas. The rest are servers that only store blobs.
     const copies = spaces.find(({ name }) => name === FILES_SPACE)?.copies.slice(0, 3) ?? []
     const holders = new Set(copies.map(({ name }) => name))
     const [first, second] = cluster.servers.filter(({ name }) => holders.has(name))
     const status = async (): Promise<number> => (await askS3(operator, first?.address ?? '', key, put)).status
     assert.equal(await status(), 200)
 
-    // Two of three copies of the files are left, and two of five of the users.
+    // The object metadata keeps its quorum (2 of 3), while `default`, which has the users, loses it (2 of 5).
     const others = cluster.servers.filter((server) => server !== first && server !== second)
     for (const server of others) server.crash()
     await simulation.sleep(100_000)

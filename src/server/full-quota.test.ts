@@ -1,4 +1,4 @@
-/** Fills the quota of the space for files, which must not keep anybody from making room again. */
+/** A full quota in the object metadata space must not prevent freeing space. */
 import assert from 'node:assert/strict'
 import { text, utf8 } from '../platform/base/index.ts'
 import { connectClient } from '../client/index.ts'
@@ -13,7 +13,7 @@ const RULE =
   '<Expiration><ExpiredObjectDeleteMarker>true</ExpiredObjectDeleteMarker></Expiration></Rule></LifecycleConfiguration>'
 
 story(
-  'markers fill the quota until one is refused, and then versions can still be deleted and a rule ends the rest',
+  'after delete markers fill the quota, version deletes and lifecycle expiration still work',
   { servers: 1, seed: 1, quotaBytes: 150_000, dayMs: DAY_MS },
   async ({ ask, simulation, cluster }) => {
     const put = { method: 'PUT', path: '/photos/large', body: contentOf(5_000, 1) }
@@ -30,7 +30,7 @@ story(
       statuses = answers.map(({ status }) => status)
     }
     assert.ok((await ask(0, put)).status >= 500)
-    // This frees content, and notes that.
+    // This delete frees a blob, and must write a record of that.
     assert.equal((await ask(0, { method: 'DELETE', path: `/photos/large?versionId=${large}` })).status, 204)
     assert.equal((await ask(0, { method: 'PUT', path: '/photos?lifecycle', body: utf8(RULE) })).status, 200)
 
@@ -40,7 +40,7 @@ story(
       for (const { clock } of [client, ...cluster.servers.map(({ process }) => process)]) clock.leap(DAY_MS / 4)
       await simulation.sleep(5_000)
     }
-    // What was deleted takes room until the history is compacted.
+    // Deleted data counts until the history is compacted.
     while ((await ask(0, put)).status !== 200) {
       assert.ok(simulation.nowMs < 900_000, 'the room is not free again')
       await simulation.sleep(1_000)
@@ -49,7 +49,7 @@ story(
 )
 
 story(
-  'at a full quota copies of files move, an upload is given up, and versions can be suspended',
+  'at a full quota, blobs can move, uploads can be aborted and versioning can be suspended',
   { servers: 4, seed: 12, quotaBytes: 1_000_000 },
   async ({ ask, simulation, cluster }) => {
     assert.equal((await ask(0, { method: 'PUT', path: '/photos?versioning', body: utf8(VERSIONING) })).status, 200)

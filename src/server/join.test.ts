@@ -1,7 +1,4 @@
-/**
- * Servers ask a running cluster to become members. The tests check which of them the cluster accepts, and with which
- * identity each begins.
- */
+/** Joining a running cluster: which servers are accepted, and with which identity. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Result } from '../platform/base/index.ts'
@@ -20,9 +17,9 @@ type Hall = {
     options: Partial<ServerOptions>,
     onEvent?: (event: ServerEvent) => void,
   ) => Promise<RunningServer>
-  /** Ends the server, and with `losesDisk` also deletes what is on its disk. After that it can be started again. */
+  /** Crashes the server, and with `losesDisk` wipes its disk. */
   readonly crash: (name: string, how?: { readonly losesDisk: boolean }) => void
-  /** Returns the list of members as this server shows it. The default is S1. */
+  /** The member list as seen by this server. Default: S1. */
   readonly members: (at?: string) => Promise<readonly Member[]>
   /** Adds a member that replaces another one, and returns its id. */
   readonly replace: (replaces: bigint, peerUrl: string) => Promise<bigint | undefined>
@@ -31,7 +28,7 @@ type Hall = {
   readonly sleep: (ms: number) => Promise<void>
 }
 
-/** `names` are the first servers of the cluster. The first `running` of them are started. */
+/** `names` are the bootstrap members, of which the first `running` are started. */
 function inCluster(what: string, names: readonly string[], running: number, tell: (hall: Hall) => Promise<void>): void {
   test(what, async () => {
     const cluster = names.map((name) => ({ name, address: `${name}:2379` }))
@@ -173,7 +170,7 @@ inCluster(
     assert.match(await hall.readyz('S1'), /nothing listens there/)
     hall.crash('S1')
     await assert.rejects(hall.start('S1', asEver), { code: 'wrong-instance', message: last.reason.message })
-    // If its options name other servers, this is noticed before it begins anything.
+    // With a list of several members, the lost disk is detected before it bootstraps.
     hall.crash('S1', { losesDisk: true })
     await assert.rejects(hall.start('S1', { join: ['S2:2379', 'S3:2379'] }), { code: 'wrong-instance' })
     assert.deepEqual(await hall.members('S2'), before)
@@ -203,7 +200,7 @@ inCluster(
   },
 )
 
-test('who waits for a cluster that does not answer says so once, and that it gives up', async () => {
+test('joining an unreachable cluster warns once, then gives up', async () => {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const heard: string[] = []
   const options = { name: 'S4', dataDirectory: 'data', listen: 'S4:2379', engine: 'memory' } as const

@@ -5,7 +5,7 @@ import { ok } from '../platform/base/index.ts'
 import type { Requests, ServerOptions } from '../cluster/member/index.ts'
 import { knownHosts } from './known-hosts.ts'
 
-test('hosts are those of the options and of all members, as the list is now', () => {
+test('known hosts are those of the options and of the current members', () => {
   const urls = ['http://db1.example.com:7701']
   const members = ((_linearizable, _deadlineMs, done) =>
     done(

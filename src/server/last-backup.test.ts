@@ -1,7 +1,4 @@
-/**
- * Tests that every server says when the last backup was made, also one that has no copy of the space in which this
- * is noted.
- */
+/** Every server reports the last backup time, even without a replica of the space that records it. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { connectClient, connectSaving } from '../client/index.ts'
@@ -11,7 +8,7 @@ import { yieldMacrotask } from '../platform/world/node/index.ts'
 
 const METRIC = /^skein_backup_last_success_timestamp_seconds (\S+)$/m
 
-test('all servers tell when the last backup was made, in a cluster without files too', async () => {
+test('all servers report the last backup time, even in a cluster without objects', async () => {
   const simulation = createSimulation({ seed: 41, yieldMacrotask })
   const cluster = createSimCluster(simulation, 5)
   await simulation.runAsync(async () => {
@@ -26,7 +23,7 @@ test('all servers tell when the last backup was made, in a cluster without files
           return Number(METRIC.exec(text)?.[1] ?? 0)
         }),
       )
-    /** Returns the times once all servers tell one that is later than `before`. */
+    /** Waits until all servers report a time after `before`, and returns those times. */
     const toldAfter = async (before: number): Promise<readonly number[]> => {
       const endMs = simulation.nowMs + 120_000
       for (;;) {
@@ -46,7 +43,7 @@ test('all servers tell when the last backup was made, in a cluster without files
     await calls.noteBackup()
     await toldAfter(first)
 
-    // Nobody but root may say that there is a backup.
+    // Only root may record a backup.
     const client = connectClient(world, { endpoints: cluster.endpoints, timeoutMs: 20_000 })
     await client.users.add('root', 'secret')
     await client.users.grant('root', 'root')

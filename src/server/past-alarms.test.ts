@@ -1,4 +1,4 @@
-/** A time in which an alarm refuses writes is an outage, although there is a leader all the time. */
+/** An alarm that blocks writes counts as an outage, even though there is a leader. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { askForText, connectClient } from '../client/index.ts'
@@ -8,7 +8,7 @@ import { ALARM_TYPE } from '../protocol/etcd/index.ts'
 import { HISTORY_OF_SERVER, type HistoryAnswer } from '../protocol/wire/index.ts'
 import { yieldMacrotask } from '../platform/world/node/index.ts'
 
-test('a full quota and a damaged copy are told with their reasons, and end when the alarm does', async () => {
+test('NOSPACE and CORRUPT outages are reported with their cause, and end with the alarm', async () => {
   const simulation = createSimulation({ seed: 3, yieldMacrotask })
   const cluster = createSimCluster(simulation, 3)
   await simulation.runAsync(async () => {
@@ -20,7 +20,7 @@ test('a full quota and a damaged copy are told with their reasons, and end when 
       await simulation.sleep(10_000)
       await client.maintenance.raise({ memberId: 1n, alarm })
       await simulation.sleep(4_000)
-      // Deletions are taken meanwhile, and the outage lasts.
+      // Deletes still succeed, but do not end the outage.
       if (alarm === ALARM_TYPE.nospace) await client.delete('first')
       await simulation.sleep(4_000)
       await client.maintenance.disarm()

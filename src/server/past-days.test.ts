@@ -1,4 +1,4 @@
-/** Every server counts the same outage, also the one that was dead then, and nobody counts a change of leaders. */
+/** All servers count the same downtime, including one that was down. A leader change does not count. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { askForText, connectClient } from '../client/index.ts'
@@ -10,7 +10,7 @@ import { yieldMacrotask } from '../platform/world/node/index.ts'
 const HOUR_MS = 3_600_000
 const OUTAGE_MS = 20_000
 
-test('each server tells how long nothing could be written today, for each space', async () => {
+test('each server reports today’s write downtime per space', async () => {
   const simulation = createSimulation({ seed: 5, yieldMacrotask })
   const cluster = createSimCluster(simulation, 3)
   await simulation.runAsync(async () => {

@@ -1,4 +1,4 @@
-/** The servers together know how many jobs each queue has done, whoever led, and how the parts of wide spaces came to be. */
+/** The history has each queue's job counts across leader changes, and each shard's origin. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { askForText, type Client, codecs, connectClient } from '../client/index.ts'
@@ -45,13 +45,13 @@ stage('done and failed jobs are counted once, and those that come again are not'
     }
     await queue.push('bad', { attempts: 1 })
     await (await queue.take()).fail(new Error('no such address'))
-    // This one is tried again much later, and the next one is taken back.
+    // This job is retried much later, and the next one is requeued.
     await queue.push('slow', { attempts: 2, backoffMs: 600_000 })
     await (await queue.take()).fail(new Error('busy'))
     await queue.cancel(await queue.push('unwanted'))
   }
   await doSome()
-  // The server writes its counts to its disk within a minute, and would lose them in an earlier crash.
+  // Job counts are saved within a minute, and an earlier crash would lose them.
   await simulation.sleep(60_000)
   const first = cluster.leader()
   first?.crash({ keepWrites: true, silent: false })

@@ -1,6 +1,4 @@
-/**
- * When a client that sends on a stream has to wait, and that it never waits for a server that has refused the stream.
- */
+/** Backpressure on routed streams, which must be lifted when a server rejects the stream. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { failure } from '../platform/base/index.ts'
@@ -19,7 +17,7 @@ type Started = {
   readonly handlers: StreamHandlers
 }
 
-/** A stream whose space is found at these places, one after the other. `hasRoom`: whether another server takes more. */
+/** Starts a stream that is routed to `places` in turn. `hasRoom` tells whether the upstream is writable. */
 function start(places: StreamPlace[], hasRoom: () => boolean): Started {
   const simulation = createSimulation({ seed: 1 })
   const passed: Passed[] = []
@@ -57,7 +55,7 @@ function start(places: StreamPlace[], hasRoom: () => boolean): Started {
 
 const ELSEWHERE: StreamPlace = { type: 'elsewhere', servers: ['S2:2379'] }
 
-test('a client waits while the server behind has no room, and before that server has answered', () => {
+test('the client is paused while the upstream is full or has not responded', () => {
   let hasRoom = true
   const stream = start([ELSEWHERE], () => hasRoom)
   stream.simulation.run({ untilMs: 10 })
@@ -74,7 +72,7 @@ test('a client waits while the server behind has no room, and before that server
   assert.equal(first?.sent.length, 2)
 })
 
-test('a stream that a full server has refused goes on at the copy here, with every message', () => {
+test('a stream rejected by a full upstream continues on the local replica with every message', () => {
   const heard: Uint8Array[] = []
   const handlers: StreamHandlers = {
     onMessage: (message) => void heard.push(message),

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { settle } from './options.ts'
 
-test('a list of servers that cannot be a cluster is refused, with what is wrong with it', () => {
+test('an invalid cluster list is rejected with the reason', () => {
   const [one, two] = [
     { name: 'S1', address: 'a:1' },
     { name: 'S2', address: 'b:1' },
@@ -18,7 +18,7 @@ test('a list of servers that cannot be a cluster is refused, with what is wrong 
   assert.match(why([one, { ...two, address: 'a:1' }]), /has an address twice: a:1, a:1/)
 })
 
-test('the delay of spare copies is a number from 0 to 100', () => {
+test('the lazy replication delay must be a number from 0 to 100', () => {
   const common = { name: 'S1', dataDirectory: 'd', listen: '127.0.0.1:1', join: ['127.0.0.1:2'] }
   const delayOf = (spareCopyDelayMs: unknown): unknown => {
     const settled = settle({ ...common, spareCopyDelayMs } as never)

@@ -1,11 +1,9 @@
-/** What clients are told while servers cannot reach each other, and how soon. */
+/** The errors that clients get during network partitions, and how soon. */
 import assert from 'node:assert/strict'
 import type { SimServer } from '../../lab/index.ts'
 import { type Story, story } from './scenario.testkit.ts'
 
-/**
- * An election that succeeds is over by then; with the default election timeout of a second, and some for the answer.
- */
+/** Time for a successful election at the default one-second timeout, plus the response. */
 const GRACE_MS = 5_500
 
 function isolate(it: Story, one: SimServer): void {
@@ -40,9 +38,9 @@ for (const who of ['leader', 'follower'] as const) {
     assert.equal(await it.put(third, 'k', 'new'), 'ok')
     assert.equal(await read, '!no-leader')
     assert.ok(it.simulation.nowMs - asked < GRACE_MS, `refused after ${it.simulation.nowMs - asked} ms`)
-    // It was handed to a leader, if only to one that could do nothing with it.
+    // The write reached a leader without a quorum, so its outcome is unknown.
     assert.match(await written, /^(timed-out|outcome-unknown)$/)
-    // Once it is known that nobody leads, there is nothing to wait for.
+    // Once the server knows that there is no leader, it fails fast.
     const again = it.simulation.nowMs
     assert.equal(await it.get(lone, 'k'), '!no-leader')
     assert.equal(await it.put(lone, 'lost', 'x'), 'no-leader')
@@ -55,76 +53,77 @@ for (const who of ['leader', 'follower'] as const) {
   })
 }
 
-story('a follower whose connection breaks sends its open writes again: none is unknown', {}, async (it) => {
+story('a follower resends pending writes after a broken connection, so no outcome is unknown', {}, async (it) => {
   const leader = await it.leader()
   const [follower] = (await it.followers()) as [SimServer]
   for (let round = 0; round < 20; round++) {
     const asked = it.simulation.nowMs
     const open = Array.from({ length: 20 }, (_, i) => it.put(follower, `r${round}k${i}`, 'v'))
-    // While they travel, are appended, or are on their way back.
+    // Break the connection while the writes are in flight, being appended or being acknowledged.
     await it.simulation.sleep(0.2 + round * 0.15)
     it.simulation.resetConnections(leader.name, follower.name)
     assert.deepEqual(
       (await Promise.all(open)).filter((result) => result !== 'ok'),
       [],
     )
-    // By the server itself: its client would ask again only after the server's request timeout.
+    // The server must resend: the client would retry only after the request timeout.
     assert.ok(it.simulation.nowMs - asked < 1_500, `round ${round} took ${it.simulation.nowMs - asked} ms`)
   }
 })
 
-story('a storm of leaders: each write takes effect once, whatever is told about it', { servers: 5 }, async (it) => {
-  const results: Promise<string>[] = []
-  for (let round = 0; round < 12; round++) {
-    const leader = await it.leader()
-    const followers = await it.followers()
-    for (const [i, server] of it.cluster.servers.entries()) results.push(it.put(server, `s${round}-${i}`, `v${round}`))
-    const to = followers[round % followers.length] as SimServer
-    const { running } = to
-    assert.ok(running !== undefined)
-    if (round % 3 === 0) leader.crash({ silent: false })
-    else if (round % 3 === 1) isolate(it, leader)
-    else leader.stop()
-    await it.simulation.sleep(1_500)
-    for (const server of it.cluster.servers) {
-      for (const other of it.cluster.servers) if (server !== other) it.simulation.heal(server.name, other.name)
-      server.start()
-    }
-    await it.simulation.sleep(500)
-  }
-  const told = await Promise.all(results)
-  assert.ok(told.filter((result) => result === 'ok').length > told.length / 2, told.join())
-  // Version 1: no put was applied twice.
-  for (const server of it.cluster.servers) assert.equal(await it.versionsAboveOne(server, 's'), 0)
-})
-
 story(
-  'a leader that refuses for a while is asked again, not all the time, and then takes everything',
-  {},
+  'under rapid leader changes no write is applied twice, whatever its reported outcome',
+  { servers: 5 },
   async (it) => {
-    const leader = await it.leader()
-    const [follower, third] = (await it.followers()) as [SimServer, SimServer]
-    // It is told to hand over to one that cannot be reached, and takes nothing until it gives that up.
-    it.simulation.partition(leader.name, third.name)
-    const moved = it.moveLeader(leader, third)
-    await it.simulation.sleep(5)
-    const before = it.simulation.events
-    const open = Array.from({ length: 100 }, (_, i) => it.put(i % 2 === 0 ? follower : leader, `k${i}`, 'v'))
-    await it.simulation.sleep(500)
-    assert.ok(it.simulation.events - before < 500, `${it.simulation.events - before} events in half a second`)
-    assert.deepEqual(
-      (await Promise.all(open)).filter((result) => result !== 'ok'),
-      [],
-    )
-    assert.notEqual(await moved, 'ok')
+    const results: Promise<string>[] = []
+    for (let round = 0; round < 12; round++) {
+      const leader = await it.leader()
+      const followers = await it.followers()
+      for (const [i, server] of it.cluster.servers.entries())
+        results.push(it.put(server, `s${round}-${i}`, `v${round}`))
+      const to = followers[round % followers.length] as SimServer
+      const { running } = to
+      assert.ok(running !== undefined)
+      if (round % 3 === 0) leader.crash({ silent: false })
+      else if (round % 3 === 1) isolate(it, leader)
+      else leader.stop()
+      await it.simulation.sleep(1_500)
+      for (const server of it.cluster.servers) {
+        for (const other of it.cluster.servers) if (server !== other) it.simulation.heal(server.name, other.name)
+        server.start()
+      }
+      await it.simulation.sleep(500)
+    }
+    const told = await Promise.all(results)
+    assert.ok(told.filter((result) => result === 'ok').length > told.length / 2, told.join())
+    // Version 1: no put was applied twice.
+    for (const server of it.cluster.servers) assert.equal(await it.versionsAboveOne(server, 's'), 0)
   },
 )
+
+story('a leader that rejects proposals for a while is retried with backoff, then accepts all', {}, async (it) => {
+  const leader = await it.leader()
+  const [follower, third] = (await it.followers()) as [SimServer, SimServer]
+  // A transfer to an unreachable target makes the leader reject proposals until it times out.
+  it.simulation.partition(leader.name, third.name)
+  const moved = it.moveLeader(leader, third)
+  await it.simulation.sleep(5)
+  const before = it.simulation.events
+  const open = Array.from({ length: 100 }, (_, i) => it.put(i % 2 === 0 ? follower : leader, `k${i}`, 'v'))
+  await it.simulation.sleep(500)
+  assert.ok(it.simulation.events - before < 500, `${it.simulation.events - before} events in half a second`)
+  assert.deepEqual(
+    (await Promise.all(open)).filter((result) => result !== 'ok'),
+    [],
+  )
+  assert.notEqual(await moved, 'ok')
+})
 
 story('a read through a server that is far from the leader is answered', {}, async (it) => {
   const leader = await it.leader()
   const [far] = (await it.followers()) as [SimServer]
   await it.put(leader, 'a', '1')
-  // There and back takes longer than a server waits before it takes its question for lost.
+  // The round trip exceeds the follower's ReadIndex retry interval.
   for (const [from, to] of [
     [leader, far],
     [far, leader],

@@ -1,4 +1,4 @@
-/** Watches without events, over compactions and restarts: they have missed nothing, so they go on. */
+/** Idle watches have missed nothing, so they survive compactions and restarts. */
 import assert from 'node:assert/strict'
 import { text } from '../../platform/base/index.ts'
 import { connectClient } from '../../client/index.ts'

@@ -1,6 +1,4 @@
-/**
- * Copies that move while servers crash and come back, in an order that the seed decides: no acknowledged write is lost.
- */
+/** Replicas move while servers crash and restart in a seeded random order. No acknowledged write is lost. */
 import assert from 'node:assert/strict'
 import { SkeinError, text } from '../../platform/base/index.ts'
 import { connectClient } from '../../client/index.ts'
@@ -23,7 +21,7 @@ for (const seed of [1, 2, 3]) {
       state = (state * 48_271) % 2_147_483_647
       return state % count
     }
-    /** What cannot be done now is no failure here: only what was acknowledged counts. */
+    /** Failed calls are tolerated: only acknowledged writes are checked. */
     const tryTo = async (call: Promise<unknown>): Promise<boolean> =>
       call.then(
         () => true,
@@ -36,7 +34,7 @@ for (const seed of [1, 2, 3]) {
     const steps = [
       async () => {
         const server = servers[draw(5)]
-        // One at a time, so that every space keeps its majority.
+        // Crash one server at a time, so that every space keeps its quorum.
         if (servers.every(({ up }) => up)) server?.crash()
         else for (const one of servers) one.start()
       },

@@ -1,4 +1,4 @@
-/** Copies of spaces that move by themselves: away from lost servers and full ones, and out of the way of removals. */
+/** Automatic replica moves: off lost and full servers, and ahead of member removals. */
 import assert from 'node:assert/strict'
 import { SkeinError, text } from '../../platform/base/index.ts'
 import type { Client, SpaceInfo } from '../../client/index.ts'
@@ -20,7 +20,7 @@ async function infoOf(client: Client, name: string): Promise<SpaceInfo> {
 
 const serversOf = ({ copies }: SpaceInfo): readonly string[] => copies.map(({ name }) => name)
 
-/** Asks until the answer is right. */
+/** Polls until the condition holds. */
 async function until(it: Story, what: string, isTrue: () => Promise<boolean>, limitMs = 60_000): Promise<void> {
   const end = it.simulation.nowMs + limitMs
   while (!(await isTrue())) {
@@ -37,7 +37,7 @@ function serverNamed({ cluster }: Story, name: string | undefined): SimServer {
 
 const SOON = { servers: 5, server: { replaceAfterMs: 5_000 } } as const
 
-story('copies of a server that stays away are made again, and go when it returns', SOON, async (it) => {
+story('a long-unreachable server’s replicas are rebuilt elsewhere, and deleted when it returns', SOON, async (it) => {
   await it.leader()
   const client = clientOf(it)
   const made = await client.spaces.create('orders')
@@ -50,7 +50,7 @@ story('copies of a server that stays away are made again, and go when it returns
     return now.length === 3 && !now.includes(lost.name)
   })
   assert.equal(it.count('copy-moves', { space: 'orders', from: lost.name, why: 'away' }), 1)
-  // Both remaining founders are stopped one after the other, so that the new copy must have everything.
+  // Stop both remaining original replicas in turn, so that the new one must have all data.
   for (const name of serversOf(made).filter((one) => one !== lost.name)) {
     const server = serverNamed(it, name)
     server.crash()
@@ -64,7 +64,7 @@ story('copies of a server that stays away are made again, and go when it returns
   )
 })
 
-story('a new server takes copies over from the others, and every write is there', { servers: 3 }, async (it) => {
+story('replicas are rebalanced onto a new server without losing writes', { servers: 3 }, async (it) => {
   await it.leader()
   const client = clientOf(it)
   const names = ['a', 'b', 'c', 'd', 'e']
@@ -75,7 +75,7 @@ story('a new server takes copies over from the others, and every write is there'
   it.cluster.join('S4')
   const copiesOn = async (server: string): Promise<number> =>
     (await client.spaces.list()).slice(1).filter((one) => serversOf(one).includes(server)).length
-  // 15 copies: three servers have four then, and one has three.
+  // 15 replicas on four servers: 4, 4, 4 and 3.
   await until(it, 'copies on S4', async () => (await copiesOn('S4')) >= 3)
   await it.simulation.sleep(30_000)
   assert.equal(await copiesOn('S4'), 3, 'nothing moves once the copies are spread')
@@ -100,7 +100,7 @@ story('six servers become three, and nothing is lost', { servers: 6 }, async (it
       client.memberRemove(id).then(
         () => true,
         (error: unknown) => {
-          // The copies still move, and asking again joins them.
+          // The drain is still running, and a retry waits for it.
           assert.ok(error instanceof SkeinError && error.code === 'config-change-refused', String(error))
           return false
         },
@@ -114,7 +114,7 @@ story('six servers become three, and nothing is lost', { servers: 6 }, async (it
     assert.equal(copies.length, wanted, `space ${name}`)
     assert.equal(text((await client.space(name).get('key-19'))?.value ?? new Uint8Array()), name)
   }
-  // A removal from three servers leaves two copies of each space.
+  // Removing one of three servers leaves two replicas of each space.
   const last = it.cluster.servers.find((server) => server !== leader && !going.includes(server))
   assert.ok(last)
   await client.memberRemove(last.running?.memberId ?? 0n)
@@ -123,7 +123,7 @@ story('six servers become three, and nothing is lost', { servers: 6 }, async (it
   assert.equal(text((await client.space('b').get('key-19'))?.value ?? new Uint8Array()), 'b')
 })
 
-story('a person moves a copy, drains a server and changes the number of copies', { servers: 4 }, async (it) => {
+story('an operator moves a replica, drains a server and changes the replication factor', { servers: 4 }, async (it) => {
   await it.leader()
   const client = clientOf(it)
   const made = await client.spaces.create('orders')
@@ -161,7 +161,7 @@ story('a person moves a copy, drains a server and changes the number of copies',
   assert.equal(text((await client.space('orders').get('a'))?.value ?? new Uint8Array()), '1')
 })
 
-story('all spaces of a server that dies are led again within a second', { servers: 3 }, async (it) => {
+story('all spaces of a dead server fail over within a second', { servers: 3 }, async (it) => {
   await it.leader()
   const client = clientOf(it)
   for (let i = 0; i < 12; i++) await client.spaces.create(`s${i}`)
@@ -178,7 +178,7 @@ story('all spaces of a server that dies are led again within a second', { server
   assert.ok(!now.includes(undefined) && !now.includes(id), now.join())
 })
 
-story('a server that stops in order hands over every space that it leads', { servers: 3 }, async (it) => {
+story('a graceful shutdown transfers leadership of every space', { servers: 3 }, async (it) => {
   await it.leader()
   const client = clientOf(it)
   for (let i = 0; i < 6; i++) await client.spaces.create(`s${i}`)
@@ -198,7 +198,7 @@ story('a server that stops in order hands over every space that it leads', { ser
   assert.equal(handedOver.length, count)
 })
 
-story('leaders spread over servers that join, and stay there', { servers: 3 }, async (it) => {
+story('leaders are rebalanced onto new servers, and stay there', { servers: 3 }, async (it) => {
   await it.leader()
   const client = clientOf(it)
   for (let i = 0; i < 12; i++) await client.spaces.create(`s${i}`)
@@ -229,7 +229,7 @@ story('a server that returns leads spaces again', { servers: 3 }, async (it) => 
   await until(it, 'it leads two of six', async () => (await ledByIt()) === 2)
 })
 
-story('copies that stand in one zone move to others', { servers: 3, server: { zone: 'a' } }, async (it) => {
+story('replicas in one zone spread to other zones', { servers: 3, server: { zone: 'a' } }, async (it) => {
   await it.leader()
   const client = clientOf(it)
   await client.spaces.create('orders')
@@ -243,7 +243,7 @@ story('copies that stand in one zone move to others', { servers: 3, server: { zo
   assert.ok(it.count('copy-moves', { space: 'orders', why: 'apart' }) >= 1)
 })
 
-story('a copy that cannot be filled, because the disk there is full, is made elsewhere', { servers: 5 }, async (it) => {
+story('a new replica on a full disk is placed elsewhere', { servers: 5 }, async (it) => {
   await it.leader()
   const client = clientOf(it)
   const made = await client.spaces.create('orders')

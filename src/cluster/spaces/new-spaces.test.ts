@@ -1,10 +1,10 @@
-/** The first calls for a space that was just created, while its servers do not find each other yet. */
+/** The first calls to a new space, before its replicas have elected a leader. */
 import assert from 'node:assert/strict'
 import { connectClient } from '../../client/index.ts'
 import type { Story } from '../member/scenario.testkit.ts'
 import { story } from '../member/scenario.testkit.ts'
 
-/** Cuts these servers off from each other, and not from their clients. */
+/** Partitions these servers from each other, but not from clients. */
 function cutAll({ simulation, cluster: { servers: all } }: Story, isCut: boolean, names?: readonly string[]): void {
   const servers = all.filter(({ name }) => names?.includes(name) !== false)
   for (const [i, one] of servers.entries())
@@ -13,10 +13,7 @@ function cutAll({ simulation, cluster: { servers: all } }: Story, isCut: boolean
       else simulation.heal(one.name, other.name)
 }
 
-/**
- * No server hears that another one asks for votes, until the returned function is called. So a new space has no
- * leader yet.
- */
+/** Drops vote requests until the returned function is called, so that a new space has no leader. */
 function loseVotes({ cluster: { servers } }: Story): () => void {
   const ends = servers.map(({ messages }) =>
     messages?.impair({ listener: ({ type }) => (type === 'vote' ? [] : undefined) }),
@@ -68,7 +65,7 @@ story('a client of one server waits until a new space has its first leader', { s
   cutAll(it, false, names)
   const [written, ...found] = await asking
   assert.deepEqual([written.revision, found], [2, [undefined, undefined]])
-  // Now that it has had one, a lost majority is told soon.
+  // Once the space has had a leader, quorum loss is reported quickly.
   cutAll(it, true, names)
   await it.simulation.sleep(10_000)
   await assert.rejects(client.space('orders').put('first', 'order', { timeoutMs: 600_000 }), { code: 'no-leader' })

@@ -1,7 +1,4 @@
-/**
- * Spaces elect leaders although some of their servers are cut off from the home group, and do not know where all
- * copies are.
- */
+/** Spaces elect leaders even if some servers are partitioned from the home group and have a stale catalogue. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { groupId, memberId, text } from '../../platform/base/index.ts'
@@ -13,7 +10,7 @@ import { createCopyAddresses } from '../member/groups/copy-addresses.ts'
 import type { Story } from '../member/scenario.testkit.ts'
 import { story } from '../member/scenario.testkit.ts'
 
-/** A space without a leader has one again within this time. Its election timeout is two seconds. */
+/** Deadline for electing a leader. The space's election timeout is two seconds. */
 const SOON_MS = 10_000
 
 function clientOf({ simulation }: Story, servers: readonly SimServer[]): Client {
@@ -36,7 +33,7 @@ async function until(it: Story, what: string, isTrue: () => Promise<boolean>): P
   }
 }
 
-/** Moves a copy and waits until nothing of the move is left to do. */
+/** Moves a replica and waits for the move to complete. */
 async function move(it: Story, client: Client, from: SimServer, to: SimServer): Promise<void> {
   await client.spaces.move('orders', idOf(from), idOf(to))
   await until(it, `the copy of ${from.name} is on ${to.name}`, async () =>
@@ -45,11 +42,11 @@ async function move(it: Story, client: Client, from: SimServer, to: SimServer): 
 }
 
 type ServersOfSpace = {
-  /** Leads the home group, and has no copy. */
+  /** Leads the home group, and has no replica of the space. */
   readonly home: SimServer
   readonly leader: SimServer
   readonly followers: readonly [SimServer, SimServer]
-  /** Has no copy. */
+  /** Has no replica of the space. */
   readonly free: SimServer
 }
 
@@ -73,7 +70,7 @@ for (const isHomeLost of [false, true]) {
   story(`a server that missed a move elects with the moved copy after ${what}`, { servers: 5 }, async (it) => {
     const client = clientOf(it, it.cluster.servers)
     const home = await it.leader()
-    // The copies of a server that has not introduced itself are moved as soon as it is not reached.
+    // Wait for all servers to publish themselves, or their replicas would move as soon as they are unreachable.
     await until(it, 'all have started', async () =>
       (await client.memberList()).members.every(({ unstarted }) => unstarted !== true),
     )
@@ -97,7 +94,7 @@ for (const isHomeLost of [false, true]) {
   })
 }
 
-test('the server of a copy that the catalogue does not list is known once the copy has spoken', () => {
+test('an unlisted replica’s server is learned from its first message', () => {
   const [one, other, third] = [memberId(1n), memberId(2n), memberId(3n)]
   const [here, there, comes, gone] = [memberId(11n), memberId(12n), memberId(13n), memberId(14n)]
   const placed = (version: number, last: typeof comes): SpaceRecord => ({
@@ -124,7 +121,7 @@ test('the server of a copy that the catalogue does not list is known once the co
   assert.deepEqual([addresses.serverOf(comes), addresses.copyAt(other)], [other, comes])
   assert.equal(addresses.accepts(third, there), false, 'the catalogue says that it is on another server')
   assert.equal(addresses.accepts(third, gone), false)
-  // The listed copy speaks: the other one was an earlier copy on its server.
+  // A message from the listed replica shows that the unlisted one was its predecessor.
   assert.equal(addresses.accepts(other, there), true)
   assert.equal(addresses.copyAt(other), there)
 

@@ -1,4 +1,4 @@
-/** Calls for spaces that are passed on: what their clients are told if the answer is lost on the way. */
+/** Forwarded calls: lost responses, backpressure and authentication. */
 import assert from 'node:assert/strict'
 import { EMPTY, SkeinError, text } from '../../platform/base/index.ts'
 import type { Client, OpenStream } from '../../client/index.ts'
@@ -11,7 +11,7 @@ import { rootToken } from '../member/users/tokens.ts'
 
 const FOUR = { servers: 4 } as const
 
-story('a write that was passed on is not called refused if its answer was lost', FOUR, async (it) => {
+story('a forwarded write with a lost response is not reported as rejected', FOUR, async (it) => {
   await it.leader()
   const { simulation, cluster } = it
   const [first] = cluster.servers
@@ -34,7 +34,7 @@ story('a write that was passed on is not called refused if its answer was lost',
       (error: unknown) => (error instanceof SkeinError ? error.code : String(error)),
     )
   await simulation.sleep(200)
-  // The write has taken effect by now. Of its space one server is left, which knows no leader.
+  // The write is applied by now. Leave the space with one replica and no leader.
   const holders = cluster.servers.filter((server) => server !== far)
   const leaders = it.count('raft-change', { space: 'orders', role: 'leader' })
   for (const server of holders.filter((one) => one !== leading).slice(0, 1)) server.crash({ silent: false })
@@ -49,14 +49,14 @@ story('a write that was passed on is not called refused if its answer was lost',
 
 type ServersAndClient = { readonly operator: Client; readonly far: SimServer; readonly leading: SimServer }
 
-/** Makes the space `orders`. `far` is the server that has no copy of it. */
+/** Creates the space `orders`. `far` is the server without a replica. */
 async function place({ simulation, cluster }: Story): Promise<ServersAndClient> {
   const endpoints = cluster.servers.map(({ address }) => address)
   const operator = connectClient(simulation.process('operator').world, { endpoints })
   const { copies } = await operator.spaces.create('orders')
   await operator.space('orders').put('a', '1')
   const far = cluster.servers.find(({ name }) => copies.every((copy) => copy.name !== name))
-  // The server that answers may hear who leads a moment after the first write.
+  // The queried server may learn the leader only after the first write.
   const findLeading = async (): Promise<SimServer | undefined> => {
     const leader = (await operator.spaces.list()).find(({ name }) => name === 'orders')?.leader
     return cluster.servers.find(({ running }) => running?.memberId === leader)
@@ -69,7 +69,7 @@ async function place({ simulation, cluster }: Story): Promise<ServersAndClient> 
 
 const MIB = 1_048_576
 
-story('a client that sends on a passed-on stream waits while the server behind takes nothing', FOUR, async (it) => {
+story('a forwarded stream propagates backpressure to the client', FOUR, async (it) => {
   await it.leader()
   const { far, leading } = await place(it)
   const { world } = it.simulation.process('client')
@@ -115,7 +115,7 @@ story('a client that sends on a passed-on stream waits while the server behind t
   connection.close()
 })
 
-story('calls are passed on to a server although many streams to it are open', FOUR, async (it) => {
+story('calls are forwarded even while many streams to the target are open', FOUR, async (it) => {
   await it.leader()
   const { far } = await place(it)
   const opened = new Set<OpenStream>()
@@ -140,7 +140,7 @@ story('calls are passed on to a server although many streams to it are open', FO
 })
 
 story(
-  'whoever another server vouches for stays a user for as long as the stream is open',
+  'a forwarded certificate user stays authenticated while the stream is open',
   { servers: 4, server: { authTokenTtlMs: 1_000 } },
   async (it) => {
     await it.leader()
@@ -151,7 +151,7 @@ story(
     await users.enable()
     const { world } = it.simulation.process('client')
     const connection = createServerConnection(world, leading.address, undefined, 2_000)
-    // Another server passes the call on, with a token for the name in the client's certificate.
+    // Act as a forwarding server, with a token for the client certificate's name.
     const token = rootToken(world, new Uint8Array(32).fill(9))
     const how = { progressNotify: false, filters: [], prevKv: false, watchId: 0, fragment: false }
     const range = { key: Uint8Array.of(97), rangeEnd: EMPTY, startRevision: 0 }

@@ -1,6 +1,6 @@
 /**
- * A server that was replaced gives its vote to its successor at once, and leaves the cluster once its copies have
- * moved. Told at the newest level, and at the one before it, at which no record says that a server leaves.
+ * A replaced server passes its vote to its successor at once, and leaves once drained. Tested at the newest feature
+ * level and the previous one, which has no `leaves` flag.
  */
 import assert from 'node:assert/strict'
 import { text } from '../../platform/base/index.ts'
@@ -19,7 +19,7 @@ const valueIn = async (client: Client, space: string): Promise<string> =>
 
 const votes = (server: SimServer): boolean => server.running?.status().isLearner === false
 
-/** Makes a space with two copies, and ends a server that has one and does not lead. */
+/** Creates a space with two replicas, and crashes a non-leader that hosts one. */
 async function withDeadCopy(it: Story, client: Client): Promise<{ readonly down: SimServer; readonly id: bigint }> {
   const leader = await it.leader()
   const made = await client.spaces.create('orders', { copies: 2 })
@@ -34,7 +34,7 @@ async function withDeadCopy(it: Story, client: Client): Promise<{ readonly down:
   return { down, id }
 }
 
-/** Adds a server in the place of another one, and waits until it votes. */
+/** Adds a replacement member and waits until it is a voter. */
 async function replace(it: Story, client: Client, replaces: bigint, name: string): Promise<SimServer> {
   const { member } = await client.memberAdd({ peerUrls: [`http://${name}:2379`], replaces })
   assert.ok(member !== undefined)
@@ -53,7 +53,7 @@ for (const beginsAsOlder of [false, true]) {
     const next = await replace(it, client, id, 'S4')
     const isListed = async (): Promise<boolean> => (await client.memberList()).members.some((one) => one.id === id)
     await it.simulation.sleep(20_000)
-    // The space has no majority without the dead server, which is why it is still a member.
+    // The dead server stays a member, because the space has no quorum without it.
     const old = (await client.memberList()).members.find((one) => one.id === id)
     assert.deepEqual([old?.isLearner, old?.leaves], [true, true])
     assert.equal(await codeOf(client.memberPromote(id)), 'config-change-refused')
@@ -84,7 +84,7 @@ story('a successor that dies is itself replaced while the first server still lea
   assert.equal(await valueIn(client, 'orders'), '1')
 })
 
-story('the only server is replaced once its copies have moved', { servers: 1 }, async (it) => {
+story('the only server is replaced once its replicas have moved', { servers: 1 }, async (it) => {
   const client = clientOf(it)
   const first = await it.leader()
   await client.spaces.create('orders')

@@ -1,4 +1,4 @@
-/** The calls by which root says who may use a space. */
+/** The RPCs that grant and list permissions on a space. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Result } from '../../platform/base/index.ts'
@@ -11,14 +11,14 @@ import { createSpaceRights } from './rights.ts'
 const SPACES = [
   { name: 'plain', number: 2 },
   { name: 'carts', number: 3, kind: 'available' },
-  // The rights to a wide space belong to the number of its first part.
+  // A sharded space's permissions are stored under its first shard's number.
   { name: 'users.5', number: 5, part: { first: 4 } },
 ]
 const [READ, WRITE] = [numberOfRight('read'), numberOfRight('write')]
 const NO_LEADER = failure('no-leader', 'no leader')
 const OLD = failure('unimplemented', 'a server is too old')
 
-/** A home group whose rights change at once, unless something is said to fail. */
+/** A fake home group that applies permission changes at once, unless `fails` says otherwise. */
 function open(fails: { reading?: boolean; level?: boolean; changing?: boolean } = {}) {
   const rights = new Map<number, Map<string, SpaceRight>>()
   const asked: string[] = []
@@ -51,7 +51,7 @@ function open(fails: { reading?: boolean; level?: boolean; changing?: boolean } 
       return done(ok())
     },
   } as unknown as SpaceRightsContext)
-  /** The users and their rights, or the code of the refusal. Each call is answered once. */
+  /** Returns the users with their permissions, or the error code. Each call must complete once. */
   const told = (call: (done: (result: Result<readonly { name: string; right: number }[]>) => void) => void): string => {
     const answers: string[] = []
     call((result) =>
@@ -68,7 +68,7 @@ function open(fails: { reading?: boolean; level?: boolean; changing?: boolean } 
   }
 }
 
-test('a right counts for the space that is named, and every answer lists the users by name', () => {
+test('a permission applies to the named space, and responses list users sorted by name', () => {
   const { allow, users } = open()
   assert.equal(allow('carts', 'bob', READ), `bob ${READ}`)
   assert.equal(allow('carts', 'ann', WRITE), `ann ${WRITE},bob ${READ}`)
@@ -77,7 +77,7 @@ test('a right counts for the space that is named, and every answer lists the use
   assert.deepEqual([users('carts'), users('users')], [`ann ${WRITE}`, `eve ${READ}`])
 })
 
-test('strong spaces have users of their own, and what does not exist has none', () => {
+test('permission calls reject strong and unknown spaces', () => {
   const { asked, allow, users } = open()
   for (const [name, code] of [
     ['plain', 'space-kind'],
@@ -90,7 +90,7 @@ test('strong spaces have users of their own, and what does not exist has none', 
   assert.ok(!asked.includes('change'))
 })
 
-test('only who asks for it gets an answer that may be old, and what fails changes nothing', () => {
+test('only serializable listings may be stale, and failed calls change nothing', () => {
   const reading = open({ reading: true })
   assert.deepEqual([reading.users('carts', true), reading.asked], ['', []])
   assert.deepEqual([reading.users('carts'), reading.allow('carts', 'ann', READ)], ['no-leader', 'no-leader'])

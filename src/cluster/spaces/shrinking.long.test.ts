@@ -36,8 +36,8 @@ async function untilReplicas(it: Story, client: Client, expected: readonly strin
 }
 
 /**
- * Shrinks the space so that the plan does not know of the failures: the two servers are partitioned from the space's
- * leader, while the leader of the home group, which plans, still reaches them. Then they crash.
+ * Shrinks the space with a planner unaware of the failures: the two servers are partitioned from the space's leader but
+ * not from the home group's leader. Then they crash.
  */
 async function shrinkUnaware(
   it: Story,

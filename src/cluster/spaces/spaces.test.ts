@@ -1,4 +1,4 @@
-/** Spaces in a cluster of whole servers: who has copies, who answers, and what is left after crashes and deletions. */
+/** Spaces in a simulated cluster: placement, routing, crashes and deletion. */
 import assert from 'node:assert/strict'
 import { text, utf8 } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
@@ -43,7 +43,7 @@ story('a space on three of six servers is used through any of them', SIX, async 
   )
 })
 
-story('a space that does not exist is refused everywhere, with the names of those that do', SIX, async (it) => {
+story('every server rejects an unknown space and lists the known ones', SIX, async (it) => {
   await it.leader()
   const client = clientOf(it)
   await client.spaces.create('orders', { copies: 2 })
@@ -54,7 +54,7 @@ story('a space that does not exist is refused everywhere, with the names of thos
   assert.equal(await codeOf(client.spaces.delete('default')), 'invalid-request')
 })
 
-/** The names of servers that have a copy of the space, and of those that have none. */
+/** The names of the servers with and without a replica of the space. */
 async function sides(
   it: Story,
   client: Client,
@@ -65,7 +65,7 @@ async function sides(
   return [holders, it.cluster.servers.map((server) => server.name).filter((server) => !holders.includes(server))]
 }
 
-story('watches, leases and locks work through a server without a copy', SIX, async (it) => {
+story('watches, leases and locks work through a server without a replica', SIX, async (it) => {
   await it.leader()
   const client = clientOf(it)
   await client.spaces.create('orders')
@@ -76,7 +76,7 @@ story('watches, leases and locks work through a server without a copy', SIX, asy
   const lease = await far.grantLease(5)
   await client.space('orders').put('job/1', 'a', { lease })
   await client.put('job/1', 'of another space')
-  // The lease is kept alive over a stream that is passed on as well, and outlives its time to live.
+  // Keep-alives are forwarded too, so the lease outlives its TTL.
   await it.simulation.sleep(12_000)
   assert.equal(await valueAt(far, 'job/1'), 'a')
   await lease.revoke()
@@ -88,7 +88,7 @@ story('watches, leases and locks work through a server without a copy', SIX, asy
   assert.deepEqual(seen, ['put job/1 a', 'delete job/1 '])
 })
 
-story('a space outlives the crash of all servers, and one that is deleted leaves nothing', SIX, async (it) => {
+story('a space survives a full cluster crash, and a deleted one leaves no data', SIX, async (it) => {
   await it.leader()
   const client = clientOf(it)
   const first = await client.spaces.create('orders')
@@ -102,7 +102,7 @@ story('a space outlives the crash of all servers, and one that is deleted leaves
   await client.spaces.delete('orders')
   const ask = async (): Promise<string> => codeOf(client.space('orders').get('a'))
   let code = await ask()
-  // Another server may hear of the deletion a moment after the one that has answered.
+  // Other servers may apply the deletion slightly later.
   for (; code === 'ok'; code = await ask()) await it.simulation.sleep(10)
   assert.equal(code, 'space-unknown')
   const second = await client.spaces.create('orders')
@@ -111,7 +111,7 @@ story('a space outlives the crash of all servers, and one that is deleted leaves
   assert.equal(await valueAt(client.space('carts'), 'a'), 'stays')
 })
 
-story('a server that was down while a space was made and another deleted catches up with both', SIX, async (it) => {
+story('a server catches up with a creation and a deletion that it missed', SIX, async (it) => {
   await it.leader()
   const client = clientOf(it)
   await client.spaces.create('orders')
@@ -131,13 +131,13 @@ story('a server that was down while a space was made and another deleted catches
   assert.equal(await valueAt(clientOf(it, [holder]).space('all'), 'a'), '1')
 })
 
-story('every server tells how large each space is, and how much is written to it', SIX, async (it) => {
+story('every server reports each space’s size and write rate', SIX, async (it) => {
   await it.leader()
   const client = clientOf(it)
   await client.spaces.create('orders')
   await client.spaces.create('carts')
   const value = 'x'.repeat(1_000)
-  // Writes count from the first measurement on.
+  // Wait for the first sample, from which writes are counted.
   await it.simulation.sleep(6_000)
   for (let n = 0; n < 60; n++) await client.space('orders').put('one key', value)
   await it.simulation.sleep(15_000)
@@ -156,7 +156,7 @@ story('every server tells how large each space is, and how much is written to it
   assert.ok((after?.sizeBytes ?? 0) < 10_000, `after compaction: ${after?.sizeBytes}`)
 })
 
-story('the leader of a space moves, and that of the cluster stays', SIX, async (it) => {
+story('moving a space’s leader does not move the home group’s', SIX, async (it) => {
   const home = await it.leader()
   const client = clientOf(it)
   const made = await client.spaces.create('orders')
@@ -164,7 +164,7 @@ story('the leader of a space moves, and that of the cluster stays', SIX, async (
     (await client.spaces.list()).find(({ name }) => name === 'orders')?.leader
   while ((await leader()) === undefined) await it.simulation.sleep(50)
   const first = await leader()
-  // A server that leads the cluster would give the space away again, because it has enough to do.
+  // Avoid the home group's leader, which would rebalance the space away again.
   const ids = made.copies.map(({ memberId }) => memberId)
   const next = ids.find((id) => id !== first && id !== home.running?.memberId) ?? 0n
   await client.space('orders').moveLeader(next)
@@ -180,7 +180,7 @@ story('the leader of a space moves, and that of the cluster stays', SIX, async (
   await assert.rejects(client.space('orders').moveLeader(none?.running?.memberId ?? 0n), { code: 'invalid-request' })
 })
 
-story('a copy begins after all if the note of it could not be written at first', SIX, async (it) => {
+story('a replica starts even if persisting its record fails at first', SIX, async (it) => {
   await it.leader()
   const client = clientOf(it)
   for (const { process } of it.cluster.servers)
@@ -193,48 +193,39 @@ story('a copy begins after all if the note of it could not be written at first',
   await it.until('three copies', () => it.count('copy-serves') === 3)
 })
 
-story(
-  'a write under the session of another space, or of a deleted one of the same name, is refused',
-  SIX,
-  async (it) => {
-    await it.leader()
-    const client = clientOf(it)
-    const first = await client.spaces.create('orders')
-    const carts = await client.spaces.create('carts')
-    const [server] = it.cluster.servers
-    const connection = createServerConnection(
-      it.simulation.process('raw').world,
-      server?.address ?? '',
-      undefined,
-      2_000,
-    )
-    /** 'ok', or the code of the refusal. */
-    const put = (session: string): Promise<string> => {
-      const path = '/etcdserverpb.KV/Put'
-      const message = encodePutRequest({ ...PUT_DEFAULTS, key: utf8('a'), value: utf8('1') })
-      const metadata = new Map([
-        ['skein-space', 'orders'],
-        ['skein-session', session],
-        ['skein-seq', '1'],
-      ])
-      const deadlineMs = it.simulation.nowMs + 20_000
-      return new Promise((done) => {
-        connection.call({ path, metadata: () => metadata, message, deadlineMs }, ({ status }) =>
-          done(status.code === 0 ? 'ok' : (status.metadata?.get('skein-code') ?? status.message)),
-        )
-      })
-    }
-    const random = utf8('random')
-    const old = sessionIdAfter(1, first.clusterId, random)
-    assert.equal(await put(old), 'ok')
-    assert.equal(await put(sessionIdAfter(1, carts.clusterId, random)), 'session-stale')
-    assert.equal(await put(sessionIdAfter(1_000_000, first.clusterId, random)), 'session-stale')
-    // Earlier clients name no life.
-    assert.equal(await put('after-1-72616e646f6d72616e646f6d72616e64'), 'ok')
+story('a write with a session of another space or generation is rejected', SIX, async (it) => {
+  await it.leader()
+  const client = clientOf(it)
+  const first = await client.spaces.create('orders')
+  const carts = await client.spaces.create('carts')
+  const [server] = it.cluster.servers
+  const connection = createServerConnection(it.simulation.process('raw').world, server?.address ?? '', undefined, 2_000)
+  /** Returns 'ok' or the error code. */
+  const put = (session: string): Promise<string> => {
+    const path = '/etcdserverpb.KV/Put'
+    const message = encodePutRequest({ ...PUT_DEFAULTS, key: utf8('a'), value: utf8('1') })
+    const metadata = new Map([
+      ['skein-space', 'orders'],
+      ['skein-session', session],
+      ['skein-seq', '1'],
+    ])
+    const deadlineMs = it.simulation.nowMs + 20_000
+    return new Promise((done) => {
+      connection.call({ path, metadata: () => metadata, message, deadlineMs }, ({ status }) =>
+        done(status.code === 0 ? 'ok' : (status.metadata?.get('skein-code') ?? status.message)),
+      )
+    })
+  }
+  const random = utf8('random')
+  const old = sessionIdAfter(1, first.clusterId, random)
+  assert.equal(await put(old), 'ok')
+  assert.equal(await put(sessionIdAfter(1, carts.clusterId, random)), 'session-stale')
+  assert.equal(await put(sessionIdAfter(1_000_000, first.clusterId, random)), 'session-stale')
+  // Session ids of older clients have no generation.
+  assert.equal(await put('after-1-72616e646f6d72616e646f6d72616e64'), 'ok')
 
-    await client.spaces.delete('orders')
-    await client.spaces.create('orders')
-    assert.equal(await put(old), 'session-stale')
-    connection.close()
-  },
-)
+  await client.spaces.delete('orders')
+  await client.spaces.create('orders')
+  assert.equal(await put(old), 'session-stale')
+  connection.close()
+})

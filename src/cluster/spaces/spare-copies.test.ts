@@ -1,4 +1,4 @@
-/** Whole servers whose third copy gets small writes a moment later, in `default` and in another space. */
+/** Lazy replication to the follower outside the quorum, in `default` and in another space. */
 import assert from 'node:assert/strict'
 import { connectClient } from '../../client/index.ts'
 import { askHttp } from '../../lab/ask-http.ts'
@@ -6,12 +6,12 @@ import type { Story } from '../member/scenario.testkit.ts'
 import { story } from '../member/scenario.testkit.ts'
 
 const DELAY_MS = 20
-/** An append and the write to a disk take less than this. */
+/** Upper bound on an append plus its disk write. */
 const WAY_MS = 15
 const WRITES = 60
 const LATER = { server: { spareCopyDelayMs: DELAY_MS } } as const
 
-/** How many batches and entries the log of each server has got. */
+/** Each server's WAL batch and entry counts. */
 async function logsOf({ simulation, cluster }: Story): Promise<readonly (readonly [number, number])[]> {
   const { world } = simulation.process('asker')
   const ask = async ({ address }: { readonly address: string }) => {
@@ -25,11 +25,11 @@ async function logsOf({ simulation, cluster }: Story): Promise<readonly (readonl
 }
 
 /**
- * Writes one key after the other, and checks that all servers have them right after the delay. Returns how many writes to
- * disks that took, as a share of one for each write and server.
+ * Writes keys in sequence and checks that all servers have them after the delay. Returns the disk writes per put and
+ * server.
  */
 async function diskWrites(it: Story, put: (key: string) => Promise<unknown>): Promise<number> {
-  // A client's first write may go through a follower, from which nothing is held back for a second.
+  // The first write may go through a follower, which then gets no lazy replication for a second.
   await put('first')
   await it.simulation.sleep(2_000)
   const before = await logsOf(it)
@@ -46,13 +46,13 @@ async function diskWrites(it: Story, put: (key: string) => Promise<unknown>): Pr
 const clientOf = ({ simulation, cluster }: Story, endpoints = cluster.endpoints) =>
   connectClient(simulation.process('client').world, { endpoints })
 
-story('the third copy gets small writes together and in time, in a new cluster and in a space', LATER, async (it) => {
+story('the third replica gets small writes batched and in time, in default and in another space', LATER, async (it) => {
   await it.leader()
   const client = clientOf(it)
   const share = await diskWrites(it, async (key) => client.put(key, 'value'))
   assert.ok(share < 0.9, `${share} in default`)
   await client.spaces.create('orders')
-  // Timers of spaces end at common moments, which must not make the last write wait.
+  // The timer grid of spaces must not delay the last write.
   for (let i = 0; i < 5; i++) {
     const ofSpace = await diskWrites(it, async (key) => client.space('orders').put(key, 'value'))
     assert.ok(ofSpace < 0.9, `${ofSpace} in the space`)
@@ -60,7 +60,7 @@ story('the third copy gets small writes together and in time, in a new cluster a
   client.close()
 })
 
-story('without a delay all copies get each write at once', { server: { spareCopyDelayMs: 0 } }, async (it) => {
+story('with a delay of 0 all replicas get each write at once', { server: { spareCopyDelayMs: 0 } }, async (it) => {
   await it.leader()
   const client = clientOf(it)
   const share = await diskWrites(it, async (key) => client.put(key, 'value'))
@@ -69,7 +69,7 @@ story('without a delay all copies get each write at once', { server: { spareCopy
 })
 
 story(
-  'the only copy in another zone gets each write at once, also if it is the slowest',
+  'the only replica in another zone gets each write at once, even if it is the slowest',
   { ...LATER, servers: 1 },
   async (it) => {
     await it.leader()
@@ -92,25 +92,21 @@ story(
   },
 )
 
-story(
-  'clients of a follower do not wait for entries that are held back',
-  { server: { spareCopyDelayMs: 100 } },
-  async (it) => {
-    const leader = await it.leader()
-    const writer = clientOf(it, [leader.address])
-    for (const follower of await it.followers()) {
-      const client = clientOf(it, [follower.address])
-      await client.get('key')
+story('lazy replication does not delay a follower’s clients', { server: { spareCopyDelayMs: 100 } }, async (it) => {
+  const leader = await it.leader()
+  const writer = clientOf(it, [leader.address])
+  for (const follower of await it.followers()) {
+    const client = clientOf(it, [follower.address])
+    await client.get('key')
+    await it.simulation.sleep(2_000)
+    for (const call of [async () => client.get('key'), async () => client.put('own', 'value')]) {
+      for (let i = 0; i < 10; i++) await writer.put('key', 'value')
+      const beganMs = it.simulation.nowMs
+      await call()
+      assert.ok(it.simulation.nowMs - beganMs < 2 * WAY_MS, `it took ${it.simulation.nowMs - beganMs} ms`)
       await it.simulation.sleep(2_000)
-      for (const call of [async () => client.get('key'), async () => client.put('own', 'value')]) {
-        for (let i = 0; i < 10; i++) await writer.put('key', 'value')
-        const beganMs = it.simulation.nowMs
-        await call()
-        assert.ok(it.simulation.nowMs - beganMs < 2 * WAY_MS, `it took ${it.simulation.nowMs - beganMs} ms`)
-        await it.simulation.sleep(2_000)
-      }
-      client.close()
     }
-    writer.close()
-  },
-)
+    client.close()
+  }
+  writer.close()
+})

@@ -9,15 +9,15 @@ const READY: Reader = { client: {}, cancelled: false, hasRoom: () => true }
 
 type Scene = {
   readonly readsOf: ReturnType<typeof createValueReads>
-  /** A copy for which a page takes 4 ms and a value 1 ms. While `holds` is true it answers later, all at once. */
+  /** A fake replica: 4 ms per page, 1 ms per value. While `holds` is true, it defers its responses. */
   readonly copy: Parameters<ReturnType<typeof createValueReads>>[0] & { holds: boolean; release: () => void }
   /** Runs one turn, and returns how long it took. */
   readonly turn: () => number
-  /** How much was read. */
+  /** The number of reads executed. */
   readonly readCount: () => number
 }
 
-/** The clock moves only while something is read. */
+/** The fake clock advances only during reads. */
 function scene(): Scene {
   let nowMs = 0
   let reads = 0
@@ -58,7 +58,7 @@ function scene(): Scene {
   }
 }
 
-test('pages that are asked for at once are read in many turns, and single values do not wait for them', () => {
+test('concurrent page reads span many turns, and single values do not wait for them', () => {
   const { copy, readsOf, turn } = scene()
   const reads = readsOf(copy)
   const order: string[] = []
@@ -70,7 +70,7 @@ test('pages that are asked for at once are read in many turns, and single values
   assert.ok(order.lastIndexOf('value') < 6, order.slice(0, 10).join())
 })
 
-test('pages get on while single values are asked for without end', () => {
+test('a stream of single-value reads does not starve pages', () => {
   const { copy, readsOf, turn } = scene()
   const reads = readsOf(copy)
   const again = (): void => reads.read(utf8('a'), READY, again)
@@ -92,7 +92,7 @@ test('a client that asks for many pages does not keep others waiting', () => {
   assert.equal(order.lastIndexOf('one'), 3)
 })
 
-test('nothing is read for clients that have gone, or until they have taken their answers', () => {
+test('reads are skipped for cancelled calls, and deferred while responses are unread', () => {
   const { copy, readsOf, turn, readCount } = scene()
   const reads = readsOf(copy)
   const waiting: (() => void)[] = []
@@ -109,7 +109,7 @@ test('nothing is read for clients that have gone, or until they have taken their
   assert.deepEqual([readCount(), answers], [3, 3])
 })
 
-test('reads that wait for a copy do not all come in one turn afterwards, and other copies go on', () => {
+test('reads queued on a blocked replica resume over several turns, and others continue', () => {
   const { copy, readsOf, turn, readCount } = scene()
   const other = scene()
   const reads = readsOf(copy)
@@ -126,7 +126,7 @@ test('reads that wait for a copy do not all come in one turn afterwards, and oth
   assert.equal(answers, 41)
 })
 
-test('more reads than a server keeps are refused, and there is room again later', () => {
+test('reads beyond the queue limit are rejected until it drains', () => {
   const { copy, readsOf, turn } = scene()
   const reads = readsOf(copy)
   const answers: string[] = []

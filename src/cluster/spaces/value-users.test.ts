@@ -1,7 +1,4 @@
-/**
- * Users of available spaces in a cluster of whole servers: what the catalogue lets them do, also at a server that is
- * cut off.
- */
+/** Permissions on available spaces in a simulated cluster, also on a partitioned server. */
 import assert from 'node:assert/strict'
 import type { AvailableSpace, Client, ClientOptions } from '../../client/index.ts'
 import { connectClient } from '../../client/index.ts'
@@ -21,7 +18,7 @@ function open({ simulation, cluster }: Story, auth?: ClientOptions['auth'], serv
 
 const cartsOf = (client: Client): AvailableSpace => client.space('carts', { kind: 'available' })
 
-/** What somebody may do at a server: to write, to read, to watch, and to see how far the copies are apart. */
+/** Tries a write, a read, a watch and a lag query as this user, and returns the result codes. */
 async function tried(it: Story, auth: ClientOptions['auth'], server: SimServer): Promise<string> {
   const client = open(it, auth, [server])
   const carts = cartsOf(client)
@@ -36,7 +33,7 @@ async function tried(it: Story, auth: ClientOptions['auth'], server: SimServer):
 }
 const SHORT: Readonly<Record<string, string>> = { 'permission-denied': 'no', 'authentication-failed': 'who?' }
 
-/** Makes the space, on two of the servers, and the users, none of whom but root has any role. */
+/** Creates the space and the users. Only root has a role. */
 async function enable(it: Story, copies: number): Promise<Client> {
   await it.leader()
   const client = open(it)
@@ -47,7 +44,7 @@ async function enable(it: Story, copies: number): Promise<Client> {
   return open(it, ROOT)
 }
 
-/** Waits until each server has applied what the leader has, so that all judge alike. */
+/** Waits until all servers have caught up with the leader, so that they authorize alike. */
 async function settled(it: Story): Promise<void> {
   await it.until('all servers have applied the same', () => {
     const applied = it.cluster.servers.map(({ running }) => running?.status().appliedIndex)
@@ -55,47 +52,51 @@ async function settled(it: Story): Promise<void> {
   })
 }
 
-story('users do in an available space what root lets them do, through any server', { servers: 4 }, async (it) => {
-  const root = await enable(it, 2)
-  const { spaces, users } = root
-  const expect = async (auth: ClientOptions['auth'], codes: string): Promise<void> => {
-    await settled(it)
-    for (const server of it.cluster.servers)
-      assert.equal(await tried(it, auth, server), codes, `${auth?.username ?? 'nobody'} at ${server.name}`)
-  }
-  await expect(undefined, 'who? who? who? who?')
-  await expect(ROOT, 'ok ok ok ok')
-  await expect(ANN, 'no no no no')
-  await spaces.allow('carts', 'ann', 'read')
-  await expect(ANN, 'no ok ok ok')
-  await spaces.allow('carts', 'ann', 'write')
-  await expect(ANN, 'ok no no ok')
-  await spaces.allow('carts', 'ann', 'readwrite')
-  await spaces.allow('carts', 'bob', 'read')
-  await expect(ANN, 'ok ok ok ok')
-  assert.deepEqual(await spaces.users('carts'), [
-    { name: 'ann', right: 'readwrite' },
-    { name: 'bob', right: 'read' },
-  ])
-  // A role of `default` is about the keys of `default`.
-  await users.grant('bob', 'root')
-  await expect(BOB, 'ok ok ok ok')
-  await users.revoke('bob', 'root')
-  await expect(BOB, 'no ok ok ok')
+story(
+  'users have the permissions that root grants on an available space, through any server',
+  { servers: 4 },
+  async (it) => {
+    const root = await enable(it, 2)
+    const { spaces, users } = root
+    const expect = async (auth: ClientOptions['auth'], codes: string): Promise<void> => {
+      await settled(it)
+      for (const server of it.cluster.servers)
+        assert.equal(await tried(it, auth, server), codes, `${auth?.username ?? 'nobody'} at ${server.name}`)
+    }
+    await expect(undefined, 'who? who? who? who?')
+    await expect(ROOT, 'ok ok ok ok')
+    await expect(ANN, 'no no no no')
+    await spaces.allow('carts', 'ann', 'read')
+    await expect(ANN, 'no ok ok ok')
+    await spaces.allow('carts', 'ann', 'write')
+    await expect(ANN, 'ok no no ok')
+    await spaces.allow('carts', 'ann', 'readwrite')
+    await spaces.allow('carts', 'bob', 'read')
+    await expect(ANN, 'ok ok ok ok')
+    assert.deepEqual(await spaces.users('carts'), [
+      { name: 'ann', right: 'readwrite' },
+      { name: 'bob', right: 'read' },
+    ])
+    // Roles in `default` apply only to its own keys.
+    await users.grant('bob', 'root')
+    await expect(BOB, 'ok ok ok ok')
+    await users.revoke('bob', 'root')
+    await expect(BOB, 'no ok ok ok')
 
-  await spaces.disallow('carts', 'ann')
-  await expect(ANN, 'no no no no')
-  // Somebody else who gets the name of a deleted user gets no right with it.
-  await users.delete('bob')
-  await expect(BOB, 'who? who? who? who?')
-  await users.add('bob', BOB.password)
-  await expect(BOB, 'no no no no')
-  assert.deepEqual(await spaces.users('carts'), [])
-  await users.disable()
-  await expect(undefined, 'ok ok ok ok')
-})
+    await spaces.disallow('carts', 'ann')
+    await expect(ANN, 'no no no no')
+    // A recreated user does not inherit the deleted user's permissions.
+    await users.delete('bob')
+    await expect(BOB, 'who? who? who? who?')
+    await users.add('bob', BOB.password)
+    await expect(BOB, 'no no no no')
+    assert.deepEqual(await spaces.users('carts'), [])
+    await users.disable()
+    await expect(undefined, 'ok ok ok ok')
+  },
+)
 
-story('only root says who may use a space, and only for users and available spaces that there are', {}, async (it) => {
+story('only root grants permissions, and only for existing users and available spaces', {}, async (it) => {
   const { spaces, users } = await enable(it, 3)
   await spaces.create('orders')
   const refused: readonly (readonly [() => Promise<unknown>, string])[] = [
@@ -118,7 +119,7 @@ story('only root says who may use a space, and only for users and available spac
   await users.disable()
 })
 
-story('a watch ends when its user may not read any more, and outlives the login', {}, async (it) => {
+story('a watch outlives its auth token, but closes when read permission is revoked', {}, async (it) => {
   const root = await enable(it, 3)
   await root.spaces.allow('carts', 'ann', 'read')
   await root.spaces.allow('carts', 'bob', 'read')
@@ -126,7 +127,7 @@ story('a watch ends when its user may not read any more, and outlives the login'
   const [ofAnn, ofBob] = [ANN, BOB].map((auth) => cartsOf(open(it, auth)).watch()[Symbol.asyncIterator]())
   const next = async (watch: typeof ofAnn): Promise<unknown> => (await watch?.next())?.value
   const first = [next(ofAnn), next(ofBob)]
-  // Longer than a login lasts that is not used.
+  // Longer than an auth token's idle timeout.
   await it.simulation.sleep(400_000)
   await cartsOf(root).counter('views').add(1)
   const change = { type: 'counter', name: 'views', value: 1 }
@@ -140,7 +141,7 @@ story('a watch ends when its user may not read any more, and outlives the login'
   await root.users.disable()
 })
 
-story('a server that is cut off knows its users, and hears of changes once it is back', {}, async (it) => {
+story('a partitioned server uses its last known users, and catches up after the heal', {}, async (it) => {
   const root = await enable(it, 3)
   for (const name of ['ann', 'bob']) await root.spaces.allow('carts', name, 'readwrite')
   await settled(it)
@@ -152,14 +153,14 @@ story('a server that is cut off knows its users, and hears of changes once it is
   await among.users.delete('bob')
   assert.equal(await tried(it, ANN, others[0] as SimServer), 'who? who? who? who?')
 
-  // It also runs again without having heard from anybody.
+  // It also works after a restart during the partition.
   alone.crash()
   alone.start()
   await it.until('it runs', () => alone.running !== undefined)
   const kept = cartsOf(open(it, ANN, [alone]))
   assert.equal(await codeOf(kept.counter('views').add(1)), 'ok')
   assert.equal(await tried(it, BOB, alone), 'ok ok ok ok')
-  // Another server may know this password, so the client is to ask there.
+  // Another server may know a newer password, so the error must be retryable.
   for (const password of ['wrong', 'new']) {
     const carts = cartsOf(open(it, { username: 'ann', password }, [alone]))
     assert.equal(await codeOf(carts.counter('views').add(1)), 'no-leader')

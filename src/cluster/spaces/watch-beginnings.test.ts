@@ -1,6 +1,4 @@
-/**
- * A watch that begins with the next change tells nothing that its client has written before, in spaces of every kind.
- */
+/** A watch from now on never delivers its client's earlier writes, in any kind of space. */
 import assert from 'node:assert/strict'
 import { clientOf } from './available.testkit.ts'
 import type { Story } from '../member/scenario.testkit.ts'
@@ -8,15 +6,15 @@ import { story } from '../member/scenario.testkit.ts'
 
 const ROUNDS = 40
 
-/** What the different clients and spaces have in common. */
+/** A common interface over the kinds of space. */
 type Watched = {
   readonly put: (key: string, value: string) => Promise<unknown>
   readonly watch: () => AsyncIterable<unknown> & { readonly started: Promise<unknown>; close(): void }
-  /** Returns the value in what the watch yields. */
+  /** Extracts the value from a watch event. */
   readonly valueOf: (told: unknown) => string
 }
 
-/** Returns the first thing that each of many watches has told. */
+/** Opens many watches and returns each one's first event. */
 async function firstNews(it: Story, { put, watch, valueOf }: Watched): Promise<readonly string[]> {
   const first: string[] = []
   for (let round = 0; round < ROUNDS; round++) {
@@ -35,7 +33,7 @@ async function firstNews(it: Story, { put, watch, valueOf }: Watched): Promise<r
 type Strong = { readonly events: readonly { readonly kv: { readonly value: Uint8Array } }[] }
 type Wide = { readonly events: readonly { readonly entry: { readonly value: string } }[] }
 
-story('in strong and wide spaces the watch begins after what its client wrote', { servers: 4 }, async (it) => {
+story('in strong and sharded spaces a watch starts after its client’s writes', { servers: 4 }, async (it) => {
   await it.leader()
   const client = clientOf(it)
   await client.spaces.create('orders')
@@ -58,7 +56,7 @@ story('in strong and wide spaces the watch begins after what its client wrote', 
   client.close()
 })
 
-story('in an available space it does so also if another copy tells it, which gets the write later', {}, async (it) => {
+story('in an available space a watch starts after its client’s writes, even on a lagging replica', {}, async (it) => {
   await it.leader()
   const client = clientOf(it)
   await client.spaces.create('carts', { kind: 'available' })
@@ -70,7 +68,7 @@ story('in an available space it does so also if another copy tells it, which get
     const home = it.cluster.servers.find(({ name }) => name === used)
     const far = it.cluster.servers.filter((server) => server !== home)[round % 2]
     assert.ok(home && far)
-    // The far server gets the write from the third one, which takes a quarter of a second.
+    // The far server gets the write via the third one, which takes 250 ms.
     it.simulation.partition(home.name, far.name)
     await it.simulation.sleep(200)
     await theme.put('before', { copies: 2 })

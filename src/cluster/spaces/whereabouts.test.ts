@@ -1,4 +1,4 @@
-/** Calls for spaces follow what servers tell each other, so they are answered while the home group has no majority. */
+/** Calls are routed by peers' announcements, so they succeed while the home group has no quorum. */
 import assert from 'node:assert/strict'
 import { SkeinError, text } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
@@ -13,41 +13,37 @@ function clientOf({ simulation }: Story, servers: readonly SimServer[]): Client 
   return connectClient(simulation.process('operator').world, { endpoints: servers.map(({ address }) => address) })
 }
 
-story(
-  'every server names the leader of a space, also one without a copy, and after another election',
-  SIX,
-  async (it) => {
-    await it.leader()
-    const client = clientOf(it, it.cluster.servers)
-    await client.spaces.create('orders')
-    await client.space('orders').put('a', '1')
-    const leadersSeen = async (): Promise<readonly (string | undefined)[]> =>
-      Promise.all(
-        it.cluster.servers
-          .filter(({ up }) => up)
-          .map(async (server) => {
-            const space = (await clientOf(it, [server]).spaces.list()).find(({ name }) => name === 'orders')
-            return space?.copies.find(({ memberId }) => memberId === space.leader)?.name
-          }),
-      )
-    /** The name that all servers give, which they have soon after an election. */
-    const agreed = async (): Promise<string | undefined> => {
-      const end = it.simulation.nowMs + 2_000
-      for (;;) {
-        const seen = new Set(await leadersSeen())
-        if (seen.size === 1 && !seen.has(undefined)) return Array.from(seen)[0]
-        assert.ok(it.simulation.nowMs < end, `they name ${Array.from(seen).join()}`)
-        await it.simulation.sleep(10)
-      }
+story('every server knows a space’s leader, even without a replica and after a new election', SIX, async (it) => {
+  await it.leader()
+  const client = clientOf(it, it.cluster.servers)
+  await client.spaces.create('orders')
+  await client.space('orders').put('a', '1')
+  const leadersSeen = async (): Promise<readonly (string | undefined)[]> =>
+    Promise.all(
+      it.cluster.servers
+        .filter(({ up }) => up)
+        .map(async (server) => {
+          const space = (await clientOf(it, [server]).spaces.list()).find(({ name }) => name === 'orders')
+          return space?.copies.find(({ memberId }) => memberId === space.leader)?.name
+        }),
+    )
+  /** The leader's name, once all servers agree on it. */
+  const agreed = async (): Promise<string | undefined> => {
+    const end = it.simulation.nowMs + 2_000
+    for (;;) {
+      const seen = new Set(await leadersSeen())
+      if (seen.size === 1 && !seen.has(undefined)) return Array.from(seen)[0]
+      assert.ok(it.simulation.nowMs < end, `they name ${Array.from(seen).join()}`)
+      await it.simulation.sleep(10)
     }
-    const first = await agreed()
-    it.cluster.servers.find(({ name }) => name === first)?.crash()
-    await client.space('orders').put('a', '2')
-    assert.notEqual(await agreed(), first)
-  },
-)
+  }
+  const first = await agreed()
+  it.cluster.servers.find(({ name }) => name === first)?.crash()
+  await client.space('orders').put('a', '2')
+  assert.notEqual(await agreed(), first)
+})
 
-story('a space is read, written and led anew while the home group has no majority', SIX, async (it) => {
+story('a space serves reads and writes and fails over while the home group has no quorum', SIX, async (it) => {
   await it.leader()
   const client = clientOf(it, it.cluster.servers)
   const [absent] = await it.followers()
@@ -60,7 +56,7 @@ story('a space is read, written and led anew while the home group has no majorit
   const holders = it.cluster.servers.filter(isHolder)
   const leader = (await client.spaces.list()).find(({ name }) => name === 'orders')?.leader
   const led = holders.find(({ running }) => running?.memberId === leader)
-  // Three of six servers stay. The one that was absent has never heard of the space from the home group.
+  // Three of six servers remain. The absent one's catalogue has never listed the space.
   for (const server of it.cluster.servers) if (server === led || !isHolder(server)) server.crash()
   absent.start()
   await it.until('it serves', () => absent.running !== undefined)

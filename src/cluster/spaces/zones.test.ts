@@ -1,4 +1,4 @@
-/** Spaces that are led from the zone that somebody asked for: after failures, and between regions. */
+/** Preferred leader zones: after failures, and across regions. */
 import assert from 'node:assert/strict'
 import { SkeinError } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
@@ -10,7 +10,7 @@ import { story } from '../member/scenario.testkit.ts'
 const clientOf = ({ simulation, cluster }: Story, name = 'operator'): Client =>
   connectClient(simulation.process(name).world, { endpoints: cluster.servers.map(({ address }) => address) })
 
-/** Makes the space, and waits until each server that joins has a copy of it. */
+/** Creates the space and waits until each joining server has a replica. */
 async function createOrders({ simulation }: Story, client: Client, copies: number): Promise<void> {
   await client.spaces.create('orders', { copies })
   for (let waited = 0; waited < 300; waited++) {
@@ -21,7 +21,7 @@ async function createOrders({ simulation }: Story, client: Client, copies: numbe
   assert.fail('the copies are not complete within a minute')
 }
 
-/** Waits until one of these servers leads the space, as all that run say. */
+/** Waits until all running servers agree that one of these leads the space. */
 async function untilLedBy(it: Story, client: Client, servers: readonly SimServer[]): Promise<SimServer> {
   for (let waited = 0; waited < 300; waited++) {
     const orders = (await client.spaces.list()).find(({ name }) => name === 'orders')
@@ -42,7 +42,7 @@ const messageOf = async (call: Promise<unknown>): Promise<string> => {
 
 const EU = { servers: 1, server: { zone: 'eu' } } as const
 
-story('leaders return to their zone after each failure there, and move once only', EU, async (it) => {
+story('leadership returns to the preferred zone after each failure, in one transfer', EU, async (it) => {
   await it.leader()
   for (const [name, zone] of Object.entries({ S2: 'eu', S3: 'us', S4: 'us', S5: 'ap' })) it.cluster.join(name, { zone })
   const client = clientOf(it)
@@ -81,7 +81,7 @@ story('leaders return to their zone after each failure there, and move once only
 
 const VIRGINIA = { servers: 1, server: { zone: 'virginia', electionTimeoutMs: 1_000 } } as const
 
-story('writes from the zone that leads are faster by the way to the other one', VIRGINIA, async (it) => {
+story('writes from the leader’s zone save the cross-region round trip', VIRGINIA, async (it) => {
   const places = ['virginia', 'ireland', 'oregon']
   settleOn('regions', it.simulation, ['S1', 'S2', 'S3'], places)
   await it.leader()
@@ -92,13 +92,13 @@ story('writes from the zone that leads are faster by the way to the other one', 
   const writeMs = async (zone: string): Promise<number> => {
     await client.spaces.lead('orders', zone)
     await untilLedBy(it, client, it.cluster.servers.slice(places.indexOf(zone), places.indexOf(zone) + 1))
-    // The first writes find out who leads.
+    // Warm up, so that the client finds the leader.
     for (let i = 0; i < 10; i++) await user.put('key', String(i))
     const fromMs = it.simulation.nowMs
     for (let i = 0; i < 20; i++) await user.put('key', String(i))
     return (it.simulation.nowMs - fromMs) / 20
   }
   const [far, near] = [await writeMs('oregon'), await writeMs('ireland')]
-  // There and back it takes 137 ms from Ireland to Oregon, and from each of them 80 to 90 ms to Virginia.
+  // Round trips: 137 ms between Ireland and Oregon, 80 to 90 ms from either to Virginia.
   assert.ok(near < 110 && far - near > 110, `${near} ms instead of ${far} ms`)
 })

@@ -72,7 +72,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/cluster/member/requests/jobs.test.ts',
-      name: 'a queue works before its cluster is upgraded for good, and after it',
+      name: 'a queue works before and after the upgrade is finished',
     },
   },
 ]

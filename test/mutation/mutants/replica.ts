@@ -33,7 +33,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/cluster/member/groups/snapshots.test.ts',
-      name: 'snapshot: a write that is in it, and that the follower sends again, takes effect once',
+      name: 'snapshot: a write that it contains and the follower resends is applied once',
     },
   },
   {
@@ -122,7 +122,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/cluster/member/groups/snapshots.test.ts',
-      name: 'snapshot: the follower loses power after each disk operation on the way',
+      name: 'snapshot: the follower loses power after each disk operation',
     },
   },
   {

@@ -92,7 +92,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/cluster/member/groups/groups.test.ts',
-      name: 'what is meant for an earlier copy on this server, or comes from one, does not reach the present copy',
+      name: 'messages to or from an earlier replica do not reach the current one',
     },
   },
   {
@@ -107,7 +107,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/cluster/spaces/old-catalogue.test.ts',
-      name: 'the server of a copy that the catalogue does not list is known once the copy has spoken',
+      name: 'an unlisted replica’s server is learned from its first message',
     },
   },
   {
@@ -236,7 +236,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/cluster/spaces/spaces.test.ts',
-      name: 'every server tells how large each space is, and how much is written to it',
+      name: 'every server reports each space’s size and write rate',
     },
   },
   {
@@ -251,7 +251,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/cluster/spaces/value-users.test.ts',
-      name: 'users do in an available space what root lets them do, through any server',
+      name: 'users have the permissions that root grants on an available space, through any server',
     },
   },
   {
@@ -266,7 +266,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/cluster/member/members/levels.test.ts',
-      name: 'a member that is down holds no function up, also if all others have started anew since',
+      name: 'a member that is down blocks no feature, even after all others have restarted',
     },
   },
   {
@@ -281,7 +281,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/cluster/member/members/levels.test.ts',
-      name: 'a function waits for members that have yet to connect, for a bounded time',
+      name: 'a feature waits a bounded time for members that have not connected yet',
     },
   },
   {
@@ -291,7 +291,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
     edits: [{ file: 'src/server/pass-on.ts', text: 'call.fail(open ?? status)', replacement: 'call.fail(status)' }],
     test: {
       file: 'src/cluster/spaces/pass-on.test.ts',
-      name: 'a write that was passed on is not called refused if its answer was lost',
+      name: 'a forwarded write with a lost response is not reported as rejected',
     },
   },
 ]

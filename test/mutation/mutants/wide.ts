@@ -3,7 +3,7 @@ import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const PARTS = {
   file: 'src/cluster/spaces/parts/wide.test.ts',
-  name: 'a part refuses keys that it does not have, whoever asks',
+  name: 'a shard rejects keys outside its range',
 } as const
 
 const CUT = {
@@ -98,7 +98,7 @@ export const WIDE_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/cluster/spaces/parts/cuts.test.ts',
-      name: 'a write that is sent again after a cut gets its first answer',
+      name: 'a write retried after a split gets its original response',
     },
   },
   {
@@ -114,7 +114,7 @@ export const WIDE_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/cluster/member/requests/key-requests.test.ts',
-      name: 'a long read is refused if some of its keys leave the part meanwhile',
+      name: 'a long read fails if a split moves some of its keys',
     },
   },
   {
@@ -154,7 +154,7 @@ export const WIDE_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/cluster/spaces/parts/wide.test.ts',
-      name: 'a transaction works in one folder, also if one part has both',
+      name: 'a transaction is limited to one partition key, even within one shard',
     },
   },
   {
@@ -184,7 +184,7 @@ export const WIDE_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/cluster/spaces/parts/wide-watching.test.ts',
-      name: 'a watch tells the changes of all parts, and goes on from its token',
+      name: 'a watch delivers the changes of all shards, and resumes from its token',
     },
   },
   {
@@ -227,7 +227,7 @@ export const WIDE_MUTANTS: readonly Mutant[] = [
         replacement: 'const isIdle = !isGrowing && sizeBytes < limitBytes',
       },
     ],
-    test: { file: PAUSES, name: 'a large part is cut once, and not again before it has grown' },
+    test: { file: PAUSES, name: 'a large shard is split once, and not again until it has grown' },
   },
   {
     name: 'growth-stops-when-full',
@@ -239,7 +239,7 @@ export const WIDE_MUTANTS: readonly Mutant[] = [
         replacement: 'if (replica.alarms().some(({ alarm }) => alarm > 0)) continue',
       },
     ],
-    test: { file: PAUSES, name: 'a full part is cut, and one whose copies differ waits' },
+    test: { file: PAUSES, name: 'a shard is split under NOSPACE, but not under CORRUPT' },
   },
   {
     name: 'growth-asks-without-pause',
@@ -251,7 +251,7 @@ export const WIDE_MUTANTS: readonly Mutant[] = [
         replacement: 'one.untilMs = nowMs() + 0 * growingPauseMs',
       },
     ],
-    test: { file: PAUSES, name: 'after each refusal the next attempt comes later' },
+    test: { file: PAUSES, name: 'rejected splits are retried with growing backoff' },
   },
   {
     name: 'growth-copies-what-stays',
@@ -291,7 +291,10 @@ export const WIDE_MUTANTS: readonly Mutant[] = [
         replacement: '(led.get(id) ?? 0) >= 0',
       },
     ],
-    test: { file: 'src/cluster/spaces/parts/busy-parts.test.ts', name: 'it is not cut if that helps no server' },
+    test: {
+      file: 'src/cluster/spaces/parts/busy-parts.test.ts',
+      name: 'a hot shard is not split if no server would benefit',
+    },
   },
   {
     name: 'growth-fails-writers',
@@ -299,7 +302,7 @@ export const WIDE_MUTANTS: readonly Mutant[] = [
     edits: [{ file: 'src/client/errors.ts', text: "  'part-full',\n", replacement: '' }],
     test: {
       file: 'src/cluster/spaces/parts/growth.test.ts',
-      name: 'whoever fills a part faster than it is cut waits for the cut',
+      name: 'writes that outpace a split wait for it',
     },
   },
   {
@@ -314,7 +317,7 @@ export const WIDE_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/cluster/spaces/parts/growth.test.ts',
-      name: 'a full folder refuses at once only what makes it larger',
+      name: 'a full partition key rejects only growing writes, and at once',
     },
   },
 ]

@@ -1,4 +1,4 @@
-/** The comparison of replicas: one that was made to differ is found and named, whoever leads; equal ones never are. */
+/** The replica hash check finds and names a diverged replica, whoever leads, and has no false positives. */
 import assert from 'node:assert/strict'
 import { compareBytes, utf8 } from '../../../platform/base/index.ts'
 import { connectClient } from '../../../client/index.ts'
@@ -9,7 +9,7 @@ import { SMALL, story } from '../scenario.testkit.ts'
 const CHECKPOINT = 'data/engine/memory.checkpoint'
 const COMPARED = { server: { ...SMALL, corruptCheckMs: 500 } }
 
-/** Changes one byte of a value in what the server has on its disk, as a fault of its memory or a bug might have. */
+/** Corrupts one byte of a value on the server's disk, as a memory fault or bug might. */
 async function damage(server: SimServer, value: string): Promise<void> {
   server.crash({ keepWrites: true, silent: false })
   server.process.restart()
@@ -60,21 +60,17 @@ for (const who of ['follower', 'leader'] as const) {
   )
 }
 
-story(
-  'replicas that are equal are never said to differ, while they are written to, compacted and restarted',
-  COMPARED,
-  async (it) => {
-    for (let round = 0; round < 5; round++) {
-      const leader = await it.leader()
-      await it.fill(leader, 150)
-      await it.compact(leader)
-      const [one] = await it.followers()
-      one?.crash()
-      await it.fill(leader, 100)
-      one?.start()
-      await it.simulation.sleep(1_200)
-    }
-    assert.ok(it.count('replicas-compared', { compared: 3 }) > 3)
-    assert.equal(it.count('replica-differs'), 0)
-  },
-)
+story('equal replicas never mismatch under writes, compactions and restarts', COMPARED, async (it) => {
+  for (let round = 0; round < 5; round++) {
+    const leader = await it.leader()
+    await it.fill(leader, 150)
+    await it.compact(leader)
+    const [one] = await it.followers()
+    one?.crash()
+    await it.fill(leader, 100)
+    one?.start()
+    await it.simulation.sleep(1_200)
+  }
+  assert.ok(it.count('replicas-compared', { compared: 3 }) > 3)
+  assert.equal(it.count('replica-differs'), 0)
+})

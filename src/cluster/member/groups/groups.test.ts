@@ -1,4 +1,4 @@
-/** Three servers that each host two groups: what happens in one group leaves the other alone. */
+/** Three servers that each host two groups, which must not affect each other. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {
@@ -38,7 +38,7 @@ function wait<T>(simulation: Simulation, start: (done: (result: Result<T>) => vo
   return result.value
 }
 
-/** Frames go straight to the other hosts, a millisecond later. */
+/** Frames are delivered directly, after one millisecond. */
 function startHosts(simulation: Simulation): ReadonlyMap<bigint, Host> {
   const hosts = new Map<bigint, Host>()
   const transports = new Map<bigint, ReturnType<typeof createTransport>>()
@@ -121,7 +121,7 @@ function valueAt(replica: Replica, key: string): string | undefined {
   return pair === undefined ? undefined : text(pair.value)
 }
 
-test('two groups share log, engine and links, and each has its own keys, revisions and leader', () => {
+test('two groups share WAL, engine and connections, but have their own keys, revisions and leader', () => {
   const simulation = createSimulation({ seed: 1 })
   const hosts = startHosts(simulation)
   const [first, second] = [leaderOf(simulation, hosts, FIRST), leaderOf(simulation, hosts, SECOND)]
@@ -139,7 +139,7 @@ test('two groups share log, engine and links, and each has its own keys, revisio
   }
 })
 
-test('a group that closes on one server goes on elsewhere, and the other group does not notice', () => {
+test('a group closed on one server continues elsewhere, without affecting the other group', () => {
   const simulation = createSimulation({ seed: 2 })
   const hosts = startHosts(simulation)
   const [first, second] = [leaderOf(simulation, hosts, FIRST), leaderOf(simulation, hosts, SECOND)]
@@ -155,7 +155,7 @@ test('a group that closes on one server goes on elsewhere, and the other group d
   put(simulation, first, 'a', 'undisturbed')
 })
 
-test('what is meant for an earlier copy on this server, or comes from one, does not reach the present copy', () => {
+test('messages to or from an earlier replica do not reach the current one', () => {
   const simulation = createSimulation({ seed: 3 })
   const [here, there] = MEMBERS as [MemberId, MemberId]
   const host = startHosts(simulation).get(here)

@@ -1,10 +1,10 @@
-/** A follower restarts within a leader's lease. What it has promised must reach the new process through the WAL. */
+/** A follower restarts during a leader lease, which the new process must recover from the WAL. */
 import assert from 'node:assert/strict'
 import { connectClient } from '../../../client/index.ts'
 import type { SimServer } from '../../../lab/index.ts'
 import { type Story, story } from '../scenario.testkit.ts'
 
-/** The leader's election timeout, less the drift of clocks. */
+/** The leader's election timeout minus clock drift. */
 const LEASE_MS = 900
 
 /**

@@ -1,4 +1,3 @@
-/** What a server remembers of its leaders. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { MemberId } from '../../../platform/base/index.ts'
@@ -6,7 +5,7 @@ import { createSimulation } from '../../../lab/index.ts'
 import { yieldMacrotask } from '../../../platform/world/node/index.ts'
 import { createLeaderless } from './leaderless.ts'
 
-test('a leader that is found counts, not the elections of one that is alone, nor a role or a term', () => {
+test('only a newly known leader counts as a change, not failed elections, roles or terms', () => {
   const { world } = createSimulation({ seed: 1, yieldMacrotask }).process('S1')
   const leaders = createLeaderless(world, 1_000)
   const after = (...known: readonly (bigint | undefined)[]): number => {

@@ -1,18 +1,18 @@
-/** Followers that fall behind, and everything that can happen to the state on its way to them. */
+/** Raft snapshot transfer to lagging followers, under faults. */
 import assert from 'node:assert/strict'
 import { SkeinError } from '../../../platform/base/index.ts'
 import { connectClient } from '../../../client/index.ts'
 import type { SimServer } from '../../../lab/index.ts'
 import { SMALL, type Story, story } from '../scenario.testkit.ts'
 
-/** A follower is down until the log no longer reaches back to where it stands; it comes back at the end of this. */
+/** Keeps a follower down until the leader has compacted the entries it needs. */
 async function fallBehind(it: Story, sizeBytes = 200): Promise<{ leader: SimServer; behind: SimServer }> {
   const [behind] = (await it.followers()) as [SimServer]
   behind.crash()
   const leader = await it.leader()
   for (let i = 0; i < 4; i++) {
     await it.fill(leader, 100, sizeBytes)
-    // Long enough for a checkpoint, after which the log is cut.
+    // Wait for a checkpoint, after which the log is compacted.
     await it.simulation.sleep(400)
   }
   return { leader, behind }
@@ -41,11 +41,11 @@ story('a follower that is far behind gets a snapshot, once', {}, async (it) => {
   assert.equal(it.count('snapshot-sent', { success: true }), 1)
 })
 
-story('snapshot: a write that is in it, and that the follower sends again, takes effect once', {}, async (it) => {
+story('snapshot: a write that it contains and the follower resends is applied once', {}, async (it) => {
   const [behind] = (await it.followers()) as [SimServer]
   const leader = await it.leader()
   const others = it.cluster.servers.filter((server) => server !== behind)
-  // It is heard and hears nobody: what it passes on is agreed, and it does not learn of that.
+  // One-way partition: the follower's forwarded write commits, but it never learns that.
   for (const { name } of others) it.simulation.partition(name, behind.name, { oneWay: true })
   const { world } = it.simulation.process('stranded')
   const client = connectClient(world, { endpoints: [behind.address], timeoutMs: 20_000, resendWrites: false })
@@ -54,7 +54,7 @@ story('snapshot: a write that is in it, and that the follower sends again, takes
     (error: unknown) => (error instanceof SkeinError ? error.code : 'failed'),
   )
   await it.simulation.sleep(50)
-  // Nothing that is under way arrives later: it must take the state.
+  // Reset the connections, so that no in-flight entries arrive and it needs a snapshot.
   for (const { name } of others) it.simulation.partition(behind.name, name, { mode: 'reset' })
   for (let i = 0; i < 6; i++) {
     await it.fill(leader, 100)
@@ -66,13 +66,13 @@ story('snapshot: a write that is in it, and that the follower sends again, takes
   assert.equal(early?.version, 1)
   for (const { name } of others) it.simulation.heal(name, behind.name)
   await caughtUp(it, behind)
-  // Its first attempt was agreed, but the answer was not in the state.
+  // The first attempt committed, but its result is not in the snapshot.
   assert.equal(await answer, 'outcome-unknown')
   assert.equal(it.count('snapshot-sent', { success: true }), 1)
   client.close()
 })
 
-story('snapshot: backups that are taken slowly leave room for a follower', {}, async (it) => {
+story('snapshot: slow backups leave an engine snapshot for a follower', {}, async (it) => {
   const { leader, behind } = await fallBehind(it, 6_000)
   const link = it.simulation.link(leader.name, 'client')
   const { profile } = link
@@ -96,11 +96,11 @@ story('snapshot: backups that are taken slowly leave room for a follower', {}, a
   link.profile = profile
   for (const client of clients) client.close()
   await Promise.all(backups)
-  // What is on its way still arrives slowly.
+  // Data already in flight still arrives at the slow rate.
   await it.simulation.sleep(20_000)
 })
 
-story('snapshot: the log waits for a follower that catches up while others write on', {}, async (it) => {
+story('snapshot: the log is retained for a follower that catches up under write load', {}, async (it) => {
   const { leader, behind } = await fallBehind(it)
   const slow = { ...it.simulation.link(leader.name, behind.name).profile, bytesPerMs: 130 }
   it.simulation.link(leader.name, behind.name).profile = slow
@@ -141,23 +141,19 @@ story('snapshot: the sender loses leadership in the middle, and stops', { server
   await it.until('the stream ended', () => it.count('snapshot-sent', { why: 'leadership lost' }) === 1)
 })
 
-story(
-  'snapshot: it arrives at last over a link that takes longer for it than a stream may stand still',
-  {},
-  async (it) => {
-    const { leader, behind } = await fallBehind(it, 2_000)
-    const link = it.simulation.link(leader.name, behind.name)
-    const { profile } = link
-    link.profile = { ...profile, bytesPerMs: 150 }
-    behind.start()
-    await caughtUp(it, behind)
-    assert.equal(it.count('snapshot-begins'), 1)
-    assert.equal(it.count('snapshot-sent', { success: true }), 1)
-    link.profile = profile
-  },
-)
+story('snapshot: a slow transfer completes although it outlasts the stall timeout', {}, async (it) => {
+  const { leader, behind } = await fallBehind(it, 2_000)
+  const link = it.simulation.link(leader.name, behind.name)
+  const { profile } = link
+  link.profile = { ...profile, bytesPerMs: 150 }
+  behind.start()
+  await caughtUp(it, behind)
+  assert.equal(it.count('snapshot-begins'), 1)
+  assert.equal(it.count('snapshot-sent', { success: true }), 1)
+  link.profile = profile
+})
 
-story('snapshot: the connection is lost in the middle, again and again', {}, async (it) => {
+story('snapshot: the connection is lost repeatedly mid-transfer', {}, async (it) => {
   const { leader, behind } = await fallBehind(it, 2_000)
   let losses = 0
   it.onLog(({ event }) => {
@@ -171,15 +167,15 @@ story('snapshot: the connection is lost in the middle, again and again', {}, asy
   assert.ok(it.count('snapshot-sent', { success: false }) >= 4)
 })
 
-story('snapshot: the follower loses power after each disk operation on the way', {}, async (it) => {
+story('snapshot: the follower loses power after each disk operation', {}, async (it) => {
   const { behind } = await fallBehind(it)
   let begun = false
   let operations = 0
   it.onLog(({ process, event }) => {
     if (process === behind.name && event === 'snapshot-begins') begun = true
   })
-  // One operation later every second time, until a life has seen the whole of it. What outlives a loss of power is
-  // chance, so at each operation the process is also killed, which keeps all that was written before.
+  // Crash at each successive disk operation until the install completes. Each point is tried twice: as a power loss,
+  // and as a process kill, which keeps all earlier writes.
   for (let life = 2; ; life++) {
     const after = life >> 1
     const crash = (): void => behind.crash({ silent: false, keepWrites: life % 2 === 1 })
@@ -198,7 +194,7 @@ story('snapshot: the follower loses power after each disk operation on the way',
       return
     }
     assert.ok(after < 40, 'a snapshot takes only so many operations of the disk')
-    // Some crashes kept the new state, some did not: it must need the next one in any case.
+    // Only some crashes kept the new state, so force another snapshot either way.
     for (let i = 0; i < 3; i++) {
       await it.fill(it.cluster.leader() as SimServer, 100)
       await it.simulation.sleep(400)
@@ -212,17 +208,17 @@ function isThere(it: Story, server: SimServer): boolean {
   return status !== undefined && leader !== undefined && status.revision === leader.revision
 }
 
-story('snapshot: while it is swapped in, reads see the old state or the new one, nothing between', {}, async (it) => {
+story('snapshot: reads during installation see the old or the new state, never a mix', {}, async (it) => {
   const [behind] = (await it.followers()) as [SimServer]
   const leader = await it.leader()
   assert.equal(await it.put(leader, 'steady', '0'), 'ok')
-  // So that its engine has it: else it would be seen to begin with nothing.
+  // Wait for a checkpoint, or the follower would restart with an empty state.
   await it.simulation.sleep(500)
   behind.crash()
   for (let i = 1; i <= 400; i++) assert.equal(await it.put(leader, 'steady', `${i}`), 'ok')
   await it.compact(leader)
   await it.simulation.sleep(800)
-  // Long enough to look at it while it goes on.
+  // Slow the disk, so that reads overlap the installation.
   const { profile } = behind.process.disk
   behind.process.disk.profile = { ...profile, syncMinMs: 100, syncMaxMs: 200 }
   behind.start()
@@ -264,7 +260,7 @@ story('snapshot: its sender stops gracefully in the middle', {}, async (it) => {
 })
 
 story(
-  'the log stays small where few large entries fill it, though a follower is slow',
+  'large entries do not grow the log without bound when a follower is slow',
   { server: { tuning: { ...SMALL.tuning, keepEntries: 1_000, maxHeldLogBytes: 1_000_000 } } },
   async (it) => {
     const leader = await it.leader()
@@ -278,7 +274,7 @@ story(
       await it.simulation.sleep(350)
       largest = Math.max(largest, sizeOfLog(leader))
     }
-    // What it may keep, a segment, and what comes between two checkpoints: far from the 15 MB that were written.
+    // Bound: retained bytes, one segment and one checkpoint interval, far below the 15 MB written.
     assert.ok(largest < 4_000_000, `${largest} bytes`)
     link.profile = profile
     await caughtUp(it, slow)

@@ -1,9 +1,9 @@
-/** Graceful ends: of one, of all, in the middle of things. */
+/** Graceful shutdown of one or all servers, also under load. */
 import assert from 'node:assert/strict'
 import { LAN, type SimServer } from '../../../lab/index.ts'
 import { story } from '../scenario.testkit.ts'
 
-/** The promise of the supervisor, less what processes need to end. */
+/** The supervisor's stop deadline, minus the time that processes need to exit. */
 const ALL_STOP_MS = 1_500
 
 for (const servers of [3, 5, 7]) {
@@ -20,16 +20,16 @@ for (const servers of [3, 5, 7]) {
   })
 }
 
-story('whenever the leader is stopped it hands over, also when it has just counted its followers', {}, async (it) => {
+story('a stopping leader always transfers leadership, even right after a quorum check', {}, async (it) => {
   const ROUNDS = 16
   const { servers } = it.cluster
-  // A beat is answered shortly before the next one: for as long nobody has been heard since the quorum was counted.
+  // Delay heartbeat responses, so that no follower counts as active for a while after each quorum check.
   for (const { name: from } of servers)
     for (const { name: to } of servers)
       if (from !== to) it.simulation.link(from, to).profile = { ...LAN, minMs: 45, typicalMs: 45.1 }
   for (let round = 0; round < ROUNDS; round++) {
     const leader = await it.leader()
-    // The followers must know of each other that they are back.
+    // Wait until the followers have reconnected to each other.
     await it.simulation.sleep(1_000 + round * 70)
     leader.stop()
     await it.until('it ended', () => !leader.up)
@@ -65,7 +65,7 @@ story('all are stopped one after another, 100 ms apart', { servers: 5 }, async (
   assert.ok(it.simulation.nowMs - asked < 500 + ALL_STOP_MS)
 })
 
-story('a stop that is asked for twice, and once more when it is over, is told each time', {}, async (it) => {
+story('every call of stop completes, also a repeated one and one after shutdown', {}, async (it) => {
   const [one] = (await it.followers()) as [SimServer]
   const { running } = one
   assert.ok(running !== undefined)
@@ -78,7 +78,7 @@ story('a stop that is asked for twice, and once more when it is over, is told ea
   one.crash({ keepWrites: true, silent: false })
 })
 
-story('writes that are open when the leader stops are answered, and none is unknown', {}, async (it) => {
+story('writes in flight when the leader stops all get a definite outcome', {}, async (it) => {
   const leader = await it.leader()
   const [other] = (await it.followers()) as [SimServer]
   const open = Array.from({ length: 50 }, (_, i) => it.put(other, `k${i}`, 'v'))
@@ -90,7 +90,7 @@ story('writes that are open when the leader stops are answered, and none is unkn
   )
 })
 
-story('a server that starts while all others stop does not hold anybody up', {}, async (it) => {
+story('a server that starts while all others stop does not delay them', {}, async (it) => {
   const [late, other] = (await it.followers()) as [SimServer, SimServer]
   const leader = await it.leader()
   late.crash({ silent: false })

@@ -10,7 +10,7 @@ import { createTransport, type ServerTransport } from './transport.ts'
 const [SELF, PEER] = [memberId(1n), memberId(2n)]
 const GROUP = groupId(1)
 
-/** A transport whose frames are kept instead of sent; `turn` runs code as one turn. */
+/** A transport that records frames instead of sending them. `turn` runs code as one turn. */
 function rig(): { transport: ServerTransport; sent: Uint8Array[]; turn: (code: () => void) => void } {
   const simulation = createSimulation({ seed: 1 })
   const { world } = simulation.process('s')
@@ -52,7 +52,7 @@ function append(index: number, sizeBytes: number): RaftMessage {
   }
 }
 
-/** The indexes that arrive, frame by frame. */
+/** The entry indexes received, per frame. */
 function arriving(transport: ServerTransport, sent: readonly Uint8Array[]): number[][] {
   return sent.map((bytes) => {
     const frame = transport.decode(SELF, bytes)
@@ -61,7 +61,7 @@ function arriving(transport: ServerTransport, sent: readonly Uint8Array[]): numb
   })
 }
 
-test('the Raft messages of a turn to one peer leave as one frame', () => {
+test('a turn’s Raft messages to one peer are sent as one frame', () => {
   const { transport, sent, turn } = rig()
   turn(() => {
     for (let index = 1; index <= 100; index++) transport.of(GROUP).sendRaft(PEER, append(index, 100))
@@ -69,7 +69,7 @@ test('the Raft messages of a turn to one peer leave as one frame', () => {
   assert.deepEqual(arriving(transport, sent), [Array.from({ length: 100 }, (_, i) => i + 1)])
 })
 
-test('full appends of one turn, as many as may be in flight, leave in frames that links accepts, in order', () => {
+test('a full window of appends is split, in order, into frames within the size limit', () => {
   const { transport, sent, turn } = rig()
   const count = LIMITS.raft.maxInflightBytes / LIMITS.raft.maxAppendBytes + 1
   turn(() => {

@@ -1,4 +1,4 @@
-/** A follower passes a write on again if it cannot know that the leader has it. */
+/** A follower forwards a write again if it cannot tell whether the leader got it. */
 import assert from 'node:assert/strict'
 import { connectClient } from '../../../client/index.ts'
 import type { SimServer } from '../../../lab/index.ts'
@@ -8,7 +8,7 @@ story('a write that reaches the log twice takes effect once', {}, async (it) => 
   const [follower] = (await it.followers()) as [SimServer]
   const leader = await it.leader()
   const { world } = it.simulation.process('writer')
-  // Without a session only the servers can know the write again.
+  // Without a client session, only the servers can deduplicate the write.
   const client = connectClient(world, { endpoints: [follower.address], resendWrites: false })
   await client.put('before', 'x')
   const entries = (): number => leader.running?.status().lastIndex ?? 0

@@ -1,4 +1,4 @@
-/** What the members of a cluster know of a server that has moved to another address. */
+/** How members learn a server's new address. */
 import assert from 'node:assert/strict'
 import { connectClient } from '../../../client/index.ts'
 import type { SimServer } from '../../../lab/index.ts'
@@ -12,12 +12,12 @@ async function urlsOf({ simulation }: Story, { name }: SimServer, asked: SimServ
   return members.find((member) => member.name === name)?.peerUrls ?? []
 }
 
-story('a server that restarts before it could tell its new address tells it later', {}, async (it) => {
+story('a server that restarts before publishing its new address publishes it later', {}, async (it) => {
   await it.leader()
   const [moving, ...others] = it.cluster.servers as [SimServer, SimServer, SimServer]
   for (const server of it.cluster.servers) server.crash()
   moving.member?.move()
-  // Alone it reaches nobody.
+  // With its peers down, it cannot publish the address.
   for (let times = 0; times < 2; times++) {
     moving.start()
     await it.until('it runs', () => moving.running !== undefined)
@@ -30,7 +30,7 @@ story('a server that restarts before it could tell its new address tells it late
   for (const server of it.cluster.servers)
     assert.deepEqual(await urlsOf(it, moving, server), [`http://${moving.address}`], server.name)
 
-  // An address that an operator chooses since stays, also over restarts.
+  // An address set later by an operator survives restarts.
   const client = connectClient(it.simulation.process('operator').world, { endpoints: [moving.address] })
   const [chosen, id] = [`http://${moving.name}.example:2380`, moving.running?.memberId ?? 0n]
   await client.memberUpdate({ id, peerUrls: [chosen, `http://${moving.address}`] })
@@ -42,11 +42,11 @@ story('a server that restarts before it could tell its new address tells it late
   assert.ok((await urlsOf(it, moving, others[0])).includes(chosen))
 })
 
-story('a server that moves there and back is listed where it is', {}, async (it) => {
+story('a server that moves away and back is listed at its current address', {}, async (it) => {
   await it.leader()
   const [moving] = it.cluster.servers as [SimServer]
   const first = moving.address
-  // Each life ends at another moment: before the address is told, while it is told, or after that.
+  // Each incarnation crashes at a different point: before, during or after publishing.
   for (let lifeMs = 0; lifeMs <= 400; lifeMs += 25) {
     moving.crash()
     moving.member?.move()

@@ -1,4 +1,4 @@
-/** Who a server is: what it keeps, what it refuses to be, and what it may no longer do without its disk. */
+/** Server identity: persistence, mismatched directories, and lost disks. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { KNOWN_LEVEL, type Result, text, utf8 } from '../../../platform/base/index.ts'
@@ -54,7 +54,7 @@ function codeOf(result: Result<unknown>): string {
   return result.ok ? 'ok' : result.error.code
 }
 
-test('the first start draws an instance; later ones keep it, and are numbered', () => {
+test('the instance id is generated once, and the incarnation increases at each start', () => {
   const { open } = rig()
   const first = open()
   const second = open()
@@ -63,17 +63,17 @@ test('the first start draws an instance; later ones keep it, and are numbered', 
   assert.deepEqual([first.value.incarnation, second.value.incarnation], [1n, 2n])
 })
 
-test('a directory of another server, or of another cluster, is not taken', () => {
+test('a directory of another server or cluster is rejected', () => {
   const { open } = rig()
   open()
   assert.equal(codeOf(open({ ...EXPECTED, name: 'S2' })), 'data-mismatch')
   assert.equal(codeOf(open({ ...EXPECTED, token: 'another' })), 'data-mismatch')
   assert.equal(codeOf(open()), 'ok')
-  // Who joined knows no token.
+  // A server that joined has no cluster token.
   assert.equal(codeOf(open({ ...EXPECTED, token: undefined })), 'ok')
 })
 
-test('an identity of a later version is left alone', () => {
+test('an identity file from a newer version is left untouched', () => {
   const { open, read, write } = rig()
   open()
   write(read().replace('"format": 2', '"format": 4'))
@@ -81,7 +81,7 @@ test('an identity of a later version is left alone', () => {
   assert.match(read(), /"format": 4/)
 })
 
-test('versions that know no levels refuse the directory only once the cluster has one', () => {
+test('pre-feature-level versions reject the directory only once the level is raised', () => {
   const { open, read, save } = rig()
   const first = open()
   assert.ok(first.ok)
@@ -95,7 +95,7 @@ test('versions that know no levels refuse the directory only once the cluster ha
   assert.equal(codeOf(open()), 'data-newer')
 })
 
-test('whatever is cut off or changed in the file is found out, and nothing is made in its place', () => {
+test('a truncated or modified identity file is detected and not replaced', () => {
   const { world, open, read, write } = rig()
   const first = open()
   assert.ok(first.ok)
@@ -119,7 +119,7 @@ test('whatever is cut off or changed in the file is found out, and nothing is ma
   assert.equal(codeOf(open()), 'ok')
 })
 
-test('a server tells in its log and to its host whom the lock of its directory cannot keep out', () => {
+test('a weak directory lock is logged and reported as a warning', () => {
   const simulation = createSimulation({ seed: 1 })
   const { world } = simulation.process('S1')
   const weakness = 'd is on a network file system'
@@ -190,7 +190,7 @@ async function wipe(it: Story, server: SimServer, directory = 'data'): Promise<v
 }
 
 story(
-  'a server without its disk is refused: it does not vote, and is told what to do',
+  'a server with a wiped disk is rejected, does not vote, and gets recovery advice',
   { problems: /wrong-instance|raft promises: .* starts with/ },
   async (it) => {
     const leader = await it.leader()
@@ -208,7 +208,7 @@ story(
     const written = leader.running?.status().appliedIndex ?? 0
     await it.until('the other has applied it', () => (other.running?.status().appliedIndex ?? 0) >= written)
     leader.crash({ silent: false })
-    // It would be a majority with the wiped one, which has forgotten what it promised.
+    // The survivor must not form a quorum with the wiped server, which has lost its votes and log.
     await it.simulation.sleep(10_000)
     assert.equal(it.cluster.leader(), undefined)
     assert.equal(await it.put(other, 'refused', 'b'), 'no-leader')
@@ -217,14 +217,14 @@ story(
     await it.until('two are enough again', () => it.cluster.leader() !== undefined)
     await it.until('both know', () => other.running?.status().leader !== undefined)
     assert.equal(await it.get(other, 'two are enough'), 'a')
-    // It began the cluster with others: it does no harm, and goes on telling what to do.
+    // A wiped server of a multi-member bootstrap is harmless, so it keeps running and reporting the remedy.
     assert.ok(wiped.running !== undefined)
     assert.equal(wiped.running.status().leader, undefined)
   },
 )
 
 story(
-  'a server whose log is gone does not start again, and says so',
+  'a server whose WAL is missing fails to start and says why',
   { problems: /does not start: log-damaged/ },
   async (it) => {
     const leader = await it.leader()
@@ -239,7 +239,7 @@ story(
   },
 )
 
-story('a server whose storage engine is gone recovers from a log that has it all', {}, async (it) => {
+story('a server whose storage engine is missing recovers from a complete WAL', {}, async (it) => {
   const leader = await it.leader()
   const [one] = (await it.followers()) as [SimServer]
   await it.fill(leader, 30)
@@ -249,7 +249,7 @@ story('a server whose storage engine is gone recovers from a log that has it all
 })
 
 story(
-  'a server whose storage engine is gone does not start where the log no longer has it all',
+  'a server whose storage engine is missing fails to start if the WAL is compacted',
   { problems: /does not start: engine-damaged/ },
   async (it) => {
     const leader = await it.leader()

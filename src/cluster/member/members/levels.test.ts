@@ -1,7 +1,4 @@
-/**
- * Servers of an older version in a cluster with newer ones. An older one is played by links that know only
- * its protocol.
- */
+/** Mixed-version clusters. An old server is simulated by peer connections limited to its protocol. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { concatBytes, EMPTY, memberId, protocolOf, type Result, VERSION } from '../../../platform/base/index.ts'
@@ -17,19 +14,17 @@ import type { Identity } from './identity.ts'
 import { createLevels } from './levels.ts'
 import { type Story, story as anyStory } from '../scenario.testkit.ts'
 
-/** Clusters of this version begin at the newest level, so these begin as those of an older one do. */
+/** New clusters start at the newest feature level, so these start as if upgraded. */
 const story: typeof anyStory = (name, options, tell) =>
   anyStory(name, { ...options, server: { ...options.server, beginsAsOlder: true } }, tell)
 
-/** These speak only the protocol of level 0, and never demand more of others. */
+/** Peer connections that speak and require only the protocol of feature level 0. */
 const olderLinks: CreateLinks = (world, options, handlers) => {
   const { links, accept } = createLinks(world, { ...options, lowestProtocol: 2, highestProtocol: 2 }, handlers)
   return { accept, links: { ...links, requireProtocol: () => undefined } }
 }
 
-/**
- * Stops the server and starts it as an older version. The returned function makes it a new one, from its next start on.
- */
+/** Restarts the server as an older version. The returned function upgrades it at its next start. */
 async function downgrade(it: Story, server: SimServer): Promise<() => void> {
   const upgrade = server.configure?.(() => ({ createLinks: olderLinks }))
   assert.ok(upgrade !== undefined)
@@ -45,7 +40,7 @@ async function restart(it: Story, server: SimServer): Promise<void> {
   await it.leader()
 }
 
-/** 'ok', or what the refusal says. */
+/** Returns 'ok' or the error message. */
 async function need(it: Story, server: SimServer): Promise<string> {
   let answer: Result<void> | undefined
   server.running?.need('spaces', Number.POSITIVE_INFINITY, (result) => (answer = result))
@@ -56,7 +51,7 @@ async function need(it: Story, server: SimServer): Promise<string> {
 const levels = (it: Story): readonly (number | undefined)[] =>
   it.cluster.servers.map((server) => server.running?.status().level)
 
-story('a function is refused until the last server is upgraded, whoever leads and whoever is asked', {}, async (it) => {
+story('a feature is rejected until the last server is upgraded, whichever server leads or is asked', {}, async (it) => {
   const [first, second, third] = it.cluster.servers as [SimServer, SimServer, SimServer]
   const upgrade = await downgrade(it, third)
   for (const leader of [first, third]) {
@@ -80,7 +75,7 @@ story('a function is refused until the last server is upgraded, whoever leads an
   await it.until('all have the level', () => levels(it).every((level) => level === 1))
 })
 
-/** What etcdctl's `downgrade validate 3.4` is told: the version that all members speak, or why they cannot go back. */
+/** The result of `etcdctl downgrade validate`: the cluster version, or the error. */
 async function backTo(it: Story, server: SimServer, version: string, action = 0): Promise<string> {
   const { world } = it.simulation.process('operator')
   const connection = createServerConnection(world, server.address, undefined, 1_000)
@@ -93,34 +88,26 @@ async function backTo(it: Story, server: SimServer, version: string, action = 0)
   return ended.status.code === 0 && answer.ok ? answer.value.version : ended.status.message
 }
 
-story(
-  'etcd’s version of the cluster is that of the oldest member, and it can go back to 3.4 at level 0',
-  {},
-  async (it) => {
-    const [first, , third] = it.cluster.servers as [SimServer, SimServer, SimServer]
-    await it.leader()
-    assert.equal(await backTo(it, first, '3.4'), '3.5.0')
-    assert.equal(await backTo(it, first, '3.4.7', 1), '3.5.0')
-    assert.equal(await backTo(it, first, '3.5'), 'etcdserver: invalid downgrade target version')
-    assert.equal(await backTo(it, first, 'older'), 'etcdserver: wrong downgrade target version format')
-    assert.equal(await backTo(it, first, '', 2), 'etcdserver: no inflight downgrade job')
-    assert.equal(await backTo(it, first, '3.4', 3), 'etcdserver: unknown method')
-    const upgrade = await downgrade(it, third)
-    assert.equal(
-      await backTo(it, first, '3.4'),
-      'etcdserver: invalid downgrade target version',
-      'it speaks 3.4 already',
-    )
-    upgrade()
-    await restart(it, third)
-    assert.equal(await backTo(it, first, '3.4'), '3.5.0')
-    assert.equal(await need(it, first), 'ok')
-    assert.equal(await backTo(it, first, '3.4'), 'etcdserver: invalid downgrade target version')
-  },
-)
+story('the etcd cluster version is the oldest member’s, and downgrade to 3.4 is valid at level 0', {}, async (it) => {
+  const [first, , third] = it.cluster.servers as [SimServer, SimServer, SimServer]
+  await it.leader()
+  assert.equal(await backTo(it, first, '3.4'), '3.5.0')
+  assert.equal(await backTo(it, first, '3.4.7', 1), '3.5.0')
+  assert.equal(await backTo(it, first, '3.5'), 'etcdserver: invalid downgrade target version')
+  assert.equal(await backTo(it, first, 'older'), 'etcdserver: wrong downgrade target version format')
+  assert.equal(await backTo(it, first, '', 2), 'etcdserver: no inflight downgrade job')
+  assert.equal(await backTo(it, first, '3.4', 3), 'etcdserver: unknown method')
+  const upgrade = await downgrade(it, third)
+  assert.equal(await backTo(it, first, '3.4'), 'etcdserver: invalid downgrade target version', 'it speaks 3.4 already')
+  upgrade()
+  await restart(it, third)
+  assert.equal(await backTo(it, first, '3.4'), '3.5.0')
+  assert.equal(await need(it, first), 'ok')
+  assert.equal(await backTo(it, first, '3.4'), 'etcdserver: invalid downgrade target version')
+})
 
 story(
-  'a server that goes back to an older version is refused once the level has risen',
+  'a downgraded server is rejected once the feature level has been raised',
   { problems: /version-mismatch/ },
   async (it) => {
     const leader = await it.leader()
@@ -137,10 +124,10 @@ story(
   },
 )
 
-story('servers tell their version to each other, and never to one that would not understand it', {}, async (it) => {
+story('servers send their version only to peers that understand the frame', {}, async (it) => {
   const [first, second, third] = it.cluster.servers as [SimServer, SimServer, SimServer]
   const told: string[] = []
-  /** Notes who tells a version to whom. */
+  /** Records the sender and receiver of each version frame. */
   const listening: CreateLinks = (world, options, handlers) => {
     const onFrame: typeof handlers.onFrame = (from, lane, bytes) => {
       const frame = decodePeerFrame(bytes)
@@ -162,7 +149,7 @@ story('servers tell their version to each other, and never to one that would not
   assert.deepEqual(told, [`true ${VERSION}`, `false ${VERSION}`])
 })
 
-test('a server is called by the version that it told last, and else by what its level shows', () => {
+test('a peer’s version is the last reported one, or else derived from its feature level', () => {
   const member = memberId(7n)
   const current = { peerLevels: new Map([[member, 0]]), level: 0 } as unknown as Identity
   const levels = createLevels({
@@ -182,7 +169,7 @@ test('a server is called by the version that it told last, and else by what its 
   assert.equal(levels.versionOf(member), '0.2.0')
 })
 
-story('functions that are first used at the same time raise the level once', {}, async (it) => {
+story('concurrent first uses of features raise the level once', {}, async (it) => {
   const [first] = it.cluster.servers as [SimServer]
   await it.leader()
   const before = first.running?.status().lastIndex ?? 0
@@ -191,7 +178,7 @@ story('functions that are first used at the same time raise the level once', {},
   assert.ok((first.running?.status().lastIndex ?? 0) - before < 5, 'one entry raises it')
 })
 
-story('a function waits for members that have yet to connect, for a bounded time', {}, async (it) => {
+story('a feature waits a bounded time for members that have not connected yet', {}, async (it) => {
   const [first, second, third] = it.cluster.servers as [SimServer, SimServer, SimServer]
   third.crash({ silent: false })
   await it.until('two are there', () => first.running !== undefined && second.running !== undefined)
@@ -204,10 +191,10 @@ story('a function waits for members that have yet to connect, for a bounded time
   assert.equal(await answer, 'ok')
 })
 
-story('a member that is down holds no function up, also if all others have started anew since', {}, async (it) => {
+story('a member that is down blocks no feature, even after all others have restarted', {}, async (it) => {
   const leader = await it.leader()
   const [absent, other] = (await it.followers()) as [SimServer, SimServer]
-  // The others have heard it, and have that on disk.
+  // Wait until the peers have persisted its feature level.
   await it.simulation.sleep(1_000)
   absent.crash({ silent: false })
   for (const server of [leader, other]) server.crash({ silent: false })
@@ -218,7 +205,7 @@ story('a member that is down holds no function up, also if all others have start
   await it.until('it has the level', () => absent.running?.status().level === 1)
 })
 
-story('a new member, a snapshot, a backup and a restored cluster have the level', {}, async (it) => {
+story('the feature level carries over to a new member, a snapshot, a backup and a restored cluster', {}, async (it) => {
   const leader = await it.leader()
   assert.equal(await need(it, leader), 'ok')
   await it.fill(leader, 300)
@@ -246,7 +233,7 @@ story('a new member, a snapshot, a backup and a restored cluster have the level'
   await new Promise<void>((done) => started.value.stop(done))
 })
 
-/** Plays an older version, and tells if the log of that gets a level, which it could not read. */
+/** Simulates an older version, and reports if its log receives a feature level that it could not read. */
 function older(onLevel: () => void): (options: ServerOptions) => Partial<ServerOptions> {
   return ({ witness }) => {
     let before = 0
@@ -278,8 +265,7 @@ for (const seed of [1, 2, 3, 4, 5, 6]) {
     let got = 0
     back.crash({ silent: false })
     const upgrade = back.configure?.(older(() => got++))
-    // The leader remembers what the server said last, so the level rises, unless another leader has to begin anew and
-    // hears that the server is older now.
+    // The level rises on the server's last report, unless a new leader first learns that it was downgraded.
     const [crashed, other] = draws.integer(3, 2) === 0 ? others : others.toReversed()
     const answers: Result<void>[] = []
     for (const server of others) server.running?.need('spaces', Number.POSITIVE_INFINITY, (told) => answers.push(told))

@@ -1,4 +1,4 @@
-/** Members come and go while the cluster works: every story ends with all that was acknowledged on every member. */
+/** Membership changes under load. Each test ends with all acknowledged writes on every member. */
 import assert from 'node:assert/strict'
 import { text } from '../../../platform/base/index.ts'
 import type { Client } from '../../../client/index.ts'
@@ -33,32 +33,28 @@ async function idOf(it: Story, name: string): Promise<bigint> {
 const votes = (server: SimServer): boolean => server.running?.status().isLearner === false
 const url = (name: string): string => `http://${name}:2379`
 
-story(
-  'a server joins by itself, catches up and votes; a dead one is removed; then the new one is needed',
-  {},
-  async (it) => {
-    const leader = await it.leader()
-    await it.fill(leader, 300)
-    const fourth = it.cluster.join('S4')
-    await it.until('it votes', () => votes(fourth))
-    assert.equal(await it.put(fourth, 'through the new one', 'a'), 'ok')
-    assert.deepEqual(
-      (await members(it)).map(({ name, isLearner, peerUrls }) => [name, isLearner, peerUrls].join(' ')).sort(),
-      ['S1', 'S2', 'S3', 'S4'].map((name) => `${name} false ${url(name)}`),
-    )
-    const [dead] = (await it.followers()).filter((server) => server !== fourth) as [SimServer]
-    dead.crash({ silent: false })
-    it.lose(dead)
-    const client = operator(it)
-    await client.memberRemove(await idOf(it, dead.name))
-    const [other] = it.cluster.servers.filter((server) => ![leader, dead, fourth].includes(server)) as [SimServer]
-    other.crash({ silent: false })
-    assert.equal(await it.put(fourth, 'with the new one', 'b', 20_000), 'ok')
-    other.start()
-    dead.start()
-    await it.until('it hears that it was removed', () => dead.removed)
-  },
-)
+story('a server joins, catches up and is needed for quorum after a dead one is removed', {}, async (it) => {
+  const leader = await it.leader()
+  await it.fill(leader, 300)
+  const fourth = it.cluster.join('S4')
+  await it.until('it votes', () => votes(fourth))
+  assert.equal(await it.put(fourth, 'through the new one', 'a'), 'ok')
+  assert.deepEqual(
+    (await members(it)).map(({ name, isLearner, peerUrls }) => [name, isLearner, peerUrls].join(' ')).sort(),
+    ['S1', 'S2', 'S3', 'S4'].map((name) => `${name} false ${url(name)}`),
+  )
+  const [dead] = (await it.followers()).filter((server) => server !== fourth) as [SimServer]
+  dead.crash({ silent: false })
+  it.lose(dead)
+  const client = operator(it)
+  await client.memberRemove(await idOf(it, dead.name))
+  const [other] = it.cluster.servers.filter((server) => ![leader, dead, fourth].includes(server)) as [SimServer]
+  other.crash({ silent: false })
+  assert.equal(await it.put(fourth, 'with the new one', 'b', 20_000), 'ok')
+  other.start()
+  dead.start()
+  await it.until('it hears that it was removed', () => dead.removed)
+})
 
 story('one server grows to three and five, and shrinks to three again', { servers: 1 }, async (it) => {
   const [first] = it.cluster.servers as [SimServer]
@@ -80,7 +76,7 @@ story('one server grows to three and five, and shrinks to three again', { server
   assert.equal((await members(it)).length, 3)
 })
 
-story('a dead server is replaced in one step, although no other may fail meanwhile', {}, async (it) => {
+story('a dead server is replaced in one step without any failure margin', {}, async (it) => {
   const leader = await it.leader()
   const [dead, other] = (await it.followers()) as [SimServer, SimServer]
   await it.fill(leader, 100)
@@ -93,7 +89,7 @@ story('a dead server is replaced in one step, although no other may fail meanwhi
   await client.memberAdd({ peerUrls: [url('S4')], replaces: id })
   const fourth = it.cluster.join('S4')
   await it.until('the new one votes', () => votes(fourth))
-  // It does from when it hears of it; once a later write is acknowledged, the leader has applied that.
+  // A server acts on the change when it receives it. A later acknowledged write proves that the leader applied it.
   assert.equal(await it.put(leader, 'after the change', 'x'), 'ok')
   assert.deepEqual(
     (await members(it, leader)).map(({ name }) => name).sort(),
@@ -106,12 +102,12 @@ story('a dead server is replaced in one step, although no other may fail meanwhi
   await it.until('the old one hears of it', () => dead.removed)
 })
 
-story('who is added where a member was that never started is taken for nobody else', {}, async (it) => {
+story('a member added at a never-started member’s address is not mistaken for it', {}, async (it) => {
   const client = clientOf(it, await it.leader())
   const { member } = await client.memberAdd({ peerUrls: [url('S4')] })
   assert.ok(member !== undefined)
   await client.memberRemove(member.id)
-  // The others look for the first one for a while, to tell it that it was removed.
+  // The peers keep dialling the removed member for a while, to notify it.
   const fourth = it.cluster.join('S4')
   await it.until('it votes', () => votes(fourth))
   await it.simulation.sleep(1_500)
@@ -120,7 +116,7 @@ story('who is added where a member was that never started is taken for nobody el
 })
 
 story(
-  'servers that were given the wrong addresses say so, and find each other once that is mended',
+  'servers with wrong addresses report it, and connect once that is fixed',
   { problems: /^peers: S\d refused a peer: wrong-cluster/ },
   async (it) => {
     const { servers } = it.cluster
@@ -147,7 +143,7 @@ story(
   },
 )
 
-story('what endangers the quorum is refused, as by etcd', {}, async (it) => {
+story('changes that endanger the quorum are rejected, as in etcd', {}, async (it) => {
   const leader = await it.leader()
   const client = clientOf(it, leader)
   await it.simulation.sleep(2_000)
@@ -169,30 +165,26 @@ story('what endangers the quorum is refused, as by etcd', {}, async (it) => {
   assert.equal(await codeOf(client.memberRemove(learner.id)), 'member-not-found')
 })
 
-story(
-  'nobody is removed while another has just gone down: two would be left, and one of them silent',
-  {},
-  async (it) => {
-    const leader = await it.leader()
-    const client = clientOf(it, leader)
-    await it.simulation.sleep(2_000)
-    const [one, other] = (await it.followers()) as [SimServer, SimServer]
-    const id = await idOf(it, other.name)
-    one.crash({ silent: true })
-    assert.equal(await codeOf(client.memberRemove(id)), 'unhealthy-cluster')
-    assert.equal(await it.put(leader, 'two of three go on', 'x'), 'ok')
-    one.start()
-    await it.until('it follows', () => one.running?.status().leader !== undefined)
-    await it.simulation.sleep(1_000)
-    const beganMs = it.simulation.nowMs
-    assert.equal(await codeOf(client.memberRemove(id)), 'ok')
-    assert.ok(it.simulation.nowMs - beganMs < 500, `${it.simulation.nowMs - beganMs} ms`)
-  },
-)
+story('a removal is rejected right after another member goes down, as it would lose the quorum', {}, async (it) => {
+  const leader = await it.leader()
+  const client = clientOf(it, leader)
+  await it.simulation.sleep(2_000)
+  const [one, other] = (await it.followers()) as [SimServer, SimServer]
+  const id = await idOf(it, other.name)
+  one.crash({ silent: true })
+  assert.equal(await codeOf(client.memberRemove(id)), 'unhealthy-cluster')
+  assert.equal(await it.put(leader, 'two of three go on', 'x'), 'ok')
+  one.start()
+  await it.until('it follows', () => one.running?.status().leader !== undefined)
+  await it.simulation.sleep(1_000)
+  const beganMs = it.simulation.nowMs
+  assert.equal(await codeOf(client.memberRemove(id)), 'ok')
+  assert.ok(it.simulation.nowMs - beganMs < 500, `${it.simulation.nowMs - beganMs} ms`)
+})
 
-story('a change that has to wait for another one takes effect, though its server writes meanwhile', {}, async (it) => {
+story('a queued membership change takes effect although its server keeps writing', {}, async (it) => {
   const servers = (await it.followers()) as [SimServer, SimServer]
-  // At their first start they say their addresses themselves.
+  // Wait until the servers have published their addresses.
   await it.simulation.sleep(3_000)
   const ids = await Promise.all(servers.map(({ name }) => idOf(it, name)))
   const clients = servers.map((server) => clientOf(it, server))
@@ -239,7 +231,7 @@ story('the last voter cannot be removed, and the leader can', { servers: 1 }, as
   await it.until('the first one stops', () => first.removed)
 })
 
-story('a removed server with a full disk stops once it has noted its removal', {}, async (it) => {
+story('a removed server with a full disk stops once it has persisted its removal', {}, async (it) => {
   await it.leader()
   const [gone] = (await it.followers()) as [SimServer]
   const { disk } = gone.process
@@ -253,7 +245,7 @@ story('a removed server with a full disk stops once it has noted its removal', {
   assert.match(text(disk.peek('data/identity.json') ?? new Uint8Array()), /"removed": ?true/)
 })
 
-story('a server that was away finds the cluster again, though nobody that it knew is left', {}, async (it) => {
+story('a returning server finds the cluster although all members it knew are gone', {}, async (it) => {
   const leader = await it.leader()
   const [away] = (await it.followers()) as [SimServer]
   await it.fill(leader, 100)
@@ -275,11 +267,11 @@ story('a server that was away finds the cluster again, though nobody that it kne
   await it.until('it follows a leader that it did not know', () => away.running?.status().leader !== undefined)
 })
 
-story('a server moves: its address changes for the others when that is agreed', {}, async (it) => {
+story('peers use a member’s new address once the change is committed', {}, async (it) => {
   const leader = await it.leader()
   const client = clientOf(it, leader)
   const id = await idOf(it, 'S2')
-  // At its first start it says its address itself.
+  // Wait until the server has published its address.
   await it.simulation.sleep(1_000)
   await client.memberUpdate({ id, peerUrls: [url('elsewhere')] })
   for (const server of it.cluster.servers) {

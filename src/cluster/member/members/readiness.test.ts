@@ -7,7 +7,7 @@ import { createReadiness } from './readiness.ts'
 
 type Done = Parameters<Replica['linearizable']>[1]
 
-/** A server whose leader and whose confirmed reads are the test's. */
+/** A readiness checker whose leader and linearizable reads the test controls. */
 function rig() {
   const simulation = createSimulation({ seed: 1 })
   const reads: Done[] = []
@@ -29,14 +29,14 @@ function rig() {
   })
 }
 
-test('a server is ready once it has what was committed when it was asked', () => {
+test('a server is ready once it has applied the commit index of its check', () => {
   const { readiness, confirm } = rig()
   assert.equal(readiness.problem(), 'catching up')
   confirm()
   assert.equal(readiness.problem(), undefined)
 })
 
-test('a server that follows an etcd is not ready, because it refuses clients', () => {
+test('a server that mirrors an etcd is not ready', () => {
   const rigged = rig()
   rigged.confirm()
   rigged.follows = true

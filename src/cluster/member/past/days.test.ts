@@ -1,4 +1,4 @@
-/** The days of a space are right after restarts, at midnight, after three months and when spaces are deleted. */
+/** Daily downtime across restarts, midnight, the 90-day wraparound and space deletion. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createSimulation } from '../../../lab/index.ts'
@@ -43,7 +43,7 @@ stage('an outage over midnight counts on both days, and no outage counts twice',
   first.add(1, MIDNIGHT_MS - 3_000, MIDNIGHT_MS + 5_000)
   await close(first)
   const next = await open()
-  // After a restart the same events are looked at again.
+  // After a restart the same outages are added again.
   next.add(1, MIDNIGHT_MS - 3_000, MIDNIGHT_MS + 5_000)
   next.add(1, MIDNIGHT_MS + 4_000, MIDNIGHT_MS + 6_000)
   assert.deepEqual(told(next), {
@@ -61,7 +61,7 @@ stage('a day is forgotten after 90 days, also if nothing has happened since', as
   assert.equal(countOf(), 1)
   it.wallMs += DAY_MS
   assert.equal(countOf(), 0)
-  // The new day has the place of the old one.
+  // The new day reuses the old day's ring buffer slot.
   days.add(1, it.wallMs, it.wallMs + 2_000)
   assert.deepEqual(told(days)[1]?.downMs, { 20090: 2_000 })
 })

@@ -1,4 +1,4 @@
-/** Servers that restart, or whose file was damaged, end up with the same past as the others. */
+/** Event histories converge after restarts and file corruption. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { MemberId } from '../../../platform/base/index.ts'
@@ -11,12 +11,12 @@ import { createPastExchange } from './exchange.ts'
 import type { Past } from './past.ts'
 import { createPast } from './past.ts'
 
-/** Much less than the minute after which servers compare again. */
+/** Well below the one-minute anti-entropy interval. */
 const SOON_MS = 1_000
 
 type Side = { readonly id: MemberId; readonly past: Past; readonly exchange: PastExchange }
 type Stage = {
-  /** Begins a run of a server. It is connected to nobody. */
+  /** Starts an incarnation of a server, with no connections. */
   readonly open: (machine: SimProcess, run: number) => Side
   readonly connect: (one: Side, other: Side) => void
   readonly disconnect: (one: Side, other: Side) => void

@@ -1,4 +1,4 @@
-/** The figures of the past are those of a plain list, whatever happens to the process, its disk and its clock. */
+/** The metrics history matches a simple model under process, disk and clock faults. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -17,7 +17,7 @@ const numRuns = Number(process.env['SKEIN_SEEDS'] ?? 30)
 
 type Stage = {
   readonly machine: SimProcess
-  /** The time on which most servers agree. */
+  /** The cluster's median wall time. */
   wallMs: number
   open(run: number, owner?: string): Promise<KeptFigures>
   close(figures: KeptFigures): Promise<void>
@@ -46,7 +46,7 @@ async function onStage(act: (stage: Stage) => Promise<void>): Promise<void> {
   })
 }
 
-/** Returns values of which each figure has another one. */
+/** Returns a sample with a distinct value for each metric. */
 const valuesOf = (ranMs: number, seed: number): number[] =>
   PAST_FIGURE_NAMES.map((_, i) => (i === 0 ? ranMs : (seed * (i + 7)) % 97))
 
@@ -62,7 +62,7 @@ function ask(figures: KeptFigures, stepMs: number, fromMs = 0, names = PAST_FIGU
 const writesOf = (told: Told): number =>
   (told.columns['writes'] ?? []).reduce<number>((sum, value) => sum + (value ?? 0), 0)
 
-/** Figures in a plain map, by the length and the number of their step. */
+/** The reference model: a map by resolution and bucket number. */
 class Model {
   readonly #steps = new Map<string, readonly number[]>()
 
@@ -94,9 +94,9 @@ class Model {
   }
 }
 
-test('a model of rows in a plain map gives the same answers, also over restarts', async () => {
+test('results match the reference model, also across restarts', async () => {
   const step = fc.record({
-    /** Mostly a look after the other, and sometimes a time in which the server did not run. */
+    /** Mostly consecutive samples, with occasional downtime. */
     passMs: fc.oneof(
       { weight: 9, arbitrary: fc.integer({ min: 500, max: 5_000 }) },
       fc.integer({ max: 90 * 24 * HOUR_MS, min: 5_000 }),
@@ -150,7 +150,7 @@ test('a server that is killed at any moment loses less than a minute', async () 
     })
 })
 
-test('the file has exactly its size after a year, and knows the last 90 days of it', async () => {
+test('after a year the file has the same size and holds the last 90 days', async () => {
   await onStage(async (stage) => {
     const figures = await stage.open(1)
     for (let hour = 0; hour < 365 * 24; hour++) {
@@ -162,12 +162,12 @@ test('the file has exactly its size after a year, and knows the last 90 days of 
     await stage.close(figures)
     assert.equal(stage.machine.disk.peek(FILE)?.length, FILE_BYTES)
     const { columns } = ask(await stage.open(2), HOUR_MS)
-    // The present hour has just begun.
+    // The current hour has just begun.
     assert.equal(columns['ranMs']?.filter((value) => value !== null).length, 90 * 24 - 1)
   })
 })
 
-test('a damaged, cut or strange file is read as far as it is right', async () => {
+test('the valid rows of a corrupt, truncated or foreign file are read', async () => {
   const damage = fc.array(fc.record({ at: fc.nat(FILE_BYTES - 1), by: fc.integer({ min: 1, max: 255 }) }), {
     maxLength: 20,
   })
@@ -199,7 +199,7 @@ test('a damaged, cut or strange file is read as far as it is right', async () =>
   })
 })
 
-test('nothing is taken from another server, or from a copy of the directory that went on elsewhere', async () => {
+test('rows from another server or a diverged copy of the directory are ignored', async () => {
   await onStage(async (stage) => {
     const first = await stage.open(7)
     stage.wallMs += 5_000
@@ -243,7 +243,7 @@ test('a clock that is set back an hour, or to 2040 and back, counts nothing twic
     })
 })
 
-test('a full disk is tried again, and the server goes on without the file', async () => {
+test('on a full disk the server continues and retries the save', async () => {
   await onStage(async (stage) => {
     const { machine } = stage
     const first = await stage.open(1)

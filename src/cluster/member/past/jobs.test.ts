@@ -1,4 +1,4 @@
-/** Each job is counted once, on the server that leads, and the busiest queues keep their place. */
+/** Each job is counted once, by the leader, and the busiest queues keep their rows. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { groupId } from '../../../platform/base/index.ts'

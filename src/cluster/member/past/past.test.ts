@@ -1,4 +1,4 @@
-/** What a server remembers of its past is there after a crash, has a bound, and never stands in the way. */
+/** The event history survives crashes, is bounded, and never blocks the server. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { groupId, term, utf8 } from '../../../platform/base/index.ts'
@@ -122,7 +122,7 @@ stage('damaged lines are left out, and the others stay', async ({ machine, open,
   for (const server of ['S2', 'S3', 'S4']) first.tell({ type: 'back', server })
   await new Promise<void>((done) => first.close(done))
   const bytes = machine.disk.peek(FILE) as Uint8Array
-  // One letter of the name in the second event.
+  // Corrupt one letter of the server name in the second event.
   bytes[bytes.indexOf(utf8('S3')[1] as number, 128 + 150)] = 0x39
   await new Promise<void>((done) => machine.world.disk.replace(FILE, [bytes, utf8('half a li')], () => done()))
   const second = open(2)

@@ -1,4 +1,4 @@
-/** What `/history` tells of queues is made in small steps. */
+/** The queue section of `/history` is built in small steps. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { HOME_GROUP } from '../groups/home-group.ts'

@@ -1,4 +1,4 @@
-/** Queues as their users see them, whoever chooses the jobs: the servers, or clients as on etcd. */
+/** Queue behaviour is the same whether servers dispatch the jobs or, as on etcd, clients claim them. */
 import assert from 'node:assert/strict'
 import type { Client, JobQueue } from '../../../client/index.ts'
 import { codecs, connectClient } from '../../../client/index.ts'
@@ -64,7 +64,7 @@ bothWays('a job that takes longer than its limit is stopped, and has failed', as
   assert.deepEqual(told, [late, late])
   assert.deepEqual(done, ['quick'])
   assert.deepEqual(await queue.counts(), { waiting: 0, active: 0, delayed: 0, dead: 1 })
-  // Who takes single jobs has the same limit, also after the job was revived.
+  // The same limit applies to single claims, also after a requeue from the dead-letter queue.
   await queue.dead.retry('slow')
   const job = await queue.take()
   await it.simulation.sleep(1_500)

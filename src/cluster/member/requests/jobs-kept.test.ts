@@ -1,7 +1,4 @@
-/**
- * Queues whose servers choose the jobs: in a full store, with users, and after the state has come another way than
- * the log.
- */
+/** Server-side job dispatch with a full quota, with auth, and after a snapshot or restore. */
 import assert from 'node:assert/strict'
 import type { Result } from '../../../platform/base/index.ts'
 import { concatBytes, LEVELS, SkeinError } from '../../../platform/base/index.ts'
@@ -27,7 +24,7 @@ function open(it: Story, endpoints: readonly string[], auth?: ClientOptions['aut
   return { client, calls }
 }
 
-/** Waits until servers hand out jobs. */
+/** Waits until server-side job dispatch is enabled. */
 async function ready(it: Story): Promise<void> {
   await it.leader()
   await it.until('the level is reached', () =>
@@ -36,7 +33,7 @@ async function ready(it: Story): Promise<void> {
   await it.simulation.sleep(2_000)
 }
 
-/** Takes all jobs that are free, completes them, and returns their values. */
+/** Claims and completes all ready jobs, and returns their values. */
 async function drain({ client }: Called, name = 'mails'): Promise<string[]> {
   const queue = client.queue(name, codecs.text)
   const values: string[] = []
@@ -77,7 +74,7 @@ story(
   },
 )
 
-/** Writes until the store refuses it. */
+/** Writes until the quota is exceeded. */
 async function fill({ client }: Called): Promise<void> {
   for (let i = 0; i < 1_000; i++) {
     const code = await codeOf(client.put(`k${i}`, 'x'.repeat(1_000)))
@@ -87,7 +84,7 @@ async function fill({ client }: Called): Promise<void> {
 }
 
 story(
-  'a job that fails in a full store holds nobody up, and is tried again once there is room',
+  'a job that fails in a full store blocks no others, and is retried once there is space',
   { server: { ...SMALL, quotaBytes: 200_000 } },
   async (it) => {
     await ready(it)
@@ -120,7 +117,7 @@ story(
 )
 
 story(
-  'a job that is done when the store has become full is not done again, although the next one cannot be claimed',
+  'a job completed in a full store is not rerun, although the next claim fails',
   { server: { ...SMALL, quotaBytes: 200_000, beginsAsOlder: true } },
   async (it) => {
     await it.leader()
@@ -143,7 +140,7 @@ story(
   },
 )
 
-story('a user takes jobs only if he may read and write all of the queue', {}, async (it) => {
+story('claiming jobs needs read and write permission on the whole queue', {}, async (it) => {
   await ready(it)
   const root = open(it, it.cluster.endpoints, { username: 'root', password: 'secret' })
   const { users } = open(it, it.cluster.endpoints).client
@@ -225,7 +222,7 @@ story('a restored cluster hands out the jobs of its backup', {}, async (it) => {
   await it.simulation.sleep(3_000)
   const after = open(it, ['restored:2379'])
   const now = await drain(after)
-  // The worker that had this job is not there, so its lease ends.
+  // This job's worker is gone, so wait for its lease to expire.
   await it.simulation.sleep(30_000)
   assert.deepEqual([now, await drain(after)], [['c', 'd'], ['b']])
   assert.ok((after.calls.get('v1.Store/Do') ?? 0) >= 4)

@@ -1,4 +1,4 @@
-/** Queues whose servers choose the jobs: before and after an upgrade, with wrong clocks, and for idle workers. */
+/** Server-side job dispatch: across an upgrade, with clock skew, and with idle workers. */
 import assert from 'node:assert/strict'
 import { KNOWN_LEVEL } from '../../../platform/base/index.ts'
 import { codecs, connectClient, type Client } from '../../../client/index.ts'
@@ -8,7 +8,7 @@ import { type Story, story } from '../scenario.testkit.ts'
 const HOUR = 3_600_000
 const OLDER = { server: { beginsAsOlder: true } }
 
-/** A client, and how often it has made each call. */
+/** A client with a count of its calls per RPC. */
 function clientOf(it: Story, name: string): { readonly client: Client; readonly calls: Map<string, number> } {
   const calls = new Map<string, number>()
   const client = connectClient(it.simulation.process(name).world, {
@@ -24,14 +24,14 @@ async function atLevel(it: Story, level: number): Promise<void> {
   )
 }
 
-/** The value of the next job, which is completed, or undefined if there is none now. */
+/** Completes the next job and returns its value, or undefined if none is ready. */
 async function doNext(client: Client): Promise<string | undefined> {
   const job = await client.queue('mails', codecs.text).tryTake()
   await job?.complete()
   return job?.value
 }
 
-story('a queue works before its cluster is upgraded for good, and after it', OLDER, async (it) => {
+story('a queue works before and after the upgrade is finished', OLDER, async (it) => {
   await it.leader()
   const before = clientOf(it, 'before')
   const queue = before.client.queue('mails', codecs.text)
@@ -42,7 +42,7 @@ story('a queue works before its cluster is upgraded for good, and after it', OLD
   await before.client.maintenance.finishUpgrade()
   await atLevel(it, KNOWN_LEVEL)
   const after = clientOf(it, 'after')
-  // The members have yet to tell each other their clocks, and until then workers choose by themselves.
+  // Until the members have exchanged clocks, workers claim jobs client-side.
   assert.equal(await doNext(after.client), 'c')
   await it.simulation.sleep(2_000)
   const taken = after.calls.get('KV/Txn') ?? 0
@@ -54,7 +54,7 @@ story('a queue works before its cluster is upgraded for good, and after it', OLD
   after.client.close()
 })
 
-story('a leader whose clock is an hour ahead begins no job early and holds none up', {}, async (it) => {
+story('a leader with a clock an hour ahead neither starts jobs early nor delays them', {}, async (it) => {
   const leader = await it.leader()
   await atLevel(it, KNOWN_LEVEL)
   const { client } = clientOf(it, 'worker')
@@ -70,7 +70,7 @@ story('a leader whose clock is an hour ahead begins no job early and holds none 
   assert.ok(waitedMs >= 2_900 && waitedMs < 3_500, `after ${waitedMs} ms`)
   await job.complete()
 
-  // The next leader goes on from the same time.
+  // The next leader continues from the same cluster time.
   const [next] = (await it.followers()) as [SimServer]
   clockOf(leader).jumpWall(-HOUR)
   clockOf(next).jumpWall(-HOUR)
@@ -83,7 +83,7 @@ story('a leader whose clock is an hour ahead begins no job early and holds none 
   client.close()
 })
 
-story('a job that is done while the cluster has no leader is not done again', {}, async (it) => {
+story('a job completed while there is no leader is not rerun', {}, async (it) => {
   await it.leader()
   await atLevel(it, KNOWN_LEVEL)
   await it.simulation.sleep(2_000)
@@ -150,7 +150,7 @@ for (const beginsAsOlder of [false, true])
       const queue = ann.client.queue('mails', codecs.text)
       for (const value of ['a', 'b', 'c', 'd', 'e', 'f']) await queue.push(value)
       await queue.push('later', { delayMs: 1_000 })
-      // From now on bob knows a list of free jobs.
+      // bob now has a cached list of ready jobs.
       assert.equal(await doNext(bob.client), 'a')
       await queue.pause()
       assert.equal(await doNext(bob.client), undefined)

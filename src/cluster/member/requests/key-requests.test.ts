@@ -5,16 +5,16 @@ import { RANGE_DEFAULTS } from '../../../protocol/etcd/index.ts'
 import type { Read } from '../requests.ts'
 import { createKeyRequests, type Source } from './key-requests.ts'
 
-/** The longest turn that the laws allow. */
+/** The longest turn that the architecture rules allow. */
 const TURN_MS = 20
-/** What a range gathers with each look. */
+/** Bytes that a range read accumulates per step. */
 const BYTES_PER_LOOK = 1_048_576
 
 type RangeRequest = Exclude<Read['request'], { readonly compare: unknown }>
 
 const REQUEST: RangeRequest = { ...RANGE_DEFAULTS, key: utf8('a'), rangeEnd: utf8('z'), serializable: true }
 
-/** A world whose clock moves only where a look is said to take time, and a store of which each range takes `looks`. */
+/** A fake clock that advances only during read steps, and a store whose ranges take `looks` steps. */
 function scene(requestTimeoutMs = 1_000_000): {
   readonly read: (
     looks: number,
@@ -23,11 +23,11 @@ function scene(requestTimeoutMs = 1_000_000): {
   ) => void
   readonly close: () => void
   readonly replaceStore: () => void
-  /** The store is that of a part of a wide space, which has only the keys before this one from now on. */
+  /** Simulates a shard split that keeps only the keys before `end`. */
   readonly keepUntil: (end: string) => void
-  /** Runs turns until nothing is asked for any more; how long each took. */
+  /** Runs turns until idle, and returns each turn's duration. */
   readonly turns: () => readonly number[]
-  /** The most that ranges have held together. */
+  /** Peak memory held by partial results. */
   readonly mostHeldBytes: () => number
 } {
   let nowMs = 0
@@ -111,7 +111,7 @@ function scene(requestTimeoutMs = 1_000_000): {
   }
 }
 
-test('a long read is refused if some of its keys leave the part meanwhile', () => {
+test('a long read fails if a split moves some of its keys', () => {
   const { read, keepUntil, turns } = scene()
   const answers: string[] = []
   keepUntil('z')
@@ -122,7 +122,7 @@ test('a long read is refused if some of its keys leave the part meanwhile', () =
   assert.deepEqual(answers, ['part-moved'])
 })
 
-test('a thousand long reads of one turn make no long turn, and all are answered', () => {
+test('a thousand concurrent long reads all complete without a long turn', () => {
   const { read, turns } = scene()
   const answers: string[] = []
   for (let i = 0; i < 1000; i++) read(10, (code) => answers.push(code))
@@ -143,7 +143,7 @@ test('short reads do not wait for the long ones that came before', () => {
   assert.deepEqual(order, [...Array.from({ length: 50 }, () => 'short'), ...Array.from({ length: 20 }, () => 'long')])
 })
 
-test('a long read gets on while short ones come without end', () => {
+test('a stream of short reads does not starve a long one', () => {
   const { read, turns } = scene()
   const order: string[] = []
   let more = 5000
@@ -157,7 +157,7 @@ test('a long read gets on while short ones come without end', () => {
   assert.ok(order.indexOf('long') < 1000, `after ${order.indexOf('long')} short ones`)
 })
 
-test('a read begins again where the state was replaced, and ends where the client or the server goes', () => {
+test('a read restarts after a snapshot, and aborts on cancellation or shutdown', () => {
   const { read, turns, close, replaceStore } = scene()
   const answers: string[] = []
   read(100, (code) => answers.push(code))
@@ -171,7 +171,7 @@ test('a read begins again where the state was replaced, and ends where the clien
   assert.deepEqual(answers, ['ok', 'timed-out', 'stopping'])
 })
 
-test('nothing is read for a client that has not taken its answers, until it has', () => {
+test('reads wait while their client has unread responses', () => {
   const { read, turns } = scene()
   const answers: string[] = []
   let callback: (() => void) | undefined
@@ -189,7 +189,7 @@ test('nothing is read for a client that has not taken its answers, until it has'
   assert.deepEqual(answers, ['quick', 'lazy'])
 })
 
-test('long ranges of one client are answered one after the other, as it takes them, however long that is', () => {
+test('one client’s long reads run in sequence at its pace, without timing out', () => {
   const { read, turns } = scene(300)
   const client = {}
   const answers: string[] = []
@@ -209,7 +209,7 @@ test('long ranges of one client are answered one after the other, as it takes th
   for (let i = 1; i <= 5; i++) {
     turns()
     assert.deepEqual([unread, answers.filter((code) => code === 'ok').length], [1, i])
-    // Somebody else keeps the server busy meanwhile.
+    // Another client keeps the server busy.
     for (let j = 0; j < 4; j++) read(90, () => {})
     turns()
     unread = 0
@@ -220,10 +220,10 @@ test('long ranges of one client are answered one after the other, as it takes th
   assert.equal(answers.length, 6)
 })
 
-test('ranges that hold too much together are finished one after the other, and short reads go on', () => {
+test('over the memory limit, long reads finish one at a time while short reads continue', () => {
   const { read, turns, mostHeldBytes } = scene()
   const order: string[] = []
-  // Three thousand megabytes together.
+  // 3,000 MB in total.
   for (let i = 0; i < 50; i++) read(60, () => order.push('long'))
   const again = (more: number): void => read(1, () => void (order.push('short'), more > 0 && again(more - 1)))
   again(100)

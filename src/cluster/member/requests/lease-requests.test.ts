@@ -1,11 +1,11 @@
-/** What a server answers about leases whose grant it has not applied yet. */
+/** Lease queries on a server that has not applied the grant yet. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ok } from '../../../platform/base/index.ts'
 import { createSimulation } from '../../../lab/index.ts'
 import { createLeaseRequests, type LeaseSource } from './lease-requests.ts'
 
-test('a server that has not applied the grant of a lease yet waits for it, so that it knows the name', () => {
+test('a TTL query waits for the grant to be applied, so that it has the holder’s name', () => {
   const { world } = createSimulation({ seed: 'lease-requests' }).process('a')
   let isApplied = false
   const source: LeaseSource = {

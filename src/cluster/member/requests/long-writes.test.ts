@@ -1,7 +1,4 @@
-/**
- * A deletion of so many keys that it is applied over many turns, with waits for the disk between them: whoever looks at
- * the state meanwhile, or gets a copy of it, sees all of it or nothing.
- */
+/** A large range delete is applied over many turns, yet is atomic for reads, snapshots and backups. */
 import assert from 'node:assert/strict'
 import { crc32, spaceId, utf8 } from '../../../platform/base/index.ts'
 import { connectClient } from '../../../client/index.ts'
@@ -15,7 +12,7 @@ import { SMALL, type Story, story } from '../scenario.testkit.ts'
 
 const KEYS = 1_500
 const PREFIX = { key: utf8('many/'), rangeEnd: utf8('many0') }
-/** Applying waits for a checkpoint after every slice. */
+/** Applying stalls for a checkpoint after every time slice. */
 const WAITING = { tuning: { ...SMALL.tuning, maxOverlayBytes: 40_000, checkpointBytes: 20_000 } }
 
 async function filled(it: Story, server: SimServer): Promise<Client> {
@@ -34,7 +31,7 @@ async function filled(it: Story, server: SimServer): Promise<Client> {
   return client
 }
 
-/** Begins to delete them all; returns once this server has applied a part of it. */
+/** Starts the range delete, and returns once this server has applied part of it. */
 async function begunToDelete(it: Story, client: Client, server: SimServer): Promise<{ done: Promise<string> }> {
   const status = (): [applied: number, commit: number] => {
     const { appliedIndex, commitIndex } = server.running?.status() ?? { appliedIndex: 0, commitIndex: 0 }
@@ -54,7 +51,7 @@ async function begunToDelete(it: Story, client: Client, server: SimServer): Prom
 
 type Parts = AsyncIterable<{ readonly bytes: Uint8Array }>
 
-/** What a new cluster would have from a backup. */
+/** Restores a backup into a fresh engine. */
 async function restored(parts: Parts): Promise<{ engine: ReturnType<typeof createOrderedEngine>; records: number }> {
   const engine = createOrderedEngine()
   let records = 0
@@ -82,7 +79,7 @@ async function keysIn(parts: Parts): Promise<number> {
 }
 
 story(
-  'a backup that is asked for while many keys are deleted is of the time before or after',
+  'a backup during a large delete has the state before or after it',
   {
     servers: 1,
     server: WAITING,
@@ -100,7 +97,7 @@ story(
 )
 
 story(
-  'a server that loses power while it deletes many keys takes back what it did, and does it again',
+  'a large delete interrupted by a power loss is rolled back and reapplied',
   {
     server: WAITING,
   },
@@ -120,7 +117,7 @@ story(
 )
 
 story(
-  'a physical compaction is answered when the old versions are gone, though writes never stop',
+  'a physical compaction completes under continuous writes',
   {
     servers: 1,
     server: WAITING,
@@ -142,7 +139,7 @@ story(
       assert.ok((await records()) > 3_000)
       await client.compact(server.running?.status().revision ?? 0, { physical })
       const left = await records()
-      // 500 keys were filled; what the writers add meanwhile is little.
+      // 500 keys remain, plus a few versions from the concurrent writers.
       assert.ok(physical ? left < 2_000 : left > 2_000, `${left} records are left, physical: ${physical}`)
     }
     writers.areOver = true

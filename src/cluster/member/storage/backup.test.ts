@@ -1,4 +1,4 @@
-/** A backup holds what was acknowledged before it was asked for, whichever server makes it. */
+/** A backup from any server has all writes acknowledged before it was requested. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { concatBytes, crc32, SkeinError } from '../../../platform/base/index.ts'
@@ -7,7 +7,7 @@ import { createSimCluster, createSimulation } from '../../../lab/index.ts'
 import { createBackupDecoder } from '../../../protocol/wire/index.ts'
 import { yieldMacrotask } from '../../../platform/world/node/index.ts'
 
-test('a server that is behind catches up before it makes a backup; one that is alone gives what it has', async () => {
+test('a lagging server catches up before a backup, and an isolated one backs up what it has', async () => {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const cluster = createSimCluster(simulation, 3)
   await simulation.runAsync(async () => {
@@ -42,7 +42,7 @@ test('a server that is behind catches up before it makes a backup; one that is a
   })
 })
 
-test('any server that is up makes a backup for who asks no particular one', async () => {
+test('a backup without a target server is served by any live one', async () => {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const cluster = createSimCluster(simulation, 3)
   await simulation.runAsync(async () => {
@@ -63,7 +63,7 @@ test('any server that is up makes a backup for who asks no particular one', asyn
     }
     const often = async (): Promise<ReadonlySet<string>> => {
       const results = new Set<string>()
-      // Whom a new client asks first is drawn.
+      // A new client picks its first endpoint at random.
       for (let i = 0; i < 12; i++) results.add(await backup())
       return results
     }
@@ -84,7 +84,7 @@ test('backups of all spaces share the limit of their server', async () => {
     const client = connectClient(simulation.process('client').world, { endpoints: cluster.endpoints })
     const spaces = [client, ...['a', 'b', 'c', 'd'].map((name) => client.space(name))]
     for (const name of ['a', 'b', 'c', 'd']) await client.spaces.create(name, { copies: 1 })
-    // More than a client takes at once, so that a backup that nobody reads stays open.
+    // Larger than the client's flow control window, so that an unread backup stays open.
     const value = new Uint8Array(1_000_000)
     for (const space of spaces.slice(0, 2)) for (let key = 0; key < 8; key++) await space.put(String(key), value)
     const begin = async (space: (typeof spaces)[number]) => {
@@ -98,7 +98,7 @@ test('backups of all spaces share the limit of their server', async () => {
       begun.map(({ code }) => code),
       ['ok', 'ok', 'too-many-requests', 'too-many-requests', 'too-many-requests'],
     )
-    // One that ends, in whatever way, makes room for another space's.
+    // Closing a backup frees a slot for another space.
     await begun[0]?.backup.return?.()
     let code = 'not asked'
     for (let i = 0; i < 50 && code !== 'ok'; i++) {

@@ -1,4 +1,4 @@
-/** Automatic compaction on simulated time: what is compacted when, and by whom. */
+/** Auto-compaction in simulated time: what is compacted, when, and by whom. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { failure } from '../../../platform/base/index.ts'
@@ -11,7 +11,7 @@ const MINUTE_MS = 60_000
 
 type Told = { readonly atMin: number; readonly revision: number }
 
-/** One revision a second; looks at what was compacted after so many minutes. */
+/** Writes one revision per second for the given minutes, and returns the compactions. */
 async function run(
   options: AutoCompaction,
   minutes: number,
@@ -39,20 +39,20 @@ async function run(
   return compacted
 }
 
-test('periodic: keeps the changes of the retention, and compacts as often', async () => {
+test('periodic: keeps the retention period and compacts at that interval', async () => {
   const told = await run({ mode: 'periodic', retentionMs: 10 * MINUTE_MS }, 35)
   assert.deepEqual(
     told.map(({ atMin }) => atMin),
     [10, 20, 30],
   )
   for (const { atMin, revision } of told) {
-    // Never younger than the retention, and older by no more than a look.
+    // The compacted revision is at least as old as the retention, and at most one sample older.
     const ageMin = atMin - (revision - 1) / 60
     assert.ok(ageMin >= 9.99 && ageMin <= 11.1, `at ${atMin} min: ${ageMin} min`)
   }
 })
 
-test('periodic: more than an hour is kept, and every hour some of it compacted', async () => {
+test('periodic: with a retention above an hour, compacts hourly', async () => {
   const told = await run({ mode: 'periodic', retentionMs: 150 * MINUTE_MS }, 300)
   assert.deepEqual(
     told.map(({ atMin }) => atMin),
@@ -61,7 +61,7 @@ test('periodic: more than an hour is kept, and every hour some of it compacted',
   for (const { atMin, revision } of told) assert.ok(atMin - (revision - 1) / 60 >= 149.9, `at ${atMin} min`)
 })
 
-test('periodic: only who leads compacts, and one that begins to lead does so for all the time before', async () => {
+test('periodic: only the leader compacts, and a new leader catches up', async () => {
   const retention: AutoCompaction = { mode: 'periodic', retentionMs: 10 * MINUTE_MS }
   assert.deepEqual(await run(retention, 60, { leads: () => false }), [])
   const told = await run(retention, 30, { leads: (atMs) => atMs > 24.5 * MINUTE_MS })
@@ -71,7 +71,7 @@ test('periodic: only who leads compacts, and one that begins to lead does so for
   )
 })
 
-test('periodic: what failed is tried again at the next look', async () => {
+test('periodic: a failed compaction is retried at the next sample', async () => {
   const retention: AutoCompaction = { mode: 'periodic', retentionMs: 10 * MINUTE_MS }
   const told = await run(retention, 24, { fails: (atMs) => atMs < 12.5 * MINUTE_MS })
   assert.deepEqual(
@@ -80,7 +80,7 @@ test('periodic: what failed is tried again at the next look', async () => {
   )
 })
 
-test('revision: keeps so many, every five minutes', async () => {
+test('revision: keeps the given number of revisions, checking every five minutes', async () => {
   const told = await run({ mode: 'revision', revisions: 400 }, 21)
   assert.deepEqual(told, [
     { atMin: 10, revision: 1 + 600 - 400 },

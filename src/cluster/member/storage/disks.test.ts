@@ -6,7 +6,7 @@ import { askHttp } from '../../../lab/ask-http.ts'
 import type { SimServer } from '../../../lab/index.ts'
 import { SMALL, type Story, story } from '../scenario.testkit.ts'
 
-/** As full as it is now, and a little more. */
+/** Limits the disk to its current usage plus `spareBytes`. */
 function fill(server: SimServer, spareBytes = 0): void {
   server.process.disk.capacityBytes = server.process.disk.usedBytes + spareBytes
 }
@@ -20,7 +20,7 @@ function empty(server: SimServer): void {
   server.process.disk.capacityBytes = Number.POSITIVE_INFINITY
 }
 
-/** Writes through the server until it refuses one for lack of space; what was acknowledged must stay. */
+/** Writes until the server reports a full disk. Acknowledged writes must survive. */
 async function putUntilFull(it: Story, server: SimServer): Promise<void> {
   for (let i = 0; i < 200; i++) {
     const result = await it.put(server, `full${i}`, 'y'.repeat(4_000), 1_000)
@@ -30,7 +30,7 @@ async function putUntilFull(it: Story, server: SimServer): Promise<void> {
   assert.fail('the disk is never full')
 }
 
-story('disk full everywhere: writes are refused, reads go on, and it recovers by itself', {}, async (it) => {
+story('disk full everywhere: writes are rejected, reads continue, and recovery is automatic', {}, async (it) => {
   const leader = await it.leader()
   await it.fill(leader, 20)
   assert.equal(await it.put(leader, 'before', 'a'), 'ok')
@@ -39,7 +39,7 @@ story('disk full everywhere: writes are refused, reads go on, and it recovers by
   assert.equal(await it.get(leader, 'before'), 'a')
   for (const server of it.cluster.servers) {
     assert.equal(await it.get(server, 'before', 'serializable'), 'a')
-    // The last write that the others stored may be missing here, and this server has no space for it.
+    // This server may lack the last committed write and have no space for it.
     assert.match((await it.get(server, 'before')) ?? '', /^(a|!timed-out)$/)
     assert.notEqual(await it.put(server, 'refused', 'b', 1_000), 'ok')
   }
@@ -48,7 +48,7 @@ story('disk full everywhere: writes are refused, reads go on, and it recovers by
   for (const server of it.cluster.servers) assert.equal(await it.put(server, 'after', server.name), 'ok')
 })
 
-story('disk full at a follower: the others go on, and it catches up once there is space', {}, async (it) => {
+story('disk full at a follower: the others continue, and it catches up once there is space', {}, async (it) => {
   const leader = await it.leader()
   const [full, other] = (await it.followers()) as [SimServer, SimServer]
   await it.fill(leader, 10)
@@ -62,7 +62,7 @@ story('disk full at a follower: the others go on, and it catches up once there i
   assert.deepEqual(errors, [[DISK_FULL_TEXT], []])
   client.close()
   assert.equal(await it.get(full, 'fill0', 'serializable'), 'x'.repeat(100))
-  // It says at once that it lacks writes, so that a client can ask another server. Here there is none to ask.
+  // The server reports its lag at once so that clients can fail over, but this client has no other endpoint.
   const read = it.get(full, 'k29')
   await it.simulation.sleep(200)
   assert.match(await metricsOf(it, full), /^skein_reads_failed_total [1-9]/m)
@@ -71,7 +71,7 @@ story('disk full at a follower: the others go on, and it catches up once there i
   assert.equal(await read, 'z'.repeat(2_000))
 })
 
-story('disk full at the leader: it hands over to one that has space, and the cluster goes on', {}, async (it) => {
+story('disk full at the leader: it transfers leadership to a server with space', {}, async (it) => {
   const leader = await it.leader()
   const [other] = (await it.followers()) as [SimServer]
   await it.fill(leader, 10)
@@ -85,7 +85,7 @@ story('disk full at the leader: it hands over to one that has space, and the clu
   assert.equal(await it.put(leader, 'here', 'x'), 'disk-full')
 })
 
-story('disk full at the leader while many write through the others: none of them is refused', {}, async (it) => {
+story('disk full at the leader: no write through the followers is rejected', {}, async (it) => {
   const leader = await it.leader()
   const others = await it.followers()
   await it.fill(leader, 10)
@@ -103,13 +103,13 @@ story('disk full at the leader while many write through the others: none of them
   assert.notEqual(it.cluster.leader(), leader)
 })
 
-story('disk full at a leader that nobody asks to write: it hands over all the same', {}, async (it) => {
+story('disk full at an idle leader: it still transfers leadership', {}, async (it) => {
   const leader = await it.leader()
   const [other] = (await it.followers()) as [SimServer]
   await it.simulation.sleep(2_000)
   await it.fill(leader, 1)
   await it.simulation.sleep(10)
-  // Before the log has noted that its last batch is synced: that is what finds the disk full.
+  // Inject the fault before the WAL writes its sync marker, which is the write that hits the full disk.
   leader.process.disk.fault = (operation, path) =>
     operation === 'write' && path.includes('/log/') ? 'disk-full' : undefined
   await it.until('the disk is found full', () => it.count('disk-full') > 0)
@@ -117,7 +117,7 @@ story('disk full at a leader that nobody asks to write: it hands over all the sa
   assert.notEqual(it.cluster.leader(), leader)
 })
 
-story('disk full at the only server: it refuses each write at once, also the first', { servers: 1 }, async (it) => {
+story('disk full at the only server: every write fails fast, including the first', { servers: 1 }, async (it) => {
   const only = await it.leader()
   await it.simulation.sleep(2_000)
   await it.fill(only, 1)
@@ -131,7 +131,7 @@ story('disk full at the only server: it refuses each write at once, also the fir
   assert.equal(await it.put(only, 'after', 'x'), 'ok')
 })
 
-story('disk full while servers restart: what was acknowledged is there', {}, async (it) => {
+story('disk full during restarts: acknowledged writes survive', {}, async (it) => {
   const leader = await it.leader()
   await it.fill(leader, 20)
   for (const server of it.cluster.servers) fill(server, 8_192)
@@ -143,7 +143,7 @@ story('disk full while servers restart: what was acknowledged is there', {}, asy
 })
 
 story(
-  'a failed sync of the log ends the server, and the others go on',
+  'a failed WAL fsync stops the server, and the others continue',
   { findings: ['log-write-failed'] },
   async (it) => {
     const leader = await it.leader()
@@ -160,7 +160,7 @@ story(
 )
 
 story(
-  'a storage engine that can write nothing: writes are refused before memory runs out, and go on with space',
+  'an engine that cannot write rejects writes before memory runs out, and resumes with space',
   { server: { tuning: { ...SMALL.tuning, maxOverlayBytes: 65_536 } } },
   async (it) => {
     const [sick, other] = (await it.followers()) as [SimServer, SimServer]
@@ -177,11 +177,11 @@ story(
   },
 )
 
-story('a stalled disk at the leader: it hands over to one that writes, who brings up whoever lags', {}, async (it) => {
+story('a stalled disk at the leader: a healthy server takes over and catches up the laggard', {}, async (it) => {
   const leader = await it.leader()
   const [lagging, able] = (await it.followers()) as [SimServer, SimServer]
   lagging.crash({ silent: false })
-  // Beyond what the log keeps: it needs the state, which a leader that cannot write cannot give it.
+  // Exceed the retained log, so the follower needs a snapshot, which a stalled leader cannot send.
   await it.fill(able, 200)
   const { profile } = leader.process.disk
   leader.process.disk.profile = { ...profile, syncMinMs: 20_000, syncMaxMs: 20_001 }
@@ -193,36 +193,32 @@ story('a stalled disk at the leader: it hands over to one that writes, who bring
   await it.until('the stalled one is back', () => leader.running?.status().revision === able.running?.status().revision)
 })
 
-story(
-  'a stalled disk at the leader, who alone has the newest entries: it steps down, and the others go on',
-  {},
-  async (it) => {
-    const leader = await it.leader()
-    const [first, second] = (await it.followers()) as [SimServer, SimServer]
-    for (const follower of [first, second]) follower.crash({ silent: false })
-    for (let i = 0; i < 5; i++) assert.notEqual(await it.put(leader, `alone${i}`, 'x', 50), 'ok')
-    // From then on it has to read them from its disk, to send them.
-    leader.crash({ silent: false })
-    let mend: (() => void) | undefined
-    it.cluster.moments.await('leads', (name) => {
-      assert.equal(name, leader.name)
-      mend = leader.process.disk.impair({ stalled: true })
-    })
-    leader.start()
-    first.start()
-    await it.until('it leads, and its disk stalls', () => mend !== undefined)
-    second.start()
-    await it.until('another one leads', () => it.cluster.leader() !== leader && it.cluster.leader() !== undefined)
-    assert.equal(await it.put(first, 'after', 'x'), 'ok')
-    mend?.()
-    await it.until(
-      'the stalled one is back',
-      () => leader.running?.status().revision === first.running?.status().revision,
-    )
-  },
-)
+story('a stalled disk at a leader that alone has the newest entries: it steps down', {}, async (it) => {
+  const leader = await it.leader()
+  const [first, second] = (await it.followers()) as [SimServer, SimServer]
+  for (const follower of [first, second]) follower.crash({ silent: false })
+  for (let i = 0; i < 5; i++) assert.notEqual(await it.put(leader, `alone${i}`, 'x', 50), 'ok')
+  // After a restart the leader must read those entries from disk to send them.
+  leader.crash({ silent: false })
+  let mend: (() => void) | undefined
+  it.cluster.moments.await('leads', (name) => {
+    assert.equal(name, leader.name)
+    mend = leader.process.disk.impair({ stalled: true })
+  })
+  leader.start()
+  first.start()
+  await it.until('it leads, and its disk stalls', () => mend !== undefined)
+  second.start()
+  await it.until('another one leads', () => it.cluster.leader() !== leader && it.cluster.leader() !== undefined)
+  assert.equal(await it.put(first, 'after', 'x'), 'ok')
+  mend?.()
+  await it.until(
+    'the stalled one is back',
+    () => leader.running?.status().revision === first.running?.status().revision,
+  )
+})
 
-story('a slow disk at the leader: what its followers have is enough', {}, async (it) => {
+story('a slow disk at the leader: the followers’ quorum is enough to commit', {}, async (it) => {
   const leader = await it.leader()
   const { profile } = leader.process.disk
   leader.process.disk.profile = { ...profile, syncMinMs: 200, syncMaxMs: 400 }

@@ -1,4 +1,6 @@
-/** A snapshot in etcd's format has what a backup has. Real etcds take it in `test/compatibility/etcd/etcd-files.long.test.ts`. */
+/**
+ * A snapshot in etcd's format has the same data as a backup. `test/etcd-files.long.test.ts` loads it into real etcd.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { compareBytes, concatBytes, crc32, toHex } from '../../../platform/base/index.ts'
@@ -18,7 +20,7 @@ async function received(client: Client, format: 'skein' | 'etcd'): Promise<Uint8
   return concatBytes(parts)
 }
 
-/** The records of keys, versions and leases in a backup. What belongs to one server is left out. */
+/** A backup's key, version and lease records, without per-server state. */
 function recordsIn(backup: Uint8Array): readonly string[] {
   const own = toHex(replicaPrefix(HOME_SPACE))
   const records: string[] = []
@@ -45,7 +47,7 @@ function fromEtcd(file: Uint8Array): Uint8Array {
   return concatBytes(Array.from(backupOfEtcd(db, { versions: sorter(), attached: sorter() }, { checksum: crc32 })))
 }
 
-test('what goes out in the format of etcd and comes in again has the same records', async () => {
+test('records survive a round trip through etcd’s snapshot format', async () => {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const { endpoints } = createSimCluster(simulation, 3)
   await simulation.runAsync(async () => {

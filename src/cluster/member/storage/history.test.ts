@@ -1,4 +1,4 @@
-/** History that goes by itself: how much, in which order, and what writes notice of it. */
+/** The default compaction policy: how much it removes, in which order, and its effect on writes. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { codeOf } from '../../../platform/base/refusals.testkit.ts'
@@ -11,7 +11,7 @@ import { SMALL, story } from '../scenario.testkit.ts'
 const LIMIT_BYTES = 1_000_000
 const MINUTE_MS = 60_000
 
-/** A store whose revisions take 100 bytes each, `liveBytes` of which are no history. */
+/** A fake store with 100 bytes per revision, plus `liveBytes` that compaction cannot free. */
 function open({ revision = 1, liveBytes = 0, leads = true, minutesAgo = 0, mostRevisions = Infinity } = {}) {
   const state = { nowMs: 0, leads, liveBytes }
   const store = { revision, compactedRevision: -1, addedBytes: 0 }
@@ -56,7 +56,7 @@ function open({ revision = 1, liveBytes = 0, leads = true, minutesAgo = 0, mostR
   return { history, store, steps, state, logged, usedBytes, pass, write }
 }
 
-test('nothing goes below half of the quota; above it the older half goes, as often as needed', () => {
+test('above half the quota, the older half of the history is compacted as often as needed', () => {
   const { store, steps, logged, pass, write } = open()
   write(4_999)
   pass(3 * MINUTE_MS)
@@ -68,7 +68,7 @@ test('nothing goes below half of the quota; above it the older half goes, as oft
   assert.equal(store.revision - store.compactedRevision, 3_499)
 })
 
-test('a space with a limit for old changes removes them although there is room, and never those of the last minute', () => {
+test('a revision cap compacts regardless of size, but never the last minute', () => {
   const { store, steps, pass, write } = open({ minutesAgo: 2, mostRevisions: 1_000 })
   write(999)
   pass(2 * MINUTE_MS)
@@ -83,7 +83,7 @@ test('a space with a limit for old changes removes them although there is room, 
   assert.equal(store.revision - store.compactedRevision, 500)
 })
 
-test('what is younger than a minute stays until three quarters are used', () => {
+test('the last minute is kept until three quarters of the quota are used', () => {
   const { steps, pass, write } = open({ minutesAgo: 2 })
   write(7_000)
   pass(30_000)
@@ -93,14 +93,14 @@ test('what is younger than a minute stays until three quarters are used', () => 
   assert.ok((steps[0] ?? 0) > 0)
 })
 
-test('a store that is full of history when this version opens it is cleared, step by step', () => {
+test('a store that is full of history at startup is compacted in steps', () => {
   const { steps, usedBytes, pass } = open({ revision: 9_900 })
   pass(10_000)
   assert.deepEqual(steps, [4_951])
   assert.ok(usedBytes() < LIMIT_BYTES / 2)
 })
 
-test('if keys and values alone take most of the quota, history is not compacted again for each write', () => {
+test('if live data fills most of the quota, compaction does not run on every write', () => {
   const { steps, usedBytes, state, pass, write } = open({ liveBytes: 800_000 })
   write(1_000)
   pass(MINUTE_MS)
@@ -115,7 +115,7 @@ test('if keys and values alone take most of the quota, history is not compacted 
   state.liveBytes = 0
 })
 
-test('before a write is refused, also the little goes that was deleted since the last step', () => {
+test('even a small compaction is tried before a write is rejected', () => {
   const { history, steps, pass, write } = open({ liveBytes: 950_000 })
   write(100)
   pass(MINUTE_MS)
@@ -127,7 +127,7 @@ test('before a write is refused, also the little goes that was deleted since the
   assert.equal(history.makeRoom(true), false, 'nothing is left that could go')
 })
 
-test('another server acts if the leader does not, at once if writes wait there', () => {
+test('a follower compacts if the leader does not, at once if local writes wait', () => {
   const { history, steps, pass, write } = open({ leads: false })
   write(8_000)
   pass(10_000)
@@ -147,7 +147,7 @@ function clientOf(it: Story): Client {
   return connectClient(world, { endpoints: it.cluster.endpoints, timeoutMs: 10_000 })
 }
 
-/** Writes one key again and again, some at once. Returns 'ok', or the first other code. */
+/** Overwrites one key repeatedly, with some concurrency. Returns 'ok' or the first error code. */
 async function overwrite(client: Client, count: number): Promise<string> {
   for (let i = 0; i < count; i += 20) {
     const codes = await Promise.all(Array.from({ length: 20 }, () => codeOf(client.put('now', VALUE))))
@@ -158,7 +158,7 @@ async function overwrite(client: Client, count: number): Promise<string> {
 }
 
 story(
-  'one key can be written for ever, in each space, and the log says what went',
+  'a key can be overwritten indefinitely in each space, and compactions are logged',
   { server: { ...SMALL, quotaBytes: QUOTA_BYTES } },
   async (it) => {
     await it.leader()

@@ -1,11 +1,11 @@
-/** Which writes a nearly full part takes, with sizes and a history that are described. */
+/** Which writes a nearly full shard admits, with stubbed sizes and compaction. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { failure } from '../../../platform/base/index.ts'
 import { createSimulation } from '../../../lab/index.ts'
 import { createPartQuota } from './part-quota.ts'
 
-test('a write that makes no key larger waits until history is removed, and needs no more room than the quota', () => {
+test('a non-growing write waits for compaction, and only needs to fit in the full quota', () => {
   const simulation = createSimulation({ seed: 1 })
   const { clock } = simulation.process('a').world
   const keysBytes = 895

@@ -1,4 +1,4 @@
-/** The quota of the database, on a simulated cluster: who is refused what, and how all recovers. */
+/** The storage quota in a simulated cluster: which writes are rejected, and how it recovers. */
 import assert from 'node:assert/strict'
 import { utf8 } from '../../../platform/base/index.ts'
 import type { Client } from '../../../client/index.ts'
@@ -19,7 +19,7 @@ const deletion = { key: utf8('none'), rangeEnd: utf8(''), prevKv: false }
 const VALUE = 'x'.repeat(1_000)
 
 story(
-  'a full database: every server refuses what makes it larger, and nothing else; smaller and disarmed, all goes on',
+  'a full database rejects only growing writes, and recovers once shrunk and disarmed',
   { server: { ...SMALL, quotaBytes: QUOTA_BYTES } },
   async (it) => {
     const [follower] = await it.followers()
@@ -40,7 +40,7 @@ story(
     for (const [at, client] of clients.entries()) {
       const { name, address } = it.cluster.servers[at] as SimServer
       assert.equal(await codeOf(client.put('small', '1')), 'quota-exceeded', name)
-      // Each server that is over its own quota says so as well, as with etcd.
+      // As in etcd, each server over its quota raises its own alarm.
       const alarms = await client.maintenance.alarms()
       assert.ok(
         alarms.some((one) => one.memberId === alarm.memberId && one.alarm === alarm.alarm),
@@ -55,9 +55,9 @@ story(
       assert.equal((await client.get('key0'))?.value.length, VALUE.length, name)
     }
 
-    // A server that was not there, and one that starts again, know it as well.
+    // The alarm also reaches a server that was down, and survives a restart.
     await it.simulation.sleep(1_000)
-    // A client that does not notice the end of its connection could only say that the outcome is unknown.
+    // Crash with a connection reset, or the client could only report an unknown outcome.
     follower.crash({ silent: false })
     await it.simulation.sleep(500)
     follower.start()
@@ -83,7 +83,7 @@ story(
   },
 )
 
-story('a member that differs: no server changes anything until the alarm is disarmed; reads go on', {}, async (it) => {
+story('a CORRUPT alarm blocks all writes until disarmed, while reads continue', {}, async (it) => {
   const leader = await it.leader()
   assert.equal(await it.put(leader, 'a', '1'), 'ok')
   const clients = it.cluster.servers.map((server) => clientOf(it, server))
@@ -102,7 +102,7 @@ story('a member that differs: no server changes anything until the alarm is disa
 })
 
 story(
-  'each space has the quota to itself: a full one refuses, the others go on, and compaction makes room again',
+  'quotas are per space: only the full one rejects writes, until compaction frees space',
   { server: { ...SMALL, quotaBytes: QUOTA_BYTES } },
   async (it) => {
     const client = clientOf(it, await it.leader())

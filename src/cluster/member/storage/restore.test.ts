@@ -1,4 +1,4 @@
-/** A restore that is interrupted leaves nothing that begins as a new, empty server. */
+/** An interrupted restore must not leave a directory that starts as an empty server. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Result } from '../../../platform/base/index.ts'
@@ -12,7 +12,7 @@ import { yieldMacrotask } from '../../../platform/world/node/index.ts'
 import type { RunningServer } from '../index.ts'
 import { restoreServer } from '../index.ts'
 
-test('what an interrupted restore leaves does not start', async () => {
+test('a server does not start from an interrupted restore', async () => {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const { endpoints } = createSimCluster(simulation, 1)
   await simulation.runAsync(async () => {
@@ -53,7 +53,7 @@ test('what an interrupted restore leaves does not start', async () => {
   })
 })
 
-test('a restore onto a disk that has no room for it says so', async () => {
+test('a restore onto a full disk fails with an error', async () => {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const { endpoints } = createSimCluster(simulation, 1)
   await simulation.runAsync(async () => {
@@ -79,7 +79,7 @@ test('a restore onto a disk that has no room for it says so', async () => {
   })
 })
 
-test('of two restores into one directory one is refused, and the other is whole', async () => {
+test('of two concurrent restores into one directory, one is rejected and the other completes', async () => {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const { endpoints } = createSimCluster(simulation, 1)
   await simulation.runAsync(async () => {
@@ -109,14 +109,14 @@ async function timeOfKey(client: Client): Promise<number | undefined> {
   return undefined
 }
 
-test('a backup has nothing that the first releases cannot read, and a restored server still knows the times', async () => {
+test('a backup stays readable by the first releases, and a restore keeps change timestamps', async () => {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const { endpoints } = createSimCluster(simulation, 1)
   await simulation.runAsync(async () => {
     await simulation.sleep(3_000)
     const client = connectClient(simulation.process('client').world, { endpoints })
     await client.put('before', '')
-    // Servers note the time about once a second.
+    // The leader records the time about once a second.
     await simulation.sleep(3_000)
     await client.put('key', 'value')
     await simulation.sleep(3_000)
@@ -135,7 +135,7 @@ test('a backup has nothing that the first releases cannot read, and a restored s
     )
     for (const bytes of parts) assert.equal(decoder.push(bytes), undefined)
     assert.ok(decoder.finish().ok)
-    // 0.2.0 knows kinds of records up to 7, and keeps all others without using them.
+    // Version 0.2.0 knows record kinds up to 7, and retains others without using them.
     assert.deepEqual(
       Array.from(kinds).filter((kind = 99) => kind > 7),
       [],
@@ -159,7 +159,7 @@ test('a backup has nothing that the first releases cannot read, and a restored s
   })
 })
 
-test('no server is made from a backup of a wide space, although that has the number of the home group', async () => {
+test('a sharded space’s backup cannot restore a server, although it has the home group’s number', async () => {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const { world } = simulation.process('S1')
   const encoder = createBackupEncoder({ checksum: crc32 })

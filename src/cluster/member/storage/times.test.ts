@@ -1,4 +1,4 @@
-/** The leader notes when keys change: seldom, and never if nothing was written. Clients ask for it later. */
+/** The leader records timestamps for key changes: rarely, and never when idle. */
 import assert from 'node:assert/strict'
 import { EMPTY, KNOWN_LEVEL, text } from '../../../platform/base/index.ts'
 import { codeOf } from '../../../platform/base/refusals.testkit.ts'
@@ -18,7 +18,7 @@ async function atLevel(it: Story, level: number): Promise<void> {
   )
 }
 
-story('an idle cluster writes nothing, and a busy one notes the time once a second', {}, async (it) => {
+story('an idle cluster writes nothing, and a busy one records the time once a second', {}, async (it) => {
   const leader = await it.leader()
   await atLevel(it, KNOWN_LEVEL)
   await it.simulation.sleep(3_000)
@@ -35,7 +35,7 @@ story('an idle cluster writes nothing, and a busy one notes the time once a seco
   assert.ok(notes >= 4 && notes <= 6, `${notes} notes in 5 seconds`)
 })
 
-story('before an upgrade is finished no time is noted', OLDER, async (it) => {
+story('no timestamps are recorded until the upgrade is finished', OLDER, async (it) => {
   const leader = await it.leader()
   await it.simulation.sleep(3_000)
   const before = entries(it)
@@ -99,7 +99,7 @@ story('changes have the right time while clocks jump and leaders change', {}, as
   client.close()
 })
 
-story('with users switched on, changes name who made them, to those who may read the key', {}, async (it) => {
+story('with auth enabled, changes show their author to users who may read the key', {}, async (it) => {
   await it.leader()
   await atLevel(it, KNOWN_LEVEL)
   await it.simulation.sleep(2_000)
@@ -130,12 +130,12 @@ story('with users switched on, changes name who made them, to those who may read
   assert.deepEqual(told(await all(root)), expected.toSpliced(3, 0, ['put', 'root', 'other']))
   assert.equal(await codeOf(all(ann)), 'permission-denied')
   assert.equal(await codeOf(all(open, { prefix: 'ann/' })), 'authentication-failed')
-  // The story looks at the end whether everything is there.
+  // Disable auth for the harness's final check.
   await root.users.disable()
   for (const client of [open, root, ann]) client.close()
 })
 
-story('an upgraded cluster notes times once its upgrade is finished', OLDER, async (it) => {
+story('an upgraded cluster records timestamps once its upgrade is finished', OLDER, async (it) => {
   await it.leader()
   const client = clientOf(it)
   await client.put('a', 'old')

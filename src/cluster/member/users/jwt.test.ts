@@ -19,13 +19,13 @@ function rig(life?: bigint) {
   return Object.assign(it, { tokens })
 }
 
-/** A token as another program with the key would make it. */
+/** Builds a token as an external issuer with the key would. */
 function tokenOf(claims: object, header: object = { alg: 'HS256' }): string {
   const [head, body] = [header, claims].map((part) => Buffer.from(JSON.stringify(part)).toString('base64url'))
   return `${head}.${body}.${createHmac('sha256', SECRET).update(`${head}.${body}`).digest('base64url')}`
 }
 
-test('tokens of others are taken from their beginning to their end, with nothing that is not understood', () => {
+test('external tokens are accepted only within their validity and without unknown critical headers', () => {
   const it = rig()
   const ann = { username: 'ann', revision: 7 }
   const taken = (claims: object, header?: object): boolean =>
@@ -49,7 +49,7 @@ test('tokens of others are taken from their beginning to their end, with nothing
   assert.equal(it.tokens.holderOf(later), undefined)
 })
 
-test('a token counts for one space', () => {
+test('a token is valid for one space only', () => {
   const [home, orders, carts] = [rig(), rig(5n), rig(6n)]
   const holder = { name: 'ann', passwordRevision: 1, revision: 3 }
   for (const from of [home, orders, carts]) {
@@ -60,7 +60,7 @@ test('a token counts for one space', () => {
   }
 })
 
-test('keys that do not fit are refused with the reason', () => {
+test('unsuitable keys are rejected with the reason', () => {
   const world = openNodeWorld({ onFail: assert.ifError })
   const why = (signMethod: string, privateKey?: Uint8Array): string => {
     const opened = openJwtSigner(world, { signMethod, ...(privateKey && { privateKey }) })

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { ok } from '../../../platform/base/index.ts'
 import { createUsers } from './users.ts'
 
-test('a login counts only if the password is still the same once it was checked', () => {
+test('a login succeeds only if the password is unchanged after verification', () => {
   let user = { passwordHash: 'old', passwordRevision: 1 }
   const checks: (() => void)[] = []
   const users = createUsers({

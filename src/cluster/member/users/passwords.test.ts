@@ -4,7 +4,7 @@ import type { Result } from '../../../platform/base/index.ts'
 import type { PasswordHashes } from '../../../platform/world/index.ts'
 import { createPasswords } from './passwords.ts'
 
-/** Hashes that are worked on until the test ends them. */
+/** A fake hasher whose operations the test completes. */
 function rig(cost: number) {
   const asked: { readonly hash: string; readonly end: (matches: boolean) => void }[] = []
   const hashes: PasswordHashes = {
@@ -22,7 +22,7 @@ test('a wrong password, a right one and a user who does not exist cost the same 
     const answers: Result<boolean>[] = []
     const own = `$2b$${String(cost).padStart(2, '0')}$${'a'.repeat(53)}`
     for (const hash of [own, own, undefined]) passwords.check('x', hash, (answer) => void answers.push(answer))
-    // Even if the forgotten password was guessed.
+    // An unknown user fails even if the dummy hash matches.
     for (const matches of [true, false, true]) asked[answers.length]?.end(matches)
     assert.deepEqual(new Set(asked.map(({ hash }) => Number(costOf(hash)))), new Set([cost]))
     assert.deepEqual(
@@ -32,7 +32,7 @@ test('a wrong password, a right one and a user who does not exist cost the same 
   }
 })
 
-test('two passwords are checked at once, a hundred wait in order, and more are refused at once', () => {
+test('two passwords are checked concurrently, a hundred are queued, and more are rejected', () => {
   const { asked, passwords } = rig(10)
   const answers: string[] = []
   for (let i = 0; i < 1_000; i++)

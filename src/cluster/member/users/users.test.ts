@@ -1,4 +1,4 @@
-/** Users and roles in a cluster of whole servers: every way to the data asks who calls, whatever happens meanwhile. */
+/** Users and roles in a simulated cluster: every path to the data is authorized, also under faults. */
 import assert from 'node:assert/strict'
 import { concatBytes, text, utf8 } from '../../../platform/base/index.ts'
 import type { Result } from '../../../platform/base/index.ts'
@@ -19,7 +19,7 @@ function open({ simulation, cluster }: Story, auth?: ClientOptions['auth'], serv
   return connectClient(simulation.process('operator').world, { endpoints, ...(auth && { auth }) })
 }
 
-/** ann may read and write what begins with `ann/`, and read what begins with `all/`. */
+/** Enables auth. ann may read and write the prefix `ann/`, and read `all/`. */
 async function enable(it: Story, client: Client = open(it)): Promise<Client> {
   const { users } = client
   await users.add('root', 'secret')
@@ -33,7 +33,7 @@ async function enable(it: Story, client: Client = open(it)): Promise<Client> {
   return open(it, ROOT)
 }
 
-story('without a user every call is refused, and a user may do what its roles allow', {}, async (it) => {
+story('anonymous calls are rejected, and a user may do what its roles allow', {}, async (it) => {
   await it.leader()
   const root = await enable(it)
   const [nobody, ann] = [open(it), open(it, ANN)]
@@ -88,7 +88,7 @@ function nested(key: string): Parameters<Client['txn']>[0] {
   return { compare: [], success: [{ type: 'txn', txn: inner }], failure: [] }
 }
 
-story('a password of more than 72 bytes is refused, and an empty one is a password', {}, async (it) => {
+story('a password over 72 bytes is rejected, and an empty one is valid', {}, async (it) => {
   await it.leader()
   const { users } = open(it)
   const longest = 'ü'.repeat(36)
@@ -107,7 +107,7 @@ story('a password of more than 72 bytes is refused, and an empty one is a passwo
   await open(it, ROOT).users.disable()
 })
 
-story('a mark at the beginning of a name does not count, as in earlier versions', {}, async (it) => {
+story('a leading BOM in a name is ignored, as in earlier versions', {}, async (it) => {
   await it.leader()
   const root = await enable(it)
   await root.users.add('\uFEFFbob', '\uFEFFhello')
@@ -120,7 +120,7 @@ story('a mark at the beginning of a name does not count, as in earlier versions'
   await root.users.disable()
 })
 
-story('an open watch ends when its user may no longer read the keys, and others go on', {}, async (it) => {
+story('a watch is cancelled when its user loses read permission, and others continue', {}, async (it) => {
   await it.leader()
   const early = open(it).watch({ key: 'all/a' })
   await early.started
@@ -142,13 +142,13 @@ story('an open watch ends when its user may no longer read the keys, and others 
   await root.users.disable()
 })
 
-/** The value of the next event. Leaving a loop over the watch would end it. */
+/** The next event's value. Breaking out of a loop over the watch would close it. */
 async function next(watch: ReturnType<Client['watch']>): Promise<string> {
   const { done, value } = await watch[Symbol.asyncIterator]().next()
   return done === true ? 'ended' : text(value.events[0]?.kv.value ?? new Uint8Array(0))
 }
 
-story('users outlive a crash of all servers, and come with snapshots and backups', {}, async (it) => {
+story('users survive a full cluster crash, and are included in snapshots and backups', {}, async (it) => {
   const leader = await it.leader()
   await it.fill(leader, 300)
   const root = await enable(it)
@@ -185,7 +185,7 @@ story('users outlive a crash of all servers, and come with snapshots and backups
   await root.users.disable()
 })
 
-story('a space that is made under a closed default is closed from its beginning', { servers: 6 }, async (it) => {
+story('a space created while default has auth enabled requires auth from the start', { servers: 6 }, async (it) => {
   await it.leader()
   const client = open(it)
   await client.spaces.create('before')
@@ -200,7 +200,7 @@ story('a space that is made under a closed default is closed from its beginning'
     assert.equal(await codeOf(nobody.space('before').put('a', '1')), 'ok')
     assert.equal(await codeOf(nobody.space('after').put('a', '1')), 'authentication-failed')
     assert.equal(await codeOf(nobody.space('after').get('a', { serializable: true })), 'authentication-failed')
-    // Its users are its own.
+    // The space has its own users.
     assert.equal(await codeOf(ann.space('after').put('a', '1')), 'authentication-failed')
     assert.equal(await codeOf(master.space('after').put('a', '1')), 'ok')
   }
@@ -208,42 +208,38 @@ story('a space that is made under a closed default is closed from its beginning'
   await orders.add('ann', 'other')
   await orders.changePassword('root', 'its own')
   assert.equal(await codeOf(open(it, { username: 'root', password: 'its own' }).space('after').get('a')), 'ok')
-  // A login of one space is worth nothing in another.
+  // Credentials of one space are invalid in another.
   assert.equal(await codeOf(open(it, { username: 'root', password: 'its own' }).get('a')), 'authentication-failed')
   await root.users.disable()
 })
 
-story(
-  'what burdens all spaces needs root of default, whichever space is named, or else root of that space',
-  {},
-  async (it) => {
-    await it.leader()
-    const client = open(it)
-    await client.spaces.create('free')
-    await client.spaces.create('closed')
-    const [first] = it.cluster.servers
-    assert.ok(first !== undefined)
-    const endpoint = first.address
-    const closed = client.space('closed').users
-    await closed.add('root', 'its own')
-    await closed.grant('root', 'root')
-    await closed.enable()
-    const itsRoot = open(it, { username: 'root', password: 'its own' })
-    const target = first.running?.memberId ?? 0n
-    const leads = (by: Client): Promise<string> => codeOf(by.moveLeader(target))
-    const defragments = (by: Client): Promise<string> => codeOf(by.maintenance.defragment(endpoint))
-    assert.equal(await defragments(client.space('free')), 'ok')
-    assert.equal(await defragments(client.space('closed')), 'authentication-failed')
-    assert.equal(await leads(client.space('closed')), 'authentication-failed')
-    assert.equal(await defragments(itsRoot.space('closed')), 'ok')
-    const root = await enable(it, client)
-    // The server that is asked then knows the users.
-    await open(it, ROOT, [first]).get('a')
-    for (const by of [client, client.space('free'), itsRoot.space('closed'), open(it, ANN)]) {
-      assert.notEqual(await defragments(by), 'ok')
-      assert.notEqual(await leads(by), 'ok')
-    }
-    assert.equal(await defragments(root), 'ok')
-    await root.users.disable()
-  },
-)
+story('server-wide maintenance needs root of default, or root of the space if default has no users', {}, async (it) => {
+  await it.leader()
+  const client = open(it)
+  await client.spaces.create('free')
+  await client.spaces.create('closed')
+  const [first] = it.cluster.servers
+  assert.ok(first !== undefined)
+  const endpoint = first.address
+  const closed = client.space('closed').users
+  await closed.add('root', 'its own')
+  await closed.grant('root', 'root')
+  await closed.enable()
+  const itsRoot = open(it, { username: 'root', password: 'its own' })
+  const target = first.running?.memberId ?? 0n
+  const leads = (by: Client): Promise<string> => codeOf(by.moveLeader(target))
+  const defragments = (by: Client): Promise<string> => codeOf(by.maintenance.defragment(endpoint))
+  assert.equal(await defragments(client.space('free')), 'ok')
+  assert.equal(await defragments(client.space('closed')), 'authentication-failed')
+  assert.equal(await leads(client.space('closed')), 'authentication-failed')
+  assert.equal(await defragments(itsRoot.space('closed')), 'ok')
+  const root = await enable(it, client)
+  // This read makes the target server catch up on the users.
+  await open(it, ROOT, [first]).get('a')
+  for (const by of [client, client.space('free'), itsRoot.space('closed'), open(it, ANN)]) {
+    assert.notEqual(await defragments(by), 'ok')
+    assert.notEqual(await leads(by), 'ok')
+  }
+  assert.equal(await defragments(root), 'ok')
+  await root.users.disable()
+})

@@ -1,4 +1,4 @@
-/** When a part of a wide space with many writes is cut, with servers and figures that are described. */
+/** When a hot shard is split, with stubbed servers and metrics. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { groupId, memberId, text, utf8 } from '../../../platform/base/index.ts'
@@ -11,16 +11,16 @@ const PART = { number: groupId(2), name: 'users.2' }
 const ORDERS = { number: groupId(3), name: 'orders' }
 
 type Described = {
-  /** The writes per second to the part, which this server leads. */
+  /** Writes per second to the shard, which this server leads. */
   readonly writes?: number
-  /** The writes per second to another space, and who leads that. */
+  /** Writes per second to another space, and its leader. */
   readonly others?: number
   readonly othersLeader?: typeof SELF
   readonly folders?: string
   readonly isConnected?: boolean
 }
 
-/** Returns the times, in seconds, at which the part would be cut within ten minutes, and the key. */
+/** Returns the time in seconds and the key of each split within ten minutes. */
 function cutsOf({
   writes = 2_000,
   others = 0,
@@ -65,16 +65,16 @@ function cutsOf({
   return found
 }
 
-test('a part with many writes is cut at the folder that halves them, once that lasts', () => {
+test('a persistently hot shard is split at the partition key that halves its writes', () => {
   assert.deepEqual(cutsOf({}), ['90 c/', '180 c/'])
   assert.deepEqual(cutsOf({ writes: 999 }), [])
 })
 
-test('it is not cut if that helps no server', () => {
+test('a hot shard is not split if no server would benefit', () => {
   assert.deepEqual(cutsOf({ folders: 'a' }), [])
   assert.deepEqual(cutsOf({ others: 1_100 }), [])
   assert.equal(cutsOf({ others: 900 }).length, 2)
-  // This server does twice as much as the other one.
+  // This server has twice the load of the other.
   assert.equal(cutsOf({ others: 2_000, othersLeader: SELF }).length, 2)
   assert.deepEqual(cutsOf({ isConnected: false }), [])
 })

@@ -1,22 +1,22 @@
-/** How long clients wait for keys that go from one part of a wide space to another. */
+/** Write latency for keys that move in a shard split. */
 import assert from 'node:assert/strict'
 import { story } from '../../member/scenario.testkit.ts'
 import { clientOf } from '../available.testkit.ts'
 
 const FOLDERS = ['d/', 'c/', 'b/'] as const
-/** A write begins so often, whether or not earlier ones were answered. */
+/** Open-loop load: a write starts at this interval. */
 const EVERY_MS = 3
 const BEFORE_MS = 300
 const WRITES_AFTER = 50
-/** Without `early-requests`, and with one entry after the other after `give`, it would be about 2. */
+/** Allowed latency ratio. Without `early-requests`, and with sequential entries after `give`, it would be about 2. */
 const MOST = 1.5
 
-story('a write of a key that gets another part takes hardly longer than others', { servers: 3 }, async (it) => {
+story('a write to a key that moves in a split is barely slower than others', { servers: 3 }, async (it) => {
   await it.leader()
   const client = clientOf(it)
   await client.spaces.createWide('users')
   const users = client.space('users', { kind: 'wide' })
-  /** Writes regularly, and returns how long the slowest write took. */
+  /** Writes at a fixed rate, and returns the maximum latency. */
   const load = async (folder: string, goesOn: () => boolean): Promise<number> => {
     const times: Promise<number>[] = []
     const write = async (key: string): Promise<number> => {

@@ -1,4 +1,4 @@
-/** Clients of a wide space whose parts are cut while they write, scan and watch, in a cluster of whole servers. */
+/** Writes, scans and watches during shard splits, in a simulated cluster. */
 import assert from 'node:assert/strict'
 import { codeOf } from '../../../platform/base/refusals.testkit.ts'
 import type { WideSpace } from '../../../client/index.ts'
@@ -10,7 +10,7 @@ const FOUR = { servers: 4 } as const
 const FOLDERS = ['a/', 'h/', 'n/', 'y/'] as const
 const ROUNDS = 30
 
-/** Notes the version of each change, and requires that none is missing, repeated or out of order. */
+/** Records each change's version, and asserts that none is missing, repeated or out of order. */
 function createNotes(): { readonly seen: Map<string, number>; take(key: string, version: number): void } {
   const seen = new Map<string, number>()
   return {
@@ -36,7 +36,7 @@ async function follow(
   return watch.token ?? assert.fail('a watch that has told something has a token')
 }
 
-/** A part is not cut while its copies move. */
+/** Retries the split, which is rejected while the shard's replicas move. */
 async function cutSurely(it: Story, at: string): Promise<void> {
   const endMs = it.simulation.nowMs + 60_000
   while ((await codeOf(clientOf(it).spaces.cut('users', at))) !== 'ok') {
@@ -55,7 +55,7 @@ async function untilParts(it: Story, count: number): Promise<void> {
   }
 }
 
-story('whoever writes, scans and watches over cuts loses nothing and sees nothing twice', FOUR, async (it) => {
+story('writes, scans and watches across splits lose and duplicate nothing', FOUR, async (it) => {
   await it.leader()
   const client = clientOf(it)
   await client.spaces.createWide('users')
@@ -92,7 +92,7 @@ story('whoever writes, scans and watches over cuts loses nothing and sees nothin
     FOLDERS.map(() => ROUNDS),
   )
 
-  // A token from before all cuts finds every change, and the newest one only those that follow.
+  // A resume token from before all splits yields every change, and the newest only later ones.
   const again = createNotes()
   await follow(users.watch({ after: before ?? '' }), again.take, FOLDERS.length * ROUNDS)
   assert.deepEqual(Object.fromEntries(again.seen), Object.fromEntries(notes.seen))

@@ -1,4 +1,4 @@
-/** Cuts of a part of a wide space in a cluster of whole servers, while clients use it and servers are lost. */
+/** Shard splits in a simulated cluster, under load and server failures. */
 import assert from 'node:assert/strict'
 import { text, utf8 } from '../../../platform/base/index.ts'
 import type { SpaceInfo } from '../../../client/index.ts'
@@ -13,7 +13,7 @@ const FOUR = { servers: 4 } as const
 const KEPT_MS = 3_000
 const BRIEF = { server: { tuning: { ...SMALL.tuning, givenKeptMs: KEPT_MS } } } as const
 
-/** Waits until no part of the space is getting keys from another one. */
+/** Waits until no split is in progress. */
 async function untilCut(it: Story, count: number): Promise<readonly SpaceInfo[]> {
   const client = clientOf(it)
   const endMs = it.simulation.nowMs + 60_000
@@ -25,7 +25,7 @@ async function untilCut(it: Story, count: number): Promise<readonly SpaceInfo[]>
   }
 }
 
-story('a part is cut, and both parts have their keys', FOUR, async (it) => {
+story('after a split both shards have their keys', FOUR, async (it) => {
   await it.leader()
   const client = clientOf(it)
   await client.spaces.createWide('users')
@@ -54,53 +54,49 @@ story('a part is cut, and both parts have their keys', FOUR, async (it) => {
   await assert.rejects(client.space(giver?.name ?? '').get('m/1'), { code: 'part-moved' })
 })
 
-// With three servers no copy moves for balance, which would hold up the next cut.
-story(
-  'the next leader goes on with a cut, whichever step was the last one of its leader',
-  { servers: 3 },
-  async (it) => {
-    await it.leader()
-    const client = clientOf(it)
-    await client.spaces.createWide('users')
-    const users = client.space('users', { kind: 'wide' })
-    const model = new Map<string, string>()
-    const put = async (key: string, value: string): Promise<void> => {
-      await users.put(key, value, { timeoutMs: 20_000 })
-      model.set(key, value)
-    }
-    for (const folder of 'abcdefgh') for (let n = 0; n < 5; n++) await put(`${folder}/${n}`, 'old')
-    let killed: string | undefined
-    let wanted: unknown
-    it.onLog(({ process, event, fields }) => {
-      if (event !== 'part-cut' || fields?.['step'] !== wanted) return
-      wanted = undefined
-      killed = process
-      // The server has proposed the step by then, and has not heard of it.
-      void it.simulation.sleep(0).then(() => it.cluster.servers.find(({ name }) => name === process)?.crash())
-    })
-    const steps = ['begin', 'take', 'give', 'open', 'given', 'done']
-    for (const [at, step] of steps.entries()) {
-      const folder = 'hgfedc'[at] ?? 'b'
-      killed = undefined
-      wanted = step
-      await client.spaces.cut('users', `${folder}/`, { timeoutMs: 20_000 })
-      for (const other of 'abh') await put(`${other}/${at}`, step)
-      await put(`${folder}/1`, step)
-      const parts = await untilCut(it, at + 2)
-      assert.equal(parts.length, at + 2)
-      assert.ok(killed !== undefined, `nobody was killed at the step ${step}`)
-      it.cluster.servers.find(({ name }) => name === killed)?.start()
-      const found = await users.scan({ timeoutMs: 20_000 }).all()
-      assert.deepEqual(
-        found.map(({ key, value }) => [key, value]),
-        [...model].sort(([a], [b]) => (a < b ? -1 : 1)),
-        `after a kill at the step ${step}`,
-      )
-    }
-  },
-)
+// With three servers no rebalancing move can delay the next split.
+story('a new leader resumes a split after a crash at any step', { servers: 3 }, async (it) => {
+  await it.leader()
+  const client = clientOf(it)
+  await client.spaces.createWide('users')
+  const users = client.space('users', { kind: 'wide' })
+  const model = new Map<string, string>()
+  const put = async (key: string, value: string): Promise<void> => {
+    await users.put(key, value, { timeoutMs: 20_000 })
+    model.set(key, value)
+  }
+  for (const folder of 'abcdefgh') for (let n = 0; n < 5; n++) await put(`${folder}/${n}`, 'old')
+  let killed: string | undefined
+  let wanted: unknown
+  it.onLog(({ process, event, fields }) => {
+    if (event !== 'part-cut' || fields?.['step'] !== wanted) return
+    wanted = undefined
+    killed = process
+    // Crash after the step is proposed but before it is applied.
+    void it.simulation.sleep(0).then(() => it.cluster.servers.find(({ name }) => name === process)?.crash())
+  })
+  const steps = ['begin', 'take', 'give', 'open', 'given', 'done']
+  for (const [at, step] of steps.entries()) {
+    const folder = 'hgfedc'[at] ?? 'b'
+    killed = undefined
+    wanted = step
+    await client.spaces.cut('users', `${folder}/`, { timeoutMs: 20_000 })
+    for (const other of 'abh') await put(`${other}/${at}`, step)
+    await put(`${folder}/1`, step)
+    const parts = await untilCut(it, at + 2)
+    assert.equal(parts.length, at + 2)
+    assert.ok(killed !== undefined, `nobody was killed at the step ${step}`)
+    it.cluster.servers.find(({ name }) => name === killed)?.start()
+    const found = await users.scan({ timeoutMs: 20_000 }).all()
+    assert.deepEqual(
+      found.map(({ key, value }) => [key, value]),
+      [...model].sort(([a], [b]) => (a < b ? -1 : 1)),
+      `after a kill at the step ${step}`,
+    )
+  }
+})
 
-story('a write that is sent again after a cut gets its first answer', FOUR, async (it) => {
+story('a write retried after a split gets its original response', FOUR, async (it) => {
   await it.leader()
   const client = clientOf(it)
   const [part] = await client.spaces.createWide('users')
@@ -108,7 +104,7 @@ story('a write that is sent again after a cut gets its first answer', FOUR, asyn
   const { world } = it.simulation.process('raw')
   const connection = createServerConnection(world, server?.address ?? '', undefined, 2_000)
   const session = sessionIdAfter(1, part?.clusterId ?? 0n, utf8('random'))
-  /** Resolves with 'ok', or the code of the refusal. */
+  /** Resolves with 'ok' or the error code. */
   const put = async (sequence: number): Promise<string> => {
     const path = '/etcdserverpb.KV/Put'
     const message = encodePutRequest({ ...PUT_DEFAULTS, key: utf8('z/1'), value: utf8(`${sequence}`) })
@@ -132,7 +128,7 @@ story('a write that is sent again after a cut gets its first answer', FOUR, asyn
   connection.close()
 })
 
-story('a while after a cut the old part has deleted what it gave, and says so to late watches', BRIEF, async (it) => {
+story('the parent shard eventually deletes moved keys, and tells late watches so', BRIEF, async (it) => {
   await it.leader()
   const client = clientOf(it)
   await client.spaces.createWide('users')
@@ -166,7 +162,7 @@ story('a while after a cut the old part has deleted what it gave, and says so to
   assert.equal(it.count('replica-differs'), 0)
 })
 
-story('after a cut each part is as large as the keys that it has', BRIEF, async (it) => {
+story('after a split each shard’s size reflects its own keys', BRIEF, async (it) => {
   await it.leader()
   const client = clientOf(it)
   await client.spaces.createWide('users')

@@ -7,7 +7,7 @@ import { createEarlyRequests } from './early-requests.ts'
 const CLOSED: PartCuts = { highest: 0, gifts: [], receiving: { type: 'change', main: 1, sub: 0 } }
 const OPEN: PartCuts = { highest: 0, gifts: [] }
 
-test('requests wait for a new part until it is open, and not for long', () => {
+test('requests wait a bounded time for a child shard to open', () => {
   const simulation = createSimulation({ seed: 1 })
   const { world } = simulation.process('S1')
   let changed = (): void => undefined
@@ -23,7 +23,7 @@ test('requests wait for a new part until it is open, and not for long', () => {
   const ask = (name: string): void => early.whenOpen(() => answered.push(`${name} ${simulation.nowMs}`))
   ask('a')
   simulation.run({ untilMs: 100 })
-  // The part has got some of its keys.
+  // The child shard has received only some of its keys.
   changed()
   ask('b')
   assert.deepEqual(answered, [])

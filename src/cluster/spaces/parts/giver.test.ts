@@ -12,7 +12,7 @@ const [GIVER, HEIR] = [groupId(2), groupId(3)]
 const NEXT = memberId(7n)
 const PART = { first: GIVER, start: utf8('m/'), end: EMPTY, cutFrom: { giver: GIVER, isOpen: false } }
 
-/** Looks at a cut on a server without a copy of the new part. `spaces` is what its catalogue has. */
+/** Runs a split on a server without a replica of the child shard. `spaces` is its catalogue. */
 function letsLead(spaces: readonly SpaceRecord[]): void {
   const simulation = createSimulation({ seed: 1 })
   const { world } = simulation.process('S1')
@@ -52,15 +52,15 @@ function letsLead(spaces: readonly SpaceRecord[]): void {
   giver.end()
 }
 
-test('a server without a copy of the new part lets another one lead once the keys are given', () => {
+test('a leader without a child replica transfers leadership once the keys are released', () => {
   letsLead([{ number: HEIR, name: 'users.3', part: PART } as unknown as SpaceRecord])
 })
 
-test('it does so also if its catalogue is too old to have the new part', () => {
+test('the leader also transfers if its catalogue does not list the child yet', () => {
   letsLead([])
 })
 
-test('the keys for a new part are not read again and again while it has no leader', () => {
+test('a split backs off while the child shard has no leader', () => {
   const simulation = createSimulation({ seed: 1 })
   const { world } = simulation.process('S1')
   const gift: Gift = { heir: HEIR, start: PART.start, end: EMPTY, revision: 5, phase: 'closed' }

@@ -1,6 +1,4 @@
-/**
- * When a large part of a wide space is cut, and when it has to wait, with a catalogue and a part that are described.
- */
+/** When a large shard is split and when it waits, with a stubbed catalogue and shard. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY, err, failure, groupId, memberId, ok, utf8 } from '../../../platform/base/index.ts'
@@ -27,7 +25,7 @@ const heirOf = (giver: number, number: number): object => ({
   part: { ...RECORD.part, cutFrom: { giver, isOpen: false } },
 })
 
-/** Returns the times, in seconds, at which a cut was asked for within two hours. */
+/** Returns the times, in seconds, of the split requests within two hours. */
 function asked({ spaces = [RECORD], cuts = {}, fails = false, bytes = 2_000, alarm = 0 }): readonly number[] {
   const simulation = createSimulation({ seed: 1 })
   const { world } = simulation.process('a')
@@ -66,30 +64,30 @@ function asked({ spaces = [RECORD], cuts = {}, fails = false, bytes = 2_000, ala
   return times
 }
 
-test('a large part is cut once, and not again before it has grown', () => {
+test('a large shard is split once, and not again until it has grown', () => {
   assert.deepEqual(asked({}), [1])
   assert.deepEqual(asked({ bytes: 900 }), [])
-  // It may be what is left after a cut at the end, which took all new keys away.
+  // A shard slightly over the limit may be the idle remainder of a split at its end.
   assert.deepEqual(asked({ bytes: 1_100 }), [])
 })
 
-test('after each refusal the next attempt comes later', () => {
+test('rejected splits are retried with growing backoff', () => {
   const times = asked({ fails: true })
   const pauses = times.slice(1).map((at, n) => at - (times[n] ?? 0))
-  // Up to half of each pause is left out, and a part is looked at once a second.
+  // Jitter takes up to half off each pause, and shards are checked once a second.
   for (const [at, mostS] of [10, 20, 40, 80].entries())
     assert.ok((pauses[at] ?? 0) >= mostS / 2 && (pauses[at] ?? 0) <= mostS + 2, `pauses of ${pauses.join()} s`)
   assert.ok(times.length < 30, `${times.length} attempts`)
 })
 
-test('after a cut was given up, the part is left alone for ten minutes', () => {
+test('an aborted split is not retried for ten minutes', () => {
   const [first = 0, ...others] = asked({ cuts: { highest: 7 } })
   assert.ok(first >= 600 && first < 610, `after ${first} s`)
   assert.deepEqual(others, [])
   assert.deepEqual(asked({ cuts: { highest: 7, gifts: [{ heir: 7 }] } }), [1])
 })
 
-test('a part waits while its copies move, while it is being cut, and while many others are', () => {
+test('a split waits for replica moves, the shard’s running split, and the concurrency limit', () => {
   assert.deepEqual(asked({ spaces: [{ ...RECORD, copies: [{ ...COPY, state: 'joining' }] }] }), [])
   assert.deepEqual(asked({ spaces: [RECORD, heirOf(PART, 3) as typeof RECORD] }), [])
   const others = (count: number): (typeof RECORD)[] =>
@@ -98,12 +96,12 @@ test('a part waits while its copies move, while it is being cut, and while many 
   assert.deepEqual(asked({ spaces: [RECORD, ...others(7)] }), [1])
 })
 
-test('a full part is cut, and one whose copies differ waits', () => {
+test('a shard is split under NOSPACE, but not under CORRUPT', () => {
   assert.deepEqual(asked({ alarm: ALARM_TYPE.nospace }), [1])
   assert.deepEqual(asked({ alarm: ALARM_TYPE.corrupt }), [])
 })
 
-test('a part that was cut for its many writes is judged only by those that came after the cut', () => {
+test('after a load split, only later writes count towards the next', () => {
   const simulation = createSimulation({ seed: 1 })
   const { world } = simulation.process('a')
   const cutMs = 200_000

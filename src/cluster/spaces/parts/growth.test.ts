@@ -1,4 +1,4 @@
-/** Parts of wide spaces that are cut by themselves as they grow, in a cluster of whole servers. */
+/** Automatic splits of growing shards, in a simulated cluster. */
 import assert from 'node:assert/strict'
 import { utf8 } from '../../../platform/base/index.ts'
 import type { SpaceInfo, WideSpace } from '../../../client/index.ts'
@@ -23,7 +23,7 @@ async function begin(it: Story): Promise<WideSpace> {
   return client.space('users', { kind: 'wide' })
 }
 
-/** Waits until nothing is being cut any more, and returns the parts. */
+/** Waits until no split is in progress, and returns the shards. */
 async function settled(it: Story): Promise<readonly SpaceInfo[]> {
   for (let quiet = 0; ;) {
     const parts = await partsOf(it)
@@ -34,7 +34,7 @@ async function settled(it: Story): Promise<readonly SpaceInfo[]> {
 }
 
 story(
-  'a space grows from one part to many, which spread over the servers',
+  'a space grows from one shard to many, which spread over the servers',
   { servers: 4, server: small },
   async (it) => {
     const users = await begin(it)
@@ -55,40 +55,32 @@ story(
   },
 )
 
-story(
-  'a space whose keys only grow is cut at its end, and gives next to nothing away',
-  { server: small },
-  async (it) => {
-    const users = await begin(it)
-    for (let n = 0; n < 150; n++) {
-      await users.put(`${1_000 + n}/x`, VALUE, { timeoutMs: 20_000 })
-      if (n % 10 === 0) await it.simulation.sleep(1_000)
-    }
-    const parts = await settled(it)
-    assert.ok(parts.length >= 3, `${parts.length} parts`)
-    assert.equal(it.count('part-grown', { why: 'size' }), 0)
-    assert.equal(it.count('part-grown'), parts.length - 1)
-  },
-)
+story('a space with ascending keys splits at its end and moves almost no data', { server: small }, async (it) => {
+  const users = await begin(it)
+  for (let n = 0; n < 150; n++) {
+    await users.put(`${1_000 + n}/x`, VALUE, { timeoutMs: 20_000 })
+    if (n % 10 === 0) await it.simulation.sleep(1_000)
+  }
+  const parts = await settled(it)
+  assert.ok(parts.length >= 3, `${parts.length} parts`)
+  assert.equal(it.count('part-grown', { why: 'size' }), 0)
+  assert.equal(it.count('part-grown'), parts.length - 1)
+})
 
-story(
-  'a part with one folder is not cut, which the list and one line of the log say',
-  { server: small },
-  async (it) => {
-    const users = await begin(it)
-    for (let n = 0; n < 100; n++) {
-      await users.put(`all/${n}`, VALUE)
-      if (n % 10 === 0) await it.simulation.sleep(1_000)
-    }
-    const [only, ...others] = await settled(it)
-    assert.deepEqual(others, [])
-    assert.equal(only?.part?.cutWhy, 'folder-full')
-    assert.equal(it.count('folder-full'), 1)
-    assert.equal(it.count('part-grown'), 0)
-  },
-)
+story('a shard with one partition key is not split, which is listed and logged once', { server: small }, async (it) => {
+  const users = await begin(it)
+  for (let n = 0; n < 100; n++) {
+    await users.put(`all/${n}`, VALUE)
+    if (n % 10 === 0) await it.simulation.sleep(1_000)
+  }
+  const [only, ...others] = await settled(it)
+  assert.deepEqual(others, [])
+  assert.equal(only?.part?.cutWhy, 'folder-full')
+  assert.equal(it.count('folder-full'), 1)
+  assert.equal(it.count('part-grown'), 0)
+})
 
-story('what was written over and over makes no part large', { server: small }, async (it) => {
+story('overwritten versions do not count towards the split size', { server: small }, async (it) => {
   const users = await begin(it)
   for (let n = 0; n < 200; n++) {
     await users.put(`${n % 10}/x`, VALUE)
@@ -99,23 +91,19 @@ story('what was written over and over makes no part large', { server: small }, a
 
 const QUOTA = { quotaBytes: 2 * CUT_BYTES, tuning: SMALL.tuning ?? {} }
 
-story(
-  'what a part has given away does not count for its quota, although it keeps it for a while',
-  { server: QUOTA },
-  async (it) => {
-    const users = await begin(it)
-    for (let n = 0; n < 240; n++) {
-      await users.put(`${(n * 7) % 100}/${n}`, VALUE, { timeoutMs: 20_000 })
-      if (n % 8 === 0) await it.simulation.sleep(1_000)
-    }
-    assert.equal((await users.scan().all()).length, 240)
-    assert.ok((await settled(it)).length >= 5)
-  },
-)
+story('retained split-off keys do not count towards the parent’s quota', { server: QUOTA }, async (it) => {
+  const users = await begin(it)
+  for (let n = 0; n < 240; n++) {
+    await users.put(`${(n * 7) % 100}/${n}`, VALUE, { timeoutMs: 20_000 })
+    if (n % 8 === 0) await it.simulation.sleep(1_000)
+  }
+  assert.equal((await users.scan().all()).length, 240)
+  assert.ok((await settled(it)).length >= 5)
+})
 
 const userOf = (n: number): string => `${String((n * 7) % 100).padStart(2, '0')}/${n}`
 
-story('whoever fills a part faster than it is cut waits for the cut', { server: QUOTA }, async (it) => {
+story('writes that outpace a split wait for it', { server: QUOTA }, async (it) => {
   const users = await begin(it)
   let next = 0
   const write = async (): Promise<void> => {
@@ -128,7 +116,7 @@ story('whoever fills a part faster than it is cut waits for the cut', { server: 
   for (const { name } of parts) assert.deepEqual(await clientOf(it).space(name).maintenance.alarms(), [])
 })
 
-story('a full folder refuses at once only what makes it larger', { server: QUOTA }, async (it) => {
+story('a full partition key rejects only growing writes, and at once', { server: QUOTA }, async (it) => {
   const users = await begin(it)
   let written = 0
   let code = 'ok'
@@ -149,39 +137,35 @@ story('a full folder refuses at once only what makes it larger', { server: QUOTA
     assert.equal(await codeOf(other.put(`all/by ${name}`, VALUE)), 'folder-full', name)
     client.close()
   }
-  // This comes first, because a smaller value makes room for others once its history is removed.
+  // Do this first: a smaller value would free space for others once compacted.
   assert.equal(await codeOf(users.update('all/2', (value = '') => value.toUpperCase())), 'ok')
   assert.equal(await codeOf(users.put('all/1', 'small')), 'ok')
   await users.deleteRange({ prefix: 'all/1' })
   assert.equal(await codeOf(users.put('all/new', VALUE, { timeoutMs: 20_000 })), 'ok')
 })
 
-story(
-  'a full part does not refuse clients whose maps are too old to know where the keys are',
-  { server: QUOTA },
-  async (it) => {
-    const users = await begin(it)
-    const { address } = await it.leader()
-    const { world } = it.simulation.process('client with an old map')
-    const client = connectClient(world, { endpoints: [address], timeoutMs: 20_000 })
-    const others = client.space('users', { kind: 'wide' })
-    await others.put('z/1', 'x')
-    await clientOf(it).spaces.cut('users', 'm/')
-    assert.equal((await settled(it)).length, 2)
-    let code = 'ok'
-    for (let n = 0; code === 'ok'; n++) {
-      code = await codeOf(users.put(`all/${n}`, VALUE, { timeoutMs: 20_000 }))
-      if (n % 10 === 0) await it.simulation.sleep(1_000)
-    }
-    assert.equal(code, 'folder-full')
-    assert.equal(await codeOf(others.put(`z/${'2'.repeat(50)}`, VALUE)), 'ok')
-    client.close()
-  },
-)
+story('a full shard still redirects clients with a stale shard map', { server: QUOTA }, async (it) => {
+  const users = await begin(it)
+  const { address } = await it.leader()
+  const { world } = it.simulation.process('client with an old map')
+  const client = connectClient(world, { endpoints: [address], timeoutMs: 20_000 })
+  const others = client.space('users', { kind: 'wide' })
+  await others.put('z/1', 'x')
+  await clientOf(it).spaces.cut('users', 'm/')
+  assert.equal((await settled(it)).length, 2)
+  let code = 'ok'
+  for (let n = 0; code === 'ok'; n++) {
+    code = await codeOf(users.put(`all/${n}`, VALUE, { timeoutMs: 20_000 }))
+    if (n % 10 === 0) await it.simulation.sleep(1_000)
+  }
+  assert.equal(code, 'folder-full')
+  assert.equal(await codeOf(others.put(`z/${'2'.repeat(50)}`, VALUE)), 'ok')
+  client.close()
+})
 
 const BUSY = { tuning: { ...SMALL.tuning, cutWritesPerSecond: 1 } }
 
-story('a part that is written much is cut at the folder that halves the writes', { server: BUSY }, async (it) => {
+story('a hot shard is split at the partition key that halves the writes', { server: BUSY }, async (it) => {
   const users = await begin(it)
   for (let n = 0; n < 160; n++) {
     for (const folder of 'abcd') await users.put(`${folder}/x`, `${n}`, { timeoutMs: 20_000 })

@@ -1,6 +1,4 @@
-/**
- * Tests who sees the keys at which a wide space is cut, and how soon a new right counts, in a cluster of whole servers.
- */
+/** Who may see shard boundaries, and how soon a new permission takes effect, in a simulated cluster. */
 import assert from 'node:assert/strict'
 import { codeOf } from '../../../platform/base/refusals.testkit.ts'
 import type { Client } from '../../../client/index.ts'
@@ -22,7 +20,7 @@ function clientAs(
   return connectClient(simulation.process(username).world, { endpoints, auth: { username, password: 'secret' } })
 }
 
-/** Makes a wide space, and users who may not use it. */
+/** Creates a sharded space, and users without permissions on it. */
 async function enable(it: Story): Promise<Client> {
   await it.leader()
   const open = clientOf(it)
@@ -33,11 +31,11 @@ async function enable(it: Story): Promise<Client> {
   return clientAs(it, 'root')
 }
 
-/** The first key of each part as `client` sees it in the list of spaces. */
+/** Each shard's start key, as `client` sees it in the space list. */
 const cutsSeenBy = async (client: Client): Promise<readonly (string | undefined)[]> =>
   (await client.spaces.list()).flatMap(({ part }) => (part === undefined ? [] : [part.from && text(part.from)]))
 
-story('only users of a wide space see the keys at which it is cut', FOUR, async (it) => {
+story('only permitted users see a sharded space’s boundaries', FOUR, async (it) => {
   const root = await enable(it)
   await root.spaces.allow('users', 'ann', 'read')
   const [ann, eve] = [clientAs(it, 'ann'), clientAs(it, 'eve')]
@@ -46,7 +44,7 @@ story('only users of a wide space see the keys at which it is cut', FOUR, async 
   assert.deepEqual(await cutsSeenBy(eve), [undefined, undefined])
   assert.equal(await codeOf(eve.space('users', { kind: 'wide' }).scan().all()), 'permission-denied')
 
-  // The question for the parts is refused as well, whichever client asks it.
+  // Listing the shards directly is rejected too.
   const { address } = it.cluster.servers[0] ?? assert.fail('there is a server')
   const partsFor = async (username: string): Promise<number> => {
     const auth = { username, password: 'secret' }
@@ -60,11 +58,11 @@ story('only users of a wide space see the keys at which it is cut', FOUR, async 
   await root.users.disable()
 })
 
-story('a right counts at once, also at a server that has not heard of it', FOUR, async (it) => {
+story('a new permission applies at once, even on a server that has not applied it yet', FOUR, async (it) => {
   const root = await enable(it)
   for (const { address, name } of it.cluster.servers) {
     const users = clientAs(it, 'ann', [address]).space('users', { kind: 'wide' })
-    // The login is over before the right is given.
+    // Complete the login before the permission is granted.
     assert.equal(await codeOf(users.put('a', '1')), 'permission-denied')
     await root.spaces.allow('users', 'ann', 'readwrite')
     assert.equal(await codeOf(users.put('a', name)), 'ok')
@@ -77,22 +75,18 @@ story('a right counts at once, also at a server that has not heard of it', FOUR,
   await root.users.disable()
 })
 
-story(
-  'a watch of a deleted wide space says that the space is gone, and not that a right is missing',
-  FOUR,
-  async (it) => {
-    const root = await enable(it)
-    await root.spaces.allow('users', 'ann', 'read')
-    const watch = clientAs(it, 'ann').space('users', { kind: 'wide' }).watch()
-    await watch.started
-    const ended = codeOf(watch[Symbol.asyncIterator]().next())
-    await root.spaces.delete('users')
-    assert.equal(await ended, 'space-unknown')
-    await root.users.disable()
-  },
-)
+story('a watch on a deleted sharded space reports the deletion, not a missing permission', FOUR, async (it) => {
+  const root = await enable(it)
+  await root.spaces.allow('users', 'ann', 'read')
+  const watch = clientAs(it, 'ann').space('users', { kind: 'wide' }).watch()
+  await watch.started
+  const ended = codeOf(watch[Symbol.asyncIterator]().next())
+  await root.spaces.delete('users')
+  assert.equal(await ended, 'space-unknown')
+  await root.users.disable()
+})
 
-story('clients that do not know wide spaces see no parts in the list of spaces', FOUR, async (it) => {
+story('clients that predate sharding see no shards in the space list', FOUR, async (it) => {
   await it.leader()
   const client = clientOf(it)
   await client.spaces.createWide('users', { cuts: ['m/'] })

@@ -1,4 +1,4 @@
-/** Watches, users and quotas of wide spaces, in a cluster of whole servers. */
+/** Watches, users and quotas of sharded spaces, in a simulated cluster. */
 import assert from 'node:assert/strict'
 import type { Client, WideSpace } from '../../../client/index.ts'
 import { connectClient } from '../../../client/index.ts'
@@ -11,7 +11,7 @@ const FOUR = { servers: 4 } as const
 
 type Seen = { readonly type: string; readonly key: string; readonly value: string | undefined }
 
-/** Reads so many events, and closes the watch. */
+/** Reads `count` events and closes the watch. */
 async function take(watch: ReturnType<WideSpace['watch']>, count: number): Promise<readonly Seen[]> {
   const seen: Seen[] = []
   for await (const { events } of watch) {
@@ -25,7 +25,7 @@ async function take(watch: ReturnType<WideSpace['watch']>, count: number): Promi
 const inFolder = (seen: readonly Seen[], folder: string): readonly string[] =>
   seen.filter(({ key }) => key.startsWith(folder)).map(({ key, value }) => `${key}=${value}`)
 
-story('a watch tells the changes of all parts, and goes on from its token', FOUR, async (it) => {
+story('a watch delivers the changes of all shards, and resumes from its token', FOUR, async (it) => {
   await it.leader()
   const client = clientOf(it)
   await client.spaces.createWide('users', { cuts: ['m/'] })
@@ -39,7 +39,7 @@ story('a watch tells the changes of all parts, and goes on from its token', FOUR
   assert.deepEqual(inFolder(first, 'a/'), ['a/1=a/1', 'a/2=a/2', 'a/1=undefined'])
   assert.deepEqual(inFolder(first, 'z/'), ['z/1=z/1', 'z/2=z/2'])
 
-  // Nothing is missed while nobody watches, and nothing comes twice.
+  // Resuming misses and duplicates nothing.
   const { token = '' } = watch
   for (const key of ['z/3', 'a/3']) await users.put(key, key)
   it.cluster.servers[0]?.crash()
@@ -58,9 +58,9 @@ story('a watch tells the changes of all parts, and goes on from its token', FOUR
   await assert.rejects(take(users.watch({ after: ',3e7:5:' }), 1), { code: 'wrong-cluster' })
 })
 
-story('a watch finds the parts of a space that was deleted and made again', FOUR, async (it) => {
+story('a watch finds the shards of a deleted and recreated space', FOUR, async (it) => {
   await it.leader()
-  // With a single address nothing else renews what the client knows of the parts.
+  // With a single endpoint, nothing else refreshes the client's shard map.
   const client = clientOf(it, ['S1'])
   await client.spaces.createWide('users', { cuts: ['m/'] })
   const users = client.space('users', { kind: 'wide' })
@@ -76,7 +76,7 @@ story('a watch finds the parts of a space that was deleted and made again', FOUR
   assert.deepEqual(inFolder(await take(second, 1), 'a/'), ['a/1=1'])
 })
 
-story('a token is good in its own cluster only, although others name their parts alike', { servers: 1 }, async (it) => {
+story('a resume token is invalid in another cluster with the same shard names', { servers: 1 }, async (it) => {
   await it.leader()
   const other = createSimCluster(it.simulation, 1, {}, [], 9)
   await it.until('the other cluster leads itself', () => other.leader() !== undefined)
@@ -100,7 +100,7 @@ function clientAs({ simulation, cluster }: Story, username: string): Client {
   })
 }
 
-story('users of `default` do in a wide space what root lets them do', FOUR, async (it) => {
+story('users of `default` have the permissions that root grants on a sharded space', FOUR, async (it) => {
   await it.leader()
   const open = clientOf(it)
   const [part] = await open.spaces.createWide('users', { cuts: ['m/'] })
@@ -126,13 +126,13 @@ story('users of `default` do in a wide space what root lets them do', FOUR, asyn
   await assert.rejects(eve.get('a'), { code: 'permission-denied' })
   await assert.rejects(open.space('users', { kind: 'wide' }).get('a'))
 
-  // Only root may care for a single part.
+  // Only root may run maintenance on a single shard.
   const [byRoot, byAnn] = ['root', 'ann'].map((name) => clientAs(it, name).space(part?.name ?? '').maintenance)
   assert.ok(byRoot && byAnn)
   assert.deepEqual(await byRoot.disarm(), [])
   await assert.rejects(byAnn.disarm(), { code: 'permission-denied' })
 
-  // A watch ends when its user loses the right to read.
+  // A watch is cancelled when its user loses read permission.
   const watch = bob.watch()
   await watch.started
   await ann.put('a', '4')
@@ -140,11 +140,11 @@ story('users of `default` do in a wide space what root lets them do', FOUR, asyn
   await root.spaces.disallow('users', 'bob')
   await ann.put('a', '5')
   await ended
-  // What follows a story reads without a login.
+  // Disable auth for the harness's final check.
   await root.users.disable()
 })
 
-/** Repeats a write until the part has room for it. */
+/** Retries a write until the shard has space for it. */
 async function untilTaken({ simulation }: Story, write: () => Promise<unknown>): Promise<void> {
   const endMs = simulation.nowMs + 60_000
   for (;;) {
@@ -159,7 +159,7 @@ async function untilTaken({ simulation }: Story, write: () => Promise<unknown>):
 }
 
 story(
-  'a part that is full refuses writes, and the others go on',
+  'a full shard rejects writes while the others continue',
   { ...FOUR, server: { quotaBytes: 400_000 } },
   async (it) => {
     await it.leader()
@@ -178,7 +178,7 @@ story(
 )
 
 story(
-  'a part that is full of history takes writes again once root has compacted it',
+  'a shard full of history accepts writes again after root compacts it',
   { ...FOUR, server: { quotaBytes: 400_000, autoCompaction: { mode: 'periodic', retentionMs: 0 } } },
   async (it) => {
     await it.leader()

@@ -1,7 +1,4 @@
-/**
- * Wide spaces in a cluster of whole servers: keys in several parts, found by the client, and judged by the
- * parts themselves.
- */
+/** Sharded spaces in a simulated cluster: clients route keys, and shards enforce their own ranges. */
 import assert from 'node:assert/strict'
 import { text } from '../../../platform/base/index.ts'
 import { codecs } from '../../../client/index.ts'
@@ -10,7 +7,7 @@ import { story } from '../../member/scenario.testkit.ts'
 
 const FOUR = { servers: 4 } as const
 
-story('a wide space has its keys in parts, and a scan reads all of them in order', FOUR, async (it) => {
+story('keys are spread over shards, and a scan reads them all in order', FOUR, async (it) => {
   await it.leader()
   const client = clientOf(it)
   const parts = await client.spaces.createWide('users', { cuts: ['g/', 'p'] })
@@ -40,7 +37,7 @@ story('a wide space has its keys in parts, and a scan reads all of them in order
   assert.equal(await users.get('g/1'), undefined)
 })
 
-story('a transaction works in one folder, also if one part has both', FOUR, async (it) => {
+story('a transaction is limited to one partition key, even within one shard', FOUR, async (it) => {
   await it.leader()
   const client = clientOf(it)
   await client.spaces.createWide('users', { cuts: ['m/'] })
@@ -59,7 +56,7 @@ story('a transaction works in one folder, also if one part has both', FOUR, asyn
   assert.equal(await users.update('zoe/count', (count = 0) => count + 1).then(({ value }) => value), 1)
 })
 
-story('a part refuses keys that it does not have, whoever asks', FOUR, async (it) => {
+story('a shard rejects keys outside its range', FOUR, async (it) => {
   await it.leader()
   const client = clientOf(it)
   const [first, last] = await client.spaces.createWide('users', { cuts: ['m/'] })
@@ -73,7 +70,7 @@ story('a part refuses keys that it does not have, whoever asks', FOUR, async (it
   await assert.rejects(client.space('users').put('a', '1'), { code: 'space-kind' })
 })
 
-story('names and cuts that cannot be are refused', FOUR, async (it) => {
+story('invalid names and split keys are rejected', FOUR, async (it) => {
   await it.leader()
   const client = clientOf(it)
   const { spaces } = client
@@ -89,7 +86,7 @@ story('names and cuts that cannot be are refused', FOUR, async (it) => {
   await assert.rejects(client.space('nobody', { kind: 'wide' }).get('a'), { code: 'space-unknown' })
 })
 
-story('a wide space goes with all of its parts, and another one begins empty', FOUR, async (it) => {
+story('deleting a sharded space deletes all shards, and a recreated one is empty', FOUR, async (it) => {
   await it.leader()
   const client = clientOf(it)
   await client.spaces.createWide('users', { cuts: ['m/'] })
@@ -109,7 +106,7 @@ story('a wide space goes with all of its parts, and another one begins empty', F
   )
 })
 
-story('each part goes on when a server is lost, also with what it had before', FOUR, async (it) => {
+story('every shard keeps its data and stays available when a server is lost', FOUR, async (it) => {
   await it.leader()
   const client = clientOf(it)
   await client.spaces.createWide('users', { cuts: ['g/', 'p/'] })
@@ -127,7 +124,7 @@ story('each part goes on when a server is lost, also with what it had before', F
   )
 })
 
-story('a part with a majority goes on while the home group has none, also for new clients', FOUR, async (it) => {
+story('a shard with a quorum works while the home group has none, even for new clients', FOUR, async (it) => {
   await it.leader()
   const [part] = await clientOf(it).spaces.createWide('users')
   await clientOf(it).space('users', { kind: 'wide' }).put('a/1', '1')
@@ -149,7 +146,7 @@ story('a part with a majority goes on while the home group has none, also for ne
   for (const server of lost) server?.start()
 })
 
-story('the copies of a part move as those of a space do', FOUR, async (it) => {
+story('a shard’s replicas move like those of a space', FOUR, async (it) => {
   await it.leader()
   const client = clientOf(it)
   const [first] = await client.spaces.createWide('users', { cuts: ['m/'] })
@@ -172,6 +169,6 @@ story('the copies of a part move as those of a space do', FOUR, async (it) => {
     await it.simulation.sleep(100)
   }
   assert.equal((await users.scan().all()).length, 50)
-  // A copy that came from others knows its bounds as well.
+  // A moved replica also knows its key range.
   await assert.rejects(client.space(first.name).put('z', '1'), { code: 'part-moved' })
 })
