@@ -1,6 +1,6 @@
 /**
- * Checks the commands that Skein prints as advice. All of them are checked against the command table and the option
- * parser. Those that are assembled from a user's own words are also run, after a shell has split them.
+ * Checks every command that Skein suggests in its output against the command table and option parser. Those built from
+ * user input are also run through a shell.
  */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
@@ -21,11 +21,11 @@ import { repository } from './sources.ts'
 const ROOT = repository()
 const COMMANDS = await Promise.all(TABLE.map(withSubcommands))
 
-/** Stands for a value that is inserted at run time. */
+/** A placeholder for a value inserted at run time. */
 const ANY = '$ANY'
 /** Functions whose first argument, a text or a list of words, follows `skein`. */
 const BUILDERS = new Set(['commandLine', 'line', 'command'])
-/** Texts that begin like a command and are none: inputs of hashes, and words of other programs. */
+/** Words after `skein` that are not commands: hash inputs and other programs' arguments. */
 const NOT_COMMANDS = /^(?:cluster|in|s3)$/
 /** After the name of a command with subcommands, these words continue the sentence. */
 const PROSE = new Set('and or needs has takes in with was'.split(' '))
@@ -72,7 +72,7 @@ function formsOf({ usage }: Subcommand): readonly string[] | undefined {
   return firsts.every((word) => /^[a-z][a-z-]*$/.test(word)) ? firsts : undefined
 }
 
-/** Throws if the words are no command line. If they are not `isWhole`, a sentence may follow them. */
+/** Throws unless the words are a valid command line. Unless `isWhole`, prose may follow them. */
 function check([name = '', ...rest]: readonly string[], isWhole: boolean): void {
   if (name.includes(ANY) || NOT_COMMANDS.test(name)) return
   if (name === 'help') return /^[a-z]/.test(rest[0] ?? '') ? check(rest.slice(0, 1), false) : undefined
@@ -122,18 +122,18 @@ test('every command in a hint, an error, a finding or an alert exists, with its 
   assert.deepEqual([...new Set(problems)], [])
 })
 
-test('wrong advice is noticed', () => {
+test('an invalid suggested command is detected', () => {
   for (const text of ['See: skein stats', 'Run `skein space ls`.', 'then skein member remove S1 --lost-disk, and wait'])
     assert.equal(problemsIn(text).length, 1, text)
 })
 
-test('every example of the help is a command line', () => {
+test('every example in the help is a valid command line', () => {
   for (const { name, examples, subcommands = [] } of COMMANDS)
     for (const example of [...examples, ...subcommands.flatMap((one) => one.examples.map((line) => `${name} ${line}`))])
       check(example.replaceAll('\\\n', '').split(/\s+/), true)
 })
 
-test('the manual lists the exit codes that there are', () => {
+test('the manual lists exactly the defined exit codes', () => {
   const page = readFileSync(join(ROOT, 'docs/commands.md'), 'utf8')
   const [list = ''] = /^Exit codes:[^.]*/m.exec(page) ?? []
   assert.deepEqual(list.match(/\d+/g)?.map(Number), Object.values(EXIT))
@@ -155,7 +155,7 @@ test('a suggested next step reaches the same cluster and space, whatever the nam
   const cluster = await startCluster(1)
   t.after(() => cluster.close())
   const at = ['--endpoints', cluster.endpoints.join(','), '--timeout-ms', '120000']
-  /** Runs a command, and then the one that it suggests, with `fill` in the place of its placeholder. */
+  /** Runs a command and then the one it suggests, with `fill` replacing the placeholder. */
   const follow = async (words: readonly string[], fill = ''): Promise<void> => {
     const printed = await succeed([...words, ...at])
     const [, line = assert.fail(printed)] = /(skein .*?)(?: ;|$)/m.exec(printed) ?? []

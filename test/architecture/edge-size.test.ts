@@ -1,4 +1,4 @@
-/** Keeps what a page loads for a device small. */
+/** Limits the browser bundle size of the offline client. */
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'

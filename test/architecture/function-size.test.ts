@@ -9,7 +9,7 @@ import { isTest, readSources, repository, type Source } from './sources.ts'
 
 const MOST_LINES = 70
 const MOST_ARGUMENTS = 5
-/** With inner functions. What is longer contains a room: it becomes state that has a type, and functions over it. */
+/** Including nested functions. A longer one hides a module: make it a state type with functions over it. */
 const MOST_IN_ALL = 150
 
 type Node = {
@@ -49,7 +49,7 @@ function functionsOf({ path, text }: Source): FoundFunction[] {
     }
     return low + 1
   }
-  /** Returns how many lines the functions in `value` take that are not inside another one there. */
+  /** The total lines of the outermost functions in `value`. */
   const visit = (value: unknown, outer: string): number => {
     if (Array.isArray(value)) return value.reduce((sum: number, each) => sum + visit(each, outer), 0)
     if (!isNode(value)) return 0
@@ -106,7 +106,7 @@ test('functions have at most 150 lines with those inside them', () => {
   assert.equal(breaches.length, 0, `\n${breaches.join('\n')}\n${fix}\n`)
 })
 
-test('a function that contains a room is found by its name', () => {
+test('a function that is too long with its nested functions is reported by name', () => {
   const source = (inner: number): readonly [Source, readonly FoundFunction[]] => {
     const text = `function f() {\n  const g = {\n    h() {\n${'x()\n'.repeat(inner)}} }\n}`
     const one = { path: 'src/a.ts', text, code: text }

@@ -1,6 +1,6 @@
 /**
- * Checks that every probe that campaigns count is at one place in the code. So no campaign waits for a probe that was
- * removed.
+ * Checks that every coverage probe that campaigns count occurs once in the code, so that none waits for a removed
+ * probe.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

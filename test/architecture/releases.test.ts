@@ -9,7 +9,7 @@ import { repository } from './sources.ts'
 
 const read = (path: string): string => readFileSync(join(repository(), path), 'utf8')
 
-test('package, chart, examples and changelog name the version that servers tell', () => {
+test('package, chart, examples and changelog have the version that servers report', () => {
   assert.equal((JSON.parse(read('package.json')) as { version: string }).version, VERSION)
   assert.equal((JSON.parse(read('package-lock.json')) as { version: string }).version, VERSION)
   const chart = read('deploy/helm/skein/Chart.yaml')
@@ -19,7 +19,7 @@ test('package, chart, examples and changelog name the version that servers tell'
     for (const [, named] of read(path).matchAll(/skein[-:](\d+\.\d+\.\d+)/g)) assert.equal(named, VERSION, path)
 })
 
-test('every release is in the changelog, can be built for the tests, and is told by its level', () => {
+test('every release is in the changelog, buildable for tests, and identified by its feature level', () => {
   const headings = Array.from(read('CHANGELOG.md').matchAll(/^## (\d+\.\d+\.\d+)/gm), ([, version]) => version)
   const older = RELEASED.map(({ version }) => version)
   assert.deepEqual(headings.toReversed(), [...older, VERSION])

@@ -1,4 +1,4 @@
-/** Tests that a page checks proofs by itself, without Node.js and without a network. */
+/** Tests that a web page verifies notary proofs without Node.js or a network. */
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,4 +1,4 @@
-/** Tests that the lab runs in a browser's worker, without Node.js, and leaves the same trace there. */
+/** Tests that the simulator runs in a web worker, without Node.js, and produces the same trace. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
@@ -17,7 +17,7 @@ async function bundle(): Promise<string> {
     platform: 'browser',
     format: 'iife',
     logLevel: 'silent',
-    // Only code that has files loads this package, and it does so on demand. Everything else must bundle.
+    // lmdb is loaded on demand, only by code that uses real files. Everything else must bundle.
     external: ['lmdb'],
   })
   return outputFiles[0]?.text ?? ''

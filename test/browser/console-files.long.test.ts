@@ -1,4 +1,4 @@
-/** Looks into buckets with the console, and downloads a file that would act for the visitor if a browser showed it. */
+/** Browses buckets in the console, and downloads an object that would be stored XSS if the browser rendered it. */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { describe, test } from 'node:test'
@@ -10,10 +10,10 @@ import { missing } from '../compatibility/etcd/etcd.testkit.ts'
 
 const BUCKET = 'photos'
 const NAME = '<script>alert(1)<script> ü.html'
-/** It asks the server of the console for its data, which it could send anywhere. */
+/** This script reads data from the console's server, which it could send anywhere. */
 const PAGE = `<script>fetch('/metrics').then((answer) => answer.text()).then((all) => { document.title = all })</script>`
 
-/** Stores a file, or deletes it if there is no body. */
+/** Puts an object, or deletes it if there is no body. */
 async function change(client: Client, endpoint: string, key: string, body?: string): Promise<void> {
   const signer = await client.accessKeys.create()
   const path = `/${BUCKET}/${percentEncoded(utf8(key), true)}`
@@ -27,10 +27,10 @@ async function change(client: Client, endpoint: string, key: string, body?: stri
   assert.ok(answer.ok, await answer.text())
 }
 
-describe('files in the console', { skip: missing('chromium') }, () => {
+describe('objects in the console', { skip: missing('chromium') }, () => {
   const stage = consoleStage()
 
-  test('a stored page is downloaded, and never shown', async () => {
+  test('a stored HTML page is downloaded, never rendered', async () => {
     const [endpoint = ''] = stage.servers.endpoints
     await stage.client.buckets.create(BUCKET)
     await change(stage.client, endpoint, `2026/${NAME}`, PAGE)
@@ -47,7 +47,7 @@ describe('files in the console', { skip: missing('chromium') }, () => {
     assert.equal(readFileSync(await download.path(), 'utf8'), PAGE)
     assert.match(download.suggestedFilename(), / ü\.html$/)
     assert.match(page.url(), /#files/)
-    // Somebody may get the address and open it.
+    // The presigned URL may also be opened directly.
     const other = await stage.opened('#files')
     const [again] = await Promise.all([
       other.page.waitForEvent('download'),
@@ -59,7 +59,7 @@ describe('files in the console', { skip: missing('chromium') }, () => {
     await isSound(tab)
   })
 
-  test('a deleted file is put back, and the bucket says who may use it', async () => {
+  test('a deleted object is undeleted, and the bucket shows its permissions', async () => {
     const [endpoint = ''] = stage.servers.endpoints
     const { client } = stage
     await client.buckets.create(BUCKET)
@@ -76,7 +76,7 @@ describe('files in the console', { skip: missing('chromium') }, () => {
     const row = (name: string) => page.locator('tr', { has: page.getByRole('rowheader', { name, exact: true }) })
     await row('list').getByRole('button', { name: 'Put back' }).click()
     await row('list').getByRole('button', { name: 'Download' }).waitFor()
-    // Another name begins with this one, so both would come back.
+    // Another key has this one as a prefix, so both would be restored.
     await row('notes').getByRole('button', { name: 'Put back' }).click()
     await shows(page, 'Put back 2 files?')
     await page.getByRole('dialog').getByRole('button', { name: 'Put back' }).click()

@@ -1,7 +1,4 @@
-/**
- * Opens a page of another site in Chromium, which tries to reach a server on this machine in each way that
- * browsers have.
- */
+/** Opens a cross-origin page in Chromium that tries every browser mechanism to reach a local server. */
 import assert from 'node:assert/strict'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -45,7 +42,7 @@ test('a page of another site gets nothing from a local server', { skip: missing(
   const site = createServer((_, response) => response.setHeader('content-type', 'text/html').end(form))
   await new Promise<void>((resolve) => site.listen(0, '127.0.0.1', resolve))
   t.after(() => site.close())
-  // No other name leads anywhere.
+  // No other host name resolves.
   const rules = `MAP ${SITE} 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1`
   const browser = await openBrowser([`--host-resolver-rules=${rules}`])
   t.after(async () => browser.close())
@@ -59,7 +56,7 @@ test('a page of another site gets nothing from a local server', { skip: missing(
   await page.getByRole('button', { name: 'Send' }).click()
   await page.getByText('Web pages of this origin may not call this server').waitFor()
 
-  // The site's name now points to the server, so the browser takes both for one.
+  // DNS rebinding: the site's name now resolves to the server, so the browser treats them as one origin.
   const port = own.replace(/^.*:/, '')
   for (const path of ['/console/', '/metrics']) {
     const answer = await page.goto(`http://${SITE}:${port}${path}`)

@@ -1,6 +1,6 @@
 /**
- * Opens each view of the console with a real amount of data. Nothing may be cut off on a telephone, and a view must not
- * keep people waiting. With SKEIN_PICTURES it also takes a picture of each view in that directory, to be looked at.
+ * Opens each console view with a realistic amount of data: nothing may be clipped on a phone, or load slowly.
+ * SKEIN_PICTURES names a directory for screenshots.
  */
 import assert from 'node:assert/strict'
 import { mkdirSync } from 'node:fs'
@@ -15,7 +15,7 @@ import { shows } from './console.testkit.ts'
 import { missing } from '../compatibility/etcd/etcd.testkit.ts'
 import { fillLarge, LARGE } from './large.testkit.ts'
 
-/** The views by their address, with words that are there once the view is. */
+/** Each view's URL fragment, and text that appears once it has loaded. */
 const VIEWS: Readonly<Record<string, readonly [hash: string, words: string]>> = {
   overview: ['', 'more server'],
   data: ['#data', 'orders/'],
@@ -29,15 +29,15 @@ const VIEWS: Readonly<Record<string, readonly [hash: string, words: string]>> = 
   changes: ['#changes/default/config', 'Nothing has changed'],
 }
 const WIDTHS = [360, 1_600] as const
-/** All servers share this machine's processors with the browser, so this is far more than people would wait. */
+/** Far longer than a user would wait, because all servers share the machine with the browser. */
 const LONGEST_MS = 30_000
 const { SKEIN_PICTURES: pictures } = process.env
 
 const scrollWidth = async (page: Page): Promise<number> =>
   page.locator('html').evaluate((html) => (html as unknown as { scrollWidth: number }).scrollWidth)
 
-test('each view is there and readable with much data', { skip: missing('chromium') }, async (t) => {
-  // In one process they need much less memory and time than in twelve.
+test('each view loads and is readable with much data', { skip: missing('chromium') }, async (t) => {
+  // One process needs much less memory and time than twelve.
   const servers = await startCluster(
     LARGE.servers,
     { electionTimeoutMs: 5_000 },

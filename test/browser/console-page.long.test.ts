@@ -1,6 +1,6 @@
 /**
- * Uses the console as people do, in Chromium, on three real servers. Names and values of strangers must stay text in
- * every view, and the browser must have nothing to complain about.
+ * End-to-end tests of the console in Chromium on three real servers. Untrusted keys and values must stay text in every
+ * view, and the browser must log no errors.
  */
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
@@ -21,7 +21,7 @@ const HOSTILE: readonly string[] = [
   'nul\0',
   'n'.repeat(1_800),
 ]
-/** Chromium says so itself when a server is gone. */
+/** Chromium logs these itself when a server is down. */
 const LOST = /WebSocket connection to|ERR_CONNECTION_REFUSED/
 
 describe('the console', { skip: missing('chromium') }, () => {
@@ -35,7 +35,7 @@ describe('the console', { skip: missing('chromium') }, () => {
       tab.page.locator('td[data-title=State]', { hasText }),
     )
     assert.ok(leads && follows)
-    // A server that is slow to answer for once is there in the next look.
+    // A server that responds slowly once appears in the next poll.
     await follows.nth(1).waitFor()
     assert.deepEqual([await leads.count(), await follows.count()], [1, 2])
     await isSound(tab)
@@ -65,7 +65,7 @@ describe('the console', { skip: missing('chromium') }, () => {
     await isSound(past)
   })
 
-  test('a value is changed only if nobody else has changed it', async () => {
+  test('an edit is saved only if the value has not changed meanwhile', async () => {
     const { client } = stage
     await client.put('edit/me', 'one\ntwo')
     const tab = await opened('#data/default/edit%2F/edit%2Fme')
@@ -83,7 +83,7 @@ describe('the console', { skip: missing('chromium') }, () => {
     await isSound(tab)
   })
 
-  test('the history of a key leaves out keys whose names begin like it', async () => {
+  test('a key’s history excludes keys that have it as a prefix', async () => {
     const { client } = stage
     await client.put('shop/1', 'open')
     await client.put('shop/12', 'closed')
@@ -96,7 +96,7 @@ describe('the console', { skip: missing('chromium') }, () => {
     await isSound(tab)
   })
 
-  test('a deleted folder comes back as it was', async () => {
+  test('a deleted folder is restored unchanged', async () => {
     const { client } = stage
     await client.put('album/a', '1')
     await client.put('album/b', '2')
@@ -116,7 +116,7 @@ describe('the console', { skip: missing('chromium') }, () => {
     await isSound(tab)
   })
 
-  test('a key with a lease comes back only if its box is ticked', async () => {
+  test('a key with a lease is restored only if its box is ticked', async () => {
     const { client } = stage
     await client.put('rooms/1', 'free')
     const { id } = await client.grantLease(600)
@@ -141,7 +141,7 @@ describe('the console', { skip: missing('chromium') }, () => {
     await isSound(tab)
   })
 
-  test('no question takes the place of another one, which would get its answer', async () => {
+  test('a confirmation dialog is never replaced by another that would take its answer', async () => {
     const { client } = stage
     await client.put('twice/a', 'old')
     await client.put('twice/a', 'new')
@@ -159,7 +159,7 @@ describe('the console', { skip: missing('chromium') }, () => {
     await isSound(tab)
   })
 
-  test('a value is not saved over that of a space which was made anew', async () => {
+  test('an edit is not saved into a recreated space', async () => {
     const { client } = stage
     const remake = async (value: string): Promise<void> => {
       await client.spaces.create('anew', { copies: 3 })
@@ -226,7 +226,7 @@ describe('the console', { skip: missing('chromium') }, () => {
     }
   })
 
-  test('without a majority nothing is saved, and the page says why', async () => {
+  test('without a quorum nothing is saved, and the page says why', async () => {
     const { client, servers } = stage
     await client.put('held', 'old')
     const tab = await opened('#data/default//held')
@@ -240,21 +240,21 @@ describe('the console', { skip: missing('chromium') }, () => {
     assert.ok(await page.getByRole('button', { name: 'Save' }).isDisabled())
     for (const i of [1, 2]) servers.signal(i, 'SIGCONT')
     await page.getByText('No quorum of this space').waitFor({ state: 'detached' })
-    // The first attempt may have been carried out once the servers went on.
+    // The first attempt may have been applied once the servers resumed.
     await page
       .locator('button:enabled', { hasText: /^(?:Save|Close)$/ })
       .first()
       .click()
     const [closing, editing] = ['Close', 'Edit'].map((name) => page.getByRole('button', { name, exact: true }))
     assert.ok(closing && editing)
-    // Saving once more finds out that the first attempt counts.
+    // Saving again reveals that the first attempt took effect.
     await closing.or(editing).first().waitFor()
     if (await closing.isVisible()) await closing.click()
     await editing.waitFor()
     assert.equal(text((await client.get('held'))?.value ?? new Uint8Array()), 'new')
   })
 
-  test('servers that are slow are called busy, and the page keeps what it had', async () => {
+  test('slow servers are shown as busy, and the page keeps its data', async () => {
     const { servers } = stage
     const { page } = await opened('')
     await shows(page, 'One more server can fail')
@@ -270,7 +270,7 @@ describe('the console', { skip: missing('chromium') }, () => {
     await page.close()
   })
 
-  test('a page goes on at another server if its own is lost before it has answered a call', async () => {
+  test('the page fails over if its server dies before the first response', async () => {
     const { client, servers } = stage
     await client.put('early', 'still here')
     const { page } = await opened('', 2)
@@ -282,7 +282,7 @@ describe('the console', { skip: missing('chromium') }, () => {
     await page.close()
   })
 
-  test('when its server is killed, the page goes on at another one, and it says what is wrong', async () => {
+  test('the page fails over when its server is killed, and reports the problem', async () => {
     const { client, servers } = stage
     await client.put('kept', 'still here')
     const [overview, data] = [await opened('', 2), await opened('#data/default//kept', 2)]

@@ -1,20 +1,20 @@
 /**
- * What the console tells of the past. Two of three real servers are killed and come back, and people read when, why and
- * for how long nothing could be written.
+ * Tests the console's incident history: two of three real servers are killed and restarted, and the page shows when,
+ * why and how long writes failed.
  */
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { consoleStage, isSound, shows } from './console.testkit.ts'
 import { missing } from '../compatibility/etcd/etcd.testkit.ts'
 
-/** Chromium says so itself when a server is gone. */
+/** Chromium logs these itself when a server is down. */
 const LOST = /WebSocket connection to|ERR_CONNECTION_REFUSED/
 
-describe('the past in the console', { skip: missing('chromium') }, () => {
+describe('the event history in the console', { skip: missing('chromium') }, () => {
   const stage = consoleStage()
   const { opened } = stage
 
-  test('two of three servers are killed and come back, and the page tells it', async () => {
+  test('the page reports an outage of two of three servers', async () => {
     const { client, servers } = stage
     await client.put('before', 'the outage')
     const tab = await opened('')
@@ -33,7 +33,7 @@ describe('the past in the console', { skip: missing('chromium') }, () => {
     })
     await sentence.waitFor()
     assert.match(await sentence.innerText(), /and 2 of 3 servers are needed/)
-    // The sentence has the number that stands above the outage in the picture.
+    // The description carries the number that labels the outage in the chart.
     const number = await sentence.locator('b').innerText()
     assert.equal(await page.locator('.strip text.outage').first().textContent(), number)
 
@@ -44,7 +44,7 @@ describe('the past in the console', { skip: missing('chromium') }, () => {
     for (let i = 0; i < 360 && !/outage 1.*S2 is down/.test((await said()) ?? ''); i++)
       await page.keyboard.press('ArrowLeft')
     assert.match((await said()) ?? '', /^\d\d:\d\d:\d\d: outage 1, Writes \S+\sper second, .*S2 is down, S3 is down$/)
-    // Each plot is also a sentence.
+    // Each plot has a text alternative.
     await page.getByRole('img', { name: /^Writes: most \S+\s\/s at \d\d:\d\d:\d\d$/ }).waitFor()
     // The percentage is rounded down, and one of the last 90 days has an outage.
     const days = page.locator('td[data-title="90 days"]').first()

@@ -1,6 +1,4 @@
-/**
- * Shows in the console what writers of an available space have done while their servers were cut off from each other.
- */
+/** Tests how the console shows concurrent writes made to an available space during a network partition. */
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -24,61 +22,57 @@ async function until(what: string, look: () => Promise<boolean>): Promise<void> 
   }
 }
 
-test(
-  'values that did not see each other stand side by side, and one is kept',
-  { skip: missing('chromium') },
-  async (t) => {
-    const directory = mkdtempSync(join(tmpdir(), 'skein-values-'))
-    const cluster = await deploy('skein', 3, 0, directory)
-    const endpoints = cluster.clientPorts.map((port) => `127.0.0.1:${port}`)
-    const clients = endpoints.map((endpoint) => Skein.connect({ endpoints: [endpoint] }))
-    t.after(async () => {
-      for (const client of clients) client.close()
-      await cluster.close()
-      rmSync(directory, { recursive: true, force: true })
-    })
-    const browser = await openBrowser()
-    t.after(async () => browser.close())
-    for (const server of cluster.processes) server.start()
-    const [first] = clients
-    assert.ok(first)
-    await until('the space is made', async () =>
-      first.spaces.create('carts', { kind: 'available' }).then(
-        () => true,
-        // An attempt that was answered too late may have made it.
-        (error: unknown) => error instanceof SkeinError && error.code === 'space-exists',
-      ),
-    )
-    const [alone, other] = clients.map((client) => client.space('carts', { kind: 'available' }))
-    assert.ok(alone !== undefined && other !== undefined)
-    await other.set(MARKUP).add('book')
-    await other.map('months').counter('may').add(12)
-    for (const { proxy } of cluster.member(0)) proxy.set({ type: 'cut' })
-    await until('the cut copy writes', async () => (await alone.register(MARKUP).put('to Rome')).copies > 0)
-    await other.register(MARKUP).put(`to ${MARKUP}`)
-    for (const { proxy } of cluster.member(0)) proxy.set(undefined)
-    for (const copy of [alone, other])
-      await until('both copies have both values', async () => (await copy.register(MARKUP).all()).length === 2)
+test('concurrent values are shown side by side, and the user picks one', { skip: missing('chromium') }, async (t) => {
+  const directory = mkdtempSync(join(tmpdir(), 'skein-values-'))
+  const cluster = await deploy('skein', 3, 0, directory)
+  const endpoints = cluster.clientPorts.map((port) => `127.0.0.1:${port}`)
+  const clients = endpoints.map((endpoint) => Skein.connect({ endpoints: [endpoint] }))
+  t.after(async () => {
+    for (const client of clients) client.close()
+    await cluster.close()
+    rmSync(directory, { recursive: true, force: true })
+  })
+  const browser = await openBrowser()
+  t.after(async () => browser.close())
+  for (const server of cluster.processes) server.start()
+  const [first] = clients
+  assert.ok(first)
+  await until('the space is made', async () =>
+    first.spaces.create('carts', { kind: 'available' }).then(
+      () => true,
+      // An attempt that timed out may have created the space.
+      (error: unknown) => error instanceof SkeinError && error.code === 'space-exists',
+    ),
+  )
+  const [alone, other] = clients.map((client) => client.space('carts', { kind: 'available' }))
+  assert.ok(alone !== undefined && other !== undefined)
+  await other.set(MARKUP).add('book')
+  await other.map('months').counter('may').add(12)
+  for (const { proxy } of cluster.member(0)) proxy.set({ type: 'cut' })
+  await until('the cut copy writes', async () => (await alone.register(MARKUP).put('to Rome')).copies > 0)
+  await other.register(MARKUP).put(`to ${MARKUP}`)
+  for (const { proxy } of cluster.member(0)) proxy.set(undefined)
+  for (const copy of [alone, other])
+    await until('both copies have both values', async () => (await copy.register(MARKUP).all()).length === 2)
 
-    const members = (await first.memberList()).members.flatMap(({ clientUrls }) => clientUrls)
-    // Servers let in only pages from addresses of their cluster, so the page is not opened through a proxy.
-    const own = members.map((url) => new URL(url).host)
-    const open = async () => {
-      const tab = await openTab(browser, { viewport: { width: 1280, height: 800 } }, own)
-      await tab.page.goto(`http://${own[0]}/console/#values/carts`)
-      await shows(tab.page, 'to Rome')
-      await shows(tab.page, `to ${MARKUP}`)
-      return tab
-    }
-    await isSound(await open())
-    const tab = await open()
-    const { page } = tab
-    await shows(page, 'in the map months')
-    await page.locator('.beside > *', { hasText: 'to Rome' }).getByRole('button', { name: 'Keep this one' }).click()
-    await page.getByRole('button', { name: 'Keep it' }).click()
-    await page.getByRole('button', { name: 'Keep this one' }).first().waitFor({ state: 'detached' })
-    for (const copy of [alone, other])
-      await until('every copy keeps one value', async () => (await copy.register(MARKUP).all()).join() === 'to Rome')
-    await isSound(tab)
-  },
-)
+  const members = (await first.memberList()).members.flatMap(({ clientUrls }) => clientUrls)
+  // Servers accept only pages served from cluster addresses, so do not open the page through a proxy.
+  const own = members.map((url) => new URL(url).host)
+  const open = async () => {
+    const tab = await openTab(browser, { viewport: { width: 1280, height: 800 } }, own)
+    await tab.page.goto(`http://${own[0]}/console/#values/carts`)
+    await shows(tab.page, 'to Rome')
+    await shows(tab.page, `to ${MARKUP}`)
+    return tab
+  }
+  await isSound(await open())
+  const tab = await open()
+  const { page } = tab
+  await shows(page, 'in the map months')
+  await page.locator('.beside > *', { hasText: 'to Rome' }).getByRole('button', { name: 'Keep this one' }).click()
+  await page.getByRole('button', { name: 'Keep it' }).click()
+  await page.getByRole('button', { name: 'Keep this one' }).first().waitFor({ state: 'detached' })
+  for (const copy of [alone, other])
+    await until('every copy keeps one value', async () => (await copy.register(MARKUP).all()).join() === 'to Rome')
+  await isSound(tab)
+})

@@ -1,4 +1,4 @@
-/** Looks after queues and locks with the console as people do, in Chromium, on three real servers. */
+/** End-to-end tests of the console's queue and lock views, in Chromium on three real servers. */
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { codecs } from '../../src/client/index.ts'
@@ -7,10 +7,10 @@ import { missing } from '../compatibility/etcd/etcd.testkit.ts'
 
 const MARKUP = '<script>alert(1)</script>'
 
-describe("the console's views of what applications share", { skip: missing('chromium') }, () => {
+describe('the console’s queue and lock views', { skip: missing('chromium') }, () => {
   const stage = consoleStage()
 
-  test('an empty queue is there, with its idle workers and what is repeated', async () => {
+  test('an empty queue is listed with its idle workers and repeating jobs', async () => {
     const { client, opened } = stage
     const queue = client.queue(`idle ${MARKUP}`, codecs.text)
     const repetition = queue.repeat(MARKUP, { cron: '0 9 1 1 *', zone: 'Europe/Berlin' }, 'x')
@@ -28,7 +28,7 @@ describe("the console's views of what applications share", { skip: missing('chro
     await worker.stop()
   })
 
-  test('queues tell who works, and why a job is not done', async () => {
+  test('queues show their workers and why a job failed', async () => {
     const { client, opened } = stage
     const queue = client.queue(MARKUP, codecs.text)
     const dead = await queue.push('to nobody', { attempts: 1 })
@@ -73,7 +73,7 @@ describe("the console's views of what applications share", { skip: missing('chro
     await isSound(tab)
   })
 
-  test('a dead job is tried again with other data, and several are chosen by their boxes', async () => {
+  test('a dead-letter job is requeued with edited data, and several can be selected', async () => {
     const { client, opened } = stage
     const queue = client.queue('parcels', codecs.text)
     const ids: string[] = []
@@ -103,7 +103,7 @@ describe("the console's views of what applications share", { skip: missing('chro
     await isSound(tab)
   })
 
-  test('somebody new finds out by clicks what holds things up', async () => {
+  test('a new user can click through to what is blocking work', async () => {
     const { client, opened } = stage
     const queue = client.queue('letters', codecs.text)
     const id = await queue.push('to nobody', { attempts: 1 })
@@ -130,7 +130,7 @@ describe("the console's views of what applications share", { skip: missing('chro
     await lock.release()
   })
 
-  test('dead jobs are forgotten only after a question', async () => {
+  test('dead-letter jobs are deleted only after confirmation', async () => {
     const { client, opened } = stage
     const queue = client.queue('mails', codecs.text)
     for (const value of ['a', 'b', 'c']) {
@@ -154,7 +154,7 @@ describe("the console's views of what applications share", { skip: missing('chro
     await isSound(tab)
   })
 
-  test('a lock is freed after a question that names what else ends with it', async () => {
+  test('a lock is released after a confirmation that lists the other keys on its lease', async () => {
     const { client, opened } = stage
     const lock = await client.lock(MARKUP)
     await client.put('beside', 'the lock', { lease: lock.lease })

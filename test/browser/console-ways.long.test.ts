@@ -1,7 +1,4 @@
-/**
- * Reaches the console as it is reached outside of a laptop: by TLS, behind a proxy that has it under another path, and
- * from a tab that nobody has looked at for long.
- */
+/** Tests the console as deployed: over TLS, behind a proxy with a path prefix, and in a long-hidden tab. */
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
@@ -45,7 +42,7 @@ test('by TLS', { skip: missing('chromium') || missing('openssl') }, async (t) =>
   const { cert, key } = authority.issue('server')
   const options = ['--tls-cert', cert, '--tls-key', key, '--tls-ca', authority.ca]
   const { servers, browser } = await begin(t, options, readFileSync(authority.ca, 'utf8'))
-  // The browser does not know the authority of this test.
+  // The browser does not trust the test CA.
   const tab = await openTab(browser, { ignoreHTTPSErrors: true }, servers.endpoints)
   await tab.page.goto(`https://${servers.endpoints[0]}/console/`)
   await shows(tab.page, 'One more server can fail')
@@ -89,14 +86,14 @@ test('behind a proxy under another path', { skip: missing('chromium') || missing
   const tab = await openTab(browser, {}, [own, ...servers.endpoints])
   await tab.page.goto(address)
   await shows(tab.page, 'One more server can fail')
-  // A server that is slow to answer for once is there in the next look.
+  // A server that responds slowly once appears in the next poll.
   await tab.page.getByText('not reachable from here').first().waitFor({ state: 'detached' })
   await tab.page.goto(`${address}#data/default//greeting`)
   await shows(tab.page, 'hello')
   await isSound(tab)
 })
 
-/** Browsers without a window call every tab seen, so the page is told otherwise. */
+/** Headless browsers report every tab as visible, so fake the page's visibility. */
 async function setHidden(page: Page, isHidden: boolean): Promise<void> {
   await page.evaluate(`
     Object.defineProperty(document, 'hidden', { configurable: true, get: () => ${isHidden} })
@@ -104,7 +101,7 @@ async function setHidden(page: Page, isHidden: boolean): Promise<void> {
   `)
 }
 
-test('a hidden tab asks nothing, and goes on when it is seen again', { skip: missing('chromium') }, async (t) => {
+test('a hidden tab stops polling, and resumes when visible', { skip: missing('chromium') }, async (t) => {
   const { servers, client, browser } = await begin(t)
   for (const view of ['', '#data/default//greeting', '#queues', '#locks', '#history', '#changes']) {
     const { page } = await openTab(browser)
@@ -113,8 +110,8 @@ test('a hidden tab asks nothing, and goes on when it is seen again', { skip: mis
     await page.goto(`http://${servers.endpoints[2]}/console/${view}`)
     await page.locator('h1').first().waitFor()
     await setHidden(page, true)
-    // What was under way may still end, and a busy machine takes a while for it. A page that asks now and then is
-    // never still.
+    // Wait for in-flight requests to finish, which is slow on a busy machine. A page that keeps polling never goes
+    // quiet.
     for (let looks = 0, before = -1; sent !== before && looks < 10; looks++) {
       before = sent
       await pause(1_500)
@@ -129,7 +126,7 @@ test('a hidden tab asks nothing, and goes on when it is seen again', { skip: mis
   await page.goto(`http://${servers.endpoints[2]}/console/#data/default//greeting`)
   await shows(page, 'hello')
   await setHidden(page, true)
-  // After some minutes browsers stop a hidden page altogether. Meanwhile its server was started anew.
+  // Browsers freeze a hidden page after a few minutes. Its server restarts meanwhile.
   const session = await page.context().newCDPSession(page)
   await session.send('Page.setWebLifecycleState', { state: 'frozen' })
   await servers.kill(2)

@@ -1,14 +1,11 @@
-/**
- * Devices in Chromium that loses or refuses what browsers may take from pages at any time: storage, locks, connections,
- * and time.
- */
+/** Tests offline clients in Chromium when the browser revokes or denies storage, locks, connections or CPU time. */
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import type { BrowserContext, Page } from 'playwright-core'
 import type { NotePages } from './note-pages.testkit.ts'
 import { startNotePages, until } from './note-pages.testkit.ts'
 
-/** The browser takes pages of this host for some from another machine, and gives them no locks. */
+/** The browser treats this host as a remote, insecure origin, without Web Locks. */
 const FAR = 'notes.test'
 
 let pages: NotePages
@@ -21,7 +18,7 @@ const atServer = async (name: string): Promise<unknown> => pages.space.register(
 const isKept = async (page: Page, name: string, value: string): Promise<unknown> =>
   page.evaluate(`notes.register('${name}').put('${value}').kept.then(() => true, () => false)`)
 
-/** Ends all connections to IndexedDB, as Safari does to pages in the background. */
+/** Closes all IndexedDB connections, as Safari does for background pages. */
 async function endConnections(profile: BrowserContext): Promise<void> {
   const inner = await profile.newPage()
   await inner.goto('chrome://indexeddb-internals/')
@@ -31,7 +28,7 @@ async function endConnections(profile: BrowserContext): Promise<void> {
   await inner.close()
 }
 
-test('when the browser ends the connection to the database, all tabs go on with another one', async () => {
+test('all tabs reconnect when the browser closes the database connection', async () => {
   const profile = await pages.browser.newContext()
   const [first, second] = [await pages.open(profile), await pages.open(profile)]
   assert.equal(await isKept(first, 'ann/before', 'one'), true)
@@ -52,7 +49,7 @@ test('when the browser ends the connection to the database, all tabs go on with 
   await profile.close()
 })
 
-test('when somebody deletes what the site has stored, an open page stores it again', async () => {
+test('an open page restores its data after the site’s storage is cleared', async () => {
   const profile = await pages.browser.newContext()
   const page = await pages.open(profile)
   await until(page, 'notes.state.online')
@@ -61,8 +58,7 @@ test('when somebody deletes what the site has stored, an open page stores it aga
   const devtools = await profile.newCDPSession(page)
   const origin = `http://127.0.0.1:${pages.port}`
   await devtools.send('Storage.clearDataForOrigin', { origin, storageTypes: 'indexeddb' })
-  // A write that meets the deletion itself finds no storage. Then the page returns to it a moment later, and
-  // stores everything.
+  // A write that races with the deletion finds no storage. The page reopens it shortly and stores everything.
   await isKept(page, 'ann/new', 'two')
   await until(page, "notes.state.storage !== 'memory'")
   await page.close()
@@ -74,7 +70,7 @@ test('when somebody deletes what the site has stored, an open page stores it aga
   await profile.close()
 })
 
-test('a program that deletes the database is not kept waiting, and the page goes on in memory', async () => {
+test('deleting the database is not blocked, and the page continues in memory', async () => {
   const profile = await pages.browser.newContext()
   const page = await pages.open(profile)
   await until(page, 'notes.state.online')
@@ -91,7 +87,7 @@ test('a program that deletes the database is not kept waiting, and the page goes
   await profile.close()
 })
 
-test('no page waits for a person who is asked about storage, and it hears of the answer', async () => {
+test('a page does not wait for the storage permission prompt, and picks up its answer', async () => {
   const profile = await pages.browser.newContext()
   await profile.addInitScript(
     'navigator.storage.persist = () => new Promise((resolve) => { globalThis.allow = () => resolve(true) })',
@@ -126,7 +122,7 @@ test('eight tabs of a page by plain HTTP load, and see what the others write', a
   await profile.close()
 })
 
-test('a page to which the browser gives no locks speaks with the servers itself', async () => {
+test('a page without Web Locks syncs with the servers directly', async () => {
   const profile = await pages.browser.newContext()
   await profile.addInitScript(
     "LockManager.prototype.request = async () => { throw new DOMException('not here', 'SecurityError') }",
@@ -138,7 +134,7 @@ test('a page to which the browser gives no locks speaks with the servers itself'
   await profile.close()
 })
 
-test('a page in a frame to which the browser gives no storage at all has a device in memory', async () => {
+test('a sandboxed frame without storage runs in memory', async () => {
   const profile = await pages.browser.newContext()
   const page = await profile.newPage()
   await page.goto(`http://127.0.0.1:${pages.port}/frame`)
@@ -152,7 +148,7 @@ test('a page in a frame to which the browser gives no storage at all has a devic
   await profile.close()
 })
 
-test('a tab that the browser stops gives way, and knows what the others have written when it goes on', async () => {
+test('a frozen tab yields leadership, and catches up when it resumes', async () => {
   const profile = await pages.browser.newContext()
   const [frozen, other] = [await pages.open(profile), await pages.open(profile)]
   for (const page of [frozen, other]) await until(page, 'notes.state.online')
@@ -168,11 +164,11 @@ test('a tab that the browser stops gives way, and knows what the others have wri
   await profile.close()
 })
 
-test('a transaction that the browser never ends is done again on another connection', async () => {
+test('a hung IndexedDB transaction is retried on a new connection', async () => {
   const profile = await pages.browser.newContext()
   const page = await pages.open(profile)
   await until(page, 'notes.state.online')
-  // The events of one transaction are lost, as those of a page that its phone has stopped.
+  // Drop one transaction's events, as when a phone suspends the page.
   await page.evaluate(`{
     const begin = IDBDatabase.prototype.transaction
     IDBDatabase.prototype.transaction = function (...asked) {

@@ -1,6 +1,6 @@
 /**
- * Devices in Chromium: pages of an application that passes their requests on to a cluster. Two people's browsers,
- * several tabs of one of them, no network, and tabs that are frozen or closed.
+ * Tests offline clients in Chromium behind an application's proxy: two browsers, several tabs, no network, and frozen
+ * or closed tabs.
  */
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
@@ -25,7 +25,7 @@ const put = async (page: Page, name: string, value: string): Promise<unknown> =>
 const valuesOf = async (page: Page, name: string): Promise<readonly string[]> =>
   page.evaluate(`notes.register(${JSON.stringify(name)}).values`)
 
-test('two people change a note in a tunnel, and both texts are there afterwards', async () => {
+test('concurrent offline edits of a note both survive', async () => {
   const [here, there] = [await browser.newContext(), await browser.newContext()]
   const [phone, laptop] = [await openNotes(here), await openNotes(there)]
   await put(phone, 'ann/title', 'Oslo')
@@ -46,7 +46,7 @@ test('two people change a note in a tunnel, and both texts are there afterwards'
   await Promise.all([here.close(), there.close()])
 })
 
-test('tabs show the same, and what one has written is sent by another after it is closed', async () => {
+test('tabs share state, and another tab sends a closed tab’s writes', async () => {
   const profile = await browser.newContext()
   const [first, second, third] = [await openNotes(profile), await openNotes(profile), await openNotes(profile)]
   await put(second, 'ann/tab', 'two')
@@ -65,7 +65,7 @@ test('tabs show the same, and what one has written is sent by another after it i
   await profile.close()
 })
 
-test('a page that was closed without a network shows and sends what it had written when it is opened again', async () => {
+test('a page closed while offline shows and sends its writes when reopened', async () => {
   const profile = await browser.newContext()
   const page = await openNotes(profile)
   await until(page, 'notes.state.online')
@@ -80,13 +80,13 @@ test('a page that was closed without a network shows and sends what it had writt
   await profile.close()
 })
 
-test('a tab that hangs keeps no other one from sending', async () => {
+test('a hung tab does not block others from sending', async () => {
   const profile = await browser.newContext()
   const hanging = await openNotes(profile)
   await until(hanging, 'notes.state.online')
   const visible = await openNotes(profile)
   await until(visible, 'notes.state.online')
-  // It has the lock, and does nothing until it is told to go on.
+  // This tab holds the lock, and is paused until resumed.
   const devtools = await profile.newCDPSession(hanging)
   await devtools.send('Debugger.enable')
   await devtools.send('Debugger.pause')
@@ -122,12 +122,12 @@ test('what one tab forgets, no other one shows or fetches again', async () => {
       }
     })
   })`)
-  // The number of the last term stays, so that a tab which was frozen meanwhile stores nothing any more.
+  // The last term number is kept, to fence off a tab that was frozen meanwhile.
   assert.deepEqual(stored, ['term'])
   await profile.close()
 })
 
-test('a browser whose storage is full goes on sending, all tabs show it, and it returns to its storage', async () => {
+test('with storage full, writes still sync and show in all tabs, and storage is used again later', async () => {
   const profile = await browser.newContext()
   const [first, second] = [await openNotes(profile), await openNotes(profile)]
   for (const page of [first, second]) await until(page, 'notes.state.online')

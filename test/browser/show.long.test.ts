@@ -25,7 +25,7 @@ import { missing } from '../compatibility/etcd/etcd.testkit.ts'
 
 const PROBLEM = 'linearizable: <b>k1</b> is not'
 
-/** Returns a run in which nothing is wrong, with a problem that names two of its operations. */
+/** A passing run, with a fake violation that names two of its operations. */
 async function pictureOfRun(): Promise<Picture> {
   const kv = scenarioOf('kv')
   assert.ok(kv !== undefined)
@@ -103,7 +103,7 @@ describe('the page of a run', { skip: missing('chromium') }, () => {
   const textOf = async (page: Page, selector: string): Promise<string> => (await page.textContent(selector)) ?? ''
   const momentOf = async (page: Page): Promise<number> => Number((await textOf(page, '.now')).replace(/[^\d.]/g, ''))
 
-  test('it begins at what is wrong, with the operations that show it, and steps both ways', async () => {
+  test('the page opens at the violation with its operations, and steps both ways', async () => {
     const { page, complaints } = await opened(picture)
     assert.equal(await textOf(page, '.verdict'), 'fails')
     // Texts of the run must not become markup.
@@ -130,7 +130,7 @@ describe('the page of a run', { skip: missing('chromium') }, () => {
     assert.deepEqual(complaints, [])
   })
 
-  test('the whole run stands above, and a moment of it leads to its messages', async () => {
+  test('the run’s overview is shown, and selecting an event jumps to its messages', async () => {
     const { page, complaints } = await opened(picture)
     const told = page.locator('.whole li button')
     const texts = (await told.allInnerTexts()).map((text) => text.replaceAll(/\s+/g, ' '))
@@ -199,7 +199,7 @@ describe('the page of a run', { skip: missing('chromium') }, () => {
     assert.deepEqual(complaints, [])
   })
 
-  test('a hundred thousand events: only the rows in sight exist, and every step is drawn', async () => {
+  test('with 100,000 events, only visible rows exist and every step is drawn', async () => {
     const { page, complaints } = await opened(large({ ...picture, problems: [] }, 100_000), { width: 800, height: 600 })
     assert.equal(await textOf(page, '.verdict'), 'holds')
     await press(page, '0')
@@ -210,7 +210,7 @@ describe('the page of a run', { skip: missing('chromium') }, () => {
     assert.deepEqual(complaints, [])
   })
 
-  test('a campaign on one page: a failure opens, and each run tells what happened in it', async () => {
+  test('the campaign page opens a failure and summarises each run', async () => {
     const part = (name: string): string =>
       readFileSync(fileURLToPath(new URL(`../../src/cli/viewer/${name}`, import.meta.url)), 'utf8')
     const failure = {

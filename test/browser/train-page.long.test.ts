@@ -1,4 +1,4 @@
-/** The page of `skein demo train` in Chromium, as somebody uses it who has never heard of it. */
+/** Drives the page of `skein demo train` in Chromium, as a first-time user would. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Locator } from 'playwright-core'
@@ -38,7 +38,7 @@ test(
     }
     for (const phone of phones) {
       await phone.getByText('Connected. Everything is sent.').waitFor()
-      // The server of the page may hear of this value a moment later than the one that took it.
+      // The value may take a moment to replicate to the page's server.
       while ((await phone.getByLabel('Dinner').inputValue()) !== 'Pasta') await pause(20)
       await phone.getByRole('switch').check()
       await phone.getByText('No connection. Nothing waits to be sent.').waitFor()

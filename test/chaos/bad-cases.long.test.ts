@@ -1,7 +1,4 @@
-/**
- * Plays the bad cases in small; `npm run bad-cases` plays them at full size. The servers' memory is measured only on
- * Linux.
- */
+/** Runs the stress cases of `npm run bad-cases` at small scale. Memory is measured only on Linux. */
 import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
 import { test } from 'node:test'

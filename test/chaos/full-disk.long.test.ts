@@ -1,7 +1,4 @@
-/**
- * Tests a real disk that becomes full and has space again. It is a small file system in memory, and mounting one needs
- * a special right.
- */
+/** Tests a real disk that fills up and is freed again. It is a small tmpfs, and mounting it needs privileges. */
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
@@ -58,7 +55,7 @@ test(story, { skip: unmountable() }, async () => {
         acknowledged.push(n)
       } catch (error) {
         assert.ok(error instanceof SkeinError, String(error))
-        // What was already on its way when the disk filled may end either way.
+        // Writes in flight when the disk filled may succeed or fail.
         if (error.code === 'disk-full') refusal = error
         else
           assert.ok(error.code === 'timed-out' || error.code === 'outcome-unknown', `${error.code}: ${error.message}`)

@@ -1,11 +1,11 @@
-/** Tests that the judge of killed servers finds writes that are lost, and only those. */
+/** Tests that the kill test's checker finds lost writes, with no false positives. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { utf8 } from '../../src/platform/base/index.ts'
 import type { WatchSegment } from '../../src/lab/checkers/index.ts'
 import { judgeContents, judgeLock } from './kills-judge.ts'
 
-test('a write that is missing, changed, or there against its refusal is told of, with the server', () => {
+test('a missing, changed or rejected-but-applied write is reported with its server', () => {
   const acknowledged = new Map([
     ['a', '1'],
     ['b', '2'],
@@ -20,7 +20,7 @@ test('a write that is missing, changed, or there against its refusal is told of,
   ])
 })
 
-test('a holder that writes after the next one has begun is told of, by the store', () => {
+test('a write by a stale lock holder is detected from the store’s history', () => {
   const kv = (key: string, value: string, modRevision: number) => ({
     key: utf8(key),
     value: utf8(value),

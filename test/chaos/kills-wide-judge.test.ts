@@ -1,4 +1,4 @@
-/** The judge of a wide space under kills must find each kind of wrong answer, and nothing in right ones. */
+/** The sharded kill test's checker must detect each kind of violation, with no false positives. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { WideJudge } from './kills-wide-judge.ts'
@@ -14,7 +14,7 @@ function judged(story: (judge: WideJudge) => void): readonly string[] {
 const ONE = { version: 1, value: 'one' }
 const TWO = { version: 2, value: 'two' }
 
-test('right answers are right, also while a write is on its way, and after a deletion', () => {
+test('correct reads pass, including during a write and after a delete', () => {
   const found = judged((judge) => {
     judge.read('r', 'a/1')(TWO)
     judge.read('r', 'a/2')(undefined)
@@ -36,7 +36,7 @@ test('right answers are right, also while a write is on its way, and after a del
   assert.deepEqual(found, [])
 })
 
-test('each kind of wrong answer is found', () => {
+test('each kind of violation is detected', () => {
   assert.deepEqual(
     judged((judge) => judge.read('r', 'a/1')(ONE)),
     ['stale'],
@@ -67,7 +67,7 @@ test('each kind of wrong answer is found', () => {
   )
 })
 
-test('a watch may neither leave out nor repeat a change, unless it begins anew', () => {
+test('a watch may neither skip nor repeat a change, unless it restarts', () => {
   assert.deepEqual(
     judged((judge) => judge.watched('a/1', TWO)),
     ['watch'],

@@ -1,9 +1,9 @@
-/** Kills servers of a wide space under load, for a short time. `npm run kills -- --wide` goes on for longer. */
+/** A short version of `npm run kills -- --wide`, which kills the servers of a sharded space under load. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { killWide, wideSummaryOf } from './kills-wide.ts'
 
-test('SIGKILLs while parts of a wide space are cut and moved: no write is lost, repeated or shown too late', async (t) => {
+test('SIGKILLs during shard splits and moves cause no lost, duplicated or stale write', async (t) => {
   const report = await killWide({ kills: 6, seed: 1 }, (line) => t.diagnostic(line))
   t.diagnostic(wideSummaryOf(report))
   assert.deepEqual(report.problems.slice(0, 20), [])

@@ -1,8 +1,8 @@
-/** Clients that behave as no library would: bare sockets, and gRPC callers that ask for much and read nothing. */
+/** Misbehaving clients: raw sockets, and gRPC callers that request much and read nothing. */
 import { connect, type Socket } from 'node:net'
 import { createGrpcClient } from '../../src/protocol/http/index.ts'
 
-/** The caller's windows are this large, so that the server may send everything at once. */
+/** The flow-control window, large enough for the server to send everything at once. */
 const HUGE = 1 << 30
 const LIMITS = {
   maxMessageBytes: HUGE,
@@ -13,7 +13,7 @@ const LIMITS = {
   maxOutputBytes: HUGE,
 } as const
 
-/** Returns a connected socket. Errors only close it. Its own half stays open when the server ends the other one. */
+/** Returns a connected socket that ignores errors and allows half-open connections. */
 export function dial(endpoint: string): Promise<Socket> {
   const [host, port] = endpoint.split(':')
   return new Promise((resolve, reject) => {
@@ -27,7 +27,7 @@ export function dial(endpoint: string): Promise<Socket> {
   })
 }
 
-/** Resolves when the server has ended the connection. */
+/** Resolves when the server closes the connection. */
 export function ended(socket: Socket): Promise<void> {
   return new Promise((resolve) => {
     if (socket.destroyed || socket.readableEnded) return resolve()
@@ -42,13 +42,13 @@ export function ended(socket: Socket): Promise<void> {
 
 export type RudeCaller = {
   readonly socket: Socket
-  /** Makes one call with one message. Nobody reads the answers unless `isRead` is true. */
+  /** Makes a unary call. Responses are read only if `isRead` is true. */
   call(path: string, message: Uint8Array): void
   /** How many messages were read. */
   readonly messages: number
 }
 
-/** Speaks correct HTTP/2 and gRPC. Unless `isRead` is true, it takes nothing out of its socket. */
+/** A valid HTTP/2 gRPC client that, unless `isRead` is true, never reads from its socket. */
 export async function rudeCaller(endpoint: string, isRead: boolean): Promise<RudeCaller> {
   const socket = await dial(endpoint)
   let messages = 0

@@ -1,11 +1,11 @@
-/** Kills those who take part in a change from an etcd to Skein, for a short time. `npm run take-over` goes on for longer. */
+/** A short version of `npm run take-over`, which kills processes during a live migration from etcd. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { missing } from '../compatibility/etcd/etcd.testkit.ts'
 import { takeOverAgain } from './take-over.ts'
 
 test(
-  'finish and a server are killed: the etcd takes writes again, and the next attempt loses none',
+  'after finish and a server are killed, etcd accepts writes again and the next attempt loses none',
   { skip: missing('etcd') || missing('etcdctl') },
   async (t) => {
     const victims = (attempt: number): readonly ('finish' | 'server')[] => (attempt === 0 ? ['finish', 'server'] : [])

@@ -1,7 +1,6 @@
 /**
- * No shipped alert fires because of what happens to every cluster. The servers are simulated, so figures that only an
- * operating system knows are missing, such as those of the event loop and of open files. In the upgrade the older
- * servers are played by this version with the protocol of the last release.
+ * No shipped alert may fire during routine operations. The servers are simulated, so OS metrics such as event-loop lag
+ * and open files are absent. Old servers in the upgrade are this version with the last release's protocol.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -9,7 +8,7 @@ import type { Cast, Scene } from './alerts.testkit.ts'
 import { firing, record } from './alerts.testkit.ts'
 import { missing } from '../compatibility/etcd/etcd.testkit.ts'
 
-/** The time in which an ordinary server is back: its process ends, its image is fetched, and it reads its log. */
+/** A typical restart time: the process exits, its image is pulled and it replays its log. */
 const DOWN_MINUTES = 1.5
 /** After this time a cluster has settled. */
 const AFTER_MINUTES = 3
@@ -85,7 +84,7 @@ const STORIES: Readonly<Record<string, readonly [cast: Cast, story: (scene: Scen
   ],
 }
 
-test('an alert that fires is named with its time', { skip: missing('promtool') }, async () => {
+test('a firing alert is reported with its start time', { skip: missing('promtool') }, async () => {
   const series = new Map([
     ['up{job="skein",instance="S1"}', ['1', ...Array.from({ length: 9 }, () => '0')]],
     ['up{job="skein",instance="S2"}', Array.from({ length: 10 }, () => '1')],

@@ -1,7 +1,6 @@
 /**
- * Runs the chart's own scripts with real servers, as Kubernetes does: with pods that are late, with fewer replicas and
- * then more again, with none for a night, and with a volume that is lost. In the scripts only the names of services are
- * replaced, by addresses on this machine.
+ * Runs the Helm chart's scripts with real servers, as Kubernetes would: late pods, scaling down and up, scaling to
+ * zero, and a lost volume. Only the service names are replaced, by local addresses.
  */
 import assert from 'node:assert/strict'
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
@@ -26,7 +25,7 @@ describe('the chart over time', { skip: missing('helm') }, async () => {
   const directory = mkdtempSync(join(tmpdir(), 'skein-chart-'))
   const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`)
   const pods = new Map<number, ChildProcess>()
-  /** Each resolves with the exit code once the pod has ended and everything that it printed was heard. */
+  /** Each resolves with the exit code once the pod has exited and its output is drained. */
   const ends = new Map<number, Promise<number | null>>()
   const said = new Map<number, string>()
   const client = Skein.connect({ endpoints: addresses })
@@ -53,10 +52,10 @@ describe('the chart over time', { skip: missing('helm') }, async () => {
     ...more,
     PATH: `${directory}:${process.env['PATH']}`,
   })
-  // A server that stops hands over only if its successor answers within a part of this time.
+  // A stopping leader transfers leadership only if its successor responds within a fraction of this timeout.
   const settings = ['insecure=true', 'extraArgs={--election-timeout-ms,3000}']
 
-  /** `uid` tells a new pod from one whose container is started again. */
+  /** `uid` distinguishes a new pod from a restarted container. */
   const start = (i: number, uid = 'evening'): void => {
     const manifests = render(settings)
     const script = at(find(manifests, 'ConfigMap', 'db-skein-start'), 'data', 'start.sh') as string
@@ -86,14 +85,14 @@ describe('the chart over time', { skip: missing('helm') }, async () => {
     const script = at(job, 'spec.template.spec.containers.0.command.2') as string
     await promisify(execFile)('sh', ['-c', here(script)], { env: envOf({}) })
   }
-  /** Resolves when all three servers are ready and have a vote. */
+  /** Resolves when all three servers are ready voters. */
   const complete = async (): Promise<void> => {
     const end = performance.now() + PATIENCE_MS
     const isHealthy = async (address: string): Promise<boolean> =>
       (await fetch(`http://${address}/readyz`).catch(() => undefined))?.ok === true
     for (;;) {
       if ((await Promise.all(addresses.map(isHealthy))).every(Boolean)) {
-        // A server that was replaced stays in the list until its copies have moved.
+        // A replaced server stays listed until its replicas have moved.
         const members = (await client.memberList()).members.filter(({ leaves }) => leaves !== true)
         if (members.length === 3 && members.every(({ joining }) => joining !== true)) return
       }
@@ -102,7 +101,7 @@ describe('the chart over time', { skip: missing('helm') }, async () => {
     }
   }
 
-  test('servers that are all stopped for a night have all data in the morning', async () => {
+  test('scaling to zero and back keeps all data', async () => {
     const set = find(render(settings), 'StatefulSet', 'db-skein')
     const kept = { whenScaled: 'Retain', whenDeleted: 'Retain' }
     assert.deepEqual(at(set, 'spec.persistentVolumeClaimRetentionPolicy'), kept)
@@ -121,13 +120,12 @@ describe('the chart over time', { skip: missing('helm') }, async () => {
     assert.ok([0, 1, 2].every((i) => readdirSync(volume(i)).every((name) => !name.includes('removed'))))
   })
 
-  test('a server that was removed comes back, one that lost its volume is replaced, one that is stopped hands over', async () => {
+  test('a removed server rejoins, one without its volume is replaced, and a stopping leader transfers leadership', async () => {
     await client.put('a', '1')
 
     await shrinkTo(2)
     assert.equal(await ended(2), 6)
-    // Kubernetes starts the container again, until it hears that there are fewer replicas. That must not make it a
-    // member again.
+    // Kubernetes restarts the container until it sees the lower replica count. That must not make it a member again.
     start(2, 'morning')
     assert.equal(await ended(2), 6)
     assert.equal((await client.memberList()).members.length, 2)
@@ -168,7 +166,7 @@ describe('the chart over time', { skip: missing('helm') }, async () => {
     await complete()
 
     let leader = -1
-    // There is none during an election.
+    // There is no leader during an election.
     while (leader < 0) {
       const statuses = await Promise.all(addresses.map(async (address) => client.status(address)))
       leader = statuses.findIndex((status) => status.header?.memberId === status.leader)

@@ -1,7 +1,6 @@
 /**
- * Checks what is in deploy/ with the tools that judge it. Helm renders the chart, the types and schemas of the
- * Kubernetes API judge the result, and systemd judges its unit. Skein's command line must understand all commands in
- * these files.
+ * Validates deploy/ with the real tools: Helm renders the chart, Kubernetes types and schemas check it, and systemd
+ * checks its unit. Skein's CLI must parse every command in these files.
  */
 import assert from 'node:assert/strict'
 import { execFile, execFileSync, spawnSync } from 'node:child_process'
@@ -26,7 +25,7 @@ const COMMANDS = await Promise.all(TABLE.map(withSubcommands))
 
 const root = fileURLToPath(new URL('../../..', import.meta.url))
 
-/** Throws if the command line does not understand these words. */
+/** Throws if the CLI cannot parse these arguments. */
 function understand(words: readonly string[]): ReturnType<typeof parseOptions> {
   const [name, ...rest] = words
   const command = COMMANDS.find((one) => one.name === name)
@@ -56,7 +55,7 @@ const VARIANTS: readonly (readonly string[])[] = [
 ]
 
 describe('the chart', { skip: missing('helm') }, () => {
-  test('Helm has nothing against it, and refuses what cannot work', () => {
+  test('helm lint passes, and invalid settings are rejected', () => {
     for (const settings of VARIANTS) assert.match(lint(settings), /0 chart\(s\) failed/)
     assert.throws(() => render([]), /Without TLS anybody/)
     assert.throws(() => render(['insecure=true', 'replicas=2']), /could not begin/)
@@ -65,7 +64,7 @@ describe('the chart', { skip: missing('helm') }, () => {
     assert.throws(() => render(['insecure=true', 'persistence.size=big']), /size/)
   })
 
-  test("what it renders is of the Kubernetes API's types, to the last field", async () => {
+  test('the rendered manifests match the Kubernetes API types', async () => {
     const manifests = VARIANTS.flatMap((settings, i) => render(settings, i % 2 === 1))
     const known = manifests.filter(({ apiVersion }) => apiVersion !== 'monitoring.coreos.com/v1')
     assert.ok(known.length >= 4 * 7)
@@ -97,7 +96,7 @@ describe('the chart', { skip: missing('helm') }, () => {
     const wrong = spawnSync(process.execPath, [tsc, ...flags, file], { encoding: 'utf8', cwd: directory })
     assert.match(wrong.stdout, /podManagmentPolicy/)
     rmSync(directory, { recursive: true })
-    // Schemas judge what types cannot express: formats, patterns and bounds.
+    // Schemas check what types cannot express: formats, patterns and bounds.
     for (const manifest of known) {
       const module = (await import(`kubernetes-models/${manifest.apiVersion}`)) as Readonly<
         Record<string, new (data: unknown) => { validate(): void }>
@@ -145,7 +144,7 @@ describe('the chart', { skip: missing('helm') }, () => {
     assert.deepEqual(mounts.map(({ name }) => name).sort(), volumes.sort())
   })
 
-  test('Prometheus calls its servers what the sample rules are tested with', () => {
+  test('Prometheus gives the servers the labels that the sample rules are tested with', () => {
     const manifests = render(['insecure=true', 'serviceMonitor.enabled=true'])
     const monitor = find(manifests, 'ServiceMonitor', 'db-skein')
     const wanted = Object.entries(at(monitor, 'spec.selector.matchLabels') as Readonly<Record<string, string>>)
@@ -160,7 +159,7 @@ describe('the chart', { skip: missing('helm') }, () => {
     assert.ok(readFileSync(deployPath('prometheus/skein.rules.test.yml'), 'utf8').includes(job), job)
   })
 
-  test('the cluster key has 64 hex digits, is kept, and is never made where an old one could not be seen', async () => {
+  test('the cluster key has 64 hex digits, is kept, and is not generated if an existing one could be hidden', async () => {
     const secretOf = (manifests: readonly Manifest[]): Manifest => find(manifests, 'Secret', 'db-skein-cluster-key')
     const made = await withKubernetes({}, async (url) => secretOf(await renderFor(url, ['insecure=true'], false)))
     const key = String(at(made, 'data.cluster-key'))
@@ -177,7 +176,7 @@ describe('the chart', { skip: missing('helm') }, () => {
   const startScript = (manifests: readonly Manifest[]): string =>
     String(at(find(manifests, 'ConfigMap', 'db-skein-start'), 'data', 'start.sh'))
 
-  test('the first servers begin a cluster, later ones join it, with options that are understood', () => {
+  test('the first servers bootstrap a cluster and later ones join, with valid options', () => {
     let [isRunning, podAddress] = [false, '10.1.2.3']
     const started = (
       settings: readonly string[],
@@ -209,7 +208,7 @@ describe('the chart', { skip: missing('helm') }, () => {
     assert.deepEqual([again.text('cluster'), again.text('join')], [undefined, 'db-skein.data.svc:7701'])
   })
 
-  test('a server starts again on a disk that takes no writes', () => {
+  test('a server restarts on an unwritable disk', () => {
     const directory = mkdtempSync(join(tmpdir(), 'skein-start-'))
     // Nothing can be written to a directory.
     mkdirSync(join(directory, 'data.pod'))
@@ -243,7 +242,7 @@ describe('the chart', { skip: missing('helm') }, () => {
     assert.ok(without.every(({ kind }) => kind !== 'Job'))
   })
 
-  test('before there are fewer servers the last ones stop being members, and no others', () => {
+  test('scaling down first removes exactly the last members', () => {
     const script = (replicas: number): string =>
       at(
         find(render(['insecure=true', `replicas=${replicas}`], true), 'Job', 'db-skein-shrink'),
@@ -264,7 +263,7 @@ describe('the chart', { skip: missing('helm') }, () => {
 })
 
 describe('the unit', { skip: missing('systemd-analyze') }, () => {
-  test('systemd takes it, and finds little to attack', () => {
+  test('systemd accepts the unit and rates it as hardened', () => {
     const directory = mkdtempSync(join(tmpdir(), 'skein-unit-'))
     const unit = join(directory, 'skein.service')
     // The unit names `skein`, which is not installed on this machine. So another program takes its place.
@@ -279,7 +278,7 @@ describe('the unit', { skip: missing('systemd-analyze') }, () => {
     rmSync(directory, { recursive: true })
   })
 
-  test('what it starts is understood', () => {
+  test('the unit’s command line is valid', () => {
     const line = /^ExecStart=(.+)$/m.exec(readFileSync(deployPath('systemd/skein.service'), 'utf8'))?.[1] as string
     const options = /^SKEIN_OPTIONS=(.+)$/m.exec(readFileSync(deployPath('systemd/skein.env'), 'utf8'))?.[1] as string
     const [program, ...words] = line.replace('$SKEIN_OPTIONS', options).split(' ')
@@ -291,7 +290,7 @@ describe('the unit', { skip: missing('systemd-analyze') }, () => {
 describe('the image', () => {
   const text = readFileSync(deployPath('docker/Dockerfile'), 'utf8')
 
-  test('its file is sound, and copies what is there and not ignored', () => {
+  test('the Dockerfile is valid, and copies only existing, unignored paths', () => {
     assert.deepEqual(validate(text), [])
     const kept = readFileSync(join(root, '.dockerignore'), 'utf8').split('\n')
     for (const [, words = ''] of text.matchAll(/^COPY (?!--from)(.+)$/gm)) {
@@ -313,7 +312,7 @@ describe('the image', () => {
     assert.ok(!/^(?:RUN|COPY).*(?:npm|apt)/m.test(last), 'the last stage installs nothing')
   })
 
-  test('its health check passes for a server that has lost its majority, and fails for none', async () => {
+  test('the health check passes without a quorum, and fails without a server', async () => {
     const cluster = await startCluster(2)
     const [endpoint] = cluster.endpoints
     const check = async (path: string): Promise<number> => {
@@ -347,7 +346,7 @@ test('a server that listens on [::] answers on IPv6 and IPv4', { skip: !hasIPv6 
   }
 })
 
-test('the campaign of the lab is a job that Kubernetes takes, and its pods share the seeds', async () => {
+test('the lab campaign is a valid Kubernetes job whose pods divide the seeds', async () => {
   const job = parse(readFileSync(deployPath('kubernetes/lab-campaign.yaml'), 'utf8')) as Manifest
   const { Job } = await import('kubernetes-models/batch/v1')
   const model = (data: unknown): void => new Job(data as ConstructorParameters<typeof Job>[0]).validate()
@@ -361,7 +360,7 @@ test('the campaign of the lab is a job that Kubernetes takes, and its pods share
   assert.equal(at(job, 'spec.parallelism'), shards)
 })
 
-test('what docs/operations.md and docs/spaces.md say to type is understood', () => {
+test('the commands in docs/operations.md and docs/spaces.md are valid', () => {
   const text = ['operations.md', 'spaces.md'].map((page) => readFileSync(join(root, 'docs', page), 'utf8')).join('\n')
   const blocks = [...text.matchAll(/```sh\n([^]*?)```/g)].map(([, block]) => block as string)
   const lines = blocks.flatMap((block) => block.split('\n')).map((line) => line.replace(/\s+#.*$/, ''))

@@ -21,7 +21,7 @@ const OUTAGE_MS = 60_000
 
 type Row = { readonly kvs?: readonly { readonly value: string }[]; readonly count?: string }
 
-/** Puts the test's addresses into the file, and fails if one of them has no place there. */
+/** Substitutes the test's addresses into the configuration, and fails if a placeholder is missing. */
 function configure(port: number, ca: string, endpoints: readonly string[]): string {
   let text = readFileSync(CONFIGURATION, 'utf8')
   const changes: readonly (readonly [from: string, to: string])[] = [
@@ -46,7 +46,7 @@ function asSince33(text: string): string {
 }
 
 test(
-  'clients behind HAProxy go on while servers die',
+  'clients behind HAProxy keep working while servers die',
   { skip: missing('haproxy') || missing('openssl') },
   async (t) => {
     const authority = createAuthority(t)
@@ -84,7 +84,7 @@ test(
 
     let written = 0
     const put = (): Promise<unknown> => post('kv/put', { key: btoa(`key${written}`), value: btoa(String(written)) })
-    /** Writes on until 20 calls in a row have succeeded. */
+    /** Keeps writing until 20 consecutive calls succeed. */
     const settle = async (what: string): Promise<void> => {
       const end = performance.now() + OUTAGE_MS
       let inRow = 0

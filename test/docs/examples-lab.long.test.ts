@@ -1,7 +1,4 @@
-/**
- * Runs the examples of the simulator. Each must find its mistake within some seeds, and find nothing after the mistake
- * is repaired.
- */
+/** Runs the simulator examples. Each must find its bug within a few seeds, and pass once it is fixed. */
 import { test } from 'node:test'
 import { LAB_EXAMPLES, play } from './examples.testkit.ts'
 

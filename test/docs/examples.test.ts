@@ -1,4 +1,4 @@
-/** Runs every example as it stands, against a cluster of this process, and checks what it prints. */
+/** Runs every example unchanged against an in-process cluster, and checks its output. */
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -91,7 +91,7 @@ for (const name of ['express', 'fastify', 'hono', 'nest', 'next'])
       assert.deepEqual(await (await ask()).json(), { visits: 2 })
       const answers = await Promise.all(Array.from({ length: LIMIT + 10 }, ask))
       const refused = answers.filter(({ status }) => status === 429).length
-      // At the turn of a minute the limit lets in a few more, because it estimates then.
+      // At a window boundary the rate limiter estimates, and admits a few more.
       assert.ok(refused > 0 && refused <= 12, `${refused} refused`)
       const ended = once(child, 'exit')
       child.kill('SIGTERM')

@@ -7,10 +7,7 @@ import { repository } from '../architecture/sources.ts'
 
 const LINK = /\]\((?!https?:|mailto:)([^)#\s]*)(?:#([^)\s]*))?\)/g
 
-/**
- * Returns the anchors of a page's headings, as GitHub names them: `## Does it find mistakes?` is
- * `does-it-find-mistakes`.
- */
+/** The GitHub anchors of a page's headings: `## Does it work?` is `does-it-work`. */
 function anchorsOf(page: string): readonly string[] {
   const headings = page.replaceAll(/^```[^]*?^```$/gm, '').matchAll(/^#+ (.+)$/gm)
   return [...headings].map(([, heading = '']) =>
@@ -21,7 +18,7 @@ function anchorsOf(page: string): readonly string[] {
   )
 }
 
-/** Returns the links of a page that lead nowhere. */
+/** Returns a page's broken links. */
 function broken(root: string, path: string, text: string): readonly string[] {
   return [...text.matchAll(LINK)].flatMap(([link, file = '', anchor]) => {
     const target = file === '' ? join(root, path) : join(root, dirname(path), file)

@@ -1,6 +1,6 @@
 /**
- * Compares docs/skein.proto, which people give to their tools, with what servers speak: messages with every field set
- * are written by protobufjs, read by Skein's codec, written again, and must be the same.
+ * Checks the published docs/skein.proto against Skein's codecs: messages with every field set must round-trip between
+ * protobufjs and Skein.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -100,7 +100,7 @@ function valueOf({ type, typeName }: Field, seed: number): unknown {
   return String(seed)
 }
 
-test('every call that the file has is one of the servers, and the other way round', () => {
+test('the .proto file and the servers have the same methods', () => {
   const paths = [
     ...Object.values(wire.AVAILABLE_PATHS),
     ...Object.values(wire.DEVICE_PATHS),
@@ -113,7 +113,7 @@ test('every call that the file has is one of the servers, and the other way roun
   assert.deepEqual(methods.map(({ path }) => path).sort(), paths.sort())
 })
 
-test('messages of the file are those of the servers, field by field', () => {
+test('the .proto file’s messages match the servers’ field by field', () => {
   const seen = new Set<string>()
   for (const method of methods)
     for (const [described, serialize] of [

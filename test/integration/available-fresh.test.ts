@@ -1,6 +1,5 @@
 /**
- * Tests reads of an available space that say how old their answer may be, and what `skein` tells about copies that are
- * cut off, on real servers.
+ * Tests bounded-staleness reads of an available space, and the CLI's report of partitioned replicas, on real servers.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -8,7 +7,7 @@ import type { SkeinError } from '../../src/index.ts'
 import { skein, statusWith, untilTrue } from '../../src/cli/cli.testkit.ts'
 import { startCarts, whenCertain } from '../support/carts.testkit.ts'
 
-test('a bounded read has every write that was acknowledged before, or names the server that is away', async (t) => {
+test('a bounded-staleness read sees all earlier acknowledged writes, or names the unreachable server', async (t) => {
   const { cluster, carts } = await startCarts(t)
   const [first, second, third] = carts
   for (let i = 1; i <= 30; i++) {
@@ -19,7 +18,7 @@ test('a bounded read has every write that was acknowledged before, or names the 
   assert.deepEqual(await whenCertain(async () => second.set('ann').values({ atMostStaleMs: 0 })), ['book'])
   await assert.rejects(first.counter('views').get({ atMostStaleMs: -1 }), { code: 'invalid-request' })
   const at = ['--endpoints', cluster.endpoints.slice(0, 2).join(',')]
-  // The third copy may get the last write a moment after it was acknowledged.
+  // The third replica may receive the last write just after its acknowledgement.
   await untilTrue('the list calls the copies equal', async () =>
     /carts +available +3 .* equal/.test((await skein(['space', 'list', ...at])).stdout),
   )

@@ -38,7 +38,7 @@ async function take<T>(changes: AsyncIterator<AvailableChange<T>>, count: number
   return taken
 }
 
-test('a watch tells changes of every type, and only of the names that it wants', async () => {
+test('a watch reports changes of every CRDT type, only for matching names', async () => {
   const [here, there] = [cartsAt(0), cartsAt(1)]
   const watch = here.watch({ prefix: 'ann' })
   await watch.started
@@ -49,7 +49,7 @@ test('a watch tells changes of every type, and only of the names that it wants',
   await there.counter('anna').add(2)
   await there.register('ann').put('dark')
   await there.map('ann/profile').register('city').put('Oslo')
-  // Copies may report several changes of one element as one change.
+  // Replicas may coalesce several changes of one element.
   const found = await take(changes, 1)
   while (!JSON.stringify(found.at(-1)).includes('Oslo')) found.push(...(await take(changes, 1)))
   const last = new Map(found.map((change) => [JSON.stringify({ ...change, has: 0, value: 0, values: 0 }), change]))
@@ -64,7 +64,7 @@ test('a watch tells changes of every type, and only of the names that it wants',
   assert.deepEqual(await take(inMap[Symbol.asyncIterator](), 1), found.slice(-1))
   inMap.close()
 
-  // Another client goes on from the token at another server, without a gap.
+  // Another client resumes from the token at another server, without a gap.
   await there.counter('anna').add(1)
   await take(changes, 1)
   const { token } = watch
@@ -76,7 +76,7 @@ test('a watch tells changes of every type, and only of the names that it wants',
   next.close()
 })
 
-test('a reader that is slow holds the server back, and ends with the newest values', async () => {
+test('a slow reader applies backpressure and ends up with the latest values', async () => {
   const [here, there] = [cartsAt(0), cartsAt(1)]
   const watch = here.watch({ prefix: 'large', codec: codecs.bytes })
   await watch.started
@@ -101,7 +101,7 @@ test('a reader that is slow holds the server back, and ends with the newest valu
   )
 })
 
-test('a watch goes on at another server when its own stops', async () => {
+test('a watch resumes at another server when its own stops', async () => {
   const both = cartsAt(2, 1)
   const watches = [both.watch({ name: 'moves' }), cartsAt(2, 0).watch({ name: 'moves' })]
   await Promise.all(watches.map(async ({ started }) => started))
@@ -115,7 +115,7 @@ test('a watch goes on at another server when its own stops', async () => {
   for (const watch of watches) watch.close()
 })
 
-test('what cannot be is refused at once', async () => {
+test('invalid watch options are rejected immediately', async () => {
   const carts = cartsAt(0)
   assert.throws(() => carts.watch({ name: 'a', prefix: 'b' }), { code: 'invalid-request' })
   assert.throws(() => carts.watch({ after: 'no token' }), { code: 'invalid-request' })
@@ -130,7 +130,7 @@ test('what cannot be is refused at once', async () => {
   )
 })
 
-test('names and prefixes that no value can have are refused', async () => {
+test('over-long names and prefixes are rejected', async () => {
   const carts = cartsAt(0, 1)
   for (const watch of [carts.watch({ prefix: 'x'.repeat(1_900) }), carts.watch({ name: 'x'.repeat(1_000_000) })]) {
     await assert.rejects(watch.started, { code: 'invalid-request', message: /bytes, the limit is 1900/ })

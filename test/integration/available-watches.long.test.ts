@@ -1,12 +1,10 @@
-/**
- * A client opens more watches of an available space than one connection has room for, as a server of web pages does.
- */
+/** A client opens more watches of an available space than one connection allows, as a web server might. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Skein } from '../../src/index.ts'
 import { startCluster } from '../support/cluster.testkit.ts'
 
-test('calls are answered beside thousands of watches, and all of these hear of changes', async (t) => {
+test('calls succeed alongside thousands of watches, which all receive changes', async (t) => {
   const cluster = await startCluster(1)
   const client = Skein.connect({ endpoints: cluster.endpoints })
   t.after(async () => {

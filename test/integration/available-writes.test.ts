@@ -1,15 +1,13 @@
-/**
- * Tests values of an available space that end by themselves, and writes that wait for other copies, on real servers.
- */
+/** Tests TTLs in an available space, and writes that wait for replication, on real servers. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { skein, untilTrue } from '../../src/cli/cli.testkit.ts'
 import { startCarts, whenCertain } from '../support/carts.testkit.ts'
 
-/** The other copies must hear of a value before it ends, also on a busy machine. */
+/** Long enough for a value to replicate before it expires, even on a busy machine. */
 const TTL = 5
 
-test('values end on all copies, and a write says how many copies have it', async (t) => {
+test('values expire on all replicas, and a write reports its replica count', async (t) => {
   const { cluster, carts } = await startCarts(t)
   const [first, second] = carts
 
@@ -30,14 +28,14 @@ test('values end on all copies, and a write says how many copies have it', async
       break
     if (sums.has(6)) sums.delete(5)
   }
-  // The clocks of the copies count whole milliseconds.
+  // Replica clocks have millisecond resolution.
   assert.ok(performance.now() - beganMs > TTL * 1_000 - 1, 'nothing ends before its time')
   for (const space of carts)
     assert.equal(await whenCertain(async () => space.counter('ends').get({ atMostStaleMs: 0 })), 5)
   await assert.rejects(first.set('ends').add('ann', { ttlSeconds: 0 }), { code: 'invalid-request' })
 
   const at = ['--space', 'carts', '--endpoints', cluster.endpoints.slice(0, 2).join(',')]
-  // A write waits a second for the other copies, which a machine that stands still does not keep. So it is repeated.
+  // Retry: a write waits only one second for other replicas, which a stalled machine can miss.
   await untilTrue('a write is on all copies', async () => {
     const { stdout } = await skein(['put', 'theme', 'dark', '--copies', '3', '--ttl', '60', ...at])
     return stdout === 'OK on 3 copies\n'

@@ -1,4 +1,4 @@
-/** Tests an available space on three servers in processes of their own. One of them is cut off from the others. */
+/** Tests an available space on three server processes, with one of them partitioned from the others. */
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -26,7 +26,7 @@ async function until<T>(what: string, look: () => Promise<T | undefined>): Promi
   throw new Error(`not within ${LIMIT_MS} ms: ${what}`, { cause: last })
 }
 
-/** Makes the space as soon as there is a leader. An attempt that was answered too late may have made it. */
+/** Creates the space once there is a leader. An attempt that timed out may already have created it. */
 const makeCarts = async (client: Client): Promise<unknown> =>
   until('the space is made', async () =>
     client.spaces.create('carts', { kind: 'available' }).catch((error: unknown) => {
@@ -41,7 +41,7 @@ type Deployed = {
   readonly at: (server: number, auth?: ClientOptions['auth']) => Client
 }
 
-/** Starts three servers, and ends them when the test is over. */
+/** Starts three servers, and stops them after the test. */
 async function start(t: TestContext): Promise<Deployed> {
   const directory = mkdtempSync(join(tmpdir(), 'skein-available-'))
   const cluster = await deploy('skein', 3, 0, directory)
@@ -61,7 +61,7 @@ async function start(t: TestContext): Promise<Deployed> {
   return { cluster, at }
 }
 
-test('a real server that is cut off goes on taking writes, and all agree after the cut heals', async (t) => {
+test('a partitioned server keeps accepting writes, and all converge after healing', async (t) => {
   const { cluster, at } = await start(t)
   const servers = [at(0), at(1), at(2)] as const
   await makeCarts(servers[1])
@@ -93,7 +93,7 @@ test('a real server that is cut off goes on taking writes, and all agree after t
     })
   }
 
-  // Acknowledged writes must survive the end of all servers, because they are on the disks.
+  // Acknowledged writes are on disk, so they must survive killing all servers.
   for (const server of cluster.processes) await server.kill()
   for (const server of cluster.processes) server.start()
   for (const space of carts)
@@ -104,7 +104,7 @@ test('a real server that is cut off goes on taking writes, and all agree after t
   await assert.rejects(at(0).space('default', { kind: 'available' }).counter('a').add(1), { code: 'space-kind' })
 })
 
-test('users of an available space can log in and write at a real server that is cut off', async (t) => {
+test('users of an available space can authenticate and write at a partitioned server', async (t) => {
   const { cluster, at } = await start(t)
   const ann = { username: 'ann', password: 'pa55' }
   const root = { username: 'root', password: 'secret' }

@@ -1,4 +1,4 @@
-/** Single files of a bucket, stored, listed, read and deleted by the command. */
+/** Tests the CLI commands that put, list, get and delete objects. */
 import assert from 'node:assert/strict'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -8,7 +8,7 @@ import { skein } from '../../src/cli/cli.testkit.ts'
 import { Skein } from '../../src/index.ts'
 import { startCluster } from '../support/cluster.testkit.ts'
 
-test('files go into a bucket and out of it by any name, and a folder goes without its neighbours', async (t) => {
+test('objects of any name round-trip, and deleting a folder spares its siblings', async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'skein-bucket-'))
   const cluster = await startCluster(1)
   const client = Skein.connect({ endpoints: cluster.endpoints })

@@ -1,4 +1,4 @@
-/** What `skein status` says of servers that are slow: they stand behind a listener that holds their answers back. */
+/** Tests `skein status` against slow servers, using a proxy that delays responses. */
 import assert from 'node:assert/strict'
 import type { AddressInfo, Socket } from 'node:net'
 import { connect, createServer } from 'node:net'
@@ -6,7 +6,7 @@ import { test, type TestContext } from 'node:test'
 import { skein } from '../../src/cli/cli.testkit.ts'
 import { startCluster } from '../support/cluster.testkit.ts'
 
-/** Passes what the server answers on only after `holdMs`. Without a server it takes connections and never answers. */
+/** Delays the server's responses by `holdMs`. Without `to`, it accepts connections and never responds. */
 async function slowly(t: TestContext, holdMs: number, to?: string): Promise<string> {
   const sockets = new Set<Socket>()
   const server = createServer((client) => {
@@ -26,14 +26,14 @@ async function slowly(t: TestContext, holdMs: number, to?: string): Promise<stri
   return `127.0.0.1:${(server.address() as AddressInfo).port}`
 }
 
-test('servers that answer after more than a second are shown as they are', async (t) => {
+test('servers that take over a second to respond are shown normally', async (t) => {
   const cluster = await startCluster(1)
   t.after(async () => cluster.close())
   const { stdout } = await skein(['status', '--endpoints', await slowly(t, 700, cluster.endpoints[0])])
   assert.match(stdout, /S1 leads\. 1 of 1 servers are up/)
 })
 
-test('servers that take connections and do not answer are busy, not absent', async (t) => {
+test('servers that accept connections but do not respond are shown as busy, not down', async (t) => {
   const { stdout } = await skein(['status', '--endpoints', await slowly(t, 0)])
   assert.match(stdout, /No answer in time from .*Do not restart them/)
   assert.doesNotMatch(stdout, /No server answers|down/)

@@ -18,7 +18,7 @@ import { codeOf } from '../../src/platform/base/refusals.testkit.ts'
 /** Commands that may still run after a failed test. */
 const children: ChildProcess[] = []
 
-/** Runs etcdctl until `end` is called. `said` returns what it has printed. */
+/** Runs etcdctl until `end` is called. `said` returns its output so far. */
 function ctl(endpoints: readonly string[], ...args: string[]): { said: () => string; end: () => Promise<void> } {
   const child = spawn('etcdctl', [...PATIENT, `--endpoints=${endpoints.join(',')}`, ...args], {
     env: { ...process.env, ETCDCTL_API: '3' },
@@ -56,7 +56,7 @@ const STORIES: Readonly<Record<string, Story>> = {
     const working: Promise<void>[] = []
     for (let i = 0; i < 6; i++) {
       working.push(work(`w${i}`, i % 2 === 0 ? client : other))
-      // The next one begins once this one stands in line, so that their order is known.
+      // Start the next waiter only once this one is queued, so that their order is known.
       const count = async (): Promise<number> => (await client.range({ prefix: 'lock/a/', countOnly: true })).count
       while ((await count()) < i + 2) continue
     }
@@ -69,7 +69,7 @@ const STORIES: Readonly<Record<string, Story>> = {
     )
     assert.equal(new Set([first.token, ...tokens]).size, 7)
     assert.equal((await client.range({ prefix: 'lock/a/', countOnly: true })).count, 0)
-    // The clients keep the leases of released locks for a while, and nothing may stand on them.
+    // Clients keep the leases of released locks for a while, and no keys may remain attached to them.
     for (const id of await client.leases())
       assert.deepEqual((await client.leaseTimeToLive(id, { keys: true }))?.keys ?? [], [])
     return order
@@ -104,7 +104,7 @@ const STORIES: Readonly<Record<string, Story>> = {
           .commit()
       ).succeeded
     const before = await fenced(lock)
-    // For the holder this is the same as a pause that is longer than its lease.
+    // To the holder, this looks like a pause longer than its lease.
     await other.revokeLease(lock.lease)
     const successor = await next
     assert.ok(successor.token > lock.token)
@@ -203,8 +203,7 @@ const STORIES: Readonly<Record<string, Story>> = {
     }
     const given = await codeOf(client.doubleBarrier('both/b', 2).enter({ timeoutMs: 50 }))
     const left = (await client.range({ prefix: 'both/', countOnly: true })).count
-    // Nobody begins before the last one has come. Departures are left out, because somebody may leave before the last
-    // one has begun.
+    // No participant starts before the last has arrived. Ignore departures, which may precede the last start.
     const order = events.filter((event) => !event.endsWith('goes'))
     return [given, left, order.filter((event, i) => event !== order[i - 1])]
   },
@@ -258,7 +257,7 @@ const STORIES: Readonly<Record<string, Story>> = {
     const slow = await waiting
     const next = queue.take()
     const results = client.with({ codec: codecs.text, prefix: 'queue/done/' })
-    // The lease of the job ends while its worker is still busy with it.
+    // The job's lease expires while its worker is still running it.
     const lease = (await client.get('queue/b/claims/' + slow.id))?.lease ?? 0n
     await client.revokeLease(lease)
     const quick = await next
@@ -340,7 +339,7 @@ const EXPECTED: Readonly<Record<string, unknown>> = {
   ],
 }
 
-/** The client and etcdctl stand in one line: whichever holds the lock keeps the other waiting. */
+/** The client and etcdctl share one wait queue, so each excludes the other. */
 async function besideEtcdctl(client: Client, endpoints: readonly string[]): Promise<void> {
   const theirs = ctl(endpoints, 'lock', 'beside')
   await until(() => theirs.said().includes('beside/'))
@@ -398,7 +397,9 @@ describe('coordination', () => {
     after(async () => skein?.close())
     for (const [name, story] of Object.entries(STORIES))
       test(name, async () => assert.deepEqual(await story(...pair, skein.endpoints), EXPECTED[name]))
-    test('in one line with etcdctl', { skip: missing('etcdctl') }, async () => besideEtcdctl(pair[0], skein.endpoints))
+    test('shares a lock with etcdctl', { skip: missing('etcdctl') }, async () =>
+      besideEtcdctl(pair[0], skein.endpoints),
+    )
   })
 
   describe('on real etcd', { skip: missing('etcd') }, () => {
@@ -411,6 +412,6 @@ describe('coordination', () => {
     after(async () => etcd?.close())
     for (const [name, story] of Object.entries(STORIES))
       test(name, async () => assert.deepEqual(await story(...pair, etcd.endpoints), EXPECTED[name]))
-    test('in one line with etcdctl', { skip: missing('etcdctl') }, async () => besideEtcdctl(pair[0], etcd.endpoints))
+    test('shares a lock with etcdctl', { skip: missing('etcdctl') }, async () => besideEtcdctl(pair[0], etcd.endpoints))
   })
 })

@@ -1,6 +1,6 @@
 /**
- * Tests the functions that an application calls, on real sockets and with the same results on a Skein cluster and on
- * real etcd: scans, transactions, views with codecs, and signals.
+ * Tests the client API over real sockets, with equal results on Skein and etcd: scans, transactions, codecs and abort
+ * signals.
  */
 import assert from 'node:assert/strict'
 import { after, before, describe } from 'node:test'
@@ -31,7 +31,7 @@ async function errorOf(call: () => unknown): Promise<SkeinError> {
   throw new Error('it did not fail')
 }
 
-/** A codec for texts that refuses one word in each direction. */
+/** A text codec that rejects one word in each direction. */
 const picky: Codec<string> = {
   name: 'picky',
   encode(value) {
@@ -61,7 +61,7 @@ const STORIES: Readonly<Record<string, (client: Client) => Promise<unknown>>> = 
     for await (const page of scan.pages()) {
       pages.push(page.length)
       seen.push(...page.map((entry) => `${entry.key}=${entry.value}`))
-      // Everything that the scan has not read yet changes: keys are deleted, one is written anew, and one is added.
+      // Change the keys that the scan has not read yet: delete some, overwrite one and add one.
       await view.deleteRange({ from: '0100', to: '0200' })
       await view.put('0240', 'late')
       await view.put('9999', 'later')
@@ -196,7 +196,7 @@ const STORIES: Readonly<Record<string, (client: Client) => Promise<unknown>>> = 
     assert.match(error.message, /picky cannot decode the value of "picky\/b": what is this/)
     const outcome = await client.txn().do(view.op.get('b'), view.op.get('c')).commit()
     assert.ok(outcome.succeeded)
-    // A watch also delivers the entry that the codec cannot decode, and goes on behind it.
+    // A watch also delivers an entry that the codec cannot decode, and continues after it.
     const watch = view.watch({ startRevision: (entry?.modRevision ?? 0) - 1 })
     const watched: string[] = []
     for await (const { events } of watch) {
@@ -377,7 +377,7 @@ const EXPECTED: Readonly<Record<string, unknown>> = {
   ],
 }
 
-describe("the client's face", () => {
+describe('the client API', () => {
   const world = openNodeWorld({
     onFail: (violation) => {
       throw violation

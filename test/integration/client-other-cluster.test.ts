@@ -10,7 +10,7 @@ import { freePorts } from '../../src/platform/world/node/index.ts'
 
 const isOther = { code: 'wrong-cluster' }
 
-describe('another cluster takes the place of the one behind an endpoint', () => {
+describe('another cluster replaces the one behind an endpoint', () => {
   let directory: string
   let address: string
   let client: Client
@@ -39,7 +39,7 @@ describe('another cluster takes the place of the one behind an endpoint', () => 
     for (let i = 0; i < count; i++) await from.put(`k/${i}`, `${i}`)
   }
 
-  test('watches, scans, leases and locks of the old one end and say why; whoever waits for a state looks anew', async (t) => {
+  test('the old cluster’s watches, scans, leases and locks fail with a reason, and waits re-read the state', async (t) => {
     const old = await start('old', 'old')
     t.after(() => old.stop())
     await fill(client, 10)
@@ -47,7 +47,7 @@ describe('another cluster takes the place of the one behind an endpoint', () => 
     await watch.started
     const pages = client.scan({ prefix: 'k/', pageSize: 2 }).pages()[Symbol.asyncIterator]()
     await pages.next()
-    // They are renewed at the new cluster before their time is over, also if it takes long to start.
+    // The TTL is long enough for a renewal to reach the new cluster, even if it starts slowly.
     const lease = await client.grantLease(20)
     const lock = await client.lock('a', { ttlSeconds: 20 })
     await client.barrier('gate').raise()
@@ -73,7 +73,7 @@ describe('another cluster takes the place of the one behind an endpoint', () => 
     }
   })
 
-  test('one that was begun anew under the same name has the same id, and is known by its revisions', async (t) => {
+  test('a cluster recreated with the same name and id is detected by its revisions', async (t) => {
     const old = await start('same', 'one')
     t.after(() => old.stop())
     await fill(client, 10)

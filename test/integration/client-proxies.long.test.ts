@@ -1,7 +1,4 @@
-/**
- * Tests the client with a cluster behind proxies and load balancers, which answer themselves while the servers are
- * away.
- */
+/** Tests the client behind proxies and load balancers, which send their own responses while servers are down. */
 import assert from 'node:assert/strict'
 import { after, describe, test } from 'node:test'
 import { SkeinError } from '../../src/platform/base/index.ts'
@@ -13,7 +10,7 @@ import { grpc, openFront, page, TTL } from '../support/proxy.testkit.ts'
 import { codeOf } from '../../src/platform/base/refusals.testkit.ts'
 
 const PUT = '/etcdserverpb.KV/Put'
-/** What a proxy answers in the place of a server, by name. */
+/** The responses that proxies send when the backend is down. */
 const AWAY = {
   'HTTP 404': page(404),
   'HTTP 403': page(403),
@@ -33,7 +30,7 @@ describe('behind proxies and load balancers', () => {
   })
   after(() => world.stop())
 
-  /** Opens as many load balancers as the story takes, and a client that knows all of them. */
+  /** Runs a scenario with `count` load balancers and a client that knows all of them. */
   const tell = async (count: number, story: (client: Client, ...fronts: Front[]) => Promise<void>): Promise<void> => {
     const fronts = await Promise.all(Array.from({ length: count }, openFront))
     const client = connectClient(world, { endpoints: fronts.map(({ endpoint }) => endpoint), timeoutMs: 5_000 })
@@ -90,7 +87,7 @@ describe('behind proxies and load balancers', () => {
     })
   }
 
-  test('a connection that ends politely costs nobody a call, and no write is done twice', async () => {
+  test('a graceful connection close fails no call and duplicates no write', async () => {
     await tell(1, async (client, front) => {
       assert.ok(front)
       let calls = 0
@@ -99,13 +96,13 @@ describe('behind proxies and load balancers', () => {
         await client.get('k')
         await client.put('k', 'v')
       }
-      // Many calls are under way at the same time when their connection ends.
+      // Many calls are in flight when their connection closes.
       await Promise.all(Array.from({ length: 30 }, async () => client.put('k', 'v')))
       assert.equal(front.served.filter((path) => path === PUT).length, 60)
     })
   })
 
-  test('a backup that crosses the end of its connection is asked for again', async () => {
+  test('a backup request that races with a connection close is retried', async () => {
     await tell(1, async (client, front) => {
       assert.ok(front)
       let asked = 0
@@ -116,7 +113,7 @@ describe('behind proxies and load balancers', () => {
     })
   })
 
-  test('a server that refuses every call is unreachable, and not asked for ever', async () => {
+  test('a server that refuses every stream is reported unreachable, not retried forever', async () => {
     await tell(1, async (client, front) => {
       assert.ok(front)
       let refused = 0
@@ -126,7 +123,7 @@ describe('behind proxies and load balancers', () => {
     })
   })
 
-  test('a proxy that passes on etcd’s own calls alone', async () => {
+  test('works through a proxy that forwards only etcd’s methods', async () => {
     for (const answer of [page(404), page(503), grpc(14, 'no route')]) {
       await tell(1, async (client, front) => {
         assert.ok(front)
@@ -136,7 +133,7 @@ describe('behind proxies and load balancers', () => {
     }
   })
 
-  test('a write waits while a load balancer has no server, and goes out once', async () => {
+  test('a write waits while a load balancer has no backend, and is sent once', async () => {
     await tell(1, async (client, front) => {
       assert.ok(front)
       front.decide = () => page(503)
@@ -146,7 +143,7 @@ describe('behind proxies and load balancers', () => {
     })
   })
 
-  test('a page about a write that a server may have had leaves its outcome unknown; one by a proxy alone does not', async () => {
+  test('an error page leaves a write’s outcome unknown only if a server may have received it', async () => {
     await tell(1, async (client, front) => {
       assert.ok(front)
       await client.get('k')

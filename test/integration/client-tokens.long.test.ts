@@ -1,7 +1,4 @@
-/**
- * Tests what happens when servers do not take a token any more: the calls, watches, leases and locks of a user must go
- * on with a new one.
- */
+/** Tests invalidated auth tokens: a user's calls, watches, leases and locks must continue with a new one. */
 import assert from 'node:assert/strict'
 import { generateKeyPairSync } from 'node:crypto'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -21,7 +18,7 @@ import { grpc, openFront, TTL } from '../support/proxy.testkit.ts'
 const ROOT = '--user=root:secret'
 const ANN = { username: 'ann', password: 'pa55' }
 
-describe('tokens that are no longer taken', () => {
+describe('invalidated auth tokens', () => {
   const world = openNodeWorld({
     onFail: (violation) => {
       throw violation
@@ -71,7 +68,7 @@ describe('tokens that are no longer taken', () => {
 
   const skip = missing('etcd') || missing('etcdctl')
 
-  test('etcd starts again twice: a watch, a lease and a lock go on', { skip }, async () => {
+  test('a watch, a lease and a lock survive two etcd restarts', { skip }, async () => {
     await withUsers([], async (etcd) => {
       const ann = open(etcd.endpoints)
       const watch = ann.watch({ key: 'ann/a' })
@@ -108,7 +105,7 @@ describe('tokens that are no longer taken', () => {
         await watch.started
         for (let i = 0; i < 3; i++) {
           await ctl(etcd, `${ROOT} user add user${i}:word`)
-          // In one round a watch meets the change first, and in the next round a call.
+          // Alternate whether a watch or a call hits the change first.
           if (i % 2 === 0) await ann.watch({ key: 'ann/b' }).started
           await ann.put('ann/a', String(i))
           assert.equal(await next(watch), 1)
@@ -124,7 +121,7 @@ describe('tokens that are no longer taken', () => {
     grpc(16, 'etcdserver: invalid auth token'),
     grpc(3, 'etcdserver: revision of auth store is old'),
     grpc(3, 'etcdserver: user name is empty'),
-    // Versions of etcd before 3.4.22 refuse an old token in these words.
+    // etcd before 3.4.22 rejects an old token with this message.
     grpc(2, 'auth: revision in header is old'),
   ]) {
     const said = String(Object.values(words).at(-1))
@@ -184,7 +181,7 @@ describe('tokens that are no longer taken', () => {
     })
   }
 
-  test('a server that refuses each new token ends a watch and a lease, after a few tokens', async () => {
+  test('a watch and a lease fail after a few attempts if every new token is rejected', async () => {
     const front = await openServer()
     let tokens = 0
     front.decide = (path) => {
@@ -210,7 +207,7 @@ describe('tokens that are no longer taken', () => {
     front.forbidden = forbidden.id
     await new Promise((resolve) => forbidden.signal.addEventListener('abort', resolve))
     assert.equal((forbidden.signal.reason as SkeinError).code, 'permission-denied')
-    // After this time the leases would have ended if nobody kept them alive.
+    // Without keep-alives, the leases would have expired by now.
     await new Promise((resolve) => setTimeout(resolve, (TTL + 0.5) * 1_000))
     assert.deepEqual([first.signal.aborted, last.signal.aborted], [false, false])
   })

@@ -146,8 +146,7 @@ describe("the client's watches", () => {
       },
     })
     skein = await startCluster(3)
-    // The client knows only one server. Another one may not have compacted yet what this one has, and would still
-    // deliver it to a watch.
+    // Pin the client to one server: another may not have compacted yet, and would still deliver old events.
     client = connectClient(world, { endpoints: skein.endpoints.slice(0, 1) })
   })
   after(async () => {
@@ -158,7 +157,7 @@ describe("the client's watches", () => {
 
   tellStories(STORIES, EXPECTED, () => client)
 
-  test('a server that stops: the watch goes on at another, without a gap', async (t) => {
+  test('when a server stops, the watch resumes at another without a gap', async (t) => {
     const three = await startCluster(3)
     const [first, ...others] = three.servers
     const watcher = connectClient(world, { endpoints: three.endpoints })

@@ -29,12 +29,12 @@ function openWorld(): NodeWorld {
   })
 }
 
-/** Passes bytes on between clients and a server, until it is told otherwise. */
+/** A TCP proxy between clients and a server, with injectable faults. */
 async function startProxy(target: string): Promise<{
   address: string
   /** Returns how many connections there have been. */
   connections(): number
-  /** Returns how often clients have asked whether the server is there. */
+  /** The number of HTTP/2 PINGs that clients have sent. */
   pings(): number
   mute(): void
   dropAnswers(): void
@@ -87,7 +87,7 @@ async function startProxy(target: string): Promise<{
   }
 }
 
-/** Asks everything that a client can ask. The answers must be the same on every etcd v3 cluster. */
+/** Exercises every client call. The results must be the same on every etcd v3 cluster. */
 async function exercise(client: Client, endpoints: readonly string[]): Promise<unknown[]> {
   const seen: unknown[] = []
   const key = utf8('client/a')
@@ -129,8 +129,8 @@ async function exercise(client: Client, endpoints: readonly string[]): Promise<u
 }
 
 /**
- * Plays the lives of two leases, which must be the same on every etcd v3 cluster. One is kept alive for longer than its
- * time, and the other one ends because nobody keeps it alive.
+ * Runs two leases: one is kept alive past its TTL, and the other expires. The results must be the same on every etcd v3
+ * cluster.
  */
 async function leaseStory(client: Client): Promise<unknown[]> {
   const seen: unknown[] = []
@@ -149,7 +149,7 @@ async function leaseStory(client: Client): Promise<unknown[]> {
   )
   left.letGo()
   while ((await client.get('lease/left')) !== undefined) await new Promise((resolve) => setTimeout(resolve, 50))
-  // All keys of a lease are deleted together. The other lease has outlived its time by then.
+  // An expired lease's keys are deleted together. By then the other lease has outlived its TTL.
   const { kvs } = await client.range({ key: 'lease/', rangeEnd: 'lease0' })
   seen.push(
     kvs.map((kv) => text(kv.key)),
@@ -173,7 +173,7 @@ describe('client', () => {
     return client
   }
   before(async () => {
-    // The shortest time of a lease follows from this timeout, and is compared with etcd's.
+    // The minimum lease TTL derives from this timeout, and is compared with etcd's.
     skein = await startCluster(3, { electionTimeoutMs: ELECTION_TIMEOUT_MS })
     await allListed(skein.endpoints)
   })
@@ -196,14 +196,14 @@ describe('client', () => {
       assert.deepEqual(ours, theirs)
     })
 
-    test('leases live and end as they do on Skein', async () => {
+    test('leases are renewed and expire as on Skein', async () => {
       const [theirs, ours] = await Promise.all(
         [etcd, skein].map(({ endpoints }) => leaseStory(open({ endpoints: [...endpoints] }))),
       )
       assert.deepEqual(ours, theirs)
     })
 
-    test('an etcd server that falls silent is found out, and reads go on at another', async () => {
+    test('an unresponsive etcd server is detected, and reads fail over', async () => {
       const proxy = await startProxy(etcd.endpoints[0] as string)
       const client = open({ endpoints: [proxy.address, etcd.endpoints[1] as string], timeoutMs: 60_000 })
       try {
@@ -220,10 +220,9 @@ describe('client', () => {
       }
     })
 
-    // If clients ask for signs of life more often than every five seconds, etcd ends their connection at the third
-    // time.
+    // etcd closes a connection at the third ping that comes less than five seconds after the previous one.
     const isLong = process.env['SKEIN_CHECKS'] === undefined && 'takes 25 s: SKEIN_CHECKS=1'
-    test('etcd does not mind being asked whether it is there', { skip: isLong }, async () => {
+    test('etcd tolerates the client’s keep-alive pings', { skip: isLong }, async () => {
       const proxy = await startProxy(etcd.endpoints[0] as string)
       const client = open({ endpoints: [proxy.address] })
       try {
@@ -261,7 +260,7 @@ describe('client', () => {
     })
   })
 
-  test('an endpoint that is down, and one that accepts and never answers, are passed over', async () => {
+  test('a down endpoint and an unresponsive one are skipped', async () => {
     const [down] = await freePorts(1)
     const deaf = await startProxy(skein.endpoints[0] as string)
     deaf.mute()
@@ -271,7 +270,7 @@ describe('client', () => {
     deaf.close()
   })
 
-  test('nobody there: the call fails at once and says who was asked', async () => {
+  test('with all endpoints down, a call fails at once and lists them', async () => {
     const [one, other] = await freePorts(2)
     const client = open({ endpoints: [`127.0.0.1:${one}`, `127.0.0.1:${other}`], timeoutMs: 60_000 })
     await assert.rejects(client.put(utf8('x'), EMPTY), (error) => {
@@ -282,7 +281,7 @@ describe('client', () => {
     })
   })
 
-  test('a server that falls silent is given up, and what was asked of it is asked elsewhere, once', async () => {
+  test('calls to an unresponsive server are retried elsewhere, once', async () => {
     const proxy = await startProxy(skein.endpoints[0] as string)
     const client = open({ endpoints: [proxy.address, skein.endpoints[1] as string], timeoutMs: 60_000 })
     // The calls are in flight at the same time, so that both servers are asked.
@@ -323,7 +322,7 @@ describe('client', () => {
     await client.deleteRange({ key: utf8('large/'), rangeEnd: utf8('large0') })
   })
 
-  test('a deadline ends a read as timed-out and a sent write as unknown', async () => {
+  test('at the deadline a read fails as timed-out, and a sent write as outcome-unknown', async () => {
     const proxy = await startProxy(skein.endpoints[0] as string)
     const client = open({ endpoints: [proxy.address] })
     await client.put(utf8('late'), utf8('0'))
@@ -336,7 +335,7 @@ describe('client', () => {
     proxy.close()
   })
 
-  test('close ends what is open, and later calls', async () => {
+  test('close fails pending and later calls', async () => {
     const proxy = await startProxy(skein.endpoints[0] as string)
     const client = open({ endpoints: [proxy.address] })
     await client.put(utf8('closing'), utf8('0'))
@@ -349,7 +348,7 @@ describe('client', () => {
     proxy.close()
   })
 
-  test('a stopping server: not one of many writes is lost or done twice', async () => {
+  test('no write is lost or duplicated when a server stops', async () => {
     // This must be the last test, because the leader stops for good.
     const client = open({ endpoints: skein.endpoints })
     const key = utf8('stopping')

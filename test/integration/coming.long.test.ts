@@ -1,6 +1,6 @@
 /**
- * Does what docs/coming.md says, with Debian's redis-server, BullMQ and rclone: the old and the new side work side by
- * side, and nothing is lost or done twice on the way.
+ * Runs the migrations of docs/coming.md with Debian's redis-server, BullMQ and rclone. Old and new systems run side by
+ * side, and nothing is lost or duplicated.
  */
 import assert from 'node:assert/strict'
 import { execFile, spawn } from 'node:child_process'
@@ -38,7 +38,7 @@ async function until(isTrue: () => Promise<boolean> | boolean): Promise<void> {
   }
 }
 
-/** Plays the example, and returns what it has printed. */
+/** Runs the example, and returns its output. */
 async function play(
   name: string,
   endpoints: readonly string[],
@@ -67,7 +67,7 @@ describe('from Redis', { skip: missing('redis-server') }, () => {
     await Promise.all([cluster?.close(), server?.stop()])
   })
 
-  test('jobs of BullMQ move while workers of both sides are running, and the mover is killed', async () => {
+  test('BullMQ jobs migrate while workers run on both sides and the importer is killed', async () => {
     const connection = { host: '127.0.0.1', port: server.port, maxRetriesPerRequest: null }
     const old = new Queue('mails', { connection })
     const done = new Map<number, string[]>()
@@ -86,7 +86,7 @@ describe('from Redis', { skip: missing('redis-server') }, () => {
       'mails',
       async ({ data }) => {
         await pause(20)
-        // Otherwise it has done everything on a slow machine before the mover begins.
+        // Otherwise, on a slow machine, the BullMQ worker would finish every job before the import starts.
         if (done.size > JOBS / 2) await until(() => [...done.values()].some((by) => by.includes('Skein')))
         note(data.i, 'BullMQ')
       },
@@ -123,7 +123,7 @@ describe('from Redis', { skip: missing('redis-server') }, () => {
     }
   })
 
-  test('values move with the time that they have left, and never replace newer ones', async () => {
+  test('values migrate with their remaining TTL, and never overwrite newer ones', async () => {
     await redis.set('app[1]:title', 'Shop')
     await redis.set('app[1]:code', '4711', 'EX', 600)
     await redis.hset('app[1]:ann', { name: 'Ann', role: 'admin' })
@@ -146,7 +146,7 @@ describe('from Redis', { skip: missing('redis-server') }, () => {
     assert.ok(times !== undefined && times.ttlSeconds > 300 && times.ttlSeconds <= 600, String(times?.ttlSeconds))
   })
 
-  test('nobody is logged out while instances with both kinds of sessions are running', async () => {
+  test('no user is logged out while instances use both session stores', async () => {
     const away = redisSessions(redis)
     const skein = sessionStore(session.Store, client)
     const before1 = await serve(away)

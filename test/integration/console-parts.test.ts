@@ -1,7 +1,6 @@
 /**
- * Tests the parts of the console that need no page: folders, formats, differences, addresses, and the commands
- * that people copy into a shell. The page is bundled as it is for browsers, because its sources are not compiled
- * for Node.js.
+ * Unit tests of the console's logic: folders, formats, diffs, URLs and copyable shell commands. The sources are bundled
+ * first, because they are not compiled for Node.js.
  */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
@@ -129,7 +128,7 @@ test('a folder costs a read, however many keys it has', async () => {
   assert.deepEqual([first.entries.length, first.hasMore], [100, true])
 })
 
-test('all files of a folder can be shown, although servers limit the length of a page', async () => {
+test('all objects of a folder can be shown despite the server’s page limit', async () => {
   const all = Array.from({ length: 2_500 }, (_, i) => ({ key: `2026/${10_000 + i}` }))
   const buckets: Pick<Client['buckets'], 'files'> = {
     files(_bucket, { prefix = '', after = '', limit = 0 } = {}) {
@@ -146,7 +145,7 @@ test('all files of a folder can be shown, although servers limit the length of a
   }
 })
 
-test('a file whose path browsers would change is not downloaded, and a command is named', async () => {
+test('an object whose path browsers would normalise is not downloaded, and a command is suggested', async () => {
   const buckets = { address: () => assert.fail('it would be the address of another file') }
   for (const key of ['..', './a', 'a/../b', 'a/.'])
     await assert.rejects(parts.addressOf(buckets, 'photos', key), (error: Error) =>
@@ -154,7 +153,7 @@ test('a file whose path browsers would change is not downloaded, and a command i
     )
 })
 
-test('a lock and a claim to a job that have ended do not come back, because nobody would end them again', async () => {
+test('expired locks and job claims are not restored, because nothing would release them', async () => {
   const names = ['mails/claims/7', 'orders/1f', 'visits/ann']
   const others = { value: utf8('x'), createRevision: 1, modRevision: 1, version: 1, lease: 0x1fn }
   const then = names.map((name): KeyValue => Object.assign({ key: utf8(name) }, others))
@@ -213,7 +212,7 @@ test('the newest of many changes that came at once are found without reading all
   assert.ok(read < count / 3, `${read} changes were read`)
 })
 
-test('changes of one moment are found although they grow older during the search', async () => {
+test('simultaneous changes are found although they age during the search', async () => {
   const others = { key: utf8('a'), value: new Uint8Array(), createRevision: 1, version: 1, lease: 0n }
   const [count, atMs] = [5_000, performance.now() - 30_000]
   const client = {
@@ -228,7 +227,7 @@ test('changes of one moment are found although they grow older during the search
   assert.deepEqual([changes.length, changes[0]?.kv.modRevision, hasMore], [100, count, true])
 })
 
-test('JSON that is laid out anew has the same texts and numbers', () => {
+test('reformatted JSON keeps its strings and numbers', () => {
   fc.assert(
     fc.property(fc.json(), (json) => {
       const laidOut = parts.layOut(json)
@@ -239,13 +238,13 @@ test('JSON that is laid out anew has the same texts and numbers', () => {
   assert.equal(parts.layOut('{"id":1234567890123456789,"none":[]}'), '{\n  "id": 1234567890123456789,\n  "none": []\n}')
 })
 
-test('a text is edited as text only if a page gives the same bytes back', () => {
+test('a value is editable as text only if it round-trips through the page', () => {
   for (const text of ['a\nb', '\ufeffa']) assert.equal(parts.editableText(utf8(text)), text)
   for (const bytes of [utf8('a\r\nb'), utf8('a\0'), Uint8Array.of(0xff)])
     assert.equal(parts.editableText(bytes), undefined)
 })
 
-test('a difference has both texts in it', () => {
+test('a diff contains both texts', () => {
   const lines = fc.array(fc.constantFrom('a', 'b', 'c', ''), { minLength: 1, maxLength: 12 })
   fc.assert(
     fc.property(lines, lines, (old, fresh) => {
@@ -259,7 +258,7 @@ test('a difference has both texts in it', () => {
   assert.deepEqual(kinds, ['same', 'removed', 'same', 'added', 'same'])
 })
 
-test('an address leads to the same place again, whatever its name is', () => {
+test('a view’s URL round-trips for any name', () => {
   const names = fc.uint8Array({ maxLength: 12 })
   fc.assert(
     fc.property(names, fc.option(names, { nil: undefined }), (place, item) => {
@@ -299,7 +298,7 @@ const HOSTILE = [
   'a) = "1"',
 ]
 
-test('a shell takes the names in a command for what they are', () => {
+test('names in a suggested command survive shell parsing', () => {
   const anything = fc.sample(fc.string({ unit: 'binary', maxLength: 8 }), { numRuns: 100, seed: 7 })
   const names = [...HOSTILE, ...anything]
   const commands = names.map((name) => parts.commandOf({ words: ['get'], keys: [utf8(name)] }) ?? assert.fail())
@@ -313,7 +312,7 @@ test('a shell takes the names in a command for what they are', () => {
   }
 })
 
-test('the command that saves a value writes the same', () => {
+test('the suggested save command writes the same value', () => {
   const anything = fc.sample(fc.string({ unit: 'binary', minLength: 1, maxLength: 8 }), { numRuns: 100, seed: 7 })
   const names = [...HOSTILE.filter((name) => name !== ''), ...anything]
   const commands = names.map((name) => parts.saveCommand('default', utf8(name), utf8(name), undefined) ?? assert.fail())

@@ -1,4 +1,4 @@
-/** Devices over HTTP, with real servers and real directories. */
+/** Tests offline clients over HTTP, with real servers and directories. */
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -43,7 +43,7 @@ const open = async (name: string, options: Partial<EdgeOptions> = {}): Promise<E
     ...options,
   })
 
-/** Resolves when the device shows it. */
+/** Resolves once the device's state satisfies `isTrue`. */
 async function shown(edge: Edge, isTrue: () => boolean): Promise<void> {
   await new Promise<void>((resolve) => {
     const stop = edge.subscribe(look)
@@ -66,7 +66,7 @@ test('a device shows its writes at once, and another one at another server gets 
   phone.counter('ann/likes').add(2)
   phone.set('ann/tags').add('north')
   phone.register('ann/plan', JSON).put({ days: 3 })
-  // Each change may come by itself.
+  // The changes may arrive separately.
   const expected = JSON.stringify(['Oslo', 2, ['north'], true])
   await shown(laptop, () => {
     const [title, plan] = [laptop.register('ann/title').value, laptop.register('ann/plan').value]
@@ -85,7 +85,7 @@ test('a device shows its writes at once, and another one at another server gets 
   await laptop.close()
 })
 
-test('what was written without a connection is sent later, also after a restart, and both values stay', async () => {
+test('offline writes are sent later, even after a restart, and concurrent values both survive', async () => {
   const offline = await open('train', { url: NOBODY })
   await offline.register('ann/seat').put('window').kept
   await offline.counter('ann/trips').add().kept
@@ -104,7 +104,7 @@ test('what was written without a connection is sent later, also after a restart,
   await online.close()
 })
 
-test('a write that is not allowed comes back with the reason, and stops no other one', async () => {
+test('a forbidden write is rejected with a reason, and blocks no other', async () => {
   const phone = await open('refused', {
     keep: ['team/'],
     token: async () => space.deviceToken({ person: 'ann', read: ['team/'], write: ['team/ann/'] }),
@@ -120,7 +120,7 @@ test('a write that is not allowed comes back with the reason, and stops no other
   await phone.close()
 })
 
-test('a device without a good token gets nothing, and says why', async () => {
+test('a device without a valid token gets no data, and reports why', async () => {
   const wanted: readonly [Partial<EdgeOptions>, RegExp][] = [
     [{ token: () => 'nonsense' }, /no token for devices/],
     [{ token: () => ({ token: 'in an object' }) as never }, /gave no token: its function returned another object/],
@@ -142,13 +142,13 @@ test('a device without a good token gets nothing, and says why', async () => {
   )
 })
 
-test('options that cannot be right are refused, and the directory stays free', async () => {
+test('invalid options are rejected, and the directory stays unlocked', async () => {
   const wrong: readonly object[] = [{ keep: [] }, { keep: undefined }, { keep: 'ann/' }, { url: undefined }]
   for (const options of wrong) await assert.rejects(open('wrong', options), { code: 'invalid-request' })
   await (await open('wrong')).close()
 })
 
-test('pages of every origin may ask, because a browser adds no token by itself', async () => {
+test('CORS allows every origin, because browsers do not attach the token automatically', async () => {
   const origin = 'https://app.example'
   const asked = await fetch(`${urlOf(0)}/push`, { method: 'OPTIONS', headers: { origin } })
   assert.deepEqual([asked.status, asked.headers.get('access-control-allow-origin')], [200, '*'])
@@ -162,7 +162,7 @@ test('on Node.js a device needs a directory, although the same types fit program
   await assert.rejects(openEdge(likeInBrowsers), { code: 'invalid-request', message: /needs the option directory/ })
 })
 
-test('a directory belongs to one program and one person', async () => {
+test('a directory is exclusive to one process and one user', async () => {
   const phone = await open('shared')
   await assert.rejects(open('shared'), { code: 'data-in-use' })
   await phone.close()
@@ -181,7 +181,7 @@ test('nothing is left of a device that was forgotten, and it takes no more write
   await next.close()
 })
 
-test('a device asks for another token when its own has ended, and goes on', async () => {
+test('a device refreshes an expired token and continues', async () => {
   let asked = 0
   const token = async (): Promise<string> => {
     asked++
@@ -198,7 +198,7 @@ test('a device asks for another token when its own has ended, and goes on', asyn
   await phone.close()
 })
 
-test('nothing is sent in the name of somebody else', async () => {
+test('writes are never sent under another user’s token', async () => {
   const offline = await open('lent', { url: NOBODY })
   await offline.register('ann/own').put('by ann').kept
   await offline.close()
@@ -228,7 +228,7 @@ test('a batch is taken by the server that it names, whichever one passes it on',
   const write = { type: 'COUNTER', name: btoa('ann/once'), action: 'PUT', amount: '1' }
   const batch = { life, server, door, attempt: 1, device: btoa('0123456789abcdef'), number: 1, writes: [write] }
   const push = async (at: number): Promise<unknown> => (await ask(at, 'push', batch)).json()
-  // Another server is asked first, while it cannot have heard of the batch from the one that is named.
+  // Send to another server first, before the batch can have replicated to it from the target server.
   const answers = [await push(1), ...(await Promise.all([2, 0].map(push)))]
   for (const answer of answers) assert.deepEqual(answer, answers[0])
   assert.equal((answers[0] as { readonly results: readonly object[] }).results.length, 1)

@@ -5,13 +5,13 @@ import { skein, startSkein } from '../../src/cli/cli.testkit.ts'
 import { Skein } from '../../src/index.ts'
 import { startCluster, until } from '../support/cluster.testkit.ts'
 
-test('it ends if somebody undoes the drain while copies are still there', async (t) => {
+test('drain exits if it is undone while replicas remain', async (t) => {
   const cluster = await startCluster(1)
   t.after(() => cluster.close())
   const client = Skein.connect({ endpoints: cluster.endpoints })
   t.after(() => client.close())
   await client.spaces.create('orders', { timeoutMs: 30_000 })
-  // There is no other server that could take the copy.
+  // No other server could take the replica.
   const at = ['--endpoints', cluster.endpoints.join(',')]
   const draining = startSkein(['drain', 'S1', ...at])
   await until(() => draining.stderr().includes('1 copy is still on S1: orders'))

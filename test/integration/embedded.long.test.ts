@@ -49,7 +49,7 @@ async function startThree(thread: boolean, electionTimeoutMs: number): Promise<S
   }
 }
 
-/** Holds this thread up, like an application that computes something, but leaves the processors to others. */
+/** Blocks this thread like a computing application, without using CPU time. */
 function compute(ms: number): void {
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)
 }
@@ -58,7 +58,7 @@ const highestTerm = (servers: readonly EmbeddedServer[]): number =>
   Math.max(...servers.map((server) => server.status().term))
 
 describe('embedded servers', () => {
-  test('a server that is alone needs no more than a directory, and finds its data again', async () => {
+  test('a single server needs only a directory, and keeps its data across restarts', async () => {
     const dataDirectory = mkdtempSync(join(tmpdir(), 'skein-embedded-'))
     // The usual port may be in use on the machine that runs the tests.
     const [port] = await freePorts(1)
@@ -79,8 +79,8 @@ describe('embedded servers', () => {
     }
   })
 
-  test('in threads of their own: an application that computes for longer than the election timeout costs no election', async () => {
-    // The timeout is so long that the servers' own threads hear of each other in time on a busy machine.
+  test('with server threads, an application that blocks beyond the election timeout causes no election', async () => {
+    // Long enough for the server threads to exchange heartbeats on a busy machine.
     const { servers, close } = await startThree(true, 3_000)
     await using client = Skein.connect({ endpoints: servers.map(({ address }) => address) })
     try {
@@ -88,7 +88,7 @@ describe('embedded servers', () => {
       const term = highestTerm(servers)
       for (let i = 0; i < 2; i++) {
         compute(6_500)
-        // The servers hear now what came while the thread was busy.
+        // Let the servers process what arrived while the thread was blocked.
         await new Promise((resolve) => setTimeout(resolve, 300))
       }
       await client.put('after', '1')
@@ -123,8 +123,8 @@ describe('embedded servers', () => {
         )
         await using client = Skein.connect({ endpoints: [server.address], timeoutMs: 5_000 })
         await client.put('k', 'v')
-        // Its directory is gone, so the server cannot go on with its log. It writes meanwhile, so removing file by file
-        // could fail.
+        // Take the directory away so that the WAL fails. Rename it, because deleting could race with the server's
+        // writes.
         renameSync(data, `${data}.gone`)
         for (let i = 0; i < 20 && !events.some(({ type }) => type === 'failed'); i++)
           await client.put('k', new Uint8Array(30_000)).catch(() => undefined)
@@ -139,7 +139,7 @@ describe('embedded servers', () => {
     })
   }
 
-  test("the leader's name is told; what the application throws from its listener becomes a warning, and the server goes on", async () => {
+  test('the leader’s name is reported, and a listener’s exception becomes a warning', async () => {
     for (const thread of [true, false]) {
       const directory = mkdtempSync(join(tmpdir(), 'skein-embedded-'))
       const address = `127.0.0.1:${(await freePorts(1))[0]}`
@@ -152,7 +152,7 @@ describe('embedded servers', () => {
         clusterKey: Array(32).fill(5),
         engine: 'memory',
       }
-      // The program runs in a process of its own, so that an uncaught exception would end it.
+      // Run in a separate process, where an uncaught exception would be fatal.
       const file = join(directory, 'program.mjs')
       const program = `
         import { Skein } from ${JSON.stringify(new URL('../../src/index.js', import.meta.url).href)}
@@ -202,7 +202,7 @@ describe('embedded servers', () => {
     assert.equal(left.size, 0)
   })
 
-  test('what cannot start is refused with its code, in a thread as here', async () => {
+  test('a startup failure has the same code with and without a thread', async () => {
     for (const thread of [true, false])
       await assert.rejects(
         Skein.start({
@@ -217,7 +217,7 @@ describe('embedded servers', () => {
       )
   })
 
-  test('who may not start hears of options of the call, not of a command line', async (t) => {
+  test('startup errors name API options, not CLI flags', async (t) => {
     const directory = mkdtempSync(join(tmpdir(), 'skein-embedded-'))
     const [port, free] = (await freePorts(2)).map((one) => `127.0.0.1:${one}`) as [string, string]
     const start = (listen: string, data: string, name = 'S1'): Promise<EmbeddedServer> =>
@@ -250,7 +250,7 @@ describe('embedded servers', () => {
     ])
   })
 
-  test('a thread that throws ends alone, and says what it threw', async () => {
+  test('an exception stops only its thread, and is reported', async () => {
     const directory = mkdtempSync(join(tmpdir(), 'skein-thread-'))
     const path = join(directory, 'thread.mjs')
     writeFileSync(path, "throw new Error('from the thread')")

@@ -1,8 +1,7 @@
 /**
- * Compares the storage engines, in real files and real time. The servers of a cluster use lmdb and memory, and apply
- * what a seed says, while servers restart, history is compacted and files are defragmented. All of them must hold the
- * same at every revision. The simulator runs only the memory engine, because lmdb does its own I/O. SKEIN_SEED and
- * SKEIN_SEEDS choose other runs.
+ * Compares the lmdb and memory engines in one real cluster, under a seeded workload with restarts, compaction and
+ * defragmentation. All servers must agree at every revision. The simulator cannot run lmdb, which does its own I/O.
+ * SKEIN_SEED and SKEIN_SEEDS select other runs.
  */
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -19,7 +18,7 @@ const SEEDS = Number(process.env['SKEIN_SEEDS'] ?? 2)
 const ENGINES = ['lmdb', 'memory', 'lmdb'] as const
 const STEPS = 150
 const KEYS = 60
-/** With these settings a checkpoint, a new segment and a cut of the log come every few writes. */
+/** These settings cause a checkpoint, segment rotation and log compaction every few writes. */
 const TUNING = { keepEntries: 32, checkpointBytes: 16_384, checkpointDelayMs: 50, segmentBytes: 65_536 }
 
 for (let seed = FIRST; seed < FIRST + SEEDS; seed++) {
@@ -37,7 +36,7 @@ for (let seed = FIRST; seed < FIRST + SEEDS; seed++) {
     const draws = drawsOf(seed, 'engines', 'steps')
     let compacted = 0
 
-    /** Compares the hashes of all versions that history still has, on all servers. */
+    /** Compares all servers' hashes of the uncompacted history. */
     const compare = async (when: string): Promise<void> => {
       const revision = (await client.range({ key: 'k', countOnly: true })).header?.revision ?? 0
       await until(() => servers.every((server) => server.status().revision >= revision))

@@ -1,4 +1,4 @@
-/** Asks a local server under foreign names, as the page of a site does whose name was made to point to this machine. */
+/** Sends requests with foreign Host headers to a local server, as a DNS rebinding attack would. */
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { after, before, describe, test } from 'node:test'

@@ -24,12 +24,12 @@ async function curl(...args: readonly string[]): Promise<{ code: number; type: s
 describe('plain HTTP', { skip: missing('curl') }, () => {
   let cluster: TestCluster
   before(async () => {
-    // The servers keep their leader if the machine stands still for a moment.
+    // A long election timeout keeps the leader through a brief machine stall.
     cluster = await startCluster(3, { electionTimeoutMs: 3_000, cors: ['*'] })
     await allReady(cluster.endpoints)
   })
   after(async () => cluster?.close())
-  /** Only the server that answers a client has certainly applied what it did. */
+  /** Only the server that responded is certain to have applied the client's write. */
   const answeredBy = (server: number): ReturnType<typeof Skein.connect> =>
     Skein.connect({ endpoints: cluster.endpoints.slice(server, server + 1) })
   const url = (path: string, server = 0): string => `http://${cluster.endpoints[server]}${path}`
@@ -71,7 +71,7 @@ describe('plain HTTP', { skip: missing('curl') }, () => {
     })
   }
 
-  test('the past is told over HTTP/2 only, and never to pages of other origins', async () => {
+  test('/history is served only over HTTP/2, and never cross-origin', async () => {
     const ask = async (...args: readonly string[]) => curl('--http2-prior-knowledge', '-i', ...args)
     const { code, body } = await curl('--http2-prior-knowledge', url('/history'))
     const { name, events, mark } = JSON.parse(body) as HistoryAnswer
@@ -97,7 +97,7 @@ describe('plain HTTP', { skip: missing('curl') }, () => {
     assert.match((await ask('-H', 'origin: https://other.example', url('/health'))).body, /access-control-allow-origin/)
   })
 
-  test('the past has figures of what clients did, which the server that they asked counts', async () => {
+  test('/history has client metrics, counted by the server that was called', async () => {
     const [first] = cluster.endpoints
     const client = Skein.connect({ endpoints: [first as string] })
     const beforeMs = Date.now()
@@ -110,7 +110,7 @@ describe('plain HTTP', { skip: missing('curl') }, () => {
       const told = await curl('--http2-prior-knowledge', url(`/history?step=60000&from=${beforeMs}`))
       return JSON.parse(told.body) as HistoryAnswer
     }
-    // A server that has looked at its figures within the last half second does not look again for an answer.
+    // A server samples its metrics at most every half second for responses.
     let answer = await look()
     while (sum(answer.columns?.writes) < 20 || sum(answer.columns?.reads) < 1) answer = await look()
     const { stepMs, from = 0, columns = {}, nowMs } = answer
@@ -130,7 +130,7 @@ describe('plain HTTP', { skip: missing('curl') }, () => {
       assert.ok(sum(columns[name]) > 0, name)
   })
 
-  test('an alarm is an illness, and no reason to keep anybody away', async () => {
+  test('an alarm makes a server unhealthy, but leaves it ready', async () => {
     const client = answeredBy(0)
     await client.maintenance.raise({ memberId: 1n, alarm: ALARM_TYPE.nospace })
     const said = async (path: string): Promise<unknown> => {
@@ -175,7 +175,7 @@ describe('plain HTTP', { skip: missing('curl') }, () => {
     client.close()
   })
 
-  test('how the checks end is counted, as etcd 3.5 counts it', async () => {
+  test('health check results are counted as in etcd 3.5', async () => {
     const counted = async (): Promise<ReadonlyMap<string, number>> => {
       const { body } = await curl(url('/metrics', 1))
       const lines = body.split('\n').filter((line) => line.startsWith('etcd_server_health'))
@@ -205,7 +205,7 @@ describe('plain HTTP', { skip: missing('curl') }, () => {
     client.close()
   })
 
-  test('without a leader a server is alive, and neither well nor ready', async () => {
+  test('without a leader a server is live, but neither healthy nor ready', async () => {
     // This must be the last test, because two of three servers stop.
     await Promise.all(
       cluster.servers.slice(1).map((server) => new Promise<void>((resolve) => server.running.stop(resolve))),

@@ -1,4 +1,4 @@
-/** The cluster key of a server that is alone: what is computed from it still holds after a restart. */
+/** Tests the generated cluster key of a single server: secrets derived from it stay valid across restarts. */
 import assert from 'node:assert/strict'
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -82,7 +82,7 @@ test('a server that joins later is given the kept key, and the first one needs n
     await assert.rejects(start(joined), { code: 'invalid-request', message: /needs the option clusterKey/ })
     const other = await start({ ...joined, clusterKey })
     await until(() => !other.status().isLearner)
-    // Who was given a key keeps it elsewhere.
+    // A server that was given its key does not store it.
     assert.ok(!readdirSync(join(directory, 'S2')).includes('cluster-key'))
     await first.client.put('key', 'value')
     await first.stop()
@@ -97,7 +97,7 @@ test('a server that joins later is given the kept key, and the first one needs n
     assert.ok(!readdirSync(join(directory, 'S1')).includes('cluster-key'))
   }))
 
-test('a given key counts beside a kept one, which is neither lost nor forgotten without a word', () =>
+test('a given key takes precedence over a stored one, which is not silently lost', () =>
   withDirectory(async ({ directory, start }) => {
     await (await start()).stop()
     const path = join(directory, 'S1', 'cluster-key')

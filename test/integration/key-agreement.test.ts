@@ -1,6 +1,6 @@
 /**
- * Connections that somebody records today must stay secret when there are quantum computers. Node.js agrees on keys
- * with X25519MLKEM768 if both sides know it, as long as nothing here names other groups.
+ * Tests post-quantum key agreement, which protects recorded traffic. Node.js uses X25519MLKEM768 if both sides support
+ * it, unless other groups are configured.
  */
 import assert from 'node:assert/strict'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
@@ -17,7 +17,7 @@ const [major = 0, minor = 0] = process.versions.node.split('.').map(Number)
 const isTooOld = major < 24 || (major === 24 && minor < 5)
 const skip = isTooOld ? 'Node.js knows X25519MLKEM768 from 24.5 on' : missing('openssl')
 
-test('a server and a client of today agree on keys that outlast quantum computers', { skip }, async (t) => {
+test('current servers and clients negotiate a post-quantum key', { skip }, async (t) => {
   const authority = createAuthority(t)
   const dataDirectory = mkdtempSync(join(tmpdir(), 'skein-keys-'))
   const [port] = await freePorts(1)

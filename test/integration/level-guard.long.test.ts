@@ -1,4 +1,7 @@
-/** The question before the way back ends, on a pseudo-terminal that util-linux's `script` provides. */
+/**
+ * Tests the confirmation prompt before an irreversible feature level raise, on a pseudo-terminal from util-linux's
+ * `script`.
+ */
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -13,7 +16,7 @@ const skip = process.platform === 'linux' ? missing('script') : 'script has othe
 test('on a terminal the command asks, unless it has --yes', { skip }, async (t) => {
   const cluster = await startCluster(1, { beginsAsOlder: true })
   t.after(() => cluster.close())
-  /** Returns the exit code, whether the command has asked, and the level afterwards. */
+  /** Returns the exit code, whether the command prompted, and the resulting feature level. */
   const type = async (line: string, answer: string): Promise<readonly unknown[]> => {
     const words = [process.execPath, MAIN, ...line.split(' '), '--endpoints', cluster.endpoints.join(',')]
     const child = spawn('script', ['-qec', words.map(quote).join(' '), '/dev/null'])

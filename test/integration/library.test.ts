@@ -126,7 +126,7 @@ test('the library: a server joins a cluster of one, and stops by itself when it 
   }
 })
 
-test('the library: what is not understood is refused with a reason, also where no type checker looked', async () => {
+test('the library: invalid options are rejected with a reason at run time', async () => {
   const untyped = Skein as unknown as { start(options: unknown): Promise<unknown>; connect(options: unknown): Client }
   for (const options of [
     {},

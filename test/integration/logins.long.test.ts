@@ -1,6 +1,6 @@
 /**
- * A thousand clients log in at once. Each gets an answer, only a few passwords are checked at the same time, and writes
- * do not wait for them.
+ * A thousand clients authenticate at once. Each gets a response, password checks have bounded concurrency, and writes
+ * are not blocked.
  */
 import assert from 'node:assert/strict'
 import { rmSync } from 'node:fs'
@@ -13,13 +13,13 @@ import { startCluster } from '../support/cluster.testkit.ts'
 import { quickDirectory } from '../compatibility/etcd/etcd-server.testkit.ts'
 
 const LOGINS = 1_000
-/** Two logins are checked at the same time, and a hundred wait. */
+/** Two password checks run concurrently, and 100 are queued. */
 const TAKEN_AT_ONCE = 102
-/** Few, because each also waits for the disk. That is in memory here, so that a slow one does not count. */
+/** Few puts, because each waits for the disk. The disk is in memory here, so that its speed does not matter. */
 const PUTS = 5
 
-test('writes go on while a thousand clients log in', async (t) => {
-  // With the usual cost, the logins would keep a processor busy for a minute.
+test('writes continue while a thousand clients authenticate', async (t) => {
+  // At the default bcrypt cost, the password checks would take a minute of CPU time.
   const dataDirectory = quickDirectory()
   const cluster = await startCluster(1, { bcryptCost: 7, dataDirectory })
   t.after(async () => {

@@ -29,7 +29,7 @@ async function scrape(endpoint: string): Promise<string> {
   return response.text()
 }
 
-/** Reads the metrics of a server with TLS, which also tell how long its certificate is valid. */
+/** Scrapes a TLS server, whose metrics include its certificate's expiry. */
 async function scrapeWithTls(t: TestContext): Promise<Scrape> {
   const authority = createAuthority(t)
   const tls = { files: { ...authority.issue('server', { days: 3 }), ca: authority.ca } }
@@ -60,9 +60,7 @@ function valueOf(families: Families, name: string, labels: Readonly<Record<strin
   return sample.value
 }
 
-/**
- * Makes an available space, and returns the metrics once its three copies have heard of each other and of its writes.
- */
+/** Creates an available space, and scrapes once its three replicas have synced. */
 async function scrapeWithAvailable(endpoint: string): Promise<Families> {
   const client = Skein.connect({ endpoints: [endpoint] })
   await client.spaces.create('carts', { kind: 'available', copies: 3 })
@@ -77,16 +75,16 @@ async function scrapeWithAvailable(endpoint: string): Promise<Families> {
   }
 }
 
-/** Makes a queue in which a job waits and a tick is late, and returns the metrics of the server that tells so. */
+/** Creates a queue with a waiting job and an overdue cron tick, and scrapes the server that reports them. */
 async function scrapeWithQueue(endpoints: readonly string[]): Promise<Families> {
   const client = Skein.connect({ endpoints })
   const queue = client.queue('mails', codecs.text)
-  // Instances that repeat a job announce its next tick so.
+  // This is the key by which instances announce a repeating job's next tick.
   await client.put('mails/next/nightly', String(Date.now() - 600_000).padStart(15, '0'))
   await queue.push('waits')
   try {
     for (;;) {
-      // Servers know a queue once they have handed out a job of it.
+      // Servers track a queue only after dispatching one of its jobs.
       await (await queue.tryTake())?.giveBack()
       for (const endpoint of endpoints) {
         const text = await scrape(endpoint)
@@ -100,7 +98,7 @@ async function scrapeWithQueue(endpoints: readonly string[]): Promise<Families> 
   }
 }
 
-/** Tells the cluster of a backup, and returns the metrics of a server once they have its time. */
+/** Records a backup, and scrapes once the metrics show its time. */
 async function scrapeWithBackup(endpoint: string): Promise<Families> {
   const world = openNodeWorld({ onFail: (violation) => assert.fail(violation) })
   const calls = connectSaving(world, { endpoints: [endpoint] })
@@ -176,7 +174,7 @@ describe('/metrics', () => {
     let later = familiesOf(await scrape(endpoint))
     const grew = (name: string, labels?: Readonly<Record<string, string>>): number =>
       valueOf(later, name, labels) - valueOf(earlier, name, labels)
-    // The event loop is looked at every 20 ms, and the load may be over before that.
+    // Event-loop lag is sampled every 20 ms, and the load may finish sooner.
     while (grew('skein_loop_delay_seconds_count') < 1) later = familiesOf(await scrape(endpoint))
     const put = { grpc_service: 'etcdserverpb.KV', grpc_method: 'Put', grpc_type: 'unary' }
     assert.equal(grew('etcd_mvcc_put_total'), 5)
@@ -204,7 +202,7 @@ describe('/metrics', () => {
     }
   })
 
-  test('what the system knows is told', { skip: process.platform !== 'linux' && 'reads /proc' }, async () => {
+  test('operating system metrics are exported', { skip: process.platform !== 'linux' && 'reads /proc' }, async () => {
     const [endpoint] = cluster.endpoints as [string]
     await scrape(endpoint)
     const families = familiesOf(await scrape(endpoint))
@@ -221,9 +219,9 @@ describe('/metrics', () => {
     assert.ok(valueOf(families, 'skein_disk_free_bytes') <= valueOf(families, 'skein_disk_size_bytes'))
   })
 
-  test('promtool has nothing to say against it', { skip: missing('promtool') }, async () => {
+  test('promtool accepts the metrics', { skip: missing('promtool') }, async () => {
     const [endpoint] = cluster.endpoints as [string]
-    // promtool also judges names, and the names that begin with `etcd_` are etcd's own.
+    // promtool also lints names, and Skein cannot change those that start with `etcd_`.
     const text = (await scrape(endpoint)).split('\n')
     const own = text.filter((line) => !/^(?:# (?:HELP|TYPE) )?etcd_/.test(line)).join('\n')
     const { stdout, stderr, status } = spawnSync('promtool', ['check', 'metrics'], { input: own, encoding: 'utf8' })
@@ -268,7 +266,7 @@ describe('/metrics', () => {
     }
   })
 
-  test('a queue tells how long its jobs wait, and how late a tick is', async () => {
+  test('a queue reports job wait time and cron tick delay', async () => {
     const families = await scrapeWithQueue(cluster.endpoints)
     const labels = { space: 'default', queue: 'mails' }
     assert.ok(valueOf(families, 'skein_queue_waits_seconds', labels) < 60)
@@ -276,7 +274,7 @@ describe('/metrics', () => {
     assert.ok(lateSeconds >= 599 && lateSeconds < 660, `${lateSeconds} s`)
   })
 
-  test('the sample rules and dashboard name only what is there', { skip: missing('openssl') }, async (t) => {
+  test('the sample rules and dashboard use only existing metrics', { skip: missing('openssl') }, async (t) => {
     const [endpoint] = cluster.endpoints as [string]
     await load(endpoint)
     await scrape(endpoint)

@@ -69,7 +69,7 @@ test('three servers with lmdb: one falls behind, comes back by snapshot, and all
     for (let key = 0; key < KEYS; key += 100) {
       await Promise.all(Array.from({ length: 100 }, (_, i) => client.put(utf8(`k${key + i}`), utf8('v'.repeat(200)))))
     }
-    // The log is cut once the engine's checkpoint is durable. Then its first segment is deleted.
+    // The log is compacted once the engine's checkpoint is durable, which deletes its first segment.
     const isCut = (i: number): boolean =>
       !readdirSync(join(directory, `S${i + 1}`, 'log'))
         .sort()[0]

@@ -1,7 +1,4 @@
-/**
- * Devices that ask the application's own server, which is made with `node:http`, Express or Fastify, and has a cluster
- * behind it.
- */
+/** Tests offline clients that sync through the application's own `node:http`, Express or Fastify server. */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import type { RequestListener } from 'node:http'
@@ -55,7 +52,7 @@ async function listen(listener: RequestListener): Promise<Served> {
   }
 }
 
-/** Each application finds the person in its own way, and Express and Fastify may have read the body before. */
+/** Each application identifies the user in its own way, and Express and Fastify may have consumed the body. */
 const APPLICATIONS: Readonly<Record<string, () => Promise<Served>>> = {
   'node:http': async () => listen(serveDevices(notes, { allow: ({ headers }) => allowed(personIn(headers)) })),
   async Express() {
@@ -112,7 +109,7 @@ for (const [name, start] of Object.entries(APPLICATIONS))
         headers: { 'content-type': 'application/json' },
       })
       assert.equal(stranger.status, 401, call)
-      // The address of the server is nothing for strangers.
+      // The server's address must not leak to unauthenticated callers.
       assert.match(await stranger.text(), /"message":"the call has no token for devices"/)
     }
     const other = await fetch(`${url}/other`)
@@ -122,7 +119,7 @@ for (const [name, start] of Object.entries(APPLICATIONS))
     )
   })
 
-test('a program that gives a strong space, or says nobody in another way, hears what is wrong', async (t) => {
+test('a strong space or an invalid `allow` result gives a clear error', async (t) => {
   const strong = client.space('default') as unknown as AvailableSpace
   assert.throws(() => serveDevices(strong, { allow: () => undefined }), /devices use an available space/)
   for (const nobody of [null, false, ''] as const) {
@@ -132,7 +129,7 @@ test('a program that gives a strong space, or says nobody in another way, hears 
   }
 })
 
-test('while servers are away, the others answer devices, and a mistake of the application is told to nobody', async (t) => {
+test('devices fail over while servers are down, and application errors are not exposed', async (t) => {
   const warnings: Error[] = []
   const hear = (warning: Error): void => void warnings.push(warning)
   process.on('warning', hear)
@@ -165,7 +162,7 @@ test('while servers are away, the others answer devices, and a mistake of the ap
   for (let i = 0; i < 5; i++) assert.match(await ask(), /^\{"result":\{/)
 })
 
-test('a cluster with TLS and users is asked as the client is told to', { skip: missing('openssl') }, async (t) => {
+test('the client’s TLS and auth options are used', { skip: missing('openssl') }, async (t) => {
   const authority = createAuthority(t)
   const files = { ...authority.issue('server'), ca: authority.ca }
   const data = temporaryDirectory()

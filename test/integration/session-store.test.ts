@@ -70,7 +70,7 @@ async function listen(client: Client): Promise<Server> {
   return server
 }
 
-test('a session of express-session goes on at another instance, until it is destroyed', async () => {
+test('an express-session session continues at another instance, until it is destroyed', async () => {
   const cluster = await startCluster(1)
   const clients = [0, 1].map(() => Skein.connect({ endpoints: cluster.endpoints }))
   const servers = await Promise.all(clients.map(listen))

@@ -1,7 +1,4 @@
-/**
- * Each way in which TLS can fail is told with its cause and with what helps: by the client, by the command and
- * between members.
- */
+/** Every TLS failure is reported with its cause and a hint: by the client, by the CLI and between members. */
 import assert from 'node:assert/strict'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -38,7 +35,7 @@ async function start(
   return server
 }
 
-/** Both faces say the same about a server that does not answer. */
+/** The client and the CLI must report the same cause for an unreachable server. */
 async function assertTold(endpoint: string, ca: string | undefined, own: Pair | undefined, told: Told): Promise<void> {
   const tls: ClientOptions['tls'] = {
     ...(ca !== undefined && { ca: readFileSync(ca, 'utf8') }),

@@ -54,10 +54,10 @@ async function read(client: Client): Promise<string | undefined> {
   return entry && text(entry.value)
 }
 
-describe('servers that demand certificates', { skip: missing('openssl') }, () => {
-  test('clients come in with one that is valid, of an allowed name and not revoked; others are told why', async (t) => {
+describe('servers that require client certificates', { skip: missing('openssl') }, () => {
+  test('a valid, allowed and unrevoked certificate is accepted, and others get a reason', async (t) => {
     const authority = createAuthority(t)
-    // A revocation list that nobody has renewed in time must not lock everybody out.
+    // An expired CRL must not lock out all clients.
     const files = { ...authority.issue('server'), ca: authority.ca, crl: authority.revokeLongAgo() }
     const rules = {
       requestClientCert: true,
@@ -105,7 +105,7 @@ describe('servers that demand certificates', { skip: missing('openssl') }, () =>
     assert.equal(await read(ann), 'v')
   })
 
-  test('probes are answered without one, figures are not; no session lets a client pass by the check', async (t) => {
+  test('probes need no certificate but metrics do, and session resumption does not bypass the check', async (t) => {
     const authority = createAuthority(t)
     const files = { ...authority.issue('server'), ca: authority.ca }
     const members = await membersOf(1)
@@ -143,7 +143,7 @@ describe('servers that demand certificates', { skip: missing('openssl') }, () =>
     }
   })
 
-  test('a member whose certificate has another name stays outside, until it has one of a member', async (t) => {
+  test('a member with a wrongly named certificate is rejected until it has a valid one', async (t) => {
     const authority = createAuthority(t)
     const members = await membersOf(3)
     const events: ServerEvent[] = []
@@ -168,7 +168,7 @@ describe('servers that demand certificates', { skip: missing('openssl') }, () =>
     await until(() => back.status().leader !== undefined)
   })
 
-  test('etcdctl is told why as well', { skip: missing('etcdctl') }, async (t) => {
+  test('etcdctl also gets the reason', { skip: missing('etcdctl') }, async (t) => {
     const authority = createAuthority(t)
     const files = { ...authority.issue('server'), ca: authority.ca }
     const members = await membersOf(1)
@@ -193,7 +193,7 @@ describe('servers that demand certificates', { skip: missing('openssl') }, () =>
   })
 
   test(
-    'the JSON gateway is for those who are let in, over either version of HTTP',
+    'the JSON gateway requires an accepted certificate, over both HTTP versions',
     { skip: missing('curl') },
     async (t) => {
       const authority = createAuthority(t)
@@ -213,7 +213,7 @@ describe('servers that demand certificates', { skip: missing('openssl') }, () =>
     },
   )
 
-  test('clients must speak the least version, and one of the cipher suites', async (t) => {
+  test('clients must meet the minimum TLS version and share a cipher suite', async (t) => {
     const authority = createAuthority(t)
     const files = { ...authority.issue('server'), ca: authority.ca }
     const speak = async (

@@ -1,7 +1,6 @@
 /**
- * Runs the example that copies a space to PostgreSQL, and kills it at random moments while orders come, change and go.
- * The table must be equal to the space then, and PostgreSQL itself notes each row that was written, so a row that was
- * written twice is found.
+ * Runs the PostgreSQL export example and kills it at random times under writes. The table must end up equal to the
+ * space. PostgreSQL records each written row, so duplicates are detected.
  */
 import assert from 'node:assert/strict'
 import { type ChildProcess, spawn } from 'node:child_process'
@@ -17,7 +16,7 @@ import { repository } from '../architecture/sources.ts'
 
 const KILLS = 6
 const PATIENCE_MS = 120_000
-/** The program finds the table as it would make it. */
+/** Creates the table as the exporter would. */
 const NOTES = `
   CREATE TABLE orders (key text PRIMARY KEY, value jsonb, revision bigint NOT NULL);
   CREATE TABLE notes (key text, revision bigint);
@@ -57,7 +56,7 @@ describe('a copy in PostgreSQL', { skip: missingPostgres() || missingClient() },
     await exit
   }
 
-  test('loses and doubles nothing when it is killed, and compares everything if history was cleared', async () => {
+  test('loses and duplicates nothing when killed, and resyncs fully after compaction', async () => {
     await using client = Skein.connect({ endpoints: cluster.endpoints, timeoutMs: PATIENCE_MS })
     const orders = client.with({ codec: codecs.json(), prefix: 'orders/' })
     await psql(postgres.url, NOTES)
@@ -103,7 +102,7 @@ describe('a copy in PostgreSQL', { skip: missingPostgres() || missingClient() },
     assert.equal(await psql(postgres.url, twice), '')
     assert.ok(Number(await psql(postgres.url, 'SELECT count(*) FROM notes')) > 100)
 
-    // While the program is away, orders come and go, one value is no JSON, and the history is cleared.
+    // While the exporter is down, orders change, one value is not JSON, and the history is compacted.
     await orders.deleteRange({ prefix: '1' })
     await orders.put('new', { by: 'eve' })
     const { revision } = await client.put('orders/odd', 'no JSON')

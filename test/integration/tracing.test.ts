@@ -61,7 +61,7 @@ test('OpenTelemetry’s variable chooses between the old names and the new ones'
   }
 })
 
-test('client and server are spans of the trace that the application is in', async () => {
+test('client and server spans join the application’s trace', async () => {
   const exporter = new InMemorySpanExporter()
   const provider = new BasicTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] })
   trace.setGlobalTracerProvider(provider)
@@ -118,7 +118,7 @@ test('client and server are spans of the trace that the application is in', asyn
       const failed = code === 0 ? {} : { 'error.type': codeName }
       assert.deepEqual(asked.attributes, { ...rpc, ...where, ...failed })
       assert.equal(asked.status.code, code === 0 ? SpanStatusCode.UNSET : SpanStatusCode.ERROR)
-      // A mistake of the client is no error of the server.
+      // A client error is not a server error.
       assert.equal(handled.status.code, SpanStatusCode.UNSET)
     }
   } finally {

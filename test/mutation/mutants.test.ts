@@ -1,4 +1,4 @@
-/** Checks that every mutant still applies and compiles. Otherwise the compiler would find it, and not the lab. */
+/** Checks that every mutant still applies and compiles. Otherwise the compiler would kill it instead of the lab. */
 import assert from 'node:assert/strict'
 import { existsSync, readFileSync } from 'node:fs'
 import { test } from 'node:test'
@@ -10,17 +10,17 @@ import { MUTANTS } from './mutants.ts'
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url))
 
-test('each text occurs exactly once, and what is made of it compiles', () => {
+test('each mutant’s text occurs exactly once, and the result compiles', () => {
   const workshop = openWorkshop(ROOT, MUTANTS, false)
   workshop.remove()
   assert.deepEqual(workshop.complaints, [])
 })
 
-test('a build has the file that the threads run which look for mutants', () => {
+test('the build contains the mutant worker script', () => {
   assert.ok(existsSync(`${ROOT}dist/${WORKER}`))
 })
 
-test('mutants are many, and each has a name, and a scenario with a number of seeds or a test that there is', () => {
+test('each mutant has a unique name, and an existing scenario with seeds or an existing test', () => {
   assert.ok(MUTANTS.length >= 40, String(MUTANTS.length))
   assert.equal(new Set(MUTANTS.map(({ name }) => name)).size, MUTANTS.length)
   const scenarios = new Set(SCENARIOS.map(({ name }) => name))
@@ -33,14 +33,14 @@ test('mutants are many, and each has a name, and a scenario with a number of see
   }
 })
 
-test('a text that is not there, or there twice, is no mutant', () => {
+test('a missing or ambiguous text is rejected', () => {
   const edit = { file: 'a.ts', text: 'b', replacement: 'c' }
   assert.equal(mutated('a b', [edit]), 'a c')
   assert.throws(() => mutated('a', [edit]), /occurs 0 times/)
   assert.throws(() => mutated('b b', [edit]), /occurs 2 times/)
 })
 
-test('the table is made of what was printed: the last line of a mutant counts, and one that was not run says so', () => {
+test('the table uses each mutant’s last result, and marks those not run', () => {
   const [one, two, three] = MUTANTS.filter(({ test: named }) => named === undefined)
   assert.ok(one && two && three)
   const line = (name: string, found: boolean, seeds: number): string => JSON.stringify({ name, found, seeds })

@@ -1,4 +1,4 @@
-/** Tests the program that looks for mistakes which no test notices: what it changes, and how it runs tests. */
+/** Tests the mutation tester: its mutation operators, and how it runs tests. */
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -31,7 +31,7 @@ export function keep(state: State, size: number): void {
 }
 `
 
-test('each change replaces exactly one place, and nothing that only tells something', () => {
+test('each mutation replaces exactly one site, and never logging or assertions', () => {
   const changes = changesIn('src/a.ts', SOURCE)
   const told = changes.map(({ kind, line, text, instead }) => `${line} ${kind}: ${text} -> ${instead}`)
   for (const expected of [
@@ -50,7 +50,7 @@ test('each change replaces exactly one place, and nothing that only tells someth
     changes.filter(({ line }) => line < 3 || line === 6),
     [],
   )
-  // The order of two steps that only store values matters if one uses what the other one stores.
+  // The order of two assignments matters if one reads what the other writes.
   assert.deepEqual(
     changes.filter(({ kind, line }) => kind === 'order' && line > 12).map(({ line }) => line),
     [14],
@@ -62,7 +62,7 @@ test('each change replaces exactly one place, and nothing that only tells someth
   }
 })
 
-test('a seed draws the same changes again, every kind in turn, and mostly the same ones after another line was written', () => {
+test('a seed picks the same mutations, round-robin by kind, and mostly the same after an edit', () => {
   const draw = (source: string, seed: string): readonly string[] =>
     shuffled(changesIn('src/a.ts', source), seed).map(({ kind, text, instead }) => `${kind} ${text} ${instead}`)
   const first = draw(SOURCE, '1')
@@ -75,7 +75,7 @@ test('a seed draws the same changes again, every kind in turn, and mostly the sa
   assert.deepEqual(draw(`const more = one\n${SOURCE}`, '1'), first)
 })
 
-test('any number of changes are in one script, and each acts alone, also in constants that others are made of', async () => {
+test('many mutations share one script and act independently, also in derived constants', async () => {
   const source = `const MOST = 4
 const FEW = { most: MOST * 2 } as const
 export const few = (): number => FEW.most
@@ -116,7 +116,7 @@ export function act(list: number[]): number[] {
   }
 })
 
-test('a change is noticed by the test that fails, hangs or waits for nothing, and the next one is tried as if nothing had been', async () => {
+test('a failing, hanging or stuck test kills a mutation, and the next one starts clean', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'skein-mutate-'))
   const address = (name: string): string => new URL(name, import.meta.url).href
   const path = join(folder, 'a.test.mjs')
@@ -156,7 +156,7 @@ test('a change is noticed by the test that fails, hangs or waits for nothing, an
   }
 })
 
-test('a script finds the compiled modules beside it, and says what the source says', async () => {
+test('a compiled script imports its compiled siblings and matches its source', async () => {
   const source = `import type { A } from './a.ts'
 import { b } from './b.ts'
 export { c } from '../c.ts'

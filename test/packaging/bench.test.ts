@@ -1,6 +1,4 @@
-/**
- * Tests that a benchmark leaves no process and no file behind, neither after a row that is given up nor after a signal.
- */
+/** Tests that a benchmark leaves no process or file behind after a timeout or a signal. */
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
@@ -37,7 +35,7 @@ function processesAbout(word: string): readonly string[] {
   })
 }
 
-test('a row that is given up ends its servers, and can start none any more', needsLinux, async () => {
+test('an aborted row stops its servers and cannot start new ones', needsLinux, async () => {
   let cluster: Cluster | undefined
   let pids: readonly number[] = []
   let goOn = (): void => undefined
@@ -61,7 +59,7 @@ test('a row that is given up ends its servers, and can start none any more', nee
     true,
   )
   assert.equal(told, 'not within 0.1 s')
-  // The limit may come before the server is healthy. Then the row still gets the server, which must be stopped as well.
+  // The timeout may hit before the server is healthy. The row still gets that server, which must be stopped too.
   await new Promise((resolve) => setImmediate(resolve))
   assert.equal(pids.length, 1)
   assert.deepEqual(pids.filter(isRunning), [])
@@ -74,7 +72,7 @@ test('a row that is given up ends its servers, and can start none any more', nee
   assert.deepEqual(cluster?.pids.filter(isRunning), [])
 })
 
-test('a row that is given up ends its servers in this process too', async () => {
+test('an aborted row also stops its embedded servers', async () => {
   const address = `127.0.0.1:${(await freePorts(1))[0]}`
   const isHealthy = (): Promise<boolean> =>
     fetch(`http://${address}/health`).then(
@@ -109,7 +107,7 @@ test('a row that is given up ends its servers in this process too', async () => 
   assert.deepEqual([told, wasHealthy, await isHealthy()], ['Error: given up', true, false])
 })
 
-test('a benchmark that a signal ends takes its servers and files with it', needsLinux, async () => {
+test('a benchmark killed by a signal cleans up its servers and files', needsLinux, async () => {
   const directory = mkdtempSync(join(tmpdir(), 'skein-bench-test-'))
   try {
     const bench = spawn(process.execPath, [BENCH, 'operations', 'idle', '--quick'], {
@@ -123,7 +121,7 @@ test('a benchmark that a signal ends takes its servers and files with it', needs
     }
     bench.kill('SIGTERM')
     assert.equal(await ended, 143)
-    // The servers were killed, and the system ends them a moment later.
+    // Killed servers take a moment to exit.
     while (processesAbout(directory).length > 0) await new Promise((resolve) => setTimeout(resolve, 5))
     assert.deepEqual(readdirSync(directory), [])
   } finally {

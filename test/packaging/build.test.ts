@@ -37,10 +37,10 @@ function start(args: readonly string[]): Started {
   }
 }
 
-/** It ends with this process, however that ends, because a lock that stays would stop all builds. */
+/** The lock holder exits with this process, because a leaked lock would block all builds. */
 const HOLD = `console.log('alone'); process.stdin.resume()`
 
-/** Runs these lines in another process once it is alone in the folder. */
+/** Runs these lines in another process once it holds the folder's build lock. */
 const startAlone = (folder: string, lines: string): Started =>
   start([
     '--input-type=module',
@@ -52,7 +52,7 @@ const startAlone = (folder: string, lines: string): Started =>
     ${lines}`,
   ])
 
-test('one build at a time has the folder, and none waits for one that was killed', async (t) => {
+test('the build lock is exclusive, and is released when its holder is killed', async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'skein-build-'))
   const all: Started[] = []
   t.after(async () => {
@@ -67,7 +67,7 @@ test('one build at a time has the folder, and none waits for one that was killed
   }
   const first = begin(HOLD)
   await first.said('alone')
-  // Making the directory fails if another process is between these lines.
+  // mkdir fails if another process is inside this critical section.
   const busy = `const busy = folder + '/busy'; mkdirSync(busy); await new Promise(setImmediate); rmdirSync(busy)`
   const others = [busy, busy, busy].map(begin)
   await Promise.all(others.map((one) => one.said('waits')))

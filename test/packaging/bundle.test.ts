@@ -1,4 +1,4 @@
-/** Tests applications that a bundler has made into one file. The package's other files are not beside its code then. */
+/** Tests applications bundled into one file, without the package's other files beside them. */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs'
@@ -10,7 +10,7 @@ import { buildSync } from 'esbuild'
 import { freePorts } from '../../src/platform/world/node/index.ts'
 import { repository } from '../architecture/sources.ts'
 
-/** The command line gives it the address, and options of `Skein.start` as JSON. */
+/** The application's arguments are the address and `Skein.start` options as JSON. */
 const APPLICATION = `
 import { Skein } from 'skein'
 const [address, options] = process.argv.slice(2)
@@ -88,7 +88,7 @@ for (const [format, file] of [
       assert.deepEqual(await run({}), ['unreachable', '2'])
     })
 
-    test('is told what to do if it insists on a thread for the server', async () => {
+    test('gets a hint if it requires a server thread', async () => {
       const [, told = ''] = await run({ thread: true })
       assert.match(
         told,
@@ -96,7 +96,7 @@ for (const [format, file] of [
       )
     })
 
-    test('is told what to do about the engine, a part of which is a native file', async () => {
+    test('gets a hint about lmdb’s native addon', async () => {
       const [, told = ''] = await run({ engine: 'lmdb' })
       assert.match(told, /^not-found \| the package lmdb cannot be loaded: .* \| .*leave it out of a bundle/)
     })

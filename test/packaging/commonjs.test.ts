@@ -19,13 +19,13 @@ test('require gives the very same modules as import, so that errors are of one c
   assert.equal((require('skein/lab') as typeof lab).lab, lab.lab)
 })
 
-test('the copy for what cannot load modules has the same names', () => {
+test('the CommonJS build has the same exports', () => {
   assert.deepEqual(Object.keys(require('./dist/src/index.cjs') as object).sort(), Object.keys(skein).sort())
   assert.deepEqual(Object.keys(require('./dist/src/lab.cjs') as object).sort(), Object.keys(lab).sort())
   assert.deepEqual(Object.keys(require('./dist/src/edge-web.cjs') as object).sort(), Object.keys(edge).sort())
 })
 
-test('that copy runs a server in a thread of its own, and a client in a simulation', async () => {
+test('the CommonJS build runs a server in its own thread, and a client in a simulation', async () => {
   const { Skein } = require('./dist/src/index.cjs') as typeof skein
   const copy = require('./dist/src/lab.cjs') as typeof lab
   const directory = mkdtempSync(join(tmpdir(), 'skein-commonjs-'))

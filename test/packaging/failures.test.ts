@@ -1,4 +1,4 @@
-/** Tests what the end of a test run's log says, because people read only that. */
+/** Tests the summary at the end of a test run's log. */
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -18,7 +18,7 @@ test('the second one ends the process', async () => {
 })
 `
 
-test('a process that was ended is told although one of its tests has failed before', (t) => {
+test('a killed process is reported even if one of its tests failed earlier', (t) => {
   const directory = mkdtempSync(join(tmpdir(), 'skein-failures-'))
   t.after(() => rmSync(directory, { recursive: true, force: true }))
   const file = join(directory, 'ended.mjs')
@@ -41,7 +41,7 @@ test('this one leaves something open', () => {
 })
 `
 
-test('a process that does not end after its tests is ended, and the test that left something open is told', (t) => {
+test('a process that hangs after its tests is killed, and the leaking test is named', (t) => {
   const directory = mkdtempSync(join(tmpdir(), 'skein-failures-'))
   t.after(() => rmSync(directory, { recursive: true, force: true }))
   const file = join(directory, 'open.test.js')

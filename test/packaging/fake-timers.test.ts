@@ -9,7 +9,7 @@ import { test } from 'node:test'
 import { Skein } from '../../src/index.ts'
 import { freePorts } from '../../src/platform/world/node/index.ts'
 
-test('a call that has to connect is answered while the timers of its thread are faked, and its time limit counts', async (t) => {
+test('a call connects under fake timers, and its timeout still applies', async (t) => {
   const directory = mkdtempSync(join(tmpdir(), 'skein-fake-timers-'))
   const [address, silent] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`) as [string, string]
   const server = await Skein.start({

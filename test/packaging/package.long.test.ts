@@ -71,7 +71,7 @@ function npm(directory: string, ...words: readonly string[]): string {
  * reachable.
  */
 function cannotInstall(): string | false {
-  // Only where it must be reachable is it worth asking again.
+  // Retry only in CI, where the registry must be reachable.
   const retries = process.env['CI'] === 'true' ? 5 : 0
   const words = ['ping', `--fetch-retries=${retries}`, '--fetch-retry-mintimeout=1000', '--fetch-timeout=10000']
   const reached = spawnSync('npm', words, { env: environment })

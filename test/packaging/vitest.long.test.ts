@@ -25,7 +25,7 @@ test('fifty minutes pass at once', async () => {
 test('fails with its third seed', () => lab.simulate(({ seed }) => expect(seed).toBeLessThan(3)), 120_000)
 `
 
-test('vitest runs simulations, and tells which seed fails', async () => {
+test('vitest runs simulations, and reports the failing seed', async () => {
   const root = repository()
   const directory = mkdtempSync(join(tmpdir(), 'skein-vitest-'))
   try {

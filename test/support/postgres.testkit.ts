@@ -20,16 +20,13 @@ const VERSIONS = '/usr/lib/postgresql'
 export const PASSWORD = 'secret'
 const PATIENCE_MS = 120_000
 
-/**
- * PostgreSQL refuses to run as root, so root runs everything as Debian's user `postgres`. That user can also do no harm
- * to the machine's files.
- */
+/** PostgreSQL refuses to run as root, so root runs it as Debian's unprivileged user `postgres`. */
 export type Owner = { readonly uid?: number; readonly gid?: number }
 
 /** The reason for `skip` of node:test, or false if PostgreSQL is installed. Throws in CI, where it must be. */
 export const missingPostgres = (): string | false => missing(join(programs(), 'initdb'))
 
-/** Where Debian has PostgreSQL's own programs, of the newest version that is installed. */
+/** The bin directory of the newest installed PostgreSQL. */
 export function programs(): string {
   const versions = existsSync(VERSIONS) ? readdirSync(VERSIONS).map(Number) : []
   return join(VERSIONS, String(Math.max(0, ...versions)), 'bin')
@@ -42,7 +39,7 @@ function idOf(flag: '-u' | '-g'): number {
 export const OWNER: Owner =
   process.getuid?.() === 0 && missingPostgres() === false ? { uid: idOf('-u'), gid: idOf('-g') } : {}
 
-/** Gives these files to the user that PostgreSQL runs as. */
+/** Changes the files' owner to PostgreSQL's user. */
 export function give(...paths: readonly string[]): void {
   const { uid, gid } = OWNER
   if (uid !== undefined && gid !== undefined) for (const path of paths) chownSync(path, uid, gid)
@@ -56,23 +53,23 @@ export async function makeDatabase(home: string): Promise<void> {
   await promisify(execFile)(join(programs(), 'initdb'), [...options, '--pgdata=data'], { ...OWNER, cwd: home, env })
 }
 
-/** SIGKILL to all processes that work in this directory. */
+/** Kills all processes whose working directory is under `home`. */
 export async function killAll(home: string): Promise<void> {
-  // One of them may be about to start another one.
+  // Repeat, because a process may fork just before it is killed.
   for (let left = processesIn(home); left.length > 0; left = processesIn(home)) {
     for (const pid of left) killIfThere(pid)
     await new Promise((resolve) => setTimeout(resolve, 10))
   }
 }
 
-/** PostgreSQL's processes may be nobody's children here, but all of them work in the database's directory. */
+/** Finds processes by working directory, because PostgreSQL's may have been orphaned. */
 function processesIn(directory: string): readonly number[] {
   const pids = readdirSync('/proc').filter((name) => /^\d+$/.test(name))
   return pids.map(Number).filter((pid) => {
     try {
       return `${readlinkSync(`/proc/${pid}/cwd`)}/`.startsWith(`${directory}/`)
     } catch {
-      // It has ended, or belongs to another user.
+      // The process has exited, or belongs to another user.
       return false
     }
   })
@@ -82,7 +79,7 @@ function killIfThere(pid: number): void {
   try {
     process.kill(pid, 'SIGKILL')
   } catch {
-    // It has ended meanwhile.
+    // The process has already exited.
   }
 }
 
@@ -115,7 +112,7 @@ export async function startPostgres(): Promise<Postgres> {
   }
 }
 
-/** Resolves with the rows, one a line, with | between the columns. */
+/** Returns one row per line, with `|` between columns. */
 export async function psql(url: string, statement: string): Promise<string> {
   const { stdout } = await promisify(execFile)('psql', ['-XAtq', '-v', 'ON_ERROR_STOP=1', '-c', statement, url])
   return stdout.trim()

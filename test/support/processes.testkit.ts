@@ -12,37 +12,31 @@ import { freePorts } from '../../src/platform/world/node/index.ts'
 
 const CLI = fileURLToPath(new URL('../../src/cli/main.js', import.meta.url))
 /**
- * The time in which a restarted server must recover, connect to the others, and learn who leads. On a very busy machine
- * it takes a minute only to load its program.
+ * Time for a restarted server to recover, connect and learn the leader. On a very busy machine, loading alone takes a
+ * minute.
  */
 const HEALTHY_MS = 300_000
 
 export interface ServerProcesses {
   readonly endpoints: readonly string[]
-  /** How often each server was started. */
+  /** The number of starts of each server. */
   readonly lives: readonly number[]
   readonly directory: string
-  /**
-   * Starts a server. `how.program` is the command line's program of another build, and `how.onText` hears what the
-   * server prints for people.
-   */
+  /** Starts a server. `how.program` is another build's CLI, and `how.onText` receives its stderr. */
   start(i: number, how?: { readonly program?: string; readonly onText?: (text: string) => void }): void
-  /** Sends SIGTERM. Resolves when the process has ended by itself. */
+  /** Sends SIGTERM and waits for the process to exit. */
   stop(i: number): Promise<void>
-  /** Resolves with the exit code when the process ends. */
+  /** Resolves with the exit code. */
   ended(i: number): Promise<number | null>
-  /** Sends SIGKILL. Resolves when the process is gone. */
+  /** Sends SIGKILL and waits for the process to exit. */
   kill(i: number): Promise<void>
   signal(i: number, signal: 'SIGSTOP' | 'SIGCONT' | 'SIGTERM'): void
   isRunning(i: number): boolean
-  /** Resolves when the server answers and knows a leader, even if another process has started it. */
+  /** Resolves when the server responds and knows a leader, even if another process started it. */
   healthy(i: number): Promise<void>
-  /**
-   * Returns how many mebibytes of memory the server has for itself. Pages that are mapped from files (LMDB's) do not
-   * count, because the kernel can take them back at any time. Needs Linux.
-   */
+  /** The server's anonymous resident memory in MiB, which excludes LMDB's reclaimable mapped pages. Needs Linux. */
   memoryMiB(i: number): number
-  /** Kills all servers, and removes what they have left. */
+  /** Kills all servers and removes their data. */
   close(): Promise<void>
 }
 
@@ -57,7 +51,7 @@ export async function serverProcesses(count: number, options: readonly string[] 
   const endpoints = ports.map((port) => `127.0.0.1:${port}`)
   const cluster = endpoints.map((endpoint, i) => `S${i + 1}=${endpoint}`).join(',')
   const children: (ChildProcess | undefined)[] = Array.from({ length: count }, () => undefined)
-  /** Each resolves with the exit code once the process has ended and everything that it printed was heard. */
+  /** Each resolves with the exit code once the process has exited and its output is drained. */
   const ends = new WeakMap<ChildProcess, Promise<number | null>>()
   const lives = children.map(() => 0)
   const childOf = (i: number): ChildProcess => {

@@ -1,4 +1,4 @@
-/** Plays a load balancer and a small etcd behind it, which may be away. One HTTP/2 server is both. */
+/** One HTTP/2 server that fakes both a load balancer and a minimal etcd behind it, which can be down. */
 import assert from 'node:assert/strict'
 import type { Http2Server, IncomingHttpHeaders, ServerHttp2Session, ServerHttp2Stream } from 'node:http2'
 import { constants, createServer } from 'node:http2'
@@ -14,10 +14,7 @@ import {
   encodeWatchResponse,
 } from '../../src/protocol/etcd/index.ts'
 
-/**
- * What the load balancer answers in the server's place. With `refuse` it does not look at the call, and ends the
- * connection.
- */
+/** The load balancer's own response. `refuse` rejects the stream unprocessed and closes the connection. */
 export type InItsPlace = 'refuse' | Readonly<Record<string, string | number>>
 
 export const page = (status: number): InItsPlace => ({ ':status': status, 'content-type': 'text/html' })
@@ -30,27 +27,25 @@ export const grpc = (status: number, message: string): InItsPlace => ({
 
 export type Front = {
   readonly endpoint: string
-  /**
-   * Called with each call, and with the token that came with it. If it returns undefined, the call reaches the server.
-   */
+  /** Intercepts each call with its auth token. Returning undefined passes the call to the backend. */
   decide: (path: string, token: string | undefined) => InItsPlace | undefined
-  /** The token that the server gives to clients that log in. */
+  /** The auth token that Authenticate returns. */
   token: string
-  /** A lease that the client may not renew. If the client asks for that, etcd ends the stream. */
+  /** A lease that the client may not renew. A keep-alive for it closes the stream, as in etcd. */
   forbidden: bigint | undefined
   /** How many leases were granted. Their ids count up. */
   granted: bigint
   /** The paths of the calls that have reached the server. */
   readonly served: string[]
-  /** Ends all open calls, as happens when a server behind a load balancer goes away. */
+  /** Cancels all open calls, as when a backend goes down. */
   drop(): void
-  /** Tells all watches of a change at this revision. */
+  /** Sends an event at this revision to all watches. */
   tell(revision: number): void
   close(): void
 }
 
 const HEADER = { clusterId: 1n, memberId: 1n, revision: 5, raftTerm: 1 }
-/** The seconds of each lease. Two thirds of them may pass without a renewal, which must be enough on a busy machine. */
+/** The lease TTL in seconds. Two thirds of it may pass without a renewal, which must suffice on a busy machine. */
 export const TTL = 9
 
 export async function openFront(): Promise<Front> {
@@ -128,8 +123,7 @@ function serve(stream: ServerHttp2Stream, path: string, front: Front): void {
       if (id !== front.forbidden) send(stream, encodeLeaseKeepAliveResponse({ header: HEADER, id, ttl: TTL }))
       else {
         trailers = { 'grpc-status': '7', 'grpc-message': 'etcdserver: permission denied' }
-        // The stream ends in a later turn, because Node.js sends no trailers if it is ended from inside its own `data`
-        // event.
+        // Close in a later turn: Node.js sends no trailers if a stream is closed inside its own `data` event.
         setImmediate(() => stream.end())
         return false
       }

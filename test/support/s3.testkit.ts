@@ -1,4 +1,4 @@
-/** A small client for S3's API that signs its requests, so that tests can also send what real clients never do. */
+/** A minimal signing S3 client, so that tests can send requests that real clients never would. */
 import { request as ask } from 'node:http'
 import { createHash } from 'node:crypto'
 import { signedFields } from '../../src/objects/s3/index.ts'
@@ -8,9 +8,9 @@ export type S3Answer = {
   readonly fields: Readonly<Record<string, string | string[] | undefined>>
   readonly body: string
   readonly bytes: Buffer
-  /** The code of the error, if it is one. */
+  /** The S3 error code, if any. */
   readonly code: string | undefined
-  /** Whether the server has asked for the body of a request with `expect: 100-continue`, which is sent only then. */
+  /** Whether the server sent `100 Continue`. With `expect: 100-continue`, the body is sent only then. */
   readonly hasAsked: boolean
 }
 
@@ -21,7 +21,7 @@ export type S3Client = (
     readonly body?: string | Buffer
     readonly fields?: Readonly<Record<string, string>>
     readonly endpoint?: string
-    /** Called when the server has asked for the body, before it is sent. Needs `expect: 100-continue`. */
+    /** Called after `100 Continue`, before the body is sent. Needs `expect: 100-continue`. */
     readonly beforeBody?: () => Promise<unknown>
   },
 ) => Promise<S3Answer>

@@ -1,4 +1,4 @@
-/** Stories that a client plays on servers of any kind. Each must have the same result on all of them. */
+/** Client scenarios that must give the same result on Skein and etcd. */
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import type { Client } from '../../src/client/index.ts'
@@ -7,13 +7,13 @@ import { missing, startEtcd } from '../compatibility/etcd/etcd.testkit.ts'
 
 export type Stories = Readonly<Record<string, (client: Client) => Promise<unknown>>>
 
-/** Makes a test of each story, which must return what is expected. `client` returns the client when the test runs. */
+/** Registers one test per scenario, which asserts its expected result. `client` is called when the test runs. */
 export function tellStories(stories: Stories, expected: Readonly<Record<string, unknown>>, client: () => Client): void {
   for (const [name, story] of Object.entries(stories))
     test(name, async () => assert.deepEqual(await story(client()), expected[name]))
 }
 
-/** Makes the same tests for one server of Debian's etcd. */
+/** Registers the same tests against one Debian etcd server. */
 export function tellToEtcd(
   stories: Stories,
   expected: Readonly<Record<string, unknown>>,

@@ -1,6 +1,4 @@
-/**
- * Tests users who are named by their client certificates. Skein and Debian's etcd get the same commands and requests.
- */
+/** Tests authentication by client certificate. Skein and Debian's etcd get the same commands and requests. */
 import assert from 'node:assert/strict'
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -27,7 +25,7 @@ async function run(program: string, args: readonly string[]): Promise<Outcome> {
     (out) => ({ ...out, code: 0 }),
     (error: { readonly stdout: string; readonly stderr: string; readonly code: number }) => error,
   )
-  // etcdctl logs each refusal with the address and the time, so these lines are left out.
+  // etcdctl logs each error with the address and time, so drop those lines.
   const said = [stdout, ...stderr.split('\n').filter((line) => !line.startsWith('{'))].join('\n')
   return { code, said: said.replace(/127\.0\.0\.1:\d+/g, 'ADDRESS').trim() }
 }
@@ -118,7 +116,7 @@ describe('certificates as users', { skip }, () => {
     for (const end of ends) await end()
   })
 
-  /** Asks both, and returns what both said. */
+  /** Calls both servers, and returns their common outcome. */
   const both = async (ask: (endpoint: string) => Promise<Outcome>): Promise<Outcome> => {
     const [expected, actual] = await Promise.all([ask(etcd), ask(skein.endpoints[0] as string)])
     assert.deepEqual(actual, expected)
@@ -136,7 +134,7 @@ describe('certificates as users', { skip }, () => {
     // This user does not exist.
     ['eve', 'get ann/1', /permission denied/],
     ['eve', 'user list', /user name not found/],
-    // If a request has both, the login counts and not the certificate.
+    // With both, the password takes precedence over the certificate.
     ['ann', '--user root:secret get other', /^other\nx$/],
     ['ann', '--user root:wrong get other', /invalid user ID or password/],
     ['ann', '--user ann:any get ann/1', /password was given for no password user/],
@@ -145,7 +143,7 @@ describe('certificates as users', { skip }, () => {
       assert.match((await both((endpoint) => as(name, line, endpoint))).said, said)
     })
 
-  test('as etcd: the gateway refuses a certificate with a common name, and takes a login with another', async () => {
+  test('as etcd: the gateway rejects a certificate with a common name, and accepts a password with one that has none', async () => {
     const body = { key: Buffer.from('ann/1').toString('base64') }
     shown.set('nameless', authority.issue('nameless', { subject: '/O=clients' }))
     const login = { name: 'root', password: 'secret' }
@@ -164,7 +162,7 @@ describe('certificates as users', { skip }, () => {
     }
   })
 
-  test('who shows one that has ended, was revoked or is for another name is nobody, though there is such a user', async () => {
+  test('an expired, revoked or wrongly named certificate is rejected even if its user exists', async () => {
     const files = { ...certificate('server'), ca: authority.ca }
     const late = authority.issue('late', { subject: '/CN=ann', days: -1 })
     const revoked = authority.issue('revoked', { subject: '/CN=ann', names: 'DNS:app.example' })

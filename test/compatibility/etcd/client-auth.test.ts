@@ -1,7 +1,4 @@
-/**
- * Tests clients with a user and a password on real etcd: their tokens, what etcd refuses, and tokens that it does not
- * take any more.
- */
+/** Tests password authentication against real etcd: tokens, permission errors and invalidated tokens. */
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import { SkeinError, text } from '../../../src/platform/base/index.ts'
@@ -65,7 +62,7 @@ describe('the client as a user of etcd', { skip }, () => {
     }
   }
 
-  test('may do what the user may, and is told what it may not', async () => {
+  test('permitted calls succeed, and others are denied', async () => {
     const ann = open({ auth: { username: 'ann', password: 'pa55' } })
     await Promise.all([ann.put('ann/a', '1'), ann.put('ann/b', '2')])
     assert.equal(text((await ann.get('ann/a'))?.value ?? new Uint8Array(0)), '1')
@@ -79,11 +76,11 @@ describe('the client as a user of etcd', { skip }, () => {
     assert.equal(await codeOf(ann.watch({ key: 'bob/a' }).started), 'permission-denied')
   })
 
-  test('who came before the cluster asked who is there goes on', async () => {
+  test('a client opened before auth was enabled keeps working', async () => {
     await early.put('ann/late', '1')
   })
 
-  test('a call of one server has a token too, also where it is the first, and where the last one is no longer taken', async () => {
+  test('a call to a specific server carries a token, even as the first call or after invalidation', async () => {
     const root = open({ auth: { username: 'root', password: 'secret' } })
     let bytes = 0
     for await (const part of root.maintenance.snapshot()) bytes += part.bytes.length
@@ -111,10 +108,10 @@ describe('the client as a user of etcd', { skip }, () => {
     )
   })
 
-  test('a token that is no longer taken is replaced, and the calls succeed', async () => {
+  test('an invalidated token is replaced, and the calls succeed', async () => {
     const ann = open({ auth: { username: 'ann', password: 'pa55' } })
     await ann.put('ann/stale', '1')
-    // When the rights of users change, etcd drops all its simple tokens.
+    // etcd drops all its simple tokens when permissions change.
     await ctl(`${ROOT} user add carl:word`)
     await ctl(`${ROOT} auth disable ${ROOT}`)
     await ctl('auth enable')

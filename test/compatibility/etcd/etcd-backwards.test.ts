@@ -1,7 +1,7 @@
 /**
- * Tests ranges that end before they begin, such as [b, a), for a user with limited rights. Such a range has no keys.
- * etcd searches for a permission that contains its start, in a tree that does not support such ranges. Whether it finds
- * the permission depends on the user's other permissions. Skein always finds it.
+ * Tests reversed (empty) ranges such as [b, a) for a user with limited permissions. etcd looks up a permission
+ * containing the start in a tree that does not support such ranges, so its result depends on the user's other
+ * permissions. Skein always finds it.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -1,7 +1,6 @@
 /**
- * Moves a whole store between Debian's etcd and Skein with files: what every client can see must be the same
- * afterwards. That is each pair with its revisions, the history since the last compaction, leases with their keys, and
- * users with their passwords.
+ * Moves a store between Debian's etcd and Skein by snapshot files. Everything visible to clients must be preserved:
+ * pairs and revisions, uncompacted history, leases with their keys, and users with their passwords.
  */
 import assert from 'node:assert/strict'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
@@ -70,7 +69,7 @@ async function seen(endpoint: string): Promise<unknown> {
   return { ...found, users }
 }
 
-/** Switches users on, and looks whether the old passwords and rights count. */
+/** Enables auth, and checks that the old passwords and permissions apply. */
 async function checkUsers(endpoint: string): Promise<void> {
   await ctl(endpoint, 'auth enable')
   assert.match(await ctl(endpoint, '--user ann:pa55 get key3'), /again/)
@@ -116,7 +115,7 @@ describe('files of etcd 3.4', { skip }, () => {
     }
   }
 
-  test('a snapshot becomes a cluster in which clients see the same, and its snapshot an etcd', async () => {
+  test('an etcd snapshot restores to an equal Skein cluster, and back to an etcd', async () => {
     const status = await skein(['backup', 'status', snapshot])
     assert.match(
       status.stdout,
@@ -163,7 +162,7 @@ describe('files of etcd 3.4', { skip }, () => {
     }
   })
 
-  test('a cut, changed or unfinished snapshot is refused with the reason, and nothing is made', async () => {
+  test('a truncated, corrupt or unfinished snapshot is rejected with a reason, and nothing is created', async () => {
     const bytes = readFileSync(snapshot)
     const changed = Buffer.from(bytes)
     changed[bytes.length >> 1] = (changed[bytes.length >> 1] as number) ^ 1
@@ -182,11 +181,11 @@ describe('files of etcd 3.4', { skip }, () => {
     }
   })
 
-  test('the directory of a stopped etcd has everything, and that of a killed one is refused', async () => {
+  test('a stopped etcd’s directory is restored, and a killed one’s is rejected', async () => {
     await etcd.kill(0, 'SIGTERM')
     await restored('from-directory', data, async (endpoint) => assert.deepEqual(await seen(endpoint), expected))
 
-    // This etcd has its changes only in the log, as each one has for up to 100 ms.
+    // This etcd's changes are only in its WAL, as any etcd's are for up to 100 ms.
     const killed = join(directory.path, 'killed')
     const lazy = await startEtcd(1, ['--data-dir', killed, '--backend-batch-interval=1h'])
     await ctl(lazy.endpoints[0] ?? '', 'put key value')

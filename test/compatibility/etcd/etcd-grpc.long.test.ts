@@ -32,7 +32,7 @@ const exists = (name: string): Plain => ({ key: bytes(name), result: 1, target: 
 const MOST = '9223372036854775807'
 const LEAST = '-9223372036854775808'
 
-/** Each call finds what the calls before it have left. */
+/** Each call builds on the state left by the previous ones. */
 const TABLE: readonly Call[] = [
   ['KV', 'Range', key('')],
   ['KV', 'Range', key('absent')],
@@ -223,7 +223,7 @@ function serialised(method: string, request: Plain): Buffer {
   return definition.requestSerialize(request)
 }
 
-/** Takes out ids and terms, which each cluster has for itself. */
+/** Masks cluster-specific ids and terms. */
 function normalised(answer: Answer): unknown {
   return JSON.parse(
     JSON.stringify(answer, (name, value: unknown) =>
@@ -302,7 +302,7 @@ describe("etcd's calls through gRPC", { skip }, () => {
     }
   })
 
-  test('a request of the very limit is taken, and one byte more refused with the text of etcd', async () => {
+  test('a request at the size limit is accepted, and one byte more is rejected with etcd’s message', async () => {
     const limit = 1536 * 1024
     const sizeOf = (request: Plain): number => serialised('Put', request).length
     const overhead = sizeOf(put('big', 'x'.repeat(limit))) - limit
@@ -317,7 +317,7 @@ describe("etcd's calls through gRPC", { skip }, () => {
     assert.equal((await ask(theirs, ['KV', 'Put', put('big', 'x'.repeat(limit - overhead - 20))])).code, 0)
   })
 
-  test('large values that one client writes at once, their bytes mixed, are all taken', async () => {
+  test('concurrent large values with interleaved frames are all accepted', async () => {
     const value = 'x'.repeat(1_000_000)
     const answers = await Promise.all(
       many(24, (i) => put(`at-once-${i}`, value)).map((one) => ask(ours, ['KV', 'Put', one])),
@@ -342,14 +342,14 @@ describe("etcd's calls through gRPC", { skip }, () => {
     }
   })
 
-  test('Status says what etcd says, and how far this server is durable', async () => {
+  test('Status matches etcd’s, and reports this server’s durable index', async () => {
     // A server may still write what the others have stored already.
     await until(() => new Set(skein.servers.map(({ running }) => running.status().durableIndex)).size === 1)
     for (const server of skein.servers) {
       const client = connect(server.address)
       let { response } = await ask(client, ['Maintenance', 'Status', {}])
       let now = server.running.status()
-      // The cluster notes the time of the last changes by itself, which may happen between the two looks.
+      // The cluster appends clock entries by itself, which may happen between the two reads.
       while (response?.['raftIndex'] !== String(now.durableIndex)) {
         now = server.running.status()
         ;({ response } = await ask(client, ['Maintenance', 'Status', {}]))
@@ -371,7 +371,7 @@ describe("etcd's calls through gRPC", { skip }, () => {
     }
   })
 
-  test('while authentication is not enabled, tokens are ignored (etcd refuses those that it did not give)', async () => {
+  test('tokens are ignored while auth is disabled (etcd rejects unknown ones)', async () => {
     const metadata = { authorization: 'Bearer nonsense', token: 'nonsense' }
     assert.equal((await ask(ours, ['KV', 'Range', key('a'), { metadata }])).code, 0)
     for (const method of ['AuthEnable', 'Authenticate', 'UserList', 'RoleList']) {
@@ -404,7 +404,7 @@ describe("etcd's calls through gRPC", { skip }, () => {
     }
   })
 
-  test('a write that comes twice in a session takes effect once, at whichever server it comes', async () => {
+  test('a duplicate write in a session takes effect once, at any server', async () => {
     const metadata = { 'skein-session': 'twice', 'skein-seq': '1' }
     const answers: unknown[] = []
     for (const server of skein.servers) {
@@ -417,8 +417,7 @@ describe("etcd's calls through gRPC", { skip }, () => {
     const response = await answerOf(ours, ['KV', 'Range', key('twice')])
     const [kv] = response['kvs'] as { version: string; value: Buffer }[]
     assert.deepEqual([kv?.version, kv?.value.toString()], ['1', 'once'])
-    // Another write under the same number can only be somebody else's. So it is refused, and does not get the first
-    // one's result.
+    // A different write with the same sequence number is another client's, so it is rejected instead of deduplicated.
     const other = await ask(ours, ['KV', 'Put', put('twice', 'again'), { metadata }])
     assert.deepEqual([other.code, other.details.includes('somebody else uses the session')], [9, true])
   })

@@ -50,7 +50,7 @@ test('Skein and etcd have the same checksum for the same data', { skip: missing(
       if (i % 80 === 0) await onBoth(async (client) => client.compact(revision - 5, { physical: true }))
       await compare(revision)
     }
-    // If nothing is left, etcd counts what its compaction has left. So it has to have ended (`physical`).
+    // With no keys left, etcd's hash depends on compaction leftovers, so compaction must have completed (`physical`).
     await onBoth(async (client) => client.put('last', 'one'))
     const before = await revisionNow()
     await onBoth(async (client) => client.compact(before, { physical: true }))

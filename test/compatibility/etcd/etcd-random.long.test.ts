@@ -19,7 +19,7 @@ const SEED = Number(process.env['SKEIN_SEED'] ?? 1)
 const PATH = process.env['SKEIN_PATH']
 const MAX_STEPS = 40
 
-/** A run must have met all of these, or it has not compared much. */
+/** A run must cover all of these to be meaningful. */
 const EXPECTED: readonly string[] = [
   'Range',
   'Put',

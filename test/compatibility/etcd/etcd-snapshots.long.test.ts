@@ -1,7 +1,6 @@
 /**
- * Asks of the snapshots that `etcdctl` saves from Skein what etcd's own end-to-end tests ask of etcd's: `status` tells
- * what is in the file and leaves it as it is, `restore` refuses a damaged one, and an etcd that starts from it gives all
- * data to a member that joins.
+ * Checks snapshots that `etcdctl` saves from Skein as etcd's end-to-end tests do: `status` describes the file without
+ * changing it, `restore` rejects a corrupt one, and an etcd started from it replicates all data to a new member.
  */
 import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
@@ -39,7 +38,7 @@ describe('snapshots that etcdctl saves from Skein', { skip: missing('etcdctl') |
   })
   after(() => directory.remove())
 
-  test('status tells what is in the file, and changes nothing', async () => {
+  test('status describes the file and changes nothing', async () => {
     const bytes = readFileSync(file)
     const told = JSON.parse(await ctl('', `snapshot status ${file} -w json`)) as Record<'revision' | 'totalKey', number>
     assert.equal(told.revision, 5)

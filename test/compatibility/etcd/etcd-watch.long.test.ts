@@ -90,7 +90,7 @@ const events = (answers: readonly WatchAnswer[]): number => answers.reduce((sum,
 const countOf = (count: number) => (answers: readonly WatchAnswer[]) => answers.length >= count
 const eventCount = (count: number) => (answers: readonly WatchAnswer[]) => events(answers) >= count
 
-/** Each story is played on both sides, and must return the same. Its keys begin with a letter of its own. */
+/** Each scenario runs on both systems and must give equal results. Each uses its own key prefix. */
 const STORIES: Readonly<Record<string, (side: Side) => Promise<unknown>>> = {
   'a key: put, put again, deleted, not there any more': async (side) => {
     const stream = side.watch()
@@ -346,7 +346,7 @@ describe("etcd's Watch through gRPC", { skip }, () => {
     })
   }
 
-  test('a deletion at the very revision that was compacted is told (etcd 3.4.23 loses it)', async () => {
+  test('a deletion at exactly the compacted revision is delivered (etcd 3.4.23 loses it)', async () => {
     await ours.put('n', '1')
     const revision = await ours.del('n')
     await ours.compact(revision)
@@ -367,7 +367,7 @@ describe("etcd's Watch through gRPC", { skip }, () => {
     ours.closeStreams()
   })
 
-  test('bytes that are no request end the stream; a space that there is not is refused', async () => {
+  test('a malformed request closes the stream, and an unknown space is rejected', async () => {
     const garbage = new WatchClient(skein.endpoints[0] as string)
     garbage.sendRaw(Buffer.from([0x0a, 0x7f, 1]))
     assert.equal((await garbage.ended()).code, 13)
@@ -378,7 +378,7 @@ describe("etcd's Watch through gRPC", { skip }, () => {
     nowhere.close()
   })
 
-  test('who does not read holds nobody up, misses nothing, and is told every revision in one piece', async () => {
+  test('a stalled watcher blocks no other, misses nothing, and gets each revision in one response', async () => {
     const revision = await ours.put('base', 'slow')
     const [slow, quick] = [ours.watch(), ours.watch()]
     slow.send(createRange('w', 'x'))
@@ -413,7 +413,7 @@ describe("etcd's Watch through gRPC", { skip }, () => {
     await stream.until(countOf(1))
     const load = { isOn: true }
     let answers = 0
-    // These reads are more than the connection carries, so there is always an answer that waits.
+    // These reads saturate the connection, so a response is always queued.
     const reading = Array.from({ length: 16 }, async () => {
       while (load.isOn) {
         await stream.range('zz')
@@ -426,8 +426,8 @@ describe("etcd's Watch through gRPC", { skip }, () => {
       await ours.put('y', String(i))
       const before = answers
       await stream.until(eventCount(i + 1))
-      // Only answers that were under way already, and a few faster ones, may come before an event. It must not wait for
-      // everything that the server has to say.
+      // Only responses already in flight, and a few faster ones, may precede an event. It must not wait for the whole
+      // backlog.
       assert.ok(answers - before <= 64, `${answers - before} answers went before one event`)
     }
     load.isOn = false

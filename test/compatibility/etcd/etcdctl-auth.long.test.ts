@@ -33,7 +33,7 @@ describe('users and roles by etcdctl 3.4', { skip }, () => {
     })
   }
 
-  test('what etcd 3.4 leaves open is shut', async () => {
+  test('calls that etcd 3.4 allows without permission are denied', async () => {
     for (const line of ['user add root:secret', 'user grant-role root root', 'user add ann:pa55', 'auth enable'])
       assert.equal((await etcdctl(skein.endpoints, line)).status, 0, line)
     for (const [line, refusal] of SHUT_SINCE) {

@@ -123,13 +123,13 @@ describe('etcdctl 3.4 lease', { skip }, () => {
     assert.deepEqual(actual, expected)
   })
 
-  test('as etcd: a lease runs out, with its keys, and is gone', async () => {
+  test('as etcd: a lease expires with its keys', async () => {
     const story = async (side: Side): Promise<unknown> => {
       await asked(side, 'lease grant 2')
       const id = `#${side.ids.length - 1}`
       const watching = running(side.endpoints(), 'watch gone')
       await asked(side, `put gone/1 x --lease=${id}`)
-      // etcd may end a lease half a second late, and looks for such leases only twice a second.
+      // etcd may expire a lease half a second late, and checks only twice a second.
       for (const end = Date.now() + PATIENCE_MS; ;) {
         const { stdout } = await etcdctl(side.endpoints(), 'get gone/1')
         if (stdout === '') break

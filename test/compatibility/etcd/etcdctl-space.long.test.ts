@@ -1,6 +1,6 @@
 /**
- * Runs etcdctl's commands about keys, users and roles on a space, through a server that has no copy of it. The output
- * must be equal to that of a real etcd.
+ * Runs etcdctl's key, user and role commands on a space, through a server without a replica of it. The output must
+ * equal a real etcd's.
  */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
@@ -18,7 +18,7 @@ import { etcdctl, normalised } from './etcdctl.testkit.ts'
 
 const skip = missing('etcdctl') || missing('etcd')
 
-/** The users of the space `default` decide about members. */
+/** Membership commands are authorised by the users of the space `default`. */
 const isOfSpace = ([line]: Row): boolean => !/(?:^| )member /.test(line)
 
 const TABLES: Readonly<Record<string, readonly Row[]>> = {
@@ -57,7 +57,7 @@ for (const [name, rows] of Object.entries(TABLES)) {
   })
 }
 
-/** Returns the names of the servers that have copies. */
+/** Creates the space, and returns the names of the servers with replicas. */
 async function createSpace(endpoints: readonly string[]): Promise<readonly string[]> {
   const world = openNodeWorld({
     onFail: (violation) => {

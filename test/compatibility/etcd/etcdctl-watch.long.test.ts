@@ -114,7 +114,7 @@ async function watched(endpoints: readonly string[], row: Row): ReturnType<typeo
     ended = true
     wake()
   })
-  /** Resolves when this many lines were printed, or when the command has ended, which it must do before a limit. */
+  /** Resolves when this many lines are printed or the command exits, within a time limit. */
   const printed = (count: number): Promise<void> =>
     new Promise((resolve) => {
       const limit = setTimeout(() => child.kill('SIGKILL'), PATIENCE_MS)

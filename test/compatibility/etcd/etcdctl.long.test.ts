@@ -61,7 +61,7 @@ describe('etcdctl 3.4', { skip }, () => {
     assert.deepEqual(actual, expected)
   })
 
-  test('move-leader: done once the other leads, and said as etcd says it', async () => {
+  test('move-leader: returns after the transfer, with etcd’s output', async () => {
     const [expected, actual] = await Promise.all([
       moveAway(etcd.endpoints, async (endpoints) => etcdctl(endpoints, 'endpoint status -w json'), true),
       moveAway(skein.endpoints, async (endpoints) => etcdctl(endpoints, 'endpoint status -w json'), true),

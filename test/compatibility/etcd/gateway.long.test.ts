@@ -169,7 +169,7 @@ describe('the gateway answers as etcd’s', { skip: missing('etcd') }, () => {
     }
   })
 
-  test('to malformed bodies, in other words', async () => {
+  test('to malformed bodies, with different messages', async () => {
     for (const [path, body] of MALFORMED) {
       const [ours, theirs] = await both((endpoint) => post(endpoint, path, body))
       const told = ({ status, type, body: answer }: Answer): unknown => {

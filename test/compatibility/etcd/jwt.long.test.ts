@@ -98,7 +98,7 @@ describe('JSON Web Tokens', { skip: missing('etcd') }, () => {
       const unsigned = `${Buffer.from('{"alg":"none"}').toString('base64url')}.${ann[0]?.split('.')[1]}.`
       assert.match(await said('kv/range', mine, [unsigned]), /^401 .*invalid auth token/)
 
-      // A token is valid for one revision of users and roles. Only calls that need root do not check the revision.
+      // A token is valid for one auth revision. Only root-only calls skip that check.
       for (const side of sides) assert.equal((await post(side, 'auth/role/add', { name: 'new' }, root[0])).said, 'ok')
       assert.match(await said('kv/range', mine, ann), /^400 .*revision of auth store is old/)
       assert.match(await said('kv/put', mine, ann), /^400 .*revision of auth store is old/)
@@ -106,7 +106,7 @@ describe('JSON Web Tokens', { skip: missing('etcd') }, () => {
       assert.equal(await said('kv/put', mine, await login('ann', 'pa55')), '200 ok')
     })
 
-  test('a token ends after its time, also if it is used, and a server with the public key only takes tokens', async (t) => {
+  test('a token expires even if in use, and a server with only the public key only verifies tokens', async (t) => {
     const directory = temporary(t)
     const keys = keysFor('RS256', directory)
     const issuer = await startCluster(1, { bcryptCost: 4, ...jwtOf(`jwt,sign-method=RS256,ttl=8s,${keys}`) })

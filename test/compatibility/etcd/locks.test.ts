@@ -1,6 +1,4 @@
-/**
- * Plays the same stories with etcd's services for locks and elections, through grpc-js, on Skein and on Debian's etcd.
- */
+/** Runs the same scenarios against the Lock and Election services of Skein and Debian's etcd, through grpc-js. */
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import type { Client, ClientReadableStream, ServiceError } from '@grpc/grpc-js'
@@ -75,7 +73,7 @@ const root = loadPackageDefinition(
   readonly v3electionpb: { readonly Election: ServiceClientConstructor }
 }
 
-/** A call that can be cancelled. A refusal counts as an answer. */
+/** A cancellable call. An error counts as a response. */
 type Asked = { readonly answer: Promise<Plain>; readonly cancel: () => void }
 type Unary = (request: Plain, done: (error: ServiceError | null, answer: Plain) => void) => { cancel(): void }
 
@@ -128,7 +126,7 @@ function seen(value: unknown): unknown {
 const name = Buffer.from('job')
 const [ANN, BOB, CAY] = ['4660', '22136', '39612'] as const
 
-/** Waits until this many keys stand in line. */
+/** Waits until the wait queue has this many keys. */
 async function waitForKeys(caller: Caller, count: number, line = name): Promise<void> {
   const end = Buffer.from(line)
   end[end.length - 1] = (end.at(-1) ?? 0) + 1
@@ -225,8 +223,8 @@ describe('locks and elections are etcd’s', { skip: missing('etcd') }, () => {
     assert.deepEqual(ours, theirs)
   })
 
-  // Last, because Debian's etcd 3.4 answers otherwise, and the stories before compare revisions.
-  test('a client whose lease ends while it waits gets no lock, as in etcd 3.5', { timeout: 120_000 }, async () => {
+  // This runs last, because Debian's etcd 3.4 differs here and earlier scenarios compare revisions.
+  test('a waiter whose lease expires does not get the lock, as in etcd 3.5', { timeout: 120_000 }, async () => {
     const [caller] = callers
     const [holder, waiter] = ['777001', '777002']
     for (const ID of [holder, waiter]) await caller.post('lease/grant', { ID, TTL: '600' })

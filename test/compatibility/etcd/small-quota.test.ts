@@ -1,6 +1,6 @@
 /**
- * Tests a quota of 13 pages, as etcd's own tests do. An empty database must leave room for writes, and one that was
- * full must have room again after compaction and defragmentation.
+ * Tests a quota of 13 pages, as etcd's tests do. An empty database must accept writes, and a full one must recover
+ * after compaction and defragmentation.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -32,7 +32,7 @@ async function story(endpoint: string): Promise<readonly unknown[]> {
   return [small, taken > 0 && taken < 100, alarms?.map(({ alarm }) => alarm), refused, await put('fourth', 64)]
 }
 
-test('a small quota takes writes, is full, and has room again, as etcd’s', { skip: missing('etcd') }, async (t) => {
+test('a small quota accepts writes, fills up and recovers, as in etcd', { skip: missing('etcd') }, async (t) => {
   const [skein, etcd] = await Promise.all([
     startCluster(1, { quotaBytes: QUOTA_BYTES, autoCompaction: { mode: 'periodic', retentionMs: 0 } }),
     startEtcd(1, ['--quota-backend-bytes', String(QUOTA_BYTES)]),

@@ -1,4 +1,4 @@
-/** Tests that etcd's own client can use a space through a port of its own, also at a server that has no copy of it. */
+/** Tests that etcd's client can use a space through its dedicated port, even on a server without a replica. */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'

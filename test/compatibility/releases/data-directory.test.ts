@@ -1,4 +1,4 @@
-/** A data directory that a newer version has written is refused, whichever part of it is newer, and left as it is. */
+/** A data directory with any file in a newer format is rejected and left unchanged. */
 import assert from 'node:assert/strict'
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -8,7 +8,7 @@ import { crc32 } from '../../../src/platform/base/index.ts'
 import { Skein, SkeinError } from '../../../src/index.ts'
 import { freePorts } from '../../../src/platform/world/node/index.ts'
 
-/** For each part of the directory, this puts the number 99 where a file says its format. */
+/** For each kind of file, sets its format version to 99. */
 const NEWER: readonly {
   readonly part: string
   readonly file: (directory: string) => string

@@ -1,7 +1,6 @@
 /**
- * Upgrades a cluster under the example shop, whose instances have clients of the last two releases and of this
- * version. They share sessions, a limit and a queue all the time: before the upgrade, during it, and after servers
- * hand out the jobs.
+ * Upgrades a cluster under the example shop, with clients of the last two releases and this version. They share
+ * sessions, a rate limit and a queue before, during and after the switch to server-side job dispatch.
  */
 import { test } from 'node:test'
 import { dirname, join } from 'node:path'
@@ -11,7 +10,7 @@ import { startFleet } from '../../docs/fleet.testkit.ts'
 import { buildOlder, missing, RELEASES } from './older.testkit.ts'
 import { serverProcesses } from '../../support/processes.testkit.ts'
 
-/** Servers of the first of these do not hand out jobs yet. */
+/** The first of these releases has no server-side job dispatch. */
 const OLDER = RELEASES.slice(1)
 const INSTANCES = [...OLDER.map((_, i) => `old-${i + 1}`), 'new-1', 'new-2']
 
@@ -44,8 +43,7 @@ test(
       await fleet.worked(INSTANCES, 3)
     }
     await client.maintenance.finishUpgrade()
-    // These ask the servers for jobs from the beginning, while the others go on in the way that they have found
-    // to work.
+    // These new instances use server-side dispatch from the start, while the others keep the mode they detected.
     for (const name of ['old-1', 'new-1']) {
       await fleet.kill(name)
       start(name)

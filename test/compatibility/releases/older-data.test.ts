@@ -1,7 +1,6 @@
 /**
- * Tests that what each release has written can be opened and restored: a backup, and a data directory whose server was
- * killed, so that its last writes are only in the log. SKEIN_MAKE_OLDER_DATA=0.3.0 makes both anew, with a build of
- * that release.
+ * Tests that each release's data can be opened and restored: a backup, and the data directory of a killed server, whose
+ * last writes are only in the WAL. SKEIN_MAKE_OLDER_DATA=0.3.0 regenerates both with that release.
  */
 import assert from 'node:assert/strict'
 import { execFile, execFileSync } from 'node:child_process'
@@ -21,7 +20,7 @@ import { buildOlder, type Release, RELEASES } from './older.testkit.ts'
 import { serverProcesses } from '../../support/processes.testkit.ts'
 import { s3Client } from '../../support/s3.testkit.ts'
 
-/** Names a file with a compressed JSON object, which leads from each path to that file's content in base64. */
+/** The path of a release's fixture: compressed JSON that maps file paths to base64 content. */
 const fileOf = ({ commit }: Release): string =>
   fileURLToPath(new URL(`../../../../test/data/${commit}.json.br`, import.meta.url))
 const CLI = fileURLToPath(new URL('../../../src/cli/main.js', import.meta.url))
@@ -60,10 +59,10 @@ async function writeSpaces(client: Client, round: string): Promise<void> {
 
 type AccessKey = { readonly id: string; readonly secret: string }
 
-/** A small file is a value in the store, and a large one is in a file of its own on the server's disk. */
+/** A small object is stored inline, and a large one as a blob on the server's disk. */
 const FILES = { small: Buffer.from('a small file'), large: Buffer.alloc(3_000_000, 'a large file, ') }
 
-/** Writes what came with 0.3.0: a wide space, a queue whose server hands out the jobs, and files. */
+/** Writes the features of 0.3.0: a sharded space, a queue with server-side dispatch, and objects. */
 async function writeFiles(client: Client, round: string, endpoint: string, key: AccessKey): Promise<void> {
   const { spaces, buckets } = client
   if ((await buckets.list()).length === 0) {
@@ -161,7 +160,7 @@ const CONTENTS = [
   'leased in the log=x 9 9 true',
 ]
 
-/** The servers of the test. They end before its directory is removed. */
+/** The test's servers, which are stopped before its directory is removed. */
 const opened: EmbeddedServer[] = []
 
 /** Puts the files into a new directory. Returns the options of a server with the name to which they belong. */
@@ -226,7 +225,7 @@ async function assertVersions(endpoint: string, key: AccessKey): Promise<void> {
   }
 }
 
-/** Reads the files with the access key of that time, whose secret is computed from the cluster key. */
+/** Reads the objects with the original access key, whose secret derives from the cluster key. */
 async function assertFiles(client: Client, endpoint: string, directory: string): Promise<void> {
   assert.deepEqual(
     (await client.buckets.list()).map(({ name }) => name).filter((name) => !ROUNDS.includes(name)),
@@ -251,7 +250,7 @@ async function assertWide(client: Client): Promise<void> {
   )
 }
 
-/** Does the jobs that were pushed, and none that was done before. */
+/** Processes the pending jobs, and checks that no completed one is redelivered. */
 async function assertJobs(client: Client): Promise<void> {
   const mails = client.space('jobs').queue('mails', codecs.text)
   const found: string[] = []
@@ -264,7 +263,7 @@ async function assertJobs(client: Client): Promise<void> {
   assert.deepEqual(await mails.counts().then(({ waiting, delayed }) => waiting + delayed), 0)
 }
 
-/** Starts a server that ends with the test, also if that fails. */
+/** Starts a server that is stopped after the test, even on failure. */
 async function open(options: StartOptions): Promise<EmbeddedServer> {
   const server = await Skein.start(options)
   opened.push(server)

@@ -1,6 +1,6 @@
 /**
- * Runs the commands of each release against servers of today, which know functions that those have never heard of. What
- * such a program has saved is then restored, by itself and by today's program.
+ * Runs each release's CLI against current servers, which have features that it does not know. Its backups are then
+ * restored by both it and the current CLI.
  */
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
@@ -30,12 +30,9 @@ function run(program: string, ...words: readonly string[]): Promise<Ran> {
   )
 }
 
-/** The exit code of a command without any effect, because too few servers have answered. */
+/** The exit code of a command that had no effect because too few servers responded. */
 const UNREACHABLE = 4
-/**
- * Some commands give each server a second to answer, which a busy machine does not always keep. So they are tried
- * this often.
- */
+/** Some commands allow each server only one second, which a busy machine can miss, so they are retried. */
 const ATTEMPTS = 20
 
 async function works(program: string, ...words: readonly string[]): Promise<string> {
@@ -73,7 +70,7 @@ async function contentsOf(client: Client): Promise<readonly string[]> {
   return found
 }
 
-/** Writes what a store has, also notes of times, an indexed queue and a lease with the name of its client. */
+/** Fills a store with every kind of record, including revision times, a queue index and a named lease. */
 async function fill(client: Client): Promise<void> {
   await client.put('config/a', 'first')
   await client.put('config/a', 'second')
@@ -132,7 +129,9 @@ const WITH_SPACES: readonly (readonly string[])[] = [
   ['queue', 'mails'],
 ]
 
-/** Saves everything with a program that does not know wide spaces. It must say so, after it has saved the others. */
+/**
+ * Backs up everything with a CLI that predates sharded spaces. It must save the other spaces, then report the omission.
+ */
 async function saveWithoutWide(older: string, all: string, to: readonly string[], client: Client): Promise<void> {
   const partly = await run(older, 'backup', all, '--all-spaces', ...to)
   assert.notEqual(partly.code, 0)

@@ -1,4 +1,4 @@
-/** Workers of each release share a queue with those of today. What either writes must not disturb the other. */
+/** Workers of each release share a queue with current ones, and their records must be compatible. */
 import assert from 'node:assert/strict'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'
@@ -7,7 +7,7 @@ import { type Client, codecs, type Repetition, Skein } from '../../../src/index.
 import { startCluster } from '../../support/cluster.testkit.ts'
 import { buildOlder, missing, RELEASES } from './older.testkit.ts'
 
-/** The library of a release, as far as all of them have it. */
+/** The library API that all releases have in common. */
 type Older = { readonly Skein: { connect(options: { readonly endpoints: readonly string[] }): Client } }
 
 async function until(isSo: () => Promise<boolean>): Promise<void> {
@@ -26,7 +26,7 @@ async function drain(client: Client, name: string, done: string[]): Promise<void
 async function sharesJobs(today: Client, older: Client): Promise<void> {
   const [ours, theirs] = [today, older].map((client) => client.queue('mails', codecs.text))
   assert.ok(ours && theirs)
-  // Idle workers of today have a note of their own in the queue.
+  // Current idle workers add their own record to the queue.
   const idle = today.queue('mails', codecs.text).work(async () => assert.fail('it is stopped before any job comes'))
   await until(async () => (await today.queue('mails', codecs.text).idle()).length === 1)
   await idle.stop()
@@ -35,7 +35,7 @@ async function sharesJobs(today: Client, older: Client): Promise<void> {
   const cancelled = await theirs.push('not wanted')
   assert.equal(await ours.cancel(cancelled), true)
 
-  // A job that one of today's workers has begun and given back.
+  // A job that a current worker has started and requeued.
   let begun = ''
   const worker = ours.work(async (job) => {
     begun = job.id

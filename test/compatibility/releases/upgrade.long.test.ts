@@ -1,8 +1,7 @@
 /**
- * Upgrades clusters of all releases under load, one server after the other, goes back, and upgrades them again, while
- * clients of the release go on. Then the clusters of the first two use a function that their release does not know, and
- * must take no older server any more: that of 0.1.0 gets a space, and that of 0.2.0 its first files. A cluster of a
- * release that knows files is also upgraded while they are written and read.
+ * Rolling upgrades from every release under load: upgrade, roll back and upgrade again, while that release's clients
+ * keep working. The 0.1.0 cluster then creates a space and the 0.2.0 cluster its first objects, after which they must
+ * reject older servers. Releases with object storage are also upgraded under S3 load.
  */
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
@@ -21,7 +20,7 @@ const SERVERS = [0, 1, 2] as const
 const SEED = 1
 const CLI = fileURLToPath(new URL('../../../src/cli/main.js', import.meta.url))
 
-/** On a busy machine the servers of a space may need longer to elect a leader than a request waits for one. */
+/** Retries, because on a busy machine a space's election may outlast the request's timeout. */
 async function onceLed<T>(ask: () => Promise<T>): Promise<T> {
   for (;;) {
     try {
@@ -32,10 +31,7 @@ async function onceLed<T>(ask: () => Promise<T>): Promise<T> {
   }
 }
 
-/**
- * Returns two versions of etcd's API, without their last numbers: the one that this server speaks, and the one that the
- * whole cluster speaks.
- */
+/** The etcd API versions (major.minor) of this server and of the cluster. */
 async function versionsOf(endpoint: string): Promise<readonly (string | undefined)[]> {
   const { etcdserver, etcdcluster } = (await (await fetch(`http://${endpoint}/version`)).json()) as Record<
     string,
@@ -49,7 +45,7 @@ type Cluster = {
   readonly older: string
   readonly servers: ServerProcesses
   readonly client: Client
-  /** Stops a server and starts it with today's program, or with another one. */
+  /** Restarts a server with the current build, or with `program`. */
   readonly restart: (i: number, program?: string) => Promise<void>
 }
 
@@ -82,7 +78,7 @@ async function useOlderClient({ older, servers: { endpoints } }: Cluster): Promi
   assert.equal(await ask(2, 'lock', 'older', '--', process.execPath, '-p', '"held"'), 'held')
 }
 
-/** A program that does not know wide spaces sees one space, and a later one names its parts. */
+/** A CLI that predates sharded spaces lists one space, and a later one lists its shards. */
 async function listByOlder({ release, older, servers: { endpoints }, client }: Cluster): Promise<void> {
   await client.spaces.createWide('users', { cuts: ['m/'] })
   const { stdout } = await run(process.execPath, [older, 'space', 'list', '--json', '--endpoints', endpoints.join()])
@@ -92,7 +88,7 @@ async function listByOlder({ release, older, servers: { endpoints }, client }: C
   assert.deepEqual(names.toSorted(), ['carts', 'default', 'orders', ...users])
 }
 
-/** Returns the version of each server, as `skein status` says once all of them answer it in time. */
+/** Each server's version according to `skein status`, once all respond in time. */
 async function versionsShown({ servers: { endpoints } }: Cluster): Promise<readonly (string | undefined)[]> {
   const words = [CLI, 'status', '--json', '--endpoints', endpoints.join()]
   for (;;) {
@@ -103,7 +99,7 @@ async function versionsShown({ servers: { endpoints } }: Cluster): Promise<reado
   }
 }
 
-/** Upgrades a cluster of 0.1.0 until it uses a function that this release does not know. */
+/** Upgrades a 0.1.0 cluster and uses a feature that raises its feature level. */
 async function raiseLevel({ older, servers, client, restart }: Cluster): Promise<void> {
   assert.deepEqual(await versionsOf(servers.endpoints[0] as string), ['3.5', '3.4'])
   const create = (): Promise<unknown> => client.spaces.create('orders', { copies: 2 })
@@ -112,7 +108,7 @@ async function raiseLevel({ older, servers, client, restart }: Cluster): Promise
   while ((await versionsOf(servers.endpoints[0] as string))[1] === '3.4')
     await new Promise((resolve) => setTimeout(resolve, 20))
 
-  // S3 has said what it knows, and is down while the level rises.
+  // Server S3 has reported its feature level, and is down while the cluster's level rises.
   await servers.stop(2)
   await create()
   await onceLed(async () => client.space('orders').put('first', 'order'))
@@ -136,7 +132,7 @@ async function raiseLevel({ older, servers, client, restart }: Cluster): Promise
   assert.equal((await onceLed(async () => client.space('orders').get('first')))?.version, 1)
 }
 
-/** Runs `skein upgrade finish` until the server that it asks has heard that all others are new. */
+/** Retries `skein upgrade finish` until the server has learnt that all others are upgraded. */
 async function finishUpgrade({ servers: { endpoints } }: Pick<Cluster, 'servers'>): Promise<void> {
   const words = [CLI, 'upgrade', 'finish', '--timeout-ms', '60000', '--endpoints', endpoints.join()]
   for (;;) {
@@ -149,7 +145,7 @@ async function finishUpgrade({ servers: { endpoints } }: Pick<Cluster, 'servers'
   }
 }
 
-/** Files need servers that all know them, and then no older server can come back. */
+/** Object storage needs all servers upgraded, and afterwards no older server can rejoin. */
 async function keepFiles(cluster: Cluster): Promise<void> {
   const { older, servers, client, restart } = cluster
   const { endpoints } = servers

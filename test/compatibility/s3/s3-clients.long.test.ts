@@ -1,6 +1,6 @@
 /**
- * Real programs keep files in a cluster of three servers while one of them is killed: AWS' SDK and command, MinIO's
- * client, rclone, s3cmd and restic.
+ * Real S3 clients store objects on three servers while one is killed: the AWS SDK and CLI, MinIO's client, rclone,
+ * s3cmd and restic.
  */
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
@@ -28,7 +28,7 @@ import { pause, serverProcesses } from '../../support/processes.testkit.ts'
 
 const run = promisify(execFile)
 
-/** The settings of whoever runs the tests must not reach the programs. */
+/** Isolate the programs from the developer's own settings. */
 const settings = (own: Readonly<Record<string, string>>): NodeJS.ProcessEnv => ({
   PATH: process.env['PATH'],
   HOME: directory,
@@ -57,13 +57,13 @@ after(async () => {
   rmSync(directory, { recursive: true, force: true })
 })
 
-/** Returns how many pieces of large files the third server has on its disk. */
+/** The number of blob chunks on the third server's disk. */
 const piecesThere = (): number =>
   existsSync(join(servers.directory, 'S3', 'files'))
     ? readdirSync(join(servers.directory, 'S3', 'files'), { recursive: true }).length
     : 0
 
-/** Runs `work`, kills the third server once it has got this many new pieces, and starts it again. */
+/** Runs `work`, kills the third server once it has this many new chunks, and restarts it. */
 async function whileOneDies<T>(work: () => Promise<T>, pieces: number = 3): Promise<T> {
   const wanted = piecesThere() + pieces
   const state = { isOver: false }
@@ -79,7 +79,7 @@ async function whileOneDies<T>(work: () => Promise<T>, pieces: number = 3): Prom
 
 const MIB = 1_048_576
 
-/** Writes some files, also one with an unusual name, an empty one, and one that programs send in parts. */
+/** Creates test files, including an unusual name, an empty file and one large enough for multipart upload. */
 function makeFiles(name: string, largestBytes: number = 64 * MIB): string {
   const at = join(directory, name)
   mkdirSync(join(at, 'folder', 'deep'), { recursive: true })
@@ -133,7 +133,7 @@ test('the AWS SDK writes, reads and locks while a server dies', async () => {
   s3.destroy()
 })
 
-test('the AWS SDK sends a film of unknown length in parts while a server dies, and others get it by a URL', async () => {
+test('the AWS SDK uploads a stream of unknown length while a server dies, and a presigned URL reads it', async () => {
   const s3 = connectSdk()
   const film = randomBytes(80 * MIB + 1)
   const pieces = Array.from({ length: 81 }, (_, i) => film.subarray(i * MIB, (i + 1) * MIB))
@@ -207,7 +207,7 @@ test('s3cmd puts, lists, gets and deletes', { skip: missing('s3cmd') }, async ()
   assert.equal(await s3cmd('ls', 's3://s3cmd/'), '')
 })
 
-test('AWS’ command copies folders there and back', { skip: missing('aws') }, async () => {
+test('the AWS CLI copies folders in both directions', { skip: missing('aws') }, async () => {
   const from = makeFiles('aws', 32 * MIB)
   const env = settings({
     AWS_ACCESS_KEY_ID: key.id,

@@ -1,7 +1,4 @@
-/**
- * What people do with the commands for S3 besides sending files: unusual names, deletions that follow a folder, pages
- * and conditions.
- */
+/** Tests S3 command-line tools with unusual names, sync with deletion, pagination and conditional requests. */
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -46,7 +43,7 @@ before(async () => {
   for (const name of ['aws', 'rclone', 's3cmd', 'copies', 'state']) await client.buckets.create(name)
   const { id, secret } = await client.accessKeys.create()
   client.close()
-  // The settings of whoever runs the tests must not reach the programs.
+  // Isolate the programs from the developer's own settings.
   env = {
     PATH: process.env['PATH'],
     HOME: directory,
@@ -55,7 +52,7 @@ before(async () => {
     AWS_SECRET_ACCESS_KEY: secret,
     AWS_DEFAULT_REGION: 'us-east-1',
     AWS_EC2_METADATA_DISABLED: 'true',
-    // It would ask its maker for newer versions.
+    // Disables Terraform's update check.
     CHECKPOINT_DISABLE: '1',
     RCLONE_CONFIG_SKEIN_TYPE: 's3',
     RCLONE_CONFIG_SKEIN_PROVIDER: 'Other',
@@ -75,9 +72,7 @@ const rclone = (...words: string[]): Promise<string> => run('rclone', words)
 const s3cmd = (...words: string[]): Promise<string> =>
   run('s3cmd', ['--no-ssl', '--config=/dev/null', `--host=${endpoint}`, `--host-bucket=${endpoint}`, ...words])
 
-/**
- * How each program makes one place equal to another, also by deleting. Folders are told from buckets by their slash.
- */
+/** Each tool's sync command, with deletion. A slash distinguishes local folders from buckets. */
 const SYNC: Readonly<Record<string, (from: string, to: string) => Promise<string>>> = {
   aws: (from, to) => aws('s3', 'sync', '--delete', from, to),
   rclone: (from, to) => rclone('sync', from.replace('s3://', 'skein:'), to.replace('s3://', 'skein:')),
@@ -126,7 +121,7 @@ test('Terraform keeps its state with the settings in docs/files.md', { skip: mis
   assert.match(await aws('s3', 'ls', 's3://state'), /^[^\n]* shop\.tfstate\n$/)
 })
 
-test('AWS’ command asks in pages, for ranges and under conditions', { skip: missing('aws') }, async () => {
+test('the AWS CLI paginates, reads ranges and makes conditional requests', { skip: missing('aws') }, async () => {
   const file = join(directory, 'ten')
   writeFileSync(file, '0123456789')
   const about = (key: string): readonly string[] => ['--bucket', 'aws', '--key', key]

@@ -1,7 +1,4 @@
-/**
- * Requests whose program has put the bucket into the host name, as AWS' SDKs do it, and what other requests under such
- * names get.
- */
+/** Tests virtual-hosted-style S3 requests, as the AWS SDKs send them, and other requests to such host names. */
 import assert from 'node:assert/strict'
 import { Agent, request } from 'node:http'
 import type { LookupFunction } from 'node:net'
@@ -27,7 +24,7 @@ import { startCluster } from '../../support/cluster.testkit.ts'
 import type { S3Answer, S3Client } from '../../support/s3.testkit.ts'
 import { s3Client } from '../../support/s3.testkit.ts'
 
-/** The buckets `member` and `member.s3` are named like the beginnings of hosts that lead here. */
+/** The buckets `member` and `member.s3` collide with prefixes of the server's host names. */
 const BUCKETS = ['a.b', 'films', 'member', 'member.s3', 'photos']
 const HOSTS = ['example.com', 's3.example.com', 'member.example.com']
 
@@ -69,7 +66,7 @@ beforeEach(async () => {
 })
 
 const bucketNames = async (): Promise<readonly string[]> => (await client.buckets.list()).map(({ name }) => name)
-/** Asks under another host name. The connection goes to the server all the same. */
+/** Sends a request to the server with another Host header. */
 const under = (
   host: string,
   method: string,
@@ -104,7 +101,7 @@ test('the AWS SDK works as it does without settings', async () => {
   assert.deepEqual(await bucketNames(), BUCKETS)
 })
 
-test('the longest known name counts, and what stands before it is the bucket', async () => {
+test('the longest known domain matches, and its prefix is the bucket', async () => {
   for (const [host, bucket] of [
     ['photos.localhost', 'photos'],
     ['a.b.localhost', 'a.b'],
@@ -123,7 +120,7 @@ test('the longest known name counts, and what stands before it is the bucket', a
   assert.deepEqual(await bucketNames(), BUCKETS)
 })
 
-test('a client that waits with its body is asked for it, and a refused one is not', async () => {
+test('100 Continue is sent only for a request that is not rejected', async () => {
   const waits = { expect: '100-continue' }
   const put = await under('photos.localhost', 'PUT', '/waits', 'text', waits)
   assert.deepEqual([put.status, put.hasAsked], [200, true])
@@ -132,7 +129,7 @@ test('a client that waits with its body is asked for it, and a refused one is no
   await under('photos.localhost', 'DELETE', '/waits')
 })
 
-test('programs that name the bucket in the path go on, whatever name leads here', async () => {
+test('path-style requests work under any host name', async () => {
   for (const host of [
     'localhost',
     's3.localhost',
@@ -156,7 +153,7 @@ test('programs that name the bucket in the path go on, whatever name leads here'
   await s3('DELETE', '/photos/by-path')
 })
 
-test('two different buckets in one request are refused, and the program’s user learns what to set', async () => {
+test('different buckets in host and path are rejected with a hint', async () => {
   const answer = await under('photos.localhost', 'PUT', '/films/cat', 'meow')
   assert.deepEqual([answer.status, answer.code], [400, 'InvalidRequest'])
   assert.match(answer.body, /bucket photos, and the path the bucket films: set your program to path style/)
@@ -167,7 +164,7 @@ test('two different buckets in one request are refused, and the program’s user
   await s3('DELETE', '/photos/photos/cat')
 })
 
-test('an object that is sent under an unknown name makes no bucket, and a listing there is not empty but refused', async () => {
+test('under an unknown host name, a put creates no bucket and a listing is rejected', async () => {
   const refusals = [
     ['PUT', '/cat?x-id=PutObject', ''],
     ['PUT', '/cat', 'meow'],
@@ -193,7 +190,7 @@ test('an object that is sent under an unknown name makes no bucket, and a listin
     }
 })
 
-test('only a signature opens a name with a bucket: a page under such a name is told nothing', async () => {
+test('a bucket host name requires a signature, and reveals nothing to web pages', async () => {
   await under('photos.example.com', 'PUT', '/secret', 'meow')
   const asked = (path: string, authorization?: string): Promise<{ readonly status?: number; readonly body: string }> =>
     new Promise((resolve, reject) => {

@@ -1,4 +1,4 @@
-/** Uploads in parts through three servers, and a folder that the command copies. */
+/** Tests multipart uploads through three servers, and the CLI's folder copy. */
 import assert from 'node:assert/strict'
 import { createHash, randomBytes } from 'node:crypto'
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
@@ -38,7 +38,7 @@ const completing = (etags: readonly unknown[]): string => {
   return `<CompleteMultipartUpload>${parts.join('')}</CompleteMultipartUpload>`
 }
 
-test('a film that is sent in parts to different servers comes back whole, and in ranges', async () => {
+test('a multipart upload across servers reads back whole and in ranges', async () => {
   const film = randomBytes(FULL_BYTES + 70_000)
   const begun = await s3('POST', '/films/one?uploads', { fields: { 'content-type': 'video/mp4' } })
   const id = inside(begun.body, 'UploadId')
@@ -120,11 +120,11 @@ test('the command copies a folder into a bucket', async (t) => {
   assert.match(unknown.stderr, /there is no access key "SKEINX"\n {2}See all: /)
 })
 
-test('an object of parts is made only if it has the checksum that its client states', async () => {
+test('a multipart upload completes only if its stated checksum matches', async () => {
   const begun = await s3('POST', '/films/sum?uploads', { fields: { 'x-amz-checksum-algorithm': 'CRC32' } })
   assert.equal(begun.fields['x-amz-checksum-algorithm'], 'CRC32')
   const id = inside(begun.body, 'UploadId')
-  // The CRC-32 of `123456789` is known from the definitions of CRCs.
+  // The standard CRC-32 check value, of `123456789`.
   const fields = { 'x-amz-checksum-crc32': 'y/Q5Jg==' }
   const part = await s3('PUT', `/films/sum?partNumber=1&uploadId=${id}`, { body: '123456789', fields })
   assert.equal(part.status, 200)

@@ -1,4 +1,4 @@
-/** What the AWS SDK for JavaScript asks about parts, checksums and buckets. */
+/** Tests multipart uploads, checksums and bucket listings with the AWS SDK for JavaScript. */
 import assert from 'node:assert/strict'
 import { createHash, randomBytes } from 'node:crypto'
 import { after, before, test } from 'node:test'
@@ -29,10 +29,7 @@ const PIECES = [FILM.subarray(0, FULL_BYTES), FILM.subarray(FULL_BYTES)]
 const ATTRIBUTES = ['ETag', 'Checksum', 'ObjectParts', 'StorageClass', 'ObjectSize']
 
 let cluster: TestCluster
-/**
- * The first one sends a CRC-32 with every body, as the SDK does by default. The second one sends checksums only if it
- * is told to.
- */
+/** The first client sends a CRC-32 with every body, the SDK's default. The second sends checksums only on request. */
 let checking: S3Client
 let plain: S3Client
 
@@ -66,7 +63,7 @@ const md5Of = (bytes: Uint8Array): string => createHash('md5').update(bytes).dig
 const bytesOf = async ({ Body }: GetObjectCommandOutput): Promise<Uint8Array> =>
   (await Body?.transformToByteArray()) ?? assert.fail()
 
-/** Uploads the film in two parts. `declared` and `stated` are what the program says at the beginning and at the end. */
+/** Uploads two parts. `declared` goes with the create request, and `stated` with the complete request. */
 async function upload(s3: S3Client, Key: string, declared: object, stated: object) {
   const place = { Bucket: 'films', Key }
   const { UploadId } = await s3.send(new CreateMultipartUploadCommand({ ...place, ...declared }))
@@ -79,7 +76,7 @@ async function upload(s3: S3Client, Key: string, declared: object, stated: objec
   return s3.send(new CompleteMultipartUploadCommand({ ...place, UploadId, MultipartUpload: { Parts }, ...stated }))
 }
 
-test('a program names the checksum of an upload at its beginning, with its parts, at its end, or at several of these', async () => {
+test('an upload’s checksum may be given at creation, per part, at completion, or several of these', async () => {
   const whole = { ChecksumCRC32: crcOf(FILM), ChecksumType: 'FULL_OBJECT' }
   for (const [i, [s3, declared, stated]] of [
     [plain, { ChecksumAlgorithm: 'CRC32', ChecksumType: 'FULL_OBJECT' }, { ChecksumType: 'FULL_OBJECT' }],
@@ -98,7 +95,7 @@ test('a program names the checksum of an upload at its beginning, with its parts
     assert.equal((await upload(plain, 'none', declared, stated)).ChecksumCRC32, undefined)
   const wrong = { ...whole, ChecksumCRC32: 'AAAAAA==' }
   await assert.rejects(upload(plain, 'wrong', { ChecksumAlgorithm: 'CRC32' }, wrong), { name: 'BadDigest' })
-  // Nobody has computed a checksum of these parts, so the one at the end can be compared with nothing.
+  // These parts have no checksums, so the final one cannot be verified.
   await assert.rejects(upload(plain, 'wrong', {}, whole), { name: 'InvalidRequest' })
 })
 
@@ -135,7 +132,7 @@ test('an object is read part by part, and describes its parts', async () => {
   assert.deepEqual([some.ObjectSize, some.ETag, some.ObjectParts], [FILM.length, undefined, undefined])
 })
 
-test('an object that was sent whole is its own first part, and so is a copy of one that came in parts', async () => {
+test('a single-part object is its own first part, and so is a copy of a multipart object', async () => {
   await checking.send(new PutObjectCommand({ Bucket: 'films', Key: 'small', Body: 'text' }))
   const place = { Bucket: 'films', Key: 'copy' }
   await upload(checking, 'source', { ChecksumAlgorithm: 'CRC32' }, {})
@@ -170,7 +167,7 @@ test('parts that are copied from other objects get the checksum of their upload'
   assert.equal(done.ChecksumType, 'COMPOSITE')
 })
 
-test('whoever has a URL that was signed in advance needs nothing else', async () => {
+test('a presigned URL needs no other credentials', async () => {
   const place = { Bucket: 'films', Key: 'guest' }
   const put = async (more: object): Promise<number> => {
     const url = await getSignedUrl(checking, new PutObjectCommand({ ...place, ...more }), { expiresIn: 600 })
@@ -180,7 +177,7 @@ test('whoever has a URL that was signed in advance needs nothing else', async ()
   const url = await getSignedUrl(checking, new GetObjectCommand(place), { expiresIn: 600 })
   const got = await fetch(url)
   assert.deepEqual([await got.text(), got.headers.get('x-amz-meta-by')], ['from a guest', 'ann'])
-  // What the URL asks for is not ignored if it is not served.
+  // An unsupported parameter in the URL is rejected, not ignored.
   assert.equal(await put({ ExpectedBucketOwner: '123456789012' }), 501)
 })
 

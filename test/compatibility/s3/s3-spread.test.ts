@@ -1,4 +1,4 @@
-/** S3's API where a server has no copy of the files, in clusters with users, and in full ones. */
+/** Tests the S3 API on servers without a replica of the objects, with users, and at the quota. */
 import assert from 'node:assert/strict'
 import { connect } from 'node:http2'
 import { test } from 'node:test'
@@ -10,7 +10,7 @@ import { signatureFor, targetOf } from '../../../src/objects/s3/signature.ts'
 import { startCluster } from '../../support/cluster.testkit.ts'
 import { s3Client } from '../../support/s3.testkit.ts'
 
-test('a server without a copy of the files answers as the others do', async (t) => {
+test('a server without a replica of the objects responds like the others', async (t) => {
   const cluster = await startCluster(4)
   t.after(() => cluster.close())
   const client = Skein.connect({ endpoints: cluster.endpoints })
@@ -37,7 +37,7 @@ test('a server without a copy of the files answers as the others do', async (t) 
   assert.equal(answers.filter(({ status }) => status === 200).length, 1)
 })
 
-test('a server counts as drained only after the files have left it too', async (t) => {
+test('a server counts as drained only after its objects have moved too', async (t) => {
   const cluster = await startCluster(4)
   t.after(() => cluster.close())
   const client = Skein.connect({ endpoints: cluster.endpoints })
@@ -47,7 +47,7 @@ test('a server counts as drained only after the files have left it too', async (
     (await asked.spaces.drain()).spaces.flatMap(({ name, copies }) =>
       name === '.files' ? copies.map((copy) => copy.name) : [],
     )
-  // Until a server has read where large files are, it says that each one may have some.
+  // Until a server has loaded the blob placement, it reports that every server may hold blobs.
   for (const endpoint of cluster.endpoints) {
     const one = Skein.connect({ endpoints: [endpoint] })
     while ((await holders(one)).length !== 3) await setTimeout(20)
@@ -60,14 +60,14 @@ test('a server counts as drained only after the files have left it too', async (
   assert.deepEqual([left.length, left.includes(first)], [3, false])
 })
 
-test('objects that are deleted make room for others after the quota was reached', async (t) => {
+test('deleting objects frees space after the quota is reached', async (t) => {
   const cluster = await startCluster(1, { quotaBytes: 2_000_000 })
   t.after(() => cluster.close())
   const client = Skein.connect({ endpoints: cluster.endpoints })
   t.after(() => client.close())
   await client.buckets.create('photos', { timeoutMs: 30_000 })
   const s3 = s3Client(cluster.endpoints[0] ?? '', await client.accessKeys.create())
-  // Larger ones are files beside the database, which has the quota.
+  // Larger objects are blobs outside the database, and do not count towards its quota.
   const body = 'x'.repeat(60_000)
   let [taken, status] = [0, 200]
   for (; status === 200 && taken < 50; taken++) status = (await s3('PUT', `/photos/${taken}`, { body })).status

@@ -1,4 +1,4 @@
-/** What people do with the commands for S3 in buckets that keep versions: they look at them, and undo mistakes. */
+/** Tests S3 command-line tools on versioned buckets: inspecting versions and undoing changes. */
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -28,7 +28,7 @@ before(async () => {
     if (name !== 'aws') await client.buckets.keepVersions(name, { days: 30 })
   }
   const { id, secret } = await client.accessKeys.create()
-  // The settings of whoever runs the tests must not reach the programs.
+  // Isolate the programs from the developer's own settings.
   env = {
     PATH: process.env['PATH'],
     HOME: directory,
@@ -63,7 +63,7 @@ const fileWith = (text: string): string => {
   return path
 }
 
-test('AWS’ command finds an old version, puts it back, and removes all of them', { skip: missing('aws') }, async () => {
+test('the AWS CLI lists, restores and deletes old versions', { skip: missing('aws') }, async () => {
   const of = ['--bucket', 'aws', '--key', 'cat.txt']
   const api = async (operation: string, ...words: string[]): Promise<string> =>
     (await aws('s3api', operation, '--output', 'text', ...words)).trim()
@@ -105,7 +105,7 @@ test('rclone shows old versions by their times, and cleans them up', { skip: mis
   assert.deepEqual(await names('--s3-versions'), ['cat.txt'])
 })
 
-test('a repository of restic that somebody has deleted comes back whole', { skip: missing('restic') }, async () => {
+test('a deleted restic repository is undeleted intact', { skip: missing('restic') }, async () => {
   const restic = (...words: string[]): Promise<string> => run('restic', words)
   const from = join(directory, 'from')
   mkdirSync(from)

@@ -1,4 +1,4 @@
-/** Access keys of users, and their rights to buckets, on three servers. */
+/** Tests users' access keys and bucket permissions on three servers. */
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { skein } from '../../../src/cli/cli.testkit.ts'
@@ -53,7 +53,7 @@ async function answers(s3: S3Client, asked: readonly Asked[]): Promise<readonly 
   return seen
 }
 
-/** A server hears a moment later what another one has changed about users. */
+/** Polls, because a change to users takes a moment to reach other servers. */
 async function comesTo(s3: S3Client, asked: Asked, wanted: unknown): Promise<void> {
   const untilMs = Date.now() + 10_000
   let [seen] = await answers(s3, [asked])
@@ -61,7 +61,7 @@ async function comesTo(s3: S3Client, asked: Asked, wanted: unknown): Promise<voi
   assert.equal(seen, wanted)
 }
 
-test('a key of a user may do what the user may do with each bucket, through every server', async () => {
+test('an access key has its user’s permissions on each bucket, through every server', async () => {
   const ann = as('ann')
   const s3 = await keyOf(ann)
   const asked: readonly Asked[] = [
@@ -89,7 +89,7 @@ test('a key of a user may do what the user may do with each bucket, through ever
   )
   assert.deepEqual(await root.buckets.users('photos'), [{ name: 'ann', right: 'readwrite' }])
 
-  // Rights to one bucket open no other one, neither by a copy nor by its deletion.
+  // Permission on one bucket grants nothing on another, by copy or by deletion.
   await all('PUT', '/films/secret', { body: 'secret' })
   const copy = { 'x-amz-copy-source': '/films/secret' }
   const others: readonly Asked[] = [
@@ -109,7 +109,7 @@ test('a key of a user may do what the user may do with each bucket, through ever
   ann.close()
 })
 
-test('a right counts when the request is carried out, however long its body takes', async () => {
+test('permissions are checked when a request is applied, however long its body takes', async () => {
   const bob = await keyOf(root, 'bob')
   await root.buckets.allow('photos', 'bob', 'readwrite')
   await comesTo(bob, ['GET', '/photos/a'], 200)
@@ -126,7 +126,7 @@ test('a right counts when the request is carried out, however long its body take
   assert.equal((await all('GET', '/photos/late')).code, 'NoSuchKey')
 })
 
-test('a key and its rights end with the user, also if another one gets the same name', async () => {
+test('access keys and permissions are deleted with their user, even if the name is reused', async () => {
   await root.users.add('eve', 'secret')
   const first = await keyOf(root, 'eve')
   await root.buckets.allow('photos', 'eve', 'readwrite')
@@ -139,7 +139,7 @@ test('a key and its rights end with the user, also if another one gets the same 
   assert.ok((await root.buckets.users('photos')).every(({ name }) => name !== 'eve'))
 })
 
-test('rights end with their bucket', async () => {
+test('permissions are deleted with their bucket', async () => {
   const ann = await keyOf(root, 'ann')
   await root.buckets.create('short')
   await root.buckets.allow('short', 'ann', 'readwrite')
@@ -155,7 +155,7 @@ test('rights end with their bucket', async () => {
   assert.deepEqual(await answers(ann, [['PUT', '/short/a']]), ['AccessDenied'])
 })
 
-test('keys from before there were users open nothing, and those of root everything', async () => {
+test('access keys that predate users have no access, and root’s have full access', async () => {
   assert.deepEqual(await answers(early, [['GET', '/photos/a']]), ['AccessDenied'])
   assert.equal((await all('GET', '/photos/a')).body, 'old')
   assert.deepEqual(
@@ -166,7 +166,7 @@ test('keys from before there were users open nothing, and those of root everythi
     ]),
     [200, 200, 204],
   )
-  // Whoever has the role root may do everything as long as that is so.
+  // A user has full access only while holding the root role.
   await root.users.add('deputy', 'secret')
   await root.users.grant('deputy', 'root')
   const deputy = await keyOf(root, 'deputy')
@@ -213,7 +213,7 @@ test('users see and revoke their own keys only, and the command says what is mis
   assert.match(await run('bucket allow films ann write', 'root'), /read, readwrite/)
 })
 
-test('only root switches versions and deletes single ones, so a careless key cannot destroy what was there before', async () => {
+test('only root can change versioning or delete versions', async () => {
   await root.buckets.create('kept')
   await root.buckets.allow('kept', 'ann', 'readwrite')
   const ann = await keyOf(root, 'ann')
@@ -232,7 +232,7 @@ test('only root switches versions and deletes single ones, so a careless key can
   assert.equal((await ann('GET', version)).code, 'NoSuchVersion')
 })
 
-test('an address opens one file to others for a minute, as far as its user may read it', async () => {
+test('a presigned URL grants read access to one object for a minute, within its user’s permissions', async () => {
   const dora = await root.users.add('dora', 'secret').then(() => as('dora'))
   const [host = '', other = ''] = cluster.endpoints
   await assert.rejects(dora.buckets.files('photos'), { code: 'permission-denied' })
@@ -252,7 +252,7 @@ test('an address opens one file to others for a minute, as far as its user may r
   assert.equal(await answer.text(), 'old')
   assert.equal(answer.headers.get('content-disposition'), "attachment; filename*=UTF-8''a")
   assert.equal(answer.headers.get('content-type'), 'application/octet-stream')
-  // It is signed for this file, this host, and to read.
+  // The signature covers the object, the host and the method.
   assert.equal(await statusOf(path.replace('/photos/a?', '/photos/b?')), 403)
   assert.equal(await statusOf(path.replace('X-Amz-Expires=60', 'X-Amz-Expires=600')), 403)
   assert.equal(await statusOf(path, host, 'DELETE'), 403)

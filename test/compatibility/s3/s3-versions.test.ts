@@ -1,4 +1,4 @@
-/** Old versions of files on three servers: what each request answers. */
+/** Tests object versioning on three servers. */
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { setTimeout } from 'node:timers/promises'
@@ -32,7 +32,7 @@ async function turn(status: string): Promise<void> {
 
 const idOf = ({ fields }: S3Answer): string => String(fields['x-amz-version-id'])
 
-test('a deleted file tells that it was, its versions can be read through every server, and copying one puts it back', async () => {
+test('a deleted object shows its delete marker, its versions stay readable, and copying one restores it', async () => {
   const first = await s3('PUT', '/photos/cat', { body: 'one' })
   const second = await s3('PUT', '/photos/cat', { body: 'x'.repeat(100_000) })
   const deleted = await s3('DELETE', '/photos/cat')
@@ -52,7 +52,7 @@ test('a deleted file tells that it was, its versions can be read through every s
   assert.equal((await s3('GET', '/photos/cat')).body, 'one')
 })
 
-test('a repeated request gets the version that its first attempt has made', async () => {
+test('a retried put returns the version of its first attempt', async () => {
   const fields = { 'amz-sdk-invocation-id': 'call' }
   const put = (): Promise<S3Answer> => s3('PUT', '/photos/again', { body: 'x', fields })
   assert.equal(idOf(await put()), idOf(await put()))
@@ -63,13 +63,13 @@ test('a repeated request gets the version that its first attempt has made', asyn
   assert.equal((await s3('PUT', '/photos/again', { body: 'x', fields: lock })).status, 412)
 })
 
-test('of many clients that write one name at once, each gets a version of its own', async () => {
+test('concurrent puts of one key each get their own version', async () => {
   const bodies = Array.from({ length: 20 }, (_, i) => `body ${i}`)
   const put = async (body: string, i: number): Promise<readonly [string, string]> => {
     const endpoint = cluster.endpoints[i % 3] ?? ''
     const fields = { 'amz-sdk-invocation-id': body }
     let answer = await s3('PUT', '/photos/race', { body, fields, endpoint })
-    // A busy server asks its clients to repeat, as AWS' SDKs do.
+    // A busy server responds with 503, which the AWS SDKs retry.
     while (answer.status === 503) answer = await s3('PUT', '/photos/race', { body, fields, endpoint })
     assert.equal(answer.status, 200)
     return [idOf(answer), body]
@@ -82,7 +82,7 @@ test('of many clients that write one name at once, each gets a version of its ow
   assert.equal((await s3('GET', '/photos/race')).body, written.get(ids[0] ?? ''))
 })
 
-test('an answer says when a rule ends the object, through every server', async () => {
+test('responses report lifecycle expiration, through every server', async () => {
   await client.buckets.create('logs')
   const rule = (id: string, days: number): string =>
     `<Rule><ID>${id}</ID><Status>Enabled</Status><Filter><Prefix>${id}/</Prefix></Filter>` +
@@ -97,7 +97,7 @@ test('an answer says when a rule ends the object, through every server', async (
   assert.match(told(await s3('PUT', '/logs/a/x', { body: 'x' })), /rule-id="a"$/)
   assert.equal(told(await s3('PUT', '/logs/b', { body: 'x' })), 'undefined')
   for (const endpoint of cluster.endpoints)
-    // The other servers hear of the rules a moment later.
+    // Lifecycle rules take a moment to reach the other servers.
     while (told(await s3('HEAD', '/logs/a/b/c', { endpoint })) !== told(put)) await setTimeout(10)
   assert.equal((await s3('DELETE', '/logs?lifecycle')).status, 204)
   assert.equal(told(await s3('GET', '/logs/a/x')), 'undefined')

@@ -59,7 +59,7 @@ test('a stored page has no access to what else its server serves', async () => {
     const { fields } = await s3('GET', '/photos/page')
     // Pages load scripts that were stored without a type, which this field would forbid.
     assert.equal(fields['x-content-type-options'], undefined, type)
-    // A browser would add the fields of this answer to its copy, and then show no PDF any more.
+    // A browser would merge the 304 response's headers into its cached copy, and then stop showing PDFs.
     const same = await s3('GET', '/photos/page', { fields: { 'if-none-match': String(fields['etag']) } })
     assert.deepEqual([same.status, same.fields['content-security-policy']], [304, undefined], type)
     return fields['content-security-policy']
@@ -95,7 +95,7 @@ test('ranges and conditions of a read', async () => {
   assert.equal((await asked({ 'if-modified-since': new Date().toUTCString() }))[0], 304)
 })
 
-test('a program goes on with a part only if the object is still the same', async () => {
+test('If-Range returns a range only if the object is unchanged', async () => {
   await s3('PUT', '/photos/part', { body: '0123456789' })
   const { etag, 'last-modified': modified } = (await s3('HEAD', '/photos/part')).fields
   const asked = async (validator: unknown): Promise<readonly unknown[]> => {
@@ -109,7 +109,7 @@ test('a program goes on with a part only if the object is still the same', async
     assert.deepEqual(await asked(other), [200, '0123456789'], other)
 })
 
-test('a client that waits with its body sends it only if the write is allowed', async () => {
+test('100 Continue is sent only if the write is allowed', async () => {
   const put = async (path: string, fields: Record<string, string> = {}): Promise<readonly unknown[]> => {
     const { status, hasAsked } = await s3('PUT', path, { body: 'text', fields: { ...fields, expect: '100-continue' } })
     return [status, hasAsked]
@@ -122,7 +122,7 @@ test('a client that waits with its body sends it only if the write is allowed', 
   assert.deepEqual(await put('/photos/waits'), [200, true])
 })
 
-test('a page of any origin may ask, and read the ETag', async () => {
+test('CORS allows any origin and exposes the ETag', async () => {
   const [endpoint = ''] = cluster.endpoints
   const asks = await fetch(`http://${endpoint}/photos/page?x-id=PutObject`, {
     method: 'OPTIONS',
@@ -139,7 +139,7 @@ test('a page of any origin may ask, and read the ETag', async () => {
   const put = await s3('PUT', '/photos/page', { body: 'x', fields: { origin: 'http://shop.test' } })
   assert.equal(put.fields['access-control-allow-origin'], '*')
   assert.match(String(put.fields['access-control-expose-headers']), /etag/)
-  // Other services of the port decide for themselves which pages may ask.
+  // Other services on the port have their own CORS policy.
   const other = await fetch(`http://${endpoint}/v3/kv/range`, {
     method: 'OPTIONS',
     headers: { origin: 'http://shop.test', 'access-control-request-method': 'POST' },
@@ -147,7 +147,7 @@ test('a page of any origin may ask, and read the ETag', async () => {
   assert.equal(other.headers.get('access-control-allow-origin'), null)
 })
 
-test('of a hundred writers that want to be the first exactly one succeeds, and its repetition does too', async () => {
+test('exactly one of a hundred If-None-Match puts succeeds, and so does its retry', async () => {
   const fields = { 'if-none-match': '*' }
   const answers = await Promise.all(
     Array.from({ length: 100 }, (_, i) =>
@@ -169,7 +169,7 @@ test('of a hundred writers that want to be the first exactly one succeeds, and i
   assert.equal((await again((winner + 1) % 100)).status, 412)
 })
 
-test('a write with if-match takes effect only on what its client has seen', async () => {
+test('an If-Match put succeeds only on the matching ETag', async () => {
   const first = await s3('PUT', '/photos/state', { body: 'one' })
   const fields = { 'if-match': String(first.fields['etag']) }
   const answers = await Promise.all(
@@ -299,7 +299,7 @@ test('a large object comes back through every server, whole and in ranges', asyn
   assert.ok((await s3('GET', '/photos/copy')).bytes.equals(body))
 })
 
-test('what asks for nothing is taken, and what is refused says what to set', async () => {
+test('no-op options are accepted, and unsupported ones are rejected with a hint', async () => {
   const put = (fields: Readonly<Record<string, string>>): Promise<S3Answer> =>
     s3('PUT', '/photos/wishes', { body: 'x', fields })
   for (const fields of [
@@ -345,7 +345,7 @@ test('MinIO’s client finds the metadata of objects in a listing', async () => 
   assert.doesNotMatch(await listed(''), /UserMetadata/)
 })
 
-test('a finished upload tells the whole address of its object', async () => {
+test('a completed upload returns its object’s full URL', async () => {
   const path = '/photos/my%20film+%C3%BC'
   const begun = await s3('POST', `${path}?uploads`)
   const id = /<UploadId>(\w+)/.exec(begun.body)?.[1]
@@ -363,7 +363,7 @@ test('a finished upload tells the whole address of its object', async () => {
   assert.equal(await location('javascript'), `http://${place}`)
 })
 
-test('a program that asks for settings which buckets do not have is told that there are none', async () => {
+test('unsupported bucket settings are reported as not configured', async () => {
   for (const [setting, code] of [
     ['lifecycle', 'NoSuchLifecycleConfiguration'],
     ['replication', 'ReplicationConfigurationNotFoundError'],
@@ -379,9 +379,9 @@ test('a program that asks for settings which buckets do not have is told that th
   }
 })
 
-test('what is not served is refused by name', async () => {
+test('unsupported operations are rejected by name', async () => {
   assert.match((await s3('GET', '/photos?policy')).body, /GET bucket policy/)
-  // Whoever names an owner wants to be sure that the bucket is nobody else's.
+  // An expected-owner header is a security check, so it must not be ignored.
   const owner = { 'x-amz-expected-bucket-owner': '123456789012' }
   assert.equal((await s3('GET', '/photos/most', { fields: owner })).code, 'NotImplemented')
   assert.equal((await s3('GET', '/photos/most?X-Amz-Expected-Bucket-Owner=123456789012')).code, 'NotImplemented')
@@ -392,7 +392,7 @@ test('what is not served is refused by name', async () => {
   assert.equal((await s3('PUT', `/photos/${'x'.repeat(1025)}`, { body: 'x' })).code, 'KeyTooLongError')
 })
 
-test('whoever sends or deletes a file without a signature is told that it needs one', async () => {
+test('an unsigned put or delete is rejected with a hint', async () => {
   for (const [method, body] of [
     ['PUT', 'text'],
     ['DELETE', undefined],
@@ -402,14 +402,14 @@ test('whoever sends or deletes a file without a signature is told that it needs 
   }
 })
 
-test('a parameter that would add lines to the header of later answers is refused', async () => {
+test('a parameter that would inject response headers is rejected', async () => {
   for (const name of ['a%0D%0Aset-cookie', 'a%20b', 'a%3A'])
     assert.equal((await s3('PUT', `/photos/lines?x-amz-meta-${name}=1`, { body: 'x' })).code, 'InvalidArgument', name)
   assert.equal((await s3('PUT', '/photos/lines?X-Amz-Meta-Of=cat', { body: 'x' })).status, 200)
   assert.equal((await s3('HEAD', '/photos/lines')).fields['x-amz-meta-of'], 'cat')
 })
 
-test('a revoked key, a wrong secret and an old request open nothing', async () => {
+test('a revoked key, a wrong secret and an old request are rejected', async () => {
   const key = await client.accessKeys.create()
   const [endpoint = ''] = cluster.endpoints
   const other = s3Client(endpoint, key)
@@ -430,7 +430,7 @@ test('a revoked key, a wrong secret and an old request open nothing', async () =
   assert.equal((await late('GET', '/')).code, 'RequestTimeTooSkewed')
 })
 
-test('the space of files is hidden, and nobody but servers can use it', async () => {
+test('the object metadata space is hidden, and only servers can use it', async () => {
   assert.deepEqual(
     (await client.spaces.list()).map(({ name }) => name),
     ['default'],
