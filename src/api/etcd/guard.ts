@@ -221,8 +221,7 @@ const ALWAYS_ANSWERED = /^\/(?:etcdserverpb\.(?:Maintenance|Cluster|Auth)|skein\
 const ABOUT_USERS = /^\/etcdserverpb\.Auth\/(?:User|Role)/
 
 /**
- * Refuses clients while the cluster follows an etcd, because the etcd still decides what is true, and while the space is
- * being restored.
+ * Rejects client calls while the cluster mirrors an etcd (still the source of truth) or the space is being restored.
  */
 export function unlessFollowing(path: string, requests: Requests, handler: UnaryHandler): UnaryHandler {
   const isAboutUsers = ABOUT_USERS.test(path)

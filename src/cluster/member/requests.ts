@@ -144,7 +144,7 @@ export interface Requests {
    * future-revision, too-many-requests.
    */
   hashKeys(kind: HashKind, revision: number, done: (result: Result<KeysHash>) => void): void
-  /** Says why clients are refused, because the cluster follows an etcd or the space is being restored. */
+  /** The error for clients while the cluster mirrors an etcd or the space is being restored. */
   refusalOfClients(): Failure | undefined
   /**
    * The state of a migration from etcd: its record, the time in this phase, and the time since the mirroring process

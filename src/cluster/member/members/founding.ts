@@ -17,10 +17,7 @@ export function isNewCluster({ options, identity, groups }: MemberState): boolea
   return groups.get(HOME_GROUP)?.status().revision === 1
 }
 
-/**
- * Raises a new cluster to the newest level. Call it when this server begins to lead. Members that have not started yet are waited for. If one of
- * them has an older version, the level stays.
- */
+/** Call on becoming leader. Waits for unstarted members, and keeps the level if one runs an older version. */
 export function found(member: MemberState): void {
   const { world, levels, settings, groups, tasks } = member
   const home = groups.get(HOME_GROUP)
