@@ -10,7 +10,7 @@ import type { MemberState } from '../member.ts'
 
 const AGAIN_MS = 1_000
 
-/** Whether nobody has written anything, and this is the first run of a founding server. */
+/** Whether the cluster has no writes and this is the first incarnation of a bootstrap member. */
 export function isNewCluster({ options, identity, groups }: MemberState): boolean {
   const { joined, incarnation } = identity.current
   if (joined || incarnation !== 1n || options.beginsAsOlder === true) return false
