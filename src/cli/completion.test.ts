@@ -34,7 +34,7 @@ function bashOffers(words: readonly string[], cwd?: string): string[] {
   )
 }
 
-test('bash: commands, options of each, and values', { skip: missing('bash') }, () => {
+test('bash completes commands, their options and values', { skip: missing('bash') }, () => {
   assert.deepEqual(
     bashOffers(['skein', '']),
     COMMANDS.map(({ name }) => name),
@@ -64,7 +64,7 @@ test('bash: commands, options of each, and values', { skip: missing('bash') }, (
   rmSync(directory, { recursive: true })
 })
 
-test('zsh reads its script', { skip: missing('zsh') }, () => {
+test('zsh parses and loads the script', { skip: missing('zsh') }, () => {
   assert.deepEqual(run('zsh', ['-f', '-n', '-c', script('zsh')]), [])
   // A shell loads the script after compinit, which defines compdef.
   assert.deepEqual(run('zsh', ['-f', '-c', `compdef() { print "$@" }\n${script('zsh')}\nprint $+functions[_skein]`]), [
@@ -83,7 +83,7 @@ test('fish offers commands and options', { skip: missing('fish') }, () => {
   assert.deepEqual(offers('skein explain no-'), ['no-leader'])
 })
 
-test('the command prints the script, and knows its shells', async () => {
+test('skein completion prints the script and validates the shell name', async () => {
   const { code, stdout } = await skein(['completion', 'bash'])
   assert.equal(code, 0)
   assert.match(stdout, /^# Completes skein in bash/)

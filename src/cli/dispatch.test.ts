@@ -55,7 +55,7 @@ test('help lists every command, and each has help of its own', async () => {
   assert.equal((await run('help', 'help')).stdout, all.stdout)
 })
 
-test('what the system refuses is no bug of the command', async (t) => {
+test('an operating system error is not reported as a bug', async (t) => {
   const directory = mkdtempSync(join(tmpdir(), 'skein-refused-'))
   t.after(() => rmSync(directory, { recursive: true }))
   mkdirSync(join(directory, 'server.log'))
@@ -85,7 +85,7 @@ test('help shows each form of a command on its own line', async () => {
   )
 })
 
-test('a backup that is not there is missed by its name', async () => {
+test('a missing backup file is reported by name', async () => {
   for (const words of [
     ['backup', 'status', 'no-such-file'],
     ['restore', 'no-such-file', '--up-data', 'x'],
@@ -97,7 +97,7 @@ test('a backup that is not there is missed by its name', async () => {
     )
 })
 
-test('a command that does not exist, with and without one that was meant', async () => {
+test('an unknown command is rejected, with a suggestion if one is close', async () => {
   const near = await run('staus')
   assert.equal(near.code, EXIT.usage)
   assert.equal(near.stderr, 'skein: there is no command "staus"; did you mean status?\n  See: skein help\n')
@@ -113,7 +113,7 @@ test('a command that does not exist, with and without one that was meant', async
   assert.match((await run('get', 'a', '--prefx')).stderr, /did you mean --prefix\?\n {2}See: skein help get/)
 })
 
-test('errors are an object for programs', async () => {
+test('--json prints errors as objects', async () => {
   const { code, stdout, stderr } = await run('get', '--json')
   assert.equal(code, EXIT.usage)
   assert.equal(stdout, '')
@@ -121,7 +121,7 @@ test('errors are an object for programs', async () => {
   assert.deepEqual([error['code'], error['exitCode'], error['retryable']], ['usage', EXIT.usage, false])
 })
 
-test('explain knows every code, and helps with those it does not know', async () => {
+test('explain covers every error code, and suggests one for an unknown code', async () => {
   for (const code of Object.keys(FAILURES) as FailureCode[]) {
     const { stdout } = await run('explain', code)
     assert.ok(stdout.includes(FAILURES[code].meaning) && stdout.includes(FAILURES[code].hint), code)
@@ -151,7 +151,7 @@ test('exit codes are as documented, forever', () => {
   })
 })
 
-test('what a command does not understand is told before anything happens', async () => {
+test('usage errors are reported before anything runs', async () => {
   const cases: [args: string[], message: RegExp][] = [
     [['put'], /^usage: \S*skein put KEY VALUE/],
     [['put', 'a', 'b', 'c'], /skein put KEY VALUE/],

@@ -20,7 +20,7 @@ function loadedBy(start: URL): ReadonlySet<string> {
   return seen
 }
 
-test('a command that asks a server does not load the code of one, nor the lab', () => {
+test('client commands load neither the server nor the lab', () => {
   const source = new URL('../../../src/', import.meta.url).href
   const rooms = new Set(
     [...loadedBy(new URL('cli/main.ts', source))].map((url) => url.slice(source.length).split('/')[0]),

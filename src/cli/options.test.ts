@@ -21,7 +21,7 @@ const usageOf = (args: readonly string[]): string => {
   return assert.fail(`${args.join(' ')} was understood`)
 }
 
-test('options stand anywhere, with = or behind a space; the last one counts', () => {
+test('options may appear anywhere, with = or a space, and the last one wins', () => {
   const parsed = parseOptions('get', ['a', '--limit', '3', 'b', '--prefix', '--limit=5'], SPECS)
   assert.deepEqual(parsed.positionals, ['a', 'b'])
   assert.equal(parsed.number('limit', 0, 100), 5)
@@ -30,7 +30,7 @@ test('options stand anywhere, with = or behind a space; the last one counts', ()
   assert.equal(parsed.text('nothing'), undefined)
 })
 
-test('what begins with a minus and a digit is a value, and all is behind --', () => {
+test('negative numbers and everything after -- are positionals', () => {
   assert.deepEqual(parseOptions('put', ['k', '-5'], SPECS).positionals, ['k', '-5'])
   assert.deepEqual(parseOptions('put', ['k', '-'], SPECS).positionals, ['k', '-'])
   assert.deepEqual(parseOptions('put', ['--', '--limit', '--x'], SPECS).positionals, ['--limit', '--x'])
@@ -39,7 +39,7 @@ test('what begins with a minus and a digit is a value, and all is behind --', ()
   assert.equal(parseOptions('put', ['-h'], SPECS).flag('help'), true)
 })
 
-test('typing errors are told with what was probably meant', () => {
+test('a misspelt option gets a suggestion', () => {
   assert.equal(usageOf(['--limti', '3']), 'skein get has no option --limti; did you mean --limit?')
   assert.equal(usageOf(['--frobnicate']), 'skein get has no option --frobnicate')
   assert.equal(usageOf(['--secrat']), 'skein get has no option --secrat')

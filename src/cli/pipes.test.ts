@@ -12,14 +12,14 @@ const shell = (script: string): { code: number | null; stdout: string; stderr: s
   return { code: status, stdout, stderr }
 }
 
-test('a reader that goes away is no error, and no stack trace', () => {
+test('a closed pipe causes no error or stack trace', () => {
   const { stdout, stderr } = shell('"$1" "$2" explain | head -n 1')
   assert.match(stdout, /^not-leader +This server does not lead[^\n]*\n$/)
   assert.equal(stderr, '')
   assert.equal(shell('("$1" "$2" explain no-leader; echo $? >&2) | :').stderr, '0\n')
 })
 
-test('closed standard streams do not disturb it', () => {
+test('works with closed standard streams', () => {
   assert.equal(shell('"$1" "$2" version <&- >&- 2>&-').code, 0)
   assert.match(shell('"$1" "$2" version <&-').stdout, /^skein \d/)
 })
@@ -30,7 +30,7 @@ test('output that cannot be written is an error', { skip: existsSync('/dev/full'
   assert.match(stderr, /^skein: the output could not be written: ENOSPC/)
 })
 
-test('there are no colours where nobody looks', () => {
+test('prints no colours without a terminal', () => {
   assert.ok(!shell('"$1" "$2" help').stdout.includes('\u001B'))
 })
 

@@ -73,7 +73,7 @@ const asked = (name: string, over: Partial<Asked>): Asked => ({
   ...over,
 })
 
-test('the status of a cluster with one leader, one without, one paused, one down and one unheard of', () => {
+test('status renders a leader, and leaderless, paused, down and unreachable servers', () => {
   const servers = [
     asked('S1', { status: status({ header: { clusterId: 1n, memberId: 1n, revision: 7, raftTerm: 3 } }) }),
     asked('S2', { status: status({ leader: 0n, raftAppliedIndex: 11 }) }),
@@ -107,7 +107,7 @@ const cluster = (...told: (readonly [leader: bigint, term: number] | undefined)[
     }),
   )
 
-test('the summary says what is needed', () => {
+test('the summary states the quorum and what is missing', () => {
   const [follows, leaderless, lost] = [[1n, 3] as const, [0n, 3] as const, [0n, 0] as const]
   const cases: [standing: Standing, told: string][] = [
     [
@@ -138,7 +138,7 @@ test('the summary says what is needed', () => {
       cluster(undefined, undefined, leaderless, leaderless, leaderless),
       '3 of 5 servers are up, and none leads yet: nothing can be written. Ask again in a second.',
     ],
-    // Right after the leader has ended, the others still name it.
+    // Right after the leader dies, the followers still report it as leader.
     [
       cluster(undefined, follows, follows),
       '2 of 3 servers are up, and none leads yet: nothing can be written. Ask again in a second.',
@@ -155,7 +155,7 @@ test('the summary says what is needed', () => {
   )
 })
 
-test('a cluster of which nothing answers: what to do depends on what its supervisor says', () => {
+test('if no server responds, the advice depends on the supervisor’s process states', () => {
   const told = (...processes: Asked['process'][]): string =>
     summary(standingOf(processes.map((process, i) => asked(`S${i + 1}`, { process }))), HERE)
   const wait = 'nothing can be written yet. Ask again in a moment.'
@@ -168,7 +168,7 @@ test('a cluster of which nothing answers: what to do depends on what its supervi
   assert.match(summary(cluster(undefined), remote), /^No server answers. Start it there, name other servers/)
 })
 
-test('servers that only have not answered in time are busy, and nobody is told to restart them', () => {
+test('servers that only time out are shown as slow, and no restart is advised', () => {
   const late = { isSilent: true, problem: 'no answer within 5 s' }
   const told = (...servers: readonly Partial<Asked>[]): string =>
     summary(standingOf(servers.map((server, i) => asked(`S${i + 1}`, server))), HERE)
@@ -185,7 +185,7 @@ test('servers that only have not answered in time are busy, and nobody is told t
   assert.match(rows.find((row) => row.includes('S3')) ?? '', /down/)
 })
 
-test('an operator who upgrades sees who is still older, and whether there is a way back', () => {
+test('during an upgrade, status shows the older servers and whether a rollback is possible', () => {
   const at = (name: string, known: Partial<StatusResponse>): Asked => ({
     name,
     address: `${name}:7701`,
@@ -211,7 +211,7 @@ test('an operator who upgrades sees who is still older, and whether there is a w
   ])
 })
 
-test('a server with a full disk stores nothing, so it does not count', () => {
+test('a server with a full disk does not count towards the write quorum', () => {
   const full = { errors: ['skein: the disk is full'] }
   const of = (...more: Partial<ReturnType<typeof status>>[]): Standing =>
     standingOf(

@@ -14,7 +14,7 @@ import { freeRow, skein, startCluster, temporaryDirectory, untilTrue } from '../
 const QUOTA_BYTES = 4_000_000
 const VALUE = 'x'.repeat(50_000)
 
-test('full: writes are refused; deleted, compacted, defragmented and disarmed, they go on, and the disk has its space', async (t) => {
+test('writes are rejected at the quota, and delete, compact, defrag and disarm restore them and free the disk', async (t) => {
   const directory = temporaryDirectory()
   t.after(() => directory.remove())
   const at = ['--data', join(directory.path, 'three')]
@@ -86,7 +86,7 @@ test('full: writes are refused; deleted, compacted, defragmented and disarmed, t
   for (let i = 0; i < 10; i++) await client.put(`again/${i}`, VALUE)
 })
 
-test('skein defrag tells which server failed, and goes on with the others; words are checked before anything starts', async (t) => {
+test('skein defrag reports a failed server, continues with the others, and validates arguments first', async (t) => {
   const directory = temporaryDirectory()
   t.after(() => directory.remove())
   const port = await freeRow(2)

@@ -13,14 +13,14 @@ const home = (zones: readonly (string | undefined)[]): SpaceInfo => ({
   copies: zones.map((zone, i) => ({ memberId: BigInt(i + 1), name: `S${i + 1}`, ...(zone !== undefined && { zone }) })),
 })
 
-test('the status tells which zone each server is in, if servers were started with zones', () => {
+test('status shows each server’s zone if zones are configured', () => {
   const lines = (zones: readonly (string | undefined)[]): readonly string[] =>
     spaceLines({ spaces: [], distances: new Map(), zones: zonesIn([home(zones)]) }, createOutput(false))
   assert.deepEqual(lines([undefined, undefined, undefined]), [])
   assert.deepEqual(lines(['eu-1a', 'eu-1b', 'eu-1a', undefined]), ['Zones: eu-1a has S1, S3; eu-1b has S2.'])
 })
 
-test('spaces of which nobody could tell anything do not count as equal or absent', () => {
+test('unreachable spaces are reported neither as converged nor as absent', () => {
   const carts = { ...home([undefined]), name: 'carts', kind: 'available' as const }
   const surveyed = { spaces: [carts], distances: new Map(), zones: new Map() }
   assert.deepEqual(spaceLines(surveyed, createOutput(false)), [
@@ -37,7 +37,7 @@ test('spaces of which nobody could tell anything do not count as equal or absent
   )
 })
 
-test('a space whose copies are mostly on full disks does not count as one that can be written', () => {
+test('a space with most replicas on full disks is not writable', () => {
   const copies = [1n, 2n, 3n].map((memberId) => {
     const copy = { memberId, name: `S${memberId}` }
     return memberId === 1n ? copy : Object.assign(copy, { isFull: true as const })

@@ -9,7 +9,7 @@ const OUTPUT = { columns: 200, color: false } as unknown as Output
 const standing = (tasks: readonly BackgroundTask[]): Standing =>
   ({ asked: [{ name: 'S1', status: { tasks } }, { name: 'S2' }, { name: 'S3', status: {} }] }) as unknown as Standing
 
-test('the status shows what takes long in the background, and what fails', () => {
+test('status shows long-running and failing background tasks', () => {
   assert.deepEqual(taskLines(standing([]), OUTPUT), [])
   const tasks = [
     { name: 'count spaces', runningMs: 12_000, failingMs: 0, problem: '' },

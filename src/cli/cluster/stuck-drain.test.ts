@@ -7,7 +7,7 @@ import { whyNothingMoves } from './stuck-drain.ts'
 const spaceOf = (name: string): SpaceInfo =>
   ({ name, copies: [1n, 2n].map((memberId) => ({ memberId, name: `S${memberId}` })) }) as unknown as SpaceInfo
 
-test('whoever drains a server learns that its files wait for room', async () => {
+test('a stalled drain reports that objects wait for disk capacity', async () => {
   const spaces = ['default', FILES_SPACE].map(spaceOf)
   const why = async (isFull: boolean, left: readonly SpaceInfo[]): Promise<string> => {
     const check = async () => ({ servers: [{ memberId: 2n, isFull }] })
@@ -15,7 +15,7 @@ test('whoever drains a server learns that its files wait for room', async () => 
   }
   const files = spaces.slice(1)
   assert.match(await why(true, files), /^Nothing has left S1 for a while: the disk of S2 takes no more files \(free/)
-  // The disk may have some room, but not enough for what is left.
+  // The disk may have free space, but not enough for the remaining objects.
   assert.match(await why(false, files), /files are still being copied, or no other server has room for them\.$/)
   assert.match(await why(false, [spaceOf('orders')]), /see \S*skein doctor\.$/)
 })

@@ -1,4 +1,4 @@
-/** Which passwords `skein user` takes from standard input, and how rights are told. */
+/** Tests passwords piped to `skein user`, and how permissions are printed. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import bcrypt from 'bcryptjs'
@@ -6,7 +6,7 @@ import { startCluster } from '../../../test/support/cluster.testkit.ts'
 import { Skein } from '../../index.ts'
 import { skein } from '../cli.testkit.ts'
 
-test('a missing password makes no user and changes none', async (t) => {
+test('a missing password neither creates nor changes a user', async (t) => {
   const cluster = await startCluster(1)
   const client = Skein.connect({ endpoints: cluster.endpoints })
   t.after(async () => {
@@ -30,7 +30,7 @@ test('a missing password makes no user and changes none', async (t) => {
   assert.equal((await user('add eve', '\uFEFFsecret\r\n'))[0], 0)
   assert.equal((await user('password eve', ''))[0], 1)
   assert.match((await user('add bob', 'x'.repeat(73)))[1], /bcrypt: password length exceeds 72 bytes/)
-  // Earlier versions made such users, who go on.
+  // Users that earlier versions created with such long passwords must keep working.
   const long = 'x'.repeat(80)
   await client.users.add('old', { hash: bcrypt.hashSync(long, 4) })
   await client.users.add('root', 'secret')
@@ -40,7 +40,7 @@ test('a missing password makes no user and changes none', async (t) => {
   assert.notEqual(await client.users.login('old', long), '')
 })
 
-test('a right is told in words, also if it is one to everything', async (t) => {
+test('permissions are described in words, including one for all keys', async (t) => {
   const cluster = await startCluster(1)
   t.after(async () => cluster.close())
   const role = async (...words: readonly string[]): Promise<string> =>

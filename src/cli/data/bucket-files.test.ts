@@ -26,7 +26,7 @@ async function serving(
   return `127.0.0.1:${(server.address() as AddressInfo).port}`
 }
 
-/** Answers with the rest of the content that was asked for, and ends the connection after `most` bytes of it. */
+/** Serves the requested range, and drops the connection after `most` bytes. */
 function part(request: IncomingMessage, response: ServerResponse, most = CONTENT.length): void {
   const from = Number(/^bytes=(\d+)-$/.exec(request.headers.range ?? '')?.[1] ?? 0)
   const rest = CONTENT.subarray(from)
@@ -43,7 +43,7 @@ function folderFor(t: TestContext): string {
 
 const signer = { id: 'key', secret: 'secret' }
 
-test('a file that servers break off comes whole from the next ones, which must have the same one', async (t) => {
+test('an interrupted download resumes on the next server with the same ETag', async (t) => {
   const ranges: unknown[] = []
   const failing = await serving(t, (request, response) => part(request, response, 100_000))
   const other = await serving(t, (request, response) => {
@@ -57,7 +57,7 @@ test('a file that servers break off comes whole from the next ones, which must h
   assert.deepEqual(ranges, [ETAG])
 })
 
-test('what was changed meanwhile, or on its way, replaces no file and leaves nothing behind', async (t) => {
+test('an object that is replaced or corrupted mid-download overwrites nothing and leaves no temporary file', async (t) => {
   const folder = folderFor(t)
   const path = join(folder, 'cat.jpg')
   writeFileSync(path, 'before')

@@ -1,4 +1,4 @@
-/** What `skein bucket check` tells people. */
+/** Tests the output of `skein bucket check`. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { FilesCheck } from '../../client/index.ts'
@@ -12,7 +12,7 @@ const file = { bucket: 'photos', key: 'cat.raw', sizeBytes: 2048, lostBytes: 0 }
 const tell = (check: Partial<FilesCheck>, without: readonly bigint[] = []): string =>
   describeCheck({ ...whole, ...check }, without, nameOf).join('\n')
 
-test('one sentence says whether every file has all its copies', () => {
+test('one sentence says whether every object is fully replicated', () => {
   assert.equal(tell({}), 'Every file has all its copies.')
   const servers = [
     { ...server, isAway: true },
@@ -28,7 +28,7 @@ test('one sentence says whether every file has all its copies', () => {
   )
 })
 
-test('copies that nobody makes are named with the reason and what to do', () => {
+test('replicas that are not being repaired are reported with reason and fix', () => {
   const full = { ...server, memberId: 2n, late: 4, isFull: true }
   assert.equal(
     tell({ servers: [server, full], missing: 2 }),
@@ -37,12 +37,12 @@ test('copies that nobody makes are named with the reason and what to do', () => 
   assert.equal(tell({ servers: [server, { ...full, late: 0 }] }), 'Every file has all its copies.')
 })
 
-test('a name stays text, whatever it contains', () => {
+test('control characters in object keys are escaped', () => {
   const key = 'a\n\u{1b}[2Jb\u{202e}c\u{9b}'
   assert.match(tell({ files: [{ ...file, key }] }), /photos\/a\\n\\u001b\[2Jb\\u202ec\\u009b {2}2 KiB$/)
 })
 
-test('servers that are imagined to be lost take files and names with them', () => {
+test('--without reports the object data and metadata that would be lost', () => {
   assert.equal(tell({}, [1n]), 'Without S1 no file would be lost.')
   assert.equal(
     tell({ files: [file], hasMore: true }, [1n, 2n]),
@@ -55,7 +55,7 @@ test('servers that are imagined to be lost take files and names with them', () =
   )
   assert.match(tell({ nameCopiesLeft: 1 }, [1n, 2n]), /^Without S1 and S2 no file could be read/)
   assert.match(tell({ nameCopiesLeft: 0 }, [1n, 2n, 3n]), /^Without S1, S2 and S3 every file would be lost/)
-  // Nobody knows whether a server comes back that is away.
+  // A server that is down may never return.
   const away = { ...server, memberId: 2n, isAway: true }
   assert.equal(
     tell({ servers: [server, away], nameCopiesLeft: 1 }, [1n]),

@@ -17,7 +17,7 @@ describe('skein lock and skein elect', () => {
     await cluster?.close()
   })
 
-  test('a lock is held until Ctrl-C, and the next in line has it then', async () => {
+  test('a lock is held until Ctrl-C, and then passes to the next waiter', async () => {
     const first = startSkein(['lock', 'a', ...at])
     await first.line(/^a\//)
     const refused = await skein(['lock', 'a', '--wait-ms', '300', ...at])
@@ -33,7 +33,7 @@ describe('skein lock and skein elect', () => {
     assert.equal((await skein(['get', 'a/', '--prefix', '--count-only', ...at])).stdout.trim(), '0')
   })
 
-  test('locks are listed with who holds them and who waits', async () => {
+  test('lock list shows holders and waiters', async () => {
     assert.match((await skein(['lock', 'list', 'listed', ...at])).stdout, /nobody holds a lock/)
     const first = startSkein(['lock', 'listed', ...at])
     await first.line(/^listed\//)
@@ -46,7 +46,7 @@ describe('skein lock and skein elect', () => {
     await Promise.all([first.ended(), second.ended()])
   })
 
-  test('the list of locks tells who shares a lock, and knows clients without a name and candidates', async () => {
+  test('lock list shows shared locks, unnamed clients and election candidates', async () => {
     const connect = (name: string): Client => Skein.connect({ endpoints: cluster.endpoints, name })
     await using ann = connect('ann')
     await using bob = connect('bob')
@@ -108,7 +108,7 @@ describe('skein lock and skein elect', () => {
       assert.equal(typo.code, 1)
       assert.match(typo.stderr, /there is no queue show/)
     }
-    // A queue that was emptied is still one, also if nobody can tell any more.
+    // An emptied queue is still accepted, even if compaction hides that it existed.
     await client.deleteRange({ prefix: 'shown/' })
     assert.equal((await skein(['queue', 'shown', ...at])).code, 0)
     await client.compact((await client.put('a', 'b')).revision)
@@ -117,7 +117,7 @@ describe('skein lock and skein elect', () => {
     assert.match(emptied.stderr, /all jobs of the queue shown are done, or there is no such queue/)
   })
 
-  test('a command runs under the lock, knows its token, and gives its exit code', async () => {
+  test('a command under the lock gets the fencing token, and its exit code is returned', async () => {
     const script = 'process.exit(process.env.SKEIN_LOCK_TOKEN === process.env.ETCD_LOCK_REV ? 7 : 8)'
     assert.equal((await skein(['lock', 'b', ...at, '--', process.execPath, '-e', script])).code, 7)
     for (const [signal, code] of [
@@ -136,7 +136,7 @@ describe('skein lock and skein elect', () => {
     assert.match((await skein(['lock', '', ...at])).stderr, /the name of the lock is empty\n {2}Give it a name/)
   })
 
-  test('who loses the lease is told, and the command under the lock is ended', async () => {
+  test('losing the lease is reported and terminates the command under the lock', async () => {
     const holding = startSkein(['lock', 'c', '--json', ...at])
     await holding.line(/^\{/)
     const running = startSkein([
@@ -156,7 +156,7 @@ describe('skein lock and skein elect', () => {
     assert.equal((await running.ended()).code, 1)
   })
 
-  test('who waits and is stopped holds nothing', async () => {
+  test('a waiter that is interrupted holds nothing', async () => {
     const first = startSkein(['lock', 'e', ...at])
     await first.line(/^e\//)
     const second = startSkein(['lock', 'e', ...at])
@@ -171,7 +171,7 @@ describe('skein lock and skein elect', () => {
     await first.ended()
   })
 
-  test('elections: who leads is heard', async () => {
+  test('elect --listen prints the leader', async () => {
     const ann = startSkein(['elect', 'x', 'ann', ...at])
     await ann.line(/^ann$/)
     const listening = startSkein(['elect', 'x', '--listen', ...at])

@@ -1,4 +1,4 @@
-/** Tests `skein bucket copy` with servers that are silent or refuse. `test/compatibility/s3/s3-parts.test.ts` copies to real servers. */
+/** Tests `skein bucket copy` against servers that hang or reject. `test/s3-parts.test.ts` uses real servers. */
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
@@ -23,7 +23,7 @@ const signer = { id: 'key', secret: 'secret' }
 
 type Stored = { readonly sizeBytes: number; readonly type: string | undefined }
 
-/** Takes every file that `refusal` lets through, and notes it by its path. */
+/** A fake S3 server that records uploads by path, unless `refusal` rejects them. */
 async function bucketFor(
   t: TestContext,
   refusal: (path: string) => number | undefined = () => undefined,
@@ -60,7 +60,7 @@ function folderFor(t: TestContext): string {
   return folder
 }
 
-test('files of different sizes, sent at once, are added up', async (t) => {
+test('sums the sizes of concurrently uploaded files', async (t) => {
   const folder = folderFor(t)
   mkdirSync(join(folder, 'deep', 'er'), { recursive: true })
   const sizes = Array.from({ length: 20 }, (_, number) => number * 1000)
@@ -72,29 +72,25 @@ test('files of different sizes, sent at once, are added up', async (t) => {
   assert.equal(stored.get('/films/deep/er/18000')?.sizeBytes, 18_000)
 })
 
-test(
-  'files and folders whose names are not UTF-8 are named, and the others are copied',
-  { skip: notLinux },
-  async (t) => {
-    const folder = folderFor(t)
-    const latin = (name: string): Buffer => Buffer.concat([Buffer.from(`${folder}/`), Buffer.from(name, 'latin1')])
-    writeFileSync(latin('café.jpg'), 'x')
-    mkdirSync(latin('été'))
-    writeFileSync(latin('été/1.jpg'), 'x')
-    writeFileSync(join(folder, 'über.jpg'), 'xy')
-    const { target, stored } = await bucketFor(t)
-    const { failed, ...copied } = await copyFiles(folder, target)
-    assert.deepEqual(copied, { files: 1, bytes: 2, leftOut: 0 })
-    assert.deepEqual([...stored.keys()], ['/films/über.jpg'])
-    assert.deepEqual(
-      failed.map(({ name }) => name),
-      [String.raw`\xe9t\xe9/1.jpg`, String.raw`caf\xe9.jpg`],
-    )
-    assert.match(failed[0]?.reason ?? '', /not UTF-8/)
-  },
-)
+test('reports names that are not UTF-8, and uploads the other files', { skip: notLinux }, async (t) => {
+  const folder = folderFor(t)
+  const latin = (name: string): Buffer => Buffer.concat([Buffer.from(`${folder}/`), Buffer.from(name, 'latin1')])
+  writeFileSync(latin('café.jpg'), 'x')
+  mkdirSync(latin('été'))
+  writeFileSync(latin('été/1.jpg'), 'x')
+  writeFileSync(join(folder, 'über.jpg'), 'xy')
+  const { target, stored } = await bucketFor(t)
+  const { failed, ...copied } = await copyFiles(folder, target)
+  assert.deepEqual(copied, { files: 1, bytes: 2, leftOut: 0 })
+  assert.deepEqual([...stored.keys()], ['/films/über.jpg'])
+  assert.deepEqual(
+    failed.map(({ name }) => name),
+    [String.raw`\xe9t\xe9/1.jpg`, String.raw`caf\xe9.jpg`],
+  )
+  assert.match(failed[0]?.reason ?? '', /not UTF-8/)
+})
 
-test('a file that vanishes while others are copied is named', async (t) => {
+test('reports a file that is deleted during the copy', async (t) => {
   const folder = folderFor(t)
   for (const name of ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h']) writeFileSync(join(folder, name), name)
   // The last files in the list are sent first.
@@ -109,7 +105,7 @@ test('a file that vanishes while others are copied is named', async (t) => {
   assert.equal(stored.size, 7)
 })
 
-test('a file that a server refuses is named, and a closed bucket ends the copy', async (t) => {
+test('reports a rejected file, and aborts if the bucket denies access', async (t) => {
   const folder = folderFor(t)
   for (const name of ['a', 'b', 'c']) writeFileSync(join(folder, name), name)
   const { target } = await bucketFor(t, (path) => (path.endsWith('b') ? 400 : undefined))
@@ -123,7 +119,7 @@ test('a file that a server refuses is named, and a closed bucket ends the copy',
   await assert.rejects(copyFiles(folder, closed.target), /was not copied: No\./)
 })
 
-test('a file or nothing in the place of the folder is told as what it is', async (t) => {
+test('reports a source that is a file or does not exist', async (t) => {
   const folder = folderFor(t)
   writeFileSync(join(folder, 'a'), 'a')
   const { target } = await bucketFor(t)
@@ -131,7 +127,7 @@ test('a file or nothing in the place of the folder is told as what it is', async
   await assert.rejects(copyFiles(join(folder, 'b'), target), { code: 'not-found' })
 })
 
-test('the end of a name says the type, in capitals too', async (t) => {
+test('the file extension sets the content type, case-insensitively', async (t) => {
   const folder = folderFor(t)
   const types = {
     'cat.JPG': 'image/jpeg',
@@ -150,7 +146,7 @@ test('the end of a name says the type, in capitals too', async (t) => {
   assert.deepEqual(Object.fromEntries(found), types)
 })
 
-test('a file goes to the next server if one takes the connection and never answers', async (t) => {
+test('fails over if a server accepts the connection and never responds', async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'skein-silent-'))
   writeFileSync(join(folder, 'note'), 'hello')
   symlinkSync('note', join(folder, 'link'))

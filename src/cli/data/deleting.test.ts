@@ -6,7 +6,7 @@ import { option, parseOptions } from '../options.ts'
 import { bucket, BUCKET_OPTIONS } from './files.ts'
 import { DEL_OPTIONS, rangeOf } from './kv.ts'
 
-test('del takes neither a misspelt option for the start of a range, nor an empty space for the default', () => {
+test('del rejects a misspelt option as a range start, and an empty --space', () => {
   const range = (...words: string[]): unknown =>
     rangeOf('del', parseOptions('del', words, { ...DEL_OPTIONS, space: option('NAME', '') }))
   assert.throws(() => range('--from_key', 'a'), /has no option --from_key/)
@@ -22,7 +22,7 @@ test('bucket rm, delete and versions reject the options of undelete', () => {
     ['versions', 'photos', '1d'],
   ])
     for (const more of [['--dry-run'], ['--since', '1h'], ['--expired']]) {
-      // A data directory that does not exist names no server, should the command get as far as connecting.
+      // A missing data directory ensures that the command could not reach a server if it tried.
       const parsed = parseOptions('bucket', [...form, ...more, '--data', 'no-such-cluster'], BUCKET_OPTIONS)
       assert.throws(() => bucket(parsed, createOutput(false)), /can only be used with skein bucket undelete/)
     }

@@ -41,7 +41,7 @@ describe('skein lease', () => {
     assert.equal((await said('get', 'a'))[0], 2)
   })
 
-  test('as JSON', async () => {
+  test('prints JSON', async () => {
     const granted = async (seconds: string): Promise<{ id: string; ttlSeconds: number }> =>
       JSON.parse((await said('lease', 'grant', seconds, '--json'))[1]) as { id: string; ttlSeconds: number }
     assert.equal((await granted('1')).ttlSeconds, 2)
@@ -55,7 +55,7 @@ describe('skein lease', () => {
     assert.deepEqual(JSON.parse((await said('lease', 'timetolive', id, '--json'))[1]), { id, ttlSeconds: -1 })
   })
 
-  test('kept alive until Ctrl-C, and told where it is lost', async () => {
+  test('keep-alive runs until Ctrl-C, and reports a lost lease', async () => {
     // The lease must last until two commands have started on a busy machine. A third of its time passes until the loss
     // is noticed.
     await said('lease', 'grant', '15', '--id', '1')
@@ -71,7 +71,7 @@ describe('skein lease', () => {
     assert.match(lost.stderr(), /lease 1 is gone/)
   })
 
-  test('what is refused, and what is no such command', async () => {
+  test('reports rejected operations and unknown subcommands', async () => {
     await said('lease', 'grant', '60', '--id', '7')
     assert.equal((await said('lease', 'grant', '60', '--id', '7'))[0], 1)
     assert.equal((await said('lease', 'revoke', '8'))[0], 1)

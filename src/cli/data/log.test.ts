@@ -10,7 +10,7 @@ describe('skein log', () => {
   before(async () => {
     cluster = await startCluster(3)
     at = ['--endpoints', cluster.endpoints.join(',')]
-    // A new cluster notes times as soon as its servers have found each other.
+    // A new cluster records timestamps once its servers are connected.
     await untilTrue('times are noted', async () => (await skein(['log', ...at])).code === 0)
     await skein(['put', 'before', 'x', ...at])
     await untilTrue('the first change has a time', async () => {
@@ -47,7 +47,7 @@ describe('skein log', () => {
     assert.deepEqual([none.code, none.stdout, none.stderr], [0, '', 'skein: nothing has changed\n'])
   })
 
-  test('refuses times that are none', async () => {
+  test('rejects invalid --since values', async () => {
     for (const since of ['5', 'yesterday', '2026-13-45', '1y', '-1h']) {
       const { code, stderr } = await skein(['log', '--since', since, ...at])
       assert.equal(code, 3, since)

@@ -14,7 +14,7 @@ const refusal = (input: string): string => {
   return assert.fail(`understood: ${input}`)
 }
 
-test('every target and every sign of a compare', () => {
+test('parses every compare target and operator', () => {
   const { compare } = parseTxn(
     ['value("a") = "x"', 'mod("a") > "5"', 'create(a) < 7', 'version("a") != "0"', 'lease("a") = "12"'].join('\n'),
   )
@@ -31,7 +31,7 @@ test('every target and every sign of a compare', () => {
   ])
 })
 
-test('three parts, each of which may be empty; quoted words may hold spaces', () => {
+test('each of the three sections may be empty, and quoted words may contain spaces', () => {
   const all = parseTxn('value("a") = "x y"\n\nput "a b" "c \\"d\\""\nget a b\n\ndel a --prefix\n')
   assert.equal(all.compare.length, 1)
   const [put, get] = all.success
@@ -44,7 +44,7 @@ test('three parts, each of which may be empty; quoted words may hold spaces', ()
   assert.deepEqual(parseTxn('').success, [])
 })
 
-test('what is no transaction is refused with the line', () => {
+test('malformed input is rejected with the offending line', () => {
   assert.match(refusal('balance = 5'), /"balance = 5" is not a condition; one is like value/)
   assert.match(refusal('size("a") = "5"'), /size cannot be compared; value, version, create, mod and lease can/)
   assert.match(refusal('mod("a") = "x"'), /mod is compared with a number, not "x"/)
@@ -80,7 +80,7 @@ test('a lease is compared by the id that skein lease prints', () => {
   )
 })
 
-test('a line that could mean two things is refused', () => {
+test('an ambiguous line is rejected', () => {
   for (const line of [
     "put a 'b",
     'put a "b',

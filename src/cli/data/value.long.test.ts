@@ -47,7 +47,7 @@ test('registers, counters, sets and maps of an available space at the command li
   assert.match(await run('value counter views', 3), /--space/)
 })
 
-test('if calls need a user, an available space is for root and for users whom root lets in', async (t) => {
+test('with authentication, an available space admits root and users with permission', async (t) => {
   const cluster = await startCluster(1, { bcryptCost: 4 })
   t.after(async () => cluster.close())
   const at = ['--endpoints', cluster.endpoints.join(',')]

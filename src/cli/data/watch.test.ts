@@ -30,7 +30,7 @@ describe('skein watch', () => {
     await cluster?.close()
   })
 
-  test('prints what was and what happens, and ends with 0 when asked to', async () => {
+  test('prints past and new events, and exits with 0 when stopped', async () => {
     const { header } = await client.put(utf8('a1'), utf8('one'))
     const running = startSkein(['watch', 'a', '--prefix', '--prev', '--rev', String(header?.revision), ...at])
     await running.line(/^one$/)
@@ -42,11 +42,11 @@ describe('skein watch', () => {
     running.child.kill('SIGINT')
     assert.deepEqual(await running.ended(), { code: 0, signal: null })
     assert.equal(running.stdout(), 'PUT\na1\none\nPUT\na1\none\na1\ntwo\nDELETE\na1\ntwo\na1\n\n')
-    // On a busy machine it may also have said that nobody has answered yet.
+    // On a busy machine stderr may also have the warning that no server has responded yet.
     assert.match(running.stderr(), /^skein: watching from revision \d+; Ctrl-C ends it\n$/m)
   })
 
-  test('ends when nobody reads what it prints, as under `| head`', async () => {
+  test('exits when stdout is closed, as under `| head`', async () => {
     const running = startSkein(['watch', 'a', '--rev', '1', ...at])
     await client.put(utf8('a'), utf8('one'))
     await running.line(/^one$/)
@@ -55,14 +55,14 @@ describe('skein watch', () => {
     assert.equal((await running.ended()).code, 0)
   })
 
-  test('where nobody answers it says so, and waits', async () => {
+  test('warns and waits if no server is reachable', async () => {
     const running = startSkein(['watch', 'a', '--endpoints', `127.0.0.1:${await freeRow(1)}`])
     await untilTrue('it says so', () => /no server has answered yet; the watch begins/.test(running.stderr()))
     running.child.kill('SIGINT')
     assert.equal((await running.ended()).code, 0)
   })
 
-  test('as JSON, one event a line; only deletions', async () => {
+  test('prints one JSON event per line, and --no-put only deletions', async () => {
     const { header } = await client.put(utf8('c'), utf8('1'))
     await client.deleteRange({ key: utf8('c') })
     const running = startSkein(['watch', 'c', '--no-put', '--rev', String(header?.revision), '--json', ...at])
@@ -72,7 +72,7 @@ describe('skein watch', () => {
     assert.equal((await running.ended()).code, 0)
   })
 
-  test('compacted history is an error that says where to go on; a wrong range is refused', async () => {
+  test('a compacted revision fails with where to resume, and an invalid range is rejected', async () => {
     for (const value of ['1', '2', '3']) await client.put(utf8('d'), utf8(value))
     const revision = (await client.get(utf8('d')))?.modRevision ?? 0
     await client.compact(revision)

@@ -10,7 +10,7 @@ const temporary = temporaryDirectory()
 const env = { TMPDIR: temporary.path }
 after(() => temporary.remove())
 
-test('the demo loses three of five servers and nothing else, and leaves nothing behind', async () => {
+test('the default demo kills three of five servers, loses no write and leaves no files', async () => {
   const told = await tell()
   const fact = (name: string): unknown => told.find((step) => name in step)?.[name]
   assert.equal(fact('agreedBy'), 5)
@@ -21,7 +21,7 @@ test('the demo loses three of five servers and nothing else, and leaves nothing 
   assert.equal(fact('keys'), 21)
 })
 
-/** Runs the demo, or another story of it, to its end, and returns what it printed at each step. */
+/** Runs a demo to completion, and returns its JSON output for each step. */
 async function tell(...story: readonly string[]): Promise<readonly Record<string, unknown>[]> {
   const running = startSkein(['demo', ...story, '--json'], { env })
   // Each step of the demo has a limit of its own. Together they may take longer than any other command.
@@ -37,7 +37,7 @@ async function tell(...story: readonly string[]): Promise<readonly Record<string
   return told
 }
 
-test('a cluster grows from three servers to six and loses one, and no write', async () => {
+test('a cluster grows from three to six servers and loses one, without losing a write', async () => {
   const told = await tell('grow')
   const spread = told.find((step) => 'joined' in step)
   assert.deepEqual(spread?.['joined'], ['S4', 'S5', 'S6'])
@@ -53,7 +53,7 @@ test('a cluster grows from three servers to six and loses one, and no write', as
   assert.ok(Number(last?.['acknowledged']) > 0)
 })
 
-test('both sides of a cut network write to an available space, and one side to a strong one', async () => {
+test('during a partition both sides write to an available space, and one side to a strong space', async () => {
   const told = await tell('cap')
   const cut = told.find((step) => 'refused' in step)
   assert.equal(cut?.['refused'], 'no-leader')
@@ -62,7 +62,7 @@ test('both sides of a cut network write to an available space, and one side to a
   assert.deepEqual(healed?.['agreed'], [['lamp', 'pen'], ['ring at S3', 'ring at S1'], 12])
 })
 
-test('one space gets more than any of its servers may have, and loses a server', async () => {
+test('a sharded space exceeds the per-server quota and survives the loss of a server', async () => {
   const told = await tell('wide')
   const made = told.find((step) => 'parts' in step)
   assert.ok(Number(made?.['most']) < Number(made?.['parts']))
@@ -71,7 +71,7 @@ test('one space gets more than any of its servers may have, and loses a server',
   assert.equal(told.find((step) => 'found' in step)?.['found'], filled?.['keys'])
 })
 
-test('two phones change a note in a tunnel, and show both texts afterwards', async () => {
+test('two offline phones edit a note, and show both values after syncing', async () => {
   const told = await tell('train')
   const inside = told.find((step) => 'inTunnel' in step)
   assert.deepEqual(inside?.['inTunnel'], [['Soup at eight'], ['Pizza at nine']])
@@ -80,7 +80,7 @@ test('two phones change a note in a tunnel, and show both texts afterwards', asy
   assert.deepEqual(told.find((step) => 'decided' in step)?.['decided'], [['Soup at nine'], ['Soup at nine']])
 })
 
-test('Ctrl-C in the middle of the demo ends it and leaves nothing behind', async () => {
+test('Ctrl-C stops the demo and leaves no files', async () => {
   const running = startSkein(['demo'], { env, detached: true })
   await running.line(/leads/)
   process.kill(-running.pid, 'SIGINT')
@@ -89,7 +89,7 @@ test('Ctrl-C in the middle of the demo ends it and leaves nothing behind', async
 })
 
 test(
-  'Ctrl-C is the reason also if the servers end before the demo sees the signal',
+  'Ctrl-C is reported as the cause even if the servers exit before the demo sees the signal',
   { skip: !existsSync('/proc/self/stat') && 'this test needs /proc' },
   async () => {
     const running = startSkein(['demo'], { env, detached: true })
@@ -104,13 +104,13 @@ test(
   },
 )
 
-/** Counts the children that have not ended. A stopped parent cannot collect those that have. */
+/** Counts running child processes, excluding zombies, which a stopped parent cannot reap. */
 function runningChildren(parent: number): number {
   const states = readdirSync('/proc').map((name) => /\) (\S) (\d+)/.exec(statOf(name)))
   return states.filter((found) => found?.[2] === String(parent) && found[1] !== 'Z').length
 }
 
-/** Other processes come and go meanwhile. */
+/** Reads a process's /proc stat file. The process may have exited meanwhile. */
 function statOf(name: string): string {
   try {
     return readFileSync(`/proc/${name}/stat`, 'utf8')

@@ -57,7 +57,7 @@ function codesOf(servers: readonly Asked[], more: Partial<Live> = {}): string[] 
 
 const withFigures = (text: string): string[] => codesOf(healthy(), { scrapes: [readScrape(text)] })
 
-test('who is there and follows', () => {
+test('reports servers that are down or do not follow the leader', () => {
   const [one, two, three] = healthy() as [Asked, Asked, Asked]
   assert.deepEqual(codesOf([one, two, three]), [])
   assert.deepEqual(codesOf([one, two, asked(3, undefined)]), ['server-down S3'])
@@ -76,7 +76,7 @@ test('who is there and follows', () => {
   ])
 })
 
-test('where no cluster runs that is said once, with how to start or to name one', () => {
+test('an unreachable cluster is one finding, with how to start or select one', () => {
   const nobody = [1, 2].map((i) => asked(i, undefined))
   const told = (from: Endpoints['from'], directory?: string): string[] =>
     examine(nobody, { commands: commandsFor({ ...NOWHERE, from, directory }, false) }).map(
@@ -96,7 +96,7 @@ test('where no cluster runs that is said once, with how to start or to name one'
   assert.equal(examine([1, 2].map((i) => asked(i, undefined, { process: 'down' }))).length, 2)
 })
 
-test('slow servers are not dead ones, and are not to be restarted', () => {
+test('slow servers are not reported as down, and no restart is advised', () => {
   const late = { isSilent: true, problem: 'no answer within 5 s' }
   const [one, two] = healthy() as [Asked, Asked, Asked]
   assert.deepEqual(codesOf([asked(1, undefined, late), asked(2, undefined, late)]), ['servers-busy'])
@@ -106,7 +106,7 @@ test('slow servers are not dead ones, and are not to be restarted', () => {
   assert.match(`${finding?.what} ${finding?.fix}`, /^S1 did not answer in time\. Do not restart them/)
 })
 
-test('certificates are reported days before they end', () => {
+test('certificates are reported days before they expire', () => {
   const leftS = (days: number): string =>
     `skein_tls_left_seconds{of="certificate"} ${days * 86_400}\nskein_tls_lifetime_seconds{of="certificate"} ${365 * 86_400}\n`
   assert.deepEqual(withFigures(leftS(30)), [])
@@ -114,7 +114,7 @@ test('certificates are reported days before they end', () => {
   assert.deepEqual(withFigures(leftS(-1)), ['certificate-ends S1'])
 })
 
-test('clusters, versions and alarms', () => {
+test('reports mismatched clusters, mixed versions and alarms', () => {
   const [one, two, three] = healthy() as [Asked, Asked, Asked]
   assert.deepEqual(codesOf([one, two, three], { strangers: [asked(9, statusOf(9, { cluster: 8n }))] }), [
     'cluster-mismatch',
@@ -127,7 +127,7 @@ test('clusters, versions and alarms', () => {
   )
 })
 
-test('figures of one server', () => {
+test('reports problems in one server’s metrics', () => {
   assert.deepEqual(withFigures('skein_disk_free_bytes 50\nskein_disk_size_bytes 100\n'), [])
   assert.deepEqual(withFigures('skein_disk_free_bytes 5\nskein_disk_size_bytes 100\n'), ['disk-nearly-full S1'])
   assert.deepEqual(withFigures('skein_log_full 1\nskein_disk_free_bytes 0\nskein_disk_size_bytes 100\n'), [
@@ -157,7 +157,7 @@ test('figures of one server', () => {
   assert.deepEqual(withFigures('skein_link_up{peer="S9",lane="control"} 0\n'), [])
 })
 
-test('what is wrong with several servers alike is one finding for people', () => {
+test('the same problem on several servers is merged into one finding', () => {
   const slow = (count: number): string =>
     `etcd_disk_wal_fsync_duration_seconds_bucket{le="0.1"} 0\netcd_disk_wal_fsync_duration_seconds_bucket{le="+Inf"} ${count}`
   const scrapes = [500, 600, 700].map((count, i) => readScrape(`${slow(count)}\nskein_log_full ${i === 1 ? 1 : 0}\n`))
@@ -189,7 +189,7 @@ test('every finding has evidence and one fix', () => {
   }
 })
 
-test('a scrape: labels with anything in them, sums over other labels', () => {
+test('the metrics parser handles escaped labels, and sums histograms over labels', () => {
   const text =
     '# HELP x y\nx{a="q\\"}\\\\,\\n"} 1\nh_bucket{m="a",le="1"} 1\nh_bucket{m="a",le="+Inf"} 2\nh_bucket{m="b",le="1"} 8\nh_bucket{m="b",le="+Inf"} 8\ngarbage\n'
   const samples = readScrape(text)

@@ -25,7 +25,7 @@ const STOP = [
 const codesOf = (lines: readonly string[]): string[] =>
   examineLog(readLog('server.log', `${lines.join('\n')}\n`)).map(({ code, severity }) => `${severity} ${code}`)
 
-test('a quiet life is no finding, nor are torn lines and words that are no log', () => {
+test('normal starts and stops, torn lines and foreign text give no finding', () => {
   assert.deepEqual(codesOf(START), [])
   assert.deepEqual(codesOf([...START, ...STOP, ...START]), [])
   assert.deepEqual(
@@ -35,12 +35,12 @@ test('a quiet life is no finding, nor are torn lines and words that are no log',
   assert.equal(readLog('x', '').server, 'x')
 })
 
-test('a log full of one thing is read to its end', () => {
+test('handles a log with very many lines of one event', () => {
   const late = line('01:10:00.000', 'warn', 'loop-delayed', { delayMs: 300 })
   assert.deepEqual(codesOf([...START, ...Array.from({ length: 200_000 }, () => late)]), ['warning slow-loop'])
 })
 
-test('a server that did not start says why, until it starts', () => {
+test('a failed start is reported with its reason until the server starts', () => {
   const refused = line('01:10:00.000', 'error', 'not-started', {
     code: 'address-in-use',
     message: 'cannot listen on 127.0.0.1:7701: another process listens there',
@@ -52,7 +52,7 @@ test('a server that did not start says why, until it starts', () => {
   assert.match(finding?.fix ?? '', /another port/)
 })
 
-test('a lost disk, another key, another cluster: told until the peer is connected', () => {
+test('a lost disk, wrong key or wrong cluster is reported until the peer connects', () => {
   const refusal = (code: string, peer?: string): string =>
     line('01:20:00.000', 'error', 'peer-refused', { peer, code, message: `the peer ${peer} … ${code}` })
   assert.deepEqual(codesOf([...START, refusal('wrong-instance', 'S2')]), ['error lost-disk'])
@@ -65,7 +65,7 @@ test('a lost disk, another key, another cluster: told until the peer is connecte
   assert.deepEqual(codesOf([...START, refusal('version-mismatch', 'S3'), up]), ['error version-mismatch'])
 })
 
-test('a server that connects without a name is told until any peer is connected, and what was slow for an hour', () => {
+test('a nameless rejection is reported until any peer connects, and slowness for an hour', () => {
   const unnamed = line('01:20:00.000', 'error', 'peer-refused', { code: 'authentication-failed', message: 'no key' })
   const up = line('01:21:00.000', 'info', 'peer-up', { peer: 'S2', lane: 'control', protocol: 1 })
   assert.deepEqual(codesOf([...START, unnamed]), ['error authentication-failed'])
@@ -76,7 +76,7 @@ test('a server that connects without a name is told until any peer is connected,
   assert.deepEqual([at('02:30:00'), at('02:50:00')], [1, 0])
 })
 
-test('the metrics of a server that runs say better what is over', () => {
+test('a running server’s metrics supersede findings from its log', () => {
   const finding = (code: string): Finding => ({ code, severity: 'error', peer: 'S2', what: '', evidence: [], fix: '' })
   const isOver = (code: string, metrics: string): boolean => isTold(finding(code), readScrape(metrics))
   assert.deepEqual([isOver('disk-full', ''), isOver('failed', ''), isOver('lost-disk', '')], [true, false, false])
@@ -85,7 +85,7 @@ test('the metrics of a server that runs say better what is over', () => {
   assert.deepEqual([isOver('lost-disk', link(1)), isOver('lost-disk', link(0))], [true, false])
 })
 
-test('a disk that is full, that was, and that is slow', () => {
+test('reports a full or slow disk, but not one that has recovered', () => {
   const full = line('01:30:00.000', 'error', 'disk-full')
   assert.deepEqual(codesOf([...START, full]), ['error disk-full'])
   assert.deepEqual(codesOf([...START, full, line('01:31:00.000', 'info', 'disk-has-space')]), [])
@@ -96,7 +96,7 @@ test('a disk that is full, that was, and that is slow', () => {
   assert.deepEqual(finding?.evidence, ['2026-11-25 01:32:00  slow-sync 1.2 s', '3 in all, the longest 9.2 s'])
 })
 
-test('clocks that jump and loops that are held up', () => {
+test('reports clock jumps and event loop delays', () => {
   const late = line('01:40:00.000', 'warn', 'loop-delayed', { delayMs: 800 })
   assert.deepEqual(codesOf([...START, late, late]), [])
   assert.deepEqual(codesOf([...START, late, late, late]), ['warning slow-loop'])
@@ -105,7 +105,7 @@ test('clocks that jump and loops that are held up', () => {
   ])
 })
 
-test('a server that ended itself, and one that was ended', () => {
+test('reports crashes and kills', () => {
   const failed = line('01:50:00.000', 'error', 'failed', { invariant: 'log-sync-failed', message: 'EIO' })
   assert.deepEqual(codesOf([...START, failed]), ['error failed'])
   assert.deepEqual(codesOf([...START, failed, ...START]), ['warning failed'])
@@ -118,7 +118,7 @@ test('a server that ended itself, and one that was ended', () => {
   assert.deepEqual(codesOf([...START, ...START, ...START, ...START]), ['warning killed'])
 })
 
-test('elections in a row, and snapshots in vain', () => {
+test('reports frequent elections and failed snapshot transfers', () => {
   const election = (term: number): string =>
     line('01:55:00.000', 'info', 'raft-change', { role: 'follower', leader: 'S2', term })
   const many = Array.from({ length: 12 }, (_, i) => election(i + 3))

@@ -23,19 +23,19 @@ async function doctor(args: readonly string[]): Promise<Told> {
 
 const codes = ({ findings }: Told): string[] => findings.map(({ code, server }) => `${code} ${server ?? ''}`.trim())
 /**
- * Matches findings that a small and busy machine may cause, so that the tests ignore them. A cluster whose first
- * servers have not heard of each other when it begins has to be told that it may use everything.
+ * Findings that the tests ignore: a small, busy machine may cause them, and a new cluster whose servers connect late
+ * may start below its highest feature level.
  */
 const OFTEN_TRUE = /^(?:upgrade-unfinished|few-files|slow-disk|slow-loop|leader-changes|disk-nearly-full)\b/
 const telling = (told: Told): string[] => codes(told).filter((code) => !OFTEN_TRUE.test(code))
 
 describe('skein doctor', () => {
-  test('a cluster: well, paused, without a majority, with a lost disk', async () => {
+  test('diagnoses a cluster that is healthy, paused, without a quorum, or has a lost disk', async () => {
     const directory = temporaryDirectory()
     const data = join(directory.path, 'data')
     const cluster = await startCluster(['--servers', '3', '--port', String(await freeRow(3)), '--data', data])
     try {
-      // The doctor looks at one moment, at which a server may stand still or be elected.
+      // Retries, because a single run may hit a stalled server or an election.
       const finds = async (expected: readonly string[]): Promise<Told> => {
         let told: Told | undefined
         await untilTrue(`it finds ${expected.join()}`, async () => {
@@ -77,7 +77,7 @@ describe('skein doctor', () => {
     }
   })
 
-  test('servers with other keys refuse each other; another cluster among the endpoints', async () => {
+  test('reports mismatched cluster keys, and another cluster among the endpoints', async () => {
     const directory = temporaryDirectory()
     const first = await freeRow(3)
     const address = (i: number): string => `127.0.0.1:${first + i}`
@@ -120,7 +120,7 @@ describe('skein doctor', () => {
     }
   })
 
-  test('a server with another key is the one finding, also from outside, and is none once it has the right one', async () => {
+  test('a wrong cluster key is a single finding, also remotely, and clears once it is fixed', async () => {
     const directory = temporaryDirectory()
     const first = await freeRow(3)
     const address = (i: number): string => `127.0.0.1:${first + i}`
@@ -160,7 +160,7 @@ describe('skein doctor', () => {
     }
   })
 
-  test('a port that is taken, from the log that is left', async () => {
+  test('finds a port conflict in a stopped server’s log', async () => {
     const directory = temporaryDirectory()
     const port = await freeRow(1)
     const other = createServer()
@@ -190,7 +190,7 @@ describe('skein doctor', () => {
     }
   })
 
-  test('nobody there, nothing there, and no directory', async () => {
+  test('handles no reachable server, an empty directory and a missing directory', async () => {
     const directory = temporaryDirectory()
     const first = await freeRow(3)
     const endpoints = [0, 1, 2].map((i) => `127.0.0.1:${first + i}`).join(',')

@@ -1,6 +1,6 @@
 /**
- * `skein follow finish` ends at each of its steps, and so do its guard and the servers of both sides. Afterwards either
- * the etcd takes writes, or the cluster has everything and answers clients: never both, and never neither.
+ * Crashes `skein follow finish`, its watchdog and both sides' servers at every step. Afterwards exactly one side must
+ * accept writes: the etcd, or the cluster with all data.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -22,7 +22,7 @@ const CASES: Readonly<Record<string, readonly Victim[]>> = {
 for (const [name, victims] of Object.entries(CASES))
   test(`at each step ${name}`, async (t) => {
     const told: string[] = []
-    // A cluster that has opened follows no more, so the next step needs new ones.
+    // An open cluster no longer follows, so the next step needs a fresh pair.
     while (told.at(-1) !== 'undisturbed: open') {
       const simulation = createSimulation({ seed: 1, yieldMacrotask })
       await simulation.runAsync(async () => {

@@ -1,6 +1,6 @@
 /**
- * A cluster follows another one that answers as an etcd, while clients write there and servers crash, and takes its
- * place. `follow.long.test.ts` does the same with Debian's etcd.
+ * A cluster follows a simulated etcd under writes and crashes, and then replaces it. `follow.long.test.ts` uses
+ * Debian's etcd.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -27,7 +27,7 @@ for (let seed = SEED; seed < SEED + SEEDS; seed++)
       const { skein } = sides
       const etcd = pair.connect('client', pair.old.endpoints)
 
-      // Longer than the lease lasts: nobody but the etcd may end it.
+      // Longer than the lease's TTL: only the etcd may expire it.
       await simulation.sleep(30_000)
       assert.equal(await codeOf(skein.put('mine', 'x', { timeoutMs: 1_000 })), 'following')
       assert.equal(await codeOf(skein.get('key/1', { timeoutMs: 1_000 })), 'following')
@@ -53,7 +53,7 @@ for (let seed = SEED; seed < SEED + SEEDS; seed++)
         }
       }
       await beginToFollow(sides)
-      // The first follower is stopped in the middle, and another one goes on.
+      // The first follower is stopped midway, and a second one resumes.
       let looks = 0
       await Promise.all([crash(), follow(sides, () => ++looks > 10)])
       load.abort()
@@ -80,7 +80,7 @@ for (let seed = SEED; seed < SEED + SEEDS; seed++)
         'clients may have written',
       )
       assert.equal((await skein.put('mine', 'x')).revision, compared.revision + 1)
-      // Its owner is gone, so the lease ends here like any other.
+      // The lease's owner is gone, so it expires normally in the new cluster.
       await simulation.sleep(30_000)
       assert.equal(await skein.get('with-lease'), undefined)
       for (const client of [etcd, sides.etcd, skein]) client.close()

@@ -53,7 +53,7 @@ async function end(running: ReturnType<typeof startSkein>, signal: NodeJS.Signal
   await running.ended()
 }
 
-test('skein follow takes the place of an etcd', { skip }, async (t) => {
+test('skein follow migrates from a live etcd', { skip }, async (t) => {
   const etcd = await startEtcd(1)
   t.after(() => etcd.close())
   const [old] = etcd.endpoints as readonly [string]
@@ -66,7 +66,7 @@ test('skein follow takes the place of an etcd', { skip }, async (t) => {
   const to = ['--endpoints', own]
   assert.match((await skein(['put', 'a', 'b', ...to])).stderr, /follows an etcd, and answers no clients yet/)
 
-  // Programs that know the old address alone.
+  // Starts a client that knows only the etcd's address.
   const begin = (...words: readonly string[]): ChildProcess => {
     const env = { ...process.env, ETCDCTL_API: '3' }
     const child = spawn('etcdctl', [`--endpoints=${old}`, ...words], { env, stdio: ['ignore', 'pipe', 'ignore'] })
@@ -120,7 +120,7 @@ test('skein follow takes the place of an etcd', { skip }, async (t) => {
   await end(server)
 })
 
-test('skein follow finish gives an etcd its writes back if the users differ', { skip }, async (t) => {
+test('skein follow finish re-enables the etcd’s writes if the users differ', { skip }, async (t) => {
   const data = ['--data-dir', join(temporary.path, 'etcd')]
   let etcd = await startEtcd(1, data)
   t.after(() => etcd.close())

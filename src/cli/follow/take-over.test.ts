@@ -1,4 +1,4 @@
-/** What happens at an etcd while it is followed, and whether the cluster may take its place afterwards. */
+/** Tests which changes to a followed etcd still allow the cutover. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Client } from '../../client/index.ts'
@@ -64,7 +64,7 @@ test('a cluster takes over from an etcd that is compacted at its newest revision
   assert.deepEqual(await takeOverAfter(both, async () => undefined), OPEN)
 })
 
-test('the follower fails, and does not wait for ever, if the etcd skips a deletion that it has compacted', async () => {
+test('the follower fails instead of hanging if the etcd skips a compacted deletion', async () => {
   for (const writesAgain of [false, true]) {
     const simulation = createSimulation({ seed: 1, yieldMacrotask })
     await simulation.runAsync(async () => {

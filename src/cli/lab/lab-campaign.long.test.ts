@@ -31,7 +31,7 @@ function recording(out: string[], told: string[]): (json: boolean) => Output {
   })
 }
 
-test('a campaign runs its seeds in threads, and ends in one line for machines', async () => {
+test('a campaign runs its seeds in threads, and prints a one-line JSON summary', async () => {
   const out: string[] = []
   const told: string[] = []
   const results = join(directory, 'results')
@@ -50,7 +50,7 @@ test('a campaign runs its seeds in threads, and ends in one line for machines', 
     { runs: 1, failures: [], traceHash: here.traceHash, events: here.events, verified: 1 },
   )
   assert.ok((summary['simulatedSeconds'] as number) > 10 && (summary['wallSeconds'] as number) > 0)
-  // The run was kept as a file, although nothing is wrong with it.
+  // The run was saved as a reproducer although it passed.
   const said: string[] = []
   const kept = join(directory, `kv-${SEED}.json`)
   assert.equal(await runCommandLine(['lab', 'replay', kept], recording(said, told)), 0)
@@ -60,7 +60,7 @@ test('a campaign runs its seeds in threads, and ends in one line for machines', 
   assert.equal(await runCommandLine(['lab', 'merge', results, '--json'], recording(merged, told)), 0)
   const again = JSON.parse(merged[0] ?? '') as Record<string, unknown>
   assert.deepEqual({ ...again, wallSeconds: 0 }, { ...summary, wallSeconds: 0 })
-  // If the same command is given again, it has nothing left to do.
+  // Rerunning the command finds nothing left to do.
   const rest: string[] = []
   assert.equal(await runCommandLine(args, recording(rest, told)), 0, told.join('\n'))
   assert.match(told.at(-1) ?? '', /^1 runs are already in .*, and are not repeated/)
@@ -74,7 +74,7 @@ test('a campaign runs its seeds in threads, and ends in one line for machines', 
   assert.equal(readFileSync(results, 'utf8').split('\n').length, 2)
 })
 
-test('the files of several machines make one campaign; half a line at the end is a machine that went down', async () => {
+test('result files of several machines merge into one campaign, ignoring a torn last line', async () => {
   const run = { id: 0, verify: false, faults: { crash: 2 }, answered: 5, elections: 1, events: 10, simulatedMs: 1_000 }
   const outcome = { ...run, wallMs: 500, probes: [], problems: [], scenario: 'kv' }
   const [first, second] = ['first', 'second'].map((name) => join(directory, name)) as [string, string]
@@ -99,7 +99,7 @@ test('the files of several machines make one campaign; half a line at the end is
   )
   appendFileSync(second, '\n')
   assert.throws(() => readResults([second]), /second: line 6 has only a part of a run/)
-  // A machine went down in the middle of a line. It came back, and went on in the same line.
+  // A machine crashed mid-line, and appended the next result to the same line.
   const third = join(directory, 'third')
   appendFileSync(third, '{"skein-run":1,"seed":')
   appendResults(third, 'b')({ ...outcome, seed: 7, traceHash: 'g' })
@@ -111,7 +111,7 @@ test('the files of several machines make one campaign; half a line at the end is
   assert.equal(await runCommandLine(['lab', 'merge', join(directory, 'none')], recording([], told)), 3)
 })
 
-test('failures that are merged are of the build that ran, and a campaign is of one build', async () => {
+test('merged failures keep their build id, and mixed builds are rejected', async () => {
   const files = ['old', 'new'].map((name) => join(directory, `${name}.jsonl`)) as [string, string]
   for (const file of files) appendResults(file, `1-${file}`)({ scenario: 'kv', seed: 5, problems: ['thread: it died'] })
   const out: string[] = []
@@ -126,7 +126,7 @@ test('failures that are merged are of the build that ran, and a campaign is of o
   assert.deepEqual(resultsSoFar('/dev/null', 'mine'), [])
 })
 
-test('a seed that never ends is ended, and the others are run', async () => {
+test('a seed that hangs is terminated, and the others still run', async () => {
   const failures: FailedSeed[] = []
   const { done } = startCampaign({
     scenarios: ['kv'],
@@ -148,7 +148,7 @@ test('a seed that never ends is ended, and the others are run', async () => {
   )
 })
 
-test('a thread that dies fails its seed only, and every seed that was asked for is run', async () => {
+test('a crashed thread fails only its seed, and all requested seeds run', async () => {
   const failures: FailedSeed[] = []
   const { done } = startCampaign({
     scenarios: ['none', 'nothing'],
@@ -190,7 +190,7 @@ test('if time bounds a campaign, each scenario gets the same number of seeds', a
     verifyAll: false,
     before: [],
     onOutcome() {},
-    // Nobody knows these scenarios, so each run ends its thread, and then ten seconds are over.
+    // These scenarios do not exist, so each run crashes its thread. Each then advances the clock by ten seconds.
     onFailure({ scenario }) {
       seeds[scenario] = (seeds[scenario] ?? 0) + 1
       nowMs += 10_000
@@ -200,7 +200,7 @@ test('if time bounds a campaign, each scenario gets the same number of seeds', a
   assert.deepEqual(seeds, { one: 3, two: 3, three: 3 })
 })
 
-test('files that cannot be written are told of before anything runs, and are no failed seed', async () => {
+test('unwritable output files are reported before the campaign starts, not as a failed seed', async () => {
   const taken = join(directory, 'taken')
   appendFileSync(taken, '')
   for (const option of ['--out', '--results']) {
@@ -212,10 +212,10 @@ test('files that cannot be written are told of before anything runs, and are no 
   }
 })
 
-/** On this device there is never any space. Not every system has it. */
+/** Writes to /dev/full always fail with ENOSPC. Not every system has it. */
 const skip = existsSync('/dev/full') ? false : 'there is no /dev/full'
 
-test('a disk that fills up ends the campaign: what was found is told, and how to go on', { skip }, async () => {
+test('a full disk stops the campaign, with the results so far and how to resume', { skip }, async () => {
   const [out, told]: [string[], string[]] = [[], []]
   const args = ['lab', 'run', '--scenario', 'kv', '--seed', String(SEED), '--seeds', '3', '--workers', '1']
   assert.equal(await runCommandLine([...args, '--results', '/dev/full', '--json'], recording(out, told)), 3)
@@ -226,7 +226,7 @@ test('a disk that fills up ends the campaign: what was found is told, and how to
   )
 })
 
-test('a failure that cannot be kept is told by its seed, and why', () => {
+test('a failure whose reproducer cannot be saved is reported with its seed and the reason', () => {
   const told: string[] = []
   const keep = createKeeper({ progress: (line) => void told.push(line) }, '/dev/null/failures')
   const failed = { scenario: 'kv', seed: 7, problems: ['equal: not'] }
@@ -235,7 +235,7 @@ test('a failure that cannot be kept is told by its seed, and why', () => {
   assert.match(told[0] ?? '', /failures.*cannot be written/)
 })
 
-test('a run that differs from itself is located', async () => {
+test('a nondeterministic run is reported with the point of divergence', async () => {
   let runs = 0
   const given: Case = { seed: 1, plan: [], workload: { servers: 1, clients: 1, durationMs: 1 } }
   const drifting: Scenario = {
@@ -265,7 +265,7 @@ test('a run that differs from itself is located', async () => {
   assert.match((await runScenario(silent, given, {})).problems[0] ?? '', /proves nothing/)
 })
 
-test('options of a campaign that are not understood', async () => {
+test('invalid campaign options are rejected', async () => {
   for (const args of [
     ['--scenario', 'chaos'],
     ['--seeds', '0'],
@@ -279,7 +279,7 @@ test('options of a campaign that are not understood', async () => {
   }
 })
 
-test('a campaign that is interrupted says so, and is no success', async () => {
+test('an interrupted campaign says so and exits with a non-zero code', async () => {
   const out: string[] = []
   const args = ['lab', 'run', '--scenario', 'kv', '--seed', String(SEED), '--seeds', '500', '--workers', '1']
   const ended = runCommandLine(args, recording(out, []))

@@ -6,7 +6,7 @@ import { test } from 'node:test'
 import type { CampaignPicture } from '../../lab/index.ts'
 import { createDrawer } from './lab-drawer.ts'
 
-test('the page of a campaign has a failure of each check, however many there are of others', (t) => {
+test('the campaign report shows a failure of each invariant, however many others there are', (t) => {
   const directory = mkdtempSync(join(tmpdir(), 'skein-drawer-'))
   t.after(() => rmSync(directory, { recursive: true }))
   const ran = { id: 0, verify: false, faults: {}, traceHash: 'a', probes: [], scenario: 'kv' }

@@ -34,7 +34,7 @@ function file(name: string, content: string): string {
   return path
 }
 
-/** In this case nobody asks for the lock, and a run that answers nobody fails. */
+/** A case in which no client uses the lock, which fails because a run must answer some request. */
 const GIVEN: Case = {
   seed: 3,
   workload: { servers: 1, clients: 0, durationMs: 500 },
@@ -48,7 +48,7 @@ async function record(): Promise<Reproducer> {
   return { build: buildOf(), scenario: 'lock', given: GIVEN, problem: problems[0] ?? '', traceHash }
 }
 
-test('a recorded run fails again, to the byte, and exits with 1', async () => {
+test('a recorded run fails again with an identical trace, and exits with 1', async () => {
   const run = await record()
   const path = file('fails.json', formatReproducer(run))
   const { code, out } = await lab('replay', path)
@@ -58,7 +58,7 @@ test('a recorded run fails again, to the byte, and exits with 1', async () => {
   assert.deepEqual([json['failed'], json['sameCheck'], json['sameTrace']], [true, true, true])
 })
 
-test('a run of another build is refused, naming both, or run all the same; one that no longer fails exits with 0', async () => {
+test('another build’s run needs --anyway, and exits with 0 if it no longer fails', async () => {
   const run = await record()
   const given: Case = { ...GIVEN, workload: { ...GIVEN.workload, clients: 1 } }
   const path = file('other.json', formatReproducer({ ...run, given, build: '0.0.9-abc' }))
@@ -73,7 +73,7 @@ test('a run of another build is refused, naming both, or run all the same; one t
   )
 })
 
-test('a file that was edited has another trace, as it must; one of a run that passed says so', async () => {
+test('replay explains the changed trace of an edited file, and recognises a run that passed', async () => {
   const text = formatReproducer(await record())
   const edit = (given: string): string => given.replace(/"plan": [^]*$/, '"plan": []}')
   const edited = await lab('replay', file('edited.json', edit(text)))
@@ -95,7 +95,7 @@ test('a file that was edited has another trace, as it must; one of a run that pa
   assert.match(out, /^nothing to shrink: the run was recorded as passing/)
 })
 
-test('what a recorded run says steers no terminal, and begins no line', async () => {
+test('text in a reproducer cannot inject escape sequences or lines', async () => {
   const run = await record()
   const given: Case = { ...GIVEN, workload: { ...GIVEN.workload, clients: 1 } }
   const said = { problem: 'x\u001B]0;owned\u0007: y', traceHash: '\u001B[31mfake\u009B0m\nall is well' }
@@ -108,7 +108,7 @@ test('what a recorded run says steers no terminal, and begins no line', async ()
   assert.doesNotMatch(out + refused.told, /(?!\n)\p{Cc}/u)
 })
 
-test('a recorded run is made smaller while it fails by the same check', async () => {
+test('shrink minimises a run while it violates the same invariant', async () => {
   const path = file('large.json', formatReproducer(await record()))
   const { code, out } = await lab('shrink', path)
   assert.equal(code, 0)
@@ -132,7 +132,7 @@ test('a recorded run is made smaller while it fails by the same check', async ()
   assert.deepEqual([other.code, other.out], [1, 'nothing to shrink: the run does not fail by linearizable'])
 })
 
-test('a recorded run becomes a page, beside it or where it is wanted', async () => {
+test('show writes an HTML page next to the reproducer, or to --out', async () => {
   const path = file('shown.json', formatReproducer(await record()))
   // Progress is not compared, because a busy machine also says that the run is still going on.
   const shown = await lab('show', path)
@@ -145,7 +145,7 @@ test('a recorded run becomes a page, beside it or where it is wanted', async () 
   assert.match(nowhere.told, /cannot be written/)
 })
 
-test('what the clients of a recorded run saw is a history for any checker', async () => {
+test('convert exports a recorded run’s client history for other checkers', async () => {
   const given: Case = { seed: 6, workload: { servers: 1, clients: 1, durationMs: 2_000 }, plan: [] }
   const run = { build: buildOf(), scenario: 'kv', given, problem: 'linearizable: not', traceHash: undefined }
   const history = join(directory, 'history.jsonl')
@@ -164,7 +164,7 @@ function endless(): Reproducer {
   return { build: buildOf(), scenario: 'kv', given: { seed: 1, workload, plan: [] }, problem, traceHash: undefined }
 }
 
-test('a recorded run that never ends is ended, by each command that runs it', async () => {
+test('every command terminates a recorded run that hangs', async () => {
   const path = file('endless.json', formatReproducer(endless()))
   const replayed = await lab('replay', path, '--seconds', '1')
   assert.equal(replayed.code, 1)
@@ -181,7 +181,7 @@ test('a recorded run that never ends is ended, by each command that runs it', as
   }
 })
 
-test('Ctrl-C ends a search, and the smallest run so far is kept', async () => {
+test('Ctrl-C stops shrinking and keeps the smallest run so far', async () => {
   const path = file('stopped.json', formatReproducer(endless()))
   const shrinking = lab('shrink', path, '--json')
   while (process.listenerCount('SIGINT') === 0) await new Promise((resolve) => setTimeout(resolve, 1))
@@ -191,7 +191,7 @@ test('Ctrl-C ends a search, and the smallest run so far is kept', async () => {
   assert.equal(code, 1)
 })
 
-test('a file that is no recorded run is refused with 3, and what is wrong with it', async () => {
+test('an invalid reproducer exits with 3 and the reason', async () => {
   const text = formatReproducer(await record())
   const cases: readonly [string, RegExp][] = [
     [join(directory, 'none.json'), /there is no file/],
@@ -228,7 +228,7 @@ test('a file that is no recorded run is refused with 3, and what is wrong with i
   }
 })
 
-test('a build is named by the code that runs in a simulation, wherever it lies', () => {
+test('the build id depends only on the simulated code, not on its location', () => {
   const source = fileURLToPath(new URL('../..', import.meta.url))
   const copy = join(directory, 'copy')
   // The copy has no tests, like a package that is installed.

@@ -1,4 +1,4 @@
-/** Tests what ends a run that takes long, with a thread that only waits. */
+/** Tests the run timeout with a fake worker that only waits. */
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -8,7 +8,7 @@ import { openLabThread } from './lab-thread.ts'
 
 const JOB = { id: 0, scenario: 'kv', seed: 1, verify: false }
 
-test('a run hangs only by the time in which it could have had a processor', async (t) => {
+test('the hang timeout excludes time spent starved of CPU', async (t) => {
   const directory = mkdtempSync(join(tmpdir(), 'skein-thread-'))
   t.after(() => rmSync(directory, { recursive: true }))
   const schedule = join(directory, 'schedstat')
@@ -24,7 +24,7 @@ test('a run hangs only by the time in which it could have had a processor', asyn
   t.after(() => thread.close())
   assert.deepEqual(await thread.run(JOB, 60_000), { problems: [] })
   const second = thread.run(JOB, 100)
-  // Meanwhile it gets no processor for an hour.
+  // Simulate an hour of CPU starvation.
   writeFileSync(schedule, '5000000 3600000000000 2\n')
   assert.deepEqual(await second, { problems: [] })
   assert.deepEqual(await thread.run(JOB, 100), { problems: ['hangs: it runs for more than 100 ms'] })

@@ -40,7 +40,7 @@ INFO  jepsen.util - 1\t:ok\t:read\t1
 const good = file('good.log', OK)
 const bad = file('bad.log', OK.replace(':ok\t:read\t1', ':ok\t:read\tnil'))
 
-test('the exit code is the verdict, and the words name lines', async () => {
+test('the exit code is the verdict, and the explanation cites line numbers', async () => {
   const yes = await run('lab', 'check', good)
   assert.deepEqual([yes.code, yes.told], [0, ''])
   assert.match(yes.out, /^linearizable {2}.*good\.log: 2 operations, \d+ ms$/)
@@ -62,7 +62,7 @@ test('the exit code is the verdict, and the words name lines', async () => {
   assert.deepEqual([said['verdict'], said['operations'], said['format']], ['unknown', 22, 'edn'])
 })
 
-test('of transactions the weakest level that is broken is named', async () => {
+test('for transactions, the weakest violated isolation level is named', async () => {
   const lines = ['[["w","x",1]]', '[["w","x",2]]', '[["r","x",1]]'].flatMap((value, process) => [
     `{"process":${process},"type":"invoke","f":"txn","value":${value}}`,
     `{"process":${process},"type":"ok","f":"txn","value":${value}}`,
@@ -74,7 +74,7 @@ test('of transactions the weakest level that is broken is named', async () => {
   assert.match(found.out, /^not read-uncommitted {2}[^]*cyclic-versions \(rules out read-uncommitted\): [^]*x/)
 })
 
-test('of a thousand anomalies a few are shown, and all are told to a program', async () => {
+test('text output shows a few anomalies, and --json all', async () => {
   const lines = Array.from({ length: 40 }, (_, process) =>
     ['invoke', 'ok'].map((type) => JSON.stringify({ process, type, f: 'txn', value: [['r', process, 1]] })),
   )
@@ -85,13 +85,13 @@ test('of a thousand anomalies a few are shown, and all are told to a program', a
   assert.equal((JSON.parse(told.out) as { anomalies: unknown[] }).anomalies.length, 40)
 })
 
-test('what a register holds at the beginning is said, not guessed', async () => {
+test('a register’s initial value comes from --initial and is not guessed', async () => {
   const zero = file('zero.edn', '[{:process 0 :type :invoke :f :read}\n {:process 0 :type :ok :f :read :value 5}]')
   assert.equal((await run('lab', 'check', zero)).code, 1)
   assert.equal((await run('lab', 'check', zero, '--initial', '5')).code, 0)
 })
 
-test('a file or an option that is not understood ends with 3, and says what to do', async () => {
+test('an invalid file or option exits with 3 and a hint', async () => {
   const table = await run('lab', 'mutants', '--table', join(directory, 'none'))
   assert.match(`${table.code} ${table.told}`, /^3 .*there is no file/)
   const cut = file('cut.edn', '[{:process 0 :type :invoke')
@@ -136,7 +136,7 @@ test('a file or an option that is not understood ends with 3, and says what to d
   assert.equal((await run('lab', 'chek', good)).code, 3)
 })
 
-test('a history is read as programs save it: packed, and in the encodings of Windows', async () => {
+test('reads gzipped histories and Windows encodings', async () => {
   const utf16 = Buffer.from(`\uFEFF${OK}`, 'utf16le')
   const files: readonly (readonly [string, Uint8Array])[] = [
     ['packed.log.gz', gzipSync(OK)],
@@ -157,7 +157,7 @@ test('a history is read as programs save it: packed, and in the encodings of Win
 /** This text moves the cursor, names the window, and sets a colour by the short form of a control sequence. */
 const STEERING = '\u001B[2J\u001B]0;owned\u0007\u009B31m\u007F\nlinearizable'
 
-test('what a file says steers no terminal: its control characters are shown', async () => {
+test('control characters from a file are escaped', async () => {
   const event = (type: string, f: string): string => JSON.stringify({ process: STEERING, type, f, value: 2 })
   const wrong = file('steering.jsonl', [event('invoke', 'read'), event('ok', 'read')].join('\n'))
   const results = file('steering-results.jsonl', '')
@@ -177,7 +177,7 @@ test('what a file says steers no terminal: its control characters are shown', as
   assert.doesNotMatch((await run('lab', 'check', wrong)).out, /^linearizable/m)
 })
 
-test('colours of our own reach a terminal, and those of a file do not', () => {
+test('the CLI’s own colours reach a terminal, but a file’s do not', () => {
   const printed: string[] = []
   const keep = (line: string): void => void printed.push(line)
   const terminal = { json: false, colour: true, terminal: true, columns: 80, print: keep, progress: keep }
@@ -190,7 +190,7 @@ test('colours of our own reach a terminal, and those of a file do not', () => {
   ])
 })
 
-test('a lock of anybody’s is judged by its tokens', async () => {
+test('a third-party lock history is checked by its fencing tokens', async () => {
   const steps = [
     ['a', 'acquire', 33],
     ['b', 'acquire', 34],
@@ -203,7 +203,7 @@ test('a lock of anybody’s is judged by its tokens', async () => {
   assert.match(out, /^wrong {2}[^]*lock-order: what the lock guards took token 33 after 34 \(lines 5, 6, 7, 8\)$/)
 })
 
-test('a history is written in another notation, whole or not at all', async () => {
+test('convert writes the whole history or nothing', async () => {
   const { code, out } = await run('lab', 'convert', good, '--to', 'skein')
   assert.deepEqual([code, out.split('\n')[0]], [0, '{"process":0,"type":"invoke","f":"write","value":1}'])
   const edn = join(directory, 'good-as.edn')
@@ -221,7 +221,7 @@ test('a history is written in another notation, whole or not at all', async () =
     assert.equal((await run('lab', 'convert', ...args)).code, 3, args.join(' '))
 })
 
-test('an outage that nobody can play is refused with the names of the others', async () => {
+test('an unknown outage name is rejected with the list of known ones', async () => {
   for (const names of [[], ['aol-1996'], ['github-2018', 'cloudflare-2020']]) {
     const refused = await run('lab', 'outage', ...names)
     assert.deepEqual([refused.code, refused.out], [3, ''])

@@ -1,4 +1,4 @@
-/** `skein notary` beside a real server, and its proofs in the hands of a program that nobody here has written. */
+/** Tests `skein notary` against a real server, and verifies its proofs with a third-party library. */
 import assert from 'node:assert/strict'
 import { createPublicKey } from 'node:crypto'
 import { createRequire } from 'node:module'
@@ -36,7 +36,7 @@ describe('skein notary', () => {
     return { running, url, key }
   }
 
-  test('proves changes, goes on after a crash, and another program finds its proofs right', async () => {
+  test('proves changes, resumes after a crash, and its proofs pass third-party verification', async () => {
     const first = await start(['--name', 'notary.example'])
     const changes = []
     for (let i = 0; i < 5; i++) {
@@ -70,7 +70,7 @@ describe('skein notary', () => {
     assert.equal((await running.ended()).code, 0)
   })
 
-  test('a space that was deleted and made again ends the tree, and its proofs stay', async () => {
+  test('recreating the space closes the tree, and existing proofs stay valid', async () => {
     at = ['--dir', join(directory, 'orders'), '--space', 'orders', '--endpoints', cluster.endpoints.join(',')]
     const orders = client.space('orders')
     await client.spaces.create('orders')
@@ -89,7 +89,7 @@ describe('skein notary', () => {
     assert.equal((await running.ended()).code, 1)
   })
 
-  test('says what is missing', async () => {
+  test('reports missing arguments', async () => {
     for (const words of [
       [],
       ['chek'],

@@ -1,4 +1,6 @@
-/** Starts `skein etcd` and Debian's etcd with the same flags and variables, and compares who gets in and what is kept. */
+/**
+ * Runs `skein etcd` and Debian's etcd with the same flags and variables, and compares access control and retained data.
+ */
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -25,7 +27,7 @@ const REFUSED = 'does not start'
 type Row = {
   readonly flags?: readonly string[]
   readonly variables?: Readonly<Record<string, string>>
-  /** Left out if neither server may start. */
+  /** Omitted if both servers must refuse to start. */
   readonly probe?: (address: string) => Promise<string>
   readonly expected: string
 }

@@ -1,6 +1,4 @@
-/**
- * Puts `skein etcd` in the place of Debian's etcd, with the same command line, as the message says that it can be done.
- */
+/** Replaces Debian's etcd with `skein etcd` on the same command line, by following the migration hint. */
 import assert from 'node:assert/strict'
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'

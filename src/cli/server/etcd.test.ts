@@ -9,7 +9,7 @@ import { translate } from './etcd-flags.ts'
 const temporary = temporaryDirectory()
 after(() => temporary.remove())
 
-test('what Milvus gives to its etcd', () => {
+test('accepts the etcd configuration of Milvus', () => {
   const variables = {
     ETCD_AUTO_COMPACTION_MODE: 'revision',
     ETCD_AUTO_COMPACTION_RETENTION: '1000',
@@ -36,7 +36,7 @@ test('what Milvus gives to its etcd', () => {
   ])
 })
 
-test('what APISIX gives to its etcd', () => {
+test('accepts the etcd configuration of APISIX', () => {
   const url = 'http://0.0.0.0:2379'
   const variables = {
     ETCD_ENABLE_V2: 'true',
@@ -61,7 +61,7 @@ test('a flag that controls neither access nor data overrides its variable, and b
   assert.deepEqual(warnings, ['without a meaning here: --enable-v2', 'etcd knows no such variable: ETCD_NONSENSE'])
 })
 
-test('what would do harm if it were overlooked is refused', () => {
+test('rejects flags that would be harmful to ignore', () => {
   const cases: [words: string[], message: RegExp][] = [
     [['--nonsense=1'], /etcd has no flag --nonsense/],
     [['data'], /takes the flags of etcd, not "data"/],
@@ -121,7 +121,7 @@ test('values have Go’s syntax', () => {
   }
 })
 
-test('no spelling of the flags opens a door that they close', () => {
+test('no spelling of the flags weakens client authentication', () => {
   const tls = ['--cert-file=c', '--key-file=k']
   const demands = (words: readonly string[], variables = {}): boolean =>
     translate([...tls, ...words], variables).words.includes('--client-cert-auth')
@@ -144,7 +144,7 @@ test('no spelling of the flags opens a door that they close', () => {
   for (const [words, variables, message] of refused) assert.throws(() => demands(words, variables), { message })
 })
 
-test('it serves, keeps its data, and leaves the data of an etcd alone', async () => {
+test('serves, persists its data, and leaves an etcd’s data directory untouched', async () => {
   const port = await freeRow(1)
   const url = `http://127.0.0.1:${port}`
   const data = join(temporary.path, 'own')

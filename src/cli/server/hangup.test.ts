@@ -46,13 +46,13 @@ async function stoppedBy(shell: string, line: string, name: string): Promise<unk
     .find(({ event }) => event === 'asked-to-stop')?.why
 }
 
-test('a server stops in order when its terminal closes', async () => {
+test('a server shuts down gracefully on SIGHUP', async () => {
   assert.equal(await stoppedBy('sh', '"$@" & wait', 'plain'), 'SIGHUP')
 })
 
 const noProc = process.platform === 'linux' ? false : 'it takes /proc'
 test(
-  'a server goes on whose shell ignores the signal, or whose input nohup has replaced',
+  'a server survives SIGHUP if its shell ignores it, or nohup has replaced its stdin',
   { skip: noProc },
   async () => {
     assert.equal(await stoppedBy('sh', 'trap "" HUP; "$@" & wait', 'trapped'), 'SIGTERM')
@@ -62,6 +62,6 @@ test(
 
 const hasBash =
   process.env['CI'] === 'true' || spawnSync('bash', ['-c', 'nohup true'], { stdio: 'ignore' }).status === 0
-test('a server that was started by nohup goes on', { skip: hasBash ? false : 'it takes bash and nohup' }, async () => {
+test('a server started by nohup survives SIGHUP', { skip: hasBash ? false : 'it takes bash and nohup' }, async () => {
   assert.equal(await stoppedBy('bash', 'nohup "$@" & wait', 'nohup'), 'SIGTERM')
 })

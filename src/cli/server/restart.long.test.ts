@@ -19,7 +19,7 @@ async function stop(running: Running): Promise<void> {
   await running.ended()
 }
 
-test('a server that has begun a cluster and one that has joined it restart on their directories', async () => {
+test('a bootstrapped server and a joined server restart from their data directories alone', async () => {
   const port = await freeRow(2)
   const [first, second] = [`127.0.0.1:${port}`, `127.0.0.1:${port + 1}`]
   const key = ['--cluster-key-file', join(temporary.path, 'S1', 'cluster-key')]
@@ -39,7 +39,7 @@ test('a server that has begun a cluster and one that has joined it restart on th
   await Promise.all(again.map(stop))
 })
 
-test('a first start needs one of them', async () => {
+test('a first start needs --cluster or --join', async () => {
   const { code, stderr } = await skein(['server', '--name', 'S3', '--data', join(temporary.path, 'S3')])
   assert.equal(code, 3)
   assert.match(stderr, /needs --cluster/)

@@ -26,7 +26,7 @@ const server = (over: Readonly<Record<string, string>>, ...flags: string[]): str
   return ['server', ...Object.entries(options).flatMap(([name, value]) => [`--${name}`, value]), ...flags]
 }
 
-test('keygen makes a key for its owner only, and never over another', async () => {
+test('keygen writes a key with mode 0600, and never overwrites one', async () => {
   assert.match(readFileSync(file('key'), 'utf8'), /^[0-9a-f]{64}\n$/)
   assert.equal(statSync(file('key')).mode & 0o777, 0o600)
   const { code, stderr } = await skein(['keygen', file('key')])
@@ -61,14 +61,14 @@ test('data of another server is refused', async () => {
   assert.match(stderr, /holds server a of cluster .*\n {2}Point --data at the right directory/)
 })
 
-test('a public address without TLS is refused unless --insecure says that it is wanted', async () => {
+test('a public address without TLS is rejected without --insecure', async () => {
   const { code, stderr } = await skein(server({ listen: `0.0.0.0:${port}`, data: file('public') }))
   assert.equal(code, 1)
   assert.match(stderr, /0\.0\.0\.0:\d+ can be reached from other machines[\s\S]*--insecure[\s\S]*insecure-address/)
   assert.ok(!existsSync(join(file('public'), 'identity.json')))
 })
 
-test('what is missing or malformed is told with an example', async () => {
+test('missing or malformed options are reported with an example', async () => {
   writeFileSync(file('bad-key'), 'secret\n')
   const cases: [args: string[], code: number, message: RegExp][] = [
     [['server'], 3, /skein server needs --name, for instance --name s1/i],
@@ -103,14 +103,14 @@ test('what is missing or malformed is told with an example', async () => {
   )
 })
 
-test('a list of servers is names and addresses', () => {
+test('parses a list of names and addresses', () => {
   assert.deepEqual(parseCluster('cluster', 's1=10.0.0.1:7701, s2=[::1]:7702'), [
     { name: 's1', address: '10.0.0.1:7701' },
     { name: 's2', address: '[::1]:7702' },
   ])
 })
 
-test('a server in a container logs where containers are read', async () => {
+test('--log-to stderr logs to stderr, for containers', async () => {
   const running = startSkein(server({ data: file('contained'), 'log-to': 'stderr' }))
   await running.line(/^serving/)
   running.child.kill('SIGTERM')

@@ -53,7 +53,7 @@ describe('skein up --breakable', { concurrency: false }, () => {
     await temporary.remove()
   })
 
-  test('the two spaces are there, and all links are whole', async () => {
+  test('both demo spaces exist and all links are healthy', async () => {
     const { isReady, links } = await obey({ do: 'look' })
     assert.equal(isReady, true)
     assert.deepEqual(
@@ -62,7 +62,7 @@ describe('skein up --breakable', { concurrency: false }, () => {
     )
   })
 
-  test('nobody is obeyed without the secret, or under another name', async () => {
+  test('commands without the secret or with another Host are rejected', async () => {
     for (const secret of ['', 'wrong', `${page.hash.slice(1)}0`]) {
       const answer = await ask({ do: 'kill', server: 'S1' }, secret)
       assert.equal(answer.ok, false)
@@ -78,7 +78,7 @@ describe('skein up --breakable', { concurrency: false }, () => {
     assert.deepEqual(statesIn(await obey({ do: 'look' })), ['up', 'up', 'up'])
   })
 
-  test('a server that is cut off writes to the available space alone, and all agree after mending', async () => {
+  test('a partitioned server accepts writes only to the available space, and all converge after healing', async () => {
     const { links } = await obey({ do: 'split', servers: ['S3'] })
     assert.deepEqual(
       links.map(({ state }) => state),
@@ -95,7 +95,7 @@ describe('skein up --breakable', { concurrency: false }, () => {
           () => false,
         ),
     )
-    // This write may still take effect after mending, so it has a key of its own.
+    // This write may still commit after the partition heals, so it has its own key.
     await assert.rejects(at(2).space(BREAK_SPACES.strong).put('other', 'alone', { timeoutMs: 1_500 }))
     const mended = await obey({ do: 'mend-all' })
     assert.ok(mended.links.every(({ state }) => state === 'whole'))

@@ -1,4 +1,4 @@
-/** Commands of the page of `skein up --breakable`, with servers that only note what is done to them. */
+/** Tests the commands of the `skein up --breakable` page with a fake supervisor. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ServerState } from '../../ops/health/index.ts'
@@ -43,7 +43,7 @@ async function obeyed(url: string, command: object): Promise<string> {
 const shown = ({ servers, links }: BreakState): string =>
   [...servers.map(({ state }) => state), ...links.map(({ state }) => state)].join(' ')
 
-test('links and servers are broken and mended one by one, and all together', async () => {
+test('faults on links and servers are injected and healed singly and all at once', async () => {
   const { url, control, close } = await openBreakable(SERVERS)
   assert.match(await obeyed(url, { do: 'look' }), /starting/)
   control(createSupervisor())
@@ -58,7 +58,7 @@ test('links and servers are broken and mended one by one, and all together', asy
   await close()
 })
 
-test('what is no command is refused, and changes nothing', async () => {
+test('an invalid command is rejected and changes nothing', async () => {
   const { url, control, close } = await openBreakable(SERVERS)
   control(createSupervisor())
   for (const command of [
@@ -79,7 +79,7 @@ test('what is no command is refused, and changes nothing', async () => {
   await close()
 })
 
-test('faults end if no page asks any more, except for a killed server', async () => {
+test('faults heal once the page stops polling, except for a killed server', async () => {
   let url = ''
   let close = async (): Promise<void> => {}
   await new Promise<void>((resumed) => {

@@ -30,7 +30,7 @@ const code = (expected: string, message?: RegExp) => (error: unknown) => {
   return true
 }
 
-test('a new directory gets five servers, a key and a token, and is found again as it was', async () => {
+test('a new directory gets five servers, a key and a token, and reopens unchanged', async () => {
   const path = join(temporary.path, 'new', 'deep')
   const first = await opened(path, nothing)
   assert.deepEqual([first.servers, first.port, first.found], [5, 7701, false])
@@ -48,7 +48,7 @@ test('a new directory gets five servers, a key and a token, and is found again a
   assert.equal(moved.port, 8801)
 })
 
-test('a key that is gone from a cluster with data is made anew, which is told', async () => {
+test('a missing cluster key is regenerated and reported', async () => {
   const path = join(temporary.path, 'without-key')
   const save = async (): Promise<boolean> => {
     const cluster = await openClusterDirectory(world, path, nothing)
@@ -69,7 +69,7 @@ test('two clusters have different keys and tokens', async () => {
   b?.release()
 })
 
-test('a first start that was interrupted is taken up again', async () => {
+test('an interrupted first start is resumed', async () => {
   const path = join(temporary.path, 'interrupted')
   const first = await opened(path, nothing)
   first.release()
@@ -80,7 +80,7 @@ test('a first start that was interrupted is taken up again', async () => {
   assert.deepEqual([again.servers, again.found], [3, false])
 })
 
-test('of a first start that comes to nothing nothing stays, and what was there before does', async () => {
+test('undoing a failed first start removes only what it created', async () => {
   const path = join(temporary.path, 'futile')
   const saved = await opened(path, { servers: 3, port: undefined })
   mkdirSync(join(path, 'S1'))
@@ -111,7 +111,7 @@ test('of a first start that comes to nothing nothing stays, and what was there b
 })
 
 test(
-  'a place that takes no directory is an error',
+  'a directory that cannot be created is an error',
   { skip: process.platform === 'linux' ? false : 'there is no /proc' },
   async () => {
     await assert.rejects(opened('/proc/x'), code('not-found', /the data directory \/proc\/x cannot be created/))
@@ -124,7 +124,7 @@ test('servers whose cluster.json is gone are not taken for a new cluster', async
   await assert.rejects(openClusterDirectory(world, path, nothing), code('data-mismatch', /has no cluster: it has S1/))
 })
 
-test('a cluster.json that cannot be understood is refused, and the lock given back', async () => {
+test('an invalid cluster.json is rejected and the lock released', async () => {
   const path = join(temporary.path, 'damaged')
   mkdirSync(path)
   const cases: [content: string, expected: string][] = [
@@ -142,7 +142,7 @@ test('a cluster.json that cannot be understood is refused, and the lock given ba
   assert.equal(readClusterFile(join(temporary.path, 'nowhere')), undefined)
 })
 
-test('the control socket answers, refuses with the same error, and survives nonsense', async () => {
+test('the control socket responds, passes errors through, and survives malformed input', async () => {
   const path = join(temporary.path, 'c'.repeat(120))
   mkdirSync(path)
   await assert.rejects(askControl(path, { command: 'list' }), code('unreachable', /no cluster runs on/))
@@ -166,7 +166,7 @@ test('the control socket answers, refuses with the same error, and survives nons
   await assert.rejects(askControl(path, { command: 'list' }), code('unreachable'))
 })
 
-test('a supervisor that goes away in the middle is told as such', async () => {
+test('a supervisor that dies mid-request is reported', async () => {
   const path = join(temporary.path, 'dying')
   mkdirSync(path)
   const server = createServer((socket) => socket.destroy())
@@ -175,7 +175,7 @@ test('a supervisor that goes away in the middle is told as such', async () => {
   await new Promise((resolve) => void server.close(resolve))
 })
 
-test('addresses in a row are told briefly', () => {
+test('consecutive ports are abbreviated to a range', () => {
   assert.equal(brief(['127.0.0.1:7701', '127.0.0.1:7702', '127.0.0.1:7703']), '127.0.0.1:7701 to 7703')
   assert.equal(brief(['a:1', 'b:1', 'c:1']), 'a:1, b:1, c:1')
   assert.equal(brief(['a:1']), 'a:1')

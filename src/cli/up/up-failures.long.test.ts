@@ -28,9 +28,7 @@ describe('skein up when something is wrong', { concurrency: false }, () => {
   const at = ['--data', data]
   let port = 0
   let cluster: Cluster
-  /**
-   * The server that has lost its disk. Without it the others are only just a majority, so no other one may be damaged.
-   */
+  /** The server that lost its disk. The rest are a bare quorum, so the tests must damage no other. */
   let lostItsDisk = ''
   const pids = (): number[] => [cluster.pid, ...cluster.ready.servers.map((server) => server.pid)]
   const allEnd = async (): Promise<void> => {
@@ -51,7 +49,7 @@ describe('skein up when something is wrong', { concurrency: false }, () => {
     await temporary.remove()
   })
 
-  test('servers end when their supervisor is killed, a paused one too; and the next start is none the worse', async () => {
+  test('servers exit when their supervisor is killed, even paused ones, and the next start works', async () => {
     assert.equal((await skein(['pause', follower(), ...at])).code, 0)
     process.kill(cluster.pid, 'SIGKILL')
     await allEnd()
@@ -62,7 +60,7 @@ describe('skein up when something is wrong', { concurrency: false }, () => {
     assert.equal((await cluster.ended()).code, 0)
   })
 
-  test('for people it prints a line that begins with ready; asked to stop while it starts, it stops', async () => {
+  test('prints a line that starts with ready, and can be stopped during startup', async () => {
     const plain = startSkein(['up', ...at])
     const ready = await plain.line(/^ready/)
     assert.match(ready, /^ready: 3 servers that act as one, S\d leads; 127.0.0.1:/)
@@ -84,7 +82,7 @@ describe('skein up when something is wrong', { concurrency: false }, () => {
     }
   })
 
-  test('a port that is taken between two servers names the one that needs it', async () => {
+  test('a port conflict names the server that needs the port', async () => {
     const blocker = createServer()
     await new Promise<void>((resolve) => void blocker.listen(port + 1, '127.0.0.1', resolve))
     const { code, stderr } = await skein(['up', ...at])
@@ -126,7 +124,7 @@ describe('skein up when something is wrong', { concurrency: false }, () => {
     assert.ok(!existsSync(fresh))
   })
 
-  test('a server that cannot start tells why itself, and the majority goes on without it', async () => {
+  test('a server that cannot start reports why, and the quorum continues without it', async () => {
     const bad = lostItsDisk
     writeFileSync(join(data, bad, 'identity.json'), '{')
     cluster = await startCluster(at)

@@ -46,7 +46,7 @@ describe('skein up', { concurrency: false }, () => {
     await temporary.remove()
   })
 
-  test('it is ready with a value that all have on disk, one port after the other', () => {
+  test('is ready with a value on every server’s disk, on consecutive ports', () => {
     const { ready } = cluster
     assert.deepEqual(
       ready.servers.map(({ name, address }) => `${name} ${address}`),
@@ -60,7 +60,7 @@ describe('skein up', { concurrency: false }, () => {
     assert.notEqual(proof['through'], proof['readThrough'])
   })
 
-  test('its key and its control socket are its owner’s only', () => {
+  test('the cluster key and the control socket have mode 0600', () => {
     for (const [file, mode] of [
       ['cluster-key', 0o600],
       ['control.sock', 0o600],
@@ -73,7 +73,7 @@ describe('skein up', { concurrency: false }, () => {
     assert.ok(statSync(join(data, 'control.sock')).isSocket())
   })
 
-  test('put, get, del and txn, and what get says of a key that is not there', async () => {
+  test('put, get, del and txn work, and get reports a missing key', async () => {
     const put = await skein(['put', 'balance', '-5', ...at])
     assert.match(put.stdout, /^OK at revision \d+\n$/)
     assert.deepEqual(await skein(['get', 'balance', ...at]), { code: 0, stdout: 'balance\n-5\n', stderr: '' })
@@ -96,7 +96,7 @@ describe('skein up', { concurrency: false }, () => {
     assert.deepEqual(nothing, { code: 2, stdout: '', stderr: 'skein: there is no key "letter"\n' })
   })
 
-  test('bytes go in and out as they are', () => {
+  test('binary values round-trip unchanged', () => {
     const bytes = Uint8Array.from({ length: 256 }, (_, i) => i)
     const run = (words: string[], input = EMPTY): Uint8Array =>
       execFileSync(process.execPath, [MAIN, ...words, ...at], { input })
@@ -106,7 +106,7 @@ describe('skein up', { concurrency: false }, () => {
     assert.equal(text(run(['del', 'photo'])), '1\n')
   })
 
-  test('status is a table for people and an object for programs', async () => {
+  test('status prints a table, or an object with --json', async () => {
     const people = await statusWith(/leads\. 3 of 3 servers are up/, at)
     assert.equal(people.code, 0)
     const lines = people.stdout.trimEnd().split('\n')
@@ -124,7 +124,7 @@ describe('skein up', { concurrency: false }, () => {
     )
   })
 
-  test('a second cluster on the same data, or on its ports, is refused with a way out', async () => {
+  test('a second cluster on the same directory or ports is rejected with a hint', async () => {
     const same = await skein(['up', ...at])
     assert.equal(same.code, 1)
     assert.match(
@@ -136,7 +136,7 @@ describe('skein up', { concurrency: false }, () => {
     assert.match(ports.stderr, new RegExp(`port ${port + 2}, which S1 needs, is taken.*\n.*skein up --port \\d+`))
   })
 
-  test('a cluster that does not run is not taken for the one on its ports', async () => {
+  test('a stopped cluster is not confused with another on its ports', async () => {
     const other = join(temporary.path, 'on-same-ports')
     const file = join(other, 'cluster.json')
     mkdirSync(other)
@@ -151,7 +151,7 @@ describe('skein up', { concurrency: false }, () => {
     assert.equal((await skein(['status', '--data', other])).code, 0)
   })
 
-  test('a killed server stays down, the others go on, and restart brings it back', async () => {
+  test('a killed server stays down while the others continue, until restart', async () => {
     const name = follower()
     const killed = await skein(['kill', name.toLowerCase(), ...at])
     assert.match(killed.stdout, new RegExp(`^${name} was killed. Bring it back with: skein restart ${name}`))
@@ -177,7 +177,7 @@ describe('skein up', { concurrency: false }, () => {
     assert.equal((await skein(['get', 'balance', '--value-only', '--endpoints', address])).stdout, '8')
   })
 
-  test('a paused server delays nobody, says so in the status, and goes on', async () => {
+  test('a paused server delays no request, shows in status, and resumes', async () => {
     const name = follower()
     assert.equal((await skein(['pause', name, ...at])).code, 0)
     assert.equal((await skein(['put', 'balance', '9', ...at])).code, 0)
@@ -190,13 +190,13 @@ describe('skein up', { concurrency: false }, () => {
     assert.equal((await skein(['get', 'balance', '--value-only', '--endpoints', address])).stdout, '9')
   })
 
-  test('a server that nobody knows is told with those there are', async () => {
+  test('an unknown server name is rejected with the list of servers', async () => {
     const { code, stderr } = await skein(['kill', 'S9', ...at])
     assert.equal(code, 1)
     assert.match(stderr, /there is no server "S9"\n {2}Name one of S1, S2, S3/)
   })
 
-  test('TERM to one of the servers ends everything, and up says which it was', async () => {
+  test('SIGTERM to one server stops the cluster, and up names that server', async () => {
     const name = follower()
     process.kill(pidOf(name), 'SIGTERM')
     await allEnd()
@@ -204,7 +204,7 @@ describe('skein up', { concurrency: false }, () => {
     assert.equal((await cluster.ended()).code, 0)
   })
 
-  test('another number of servers than the data has is refused', async () => {
+  test('a --servers value that differs from the directory’s is rejected', async () => {
     const { code, stderr } = await skein(['up', '--servers', '5', ...at])
     assert.equal(code, 1)
     assert.match(stderr, /holds a cluster of 3 servers, not of 5\n {2}Leave out --servers, or choose another directory/)
@@ -238,7 +238,7 @@ describe('skein up', { concurrency: false }, () => {
     assert.match(status.stdout, /No server answers. Start one with: skein up/)
   })
 
-  test('a second start finds ports and data again; SIGKILL from outside is told, and repaired by nobody', async () => {
+  test('a second start reuses ports and data, and an external SIGKILL is reported without a restart', async () => {
     cluster = await startCluster([...at, '--welcome'], { detached: true })
     assert.deepEqual(
       cluster.ready.servers.map((server) => server.address),
@@ -255,7 +255,7 @@ describe('skein up', { concurrency: false }, () => {
     assert.equal(members.find((member) => member.name === name)?.process, 'down')
   })
 
-  test('it stays when every server is killed, and restart brings them back', async () => {
+  test('the supervisor survives the loss of all servers, and restart brings them back', async () => {
     const names = cluster.ready.servers.map((server) => server.name)
     // One of the servers is already down, so killing it again is refused, which does not matter.
     for (const name of names) await skein(['kill', name, ...at])
@@ -269,7 +269,7 @@ describe('skein up', { concurrency: false }, () => {
     assert.equal((await skein(['get', 'balance', '--value-only', ...at])).stdout, '9')
   })
 
-  test('Ctrl-C, which reaches the whole process group at once, ends everything', async () => {
+  test('Ctrl-C to the whole process group stops everything', async () => {
     process.kill(-cluster.pid, 'SIGINT')
     await allEnd()
     assert.equal((await cluster.ended()).code, 0)

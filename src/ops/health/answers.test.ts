@@ -1,4 +1,4 @@
-/** Judges clusters by answers alone, as the console does. */
+/** Tests the health checks on API responses alone, as the console runs them. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Member, StatusResponse } from '../../protocol/etcd/index.ts'
@@ -33,7 +33,7 @@ const statusOf = (i: number, leader = 1): StatusResponse => ({
   isLearner: false,
 })
 
-/** Judges the cluster if only these servers answer. */
+/** Runs the health checks with only these servers responding. */
 function examine(up: readonly number[], more: Partial<Answers> = {}): Health {
   const answers = new Map(up.map((i) => [BigInt(i), { status: statusOf(i, up.length > 1 ? 1 : 0) }]))
   return examineAnswers({ members: MEMBERS, answers, spaces: [], commands: COMMANDS, ...more }, 0)
@@ -41,7 +41,7 @@ function examine(up: readonly number[], more: Partial<Answers> = {}): Health {
 
 const told = ({ findings }: Health): readonly string[] => findings.map(({ code, what }) => `${code}: ${what}`)
 
-test('who leads, what is wrong, and how many more servers may fail', () => {
+test('reports the leader, the findings and the failure margin', () => {
   const well = examine([1, 2, 3])
   assert.deepEqual([told(well), well.margin.servers, well.standing.leader], [[], 1, 0])
   const two = examine([1, 2])
@@ -54,7 +54,7 @@ test('who leads, what is wrong, and how many more servers may fail', () => {
   assert.deepEqual(told(examine([])), ['unreachable: No server answers at 10.0.0.1:7701.'])
 })
 
-test('what nobody could look at is not well', () => {
+test('a server whose metrics could not be read is a finding', () => {
   const read = [1n, 2n, 3n].map((id) => [id, readScrape('skein_files_parts 3\n')] as const)
   assert.deepEqual(told(examine([1, 2, 3], { figures: new Map(read) })), [])
   const [first, ...more] = told(examine([1, 2, 3], { figures: new Map(read.slice(0, 2)) }))
@@ -62,7 +62,7 @@ test('what nobody could look at is not well', () => {
   assert.deepEqual(more, [])
 })
 
-test('files that lack copies or content are told, and a server that is away explains the former', () => {
+test('reports lost objects, and under-replication unless a down server explains it', () => {
   const codes = (up: readonly number[], metrics: string): readonly string[] => {
     const figures = new Map(up.map((id) => [BigInt(id), readScrape(metrics)]))
     return examine(up, { figures }).findings.map(({ code }) => code)
@@ -73,9 +73,9 @@ test('files that lack copies or content are told, and a server that is away expl
   assert.deepEqual(codes([1, 2], 'skein_files_lost_parts 4\n').toSorted(), ['files-lost', 'server-down'])
 })
 
-test('a cluster that was backed up once is to be backed up again', () => {
+test('warns about a stale backup if the cluster was ever backed up', () => {
   const DAY_S = 86_400
-  /** The servers may know different times if one was cut off. */
+  /** Servers may report different backup times after a partition. */
   const codes = (...daysAgo: readonly number[]): readonly string[] => {
     const nowS = 1_800_000_000
     const texts = daysAgo.map((days) => `skein_backup_last_success_timestamp_seconds ${nowS - days * DAY_S}\n`)
@@ -88,7 +88,7 @@ test('a cluster that was backed up once is to be backed up again', () => {
   assert.deepEqual(codes(9, 3.5), ['backup-old: The last backup of everything is 3 days old.'])
 })
 
-test('a server that another one reaches is not called dead', () => {
+test('a server that a peer reaches is not reported as down', () => {
   const figures = new Map([
     [1n, readScrape('etcd_network_active_peers{Remote="3"} 1\n')],
     [2n, readScrape('')],
@@ -104,7 +104,7 @@ test('a server that another one reaches is not called dead', () => {
   )
 })
 
-test('spaces are judged too', () => {
+test('spaces are checked too', () => {
   const copies = [{ memberId: 1n, name: 'S1' }]
   const space = { name: 'orders', clusterId: 1n, wanted: 1, leader: undefined, kind: 'strong', copies } as const
   assert.deepEqual(

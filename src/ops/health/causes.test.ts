@@ -35,7 +35,7 @@ test('a wrong cluster key is one finding, which names the server that has it', (
   assert.match(causesOf(all)[0]?.fix ?? '', /key/)
 })
 
-test('if nobody can tell whose key is wrong, all are named', () => {
+test('if the server with the wrong key cannot be determined, all are named', () => {
   assert.deepEqual(told(refused('S1', 'S2'), refused('S2', 'S1')), ['S1 and S2 do not have the same cluster key.'])
   assert.deepEqual(told(refused('S1', 'S2'), refused('S2', 'S3'), refused('S3', 'S1')), [
     'S1, S2 and S3 do not have the same cluster key.',
@@ -43,7 +43,7 @@ test('if nobody can tell whose key is wrong, all are named', () => {
   assert.deepEqual(told(refused('S1')), ['S1 and a server that connects to it do not have the same cluster key.'])
 })
 
-test('problems that do not follow from a refusal stay', () => {
+test('findings unrelated to a peer rejection are kept', () => {
   const others = [found('peer-unreachable', 'S1', 'S2'), found('cut-off', 'S2'), found('alarm', 'S1')]
   assert.equal(causesOf([refused('S3', 'S4'), ...others]).length, 4)
   assert.deepEqual(told(refused('S1', 'S3', 'version-mismatch'), found('mixed-versions', 'S1')).length, 1)
@@ -51,7 +51,7 @@ test('problems that do not follow from a refusal stay', () => {
   assert.equal(causesOf([refused('S1', 'S3'), refused('S1', 'S2', 'wrong-instance')]).length, 2)
 })
 
-test('a server that is down says why, if its log does', () => {
+test('a down server’s finding includes the cause from its log', () => {
   const reason = { ...found('address-in-use', 'S1'), endsServer: true, evidence: ['the port is taken'], fix: 'free it' }
   const [down, ...more] = causesOf([found('server-down', 'S1'), reason])
   assert.deepEqual([down?.code, down?.evidence, down?.fix, more], ['server-down', ['the port is taken'], 'free it', []])
@@ -66,7 +66,7 @@ const clocks = (...aheadMs: readonly (number | undefined)[]): string[] => {
   return examineClocks(names, readings).map(({ severity, what, evidence }) => `${severity} ${what} ${evidence.join()}`)
 }
 
-test('a clock that is wrong now, and the one of this machine', () => {
+test('reports clock skew of a server or of this machine', () => {
   assert.deepEqual(clocks(0, 300, -300), [])
   assert.deepEqual(clocks(undefined, undefined), [])
   assert.deepEqual(clocks(0, -HOUR_MS, 20), ['error The clock of S2 is wrong. it is 3600 s behind the others'])
@@ -75,7 +75,7 @@ test('a clock that is wrong now, and the one of this machine', () => {
   assert.deepEqual(clocks(HOUR_MS, HOUR_MS, HOUR_MS), [here])
 })
 
-test('if no majority of the clocks agrees, none is called right', () => {
+test('without a majority of agreeing clocks, none is taken as correct', () => {
   assert.deepEqual(clocks(HOUR_MS), [
     'error The clocks of the servers and of this machine differ. S1: 3600 s ahead of this machine',
   ])
@@ -83,6 +83,6 @@ test('if no majority of the clocks agrees, none is called right', () => {
   assert.equal(clocks(0, 0, HOUR_MS, HOUR_MS, HOUR_MS).length, 1)
 })
 
-test('an answer that took long proves no difference', () => {
+test('an offset within the round-trip uncertainty is not reported', () => {
   assert.deepEqual(examineClocks(['S1', 'S2'], [{ aheadMs: 1_500, errorMs: 900 }, undefined]), [])
 })

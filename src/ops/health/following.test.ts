@@ -7,7 +7,7 @@ import type { Standing } from './standing.ts'
 const line = (words: string): string => `skein ${words}`
 const MINUTE_MS = 60_000
 
-/** Two servers, of which the second is behind and knows nothing of the latest step. */
+/** Two servers, of which the second lags and lacks the latest phase transition. */
 function standing(following: Partial<Following> | undefined): Standing {
   const known: Following = { phase: 'following', etcd: 0xa1n, seen: 90, lastsMs: 0, silentMs: 900, alarm: 0n }
   const server = (raftAppliedIndex: number, it: Following | undefined): object => ({
@@ -17,7 +17,7 @@ function standing(following: Partial<Following> | undefined): Standing {
   return { asked: [server(7, newest), server(5, known), {}] } as unknown as Standing
 }
 
-test('the status says how far a cluster is that follows an etcd', () => {
+test('status shows the progress of an etcd migration', () => {
   const say = (following?: Partial<Following>): string =>
     aboutFollowing(standing(following), line).join('\n').replaceAll('\u00a0', ' ')
   assert.equal(
@@ -30,7 +30,7 @@ test('the status says how far a cluster is that follows an etcd', () => {
   assert.match(say({ phase: 'cancelled' }), /was given up. It refuses clients.$/)
 })
 
-test('an etcd that was left without writes is an error, and finish that is under way is none', () => {
+test('an etcd left with blocked writes is an error, but a cutover in progress is not', () => {
   const codes = (following: Partial<Following>): readonly string[] =>
     examineFollowing(standing(following), line).map(({ code, severity }) => `${severity} ${code}`)
   assert.deepEqual(codes({}), [])

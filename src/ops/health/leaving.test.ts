@@ -1,4 +1,4 @@
-/** What people are told about servers that are to leave the cluster. */
+/** Tests the findings about leaving members. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { SpaceInfo } from '../../client/index.ts'
@@ -29,21 +29,21 @@ const commands = { line: (words: string) => `skein ${words}` }
 const codes = (server: Asked, spaces: readonly SpaceInfo[]): readonly string[] =>
   examineLeaving([server], spaces, commands).map(({ code }) => code)
 
-test('a server whose copies move is gone by itself, so there is nothing to do', () => {
+test('a leaving member whose replicas are moving is no finding', () => {
   assert.deepEqual(codes(asked({ leaves: true }), [space('default', {}), space('orders', {})]), [])
   assert.equal(copiesOn(ID, [space('default', {}), space('orders', {}), space('carts', { copies: [] })]), 1)
 })
 
-test('a dead server that may have writes of its own is named with the command that ends it', () => {
+test('a dead member that may have unreplicated writes is reported with the command that removes it', () => {
   const carts = space('carts', { kind: 'available' })
   const [finding] = examineLeaving([asked({ leaves: true })], [carts], commands)
   assert.equal(finding?.code, 'leaving-with-writes')
   assert.match(finding.fix, /skein member remove ab --disk-lost/)
-  // One that answers hands its writes over.
+  // A running member hands its writes over.
   assert.deepEqual(codes(asked({ leaves: true, seenBy: 'S1' }), [carts]), [])
 })
 
-test('a space that has lost most of its copies holds its servers', () => {
+test('a space without a quorum blocks its members’ removal', () => {
   const orders = space('orders', { leader: undefined })
   assert.deepEqual(codes(asked({ leaves: true }), [orders]), ['leaving-without-majority'])
   assert.deepEqual(codes(asked({}), [orders]), [])

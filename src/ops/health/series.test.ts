@@ -1,4 +1,4 @@
-/** The figures of several servers become one line, and what nobody recorded stays open. */
+/** Tests merging the time series of several servers, with null for unrecorded steps. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { HistoryAnswer } from '../../protocol/wire/index.ts'
@@ -19,13 +19,13 @@ const OTHER: HistoryAnswer = {
 }
 const RANGE = { fromMs: 5_000, toMs: 35_000, stepMs: 5_000 } as const
 
-test('sums are added, greatest values stay the greatest, and unknown steps stay unknown', () => {
+test('counters are summed, maxima keep the maximum, and unrecorded steps stay null', () => {
   assert.deepEqual(series([ONE, OTHER], RANGE, 'writes'), [null, 10, 30, null, 10, null])
   assert.deepEqual(series([ONE, OTHER], RANGE, 'writeLongestMs'), [null, 3, 9, null, 7, null])
   assert.deepEqual(series([ONE, OTHER], RANGE, 'writes', 3), [10, 30, 10])
 })
 
-test('a rate counts what each server has seen of a step', () => {
+test('a rate divides by each server’s recorded time in the step', () => {
   assert.deepEqual(rate([ONE, OTHER], RANGE, 'writes'), [null, 2, 8, null, 2, null])
 })
 

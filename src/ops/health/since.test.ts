@@ -1,4 +1,4 @@
-/** What findings say about their beginning, and what slow writes and growing disks are put down to. */
+/** Tests the onset of findings, the causes of slow writes, and the disk growth forecast. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { HistoryAnswer, PastEvent, PastFigure } from '../../protocol/wire/index.ts'
@@ -16,14 +16,14 @@ const NOW_MS = 1_000 * HOUR_MS
 
 type Columns = Partial<Record<PastFigure, readonly (number | null)[]>>
 
-/** A server whose last steps had these figures. */
+/** A server's response whose last steps have these metrics. */
 function server(name: string, columns: Columns, events: readonly PastEvent[] = [], stepMs = MINUTE_MS): HistoryAnswer {
   const length = Math.max(0, ...Object.values(columns).map((column) => column.length))
   const spaces = { 1: { name: 'default', servers: SERVERS }, 2: { name: 'orders', servers: SERVERS } }
   return { name, nowMs: NOW_MS, mark: '', spaces, events, stepMs, from: NOW_MS / stepMs - length + 1, columns }
 }
 
-/** Returns since how many minutes each finding is true. */
+/** Returns how many minutes ago each finding began. */
 function minutes(findings: readonly Partial<Finding>[], events: readonly PastEvent[], columns: Columns = {}): unknown {
   const answers = SERVERS.map((name) => server(name, name === 'S1' ? columns : {}, events))
   const told = new Map(answers.map((answer) => [answer.name, answer.name === 'S3' ? undefined : answer]))
@@ -54,7 +54,7 @@ const LOST: readonly PastEvent[] = [
   event('S1', 11, { type: 'ends', term: 2, spaces: '1-2', sinceMs: ago(12) }),
 ]
 
-test('a server that is down, a lost connection and a lost leader tell since when', () => {
+test('a down server, a lost connection and a lost leader have an onset', () => {
   const found = minutes(
     [
       { code: 'server-down', server: 'S3' },
@@ -69,7 +69,7 @@ test('a server that is down, a lost connection and a lost leader tell since when
   assert.deepEqual(found, [30, 12, 12, 12, undefined, undefined])
 })
 
-test('a disk is slow since it began to be, although it was quick in between', () => {
+test('an intermittently slow disk dates from its first slow step', () => {
   const quiet = Array.from({ length: 200 }, () => 5)
   const syncMs = [...quiet, 500, 5, 5, 300, null, 5, 200, 5]
   const freeBytes = [...quiet.map(() => 50), 9, 8, 7, 7, 7, 7, 7, 7]
@@ -95,7 +95,7 @@ const busy: Columns = {
   writeLongestMs: [20, 1_600, 20, 900, 20],
 }
 
-test('slow writes are put down to what was slow in the same minutes', () => {
+test('slow writes are attributed to what was slow in the same minutes', () => {
   const answers = [
     server('S1', busy),
     server('S2', { ...busy, slowWrites: [], syncMs: [4, 512, 4, 256, 4], lateMs: [300, 1, 1, 1, 1] }),
@@ -108,7 +108,7 @@ test('slow writes are put down to what was slow in the same minutes', () => {
   assert.match(finding?.fix ?? '', /S2 an SSD/)
 })
 
-test('a busy server, one that stood still, and large writes are causes as well', () => {
+test('CPU saturation, process stalls and large writes are causes too', () => {
   const causeOf = (columns: Columns): string =>
     (slowWritesIn([server('S1', { ...busy, ...columns })], RANGE)?.causes.join(' ') ?? '').replaceAll('\u00a0', ' ')
   const lateMs = [0, 400, 0, 400, 0]
@@ -124,12 +124,12 @@ test('a busy server, one that stood still, and large writes are causes as well',
   assert.equal(causeOf({}), '')
 })
 
-test('a few slow writes are no finding, nor are those that waited for the end of an outage', () => {
+test('a few slow writes, or writes delayed by an outage, are no finding', () => {
   assert.equal(slowWritesIn([server('S1', { ...busy, slowWrites: [0, 5, 0, 5, 0] })], RANGE), undefined)
   assert.equal(slowWritesIn([server('S1', busy)], RANGE, [{ fromMs: ago(4), toMs: ago(0.5) }]), undefined)
 })
 
-test('a disk that fills up is told in days, and one file that came and went is not', () => {
+test('steady disk growth is forecast in days, and a short spike is ignored', () => {
   const day = 24
   const falling = Array.from({ length: 7 * day }, (_, hour) => 500e9 - hour * 1e9)
   const [finding, ...others] = examineGrowth([server('S2', { freeBytes: falling }, [], HOUR_MS)])

@@ -25,22 +25,22 @@ const space = (more: Partial<SpaceInfo>): SpaceInfo => ({
 const codesOf = (spaces: readonly SpaceInfo[]): readonly string[] =>
   examineSpaces(spaces, SKEIN).map(({ code }) => code)
 
-test('spaces that have a leader and all copies are no finding', () => {
+test('spaces with a leader and all replicas are no finding', () => {
   assert.deepEqual(codesOf([space({}), space({ name: 'default', copies: [], leader: undefined })]), [])
 })
 
-test('a move is told with its reason', () => {
+test('a replica move is reported with its reason', () => {
   const [found] = examineSpaces([space({ copies: [on(1n), on(2n), on(3n, 'leaving'), on(4n, 'joining')] })], SKEIN)
   assert.equal(found?.code, 'copies-moving')
   assert.deepEqual(found.evidence, ['orders: S3 to S4: a server is away for too long'])
 })
 
-test('a space without a leader or with too few copies is told', () => {
+test('a space without a leader or with too few replicas is reported', () => {
   assert.deepEqual(codesOf([space({ leader: undefined })]), ['space-without-leader'])
   assert.deepEqual(codesOf([space({ copies: [on(1n), on(2n)] })]), ['copies-missing'])
 })
 
-test('copies on full disks store nothing', () => {
+test('replicas on full disks do not count towards the write quorum', () => {
   const full = (memberId: bigint): SpaceCopyInfo => ({ ...on(memberId), isFull: true })
   assert.deepEqual(codesOf([space({ copies: [on(1n), on(2n), full(3n)] })]), [])
   const [found] = examineSpaces([space({ copies: [on(1n), full(2n), full(3n)] })], SKEIN)

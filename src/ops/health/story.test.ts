@@ -1,4 +1,4 @@
-/** What people are told about the past, for transcripts of what servers remember. Each line is an event: `time server event`. */
+/** Tests the incidents derived from event history transcripts. Each line is an event: `time server event`. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { PastEvent, PastNews } from '../../protocol/wire/index.ts'
@@ -9,8 +9,8 @@ const SERVERS = ['S1', 'S2', 'S3'] as const
 const NOW_S = 100
 
 /**
- * Reads a transcript. Times are in seconds, and `since` is one as well. A server's run ends with its next `started`. `silent` are servers that
- * do not answer now.
+ * Parses a transcript, with times and `since` in seconds. Each `started` begins a new incarnation. `silent` are the
+ * servers that do not respond now.
  */
 function sentences(
   transcript: string,
@@ -43,7 +43,7 @@ function sentences(
   }
   const told = servers.map((name) => {
     const answer = { name, nowMs: NOW_S * 1_000, mark: '', spaces, events: events.filter(({ by }) => by === name) }
-    // The others have heard its events.
+    // The other servers also hold an unresponsive server's events.
     return [name, silent.includes(name) ? undefined : { ...answer, events }] as const
   })
   const { told: story } = storyOf(joinPast(new Map(told), NOW_S * 1_000))
@@ -56,9 +56,9 @@ const BEGUN = `
   1 S3 started
   2 S1 leads term=2 spaces=1-2`
 
-test('quiet servers have no story', () => assert.deepEqual(sentences(BEGUN), []))
+test('a healthy cluster has no incidents', () => assert.deepEqual(sentences(BEGUN), []))
 
-test('a leader that is killed and soon replaced is told, and is no outage', () => {
+test('a quick failover after a leader is killed is an incident, but no outage', () => {
   const story = sentences(`${BEGUN}
     10    S2 away server=S1 since=10
     10.5  S2 leads term=3 spaces=1-2
@@ -68,7 +68,7 @@ test('a leader that is killed and soon replaced is told, and is no outage', () =
   ])
 })
 
-test('starts that fail do not hide an outage, although others were connected to them for a moment', () => {
+test('failed starts do not hide an outage, even if peers connected briefly', () => {
   const killed = `${BEGUN}
     10    S2 away server=S1 since=10
     10    S3 away server=S1 since=10
@@ -94,7 +94,7 @@ test('an outage ends with the first entry that the next leader has committed', (
   ])
 })
 
-test('an available space takes writes while one of its copies runs', () => {
+test('an available space accepts writes while one replica is up', () => {
   const one = `${BEGUN}
     2     S1 serves spaces=3
     2     S2 serves spaces=3
@@ -117,7 +117,7 @@ test('an available space takes writes while one of its copies runs', () => {
   ])
 })
 
-test('a copy that has moved leaves an available space to the others', () => {
+test('moving a replica of an available space causes no outage', () => {
   const story = sentences(`${BEGUN}
     2     S3 serves spaces=3
     8     S1 serves spaces=3
@@ -131,7 +131,7 @@ test('a copy that has moved leaves an available space to the others', () => {
   assert.match(story.join(), /For 6.0 s nothing could be written to carts, because S1 was killed, and there is no/)
 })
 
-test('an available space is out while no copy has a disk that takes writes, and one such copy is enough', () => {
+test('an available space is down only while no replica has a writable disk', () => {
   const two = `${BEGUN}
     2     S1 serves spaces=3
     2     S2 serves spaces=3
@@ -145,7 +145,7 @@ test('an available space is out while no copy has a disk that takes writes, and 
   assert.deepEqual(sentences(`${two}\n23 S1 serves spaces=3`), [])
 })
 
-test('a copy that is stuck has served before, also if that is forgotten', () => {
+test('a stuck replica counts as having served, even if that event was dropped', () => {
   const story = sentences(`${BEGUN}
     20    S1 serves spaces=3
     50    S2 away server=S1 since=50
@@ -157,7 +157,7 @@ test('a copy that is stuck has served before, also if that is forgotten', () => 
   assert.doesNotMatch(story.join(), /carts/)
 })
 
-test('a copy is not stuck for ever if its clock is set back meanwhile', () => {
+test('a replica does not stay stuck if its clock is set back', () => {
   const story = sentences(`${BEGUN}
     2     S1 serves spaces=3
     21    S1 stuck spaces=3 since=20
@@ -165,7 +165,7 @@ test('a copy is not stuck for ever if its clock is set back meanwhile', () => {
   assert.deepEqual(story, [])
 })
 
-test('an outage is told also if all copies have moved since', () => {
+test('an outage is reported even if all replicas have moved since', () => {
   const story = sentences(`${BEGUN}
     2     S3 serves spaces=3
     20    S1 away server=S3 since=20
@@ -178,7 +178,7 @@ test('an outage is told also if all copies have moved since', () => {
   assert.deepEqual(story, ['For 11 s nothing could be written to carts, because no copy ran. S3 was back after 10 s.'])
 })
 
-test('a copy whose server does not tell that it takes writes is not taken for absent', () => {
+test('a replica on an older version without serving events does not count as down', () => {
   const older = `${BEGUN}
     10    S1 stopping
     10    S2 leads term=3 spaces=1-2
@@ -195,7 +195,7 @@ test('a copy whose server does not tell that it takes writes is not taken for ab
   for (const transcript of [older, upgraded]) assert.doesNotMatch(sentences(transcript).join(), /carts/)
 })
 
-test('a lost majority is the reason, and an outage that lasts says so', () => {
+test('a lost quorum is named as the cause, and an ongoing outage is marked', () => {
   const killed = `${BEGUN}
     82    S1 away server=S2 since=82
     82    S1 away server=S3 since=82
@@ -212,7 +212,7 @@ test('a lost majority is the reason, and an outage that lasts says so', () => {
   ])
 })
 
-test('a witness that was down itself tells nothing about the present by what it knew before', () => {
+test('a peer’s events from an earlier incarnation say nothing about the present', () => {
   const story = sentences(
     `${BEGUN}
     5     S1 back server=S2
@@ -226,7 +226,7 @@ test('a witness that was down itself tells nothing about the present by what it 
   ])
 })
 
-test('a space needs a majority of its own copies', () => {
+test('a space needs a quorum of its own replicas', () => {
   const story = sentences(
     `${BEGUN}
     1     S4 started
@@ -245,7 +245,7 @@ test('a space needs a majority of its own copies', () => {
   ])
 })
 
-test('servers that were away one after another were no lost majority', () => {
+test('servers that were down one after another are no lost quorum', () => {
   const story = sentences(`${BEGUN}
     10    S1 stalled term=2 spaces=1-2 since=10
     20    S1 away server=S2 since=20
@@ -257,7 +257,7 @@ test('servers that were away one after another were no lost majority', () => {
   assert.match(story[0] ?? '', /because S1 led and (could not store writes|was cut off)/)
 })
 
-test('a leader in office whose writes reach no majority is an outage too', () => {
+test('a leader whose writes reach no quorum is an outage too', () => {
   const story = sentences(`${BEGUN}
     11    S1 stalled term=2 spaces=2 since=10
     14    S1 goes-on term=2 spaces=2`)
@@ -266,7 +266,7 @@ test('a leader in office whose writes reach no majority is an outage too', () =>
   ])
 })
 
-test('a leader that stood still is not believed about the time after the next one', () => {
+test('a stalled leader’s events are ignored after its successor took over', () => {
   const story = sentences(`${BEGUN}
     10.4  S2 leads term=3 spaces=1-2
     13    S1 stalled term=2 spaces=1-2 since=10
@@ -275,7 +275,7 @@ test('a leader that stood still is not believed about the time after the next on
   assert.deepEqual(story, [])
 })
 
-test('a leader that is cut off ends when it last heard a majority, and not when it notices', () => {
+test('a partitioned leader’s term ends when it last heard a quorum, not when it notices', () => {
   const story = sentences(`${BEGUN}
     10.2  S2 away server=S1 since=10
     10.2  S3 away server=S1 since=10
@@ -286,14 +286,14 @@ test('a leader that is cut off ends when it last heard a majority, and not when 
   ])
 })
 
-test('terms say who led after whom, although clocks differ', () => {
+test('leaders are ordered by term despite clock skew', () => {
   const story = sentences(`${BEGUN}
     20    S1 ends term=2 spaces=1-2 since=20
     19.9  S2 leads term=3 spaces=1-2`)
   assert.deepEqual(story, [])
 })
 
-test('servers that are restarted one after another need one sentence', () => {
+test('a rolling restart is one incident', () => {
   const story = sentences(`${BEGUN}
     10 S1 stopping
     10 S1 ends term=2 spaces=1-2 since=10
@@ -306,11 +306,11 @@ test('servers that are restarted one after another need one sentence', () => {
   assert.deepEqual(story, ['S1 and S2 were restarted one after another, each within 4.9 s. Everything went on.'])
 })
 
-test('a server that only does not answer here is not taken for dead', () => {
+test('a server that is only unreachable from here does not count as down', () => {
   assert.deepEqual(sentences(BEGUN, ['S1']), [])
 })
 
-test('servers that are restarted while nothing can be written do not hide the outage', () => {
+test('restarts during an outage do not hide it', () => {
   const story = sentences(`${BEGUN}
     11 S1 stalled term=2 spaces=1-2 since=10
     20 S2 stopping
@@ -324,7 +324,7 @@ test('servers that are restarted while nothing can be written do not hide the ou
   assert.match(story.join(), /For 50 s nothing could be written/)
 })
 
-test('the story of a thousand spaces is told quickly', () => {
+test('the incidents of a thousand spaces are computed quickly', () => {
   const changes = Array.from({ length: 50 }, (_, i) => {
     const [atS, old, next] = [10 + i, `S${(i % 3) + 1}`, `S${((i + 1) % 3) + 1}`]
     return `${atS} ${old} ends term=${i + 2} spaces=1-1000 since=${atS}\n${atS + 0.1} ${next} leads term=${i + 3} spaces=1-1000`
@@ -334,7 +334,7 @@ test('the story of a thousand spaces is told quickly', () => {
   assert.ok(performance.now() - beganMs < 5_000)
 })
 
-test('a cluster that was switched off had no outage', () => {
+test('a planned stop of all servers is no outage', () => {
   const story = sentences(`${BEGUN}
     10 S2 stopping
     10 S3 stopping
@@ -347,7 +347,7 @@ test('a cluster that was switched off had no outage', () => {
   assert.deepEqual(story, ['All servers were stopped for 61 s.'])
 })
 
-test('a server lived until anybody last heard from it, also if others were cut off from it before', () => {
+test('a server was up until any peer last heard from it, even if others were partitioned earlier', () => {
   const story = sentences(`${BEGUN}
     20    S2 away server=S1 since=20
     20.4  S2 leads term=3 spaces=1-2
@@ -358,7 +358,7 @@ test('a server lived until anybody last heard from it, also if others were cut o
   ])
 })
 
-test('a full quota and a damaged copy are outages, and say so', () => {
+test('quota and corruption alarms are outages with their cause', () => {
   const story = sentences(`${BEGUN}
     10    S1 stalled term=2 spaces=1 since=9 why=quota
     40    S1 goes-on term=2 spaces=1
@@ -369,7 +369,7 @@ test('a full quota and a damaged copy are outages, and say so', () => {
   ])
 })
 
-test('time led by a server of an older version is no outage, and its loss is one', () => {
+test('a leader on an older version is no outage, but losing it is', () => {
   const upgrade = `
     1   S1 started
     1   S2 started

@@ -1,4 +1,4 @@
-/** What a percentage says of a space, and what it must not say. */
+/** Tests the availability percentage of a space. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { DaysOfSpace, HistoryAnswer } from '../../protocol/wire/index.ts'
@@ -6,7 +6,7 @@ import { uptimes } from './uptimes.ts'
 
 const HOUR_MS = 3_600_000
 const TODAY = 20_800
-/** Noon of this day. */
+/** Noon on `TODAY`. */
 const NOW_MS = TODAY * 24 * HOUR_MS + 12 * HOUR_MS
 
 /** A server that has run for so many hours until now. */
@@ -28,16 +28,16 @@ function server(name: string, ranHours: number, days: Readonly<Record<string, Da
   }
 }
 
-test('days before the record are unknown, and count as neither good nor bad', () => {
+test('days before recording began are unknown, and count as neither uptime nor downtime', () => {
   const one = uptimes([server('S1', 36, { 1: { since: TODAY - 1, downMs: { [TODAY]: 43_200 } } })]).get('default')
   assert.equal(one?.days.length, 90)
   assert.deepEqual(one?.days.slice(-3), [undefined, 0, 43_200])
   assert.equal(one?.watchedMs, 36 * HOUR_MS + 43_200)
-  // A part of 0.99966673 was good. A second in 36 hours is a thousandth of a percent, so there are no more digits.
+  // Availability is 0.99966673. One second in 36 hours is about 0.001 %, which limits the precision.
   assert.equal(one?.percent, 99.966)
 })
 
-test('the server with the longer memory is believed, and one that was away when it happened changes nothing', () => {
+test('the longest history wins, and a server that missed an outage does not hide it', () => {
   const told = uptimes([
     server('S1', 10, { 1: { since: TODAY, downMs: {} } }),
     server('S2', 60, { 1: { since: TODAY - 40, downMs: { [TODAY - 2]: 5_000, [TODAY]: 1_000 } } }),
@@ -45,12 +45,12 @@ test('the server with the longer memory is believed, and one that was away when 
   assert.deepEqual(told.get('default')?.days.slice(-3), [5_000, 0, 1_000])
 })
 
-test('a wide space is out if one of its parts is', () => {
+test('a sharded space is down if any shard is', () => {
   const days = { 2: { since: TODAY, downMs: { [TODAY]: 7_000 } }, 3: { since: TODAY, downMs: { [TODAY]: 2_000 } } }
   assert.equal(uptimes([server('S1', 10, days)]).get('users')?.downMs, 7_000)
 })
 
-test('a few minutes do not prove a hundred percent to the thousandth', () => {
+test('a short recording limits the precision of the percentage', () => {
   const [hour] = [uptimes([server('S1', 1, { 1: { since: TODAY, downMs: { [TODAY]: 1_000 } } })]).get('default')]
   assert.equal(hour?.percent, 99.9)
   assert.equal(uptimes([]).size, 0)
