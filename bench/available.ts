@@ -155,9 +155,9 @@ async function compare(cluster: Cluster, load: Load, redis: Redis): Promise<void
 }
 
 /** `counters` is the number of counters written in the network partition benchmark. */
-export async function benchAvailable(counters: number, isQuick: boolean): Promise<void> {
-  const load = isQuick ? { calls: 400, timed: 100 } : { calls: 20_000, timed: 1_500 }
-  const note = isQuick ? '; QUICK: the figures mean nothing' : ''
+export async function benchAvailable(counters: number, isSmoke: boolean): Promise<void> {
+  const load = isSmoke ? { calls: 400, timed: 100 } : { calls: 20_000, timed: 1_500 }
+  const note = isSmoke ? '; smoke test: the figures mean nothing' : ''
   console.log(
     `Node.js ${process.versions.node}, values of 100 bytes, ${PER_SECOND} calls a second for latencies in ms${note}`,
   )
@@ -176,6 +176,6 @@ export async function benchAvailable(counters: number, isQuick: boolean): Promis
   } finally {
     await cluster.stop()
   }
-  await measureHealing(isQuick ? Math.min(counters, 20_000) : counters)
+  await measureHealing(isSmoke ? Math.min(counters, 20_000) : counters)
   console.log(`Other programs took ${(share() * 100).toFixed(0)}% of the processors meanwhile.`)
 }

@@ -58,9 +58,9 @@ type Rates = {
   readonly clockMs: number
 }
 
-export async function benchLab(isQuick: boolean): Promise<void> {
-  const durationMs = isQuick ? QUICK_MS : FAULTY_MS
-  const seeds = isQuick ? 2 : WARMING_SEEDS + MEASURED_SEEDS
+export async function benchLab(isSmoke: boolean): Promise<void> {
+  const durationMs = isSmoke ? QUICK_MS : FAULTY_MS
+  const seeds = isSmoke ? 2 : WARMING_SEEDS + MEASURED_SEEDS
   console.log(
     `Node.js ${process.versions.node}: ${SERVERS} servers, ${CLIENTS} clients at ${PACE_HZ} operations a simulated second each, all kinds of faults that seeds draw`,
   )
@@ -71,9 +71,9 @@ export async function benchLab(isQuick: boolean): Promise<void> {
     const took = { processorMs: processorMs() - processor, clockMs: performance.now() - clock }
     const rates = { simulatedMs, events, ...took }
     if (seed === 1) console.log(`first seed: ${describe([rates])}`)
-    if (isQuick || seed > WARMING_SEEDS) measured.push(rates)
+    if (isSmoke || seed > WARMING_SEEDS) measured.push(rates)
   }
-  console.log(`${isQuick ? 'all' : 'warm'} seeds: ${describe(measured)}`)
+  console.log(`${isSmoke ? 'all' : 'warm'} seeds: ${describe(measured)}`)
   await countKinds(seeds, durationMs)
 }
 

@@ -1,5 +1,5 @@
 /**
- * `npm run bench` compares Skein with etcd on this machine. `--quick` is a smoke test with a twentieth of each load. An
+ * `npm run bench` compares Skein with etcd on this machine. `--smoke` is a smoke test with a twentieth of each load. An
  * argument selects another benchmark:
  * - `mvcc [KEYS]`: the MVCC store alone.
  * - `operations [ROW...]`: restart, failover, memory, watchers, leases and more.
@@ -37,23 +37,23 @@ import { SPACES } from './layouts.ts'
 import { benchScaling, SIZES } from './scaling.ts'
 import { benchWide } from './wide/index.ts'
 
-const isQuick = process.argv.includes('--quick')
+const isSmoke = process.argv.includes('--smoke')
 const [what, count, ...more] = process.argv.slice(2).filter((argument) => !argument.startsWith('--'))
 if (what === 'mvcc') await benchMvcc(Number(count ?? 10_000_000))
-else if (what === 'operations') await benchOperations(count === undefined ? [] : [count, ...more], isQuick)
+else if (what === 'operations') await benchOperations(count === undefined ? [] : [count, ...more], isSmoke)
 else if (what === 'histogram') benchHistogram()
 else if (what === 'counting') await benchCounting(Number(count ?? 180_000))
-else if (what === 'applications') await benchApplications(Number(count ?? 4_000), isQuick, more[0])
-else if (what === 'available') await benchAvailable(Number(count ?? 1_000_000), isQuick)
-else if (what === 'devices') await benchDevices(isQuick)
-else if (what === 'files') await benchFiles(count === undefined ? [] : [count, ...more], isQuick)
-else if (what === 'listings') await benchListings(Number(count ?? (isQuick ? 20_000 : 1_000_000)))
-else if (what === 'versions') await benchVersions(Number(count ?? (isQuick ? 20_000 : 1_000_000)))
+else if (what === 'applications') await benchApplications(Number(count ?? 4_000), isSmoke, more[0])
+else if (what === 'available') await benchAvailable(Number(count ?? 1_000_000), isSmoke)
+else if (what === 'devices') await benchDevices(isSmoke)
+else if (what === 'files') await benchFiles(count === undefined ? [] : [count, ...more], isSmoke)
+else if (what === 'listings') await benchListings(Number(count ?? (isSmoke ? 20_000 : 1_000_000)))
+else if (what === 'versions') await benchVersions(Number(count ?? (isSmoke ? 20_000 : 1_000_000)))
 else if (what === 'scaling')
-  await benchScaling(SPACES, isQuick ? 1_200 : Number(count ?? 12_000), isQuick ? SIZES.slice(0, 2) : SIZES)
-else if (what === 'wide') await benchWide(isQuick, count, more.map(Number))
+  await benchScaling(SPACES, isSmoke ? 1_200 : Number(count ?? 12_000), isSmoke ? SIZES.slice(0, 2) : SIZES)
+else if (what === 'wide') await benchWide(isSmoke, count, more.map(Number))
 else if (what === 'lab' && count === 'scenarios') await benchScenarios(Number(more[0] ?? 1), more.slice(1))
-else if (what === 'lab') await benchLab(isQuick)
+else if (what === 'lab') await benchLab(isSmoke)
 else if (what === 'lab-check') await benchLabCheck(Number(count ?? 1_000_000))
-else if (what === 'beside' && count !== undefined) await benchBeside(count, isQuick)
-else await benchEtcd(isQuick)
+else if (what === 'beside' && count !== undefined) await benchBeside(count, isSmoke)
+else await benchEtcd(isSmoke)

@@ -39,8 +39,8 @@ async function compare(sides: Sides, load: Load, turns: number): Promise<void> {
 }
 
 /** `jobs` is the job count per round. `directory` selects another build of the servers, but not of the client. */
-export async function benchApplications(jobs: number, isQuick: boolean, directory?: string): Promise<void> {
-  const load = isQuick ? { jobs: 100, calls: 20, backlog: 200 } : { jobs, calls: 200, backlog: 20_000 }
+export async function benchApplications(jobs: number, isSmoke: boolean, directory?: string): Promise<void> {
+  const load = isSmoke ? { jobs: 100, calls: 20, backlog: 200 } : { jobs, calls: 200, backlog: 20_000 }
   const share = othersShare()
   const cluster = await startSkein(3, directory === undefined ? undefined : join(directory, 'dist/src/cli/main.js'))
   try {
@@ -48,10 +48,10 @@ export async function benchApplications(jobs: number, isQuick: boolean, director
     const sides = { skein: skeinSide(cluster), redis: redisSide(server.port) }
     try {
       console.log(
-        `Skein: three servers that agree on each write. Redis: one server, appendfsync always. Node.js ${process.versions.node}${isQuick ? '; QUICK: the figures mean nothing' : ''}`,
+        `Skein: three servers that agree on each write. Redis: one server, appendfsync always. Node.js ${process.versions.node}${isSmoke ? '; smoke test: the figures mean nothing' : ''}`,
       )
-      for (const name of NAMES) await requestFlow(sides[name], isQuick ? 100 : WARMING_REQUESTS)
-      await compare(sides, load, isQuick ? 1 : TURNS)
+      for (const name of NAMES) await requestFlow(sides[name], isSmoke ? 100 : WARMING_REQUESTS)
+      await compare(sides, load, isSmoke ? 1 : TURNS)
     } finally {
       for (const name of NAMES) sides[name].close()
       await server.stop()

@@ -88,8 +88,8 @@ const ROWS: readonly (readonly [what: string, figure: keyof Figures, unit: strin
   ['until writes without a connection have arrived', 'offlineMs', 'ms'],
 ]
 
-export async function benchDevices(isQuick: boolean): Promise<void> {
-  const [texts, offline] = isQuick ? [200, 100] : [10_000, 1_000]
+export async function benchDevices(isSmoke: boolean): Promise<void> {
+  const [texts, offline] = isSmoke ? [200, 100] : [10_000, 1_000]
   const share = othersShare()
   console.log(
     `${texts} short texts, ${offline} writes without a connection; medians of ${TURNS}. Node.js ${process.versions.node}`,

@@ -21,8 +21,8 @@ type Step = (side: Side, s3: S3) => Promise<readonly Figure[]>
 type Part = { readonly name: string; readonly ours: Step; readonly theirs?: Step }
 
 /** `names` is the number of objects in the bucket, of which 1,000 are listed. */
-const partsOf = (names: number, isQuick: boolean): readonly Part[] => {
-  const sizes: Step = (side, s3) => measureSizes(side, s3, isQuick)
+const partsOf = (names: number, isSmoke: boolean): readonly Part[] => {
+  const sizes: Step = (side, s3) => measureSizes(side, s3, isSmoke)
   return [
     { name: 'sizes', ours: sizes, theirs: sizes },
     {
@@ -30,7 +30,7 @@ const partsOf = (names: number, isQuick: boolean): readonly Part[] => {
       ours: (side, s3) => measureListing(side, s3, names),
       theirs: (side, s3) => measureListing(side, s3, Math.min(names, MOST_SWIFT_NAMES)),
     },
-    { name: 'others', ours: (side) => measureOthers(side, isQuick) },
+    { name: 'others', ours: (side) => measureOthers(side, isSmoke) },
     { name: 'loss', ours: measureLoss, theirs: measureLoss },
   ]
 }
@@ -54,16 +54,16 @@ async function measure(start: () => Promise<Side>, steps: readonly Step[]): Prom
 }
 
 /** `words` are the benchmark parts to run, and optionally the object count for the listing benchmark. */
-export async function benchFiles(words: readonly string[], isQuick: boolean): Promise<void> {
+export async function benchFiles(words: readonly string[], isSmoke: boolean): Promise<void> {
   const names = Number(words.find((word) => /^\d+$/.test(word)) ?? USUAL_NAMES)
-  const all = partsOf(names, isQuick)
+  const all = partsOf(names, isSmoke)
   const wanted = words.filter((word) => !/^\d+$/.test(word))
   const unknown = wanted.find((word) => !all.some(({ name }) => name === word))
   if (unknown !== undefined)
     throw new Error(`there is no part ${unknown}: give ${all.map(({ name }) => name).join(', ')}`)
   const parts = all.filter(({ name }) => wanted.length === 0 || wanted.includes(name))
   const share = othersShare()
-  console.log(`Node.js ${process.versions.node}${isQuick ? '; QUICK: the figures mean nothing' : ''}`)
+  console.log(`Node.js ${process.versions.node}${isSmoke ? '; smoke test: the figures mean nothing' : ''}`)
   const ours = await measure(
     startSkeinSide,
     parts.map((part) => part.ours),

@@ -26,10 +26,10 @@ const SIZES: readonly Size[] = [
 const LISTINGS = 30
 
 /** Puts and gets objects of each size. The first tenth is warm-up. */
-export async function measureSizes(side: Side, s3: S3, isQuick: boolean): Promise<readonly Figure[]> {
+export async function measureSizes(side: Side, s3: S3, isSmoke: boolean): Promise<readonly Figure[]> {
   const figures: Figure[] = []
   for (const { title, sizeBytes, count, width } of SIZES) {
-    const objects = Math.max(2, isQuick ? count / 20 : count)
+    const objects = Math.max(2, isSmoke ? count / 20 : count)
     const body = contentOf(sizeBytes)
     const put = async (i: number): Promise<void> => s3.put(`${sizeBytes}/${i}`, body)
     const get = async (i: number): Promise<void> => s3.get(`${sizeBytes}/${i}`, sizeBytes)

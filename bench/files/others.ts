@@ -12,12 +12,12 @@ const TRAFFIC = fileURLToPath(new URL('traffic.js', import.meta.url))
 /** Unmeasured puts that warm up the JIT. */
 const WARM_UP_PUTS = 5_000
 
-export async function measureOthers(target: S3Target, isQuick: boolean): Promise<readonly Figure[]> {
-  const windowMs = isQuick ? 2_000 : 15_000
+export async function measureOthers(target: S3Target, isSmoke: boolean): Promise<readonly Figure[]> {
+  const windowMs = isSmoke ? 2_000 : 15_000
   const client = Skein.connect({ endpoints: target.endpoints, timeoutMs: 60_000 })
   let bytes = 0
   try {
-    await inParallel(isQuick ? WARM_UP_PUTS / 20 : WARM_UP_PUTS, 50, async (i) =>
+    await inParallel(isSmoke ? WARM_UP_PUTS / 20 : WARM_UP_PUTS, 50, async (i) =>
       client.put(`timed/${i % 1_000}`, 'warm'),
     )
     const quiet = await putsDuring(client, pause(windowMs))

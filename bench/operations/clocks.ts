@@ -53,7 +53,7 @@ export const clocks: Row = {
   about: 'reads that trust clocks and ordinary ones, in turns; and 12 times SIGKILL of the leader of three after each',
   limitSeconds: 600,
   hasPeer: false,
-  async measure({ start, connect, isQuick }) {
+  async measure({ start, connect, isSmoke }) {
     const cluster = await start(3)
     const client = connect(cluster)
     await client.put('key', 'value')
@@ -61,7 +61,7 @@ export const clocks: Row = {
     const figures: Figure[] = []
     for (const { inFlight, count } of LOADS) {
       const turns = WAYS.map(({ way, trustClocks }) => ({ way, trustClocks, told: [] as Turn[] }))
-      for (let round = 0; round < (isQuick ? 2 : ROUNDS); round++)
+      for (let round = 0; round < (isSmoke ? 2 : ROUNDS); round++)
         for (const { trustClocks, told } of round % 2 === 0 ? turns : turns.toReversed())
           told.push(await readMany(cluster, client, { inFlight, count }, trustClocks))
       for (const { way, told } of turns)
@@ -78,7 +78,7 @@ export const clocks: Row = {
         )
     }
     client.close()
-    for (const space of [undefined, SPACE]) figures.push(...(await loseLeaders(cluster, connect, space, isQuick)))
+    for (const space of [undefined, SPACE]) figures.push(...(await loseLeaders(cluster, connect, space, isSmoke)))
     return figures
   },
 }
@@ -87,10 +87,10 @@ async function loseLeaders(
   cluster: Cluster,
   connect: Bench['connect'],
   space: string | undefined,
-  isQuick: boolean,
+  isSmoke: boolean,
 ): Promise<readonly Figure[]> {
   const outages = WAYS.map(({ way, trustClocks }) => ({ way, trustClocks, tookMs: [] as number[] }))
-  for (let i = 0; i < (isQuick ? 1 : FAILOVERS); i++)
+  for (let i = 0; i < (isSmoke ? 1 : FAILOVERS); i++)
     for (const { trustClocks, tookMs } of outages)
       tookMs.push(await loseLeader(cluster, connect, async (reader) => readTwice(reader, trustClocks), space))
   const where = space === undefined ? 'default' : 'a space'

@@ -12,8 +12,8 @@ export const embedded: Row = {
   about: 'Skein.start in this process, one server, 100 reads at a time',
   limitSeconds: 120,
   hasPeer: false,
-  async measure({ directory, embed, connect, isQuick }) {
-    const reads = isQuick ? READS / 20 : READS
+  async measure({ directory, embed, connect, isSmoke }) {
+    const reads = isSmoke ? READS / 20 : READS
     const figures: Figure[] = []
     for (const thread of [true, false]) {
       const name = thread ? 'S1' : 'S2'

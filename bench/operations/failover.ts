@@ -13,10 +13,10 @@ export const failover: Row = {
   about: '20 times SIGKILL of the leader of three, heartbeat 100 ms, election 1,000 ms, a new put every 20 ms',
   limitSeconds: 300,
   hasPeer: true,
-  async measure({ start, connect, isQuick }) {
+  async measure({ start, connect, isSmoke }) {
     const cluster = await start(3)
     const tookMs: number[] = []
-    for (let i = 0; i < (isQuick ? 2 : FAILOVERS); i++) tookMs.push(await loseLeader(cluster, connect))
+    for (let i = 0; i < (isSmoke ? 2 : FAILOVERS); i++) tookMs.push(await loseLeader(cluster, connect))
     tookMs.sort((a, b) => a - b)
     return [
       { what: 'until a write is acknowledged, median, ms', value: quantile(tookMs, 0.5), below: 1_500 },

@@ -22,23 +22,23 @@ export const idle: Row = {
   about: 'three servers with one key, 10 s after it was written; processor time from 40 s on',
   limitSeconds: 150,
   hasPeer: true,
-  async measure({ start, connect, isQuick }) {
+  async measure({ start, connect, isSmoke }) {
     const cluster = await start(3)
     await connect(cluster).put('ready', 'yes')
-    await pause(isQuick ? 500 : IDLE_MS)
+    await pause(isSmoke ? 500 : IDLE_MS)
     const most = Math.max(...cluster.pids.map((pid) => memoryMib(pid)))
-    await pause(isQuick ? 0 : REST_MS - IDLE_MS)
+    await pause(isSmoke ? 0 : REST_MS - IDLE_MS)
     return [
       { what: 'memory of the largest, MiB', value: most, below: 120 },
-      { what: 'processor time of a server, % of a core', value: await processorShare(cluster, isQuick), digits: 2 },
+      { what: 'processor time of a server, % of a core', value: await processorShare(cluster, isSmoke), digits: 2 },
     ]
   },
 }
 
 /** Measures one server's CPU use, in percent of a core. */
-async function processorShare(cluster: Cluster, isQuick: boolean): Promise<number> {
+async function processorShare(cluster: Cluster, isSmoke: boolean): Promise<number> {
   const [beforeMs, beganMs] = [cpuMs(cluster), performance.now()]
-  await pause(isQuick ? 500 : MEASURED_MS)
+  await pause(isSmoke ? 500 : MEASURED_MS)
   return ((cpuMs(cluster) - beforeMs) / cluster.pids.length / (performance.now() - beganMs)) * 100
 }
 
@@ -68,20 +68,20 @@ function idleWith(name: string, servers: number, spaces: number, fill: Fill, lim
     about: `${servers === 1 ? 'one server' : `${servers} servers`} with ${spaces} spaces that nobody uses`,
     limitSeconds,
     hasPeer: false,
-    async measure({ start, connect, isQuick }) {
+    async measure({ start, connect, isSmoke }) {
       const cluster = await start(servers)
       const client = connect(cluster)
       /** A server's CPU use, in total and for recording history, in percent of a core. */
       const share = async (): Promise<{ readonly all: number; readonly history: number }> => {
-        await pause(isQuick ? 500 : REST_MS)
+        await pause(isSmoke ? 500 : REST_MS)
         const before = await busySeconds(cluster)
-        const all = await processorShare(cluster, isQuick)
+        const all = await processorShare(cluster, isSmoke)
         const now = await busySeconds(cluster)
         return { all, history: (all * (now.history - before.history)) / (now.all - before.all) }
       }
       await client.put('ready', 'yes')
       const without = await share()
-      await fill(client, isQuick ? 10 : spaces)
+      await fill(client, isSmoke ? 10 : spaces)
       const withThem = await share()
       return [
         { what: 'processor time of a server without them, % of a core', value: without.all, digits: 2 },

@@ -36,7 +36,7 @@ const ROWS: readonly Row[] = [
 ]
 const WIDTH = 60
 
-export async function benchOperations(words: readonly string[], isQuick: boolean): Promise<void> {
+export async function benchOperations(words: readonly string[], isSmoke: boolean): Promise<void> {
   const unknown = words.filter((word) => ROWS.every(({ name }) => name !== word))
   if (unknown.length > 0)
     throw new Error(`no row ${unknown.join()}; there are ${ROWS.map(({ name }) => name).join(', ')}`)
@@ -45,14 +45,14 @@ export async function benchOperations(words: readonly string[], isQuick: boolean
     () => undefined,
   )
   console.log(
-    `Skein on Node.js ${process.versions.node}; ${etcd ?? 'etcd is not installed'}${isQuick ? '; QUICK: the figures mean nothing' : ''}`,
+    `Skein on Node.js ${process.versions.node}; ${etcd ?? 'etcd is not installed'}${isSmoke ? '; smoke test: the figures mean nothing' : ''}`,
   )
   let isWrong = false
   for (const row of ROWS) {
     if (words.length > 0 && !words.includes(row.name)) continue
     console.log(`\n${row.name}: ${row.about}`)
-    const ours = await runRow(row, async (count, more) => startSkein(count, undefined, more), isQuick)
-    const theirs = row.hasPeer && etcd !== undefined ? await runRow(row, startEtcd, isQuick) : undefined
+    const ours = await runRow(row, async (count, more) => startSkein(count, undefined, more), isSmoke)
+    const theirs = row.hasPeer && etcd !== undefined ? await runRow(row, startEtcd, isSmoke) : undefined
     if (typeof ours === 'string') console.log(`  Skein FAILED: ${ours}`)
     if (typeof theirs === 'string') console.log(`  etcd failed: ${theirs}`)
     isWrong ||= typeof ours === 'string'
@@ -64,7 +64,7 @@ export async function benchOperations(words: readonly string[], isQuick: boolean
         typeof those === 'string' ? undefined : those?.find((one) => one.what === what),
       )
       const isMissed = mine?.below !== undefined && !(mine.value < mine.below)
-      isWrong ||= isMissed && !isQuick
+      isWrong ||= isMissed && !isSmoke
       const asked = mine?.below === undefined ? '' : `  asked: below ${mine.below}, ${isMissed ? 'MISSED' : 'met'}`
       console.log(`  ${what.padEnd(WIDTH)}${shown(mine)}${shown(peer)}${asked}`)
     }

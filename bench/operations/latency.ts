@@ -40,8 +40,8 @@ export async function putsDuring(client: Client, work: Promise<unknown>): Promis
   return tookMs.sort((a, b) => a - b)
 }
 
-function warmUp(client: Client, isQuick: boolean): Promise<void> {
-  return inParallel(isQuick ? WARM_UP_PUTS / 20 : WARM_UP_PUTS, 50, (i) => client.put(`timed/${i % 1_000}`, VALUE))
+function warmUp(client: Client, isSmoke: boolean): Promise<void> {
+  return inParallel(isSmoke ? WARM_UP_PUTS / 20 : WARM_UP_PUTS, 50, (i) => client.put(`timed/${i % 1_000}`, VALUE))
 }
 
 function figures(what: string, tookMs: readonly number[]): readonly Figure[] {
@@ -57,12 +57,12 @@ export const snapshot: Row = {
   about: '200 puts a second to three servers with 200 MB, while one of them streams snapshots for 10 s',
   limitSeconds: 300,
   hasPeer: true,
-  async measure({ start, connect, directory, isQuick }) {
+  async measure({ start, connect, directory, isSmoke }) {
     const cluster = await start(3)
     const client = connect(cluster)
-    await load(client, isQuick ? SNAPSHOT_KEYS / 20 : SNAPSHOT_KEYS, SNAPSHOT_VALUE)
-    await warmUp(client, isQuick)
-    const windowMs = isQuick ? WINDOW_MS / 10 : WINDOW_MS
+    await load(client, isSmoke ? SNAPSHOT_KEYS / 20 : SNAPSHOT_KEYS, SNAPSHOT_VALUE)
+    await warmUp(client, isSmoke)
+    const windowMs = isSmoke ? WINDOW_MS / 10 : WINDOW_MS
     const quiet = await putsDuring(client, pause(windowMs))
     let saved = 0
     const saving = async (): Promise<void> => {
@@ -84,12 +84,12 @@ export const compaction: Row = {
   about: '200 puts a second to three servers, while 500,000 versions of 10,000 keys are compacted: a second at least',
   limitSeconds: 300,
   hasPeer: true,
-  async measure({ start, connect, isQuick }) {
+  async measure({ start, connect, isSmoke }) {
     const client = connect(await start(3))
-    const versions = isQuick ? VERSIONS / 10 : VERSIONS
+    const versions = isSmoke ? VERSIONS / 10 : VERSIONS
     await load(client, VERSIONED_KEYS, VALUE, versions)
-    await warmUp(client, isQuick)
-    const quiet = await putsDuring(client, pause(isQuick ? WINDOW_MS / 10 : WINDOW_MS))
+    await warmUp(client, isSmoke)
+    const quiet = await putsDuring(client, pause(isSmoke ? WINDOW_MS / 10 : WINDOW_MS))
     const compacting = async (): Promise<number> => {
       const began = performance.now()
       const revision = (await client.range({ key: 'timed/0' })).header?.revision ?? 0

@@ -12,14 +12,14 @@ export const leases: Row = {
   about: '10,000 leases of 60 s kept alive for a minute, each confirmed about three times',
   limitSeconds: 240,
   hasPeer: true,
-  async measure({ start, connect, isQuick }) {
+  async measure({ start, connect, isSmoke }) {
     const cluster = await start(3)
     const client = connect(cluster)
-    const count = isQuick ? LEASES / 20 : LEASES
+    const count = isSmoke ? LEASES / 20 : LEASES
     const kept: Awaited<ReturnType<typeof client.grantLease>>[] = []
     await inParallel(count, 100, async () => kept.push(await client.grantLease(TTL_SECONDS)))
     const [cpuBefore, began] = [cpuMs(cluster), performance.now()]
-    await pause(isQuick ? KEPT_MS / 20 : KEPT_MS)
+    await pause(isSmoke ? KEPT_MS / 20 : KEPT_MS)
     const share = (cpuMs(cluster) - cpuBefore) / (performance.now() - began)
     const lost = kept.filter((lease) => lease.signal.aborted).length
     if (lost > 0) throw new Error(`${lost} leases were lost`)

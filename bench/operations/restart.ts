@@ -11,8 +11,8 @@ export const restart: Row = {
   about: 'one server with 1,000,000 keys of 100 bytes, SIGKILL, and started again',
   limitSeconds: 600,
   hasPeer: true,
-  async measure({ start, connect, isQuick }) {
-    const keys = isQuick ? KEYS / 20 : KEYS
+  async measure({ start, connect, isSmoke }) {
+    const keys = isSmoke ? KEYS / 20 : KEYS
     const one = await start(1)
     const client = connect(one)
     const loading = performance.now()

@@ -25,7 +25,7 @@ export type Bench = {
   /** A temporary directory. */
   readonly directory: string
   /** Smoke test: the row runs with at most a tenth of its load and duration. */
-  readonly isQuick: boolean
+  readonly isSmoke: boolean
 }
 
 export type Row = {

@@ -14,7 +14,7 @@ const LOOK_MS = 1_000
 const LEAST_SHARE = 0.05
 
 /** Returns the row's results, or an error message. */
-export async function runRow(row: Row, start: Bench['start'], isQuick: boolean): Promise<readonly Figure[] | string> {
+export async function runRow(row: Row, start: Bench['start'], isSmoke: boolean): Promise<readonly Figure[] | string> {
   const directory = makeDirectory('skein-bench-row-')
   const servers: Promise<Pick<Cluster, 'stop'>>[] = []
   const clients: Client[] = []
@@ -37,7 +37,7 @@ export async function runRow(row: Row, start: Bench['start'], isQuick: boolean):
   })
   const bench: Bench = {
     directory,
-    isQuick,
+    isSmoke,
     start: (count, more) => own(() => start(count, more)),
     embed: (options) => own(() => Skein.start(options)),
     connect: ({ endpoints }) =>

@@ -36,10 +36,10 @@ export const snapshots: Row = {
   about: 'one server with 1,000,000 keys of 100 bytes, saved to a file, and a new server made from it',
   limitSeconds: 900,
   hasPeer: true,
-  async measure({ start, connect, directory, isQuick }) {
+  async measure({ start, connect, directory, isSmoke }) {
     const one = await start(1)
     const client = connect(one)
-    await load(client, isQuick ? KEYS / 20 : KEYS)
+    await load(client, isSmoke ? KEYS / 20 : KEYS)
     client.close()
     const [endpoint = ''] = one.endpoints
     const [file, again] = [join(directory, 'saved'), join(directory, 'again')]

@@ -38,18 +38,18 @@ function sparesOf(name: string, servers: number): Row {
     limitSeconds: 900,
     hasPeer: false,
     async measure(bench) {
-      const { start, connect, isQuick } = bench
+      const { start, connect, isSmoke } = bench
       const sides: Side[] = []
       for (const { way, delayMs } of WAYS) {
         const cluster = await start(servers, ['--spare-copy-delay-ms', String(delayMs)])
         const client = connect(cluster)
-        await inParallel(isQuick ? 100 : WARMING_WRITES, 20, async () => client.put('key', VALUE))
+        await inParallel(isSmoke ? 100 : WARMING_WRITES, 20, async () => client.put('key', VALUE))
         sides.push({ way, cluster, client })
       }
       const figures: Figure[] = []
       for (const { inFlight, count } of LOADS) {
-        const turns = await inTurns(sides, isQuick ? 1 : ROUNDS, async (side) =>
-          writeMany(side, inFlight, isQuick ? 50 : count),
+        const turns = await inTurns(sides, isSmoke ? 1 : ROUNDS, async (side) =>
+          writeMany(side, inFlight, isSmoke ? 50 : count),
         )
         for (const [way, told] of turns) {
           const figure = (what: string, field: keyof Turn, digits: number): Figure => ({
@@ -96,11 +96,11 @@ async function writeMany({ cluster, client }: Side, inFlight: number, count: num
 }
 
 async function loseLeaders(
-  { connect, isQuick }: Bench,
+  { connect, isSmoke }: Bench,
   sides: readonly Side[],
   space: string | undefined,
 ): Promise<readonly Figure[]> {
-  const outages = await inTurns(sides, isQuick ? 1 : FAILOVERS, async ({ cluster }) => {
+  const outages = await inTurns(sides, isSmoke ? 1 : FAILOVERS, async ({ cluster }) => {
     let writing: Promise<unknown> = Promise.resolve()
     const begin = async (client: Client): Promise<void> => {
       writing = writeUntilFailure(client)

@@ -10,9 +10,9 @@ export const watchers: Row = {
   about: '1,000 watchers of one prefix on one client, 500 puts, 16 at a time',
   limitSeconds: 180,
   hasPeer: true,
-  async measure({ start, connect, isQuick }) {
+  async measure({ start, connect, isSmoke }) {
     const client = connect(await start(3))
-    const puts = isQuick ? PUTS / 20 : PUTS
+    const puts = isSmoke ? PUTS / 20 : PUTS
     const watches = Array.from({ length: WATCHERS }, () => client.watch({ prefix: 'watched/' }))
     await Promise.all(watches.map((watch) => watch.started))
     const began = performance.now()

@@ -19,10 +19,10 @@ const BEFORE_MS = 1_000
 const AFTER_MOVE_MS = 500
 const AFTER_MS = 3_000
 
-export async function compare(side: Side, isQuick: boolean): Promise<void> {
+export async function compare(side: Side, isSmoke: boolean): Promise<void> {
   const share = othersShare()
   const tell = (what: string, value: string): void => console.log(`${side.name}, ${what}: ${value}`)
-  const factor = isQuick ? 0.1 : 1
+  const factor = isSmoke ? 0.1 : 1
   try {
     const keys = Array.from({ length: KEYS * factor }, (_, n) => keyOf('load', n))
     await side.load(keys)
@@ -35,7 +35,7 @@ export async function compare(side: Side, isQuick: boolean): Promise<void> {
     await write(writes)
     tell('writes a second', ((writes * 1_000) / (performance.now() - beganMs)).toFixed(0))
     tell('processor time of all servers a write, µs', (((spent() - before) * 1_000) / writes).toFixed(0))
-    await measureMoves(side, keys, isQuick ? 2 : MOVES, tell)
+    await measureMoves(side, keys, isSmoke ? 2 : MOVES, tell)
     await measureLoss(side, tell)
     tell('other programs took', `${(share() * 100).toFixed(0)} %`)
   } finally {

@@ -15,18 +15,18 @@ const SCANNED = 100_000
 const LARGE_MIB = 100
 
 /** `only` selects one benchmark. `amounts` are server counts for `servers`, or the size in MiB for `large`. */
-export async function benchWide(isQuick: boolean, only?: string, amounts: readonly number[] = []): Promise<void> {
+export async function benchWide(isSmoke: boolean, only?: string, amounts: readonly number[] = []): Promise<void> {
   const all: Readonly<Record<string, () => Promise<void>>> = {
     servers: async () =>
       benchScaling(
         WIDE,
-        isQuick ? 1_200 : SCALING_WRITES,
-        amounts.length > 0 ? amounts : SIZES.slice(0, isQuick ? 2 : 4),
+        isSmoke ? 1_200 : SCALING_WRITES,
+        amounts.length > 0 ? amounts : SIZES.slice(0, isSmoke ? 2 : 4),
       ),
-    skein: async () => compare(await startOurs(), isQuick),
-    redis: async () => compare(await startTheirs(), isQuick),
-    large: async () => benchLargeCut(amounts[0] ?? (isQuick ? 5 : LARGE_MIB)),
-    scans: async () => benchScans(isQuick ? SCANNED / 100 : SCANNED),
+    skein: async () => compare(await startOurs(), isSmoke),
+    redis: async () => compare(await startTheirs(), isSmoke),
+    large: async () => benchLargeCut(amounts[0] ?? (isSmoke ? 5 : LARGE_MIB)),
+    scans: async () => benchScans(isSmoke ? SCANNED / 100 : SCANNED),
   }
   if (only !== undefined && !(only in all))
     throw new Error(`there is no ${only} to measure: ${Object.keys(all).join(', ')}`)

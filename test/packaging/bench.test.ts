@@ -110,7 +110,7 @@ test('an aborted row also stops its embedded servers', async () => {
 test('a benchmark killed by a signal cleans up its servers and files', needsLinux, async () => {
   const directory = mkdtempSync(join(tmpdir(), 'skein-bench-test-'))
   try {
-    const bench = spawn(process.execPath, [BENCH, 'operations', 'idle', '--quick'], {
+    const bench = spawn(process.execPath, [BENCH, 'operations', 'idle', '--smoke'], {
       stdio: 'ignore',
       env: { ...process.env, TMPDIR: directory },
     })
