@@ -162,11 +162,12 @@ export async function benchAvailable(counters: number, isSmoke: boolean): Promis
     `Node.js ${process.versions.node}, values of 100 bytes, ${PER_SECOND} calls a second for latencies in ms${note}`,
   )
   console.log('In brackets: as a part of a strong space at one server.')
+  console.log('Strong: linearizable, three replicas. Available: eventually consistent. Redis: fsync, no replica.')
   const share = othersShare()
   const cluster = await startSkein(3)
   try {
     const server = await startRedis()
-    const redis = new Redis(server.port, '127.0.0.1')
+    const redis = new Redis(server.port, '127.0.0.1', { enableAutoPipelining: true })
     try {
       await compare(cluster, load, redis)
     } finally {

@@ -87,7 +87,10 @@ export async function benchCounting(keys: number): Promise<void> {
     const works: readonly (readonly [string, (of: Cluster) => Promise<void>])[] = [
       [`${COUNTS} counts of nearly all keys, each of another range`, createCounts()],
       [`${PAGES} pages of ${PAGE} keys, as etcd's clients read them`, async (of) => pages(of, {})],
-      [`${PAGES} pages of ${PAGE} keys, as Skein's client reads them`, async (of) => pages(of, { withoutCount: true })],
+      [
+        `${PAGES} pages of ${PAGE} keys, as Skein's client reads them (only Skein skips the count)`,
+        async (of) => pages(of, { withoutCount: true }),
+      ],
     ]
     for (const [what, work] of works) {
       const theirs = await cost(etcd, () => work(etcd))

@@ -35,7 +35,7 @@ const PACE_HZ = 10
 const KEYS = 10
 const FIRST_FAULT_MS = 1_500
 const FAULTY_MS = 60_000
-const QUICK_MS = 5_000
+const SMOKE_MS = 5_000
 const MENDED_MS = 2_500
 const CLIENT_TIMEOUT_MS = 3_000
 /** The first seeds of a process only warm it up. The others are measured. */
@@ -59,7 +59,7 @@ type Rates = {
 }
 
 export async function benchLab(isSmoke: boolean): Promise<void> {
-  const durationMs = isSmoke ? QUICK_MS : FAULTY_MS
+  const durationMs = isSmoke ? SMOKE_MS : FAULTY_MS
   const seeds = isSmoke ? 2 : WARMING_SEEDS + MEASURED_SEEDS
   console.log(
     `Node.js ${process.versions.node}: ${SERVERS} servers, ${CLIENTS} clients at ${PACE_HZ} operations a simulated second each, all kinds of faults that seeds draw`,

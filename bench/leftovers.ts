@@ -16,13 +16,32 @@ process.once('exit', () => {
 })
 for (const signal of SIGNALS) process.once(signal, () => process.exit(128 + constants.signals[signal]))
 
-export function startProcess(command: string, args: readonly string[], stdio: StdioOptions): ChildProcess {
-  const child = spawn(command, args, { stdio })
+/** `env` replaces this process's environment. */
+export function startProcess(
+  command: string,
+  args: readonly string[],
+  stdio: StdioOptions,
+  env: NodeJS.ProcessEnv = process.env,
+): ChildProcess {
+  const child = spawn(command, args, { stdio, env })
   children.add(child)
   // An unhandled `error` event would crash the benchmark. Callers that wait for the process listen separately.
   child.once('error', () => children.delete(child))
   child.once('exit', () => children.delete(child))
   return child
+}
+
+/** Runs a command to completion and returns its output. Rejects unless it exits with 0. */
+export async function run(command: string, args: readonly string[], env?: NodeJS.ProcessEnv): Promise<string> {
+  return new Promise((resolve, reject) => {
+    const child = startProcess(command, args, ['ignore', 'pipe', 'pipe'], env)
+    let output = ''
+    for (const stream of [child.stdout, child.stderr]) stream?.on('data', (data: Buffer) => (output += data.toString()))
+    child.on('error', reject)
+    child.on('close', (status) =>
+      status === 0 ? resolve(output) : reject(new Error(`${command} exited with ${status}\n${output}`)),
+    )
+  })
 }
 
 /** The pids of the running child processes. */

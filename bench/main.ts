@@ -1,6 +1,7 @@
 /**
- * `npm run bench` compares Skein with etcd on this machine. `--smoke` is a smoke test with a twentieth of each load. An
- * argument selects another benchmark:
+ * `npm run bench` compares Skein's puts and gets with etcd's, and with `--quick` does so in about a minute. `--smoke`
+ * runs a benchmark with a tiny load, only to prove that it works. An argument selects another benchmark:
+ * - `figures [SECTION...] [--write]`: the tables of docs/performance.md.
  * - `mvcc [KEYS]`: the MVCC store alone.
  * - `operations [ROW...]`: restart, failover, memory, watchers, leases and more.
  * - `lab`: simulator speed.
@@ -11,8 +12,7 @@
  * - `applications [JOBS [DIRECTORY]]`: queues, locks, sessions, rate limits and counters, against Redis and BullMQ,
  *   optionally with the servers built in DIRECTORY.
  * - `devices`: offline sync, against tinybase and yjs.
- * - `files [sizes | listing | others | loss] [NAMES]`: object storage, against OpenStack Swift. NAMES is the object
- *   count for `listing`.
+ * - `files [listing | others | loss] [NAMES]`: listings, the effect of S3 traffic on other writes, and repair time.
  * - `listings [NAMES]`: listings in a bucket of a million objects.
  * - `versions [COUNT]`: listings of a million versions or delete markers.
  * - `scaling [WRITES]`: throughput by server count.
@@ -24,7 +24,7 @@ import { benchApplications } from './applications/index.ts'
 import { benchAvailable } from './available.ts'
 import { benchCounting } from './counting.ts'
 import { benchDevices } from './devices/index.ts'
-import { benchBeside, benchEtcd } from './etcd.ts'
+import { benchBeside, benchFigures } from './figures/index.ts'
 import { benchFiles } from './files/index.ts'
 import { benchListings } from './files/listings.ts'
 import { benchVersions } from './files/versions.ts'
@@ -38,8 +38,14 @@ import { benchScaling, SIZES } from './scaling.ts'
 import { benchWide } from './wide/index.ts'
 
 const isSmoke = process.argv.includes('--smoke')
+const effort = isSmoke ? 'smoke' : process.argv.includes('--quick') ? 'quick' : 'full'
 const [what, count, ...more] = process.argv.slice(2).filter((argument) => !argument.startsWith('--'))
-if (what === 'mvcc') await benchMvcc(Number(count ?? 10_000_000))
+if (what === undefined) await benchFigures(['keys'], effort, false)
+else if (what === 'figures')
+  await benchFigures(count === undefined ? [] : [count, ...more], effort, process.argv.includes('--write'))
+else if (what === 'beside' && count !== undefined) await benchBeside(count, effort)
+else if (effort === 'quick') throw new Error(`${what} has no --quick; --smoke runs it with a tiny load`)
+else if (what === 'mvcc') await benchMvcc(Number(count ?? 10_000_000))
 else if (what === 'operations') await benchOperations(count === undefined ? [] : [count, ...more], isSmoke)
 else if (what === 'histogram') benchHistogram()
 else if (what === 'counting') await benchCounting(Number(count ?? 180_000))
@@ -55,5 +61,4 @@ else if (what === 'wide') await benchWide(isSmoke, count, more.map(Number))
 else if (what === 'lab' && count === 'scenarios') await benchScenarios(Number(more[0] ?? 1), more.slice(1))
 else if (what === 'lab') await benchLab(isSmoke)
 else if (what === 'lab-check') await benchLabCheck(Number(count ?? 1_000_000))
-else if (what === 'beside' && count !== undefined) await benchBeside(count, isSmoke)
-else await benchEtcd(isSmoke)
+else throw new Error(`unknown benchmark ${what}: bench/main.ts lists them`)

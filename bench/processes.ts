@@ -4,8 +4,7 @@ import { randomBytes } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { run } from './h2load.ts'
-import { killProcess, makeDirectory, removeDirectory, startProcess } from './leftovers.ts'
+import { killProcess, makeDirectory, removeDirectory, run, startProcess } from './leftovers.ts'
 import { spentMs } from './machine.ts'
 import { freePorts } from '../src/platform/world/node/index.ts'
 
@@ -66,6 +65,12 @@ export async function startSkein(count: number, cli: string = SKEIN, more: reado
     start,
     (endpoint, file) => run(process.execPath, [cli, 'backup', file, '--endpoints', endpoint]),
   )
+}
+
+/** The installed etcd's name and version. Rejects if there is none. */
+export async function etcdVersion(): Promise<string> {
+  const [, version] = /Version: (\S+)/.exec(await run('etcd', ['--version'])) ?? []
+  return `etcd ${version}`
 }
 
 export async function startEtcd(count: number): Promise<Cluster> {

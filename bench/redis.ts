@@ -3,7 +3,7 @@ import { Redis } from 'ioredis'
 import { freePorts } from '../src/platform/world/node/index.ts'
 import { killProcess, makeDirectory, removeDirectory, startProcess } from './leftovers.ts'
 
-export type RedisServer = { readonly port: number; stop(): Promise<void> }
+export type RedisServer = { readonly port: number; readonly pid: number; stop(): Promise<void> }
 
 export async function startRedis(): Promise<RedisServer> {
   const directory = makeDirectory('redis-bench-')
@@ -43,5 +43,5 @@ export async function startRedis(): Promise<RedisServer> {
   } finally {
     client.disconnect()
   }
-  return { port, stop }
+  return { port, pid: child.pid ?? 0, stop }
 }

@@ -48,7 +48,7 @@ export async function benchApplications(jobs: number, isSmoke: boolean, director
     const sides = { skein: skeinSide(cluster), redis: redisSide(server.port) }
     try {
       console.log(
-        `Skein: three servers that agree on each write. Redis: one server, appendfsync always. Node.js ${process.versions.node}${isSmoke ? '; smoke test: the figures mean nothing' : ''}`,
+        `Unequal guarantees. Skein: three servers on the same cores, writes fsynced on a quorum. Redis: one server, appendfsync always, no replica. Node.js ${process.versions.node}${isSmoke ? '; smoke test: the figures mean nothing' : ''}`,
       )
       for (const name of NAMES) await requestFlow(sides[name], isSmoke ? 100 : WARMING_REQUESTS)
       await compare(sides, load, isSmoke ? 1 : TURNS)

@@ -12,7 +12,8 @@ const RELEASE = `if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call
 const WRITE_AND_RELEASE = `if redis.call('get', KEYS[1]) == ARGV[1] then redis.call('set', KEYS[2], ARGV[2]) return redis.call('del', KEYS[1]) end return 0`
 
 export function redisSide(port: number): Side {
-  const redis = new Redis(port, '127.0.0.1')
+  // Skein's client also merges concurrent calls.
+  const redis = new Redis(port, '127.0.0.1', { enableAutoPipelining: true })
   const connection = { host: '127.0.0.1', port, maxRetriesPerRequest: null }
   const queues = new Map<string, Queue>()
   const limiter = new RateLimiterRedis({ storeClient: redis, points: LIMIT.calls, duration: LIMIT.seconds })

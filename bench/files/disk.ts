@@ -3,13 +3,8 @@ import type { Stats } from 'node:fs'
 import { lstatSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 
-const BLOCK_BYTES = 512
-
 /** The disk usage of the files below a directory. Ignores files deleted during the walk. */
-export function usedBytes(
-  directory: string,
-  sizeOf: (file: Stats, name: string) => number = ({ blocks }) => blocks * BLOCK_BYTES,
-): number {
+export function usedBytes(directory: string, sizeOf: (file: Stats, name: string) => number): number {
   let bytes = 0
   for (const name of namesIn(directory)) {
     const path = join(directory, name)

@@ -6,11 +6,9 @@ import { fillNames } from './names.ts'
 import { BUCKET } from './s3.ts'
 import { SERVERS, type Side } from './side.ts'
 
-/** A server that is down this long has its replicas replaced. The default is ten minutes. */
-const REPLACE_AFTER = '1s'
-
-export async function startSkeinSide(): Promise<Side> {
-  const cluster = await startSkein(SERVERS, undefined, ['--replace-after', REPLACE_AFTER])
+/** `flags` are extra server flags. */
+export async function startSkeinSide(flags: readonly string[]): Promise<Side> {
+  const cluster = await startSkein(SERVERS, undefined, flags)
   const client = Skein.connect({ endpoints: cluster.endpoints, timeoutMs: 60_000 })
   const signer = await client.accessKeys.create().finally(() => client.close())
   return {
@@ -18,7 +16,6 @@ export async function startSkeinSide(): Promise<Side> {
     endpoints: cluster.endpoints,
     signer,
     cpuMs: () => cpuMs(cluster),
-    directory: cluster.directory,
     contentOf: cluster.endpoints.map((_, i) => join(cluster.directory, `S${i + 1}`, 'files')),
     fill: async (names, nameOf) => fillNames(cluster, BUCKET, names, nameOf),
     lose: async () => cluster.kill(SERVERS - 1),

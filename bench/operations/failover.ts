@@ -2,11 +2,12 @@
 import type { Client } from '../../src/client/index.ts'
 import type { Cluster } from '../processes.ts'
 import type { Bench, Row } from './row.ts'
-import { leaderOf, pause, quantile } from './row.ts'
+import { leaderOf, pause, quantile, untilSuccess } from './row.ts'
 
 const FAILOVERS = 20
 const ATTEMPT_INTERVAL_MS = 20
 const GIVEN_UP_MS = 30_000
+const MAX_TRIES = 4
 
 export const failover: Row = {
   name: 'failover',
@@ -25,35 +26,62 @@ export const failover: Row = {
   },
 }
 
-/**
- * Kills the leader of `space` (default: `default`) and later restarts it. Returns the time until the next acknowledged
- * write. `before` runs just before the kill.
- */
+export type Fault = {
+  /** SIGKILL closes the leader's connections. SIGSTOP leaves them open, as a power failure would. */
+  readonly signal: 'SIGKILL' | 'SIGSTOP'
+  /** Default: `default`. */
+  readonly space?: string | undefined
+  /** Runs just before the fault. */
+  readonly before?: ((client: Client) => Promise<unknown>) | undefined
+}
+
+/** Kills the leader of `space` as `failLeader` does, and then lets the cluster settle. */
 export async function loseLeader(
   cluster: Cluster,
   connect: Bench['connect'],
-  before?: (client: Client) => Promise<unknown>,
+  before?: Fault['before'],
   space?: string,
 ): Promise<number> {
-  const client = connect(cluster)
-  const keys = space === undefined ? client : client.space(space)
-  const leader = await leaderOf(cluster, client, space)
-  await keys.put('failover', 'before')
-  await before?.(keys)
-  await cluster.kill(leader)
-  const tookMs = await timeToFirstSuccess(() => keys.put('failover', 'after'))
-  client.close()
-  await cluster.start(leader)
+  const tookMs = await failLeader(cluster, connect, { signal: 'SIGKILL', space, before })
   await pause(1_000)
   return tookMs
+}
+
+/** Signals the leader and later restarts it. Returns the time from the signal to the next acknowledged write. */
+export async function failLeader(cluster: Cluster, connect: Bench['connect'], fault: Fault): Promise<number> {
+  const { signal, space, before } = fault
+  const inSpace = (client: Client): Client => (space === undefined ? client : client.space(space))
+  const termOf = async (client: Client): Promise<number> =>
+    (await untilSuccess(async () => inSpace(client).range({ key: 'failover' }))).header?.raftTerm ?? Number.NaN
+  for (let tries = 0; tries < MAX_TRIES; tries++) {
+    const client = connect(cluster)
+    const term = await termOf(client)
+    const leader = await leaderOf(cluster, client, space)
+    // Only the survivors are called, so that the time does not depend on when a client gives up on a server.
+    const survivors = connect({ endpoints: cluster.endpoints.toSpliced(leader, 1) })
+    await inSpace(survivors).put('failover', 'before')
+    await before?.(inSpace(client))
+    const isSameTerm = (await termOf(client)) === term
+    client.close()
+    const beganMs = performance.now()
+    if (signal === 'SIGKILL') await cluster.kill(leader)
+    else process.kill(cluster.pids[leader] ?? Number.NaN, signal)
+    const tookMs = await timeToFirstSuccess(beganMs, () => inSpace(survivors).put('failover', 'after'))
+    // Leadership may have moved just before the signal, and the loss of a follower is no failover.
+    const wasLeader = isSameTerm && (await termOf(survivors)) > term
+    survivors.close()
+    await cluster.kill(leader)
+    await cluster.start(leader)
+    if (wasLeader) return tookMs
+  }
+  throw new Error(`${cluster.name}: the signal missed the leader ${MAX_TRIES} times`)
 }
 
 /**
  * Attempts overlap. An etcd follower forwards a put to the dead leader and holds it until the request times out, so
  * one attempt at a time would measure that timeout instead of the election.
  */
-async function timeToFirstSuccess(attempt: () => Promise<unknown>): Promise<number> {
-  const began = performance.now()
+async function timeToFirstSuccess(began: number, attempt: () => Promise<unknown>): Promise<number> {
   const outcome: { tookMs?: number; error?: unknown } = {}
   while (outcome.tookMs === undefined) {
     if (performance.now() - began > GIVEN_UP_MS)

@@ -3,8 +3,7 @@
  * installed, Debian's etcd, with the same client. Each row has its own servers and time limit. Exits with 1 if a row
  * fails or Skein misses a target.
  */
-import { run } from '../h2load.ts'
-import { startEtcd, startSkein } from '../processes.ts'
+import { etcdVersion, startEtcd, startSkein } from '../processes.ts'
 import { clocks } from './clocks.ts'
 import { embedded } from './embedded.ts'
 import { failover } from './failover.ts'
@@ -40,10 +39,7 @@ export async function benchOperations(words: readonly string[], isSmoke: boolean
   const unknown = words.filter((word) => ROWS.every(({ name }) => name !== word))
   if (unknown.length > 0)
     throw new Error(`no row ${unknown.join()}; there are ${ROWS.map(({ name }) => name).join(', ')}`)
-  const etcd = await run('etcd', ['--version']).then(
-    (told) => told.split('\n')[0]?.replace('etcd Version: ', 'etcd '),
-    () => undefined,
-  )
+  const etcd = await etcdVersion().catch(() => undefined)
   console.log(
     `Skein on Node.js ${process.versions.node}; ${etcd ?? 'etcd is not installed'}${isSmoke ? '; smoke test: the figures mean nothing' : ''}`,
   )

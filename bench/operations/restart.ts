@@ -1,6 +1,7 @@
 /** Measures restart time and memory of a killed server with many keys. */
+import type { Cluster } from '../processes.ts'
 import { cpuMs } from '../processes.ts'
-import type { Row } from './row.ts'
+import type { Bench, Row } from './row.ts'
 import { keyOf, load, memoryMib, VALUE } from './row.ts'
 
 const KEYS = 1_000_000
@@ -19,19 +20,7 @@ export const restart: Row = {
     await load(client, keys)
     const loadedMs = performance.now() - loading
     client.close()
-    await one.kill(0)
-    const began = performance.now()
-    await one.start(0)
-    const again = connect(one)
-    const last = await again.range({ key: keyOf(keys - 1) }, { timeoutMs: 60_000 })
-    const servingMs = performance.now() - began
-    const spentMs = cpuMs(one)
-    if (last.kvs[0]?.value.length !== VALUE.length) throw new Error('the last key is not there')
-    let count = 0
-    // Count in several ranges: on a busy machine, one large range could exceed the server's time limit.
-    for (let from = 0; from < keys; from += KEYS_PER_COUNT)
-      count += (await again.range({ key: keyOf(from), rangeEnd: keyOf(from + KEYS_PER_COUNT), countOnly: true })).count
-    if (count !== keys) throw new Error(`${count} keys after the restart, ${keys} were written`)
+    const { servingMs, spentMs, peakMib } = await restartOnce(one, connect, keys)
     return [
       { what: 'all keys loaded, s', value: loadedMs / 1_000, digits: 1 },
       { what: 'restart until it answers, s', value: servingMs / 1_000, digits: 2, below: 10 },
@@ -39,9 +28,30 @@ export const restart: Row = {
       { what: 'processor time that this took it, s', value: spentMs / 1_000, digits: 2 },
       {
         what: 'most memory since, all keys counted once, MiB',
-        value: memoryMib(one.pids[0] ?? 0, 'VmHWM'),
+        value: peakMib,
         below: 1_024,
       },
     ]
   },
+}
+
+type Restart = { readonly servingMs: number; readonly spentMs: number; readonly peakMib: number }
+
+/** Kills and restarts a single server, and checks that it still has all `keys` that `load` wrote. */
+export async function restartOnce(one: Cluster, connect: Bench['connect'], keys: number): Promise<Restart> {
+  await one.kill(0)
+  const began = performance.now()
+  await one.start(0)
+  const again = connect(one)
+  const last = await again.range({ key: keyOf(keys - 1) }, { timeoutMs: 60_000 })
+  const servingMs = performance.now() - began
+  const spentMs = cpuMs(one)
+  if (last.kvs[0]?.value.length !== VALUE.length) throw new Error('the last key is not there')
+  let count = 0
+  // Count in several ranges: on a busy machine, one large range could exceed the server's time limit.
+  for (let from = 0; from < keys; from += KEYS_PER_COUNT)
+    count += (await again.range({ key: keyOf(from), rangeEnd: keyOf(from + KEYS_PER_COUNT), countOnly: true })).count
+  if (count !== keys) throw new Error(`${count} keys after the restart, ${keys} were written`)
+  again.close()
+  return { servingMs, spentMs, peakMib: memoryMib(one.pids[0] ?? 0, 'VmHWM') }
 }

@@ -47,6 +47,19 @@ export function pause(ms: number): Promise<void> {
   return new Promise((resolve) => void setTimeout(resolve, ms))
 }
 
+/** Retries an idempotent call for up to a minute, while servers start or elect a leader. */
+export async function untilSuccess<T>(call: () => Promise<T>): Promise<T> {
+  const endMs = performance.now() + 60_000
+  for (;;) {
+    try {
+      return await call()
+    } catch (error) {
+      if (performance.now() > endMs) throw error
+      await pause(10)
+    }
+  }
+}
+
 /** Runs `work` for the indexes 0 to `count - 1` in order, with concurrency `width`. */
 export async function inParallel(
   count: number,

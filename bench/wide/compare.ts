@@ -1,8 +1,8 @@
 /** Runs one load on a sharded space and a Redis Cluster: throughput, the pause during resharding, and failover. */
 import { othersShare, spentMs } from '../machine.ts'
-import { inParallel, pause, quantile } from '../operations/row.ts'
+import { inParallel, pause, quantile, untilSuccess } from '../operations/row.ts'
 import type { Share, Side } from './side.ts'
-import { keyOf, untilAnswered } from './side.ts'
+import { keyOf } from './side.ts'
 
 const WRITES = 12_000
 /** The number of keys loaded before resharding. */
@@ -23,13 +23,15 @@ export async function compare(side: Side, isSmoke: boolean): Promise<void> {
   const share = othersShare()
   const tell = (what: string, value: string): void => console.log(`${side.name}, ${what}: ${value}`)
   const factor = isSmoke ? 0.1 : 1
+  console.log(`${side.name}: ${side.about}`)
   try {
     const keys = Array.from({ length: KEYS * factor }, (_, n) => keyOf('load', n))
     await side.load(keys)
     const write = async (count: number): Promise<void> =>
       inParallel(count, WIDTH, async (n) => side.put(keys[n] as string))
     const writes = WRITES * factor
-    await write(writes / 10)
+    // Warms up the JIT.
+    await write(writes)
     const spent = (): number => side.pids.reduce((sum, pid) => sum + spentMs(pid), 0)
     const [beganMs, before] = [performance.now(), spent()]
     await write(writes)
@@ -96,7 +98,7 @@ async function measureLoss(side: Side, tell: Tell): Promise<void> {
       const key = keyOf('killed', 0)
       await side.killLeaderOf(key)
       const diedMs = performance.now()
-      await untilAnswered(async () => side.put(key))
+      await untilSuccess(async () => side.put(key))
       outageMs = performance.now() - diedMs
     },
     AFTER_MS,
@@ -104,7 +106,7 @@ async function measureLoss(side: Side, tell: Tell): Promise<void> {
   tell('a leader is killed, until its keys take writes again, ms', outageMs.toFixed(0))
   tell('writes meanwhile', words(killed))
   const acknowledged = killed.filter(({ isAcknowledged }) => isAcknowledged)
-  const found = await Promise.all(acknowledged.map(async ({ key }) => untilAnswered(async () => side.has(key))))
+  const found = await Promise.all(acknowledged.map(async ({ key }) => untilSuccess(async () => side.has(key))))
   tell('acknowledged writes that were lost with it', String(found.filter((isThere) => !isThere).length))
 }
 

@@ -2,12 +2,15 @@
 import { join } from 'node:path'
 import { Cluster, Redis } from 'ioredis'
 import { freePorts } from '../../src/platform/world/node/index.ts'
-import { run } from '../h2load.ts'
-import { killProcess, makeDirectory, removeDirectory, startProcess } from '../leftovers.ts'
+import { killProcess, makeDirectory, removeDirectory, run, startProcess } from '../leftovers.ts'
 
 const SERVERS = 6
 const MASTERS = 3
 const HOST = '127.0.0.1'
+/** Skein's election timeout. With Redis's default of 15 s, the failover time would only show that setting. */
+export const NODE_TIMEOUT_MS = 1_000
+/** ioredis retries every 100 ms, so it persists for a minute, like Skein's client in this benchmark. */
+const MAX_REDIRECTIONS = 600
 /** A twelfth of all slots. */
 const MOVED_SLOTS = 1_365
 
@@ -35,6 +38,11 @@ export async function startRedisCluster(): Promise<RedisCluster> {
       appendfsync: 'always',
       appenddirname: `aof-${i}`,
       'cluster-enabled': 'yes',
+      'cluster-node-timeout': NODE_TIMEOUT_MS,
+      // As in Skein, the other shards keep serving while one has no master.
+      'cluster-require-full-coverage': 'no',
+      // Otherwise replicas wait five seconds for their first sync, and cannot be promoted before it.
+      'repl-diskless-sync-delay': 0,
       'cluster-config-file': join(directory, `nodes-${i}.conf`),
       'cluster-port': ports[SERVERS + i],
     }
@@ -64,7 +72,7 @@ export async function startRedisCluster(): Promise<RedisCluster> {
     const all = chosen.map((port) => `${HOST}:${port}`)
     await run('redis-cli', ['--cluster', 'create', ...all, '--cluster-replicas', '1', '--cluster-yes'])
     await untilAll(['cluster', 'info'], /cluster_state:ok[^]*cluster_known_nodes:6/)
-    client = new Cluster([{ host: HOST, port: chosen[0] ?? 0 }])
+    client = new Cluster([{ host: HOST, port: chosen[0] ?? 0 }], { maxRedirections: MAX_REDIRECTIONS })
     // Ignore connection errors from killed servers.
     client.on('error', () => undefined)
     let moves = 0

@@ -1,8 +1,9 @@
 /** The interface through which a sharded space and a Redis Cluster are benchmarked. */
-import { pause } from '../operations/row.ts'
 
 export type Side = {
   readonly name: string
+  /** How this side's guarantees and settings differ from the other's. */
+  readonly about: string
   readonly pids: readonly number[]
   put(key: string): Promise<unknown>
   /** Bulk-loads the keys. */
@@ -38,16 +39,3 @@ export const MOST_MOVES: number = FOLDERS - PARTS
 export const folderOf = (n: number): string => `${1_000 + (n % FOLDERS)}/`
 /** Spreads consecutive keys over all partitions. */
 export const keyOf = (name: string, n: number): string => `${folderOf(n)}${name}/${n}`
-
-/** Retries an idempotent call until a new leader responds. */
-export async function untilAnswered<T>(call: () => Promise<T>): Promise<T> {
-  const endMs = performance.now() + 60_000
-  for (;;) {
-    try {
-      return await call()
-    } catch (error) {
-      if (performance.now() > endMs) throw error
-      await pause(10)
-    }
-  }
-}

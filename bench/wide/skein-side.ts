@@ -2,10 +2,10 @@
 import type { Client, SpaceInfo } from '../../src/client/index.ts'
 import { connectClient } from '../../src/client/index.ts'
 import { openNodeWorld } from '../../src/platform/world/node/index.ts'
-import { inParallel, pause } from '../operations/row.ts'
+import { inParallel, pause, untilSuccess } from '../operations/row.ts'
 import { startSkein } from '../processes.ts'
 import type { Side } from './side.ts'
-import { folderOf, FOLDERS, FOLDERS_PER_PART, MOST_MOVES, PARTS, SERVERS, untilAnswered, VALUE } from './side.ts'
+import { folderOf, FOLDERS, FOLDERS_PER_PART, MOST_MOVES, PARTS, SERVERS, VALUE } from './side.ts'
 
 const PER_TXN = 50
 const LOOK_MS = 500
@@ -35,7 +35,7 @@ export async function connectOurs(servers: number = SERVERS): Promise<Ours> {
 }
 
 /** Retried, because a busy machine may briefly have no leader. */
-const listed = async (client: Client): Promise<readonly SpaceInfo[]> => untilAnswered(async () => client.spaces.list())
+const listed = async (client: Client): Promise<readonly SpaceInfo[]> => untilSuccess(async () => client.spaces.list())
 
 /** Splits the shard at `at` and waits for the split to complete. Retries while the shard's replicas are moving. */
 export async function cut(client: Client, space: string, at: string): Promise<void> {
@@ -69,6 +69,8 @@ export async function startOurs(): Promise<Side> {
   }
   return {
     name: 'Skein',
+    about:
+      'three replicas per shard, writes fsynced on a quorum. A split leaves the data on the same servers; replicas move afterwards.',
     pids: cluster.pids,
     put: async (key) => space.put(key, VALUE),
     async load(keys) {

@@ -1,0 +1,67 @@
+/**
+ * `npm run bench -- figures [SECTION...] [--write]` prints the tables of docs/performance.md, and with `--write` updates
+ * that page after each section. Sections run in separate processes, so one that fails or hangs does not affect the
+ * others; the exit code is then 1.
+ */
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { readFileSync, writeFileSync } from 'node:fs'
+import { fileURLToPath } from 'node:url'
+import type { Block } from './page.ts'
+import { setupOf, updatePage } from './page.ts'
+import type { Effort } from './section.ts'
+import { SECTIONS } from './sections.ts'
+
+const CHILD = fileURLToPath(new URL('child.js', import.meta.url))
+const PAGE = new URL('../../../docs/performance.md', import.meta.url)
+/** About twice what the longest section takes on two idle cores. */
+const SECTION_LIMIT_MS = 240_000
+
+export async function benchFigures(wanted: readonly string[], effort: Effort, shouldWrite: boolean): Promise<void> {
+  const all = SECTIONS.map(({ name }) => name)
+  const unknown = wanted.find((name) => !all.includes(name))
+  if (unknown !== undefined) throw new Error(`unknown section ${unknown}: choose from ${all.join(', ')}`)
+  if (shouldWrite && effort !== 'full') throw new Error(`--write cannot be combined with --${effort}`)
+  const blocks: Block[] = []
+  const failed: string[] = []
+  for (const name of wanted.length > 0 ? wanted : all) {
+    const block = await runSection([effort, name], SECTION_LIMIT_MS)
+    if (block === undefined) failed.push(name)
+    else {
+      blocks.push(block)
+      if (shouldWrite) writeFileSync(PAGE, updatePage(readFileSync(PAGE, 'utf8'), [block], all))
+    }
+  }
+  if (blocks.length > 0) console.log(setupOf(blocks, effort))
+  if (failed.length > 0) {
+    console.error(`\nFAILED. To rerun: npm run bench -- figures ${failed.join(' ')}${shouldWrite ? ' --write' : ''}`)
+    process.exitCode = 1
+  }
+}
+
+/** Compares puts and gets with the version of Skein that is built in `directory`. */
+export async function benchBeside(directory: string, effort: Effort): Promise<void> {
+  const block = await runSection([effort, 'beside', directory])
+  if (block === undefined) process.exitCode = 1
+  else console.log(`Other programs used ${block.othersPercent} % of the cores.`)
+}
+
+/** Prints the section. Returns undefined if it failed. */
+async function runSection(args: readonly [Effort, string, ...string[]], limitMs?: number): Promise<Block | undefined> {
+  const [, name] = args
+  const startMs = performance.now()
+  console.error(`Measuring ${name}...`)
+  // Not `startProcess`, whose SIGKILL would keep the child from killing its servers.
+  const child = spawn(process.execPath, [CHILD, ...args], {
+    stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
+    timeout: limitMs,
+  })
+  const received: Block[] = []
+  child.once('message', (message) => received.push(message as Block))
+  await once(child, 'close')
+  const [block] = received
+  const outcome = block !== undefined ? 'done' : child.killed ? 'timed out' : 'failed'
+  console.error(`${name}: ${outcome} after ${Math.round((performance.now() - startMs) / 1_000)} s\n`)
+  if (block !== undefined) console.log(`${block.markdown}\n`)
+  return block
+}

@@ -1,0 +1,137 @@
+/** Puts and linearizable gets of random keys, against etcd or another build of Skein. */
+import { join } from 'node:path'
+import { Skein } from '../../src/index.ts'
+import { encodePutRequest, encodeRangeRequest, PUT_DEFAULTS, RANGE_DEFAULTS } from '../../src/protocol/etcd/index.ts'
+import type { GrpcLoad } from '../grpc-load.ts'
+import { openLoad } from '../grpc-load.ts'
+import { run } from '../leftovers.ts'
+import { keyOf, leaderOf, load, medianOf, quantile } from '../operations/row.ts'
+import type { Cluster } from '../processes.ts'
+import { cpuMs, etcdVersion, startEtcd, startSkein } from '../processes.ts'
+import type { Effort, Result, Sample, Section } from './section.ts'
+import {
+  CHECKPOINT_WAIT_MS,
+  inTurns,
+  RATE_LEGEND,
+  rateCells,
+  ROUNDS,
+  sample,
+  shown,
+  WRITE_ROUND_MS,
+} from './section.ts'
+
+const KEYS = 100_000
+const VALUE = 'v'.repeat(256)
+const READ_ROUND_MS = 800
+const SMOKE_ROUND_MS = 200
+/** The JIT needs tens of thousands of calls. */
+const WARM_UP_MS = { puts: 4_000, gets: 2_000 } as const
+/** Two builds of Skein differ by a few percent, which takes more rounds to show. */
+const ROUNDS_BESIDE = 9
+
+type Shape = Pick<GrpcLoad, 'connections' | 'perConnection'>
+const HUNDRED: Shape = { connections: 100, perConnection: 1 }
+const SHAPES: readonly Shape[] = [
+  { connections: 1, perConnection: 1 },
+  HUNDRED,
+  { connections: 100, perConnection: 10 },
+]
+
+type Kind = keyof typeof WARM_UP_MS
+type Calls = Pick<GrpcLoad, 'path' | 'message' | 'minResponseBytes'>
+type Side = { readonly cluster: Cluster; readonly leader: string; readonly revision: () => Promise<number> }
+type Peer = { readonly name: string; readonly version: string; readonly cluster: Cluster }
+
+export const keys: Section = {
+  name: 'keys',
+  title: 'Puts and gets',
+  measure: async (effort) =>
+    compare({ name: 'etcd', version: await etcdVersion(), cluster: await startEtcd(3) }, effort, ROUNDS[effort]),
+}
+
+/** Compares with the version of Skein that is built in `directory`. */
+export async function compareBuilds(directory: string, effort: Effort): Promise<Result> {
+  const name = (await run('git', ['-C', directory, 'rev-parse', '--short', 'HEAD'])).trim()
+  const cluster = await startSkein(3, join(directory, 'dist/src/cli/main.js'))
+  const rounds = { full: ROUNDS_BESIDE, quick: ROUNDS.full, smoke: ROUNDS.smoke }[effort]
+  return compare({ name, version: `Skein ${name}`, cluster }, effort, rounds)
+}
+
+async function compare(peer: Peer, effort: Effort, rounds: number): Promise<Result> {
+  const isSmoke = effort === 'smoke'
+  const count = isSmoke ? KEYS / 100 : KEYS
+  const sides = [await fill(await startSkein(3), count), await fill(peer.cluster, count)]
+  const calls = callsOf(count)
+  const table = [[RATE_LEGEND, 'Skein', peer.name, 'ratio', 'p99, ms']]
+  for (const kind of ['puts', 'gets'] as const) {
+    const round = async (side: Side, shape: Shape, durationMs: number): ReturnType<typeof measure> =>
+      measure(side, kind, { ...calls[kind], ...shape, endpoint: side.leader }, isSmoke ? SMOKE_ROUND_MS : durationMs)
+    await inTurns(sides, 1, async (side) => round(side, HUNDRED, WARM_UP_MS[kind]))
+    const rows: string[][] = []
+    // The heaviest load comes first, so that the lightest, which makes few calls, finds the JIT warm.
+    for (const shape of SHAPES.toReversed()) {
+      const durationMs = kind === 'puts' ? WRITE_ROUND_MS : READ_ROUND_MS
+      const samples = await inTurns(sides, rounds, async (side) => round(side, shape, durationMs))
+      const p99s = samples.map((side) => shown(medianOf(side.map(({ p99Ms }) => p99Ms))))
+      const inFlight = shown(shape.connections * shape.perConnection)
+      rows.unshift([`${kind}, ${inFlight} in flight`, ...rateCells(samples), p99s.join(' / ')])
+    }
+    table.push(...rows)
+  }
+  const about = `Equal guarantees: three members, writes fsynced on a quorum, linearizable gets. One gRPC client calls the \
+leader over at most 100 connections, with ${shown(count)} random keys and values of ${VALUE.length} bytes.`
+  return { peers: [peer.version], about, table }
+}
+
+async function fill(cluster: Cluster, count: number): Promise<Side> {
+  const client = Skein.connect({ endpoints: cluster.endpoints, timeoutMs: 60_000 })
+  await load(client, count, VALUE)
+  return {
+    cluster,
+    leader: cluster.endpoints[await leaderOf(cluster, client)] as string,
+    revision: async () => (await client.range({ key: keyOf(0) })).header?.revision ?? Number.NaN,
+  }
+}
+
+/** Requests are encoded in advance, because the client shares its cores with the servers. */
+function callsOf(count: number): Readonly<Record<Kind, Calls>> {
+  const value = Buffer.from(VALUE)
+  const random = (encode: (key: Uint8Array) => Uint8Array): Calls['message'] => {
+    const messages = Array.from({ length: count }, (_, i) => encode(Buffer.from(keyOf(i))))
+    return () => messages[Math.floor(Math.random() * count)] as Uint8Array
+  }
+  return {
+    puts: {
+      path: '/etcdserverpb.KV/Put',
+      message: random((key) => encodePutRequest({ ...PUT_DEFAULTS, key, value })),
+      minResponseBytes: 1,
+    },
+    gets: {
+      path: '/etcdserverpb.KV/Range',
+      message: random((key) => encodeRangeRequest({ ...RANGE_DEFAULTS, key })),
+      minResponseBytes: value.length,
+    },
+  }
+}
+
+/** A round counts only if the revision grew by exactly the number of puts. */
+async function measure(
+  { cluster, revision }: Side,
+  kind: Kind,
+  calls: GrpcLoad,
+  durationMs: number,
+): Promise<Sample & { readonly p99Ms: number }> {
+  const generator = await openLoad(calls)
+  const before = await revision()
+  let latenciesMs: readonly number[] = []
+  const measured = await sample(
+    () => cpuMs(cluster),
+    kind === 'puts' && cluster.name !== 'etcd' ? CHECKPOINT_WAIT_MS : 0,
+    async () => (latenciesMs = await generator.run(durationMs)).length,
+  )
+  generator.close()
+  const [grown, expected] = [(await revision()) - before, kind === 'puts' ? latenciesMs.length : 0]
+  if (grown !== expected) throw new Error(`${cluster.name}: the revision grew by ${grown} instead of ${expected}`)
+  const sorted = latenciesMs.toSorted((a, b) => a - b)
+  return { ...measured, p99Ms: quantile(sorted, 0.99) }
+}

@@ -1,0 +1,9 @@
+/** The sections of docs/performance.md, in its order. */
+import { failover } from './failover.ts'
+import { footprint } from './footprint.ts'
+import { keys } from './keys.ts'
+import { objects } from './objects.ts'
+import { queues } from './queues.ts'
+import type { Section } from './section.ts'
+
+export const SECTIONS: readonly Section[] = [keys, failover, footprint, queues, objects]

@@ -1,0 +1,32 @@
+/** Tests how `npm run bench -- figures --write` updates docs/performance.md. */
+import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { test } from 'node:test'
+import type { Block } from '../../bench/figures/page.ts'
+import { markdownOf, updatePage } from '../../bench/figures/page.ts'
+
+const PAGE = readFileSync(new URL('../../../docs/performance.md', import.meta.url), 'utf8')
+const ORDER = ['first', 'second'] as const
+
+function block(name: string, rate: string, othersPercent: number): Block {
+  const peers = [`${name}-peer 1.0`]
+  const table = [
+    ['load', 'Skein'],
+    ['puts', rate],
+  ]
+  return { name, peers, othersPercent, markdown: markdownOf(name, { peers, about: 'The load.', table }) }
+}
+
+test('rerunning a section replaces it, keeps the others and restates the setup', () => {
+  const [stale, first, second] = [block('first', '1', 90), block('first', '2', 1), block('second', '3', 4)]
+  const page = [second, stale, first].reduce((text, one) => updatePage(text, [one], ORDER), PAGE)
+  assert.equal(page, updatePage(PAGE, [first, second], ORDER))
+  assert.ok(page.includes(`${first.markdown}\n`) && page.includes(`${second.markdown}\n`))
+  assert.match(page, /at most 4 % [^]*first-peer 1\.0, second-peer 1\.0\./)
+  assert.ok(page.startsWith(PAGE.slice(0, PAGE.indexOf('<!--'))))
+  assert.ok(page.endsWith(PAGE.slice(PAGE.lastIndexOf('<!--'))))
+})
+
+test('a page without the markers is rejected', () => {
+  assert.throws(() => updatePage('# Performance\n', [], ORDER), /lacks/)
+})
