@@ -1,7 +1,7 @@
 /** `Skein.connect`: wires the client to the Node.js World. */
 import type { Client, ClientOptions } from './client/index.ts'
 import { checkClientOptions, connectClient } from './client/index.ts'
-import { hearsOfEnd, loadTracing, openNodeWorld, warn } from './platform/world/node/index.ts'
+import { guardExitHandler, loadTracing, openNodeWorld, warn } from './platform/world/node/index.ts'
 
 /**
  * Creates a client for any etcd v3 cluster; it connects on first use. Throws `invalid-request` for invalid options.
@@ -18,7 +18,7 @@ export function connect(options: ClientOptions, onFailed: (violation: Error) => 
       tracing: loadTracing(),
       onFail(violation) {
         client.close()
-        hearsOfEnd(onFailed)(violation)
+        guardExitHandler(onFailed)(violation)
       },
     }),
     options,

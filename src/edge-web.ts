@@ -1,8 +1,8 @@
 /** The `skein/edge` entry point in browsers: an offline client that stores its data in IndexedDB, shared by tabs. */
 import type { DeviceOptions, Edge } from './client/offline/index.ts'
-import { checkDevice, createMemoryStore, openOn } from './client/offline/index.ts'
+import { validateDeviceOptions, createMemoryStore, openOn } from './client/offline/index.ts'
 import {
-  askForLines,
+  fetchLines,
   canShare,
   createPageClock,
   isVisible,
@@ -39,9 +39,9 @@ export type EdgeOptions = DeviceOptions
  * ```
  */
 export async function openEdge(options: EdgeOptions): Promise<Edge> {
-  checkDevice(options)
+  validateDeviceOptions(options)
   const clock = createPageClock()
-  const platform = { clock, random: webRandom, ask: askForLines, watchNetwork, warn: warnPage }
+  const platform = { clock, random: webRandom, ask: fetchLines, watchNetwork, warn: warnPage }
   const name = `skein-edge ${options.url} ${options.person}`
   const records = (await canShare(name)) ? await openIndexedRecords(name) : undefined
   if (records === undefined) return openOn({ ...platform, store: createMemoryStore(), isBrief: true }, options)

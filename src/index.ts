@@ -14,7 +14,7 @@ import { startHere, startInThread } from './server/embedded/index.ts'
 import type { ServerEvent, ServerOptions } from './cluster/member/index.ts'
 import { peerTlsOf } from './cluster/member/index.ts'
 import { checkStartOptions } from './server/embedded/index.ts'
-import { hearsOfEnd, warn } from './platform/world/node/index.ts'
+import { guardExitHandler, warn } from './platform/world/node/index.ts'
 
 export type * from './client.ts'
 export { codecs, FAILURES, networkOf, serveDevices, sessionStore, SkeinError } from './client.ts'
@@ -22,11 +22,11 @@ export type { BootstrapMember, ServerEvent, ServerOptions, ServerStatus } from '
 
 export type { EmbeddedServer, SingleServerOptions, StartOptions } from './server/embedded/index.ts'
 
-const ALONE = '127.0.0.1:7701'
+const STANDALONE_ADDRESS = '127.0.0.1:7701'
 
 /** Fills in defaults. A single-node cluster needs only `dataDirectory`. */
-function complete(options: StartOptions | SingleServerOptions): StartOptions {
-  const { name = 'S1', listen = ALONE, cluster, join }: Partial<StartOptions> = options
+function withDefaults(options: StartOptions | SingleServerOptions): StartOptions {
+  const { name = 'S1', listen = STANDALONE_ADDRESS, cluster, join }: Partial<StartOptions> = options
   if (cluster === undefined && join === undefined) {
     const self = [{ name, address: options.advertise ?? listen }]
     return { ...options, name, listen, cluster: self }
@@ -57,13 +57,13 @@ async function start(
   onEvent: (event: ServerEvent) => void = () => {},
 ): Promise<EmbeddedServer> {
   checkStartOptions(options, warn)
-  const { thread, ...server } = complete(options)
-  const [hear, hearOfEnd] = [callback(warn, 'the function onEvent', onEvent), hearsOfEnd(onEvent)]
-  const tell = (event: ServerEvent): void =>
-    event.type === 'failed' || event.type === 'removed' ? hearOfEnd(event) : hear(event)
-  const here = (): Promise<RunningHere> => startHere(server, tell)
-  const running = await (thread === false ? here() : startInThread(server, tell, thread ? undefined : here))
-  const client = connect(besides(server, running.address))
+  const { thread, ...server } = withDefaults(options)
+  const [onRegularEvent, onFinalEvent] = [callback(warn, 'the function onEvent', onEvent), guardExitHandler(onEvent)]
+  const emit = (event: ServerEvent): void =>
+    event.type === 'failed' || event.type === 'removed' ? onFinalEvent(event) : onRegularEvent(event)
+  const here = (): Promise<RunningHere> => startHere(server, emit)
+  const running = await (thread === false ? here() : startInThread(server, emit, thread ? undefined : here))
+  const client = connect(localClientOptions(server, running.address))
   const stop = (): Promise<void> => {
     client.close()
     return running.stop()
@@ -72,7 +72,7 @@ async function start(
 }
 
 /** Client options for the embedded server's process. The local server is listed first, as it is the fastest. */
-function besides(options: ServerOptions, address: string): ClientOptions {
+function localClientOptions(options: ServerOptions, address: string): ClientOptions {
   const { name, advertise, cluster = [], join = [] } = options
   const own = advertise ?? cluster.find((member) => member.name === name)?.address ?? address
   const known = [own, ...cluster.map((member) => member.address), ...join]

@@ -3,7 +3,7 @@ import type { Client } from '../../src/index.ts'
 import { Skein } from '../../src/index.ts'
 import { createMemoryStore, type Edge, openOn } from '../../src/client/offline/index.ts'
 import { warn } from '../../src/platform/world/node/index.ts'
-import { askForLines, webClock, webRandom } from '../../src/platform/world/web/index.ts'
+import { fetchLines, webClock, webRandom } from '../../src/platform/world/web/index.ts'
 import { startSkein } from '../processes.ts'
 import type { BenchDevice, Side } from './side.ts'
 import { nameOf, textOf, untilTrue } from './side.ts'
@@ -37,8 +37,8 @@ export async function skeinSide(): Promise<Side> {
 async function open(client: Client, url: string): Promise<BenchDevice> {
   let receivedBytes = 0
   let isOffline = false
-  const ask: typeof askForLines = (request, heard) =>
-    askForLines(isOffline ? { ...request, url: NOBODY } : request, {
+  const ask: typeof fetchLines = (request, heard) =>
+    fetchLines(isOffline ? { ...request, url: NOBODY } : request, {
       ...heard,
       onLine(line) {
         receivedBytes += line.length + 1

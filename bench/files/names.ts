@@ -7,10 +7,10 @@ import { join } from 'node:path'
 import { fromHex, latin1, SkeinError, utf8 } from '../../src/platform/base/index.ts'
 import { Skein } from '../../src/index.ts'
 import { rootToken } from '../../src/cluster/member/index.ts'
-import { FILES_SPACE, SPACE_METADATA } from '../../src/protocol/wire/index.ts'
+import { OBJECT_METADATA_SPACE, SPACE_METADATA } from '../../src/protocol/wire/index.ts'
 import { inParallel } from '../operations/row.ts'
-import { putting, encodeObjectHead, headKey } from '../../src/objects/metadata/index.ts'
-import type { PlainHead } from '../../src/objects/metadata/index.ts'
+import { putOp, encodeObjectHead, headKey } from '../../src/objects/metadata/index.ts'
+import type { UnversionedHead } from '../../src/objects/metadata/index.ts'
 
 const PER_TXN = 128
 const WIDTH = 16
@@ -19,7 +19,7 @@ const WIDTH = 16
 export type Filled = { readonly endpoints: readonly string[]; readonly directory: string }
 
 /** The metadata of each synthetic object. */
-export const HEAD: PlainHead = {
+export const HEAD: UnversionedHead = {
   sizeBytes: 1,
   etag: '93b885adfe0da089cdf634904fd59f71',
   modifiedMs: Date.now(),
@@ -45,12 +45,12 @@ export async function fillRecords(
   const key = fromHex(readFileSync(join(directory, 'cluster-key'), 'utf8').trim())
   if (key === undefined) throw new Error(`${directory} has no cluster key`)
   const token = rootToken({ clock: { wallMs: () => Date.now() } }, key)
-  const metadata = { token, [SPACE_METADATA]: FILES_SPACE }
+  const metadata = { token, [SPACE_METADATA]: OBJECT_METADATA_SPACE }
   const client = Skein.connect({ endpoints, metadata, timeoutMs: 60_000 })
   try {
     await inParallel(Math.ceil(count / PER_TXN), WIDTH, async (txn) => {
       const from = txn * PER_TXN
-      const success = Array.from({ length: Math.min(PER_TXN, count - from) }, (_, i) => putting(...recordOf(from + i)))
+      const success = Array.from({ length: Math.min(PER_TXN, count - from) }, (_, i) => putOp(...recordOf(from + i)))
       await untilKnown(() => client.txn({ compare: [], success, failure: [] }, { timeoutMs: 60_000 }))
     })
   } finally {

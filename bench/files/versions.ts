@@ -4,7 +4,7 @@
  */
 import { latin1, utf8 } from '../../src/platform/base/index.ts'
 import { Skein } from '../../src/index.ts'
-import { encodeObjectHead, headKey, markerKey, versionAfter, versionKey } from '../../src/objects/metadata/index.ts'
+import { encodeObjectHead, headKey, markerKey, nextVersionId, versionKey } from '../../src/objects/metadata/index.ts'
 import { othersShare } from '../machine.ts'
 import { quantile } from '../operations/row.ts'
 import type { Cluster } from '../processes.ts'
@@ -24,7 +24,7 @@ const QUOTA = ['--quota-bytes', String(8 * 1024 ** 3)]
 
 /** The newest version has the lowest id. */
 const idOf = (place: number, count: number): string =>
-  versionAfter((0xffff_ffff - count + place).toString(16).padStart(8, '0'), '0'.repeat(16))
+  nextVersionId((0xffff_ffff - count + place).toString(16).padStart(8, '0'), '0'.repeat(16))
 const deletedName = (folder: string, i: number): string => `${folder}/${String(i).padStart(7, '0')}`
 
 async function writeVersions(cluster: Cluster, name: string, count: number): Promise<void> {

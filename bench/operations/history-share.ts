@@ -2,8 +2,8 @@
  * Measures the overhead of recording event history and metrics, as a share of event-loop busy time. Both numbers
  * include preemption, so the ratio holds on a busy machine too.
  */
-import { askForText } from '../../src/client/index.ts'
-import { readScrape } from '../../src/ops/health/index.ts'
+import { httpGetText } from '../../src/client/index.ts'
+import { parseMetrics } from '../../src/ops/health/index.ts'
 import { openNodeWorld } from '../../src/platform/world/node/index.ts'
 import type { Cluster } from '../processes.ts'
 
@@ -19,9 +19,9 @@ export async function busySeconds({ endpoints }: Cluster): Promise<BusySeconds> 
     },
   })
   const each = endpoints.map(async (address): Promise<BusySeconds> => {
-    const text = await askForText(world, { address, path: '/metrics', timeoutMs: 10_000, maxBytes: 8 * 1024 * 1024 })
+    const text = await httpGetText(world, { address, path: '/metrics', timeoutMs: 10_000, maxBytes: 8 * 1024 * 1024 })
     if (text === undefined) throw new Error(`${address} does not tell its metrics`)
-    const figures = readScrape(text)
+    const figures = parseMetrics(text)
     const tasks = figures.get('skein_task_busy_seconds_total') ?? []
     return {
       all: figures.get('skein_loop_busy_seconds_total')?.[0]?.value ?? 0,

@@ -10,7 +10,7 @@ import { text } from '../platform/base/index.ts'
 import { runCommandLine } from './dispatch.ts'
 import { toJson } from './output.ts'
 
-export { freeRow } from '../platform/world/node/index.ts'
+export { freePortRange } from '../platform/world/node/index.ts'
 
 export const MAIN: string = fileURLToPath(new URL('main.js', import.meta.url))
 /** A test fails after this time. On a very busy machine it takes a minute only to load the program. */
@@ -18,7 +18,7 @@ const LIMIT_MS = 240_000
 /** Grace period between SIGTERM, which lets `skein up` stop its servers, and SIGKILL. */
 const GRACE_MS = 20_000
 
-export type Ran = { readonly code: number | null; readonly stdout: string; readonly stderr: string }
+export type CommandResult = { readonly code: number | null; readonly stdout: string; readonly stderr: string }
 
 export type RunOptions = {
   readonly cwd?: string
@@ -51,7 +51,7 @@ async function endAll(children: readonly ChildProcess[]): Promise<void> {
 after(async () => endAll(Array.from(running.keys())))
 
 /** Commands that can run in the test's own process, because they leave no state behind. */
-const ASKING: ReadonlySet<string> = new Set([
+const IN_PROCESS_COMMANDS: ReadonlySet<string> = new Set([
   'alarm',
   'backup',
   'bucket',
@@ -77,15 +77,15 @@ const ASKING: ReadonlySet<string> = new Set([
  * Runs one command to its end. If possible it runs in this process, because a new one takes most of a second on a busy
  * machine, and the tests run hundreds of commands.
  */
-export async function skein(args: readonly string[], options: RunOptions = {}): Promise<Ran> {
-  if (ASKING.has(args[0] ?? '') && Object.keys(options).length === 0) return runHere(args)
+export async function skein(args: readonly string[], options: RunOptions = {}): Promise<CommandResult> {
+  if (IN_PROCESS_COMMANDS.has(args[0] ?? '') && Object.keys(options).length === 0) return runHere(args)
   const running = startSkein(args, options)
   running.child.stdin?.end(options.input ?? '')
   const { code } = await running.ended()
   return { code, stdout: running.stdout(), stderr: running.stderr() }
 }
 
-export async function runHere(args: readonly string[]): Promise<Ran> {
+export async function runHere(args: readonly string[]): Promise<CommandResult> {
   const texts = { stdout: '', stderr: '' }
   const code = await runCommandLine(args, (json) => ({
     json,
@@ -113,7 +113,7 @@ export type Status = {
 }
 
 /** Polls `skein status` until its output matches, because one call may hit a stalled server or an election. */
-export async function statusWith(shown: RegExp, at: readonly string[]): Promise<Ran> {
+export async function statusWith(shown: RegExp, at: readonly string[]): Promise<CommandResult> {
   const end = Date.now() + LIMIT_MS
   for (;;) {
     const ran = await skein(['status', ...at])
@@ -123,7 +123,7 @@ export async function statusWith(shown: RegExp, at: readonly string[]): Promise<
 }
 
 /** Reads the output of `skein status --json`. */
-export const statusOf = (ran: Ran): Status => JSON.parse(ran.stdout) as Status
+export const statusOf = (ran: CommandResult): Status => JSON.parse(ran.stdout) as Status
 
 export type Running = {
   readonly child: ChildProcess

@@ -9,8 +9,8 @@ import { codecs, connectClient } from '../client/index.ts'
 import type { TlsOptions, World } from '../platform/world/index.ts'
 import type { PemPart } from '../platform/world/node/index.ts'
 import { fileText, openNodeWorld, pemOf } from '../platform/world/node/index.ts'
-import { howToBringBack } from './up/bring-back.ts'
-import { askControl } from './up/control.ts'
+import { restartHint } from './up/bring-back.ts'
+import { sendControlRequest } from './up/control.ts'
 import type { Endpoints } from './endpoints.ts'
 import { brief, DATA_OPTION, findEndpoints } from './endpoints.ts'
 import { refuse, usage } from './exit.ts'
@@ -18,7 +18,7 @@ import { commandLine, howToStart } from './name.ts'
 import type { OptionSpecs, Parsed } from './options.ts'
 import { option } from './options.ts'
 import { USER_OPTION, userOf } from './password.ts'
-import { refuseOtherCluster } from './up/other-cluster.ts'
+import { rejectOtherCluster } from './up/other-cluster.ts'
 
 export const CLIENT_OPTIONS: OptionSpecs = {
   endpoints: option(
@@ -75,11 +75,11 @@ export async function withSession(
   return withWorld(async (connect, world) => {
     const options = await loggedIn(connect, endpoints, given)
     const session = { connect, world, endpoints, options }
-    await refuseOtherCluster(endpoints, () => connect({ ...options, endpoints: endpoints.addresses }))
+    await rejectOtherCluster(endpoints, () => connect({ ...options, endpoints: endpoints.addresses }))
     try {
       return await (parsed.guard?.(session, () => use(session)) ?? use(session))
     } catch (error) {
-      if (error instanceof SkeinError && error.code === 'unreachable') return await nobodyAnswers(session, error)
+      if (error instanceof SkeinError && error.code === 'unreachable') return await throwUnreachable(session, error)
       throw error
     }
   })
@@ -210,12 +210,12 @@ async function firstToAnswer(client: Client, addresses: readonly string[]): Prom
 }
 
 /** Throws an `unreachable` error with the likely cause and a hint. */
-async function nobodyAnswers({ endpoints, options }: CommandSession, error: SkeinError): Promise<never> {
-  const where = placeOf(endpoints)
-  const reason = inFewWords(error)
+async function throwUnreachable({ endpoints, options }: CommandSession, error: SkeinError): Promise<never> {
+  const where = describeEndpoints(endpoints)
+  const reason = shortReason(error)
   const tls = tlsHint(reason, options.tls !== undefined)
   if (tls !== undefined) refuse('unreachable', `no server could be reached ${where}: ${reason}`, tls)
-  if (TOO_LATE.test(reason)) {
+  if (TIMEOUT_PATTERN.test(reason)) {
     const given = options.timeoutMs === undefined ? '' : ` within ${options.timeoutMs} ms`
     const hint = 'If they are busy, wait longer with --timeout-ms N. skein status says what is known of them.'
     refuse('unreachable', `no server answered ${where}${given}`, hint)
@@ -224,12 +224,14 @@ async function nobodyAnswers({ endpoints, options }: CommandSession, error: Skei
   const why = reason === NOTHING_LISTENS ? '' : ` (${reason})`
   const { directory } = endpoints
   const supervised =
-    directory === undefined ? undefined : await askControl(directory, { command: 'list' }).catch(() => undefined)
-  const hint = howToBringBack(supervised?.servers ?? [], directory) ?? howToReach(endpoints)
+    directory === undefined
+      ? undefined
+      : await sendControlRequest(directory, { command: 'list' }).catch(() => undefined)
+  const hint = restartHint(supervised?.servers ?? [], directory) ?? howToReach(endpoints)
   return refuse('unreachable', `no server answers ${where}: is it running?${why}`, hint)
 }
 
-export function placeOf({ addresses }: Endpoints): string {
+export function describeEndpoints({ addresses }: Endpoints): string {
   return addresses.length === 1 ? `at ${addresses[0]}` : `at any of ${brief(addresses)}`
 }
 
@@ -241,7 +243,7 @@ export function howToReach({ from, directory }: Endpoints): string {
 }
 
 const NOTHING_LISTENS = 'nothing listens there'
-const TOO_LATE = /did not answer in time|does not answer|no answer within/
+const TIMEOUT_PATTERN = /did not answer in time|does not answer|no answer within/
 
 /** Returns a hint if the port is open and the failure may be a TLS problem. */
 export function tlsHint(reason: string, speaksTls: boolean): string | undefined {
@@ -262,7 +264,7 @@ export function tlsHint(reason: string, speaksTls: boolean): string | undefined 
 }
 
 /** Returns the last part of a connection error's message: the reason without the address. */
-export function inFewWords(error: SkeinError): string {
+export function shortReason(error: SkeinError): string {
   return error.message.split(': ').at(-1) as string
 }
 

@@ -16,7 +16,7 @@ import { doctor, DOCTOR_OPTIONS } from './doctor/doctor.ts'
 import { drain, DRAIN_OPTIONS } from './cluster/drain.ts'
 import { EXIT, usage } from './exit.ts'
 import { explain } from './explain.ts'
-import { FILES_COMMANDS } from './data/files-commands.ts'
+import { BUCKET_COMMANDS } from './data/files-commands.ts'
 import { keygen } from './server/keygen.ts'
 import { del, DEL_OPTIONS, get, GET_OPTIONS, put, PUT_OPTIONS, txn } from './data/kv.ts'
 import { withYesOption } from './level-needs.ts'
@@ -28,7 +28,7 @@ import { flag, option } from './options.ts'
 import { queue, QUEUE_OPTIONS } from './data/queue.ts'
 import { SERVER_COMMANDS } from './server/server-commands.ts'
 import { space, SPACE_OPTIONS } from './cluster/space.ts'
-import { showPast } from './cluster/status-past.ts'
+import { showHistory } from './cluster/status-past.ts'
 import { SINCE_HELP } from './since.ts'
 import { showStatus } from './cluster/status.ts'
 import { up, UP_OPTIONS } from './up/up.ts'
@@ -37,7 +37,7 @@ import { deleteRegister, getRegister, putRegister, value, VALUE_OPTIONS } from '
 import { upgrade, UPGRADE_OPTIONS } from './up/upgrade.ts'
 import { watch, WATCH_OPTIONS } from './data/watch.ts'
 import { watchValues } from './data/watch-values.ts'
-import { delWide, getWide, putWide } from './data/wide.ts'
+import { delSharded, getSharded, putSharded } from './data/wide.ts'
 import { NOTARY_OPTIONS } from './notary/options.ts'
 
 /** Loads subcommands on demand: the lab's are half of all code, and would slow down every other command. */
@@ -95,7 +95,7 @@ const TABLE: readonly Command[] = [
     run: (parsed, output) =>
       withSession(parsed, (session) => {
         const since = parsed.text('since')
-        return since === undefined ? showStatus(session, output) : showPast(session, output, since)
+        return since === undefined ? showStatus(session, output) : showHistory(session, output, since)
       }),
   },
   {
@@ -199,7 +199,7 @@ const TABLE: readonly Command[] = [
     examples: ['space create orders --copies 3', 'put User_Balance 100 --space orders', 'space delete orders --yes'],
     run: space,
   },
-  ...FILES_COMMANDS,
+  ...BUCKET_COMMANDS,
   {
     name: 'auth',
     group: 'cluster',
@@ -276,7 +276,7 @@ const TABLE: readonly Command[] = [
     run: (parsed, output) =>
       withSpace(parsed, (client) => get(client, parsed, output), {
         available: (space) => getRegister(space, parsed, output),
-        wide: (space) => getWide(space, parsed, output),
+        wide: (space) => getSharded(space, parsed, output),
       }),
   },
   {
@@ -292,7 +292,7 @@ const TABLE: readonly Command[] = [
     run: (parsed, output) =>
       withSpace(parsed, (client) => put(client, parsed, output), {
         available: (space) => putRegister(space, parsed, output),
-        wide: (space) => putWide(space, parsed, output),
+        wide: (space) => putSharded(space, parsed, output),
       }),
   },
   {
@@ -306,7 +306,7 @@ const TABLE: readonly Command[] = [
     run: (parsed, output) =>
       withSpace(parsed, (client) => del(client, parsed, output), {
         available: (space) => deleteRegister(space, parsed, output),
-        wide: (space) => delWide(space, parsed, output),
+        wide: (space) => delSharded(space, parsed, output),
       }),
   },
   {

@@ -22,12 +22,12 @@ export function completion(commands: readonly Command[], parsed: Parsed, output:
   return EXIT.ok
 }
 
-type Known = Pick<Command, 'name' | 'summary' | 'options' | 'subcommands'>
+type CompletedCommand = Pick<Command, 'name' | 'summary' | 'options' | 'subcommands'>
 
 /** `help` is not in the table of commands, because it has no options. */
-const HELP: Known = { name: 'help', summary: 'show all commands, or the options of one', options: {} }
+const HELP: CompletedCommand = { name: 'help', summary: 'show all commands, or the options of one', options: {} }
 
-export function scriptFor(shell: Shell, commands: readonly Known[]): string {
+export function scriptFor(shell: Shell, commands: readonly CompletedCommand[]): string {
   switch (shell) {
     case 'bash':
       return bash(commands)
@@ -40,7 +40,7 @@ export function scriptFor(shell: Shell, commands: readonly Known[]): string {
   }
 }
 
-function optionsOf(command: Known): readonly (readonly [name: string, spec: OptionSpec])[] {
+function optionsOf(command: CompletedCommand): readonly (readonly [name: string, spec: OptionSpec])[] {
   const ofSubcommands = Object.assign({}, ...(command.subcommands ?? []).map(({ options }) => options)) as OptionSpecs
   return Object.entries({ ...ofSubcommands, ...command.options, ...COMMON_OPTIONS }).filter(
     ([, spec]) => spec.hidden !== true,
@@ -48,7 +48,7 @@ function optionsOf(command: Known): readonly (readonly [name: string, spec: Opti
 }
 
 /** Returns the completions for a command's positional argument, if any are known. */
-function wordsOf(command: Known, commands: readonly Known[]): readonly string[] {
+function wordsOf(command: CompletedCommand, commands: readonly CompletedCommand[]): readonly string[] {
   switch (command.name) {
     case 'help':
       return commands.map(({ name }) => name)
@@ -68,7 +68,7 @@ function wordsOf(command: Known, commands: readonly Known[]): readonly string[] 
 }
 
 /** Returns whether the arguments of a command are files or directories. */
-function takesPath(command: Known): boolean {
+function takesPath(command: CompletedCommand): boolean {
   return command.name === 'keygen' || command.name === 'doctor'
 }
 
@@ -77,7 +77,7 @@ function takes(spec: OptionSpec): 'nothing' | 'file' | 'directory' | 'text' {
   return spec.value === 'FILE' ? 'file' : spec.value === 'DIR' ? 'directory' : 'text'
 }
 
-function bash(commands: readonly Known[]): string {
+function bash(commands: readonly CompletedCommand[]): string {
   const patterns = (of: 'file' | 'directory' | 'text'): string => {
     const found = commands.flatMap((command) =>
       optionsOf(command).flatMap(([name, spec]) => (takes(spec) === of ? [`"${command.name} --${name}"`] : [])),
@@ -116,7 +116,7 @@ ${cases.join('\n')}
 complete -o filenames -F _skein skein ./skein`
 }
 
-function zsh(commands: readonly Known[]): string {
+function zsh(commands: readonly CompletedCommand[]): string {
   const plain = (text: string): string => text.replaceAll(/[[\]:\\]/g, String.raw`\$&`)
   const argument = (spec: OptionSpec): string => {
     const kind = takes(spec)
@@ -150,7 +150,7 @@ ${cases.join('\n')}
 if [ "$funcstack[1]" = _skein ]; then _skein "$@"; else compdef _skein skein; fi`
 }
 
-function fish(commands: readonly Known[]): string {
+function fish(commands: readonly CompletedCommand[]): string {
   const lines = commands.flatMap((command) => {
     const seen = `complete -c skein -n ${quoted(`__fish_seen_subcommand_from ${command.name}`)}`
     const words = wordsOf(command, commands)

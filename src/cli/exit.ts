@@ -41,7 +41,7 @@ const BY_CODE: Partial<Readonly<Record<FailureCode, number>>> = {
 /**
  * Errno values that any command may hit, because files can be deleted or have their permissions changed at any time.
  */
-const OF_SYSTEM: Readonly<Record<string, FailureCode>> = {
+const CODE_BY_ERRNO: Readonly<Record<string, FailureCode>> = {
   EACCES: 'permission-denied',
   EPERM: 'permission-denied',
   EROFS: 'permission-denied',
@@ -51,15 +51,15 @@ const OF_SYSTEM: Readonly<Record<string, FailureCode>> = {
 }
 
 /** Converts a system call error to a `SkeinError`, so that a missing file is not reported as a bug. */
-function understood(error: unknown): unknown {
+function fromSystemError(error: unknown): unknown {
   const { code = '', syscall, message } = error instanceof Error ? (error as NodeJS.ErrnoException) : {}
   if (syscall === undefined || message === undefined || error instanceof SkeinError) return error
   const hint = 'This machine refused it, and no server: see the path, its owner and its rights.'
-  return new SkeinError({ ...failure(OF_SYSTEM[code] ?? 'invalid-request', message), hint })
+  return new SkeinError({ ...failure(CODE_BY_ERRNO[code] ?? 'invalid-request', message), hint })
 }
 
 export function exitCodeOf(thrown: unknown): number {
-  const error = understood(thrown)
+  const error = fromSystemError(thrown)
   return error instanceof SkeinError ? exitCodeFor(error.code) : EXIT.internal
 }
 
@@ -81,11 +81,15 @@ export function refuse(code: FailureCode, message: string, hint?: string): never
 const ETCD_TEXT = /^(\S+): (etcdserver: .+)$/
 
 /** Codes whose generic meaning is unhelpful, so the server's message is shown instead. */
-const SAY_LITTLE: ReadonlySet<FailureCode> = new Set(['invalid-request', 'authentication-failed', 'permission-denied'])
+const GENERIC_CODES: ReadonlySet<FailureCode> = new Set([
+  'invalid-request',
+  'authentication-failed',
+  'permission-denied',
+])
 
 /** Formats an error for the terminal: what happened, one fix, and where to read more. */
 export function describe(thrown: unknown, command?: string): string {
-  const error = understood(thrown)
+  const error = fromSystemError(thrown)
   if (!(error instanceof SkeinError)) {
     return `skein: ${error instanceof Error ? (error.stack ?? error.message) : String(error)}\n  This is a bug in Skein.`
   }
@@ -93,10 +97,12 @@ export function describe(thrown: unknown, command?: string): string {
     const who = error.message.startsWith('usage: ') ? '' : 'skein: '
     return `${who}${error.message}\n  See: ${commandName()} help${command === undefined ? '' : ` ${command}`}`
   }
-  const told = ETCD_TEXT.exec(error.message)
-  if (told !== null) {
-    const [, endpoint, text = ''] = told
-    const what = SAY_LITTLE.has(error.code) ? text.replace('etcdserver: ', 'refused: ') : FAILURES[error.code].meaning
+  const etcdMatch = ETCD_TEXT.exec(error.message)
+  if (etcdMatch !== null) {
+    const [, endpoint, text = ''] = etcdMatch
+    const what = GENERIC_CODES.has(error.code)
+      ? text.replace('etcdserver: ', 'refused: ')
+      : FAILURES[error.code].meaning
     return `skein: ${what}\n  ${error.hint}\n  (${error.code}; ${endpoint} says “${text}”; see: ${commandName()} explain ${error.code})`
   }
   return `skein: ${error.message}\n  ${error.hint}\n  (${error.code}; see: ${commandName()} explain ${error.code})`
@@ -104,7 +110,7 @@ export function describe(thrown: unknown, command?: string): string {
 
 /** Returns the error as JSON, for programs. Pass `exitCode` if the command has exit codes of its own. */
 export function describeForPrograms(thrown: unknown, exitCode?: number): Record<string, unknown> {
-  const error = understood(thrown)
+  const error = fromSystemError(thrown)
   if (!(error instanceof SkeinError)) {
     return { error: { code: 'internal', message: error instanceof Error ? error.message : String(error) } }
   }

@@ -3,7 +3,7 @@
  * On a terminal it asks first. Scripts are never stopped.
  */
 import { createInterface } from 'node:readline/promises'
-import { describeLevel, firstWith, KNOWN_LEVEL, LEVELS, RELEASED } from '../platform/base/index.ts'
+import { describeLevel, firstVersionWith, MAX_SUPPORTED_LEVEL, LEVELS, RELEASED } from '../platform/base/index.ts'
 import type { CommandSession, SessionGuard } from './client-session.ts'
 import { refuse } from './exit.ts'
 import type { LevelNeed } from './level-needs.ts'
@@ -50,7 +50,7 @@ export function levelGuard({ feature, isUncertain }: LevelNeed, output: Output, 
   }
   return async (session, run) => {
     const before = await Promise.any(levelsOf(session)).catch(() => undefined)
-    if (before === undefined || lockedOut(before, KNOWN_LEVEL) === '') return run()
+    if (before === undefined || lockedOut(before, MAX_SUPPORTED_LEVEL) === '') return run()
     await announce(before)
     try {
       return await run()
@@ -65,7 +65,7 @@ export function levelGuard({ feature, isUncertain }: LevelNeed, output: Output, 
 function report(from: number, to: number, output: Output): void {
   const releases = lockedOut(from, to)
   if (releases === '') return
-  const message = `the cluster feature level has risen from ${from} to ${to}: there is no way back to ${releases}, and servers need ${firstWith(to)} or newer`
+  const message = `the cluster feature level has risen from ${from} to ${to}: there is no way back to ${releases}, and servers need ${firstVersionWith(to)} or newer`
   output.progress(output.json ? toJson({ event: 'level-raised', from, to, message }) : `skein: ${message}`)
 }
 
@@ -75,6 +75,6 @@ function levelsOf({ connect, endpoints: { addresses }, options }: CommandSession
   const timeoutMs = Math.min(options.timeoutMs ?? STATUS_MS, STATUS_MS)
   return addresses.map(async (address) => {
     const { level = 0, knownLevel } = await client.status(address, { timeoutMs })
-    return knownLevel === undefined ? KNOWN_LEVEL : level
+    return knownLevel === undefined ? MAX_SUPPORTED_LEVEL : level
   })
 }

@@ -2,14 +2,14 @@
  * The commands that raise the cluster feature level (`Levels.need`). `level-guard.test.ts` checks this table and the
  * manual against the callers of `need`.
  */
-import type { LeveledFunction } from '../platform/base/index.ts'
-import { NEWEST_FUNCTION } from '../platform/base/index.ts'
+import type { GatedFeature } from '../platform/base/index.ts'
+import { NEWEST_FEATURE } from '../platform/base/index.ts'
 import type { Command } from './command.ts'
 import type { Parsed } from './options.ts'
 import { flag } from './options.ts'
 
 export type LevelNeed = {
-  readonly feature: LeveledFunction
+  readonly feature: GatedFeature
   /** True if the needed level depends on the data, so that `feature` is only an upper bound. */
   readonly isUncertain?: true
 }
@@ -17,7 +17,7 @@ export type LevelNeed = {
 type Rule = (parsed: Parsed) => LevelNeed | undefined
 
 const byForm =
-  (features: Readonly<Record<string, LeveledFunction>>): Rule =>
+  (features: Readonly<Record<string, GatedFeature>>): Rule =>
   ({ positionals: [form = ''] }) => {
     const feature = Object.hasOwn(features, form) ? features[form] : undefined
     return feature && { feature }
@@ -53,7 +53,7 @@ const RULES: Readonly<Record<string, Rule>> = {
     })(parsed),
   'access-key': byForm({ create: 'files' }),
   restore: () => ({ feature: 'kept', isUncertain: true }),
-  upgrade: () => ({ feature: NEWEST_FUNCTION }),
+  upgrade: () => ({ feature: NEWEST_FEATURE }),
 }
 
 export function levelNeedOf(command: string, parsed: Parsed): LevelNeed | undefined {

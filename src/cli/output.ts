@@ -76,7 +76,7 @@ export function ignoreClosedPipes(): void {
 }
 
 /** Calls `then` when stdout's reader goes away, so that a long-running command can exit. */
-export function whenUnread(then: () => void): void {
+export function onStdoutClosed(then: () => void): void {
   process.stdout.once('error', then)
 }
 

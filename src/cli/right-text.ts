@@ -1,2 +1,2 @@
 /** Formats a permission for a sentence: `readwrite` becomes `read and write`. */
-export const inWords = (right: string): string => (right === 'readwrite' ? 'read and write' : right)
+export const permissionText = (right: string): string => (right === 'readwrite' ? 'read and write' : right)

@@ -1,10 +1,10 @@
 /** The `users`, `allow` and `disallow` subcommands, which manage the permissions of a space or a bucket. */
 import { usage } from './exit.ts'
 import type { Output } from './output.ts'
-import { inWords } from './right-text.ts'
+import { permissionText } from './right-text.ts'
 
 /** A space or a bucket, with the client methods that manage its permissions. */
-type SharedThing<Right extends string> = {
+type PermissionTarget<Right extends string> = {
   readonly what: 'space' | 'bucket'
   readonly name: string
   readonly rights: readonly Right[]
@@ -15,9 +15,9 @@ type SharedThing<Right extends string> = {
   }
 }
 
-export async function showOrChangeRights<Right extends string>(
+export async function managePermissions<Right extends string>(
   form: 'users' | 'allow' | 'disallow',
-  { what, name, rights, calls }: SharedThing<Right>,
+  { what, name, rights, calls }: PermissionTarget<Right>,
   [user, word]: readonly [string, string],
   output: Output,
 ): Promise<void> {
@@ -36,5 +36,5 @@ export async function showOrChangeRights<Right extends string>(
   if (right === undefined) return usage(`a right must be one of ${rights.join(', ')}, not ${JSON.stringify(word)}`)
   await calls.allow(name, user, right)
   if (output.json) return output.object({ [what]: name, user, right })
-  return output.print(`${user} may ${inWords(right)} ${name}.`)
+  return output.print(`${user} may ${permissionText(right)} ${name}.`)
 }

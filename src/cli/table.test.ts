@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { KNOWN_LEVEL } from '../platform/base/index.ts'
+import { MAX_SUPPORTED_LEVEL } from '../platform/base/index.ts'
 import type { StatusResponse } from '../protocol/etcd/index.ts'
 import type { Endpoints } from './endpoints.ts'
 import type { Output } from './output.ts'
-import type { Asked, Standing } from '../ops/health/standing.ts'
-import { isWritable, standingOf } from '../ops/health/standing.ts'
+import type { ServerProbe, ClusterState } from '../ops/health/standing.ts'
+import { isWritable, clusterStateOf } from '../ops/health/standing.ts'
 import { render, summary } from './cluster/status.ts'
 import type { Column, Row } from './table.ts'
 import { table } from './table.ts'
@@ -63,7 +63,7 @@ const status = (over: Partial<StatusResponse>): StatusResponse => ({
   isLearner: false,
   ...over,
 })
-const asked = (name: string, over: Partial<Asked>): Asked => ({
+const asked = (name: string, over: Partial<ServerProbe>): ServerProbe => ({
   name,
   address: `127.0.0.1:770${name.slice(1)}`,
   status: undefined,
@@ -81,7 +81,7 @@ test('status renders a leader, and leaderless, paused, down and unreachable serv
     asked('S4', { process: 'down', problem: 'nothing listens there' }),
     asked('S5', { problem: 'nothing listens there' }),
   ]
-  assert.deepEqual(render(standingOf(servers), output(), HERE), [
+  assert.deepEqual(render(clusterStateOf(servers), output(), HERE), [
     'SERVER  ADDRESS         ROLE     TERM  DURABLE  APPLIED  REVISION    SIZE  ANSWERS IN',
     'S1      127.0.0.1:7701  leader      3       12       12         7  20 KiB      0.8 ms',
     'S2      127.0.0.1:7702  cut off  no leader known; see its server.log',
@@ -97,8 +97,8 @@ test('status renders a leader, and leaderless, paused, down and unreachable serv
  * Makes a cluster from the answers of its servers: the leader that each one knows, and its term. Undefined means
  * no answer.
  */
-const cluster = (...told: (readonly [leader: bigint, term: number] | undefined)[]): Standing =>
-  standingOf(
+const cluster = (...told: (readonly [leader: bigint, term: number] | undefined)[]): ClusterState =>
+  clusterStateOf(
     told.map((one, i) => {
       if (one === undefined) return asked(`S${i + 1}`, {})
       const [leader, raftTerm] = one
@@ -109,7 +109,7 @@ const cluster = (...told: (readonly [leader: bigint, term: number] | undefined)[
 
 test('the summary states the quorum and what is missing', () => {
   const [follows, leaderless, lost] = [[1n, 3] as const, [0n, 3] as const, [0n, 0] as const]
-  const cases: [standing: Standing, told: string][] = [
+  const cases: [standing: ClusterState, told: string][] = [
     [
       cluster(follows, follows, follows, follows, follows),
       'S1 leads. 5 of 5 servers are up, 3 are needed: 2 more may fail.',
@@ -148,16 +148,16 @@ test('the summary states the quorum and what is missing', () => {
   assert.match(summary(cluster(undefined, undefined), HERE), /No server answers/)
   // This member was added, but its server has not started yet.
   const joining = asked('S4', { problem: 'nothing listens there', votes: false })
-  const [one, two, three] = cluster(follows, follows, follows).asked as [Asked, Asked, Asked]
+  const [one, two, three] = cluster(follows, follows, follows).asked as [ServerProbe, ServerProbe, ServerProbe]
   assert.equal(
-    summary(standingOf([one, two, three, joining]), HERE),
+    summary(clusterStateOf([one, two, three, joining]), HERE),
     'S1 leads. 3 of 3 servers are up, 2 are needed: one more may fail. 1 more has no vote.',
   )
 })
 
 test('if no server responds, the advice depends on the supervisor’s process states', () => {
-  const told = (...processes: Asked['process'][]): string =>
-    summary(standingOf(processes.map((process, i) => asked(`S${i + 1}`, { process }))), HERE)
+  const told = (...processes: ServerProbe['process'][]): string =>
+    summary(clusterStateOf(processes.map((process, i) => asked(`S${i + 1}`, { process }))), HERE)
   const wait = 'nothing can be written yet. Ask again in a moment.'
   assert.equal(told('starting', 'starting', 'starting'), `0 of 3 servers are up and 3 are starting: ${wait}`)
   assert.equal(told('down', 'starting', 'starting'), `0 of 3 servers are up and 2 are starting: ${wait}`)
@@ -170,23 +170,23 @@ test('if no server responds, the advice depends on the supervisor’s process st
 
 test('servers that only time out are shown as slow, and no restart is advised', () => {
   const late = { isSilent: true, problem: 'no answer within 5 s' }
-  const told = (...servers: readonly Partial<Asked>[]): string =>
-    summary(standingOf(servers.map((server, i) => asked(`S${i + 1}`, server))), HERE)
+  const told = (...servers: readonly Partial<ServerProbe>[]): string =>
+    summary(clusterStateOf(servers.map((server, i) => asked(`S${i + 1}`, server))), HERE)
   assert.match(told(late, late), /^No answer in time from S1, S2 \(no answer within 5 s\)\. Do not restart them/)
   assert.match(told(late, { problem: 'nothing listens there' }), /^No answer in time from S1 /)
   assert.match(told({ ...late, process: 'paused' }), /^No server answers\. Let them go on/)
-  const [leader] = cluster([1n, 3]).asked as [Asked]
+  const [leader] = cluster([1n, 3]).asked as [ServerProbe]
   const [seen, lost] = [asked('S2', { ...late, seenBy: 'S1' }), asked('S3', late)]
   const running = { ...late, process: 'up' } as const
-  const known = summary(standingOf([leader, asked('S2', running), asked('S3', running)]), HERE)
+  const known = summary(clusterStateOf([leader, asked('S2', running), asked('S3', running)]), HERE)
   assert.match(known, /^No answer in time from S2, S3 .* S1 leads\. Do not restart/)
-  const rows = render(standingOf([leader, seen, lost]), output({ columns: 200 }), HERE)
+  const rows = render(clusterStateOf([leader, seen, lost]), output({ columns: 200 }), HERE)
   assert.match(rows.find((row) => row.includes('S2')) ?? '', /slow .*S1 has a connection with it/)
   assert.match(rows.find((row) => row.includes('S3')) ?? '', /down/)
 })
 
 test('during an upgrade, status shows the older servers and whether a rollback is possible', () => {
-  const at = (name: string, known: Partial<StatusResponse>): Asked => ({
+  const at = (name: string, known: Partial<StatusResponse>): ServerProbe => ({
     name,
     address: `${name}:7701`,
     latencyMs: 1,
@@ -194,9 +194,9 @@ test('during an upgrade, status shows the older servers and whether a rollback i
     process: undefined,
     status: status(known),
   })
-  const newer = { knownLevel: KNOWN_LEVEL, level: 0, skeinVersion: '0.10.0' }
+  const newer = { knownLevel: MAX_SUPPORTED_LEVEL, level: 0, skeinVersion: '0.10.0' }
   const second = { knownLevel: 4, level: 0 }
-  const told = (...servers: Asked[]): readonly string[] => aboutVersions(standingOf(servers))
+  const told = (...servers: ServerProbe[]): readonly string[] => aboutVersions(clusterStateOf(servers))
   assert.deepEqual(told(at('S1', {}), at('S2', {})), [])
   const finish = 'The upgrade can be finished, which makes queues faster and leaves no way back: skein upgrade finish'
   assert.deepEqual(told(at('S1', newer), at('S2', newer)), [finish])
@@ -213,8 +213,8 @@ test('during an upgrade, status shows the older servers and whether a rollback i
 
 test('a server with a full disk does not count towards the write quorum', () => {
   const full = { errors: ['skein: the disk is full'] }
-  const of = (...more: Partial<ReturnType<typeof status>>[]): Standing =>
-    standingOf(
+  const of = (...more: Partial<ReturnType<typeof status>>[]): ClusterState =>
+    clusterStateOf(
       more.map((one, i) => {
         const header = { clusterId: 1n, memberId: BigInt(i + 1), revision: 7, raftTerm: 3 }
         return asked(`S${i + 1}`, { status: status({ header, ...one }) })

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { asViolation, callback, messageOf } from '../platform/base/index.ts'
 import type { Codec } from './index.ts'
 import { codecs, connectClient, sessionStore } from './index.ts'
-import { story } from './simulated.testkit.ts'
+import { clusterTest } from './simulated.testkit.ts'
 
 const unreadable = (): unknown[] => {
   const revoked = Proxy.revocable({}, {})
@@ -40,7 +40,7 @@ test('warnings about a repeatedly throwing callback are rate-limited', () => {
   ])
 })
 
-story('a worker continues if its onError throws', async ({ simulation, clients: [client], warnings }) => {
+clusterTest('a worker continues if its onError throws', async ({ simulation, clients: [client], warnings }) => {
   const jobs = client.queue('jobs', codecs.text)
   const done: string[] = []
   const kinds = [...unreadable().map(thrower), (): unknown => Promise.reject(new Error('the log is closed'))]
@@ -62,7 +62,7 @@ story('a worker continues if its onError throws', async ({ simulation, clients: 
   }
 })
 
-story('calls and follow continue if their callbacks throw', async (it) => {
+clusterTest('calls and follow continue if their callbacks throw', async (it) => {
   const { simulation, cluster, clients, warnings } = it
   const warn = (code: string, message: string): void => void (warnings as string[]).push(`${code}: ${message}`)
   for (const thrown of unreadable()) {
@@ -87,7 +87,7 @@ story('calls and follow continue if their callbacks throw', async (it) => {
   repeated.stop()
 })
 
-story('a codec may throw anything, and the error names the key', async ({ clients: [client] }) => {
+clusterTest('a codec may throw anything, and the error names the key', async ({ clients: [client] }) => {
   for (const thrown of unreadable()) {
     const codec: Codec<string> = { name: 'odd', encode: thrower(thrown), decode: thrower(thrown) }
     const view = client.with({ codec, prefix: 'a/' })
@@ -98,7 +98,7 @@ story('a codec may throw anything, and the error names the key', async ({ client
   }
 })
 
-story('a session is stored even if its callback throws', async ({ simulation, clients: [client], warnings }) => {
+clusterTest('a session is stored even if its callback throws', async ({ simulation, clients: [client], warnings }) => {
   const store = sessionStore(Object, client)
   store.set('ann', { cookie: { originalMaxAge: 60_000 } }, thrower(undefined))
   await simulation.sleep(500)

@@ -3,7 +3,7 @@ import { failure, SkeinError } from '../platform/base/index.ts'
 import { checkTypes } from './option-types.ts'
 import type { ClientOptions } from './types.ts'
 
-const LONGEST_NAME = 100
+const MAX_NAME_LENGTH = 100
 
 /** Throws `invalid-request` for invalid options. Endpoints are validated by `checkedEndpoint`. */
 export function checkOptions(options: ClientOptions): void {
@@ -11,24 +11,24 @@ export function checkOptions(options: ClientOptions): void {
   const { endpoints, auth, timeoutMs, metadata = {} } = options
   checkName(options.name)
   if (!Array.isArray(endpoints) || endpoints.length === 0)
-    refuse("a client needs a list of endpoints, for instance endpoints: ['127.0.0.1:7701']")
+    reject("a client needs a list of endpoints, for instance endpoints: ['127.0.0.1:7701']")
   if (auth !== undefined && (typeof auth.username !== 'string' || typeof auth.password !== 'string'))
-    refuse('the option auth needs a username and a password, both strings')
+    reject('the option auth needs a username and a password, both strings')
   for (const [name, value] of Object.entries<unknown>(metadata)) {
     if (!/^[\w.-]+$/.test(name))
-      refuse(`${JSON.stringify(name)} cannot be a name of metadata: use letters, digits, "-", "_" and "."`)
-    if (typeof value !== 'string' || /\p{Cc}/u.test(value)) refuse(`the metadata ${name} must be a string of one line`)
+      reject(`${JSON.stringify(name)} cannot be a name of metadata: use letters, digits, "-", "_" and "."`)
+    if (typeof value !== 'string' || /\p{Cc}/u.test(value)) reject(`the metadata ${name} must be a string of one line`)
   }
-  if (timeoutMs !== undefined && !(timeoutMs > 0)) refuse(`timeoutMs must be above 0, not ${timeoutMs}`)
+  if (timeoutMs !== undefined && !(timeoutMs > 0)) reject(`timeoutMs must be above 0, not ${timeoutMs}`)
 }
 
 /** A client's name is shown on one line and stored in values, so it must be short. */
 function checkName(name: unknown): void {
   if (name === undefined || name === null) return
-  if (typeof name !== 'string' || name.trim() === '' || name.length > LONGEST_NAME || /[^\S ]|\p{Cc}/u.test(name))
-    refuse(`the option name must be one line of 1 to ${LONGEST_NAME} characters`)
+  if (typeof name !== 'string' || name.trim() === '' || name.length > MAX_NAME_LENGTH || /[^\S ]|\p{Cc}/u.test(name))
+    reject(`the option name must be one line of 1 to ${MAX_NAME_LENGTH} characters`)
 }
 
-function refuse(message: string): never {
+function reject(message: string): never {
   throw new SkeinError(failure('invalid-request', message))
 }

@@ -1,5 +1,5 @@
 /** Assembles a `Client` from the RPC layer and the feature modules. */
-import { sparing } from '../platform/base/index.ts'
+import { throttleWarnings } from '../platform/base/index.ts'
 import type { World } from '../platform/world/index.ts'
 import type { AvailableSpace } from './available/available.ts'
 import { createAvailableSpace } from './available/available.ts'
@@ -9,29 +9,29 @@ import { createOwnWrites } from './available/own-writes.ts'
 import type { Calls } from './calls/calls.ts'
 import { createCalls, streamServersOf } from './calls/calls.ts'
 import { checkOptions } from './client-options.ts'
-import { createPause } from './collisions.ts'
-import { createCommonTime } from './shared/common-time.ts'
+import { createConflictBackoff } from './collisions.ts'
+import { createClusterTime } from './shared/common-time.ts'
 import { createCoordination } from './coordination-calls.ts'
 import { createJobWaits } from './queue/job-waits.ts'
 import { createKeyCalls } from './keys/key-calls.ts'
 import { mergeCalls } from './keys/merged.ts'
 import { createLeases } from './leases/leases.ts'
 import { createMemberCalls } from './members.ts'
-import { availableWithNameChecks, wideWithNameChecks, withNameChecks } from './option-table.ts'
+import { availableWithNameChecks, shardedWithNameChecks, withNameChecks } from './option-table.ts'
 import { checkTypes } from './option-types.ts'
 import { observed } from './calls/observed.ts'
 import { createServerCalls } from './one-server.ts'
 import { createFileCalls } from './files.ts'
 import { createSpaceCalls, inSpace } from './spaces.ts'
-import { createOthersLeases } from './leases/others-leases.ts'
+import { createForeignLeases } from './leases/others-leases.ts'
 import { createTtlLeases } from './leases/ttl-leases.ts'
-import { createStreamRooms } from './calls/stream-rooms.ts'
+import { createStreamPool } from './calls/stream-rooms.ts'
 import type { Client } from './interface.ts'
 import type { ClientOptions } from './types.ts'
 import { createUserCalls } from './users.ts'
 import { createView } from './watches/views.ts'
 import type { WideSpace } from './wide/wide.ts'
-import { openWide } from './wide/wide.ts'
+import { openShardedSpace } from './wide/wide.ts'
 import type { WatchHost } from './watches/watch.ts'
 import { openWatch } from './watches/watch.ts'
 import { createWatchStreams } from './watches/watch-streams.ts'
@@ -56,17 +56,17 @@ export function connectClient(world: World, options: ClientOptions): Client {
   /** One client per space, because sessions, watches and leases are per space. */
   const opened = new Map<string, Client>()
   const openSpace = (name: string): Client => {
-    const { space, spaces, memberList, memberAdd, memberRemove, memberUpdate, memberPromote } = face
+    const { space, spaces, memberList, memberAdd, memberRemove, memberUpdate, memberPromote } = publicClient
     const own = connectClient(world, { ...options, metadata: inSpace(options.metadata, name) })
     // Member and space calls are cluster-wide, and must use the home group's sessions.
     return { ...own, space, spaces, memberList, memberAdd, memberRemove, memberUpdate, memberPromote }
   }
 
   const available = createAvailableSpaces(world, options)
-  const wide = createWideSpaces(calls, options.onCall)
+  const wide = createShardedSpaces(calls, options.onCall)
   const closing = new AbortController()
   const { clock, random, warn, zone } = world
-  const warnSparingly = sparing(warn)
+  const warnSparingly = throttleWarnings(warn)
   const surroundings = {
     clock,
     random,
@@ -81,14 +81,14 @@ export function connectClient(world: World, options: ClientOptions): Client {
       ttlLeases,
       warnSparingly,
       closed: closing.signal,
-      time: createCommonTime(world, calls.connections),
+      time: createClusterTime(world, calls.connections),
       heard: () => ({ revision: calls.cluster.last.revision, atMs: calls.cluster.lastMs }),
       // Wait at the leader: each server wakes one worker per job, so spreading out would cause spurious wake-ups.
       awaitJob: createJobWaits(streamServersOf(calls, true, true), signals, closing.signal),
     }),
     ...createMemberCalls(call),
-    ...createKeyCalls(call, { ttlLeases, othersLeases: createOthersLeases(leases.calls, world.clock) }, () => client),
-    with: (view) => createView({ client, pause: createPause(world), warn: warnSparingly }, view),
+    ...createKeyCalls(call, { ttlLeases, othersLeases: createForeignLeases(leases.calls, world.clock) }, () => client),
+    with: (view) => createView({ client, pause: createConflictBackoff(world), warn: warnSparingly }, view),
     ...createServerCalls(calls),
     users: createUserCalls(call),
     watch: watches.watch,
@@ -116,8 +116,8 @@ export function connectClient(world: World, options: ClientOptions): Client {
     },
   }
   mergeCalls(world, client)
-  const face = withNameChecks(client, warnSparingly)
-  return face
+  const publicClient = withNameChecks(client, warnSparingly)
+  return publicClient
 }
 
 type OpenedSpaces<Space> = { readonly space: (name: string) => Space; readonly close: () => void }
@@ -144,9 +144,9 @@ function createAvailableSpaces(world: World, options: ClientOptions): OpenedSpac
   return openOnce((name) => {
     const own = { ...options, resendWrites: false, staysAtServer: true, metadata: inSpace(options.metadata, name) }
     const calls = observed(createCalls(world, own), options.onCall)
-    const rooms = createStreamRooms(streamServersOf(calls, false), calls.connectApart)
+    const rooms = createStreamPool(streamServersOf(calls, false), calls.newConnections)
     const writes = createOwnWrites()
-    const warn = sparing(world.warn)
+    const warn = throttleWarnings(world.warn)
     const watches = createAvailableWatches({ rooms, signals: calls.signals, own: writes })
     const devices = createDeviceCalls(calls, rooms)
     return {
@@ -161,10 +161,10 @@ function createAvailableSpaces(world: World, options: ClientOptions): OpenedSpac
 }
 
 /** Shards share the client's connections, because there may be hundreds of them. */
-function createWideSpaces(calls: Calls, onCall: ClientOptions['onCall']): OpenedSpaces<WideSpace> {
+function createShardedSpaces(calls: Calls, onCall: ClientOptions['onCall']): OpenedSpaces<WideSpace> {
   return openOnce((name) => {
-    const made = openWide(calls, name, onCall)
-    return { ...made, space: wideWithNameChecks(made.space, sparing(calls.world.warn)) }
+    const made = openShardedSpace(calls, name, onCall)
+    return { ...made, space: shardedWithNameChecks(made.space, throttleWarnings(calls.world.warn)) }
   })
 }
 

@@ -10,7 +10,7 @@ import {
   handleRejection,
   jsonLossIn,
   messageOf,
-  refusePromise,
+  assertNotPromise,
   SkeinError,
   strictText,
   text,
@@ -69,7 +69,7 @@ function encodeJson(value: unknown, warn?: Warn): Uint8Array {
   if (encoded === undefined) throw new TypeError(`JSON has no ${typeof value}`)
   const loss = jsonLossIn(value)
   if (loss !== undefined) {
-    refusePromise(loss.field === undefined ? 'it' : `its field ${loss.field}`, loss.found)
+    assertNotPromise(loss.field === undefined ? 'it' : `its field ${loss.field}`, loss.found)
     warn?.('value-incomplete', describeLoss(loss))
   }
   return utf8(encoded)
@@ -92,7 +92,7 @@ export const codecs: Readonly<{
  * Validates a codec and wraps it to warn about lossy encoding (only a warning, as existing programs may rely on it).
  * `what` names its user in errors, such as "a queue".
  */
-export function soundCodec<T>(what: string, codec: Codec<T> | undefined, warn: Warn | undefined): Codec<T> {
+export function checkedCodec<T>(what: string, codec: Codec<T> | undefined, warn: Warn | undefined): Codec<T> {
   if (typeof codec?.encode !== 'function' || typeof codec.decode !== 'function') {
     const message = `${what} needs a codec for its values, for instance codecs.json(): it has a name, encode(value) and decode(bytes)`
     throw new SkeinError(failure('invalid-request', message))
@@ -124,7 +124,7 @@ function codecFailed(what: string, codec: Codec<never>, key: Uint8Array, revisio
 /** Throws `codec-failed` if the value is a promise, or if the codec throws or returns anything but bytes. */
 export function encodeValue<T>(codec: Codec<T>, key: Uint8Array, value: T): Uint8Array {
   try {
-    refusePromise('it', value)
+    assertNotPromise('it', value)
     const encoded: unknown = codec.encode(value)
     const bytes = asBytes(encoded)
     if (bytes !== undefined) return bytes

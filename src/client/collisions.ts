@@ -5,7 +5,10 @@ import type { World } from '../platform/world/index.ts'
 const PAUSE_MS = 4
 
 /** Full jitter, so that conflicting clients do not collide again. */
-export function createPause({ clock, random }: Pick<World, 'clock' | 'random'>): (attempt: number) => Promise<void> {
+export function createConflictBackoff({
+  clock,
+  random,
+}: Pick<World, 'clock' | 'random'>): (attempt: number) => Promise<void> {
   return async (attempt) =>
     new Promise((resolve) => void clock.setTimer(PAUSE_MS * attempt * random.fraction(), resolve))
 }

@@ -6,16 +6,16 @@ import { text } from '../platform/base/index.ts'
 import type { Bytes } from './bytes.ts'
 import { toBytes } from './bytes.ts'
 import type { Codec } from './codec.ts'
-import { createPause } from './collisions.ts'
-import type { CommonTime } from './shared/common-time.ts'
+import { createConflictBackoff } from './collisions.ts'
+import type { ClusterTime } from './shared/common-time.ts'
 import type { Counter } from './shared/counter.ts'
 import { createCounter } from './shared/counter.ts'
 import { createNames } from './shared/names.ts'
 import type { RateLimiter } from './shared/rate-limiter.ts'
 import type { RateLimit } from './shared/rate-rules.ts'
 import { createRateLimiter } from './shared/rate-limiter.ts'
-import type { Cells } from './shared/cell.ts'
-import { createCells } from './shared/cell.ts'
+import type { CasUpdater } from './shared/cell.ts'
+import { createCasUpdater } from './shared/cell.ts'
 import type { TtlLeases } from './leases/ttl-leases.ts'
 import type { Election } from './locks/election.ts'
 import { createElection } from './locks/election.ts'
@@ -23,18 +23,18 @@ import type { AwaitJob } from './queue/job-waits.ts'
 import type { Queues } from './queue/job-queue.ts'
 import { createQueues } from './queue/job-queue.ts'
 import { SECTIONS } from './queue/records.ts'
-import type { Heard } from './queue/push.ts'
+import type { ObservedRevision } from './queue/push.ts'
 import type { QueuesOptions } from './queue/list.ts'
 import { listQueues } from './queue/list.ts'
 import type { CoordinationHost } from './locks/line.ts'
-import { createLeaving } from './leases/leaving.ts'
-import { createSpareLeases } from './leases/spare-leases.ts'
+import { createKeyCleanup } from './leases/leaving.ts'
+import { createLeasePool } from './leases/spare-leases.ts'
 import type { JobQueue } from './queue/types.ts'
 import type { Lock, LockName, LockOptions } from './locks/lock.ts'
 import { lock, tryLock } from './locks/lock.ts'
-import type { Surroundings } from './scope.ts'
+import type { ClientEnvironment } from './scope.ts'
 import type { StoreCalls } from './store-calls.ts'
-import { newName, writesRefused } from './whole-names.ts'
+import { encodeWritableName, rejectWritesIfMalformed } from './whole-names.ts'
 
 /**
  * Locks, elections, queues and other primitives, shared by all clients that use the same name. Names become keys or key
@@ -113,29 +113,29 @@ type CoordinationParts = {
   readonly warnSparingly: Warn
   /** Aborted when the client is closed. */
   readonly closed: AbortSignal
-  readonly time: CommonTime
+  readonly time: ClusterTime
   readonly ttlLeases: TtlLeases
   /** Returns the latest revision that this client has seen in a response, and when. */
-  readonly heard: () => Heard
+  readonly heard: () => ObservedRevision
   readonly awaitJob: AwaitJob
 }
 
 export function createCoordination(
-  world: Surroundings,
+  world: ClientEnvironment,
   clientOf: () => StoreCalls,
   { ttlLeases, warnSparingly, closed, time, heard, awaitJob }: CoordinationParts,
 ): CoordinationCalls {
-  const leaving = createLeaving(world)
-  const spares = createSpareLeases(world)
+  const leaving = createKeyCleanup(world)
+  const spares = createLeasePool(world)
   const host = (): CoordinationHost => ({ world, client: clientOf(), leaving, spares })
   let queues: Queues | undefined
-  let known: Cells | undefined
-  const cells = (): Cells => {
-    known ??= createCells({
+  let known: CasUpdater | undefined
+  const cells = (): CasUpdater => {
+    known ??= createCasUpdater({
       client: clientOf(),
       ttlLeases,
       nowMs: () => world.clock.monotonicMs(),
-      pause: createPause(world),
+      pause: createConflictBackoff(world),
     })
     return known
   }
@@ -152,7 +152,7 @@ export function createCoordination(
     return name
   }
   const lockName = (name: Bytes, isShared: boolean): LockName => {
-    newName('the name', name)
+    encodeWritableName('the name', name)
     return { name: below('lock', name), isShared }
   }
   return {
@@ -160,23 +160,27 @@ export function createCoordination(
     tryLock: async (name, options) => tryLock(host(), lockName(name, false), options),
     readLock: async (name, options) => lock(host(), lockName(name, true), options),
     tryReadLock: async (name, options) => tryLock(host(), lockName(name, true), options),
-    election: (name) => writesRefused([name], createElection(host(), below('election', name)), ['campaign']),
-    barrier: (name) => writesRefused([name], createBarrier(world, clientOf(), at('barrier', name)), ['raise']),
+    election: (name) => rejectWritesIfMalformed([name], createElection(host(), below('election', name)), ['campaign']),
+    barrier: (name) =>
+      rejectWritesIfMalformed([name], createBarrier(world, clientOf(), at('barrier', name)), ['raise']),
     doubleBarrier: (name, parties) =>
-      writesRefused([name], createDoubleBarrier(host(), below('double barrier', name), parties), ['enter']),
+      rejectWritesIfMalformed([name], createDoubleBarrier(host(), below('double barrier', name), parties), ['enter']),
     counter: (name) =>
-      writesRefused([name], createCounter(clientOf(), cells(), at('counter', name)), ['add', 'compareAndSet']),
+      rejectWritesIfMalformed([name], createCounter(clientOf(), cells(), at('counter', name)), [
+        'add',
+        'compareAndSet',
+      ]),
     rateLimiter: (name, limit) => {
       const made = createRateLimiter({ client: clientOf(), cells: cells(), names, time }, name, limit)
-      return writesRefused([name], made, ['take'])
+      return rejectWritesIfMalformed([name], made, ['take'])
     },
     queue(name, codec) {
       const parts = { ttlLeases, warnSparingly, closed, time, heard, awaitJob }
       queues ??= createQueues({ ...parts, world, client: clientOf(), leaving, names })
       // A queue with a malformed name rejects writes, but its existing jobs can still be processed.
-      const made = writesRefused([name], queues(name, codec), ['push', 'configure', 'pause', 'resume'])
+      const made = rejectWritesIfMalformed([name], queues(name, codec), ['push', 'configure', 'pause', 'resume'])
       const push = (...given: Parameters<typeof made.op.push>): unknown => {
-        newName('the name', name)
+        encodeWritableName('the name', name)
         return made.op.push(...given)
       }
       return { ...made, op: { push: push as typeof made.op.push } }

@@ -6,9 +6,9 @@ import { failure, withTlsHint } from '../platform/base/index.ts'
 import type { GrpcStatus } from '../protocol/http/index.ts'
 import { decodeGrpcMessage, GRPC_STATUS } from '../protocol/http/index.ts'
 import { MOVED_METADATA } from '../protocol/wire/index.ts'
-import type { Ended } from './calls/connection.ts'
-import { readRefusal, TOO_LARGE } from './calls/refusals.ts'
-import { FEWER_KEYS, wayOut } from './calls/ways-out.ts'
+import type { CallResult } from './calls/connection.ts'
+import { classifyStatus, TOO_LARGE } from './calls/refusals.ts'
+import { FEWER_KEYS, hintFor } from './calls/ways-out.ts'
 
 /** The error code for a read that got no response, by gRPC status. Default: `connection-lost`. */
 const LOST: Readonly<Record<number, FailureCode>> = {
@@ -32,7 +32,7 @@ export type Verdict = {
 }
 
 /** Classifies a failed attempt. `writes` is true if the call may have side effects. */
-export function judge(address: string, ended: Ended, writes: boolean): Verdict {
+export function classifyFailure(address: string, ended: CallResult, writes: boolean): Verdict {
   const { status, outcome } = ended
   const details = { endpoint: address, grpcCode: status.code }
   // Strip Skein's message prefix, which is noise after the address.
@@ -41,7 +41,7 @@ export function judge(address: string, ended: Ended, writes: boolean): Verdict {
   const message = text.includes(address) ? text : `${address}: ${text}`
   if (outcome === 'not-processed') {
     const error = withTlsHint(failure('unreachable', `no server answers at ${address}: ${status.message}`, details))
-    const isHopeless = !(ended.isProxys === true && isPassing(status))
+    const isHopeless = !(ended.isFromProxy === true && isTransientProxyError(status))
     return { error, mayHaveEffect: false, again: 'elsewhere', isHopeless, isAnswer: false, isFinal: false }
   }
   if (outcome === 'unknown' && !writes && status.message.includes(TOO_LARGE)) {
@@ -55,16 +55,18 @@ export function judge(address: string, ended: Ended, writes: boolean): Verdict {
     const again = code === 'too-many-requests' ? 'later' : 'elsewhere'
     return { error, mayHaveEffect: writes, again, isHopeless: false, isAnswer: false, isFinal: false }
   }
-  const { code, isCertain, isServers } = readRefusal(status)
+  const { code, isCertain, isFromServer: isServers } = classifyStatus(status)
   const moved = status.metadata?.get(MOVED_METADATA)
   const about = isServers ? { ...details, ...(moved !== undefined && { moved }) } : { ...details, maybeProxy: true }
   const mayHaveEffect = writes && !isCertain
   const again = mayHaveEffect ? 'elsewhere' : againAfter(code, isServers)
   return {
-    error: refused(mayHaveEffect ? 'outcome-unknown' : code, code, message, { status, details: about, writes }),
+    error: rejectionError(mayHaveEffect ? 'outcome-unknown' : code, code, message, { status, details: about, writes }),
     mayHaveEffect,
     again,
-    isHopeless: isServers ? (code === 'no-leader' && ended.isNew !== true) || code === 'disk-full' : !isPassing(status),
+    isHopeless: isServers
+      ? (code === 'no-leader' && ended.isNew !== true) || code === 'disk-full'
+      : !isTransientProxyError(status),
     isAnswer: again === 'never' || (isServers && code !== 'no-leader' && code !== 'stopping'),
     isFinal: isServers && ENDS_STREAMS.has(code),
   }
@@ -86,7 +88,7 @@ export function endsStreams({ code, details }: Failure): boolean {
 }
 
 /** Whether a proxy's error suggests that its backend will return soon. */
-function isPassing({ code, httpStatus }: GrpcStatus): boolean {
+function isTransientProxyError({ code, httpStatus }: GrpcStatus): boolean {
   if (httpStatus !== undefined) return httpStatus >= 500 || httpStatus === 429
   return code === GRPC_STATUS.unavailable || code === GRPC_STATUS.unknown || code === GRPC_STATUS.internal
 }
@@ -98,7 +100,12 @@ type Said = {
 }
 
 /** Builds the error for a rejection. `said` is the server's code, and `code` the one to report. */
-function refused(code: FailureCode, said: FailureCode, message: string, { status, details, writes }: Said): Failure {
+function rejectionError(
+  code: FailureCode,
+  said: FailureCode,
+  message: string,
+  { status, details, writes }: Said,
+): Failure {
   const { httpStatus } = status
   if (httpStatus !== undefined) {
     const hint = 'Check the proxy or load balancer at this address, and the servers behind it.'
@@ -107,7 +114,7 @@ function refused(code: FailureCode, said: FailureCode, message: string, { status
   const detail = status.metadata?.get('skein-detail')
   const told = failure(code, detail === undefined ? message : `${message}: ${decodeGrpcMessage(detail)}`, details)
   const error = code === 'certificate-refused' ? withTlsHint(told) : told
-  const way = code === said ? wayOut(code, error.message, writes) : undefined
+  const way = code === said ? hintFor(code, error.message, writes) : undefined
   if (way !== undefined) return { ...error, hint: way }
   if (code !== 'outcome-unknown' || said !== 'quota-exceeded') return error
   const hint = `Read the key to find out whether the write took effect. ${failure('quota-exceeded', '').hint}`

@@ -5,29 +5,29 @@ import type {
   Expiration,
   FilesEntry,
   FilesRequest,
-  FilesServer,
-  KeepRequest,
+  ServerBlobStats,
+  VersioningRequest,
   RuleFlaw,
   RuleSummary,
 } from '../protocol/wire/index.ts'
 import {
-  decodeAddressResponse,
+  decodePresignResponse,
   decodeCheckFilesResponse,
   decodeFilesResponse,
-  decodeKeepResponse,
+  decodeVersioningResponse,
   decodeListFilesResponse,
   decodeMeasureResponse,
   decodeUndeleteResponse,
-  encodeAddressRequest,
+  encodePresignRequest,
   encodeCheckFilesRequest,
   encodeFilesRequest,
-  encodeKeepRequest,
+  encodeVersioningRequest,
   encodeListFilesRequest,
   encodeMeasureRequest,
   encodeUndeleteRequest,
   FILES_PATHS,
-  numberOfRight,
-  rightOfNumber,
+  permissionToNumber,
+  permissionFromNumber,
 } from '../protocol/wire/index.ts'
 import type { Call } from './calls/calls.ts'
 import type { CallOptions } from './types.ts'
@@ -67,7 +67,7 @@ export type FilesCheck = {
    * Each server's blob status. `late` counts blobs of which it has no complete replica yet, and `unchecked` those not
    * checked since it started. `isFull` means that its disk accepts no more.
    */
-  readonly servers: readonly FilesServer[]
+  readonly servers: readonly ServerBlobStats[]
   /** The replicas of the object metadata (which includes small objects): now, and after losing `without`. */
   readonly nameCopies: number
   readonly nameCopiesLeft: number
@@ -140,7 +140,7 @@ export type BucketSizeOptions = CallOptions & {
   readonly quick?: boolean
 }
 
-const MOST_FILES = 10_000
+const MAX_REPORTED_OBJECTS = 10_000
 
 export interface FileCalls {
   readonly buckets: {
@@ -204,7 +204,7 @@ export interface FileCalls {
 
 async function check(
   call: Call,
-  { bucket = '', without = [], limit = MOST_FILES, ...options }: FilesCheckOptions,
+  { bucket = '', without = [], limit = MAX_REPORTED_OBJECTS, ...options }: FilesCheckOptions,
 ): Promise<FilesCheck> {
   const files: LostFileInfo[] = []
   for (let after: Uint8Array = EMPTY; ;) {
@@ -219,11 +219,11 @@ async function check(
   }
 }
 
-async function keep(call: Call, request: KeepRequest, options: CallOptions | undefined): Promise<BucketVersions> {
+async function keep(call: Call, request: VersioningRequest, options: CallOptions | undefined): Promise<BucketVersions> {
   if (!Number.isSafeInteger(request.days) || request.days < 0)
     throw new SkeinError(failure('invalid-request', `versions are kept for whole days, not ${request.days}`))
-  const message = encodeKeepRequest(request)
-  const rpc = { path: FILES_PATHS.keep, message, writes: request.act !== 'show', decode: decodeKeepResponse }
+  const message = encodeVersioningRequest(request)
+  const rpc = { path: FILES_PATHS.keep, message, writes: request.act !== 'show', decode: decodeVersioningResponse }
   const { state, days, rules, flaws } = await call(rpc, options)
   return {
     state: state === 'on' || state === 'off' ? state : 'never',
@@ -323,14 +323,14 @@ export function createFileCalls(call: Call): FileCalls {
         const entries = await ask(FILES_PATHS.listUsers, false, bucket, options)
         return entries.map(({ name, right }) => ({
           name,
-          right: rightOfNumber(right) === 'read' ? 'read' : 'readwrite',
+          right: permissionFromNumber(right) === 'read' ? 'read' : 'readwrite',
         }))
       },
       async allow(name, user, right, options) {
-        await ask(FILES_PATHS.allow, true, { name, user, right: numberOfRight(right) }, options)
+        await ask(FILES_PATHS.allow, true, { name, user, right: permissionToNumber(right) }, options)
       },
       async disallow(name, user, options) {
-        await ask(FILES_PATHS.allow, true, { name, user, right: numberOfRight(undefined) }, options)
+        await ask(FILES_PATHS.allow, true, { name, user, right: permissionToNumber(undefined) }, options)
       },
       versions: (bucket, options) => keep(call, { bucket, act: 'show', days: 0 }, options),
       keepVersions: (bucket, change, options) =>
@@ -343,8 +343,8 @@ export function createFileCalls(call: Call): FileCalls {
       files: (bucket, options = {}) => listFiles(call, bucket, options),
       size: (bucket, options = {}) => measure(call, bucket, options),
       async address(bucket, key, host, options) {
-        const message = encodeAddressRequest({ bucket, key: utf8(key), host })
-        const rpc = { path: FILES_PATHS.address, message, writes: false, decode: decodeAddressResponse }
+        const message = encodePresignRequest({ bucket, key: utf8(key), host })
+        const rpc = { path: FILES_PATHS.address, message, writes: false, decode: decodePresignResponse }
         return (await call(rpc, options)).path
       },
       check: (options = {}) => check(call, options),

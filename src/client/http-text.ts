@@ -6,7 +6,7 @@ import { text } from '../platform/base/index.ts'
 import { createHttpGet } from '../protocol/http/index.ts'
 import type { Address, TlsOptions, World } from '../platform/world/index.ts'
 
-export type TextAsked = {
+export type HttpTextRequest = {
   readonly address: Address
   readonly path: string
   readonly tls?: TlsOptions | undefined
@@ -16,7 +16,10 @@ export type TextAsked = {
 }
 
 /** Resolves with the body, or undefined on a timeout or any status but 200. */
-export function askForText(world: Pick<World, 'network' | 'clock'>, asked: TextAsked): Promise<string | undefined> {
+export function httpGetText(
+  world: Pick<World, 'network' | 'clock'>,
+  asked: HttpTextRequest,
+): Promise<string | undefined> {
   const { address, path, tls, timeoutMs, maxBytes } = asked
   return new Promise((resolve) => {
     let giveUp = (): void => resolve(undefined)

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { jsonLossIn } from '../platform/base/index.ts'
 import type { Codec } from './index.ts'
 import { codecs, connectClient, sessionStore } from './index.ts'
-import { story } from './simulated.testkit.ts'
+import { clusterTest } from './simulated.testkit.ts'
 
 type Account = { readonly balance: number }
 
@@ -37,7 +37,7 @@ test('only values that JSON loses are flagged', () => {
   assert.equal(jsonLossIn(both)?.name, 'Promise')
 })
 
-story('a promise is rejected as a value everywhere, before anything is written', async (it) => {
+clusterTest('a promise is rejected as a value everywhere, before anything is written', async (it) => {
   const { simulation, clients } = it
   const [client] = clients
   const accounts = client.with({ codec: codecs.json(), prefix: 'account/' })
@@ -80,13 +80,13 @@ story('a promise is rejected as a value everywhere, before anything is written',
   await simulation.sleep(100)
 })
 
-story('an asynchronous codec is rejected', async ({ clients: [client] }) => {
+clusterTest('an asynchronous codec is rejected', async ({ clients: [client] }) => {
   const late = { name: 'late', encode: async () => Promise.reject(new Error('x')), decode: () => 'x' }
   const view = client.with({ codec: late as unknown as Codec<string> })
   await assert.rejects(view.put('a', 'b'), { code: 'codec-failed', message: /it returned object, not a Uint8Array/ })
 })
 
-story('a Map, Set or Error is stored lossily, with a warning', async (it) => {
+clusterTest('a Map, Set or Error is stored lossily, with a warning', async (it) => {
   const { clients, cluster, simulation, warnings } = it
   const [client] = clients
   const values = client.with({ codec: codecs.json() })

@@ -28,7 +28,7 @@ import { GRPC_STATUS } from '../protocol/http/index.ts'
 import type { Address } from '../platform/world/index.ts'
 import type { Borrowed, Call, CallAt } from './calls/calls.ts'
 import type { OpenStream, ServerConnection } from './calls/connection.ts'
-import { judge } from './errors.ts'
+import { classifyFailure } from './errors.ts'
 import type { CallOptions } from './types.ts'
 
 /** A chunk of a snapshot, and roughly how many bytes follow. That is 0 only for the last chunk. */
@@ -215,7 +215,7 @@ export function openSnapshot(
         },
         onEnd(ended) {
           if (ended.status.code === GRPC_STATUS.ok) return end(undefined)
-          const { error, again } = judge(to.address, ended, false)
+          const { error, again } = classifyFailure(to.address, ended, false)
           if (!hasBegun && !isOver && renewals++ < MAX_NEW_TOKENS && host.renew(error, metadata)) return authorize(to)
           if (refusal === undefined || error.code !== 'unreachable') refusal = error
           if (isOver) return

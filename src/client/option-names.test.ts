@@ -4,12 +4,12 @@ import { test } from 'node:test'
 import { unknownOption } from '../platform/base/index.ts'
 import type { Client } from './index.ts'
 import { checkClientOptions, codecs, sessionStore } from './index.ts'
-import { story } from './simulated.testkit.ts'
+import { clusterTest } from './simulated.testkit.ts'
 
 /** Bypasses the type checker, as JavaScript callers do. */
 const wrong = (options: object): never => options as never
 
-story('a schedule with an unknown field is rejected', async (it) => {
+clusterTest('a schedule with an unknown field is rejected', async (it) => {
   const jobs = it.clients[0].queue('jobs', codecs.text)
   const cron = '0 9 * * *'
   const schedules = [
@@ -24,7 +24,7 @@ story('a schedule with an unknown field is rejected', async (it) => {
     })
 })
 
-story('every kind of method suggests the intended option', async ({ clients: [client], warnings }) => {
+clusterTest('every kind of method suggests the intended option', async ({ clients: [client], warnings }) => {
   const texts = client.with({ codec: codecs.text })
   const jobs = client.queue('jobs', codecs.text)
   await client.spaces.create('carts', { kind: 'available' })

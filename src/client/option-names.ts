@@ -53,7 +53,7 @@ export function createNameCheck(warn: Warn): CheckNames {
 }
 
 /** Warns about the first unknown option in `given`. */
-export function tellUnknown<Options extends object>(
+export function warnUnknownOptions<Options extends object>(
   warn: Warn | undefined,
   whose: string,
   given: Options,

@@ -30,7 +30,7 @@ import type { View, ViewOptions } from './watches/view.ts'
 import type { WideSpace } from './wide/wide.ts'
 
 import type { Table } from './option-names.ts'
-import { createNameCheck, tellUnknown } from './option-names.ts'
+import { createNameCheck, warnUnknownOptions } from './option-names.ts'
 
 const CALL: OptionNames<CallOptions> = { timeoutMs: true, signal: true }
 const READ: OptionNames<ReadOptions> = { ...CALL, trustClocks: true }
@@ -272,10 +272,10 @@ export function withNameChecks(client: Client, warn: Warn): Client {
     done: check('queue.done', made.done, DONE as Table<JobQueue<T>['done']>),
     op: check('queue.op', made.op, PUSHES as Table<JobQueue<T>['op']>),
   })
-  const face: Client = {
+  const wrapped: Client = {
     ...check('client', client, CLIENT),
     with(options) {
-      tellUnknown(warn, 'client.with', options, PART)
+      warnUnknownOptions(warn, 'client.with', options, PART)
       return view(client.with(options))
     },
     queue: (name, codec) => queue(client.queue(name, codec)),
@@ -284,7 +284,7 @@ export function withNameChecks(client: Client, warn: Warn): Client {
     doubleBarrier: (name, parties) => check('doubleBarrier', client.doubleBarrier(name, parties), DOUBLE_BARRIER),
     counter: (name) => check('counter', client.counter(name), COUNTER),
     rateLimiter(name, limit) {
-      tellUnknown(warn, 'client.rateLimiter', limit, RATE)
+      warnUnknownOptions(warn, 'client.rateLimiter', limit, RATE)
       return check('rateLimiter', client.rateLimiter(name, limit), LIMITER)
     },
     spaces: check('spaces', client.spaces, SPACES),
@@ -293,15 +293,15 @@ export function withNameChecks(client: Client, warn: Warn): Client {
     accessKeys: check('accessKeys', client.accessKeys, ACCESS_KEYS),
     maintenance: check('maintenance', client.maintenance, MAINTENANCE),
   }
-  useReplacements(client, face)
-  return face
+  useReplacements(client, wrapped)
+  return wrapped
 }
 
 /** If the application monkey-patches a client method (to count calls, say), internal calls use the patch too. */
-function useReplacements(client: Client, face: Client): void {
-  for (const name of Object.keys(face)) {
-    const [given, own]: readonly unknown[] = [Reflect.get(face, name), Reflect.get(client, name)]
-    const now = (): unknown => Reflect.get(face, name)
+function useReplacements(client: Client, wrapped: Client): void {
+  for (const name of Object.keys(wrapped)) {
+    const [given, own]: readonly unknown[] = [Reflect.get(wrapped, name), Reflect.get(client, name)]
+    const now = (): unknown => Reflect.get(wrapped, name)
     if (typeof own === 'function') Object.defineProperty(client, name, { get: () => (now() === given ? own : now()) })
   }
 }
@@ -322,20 +322,20 @@ export function availableWithNameChecks(space: AvailableSpace, warn: Warn): Avai
     ...values(space),
     map: (name) => values(space.map(name)),
     deviceToken(options) {
-      tellUnknown(warn, 'space.deviceToken', options, DEVICE_TOKEN)
+      warnUnknownOptions(warn, 'space.deviceToken', options, DEVICE_TOKEN)
       return space.deviceToken(options)
     },
   }
 }
 
 /** Wraps a sharded space to warn about unknown options. */
-export function wideWithNameChecks(space: WideSpace, warn: Warn): WideSpace {
+export function shardedWithNameChecks(space: WideSpace, warn: Warn): WideSpace {
   const check = createNameCheck(warn)
   const checked = <T>(made: WideSpace<T>): WideSpace<T> => ({
     ...check('space', made, WIDE as Table<WideSpace<T>>),
     op: check('space.op', made.op, OPERATIONS as Table<Operations<T>>),
     with(options) {
-      tellUnknown(warn, 'space.with', options, PART)
+      warnUnknownOptions(warn, 'space.with', options, PART)
       return checked(made.with(options))
     },
   })
@@ -344,12 +344,12 @@ export function wideWithNameChecks(space: WideSpace, warn: Warn): WideSpace {
 
 /** Warns about unknown options of `Skein.connect`. */
 export function checkClientOptions(options: ClientOptions, warn: Warn | undefined): void {
-  tellUnknown(warn, 'Skein.connect', options, CLIENT_OPTIONS)
+  warnUnknownOptions(warn, 'Skein.connect', options, CLIENT_OPTIONS)
   checkTlsOptions(options.tls, warn)
 }
 
 /** Warns about unknown `tls` options: with a misspelt CA or restriction, the wrong certificates would be accepted. */
 export function checkTlsOptions(tls: TlsOptions | undefined, warn: Warn | undefined): void {
-  tellUnknown(warn, 'tls', tls ?? {}, TLS)
-  tellUnknown(warn, 'tls.files', tls?.files ?? {}, TLS_FILES)
+  warnUnknownOptions(warn, 'tls', tls ?? {}, TLS)
+  warnUnknownOptions(warn, 'tls.files', tls?.files ?? {}, TLS_FILES)
 }

@@ -42,16 +42,16 @@ const TYPES: ReadonlyMap<string, Type> = new Map<string, Type>([
 /** Throws `invalid-request` if an option has a wrong type. */
 export function checkTypes(options: object | undefined | null): void {
   if (options === undefined || options === null) return
-  if (typeof options !== 'object') refuse('the options', 'an object', options)
+  if (typeof options !== 'object') reject('the options', 'an object', options)
   for (const name of Object.keys(options)) {
     const type = TYPES.get(name)
     const value: unknown = type && (options as Readonly<Record<string, unknown>>)[name]
     if (type === undefined || value === undefined || (value === null && name !== 'signal') || type.is(value)) continue
-    refuse(`the option ${name}`, type.name, value)
+    reject(`the option ${name}`, type.name, value)
   }
 }
 
-function refuse(what: string, wanted: string, value: unknown): never {
+function reject(what: string, wanted: string, value: unknown): never {
   const given =
     typeof value === 'string' || typeof value === 'boolean' ? JSON.stringify(value) : `another ${typeof value}`
   const message = `${what} must be ${wanted}, not ${Number.isNaN(value) ? 'NaN' : given}`

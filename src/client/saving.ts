@@ -4,50 +4,50 @@ import { crc32, EMPTY, failure, ok, readU32, SkeinError } from '../platform/base
 import type { Metadata } from '../protocol/http/index.ts'
 import { GRPC_STATUS } from '../protocol/http/index.ts'
 import type {
-  FileBlob,
-  HoldAct,
+  ObjectBlob,
+  PinAction,
   BlobRange,
   RestoreBucketRequest,
-  RestoreFileRequest,
+  RestoreObjectRequest,
   RestoreKeyRequest,
   RestoreResponse,
 } from '../protocol/wire/index.ts'
 import {
-  decodeHoldResponse,
+  decodePinResponse,
   decodeRestoreResponse,
-  encodeFileBlob,
-  encodeHoldRequest,
+  encodeObjectBlob,
+  encodePinRequest,
   encodeBlobRange,
   encodeRestoreBucketRequest,
-  encodeRestoreFileRequest,
+  encodeRestoreObjectRequest,
   encodeRestoreKeyRequest,
-  SAVING_PATHS,
+  OBJECT_BACKUP_PATHS,
 } from '../protocol/wire/index.ts'
 import type { Address, World } from '../platform/world/index.ts'
 import type { Calls } from './calls/calls.ts'
 import { createCalls } from './calls/calls.ts'
 import type { OpenStream } from './calls/connection.ts'
-import { judge } from './errors.ts'
+import { classifyFailure } from './errors.ts'
 import type { SnapshotPart } from './maintenance.ts'
 import { openSnapshot } from './maintenance.ts'
 import { maintenanceHost } from './one-server.ts'
 import type { ClientOptions } from './types.ts'
 
 /** Every method rejects with SkeinError. */
-export interface SavingCalls {
+export interface ObjectBackupCalls {
   /**
    * Manages a backup's pin. Resolves with the object metadata space's revision, or 0 if the pin is gone or there are no
    * objects.
    */
-  hold(id: string, act: HoldAct): Promise<number>
+  hold(id: string, act: PinAction): Promise<number>
   /** Streams a snapshot of the object metadata space, like `maintenance.snapshot`. */
   snapshot(server?: Address): AsyncIterable<SnapshotPart>
   /** Reads a range of a blob. May return fewer bytes than requested. */
   readBlob(range: BlobRange): Promise<Uint8Array>
   /** Uploads a blob of an object being restored, and resolves with its entry for the object's blob list. */
-  writeBlob(blob: FileBlob, content: AsyncIterable<Uint8Array>): Promise<Uint8Array>
+  writeBlob(blob: ObjectBlob, content: AsyncIterable<Uint8Array>): Promise<Uint8Array>
   /** Restores an object's metadata, unless the object already exists. */
-  restoreFile(file: RestoreFileRequest): Promise<RestoreResponse>
+  restoreFile(file: RestoreObjectRequest): Promise<RestoreResponse>
   restoreBucket(bucket: RestoreBucketRequest): Promise<RestoreResponse>
   restoreKey(key: RestoreKeyRequest): Promise<RestoreResponse>
   /** Records in the cluster that a full backup has just completed. */
@@ -55,7 +55,7 @@ export interface SavingCalls {
   close(): void
 }
 
-export function connectSaving(world: World, options: ClientOptions): SavingCalls {
+export function connectObjectBackup(world: World, options: ClientOptions): ObjectBackupCalls {
   const calls = createCalls(world, options)
   const host = maintenanceHost(calls)
   const ask = <T>(
@@ -66,18 +66,18 @@ export function connectSaving(world: World, options: ClientOptions): SavingCalls
   ): Promise<T> => calls.call({ path, writes, message, decode }, undefined)
   return {
     hold: async (id, act) =>
-      (await ask(SAVING_PATHS.hold, true, encodeHoldRequest({ id, act }), decodeHoldResponse)).revision,
+      (await ask(OBJECT_BACKUP_PATHS.hold, true, encodePinRequest({ id, act }), decodePinResponse)).revision,
     snapshot: (server) => ({
-      [Symbol.asyncIterator]: () => openSnapshot(host, SAVING_PATHS.snapshot, server, 'skein'),
+      [Symbol.asyncIterator]: () => openSnapshot(host, OBJECT_BACKUP_PATHS.snapshot, server, 'skein'),
     }),
-    readBlob: (range) => ask(SAVING_PATHS.readBlob, false, encodeBlobRange(range), checkedBytes),
+    readBlob: (range) => ask(OBJECT_BACKUP_PATHS.readBlob, false, encodeBlobRange(range), checkedBytes),
     writeBlob: (blob, content) => writeBlob(calls, blob, content),
     restoreFile: (file) =>
-      ask(SAVING_PATHS.restoreFile, file.asks !== true, encodeRestoreFileRequest(file), decodeRestoreResponse),
+      ask(OBJECT_BACKUP_PATHS.restoreFile, file.asks !== true, encodeRestoreObjectRequest(file), decodeRestoreResponse),
     restoreBucket: (bucket) =>
-      ask(SAVING_PATHS.restoreBucket, true, encodeRestoreBucketRequest(bucket), decodeRestoreResponse),
-    restoreKey: (key) => ask(SAVING_PATHS.restoreKey, true, encodeRestoreKeyRequest(key), decodeRestoreResponse),
-    noteBackup: async () => void (await ask(SAVING_PATHS.noteBackup, true, EMPTY, () => ok({}))),
+      ask(OBJECT_BACKUP_PATHS.restoreBucket, true, encodeRestoreBucketRequest(bucket), decodeRestoreResponse),
+    restoreKey: (key) => ask(OBJECT_BACKUP_PATHS.restoreKey, true, encodeRestoreKeyRequest(key), decodeRestoreResponse),
+    noteBackup: async () => void (await ask(OBJECT_BACKUP_PATHS.noteBackup, true, EMPTY, () => ok({}))),
     close: () => calls.asker.close(),
   }
 }
@@ -89,14 +89,14 @@ function checkedBytes(answer: Uint8Array): Result<Uint8Array> {
   return { ok: false, error: failure('data-corrupt', 'the content of a file was changed on its way') }
 }
 
-const LONGEST_MS = 86_400_000
+const UPLOAD_TIMEOUT_MS = 86_400_000
 /** The flow-control window: the maximum unacknowledged bytes. */
-const MOST_WAITING_BYTES = 1_048_576
+const MAX_UNACKED_BYTES = 1_048_576
 
 /** Streams a blob to one server. The caller handles retries, since they must re-read the content. */
 async function writeBlob(
   { world, connections, balancer, authorize }: Calls,
-  blob: FileBlob,
+  blob: ObjectBlob,
   content: AsyncIterable<Uint8Array>,
 ): Promise<Uint8Array> {
   const to = connections[balancer.pick(new Set()) ?? 0]
@@ -120,7 +120,7 @@ async function writeBlob(
     if (problem !== undefined) throw problem
   }
   const cancel = to.stream(
-    { path: SAVING_PATHS.writeBlob, metadata, deadlineMs: world.clock.monotonicMs() + LONGEST_MS },
+    { path: OBJECT_BACKUP_PATHS.writeBlob, metadata, deadlineMs: world.clock.monotonicMs() + UPLOAD_TIMEOUT_MS },
     (opened) => {
       stream = opened
       wake()
@@ -133,16 +133,17 @@ async function writeBlob(
       },
       onEnd(ended) {
         isOver = true
-        if (ended.status.code !== GRPC_STATUS.ok) problem = new SkeinError(judge(to.address, ended, false).error)
+        if (ended.status.code !== GRPC_STATUS.ok)
+          problem = new SkeinError(classifyFailure(to.address, ended, false).error)
         wake()
       },
     },
   )
   try {
     await until(() => stream !== undefined)
-    stream?.send(encodeFileBlob(blob))
+    stream?.send(encodeObjectBlob(blob))
     for await (const bytes of content) {
-      await until(() => waitingBytes < MOST_WAITING_BYTES)
+      await until(() => waitingBytes < MAX_UNACKED_BYTES)
       if (bytes.length === 0) continue
       sent.push(bytes.length)
       waitingBytes += bytes.length

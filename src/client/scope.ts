@@ -2,7 +2,7 @@
  * Cancellation scopes for waits on locks, jobs and barriers. A scope combines an AbortSignal, a timeout and lease loss
  * into one signal, and remembers the cause.
  */
-import { failure, growingPauseMs, SkeinError, DEFAULT_TTL_SECONDS } from '../platform/base/index.ts'
+import { failure, jitteredBackoffMs, SkeinError, DEFAULT_TTL_SECONDS } from '../platform/base/index.ts'
 import type { World } from '../platform/world/index.ts'
 import type { Lease, LeaseCalls } from './lease.ts'
 import { checkTypes } from './option-types.ts'
@@ -41,35 +41,35 @@ export function checkHold(options: HoldOptions): void {
 export interface Scope {
   readonly signal: AbortSignal
   /** Aborts the scope when this lease is lost. */
-  standOn(lease: Lease): void
+  abortOnLeaseLoss(lease: Lease): void
   /** Returns the scope's abort reason, or `error` if it is not aborted. */
   explain(error: unknown): unknown
   /**
    * Retries a read on transient errors, with backoff, until it succeeds or the scope aborts, so that an election does
    * not cost a waiter its position. Not safe for writes in general.
    */
-  persist<T>(read: () => Promise<T>): Promise<T>
+  retry<T>(read: () => Promise<T>): Promise<T>
   end(): void
 }
 
 /** Error codes that are transient for a read, although not `retryable` in general. */
-const PASSING: ReadonlySet<string> = new Set(['timed-out', 'outcome-unknown', 'compacted'])
+const TRANSIENT_CODES: ReadonlySet<string> = new Set(['timed-out', 'outcome-unknown', 'compacted'])
 
 /** Whether the error is transient for a read. */
-export function willPass(error: unknown): boolean {
-  return error instanceof SkeinError && (error.retryable || PASSING.has(error.code))
+export function isTransient(error: unknown): boolean {
+  return error instanceof SkeinError && (error.retryable || TRANSIENT_CODES.has(error.code))
 }
 
-const PAUSES = { firstMs: 20, longestMs: 500 } as const
+const BACKOFF = { firstMs: 20, longestMs: 500 } as const
 
 /** The environment of locks, barriers and queues, apart from the client. */
-export type Surroundings = Pick<World, 'clock' | 'random' | 'warn' | 'zone'> & {
+export type ClientEnvironment = Pick<World, 'clock' | 'random' | 'warn' | 'zone'> & {
   readonly signals: Signals
   /** This client's name in lock and job listings. */
   readonly name?: string
 }
 
-export function createScope(world: Surroundings, what: string, options: WaitOptions): Scope {
+export function createScope(world: ClientEnvironment, what: string, options: WaitOptions): Scope {
   checkTypes(options)
   const controller = new AbortController()
   let why: SkeinError | undefined
@@ -95,55 +95,55 @@ export function createScope(world: Surroundings, what: string, options: WaitOpti
             }),
           ),
         )
-  const unheard = [world.signals.on(options.signal, onSignal)]
+  const unsubscribes = [world.signals.on(options.signal, onSignal)]
   if (options.signal?.aborted === true) onSignal()
   return {
     signal: controller.signal,
-    standOn({ signal }) {
+    abortOnLeaseLoss({ signal }) {
       const onLost = (): void =>
         stop(new SkeinError(failure('lease-lost', `the lease was lost during ${what}`), { cause: signal.reason }))
-      unheard.push(world.signals.on(signal, onLost))
+      unsubscribes.push(world.signals.on(signal, onLost))
       if (signal.aborted) onLost()
     },
     explain: (error) => why ?? error,
-    async persist(read) {
+    async retry(read) {
       for (let attempt = 0; ; attempt++) {
         try {
           return await read()
         } catch (error) {
-          if (!willPass(error) || controller.signal.aborted) throw error
+          if (!isTransient(error) || controller.signal.aborted) throw error
         }
         await new Promise<void>((resolve) => {
-          world.clock.setTimer(growingPauseMs(PAUSES, attempt, world.random.fraction()), resolve)
+          world.clock.setTimer(jitteredBackoffMs(BACKOFF, attempt, world.random.fraction()), resolve)
         })
         if (controller.signal.aborted) throw why ?? new SkeinError(failure('cancelled', `${what} is over`))
       }
     },
     end() {
       timer?.cancel()
-      for (const off of unheard) off()
+      for (const off of unsubscribes) off()
     },
   }
 }
 
 /** The lease behind a lock or claim. `giveBack` revokes it, unless it is the caller's. */
-export type Ground = { readonly lease: Lease; readonly isOwn: boolean; readonly giveBack: () => Promise<void> }
+export type HolderLease = { readonly lease: Lease; readonly isOwn: boolean; readonly giveBack: () => Promise<void> }
 
 /**
  * Creates the scope and lease for acquiring a lock or the like, reusing `spare` if given. The timeout covers the grant.
  */
 export async function startHold(
-  world: Surroundings,
+  world: ClientEnvironment,
   client: LeaseCalls,
   what: string,
   options: HoldOptions & WaitOptions,
   spare?: Lease,
-): Promise<{ readonly scope: Scope; readonly ground: Ground }> {
+): Promise<{ readonly scope: Scope; readonly ground: HolderLease }> {
   checkHold(options)
   const scope = createScope(world, what, options)
   try {
-    const ground = spare === undefined ? await groundOf(world, client, options, scope.signal) : ownGround(spare)
-    scope.standOn(ground.lease)
+    const ground = spare === undefined ? await holderLeaseOf(world, client, options, scope.signal) : ownedLease(spare)
+    scope.abortOnLeaseLoss(ground.lease)
     return { scope, ground }
   } catch (error) {
     scope.end()
@@ -151,12 +151,12 @@ export async function startHold(
   }
 }
 
-export async function groundOf(
-  { random }: Surroundings,
+export async function holderLeaseOf(
+  { random }: ClientEnvironment,
   client: LeaseCalls,
   options: HoldOptions,
   signal: AbortSignal,
-): Promise<Ground> {
+): Promise<HolderLease> {
   if (options.lease !== undefined) return { lease: options.lease, isOwn: false, giveBack: () => Promise.resolve() }
   // Choose the id here, so that the lease can be revoked even if the grant's response is lost.
   const { buffer, byteOffset } = random.bytes(8)
@@ -168,10 +168,10 @@ export async function groundOf(
         void client.revokeLease(id).catch(() => undefined)
       throw error
     })
-  return ownGround(lease)
+  return ownedLease(lease)
 }
 
-function ownGround(lease: Lease): Ground {
+function ownedLease(lease: Lease): HolderLease {
   return {
     lease,
     isOwn: true,

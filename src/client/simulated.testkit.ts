@@ -19,7 +19,7 @@ export type Scene = {
 /** With `beginsAsOlder`, servers act as before a finished upgrade, which forces client-side job dispatch. */
 type Servers = Parameters<typeof createSimCluster>[2]
 
-export function story(name: string, tell: (scene: Scene) => Promise<void>, servers: Servers = {}): void {
+export function clusterTest(name: string, tell: (scene: Scene) => Promise<void>, servers: Servers = {}): void {
   test(name, async () => {
     const simulation = createSimulation({ seed: 1, yieldMacrotask })
     const cluster = createSimCluster(simulation, 1, servers)

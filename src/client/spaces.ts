@@ -1,28 +1,34 @@
 /** Administration of spaces (independent keyspaces in one cluster): creation, listing, placement and permissions. */
-import { failure, SkeinError, DEFAULT_COPIES } from '../platform/base/index.ts'
+import { failure, SkeinError, DEFAULT_REPLICAS } from '../platform/base/index.ts'
 import {
   decodeSpacesResponse,
   decodeSpaceUsersResponse,
   encodeAllowRequest,
   encodeCreateSpaceRequest,
-  encodeCreateWideRequest,
-  encodeCutSpaceRequest,
+  encodeCreateShardedRequest,
+  encodeSplitSpaceRequest,
   encodeDeleteSpaceRequest,
   encodeLeadSpaceRequest,
   encodeListSpacesRequest,
   encodeDrainRequest,
   encodeMoveSpaceRequest,
   encodeSpaceUsersRequest,
-  numberOfRight,
-  rightOfNumber,
+  permissionToNumber,
+  permissionFromNumber,
   SPACE_METADATA,
   SPACE_PATHS,
 } from '../protocol/wire/index.ts'
-import type { AllowRequest, SpaceCopyView, SpacesResponse, SpaceUserView, SpaceView } from '../protocol/wire/index.ts'
+import type {
+  AllowRequest,
+  SpaceReplicaView,
+  SpacesResponse,
+  SpaceUserView,
+  SpaceView,
+} from '../protocol/wire/index.ts'
 import type { Bytes } from './bytes.ts'
 import type { Call } from './calls/calls.ts'
 import type { CallOptions } from './types.ts'
-import { newName } from './whole-names.ts'
+import { encodeWritableName } from './whole-names.ts'
 import type { Right } from './users.ts'
 
 /** A replica of a space. */
@@ -184,24 +190,24 @@ export function createSpaceCalls(call: Call): SpaceCalls['spaces'] {
       if (kind !== 'strong' && kind !== 'available') throw noKind(kind)
       return change(
         kind === 'available' ? SPACE_PATHS.createAvailable : SPACE_PATHS.create,
-        encodeCreateSpaceRequest({ name, copies: options?.copies ?? DEFAULT_COPIES }),
+        encodeCreateSpaceRequest({ name, copies: options?.copies ?? DEFAULT_REPLICAS }),
         options,
       )
     },
     reserve: async (name, options) =>
       change(
         SPACE_PATHS.reserve,
-        encodeCreateSpaceRequest({ name, copies: options?.copies ?? DEFAULT_COPIES }),
+        encodeCreateSpaceRequest({ name, copies: options?.copies ?? DEFAULT_REPLICAS }),
         options,
       ),
     async createWide(name, options) {
-      const cuts = (options?.cuts ?? []).map((cut) => newName('a cut', cut))
-      const message = encodeCreateWideRequest({ name, copies: options?.copies ?? DEFAULT_COPIES, cuts })
+      const cuts = (options?.cuts ?? []).map((cut) => encodeWritableName('a cut', cut))
+      const message = encodeCreateShardedRequest({ name, copies: options?.copies ?? DEFAULT_REPLICAS, cuts })
       const rpc = { path: SPACE_PATHS.createWide, message, writes: true, decode: decodeSpacesResponse }
       return infosOf(await call(rpc, options))
     },
     cut: async (name, at, options) =>
-      change(SPACE_PATHS.cut, encodeCutSpaceRequest({ name, at: newName('a cut', at) }), options),
+      change(SPACE_PATHS.cut, encodeSplitSpaceRequest({ name, at: encodeWritableName('a cut', at) }), options),
     resize: async (name, copies, options) =>
       change(SPACE_PATHS.resize, encodeCreateSpaceRequest({ name, copies }), options),
     move: async (name, from, to, options) =>
@@ -219,12 +225,12 @@ export function createSpaceCalls(call: Call): SpaceCalls['spaces'] {
       return { spaces: infosOf(response), drained: response.drained }
     },
     async allow(name, user, right, options) {
-      const number = numberOfRight(right)
+      const number = permissionToNumber(right)
       if (number > 0) return setRight({ name, user, right: number }, options)
       const rights = 'the right to a space is read, write or readwrite'
       throw new SkeinError(failure('invalid-request', `${rights}, not ${JSON.stringify(right)}`))
     },
-    disallow: async (name, user, options) => setRight({ name, user, right: numberOfRight(undefined) }, options),
+    disallow: async (name, user, options) => setRight({ name, user, right: permissionToNumber(undefined) }, options),
     async users(name, options) {
       const message = encodeSpaceUsersRequest({ name, serializable: options?.serializable ?? false })
       const rpc = { path: SPACE_PATHS.users, message, writes: false, decode: decodeSpaceUsersResponse }
@@ -268,12 +274,12 @@ const partInfoOf = ({ partOf, partStart, partEnd, cutFrom, cutWhy }: SpaceView):
 })
 
 function userOf({ name, right: number }: SpaceUserView): readonly SpaceUser[] {
-  const right = rightOfNumber(number)
+  const right = permissionFromNumber(number)
   // Skip permissions from newer servers that this version does not know.
   return right === undefined || right === 'unknown' ? [] : [{ name, right }]
 }
 
-const copyOf = ({ memberId, name, state, reason, zone, machine, isAway, isFull }: SpaceCopyView): SpaceCopyInfo => ({
+const copyOf = ({ memberId, name, state, reason, zone, machine, isAway, isFull }: SpaceReplicaView): SpaceCopyInfo => ({
   memberId,
   name,
   ...(state !== '' && { state, reason }),

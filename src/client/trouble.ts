@@ -3,34 +3,34 @@
  * process warnings, so that they do not go unnoticed.
  */
 import { callback, messageOf, SkeinError } from '../platform/base/index.ts'
-import { type Surroundings, willPass } from './scope.ts'
+import { type ClientEnvironment, isTransient } from './scope.ts'
 
-export interface Trouble {
-  tell(error: unknown): void
+export interface ErrorReporter {
+  report(error: unknown): void
   /** Resets the error state after a success. */
   isOver(): void
 }
 
 /** Transient errors cause a warning only after this long, which outlasts elections and restarts. */
-const PASSING_MS = 60_000
+const TRANSIENT_GRACE_MS = 60_000
 /** The minimum interval between warnings with the same code. */
 const QUIET_MS = 600_000
 
 /** `what` prefixes each warning, as in "the repeated job a of the queue b cannot be added". */
-export function createTrouble(
-  { clock, warn }: Pick<Surroundings, 'clock' | 'warn'>,
+export function createErrorReporter(
+  { clock, warn }: Pick<ClientEnvironment, 'clock' | 'warn'>,
   what: string,
   onError: ((error: unknown) => void) | undefined,
-): Trouble {
+): ErrorReporter {
   let sinceMs: number | undefined
   const toldMs = new Map<string, number>()
   const report = onError && callback(warn, 'the function onError', onError)
   return {
-    tell(error) {
+    report(error) {
       if (report !== undefined) return report(error)
       const nowMs = clock.monotonicMs()
       sinceMs ??= nowMs
-      if (willPass(error) && nowMs - sinceMs < PASSING_MS) return
+      if (isTransient(error) && nowMs - sinceMs < TRANSIENT_GRACE_MS) return
       const code = error instanceof SkeinError ? error.code : 'error'
       if (nowMs - (toldMs.get(code) ?? Number.NEGATIVE_INFINITY) < QUIET_MS) return
       toldMs.set(code, nowMs)

@@ -16,7 +16,7 @@ import {
 import { keysOf } from './bytes.ts'
 import type { Call } from './calls/calls.ts'
 import type { CallOptions, Keys } from './types.ts'
-import { newName } from './whole-names.ts'
+import { encodeWritableName } from './whole-names.ts'
 
 /** What a permission allows. */
 export type Right = 'read' | 'write' | 'readwrite'
@@ -114,7 +114,7 @@ export function createUserCalls(call: Call): UserCalls {
         typeof password === 'object'
           ? { password: '', hashedPassword: toBase64(utf8(password.hash)) }
           : { password: password ?? '' }
-      newName('the name', name)
+      encodeWritableName('the name', name)
       const request = { name, ...given, options: { noPassword: password === undefined } }
       await change('UserAdd', encodeUserAddRequest(request), options)
     },
@@ -126,7 +126,7 @@ export function createUserCalls(call: Call): UserCalls {
     revoke: async (user, role, options) => change('UserRevokeRole', names(user, role), options),
     roles: {
       async add(name, options) {
-        newName('the name', name)
+        encodeWritableName('the name', name)
         await change('RoleAdd', names(name), options)
       },
       delete: async (name, options) => change('RoleDelete', names(name), options),

@@ -1,14 +1,14 @@
 /** Tests names with lone surrogates: writes are rejected, but reads and deletions work. */
 import assert from 'node:assert/strict'
 import { codecs } from './index.ts'
-import { story } from './simulated.testkit.ts'
+import { clusterTest } from './simulated.testkit.ts'
 
 const [ANN, BOB] = ['Ann 🎉', 'Ann 🚀'].map((name) => name.slice(0, 5)) as [string, string]
 /** Both names encode to this. */
 const STORED = 'Ann \uFFFD'
 const REFUSED = { code: 'invalid-request', message: /half a character.*UTF-8 cannot hold it/ }
 
-story('rejects writes, locks and limits whose names have a lone surrogate', async ({ clients: [client] }) => {
+clusterTest('rejects writes, locks and limits whose names have a lone surrogate', async ({ clients: [client] }) => {
   const texts = client.with({ codec: codecs.text })
   await client.spaces.create('carts', { kind: 'available' })
   await client.spaces.createWide('users')
@@ -51,7 +51,7 @@ story('rejects writes, locks and limits whose names have a lone surrogate', asyn
   for (const name of ['Ann 🎉', STORED, 'é', '']) await client.put(`name/${name}`, 'a')
 })
 
-story('existing data under such a name can be read and deleted', async ({ clients: [client] }) => {
+clusterTest('existing data under such a name can be read and deleted', async ({ clients: [client] }) => {
   const texts = client.with({ codec: codecs.text })
   await client.put(STORED, 'first')
   assert.equal((await texts.get(ANN))?.value, 'first')

@@ -2,26 +2,30 @@
  * Rejects writes under names with lone surrogates, such as a truncated emoji. UTF-8 turns those into U+FFFD, so
  * different names would map to one key. Existing data under such names can still be read and deleted.
  */
-import { failure, isWholeText, SkeinError } from '../platform/base/index.ts'
+import { failure, isWellFormedText, SkeinError } from '../platform/base/index.ts'
 import type { Bytes } from './bytes.ts'
 import { toBytes } from './bytes.ts'
 
 /** Encodes a name for a write. Throws `invalid-request`, calling it `what`, if it has a lone surrogate. */
-export function newName(what: string, name: unknown): Uint8Array {
+export function encodeWritableName(what: string, name: unknown): Uint8Array {
   const problem = problemOf(what, name)
   if (problem !== undefined) throw problem
   return toBytes(what, name)
 }
 
 function problemOf(what: string, name: unknown): SkeinError | undefined {
-  if (typeof name !== 'string' || isWholeText(name)) return undefined
+  if (typeof name !== 'string' || isWellFormedText(name)) return undefined
   const message = `${what} ${JSON.stringify(name)} has half a character, as after a cut in the middle of an emoji: UTF-8 cannot hold it`
   const hint = 'Cut texts between characters, as in Array.from(text).slice(0, 20).join("").'
   return new SkeinError({ ...failure('invalid-request', message), hint })
 }
 
 /** Returns `made`, with the methods in `writes` rejecting if any name has a lone surrogate. */
-export function writesRefused<T extends object>(names: readonly Bytes[], made: T, writes: readonly (keyof T)[]): T {
+export function rejectWritesIfMalformed<T extends object>(
+  names: readonly Bytes[],
+  made: T,
+  writes: readonly (keyof T)[],
+): T {
   const [problem] = names.flatMap((name) => problemOf('the name', name) ?? [])
   if (problem === undefined) return made
   const refused = writes.map((write) => [write, async (): Promise<never> => Promise.reject(problem)])

@@ -6,17 +6,17 @@ const TIMEOUT_MS = 1_000
 
 export type HttpReply = { readonly status: number; readonly body: string }
 
-/** `hear` gets undefined if no complete response arrives within a second. */
-export function askHttp(
+/** `onReply` gets undefined if no complete response arrives within a second. */
+export function httpGet(
   { network, clock }: Pick<World, 'network' | 'clock'>,
   address: Address,
   path: string,
-  hear: (reply: HttpReply | undefined) => void,
+  onReply: (reply: HttpReply | undefined) => void,
   tls?: TlsOptions,
 ): void {
   network.dial(address, { timeoutMs: TIMEOUT_MS, ...(tls && { tls }) }, (opened) => {
     if (!opened.ok) {
-      hear(undefined)
+      onReply(undefined)
       return undefined
     }
     const connection = opened.value
@@ -29,7 +29,7 @@ export function askHttp(
       onClose(reason) {
         timer.cancel()
         const [head = '', body] = answer.split('\r\n\r\n')
-        hear(reason !== undefined || body === undefined ? undefined : { status: Number(head.split(' ')[1]), body })
+        onReply(reason !== undefined || body === undefined ? undefined : { status: Number(head.split(' ')[1]), body })
       },
     }
   })

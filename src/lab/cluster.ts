@@ -8,15 +8,15 @@ import type { Failure, MemberId } from '../platform/base/index.ts'
 import type { Config } from '../raft/index.ts'
 import { judgeElections } from './checkers/index.ts'
 import { withAlarms } from './invariants/alarms.ts'
-import { createInside, type Inside } from './invariants/inside.ts'
-import { createHolders } from './invariants/holders.ts'
-import { createInsideSpaces } from './invariants/inside-spaces.ts'
+import { createRaftInvariants, type RaftInvariants } from './invariants/inside.ts'
+import { createServingReplicas } from './invariants/holders.ts'
+import { createSpaceInvariants } from './invariants/inside-spaces.ts'
 import { createMoves } from './invariants/moves.ts'
-import { createMemory } from './invariants/memory.ts'
-import { createReach } from './invariants/reach.ts'
+import { createIdentityDurability } from './invariants/memory.ts'
+import { createConnectivity } from './invariants/reach.ts'
 import { allObservers } from './sim/onlooker.ts'
 import { createSimServer, MOVED_PORT, PORT, type SharedCluster, type SimServer } from './sim-server.ts'
-import { createMoments, type Moments } from './moments.ts'
+import { createFaultTriggers, type FaultTriggers } from './moments.ts'
 import type { Simulation } from './sim/simulation.ts'
 
 /** Name of the simulated non-member process that connects to servers. */
@@ -45,7 +45,7 @@ export interface SimCluster {
   /** The Raft configurations currently in use. */
   configs(): Iterable<Config>
   /** Ground truth about the servers' Raft state, independent of what they report. */
-  readonly facts: Pick<Inside, 'highestCommitted' | 'durableOf' | 'isBetween'>
+  readonly facts: Pick<RaftInvariants, 'highestCommitted' | 'durableOf' | 'isBetween'>
   /** Reports spaces whose Raft voters differ from the catalogue although no replica is moving. */
   misplacedCopies(): readonly string[]
   /** Reports spaces that lost their quorum through member removal. */
@@ -57,9 +57,9 @@ export interface SimCluster {
   /** Version vector of the server's replica of an available space, as of its latest incarnation. */
   readonly writesAt: (name: string, space: string) => ReadonlyMap<bigint, number> | undefined
   /** Fault trigger points in any Raft group. */
-  readonly moments: Pick<Moments, 'await'>
+  readonly moments: Pick<FaultTriggers, 'await'>
   /** Fault trigger points in the home group only, at which `facts` is up to date with the server's status. */
-  readonly homeMoments: Pick<Moments, 'await'>
+  readonly homeMoments: Pick<FaultTriggers, 'await'>
 }
 
 /** `first` numbers the first server; it is above 1 if the simulation has other clusters. */
@@ -78,32 +78,39 @@ export function createSimCluster(
   const servers: SimServer[] = []
   const problems: string[] = []
   const leaders = new Map<number, string>()
-  const tell = (problem: string): void => {
+  const report = (problem: string): void => {
     problems.push(problem)
     onlooker?.problem(problem)
   }
-  const inside = createInside(tell)
+  const raftInvariants = createRaftInvariants(report)
   const { electionTimeoutMs = 1_000, replaceAfterMs = 600_000 } = options
-  const reach = createReach(2 * electionTimeoutMs)
+  const reach = createConnectivity(2 * electionTimeoutMs)
   const wasFull = (server: MemberId, withinMs: number): boolean =>
     servers.some(({ member, process }) => member?.id === server && process.disk.fullAtMs >= simulation.nowMs - withinMs)
-  const moves = createMoves({ tell, reach, wasFull, replaceAfterMs, electionTimeoutMs, nowMs: () => simulation.nowMs })
-  const insideSpaces = createInsideSpaces(tell, () => moves.spaces)
-  const [moments, homeMoments] = [createMoments(), createMoments()]
-  const holders = createHolders()
-  const memory = createMemory(tell, (name) => simulation.process(name))
+  const moves = createMoves({
+    tell: report,
+    reach,
+    wasFull,
+    replaceAfterMs,
+    electionTimeoutMs,
+    nowMs: () => simulation.nowMs,
+  })
+  const spaceInvariants = createSpaceInvariants(report, () => moves.spaces)
+  const [moments, homeMoments] = [createFaultTriggers(), createFaultTriggers()]
+  const holders = createServingReplicas()
+  const memory = createIdentityDurability(report, (name) => simulation.process(name))
   /** Servers that lost their disks. Peers reject them, and for a while mistake a replacement for the old member. */
   const changed = new Set<string>()
   /** Former member ids of the servers that lost their disks. */
   const lost = new Set<MemberId>()
 
-  const heard = (name: string, event: ServerEvent, self: bigint | undefined): void => {
+  const onServerEvent = (name: string, event: ServerEvent, self: bigint | undefined): void => {
     if (event.type === 'peer-refused' && !isExcused(name, event.reason))
-      tell(`peers: ${name} refused a peer: ${event.reason.code}: ${event.reason.message}`)
+      report(`peers: ${name} refused a peer: ${event.reason.code}: ${event.reason.message}`)
     if (event.type !== 'leader' || event.leader === undefined || event.leader !== self) return
     const { term } = event
     const both = [leaders.get(term) ?? name, name].map((leader) => ({ term, leader }))
-    for (const { problem } of judgeElections(both)) tell(problem)
+    for (const { problem } of judgeElections(both)) report(problem)
     leaders.set(term, name)
   }
 
@@ -125,8 +132,8 @@ export function createSimCluster(
     servers,
     endpoints,
     listNow,
-    tell,
-    heard,
+    report,
+    onServerEvent,
     hasChanged(name) {
       changed.add(name)
       const id = servers.find((one) => one.name === name)?.member?.id
@@ -135,19 +142,19 @@ export function createSimCluster(
     watched: (messages, name, lost) => ({
       witness: allObservers([
         memory.observer(name),
-        inside.observer(name, lost),
+        raftInvariants.observer(name, lost),
         moments.observer(name),
         homeMoments.observer(name),
         moves.observer(),
         holders.observer(name),
         onlooker?.observer(name),
       ]),
-      witnessOf: (space, self) => allObservers([insideSpaces.observer(name, space, self), moments.observer(name)]),
+      witnessOf: (space, self) => allObservers([spaceInvariants.observer(name, space, self), moments.observer(name)]),
       createLinks: memory.watch(name, reach.watch(messages.createLinks)),
     }),
     listen(name, world) {
-      const heardBySpaces = insideSpaces.listen(name, holders.listen(name, world))
-      return withAlarms(name, heardBySpaces, simulation.process(name).disk, tell)
+      const heardBySpaces = spaceInvariants.listen(name, holders.listen(name, world))
+      return withAlarms(name, heardBySpaces, simulation.process(name).disk, report)
     },
   }
   for (const { name } of members) servers.push(createSimServer(shared, name, { cluster: members }))
@@ -167,13 +174,13 @@ export function createSimCluster(
     get elections() {
       return leaders.size
     },
-    configs: () => [...inside.configs(), ...insideSpaces.configs()],
-    facts: inside,
-    misplacedCopies: () => insideSpaces.differences(),
-    strandedSpaces: () => insideSpaces.stranded(moves.removed, lost),
+    configs: () => [...raftInvariants.configs(), ...spaceInvariants.configs()],
+    facts: raftInvariants,
+    misplacedCopies: () => spaceInvariants.differences(),
+    strandedSpaces: () => spaceInvariants.stranded(moves.removed, lost),
     ableServers: () => moves.able,
-    copyAt: (name, space) => holders.copyAt(name, space),
-    writesAt: (name, space) => holders.writesAt(name, space),
+    copyAt: (name, space) => holders.replicaAt(name, space),
+    writesAt: (name, space) => holders.versionVectorAt(name, space),
     moments,
     homeMoments,
   }

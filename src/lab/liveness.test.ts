@@ -3,8 +3,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { yieldMacrotask } from '../platform/world/node/index.ts'
 import { checkOf, createSimCluster, createSimulation, type Fault, type FaultPlan, startNemesis } from './index.ts'
-import { createBudget } from './faults/budget.ts'
-import { judgeProgress } from './liveness.ts'
+import { createLossBudget } from './faults/budget.ts'
+import { checkLiveness } from './liveness.ts'
 import { runScenario, SCENARIOS } from './scenarios.ts'
 
 /** Runs the liveness check. With `isCut`, all servers are partitioned from each other. */
@@ -12,14 +12,14 @@ async function judged(seed: number, isCut: boolean): Promise<{ problems: readonl
   const simulation = createSimulation({ seed, yieldMacrotask })
   const cluster = createSimCluster(simulation, 5, { electionTimeoutMs: 300 })
   const nemesis = startNemesis({ seed, simulation, cluster, clients: [] }, [])
-  const stage = { seed, simulation, cluster, budget: createBudget(() => cluster.configs()) }
+  const stage = { seed, simulation, cluster, budget: createLossBudget(() => cluster.configs()) }
   return simulation.runAsync(async () => {
     await simulation.sleep(2_000)
     if (isCut)
       for (const { name } of cluster.servers)
         for (const other of cluster.servers) if (other.name !== name) simulation.partition(name, other.name)
     nemesis.mend()
-    const problems = await judgeProgress(stage, nemesis)
+    const problems = await checkLiveness(stage, nemesis)
     return { problems, up: cluster.servers.filter(({ up }) => up).length }
   })
 }
@@ -38,7 +38,7 @@ test('a member being removed uses up the fault budget of a three-server cluster'
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const cluster = createSimCluster(simulation, 3, { electionTimeoutMs: 300 })
   const nemesis = startNemesis({ seed: 1, simulation, cluster, clients: [] }, [])
-  const budget = createBudget(() => cluster.configs())
+  const budget = createLossBudget(() => cluster.configs())
   const broken: Fault[] = []
   const inflict = (faults: FaultPlan): (() => void) => {
     broken.push(...faults)
@@ -48,10 +48,10 @@ test('a member being removed uses up the fault budget of a three-server cluster'
     await simulation.sleep(2_000)
     const going = cluster.servers[1]?.member?.id
     assert.ok(going !== undefined && budget.take(going))
-    assert.deepEqual(await judgeProgress({ seed: 1, simulation, cluster, budget }, { inflict }), [])
+    assert.deepEqual(await checkLiveness({ seed: 1, simulation, cluster, budget }, { inflict }), [])
     assert.equal(broken.length, 0)
     budget.giveBack(going)
-    assert.deepEqual(await judgeProgress({ seed: 1, simulation, cluster, budget }, { inflict }), [])
+    assert.deepEqual(await checkLiveness({ seed: 1, simulation, cluster, budget }, { inflict }), [])
     assert.equal(broken.length, 1)
   })
 })

@@ -9,7 +9,7 @@ import { SkeinError, utf8 } from '../platform/base/index.ts'
 import { connectClient } from '../client/index.ts'
 import type { ServerOptions } from '../cluster/member/index.ts'
 import { type Draws, drawsOf } from './sim/draws.ts'
-import type { Budget } from './faults/budget.ts'
+import type { LossBudget } from './faults/budget.ts'
 import type { Fault } from './faults/fault.ts'
 import type { Nemesis } from './faults/nemesis.ts'
 import type { SimCluster, SimServer } from './cluster.ts'
@@ -22,35 +22,35 @@ const CALL_MS = 4_000
 /** Probe writes delete this nonexistent key: that needs a commit, but changes nothing that other checkers compare. */
 const NO_KEY = utf8('progress')
 
-type Strained = {
+type LivenessContext = {
   readonly seed: number
   readonly simulation: Simulation
   readonly cluster: SimCluster
   /** Limits how many servers may be faulty at once. */
-  readonly budget: Budget
+  readonly budget: LossBudget
 }
 
 /**
  * Fails as many servers as the quorum tolerates, writes through the rest, then heals them. All other faults must have
  * healed first. Returns the problems found.
  */
-export async function judgeProgress(
-  { seed, simulation, cluster, budget }: Strained,
+export async function checkLiveness(
+  { seed, simulation, cluster, budget }: LivenessContext,
   nemesis: Pick<Nemesis, 'inflict'>,
   options: Partial<ServerOptions> = {},
 ): Promise<readonly string[]> {
   const draws = drawsOf(seed, 'liveness', 'rest')
-  const { spared, out } = restOf(cluster.servers, draws, budget)
+  const { spared, out } = chooseFaultyServers(cluster.servers, draws, budget)
   const rest = [...out, ...spared]
   if (rest.length === 0) return []
-  const well = cluster.servers.filter((server) => !rest.includes(server) && server.up)
-  const addedMs = bearableDelayMs(options)
-  const faults = spared.map((server, i) => brokenBy(cluster.servers.indexOf(server), draws, 100 + i * 4, addedMs))
+  const healthy = cluster.servers.filter((server) => !rest.includes(server) && server.up)
+  const addedMs = tolerableDelayMs(options)
+  const faults = spared.map((server, i) => drawFault(cluster.servers.indexOf(server), draws, 100 + i * 4, addedMs))
   const undo = nemesis.inflict(faults)
   const { world } = simulation.process('progress')
   const client = connectClient(world, {
     ...cluster.access,
-    endpoints: well.map(({ address }) => address),
+    endpoints: healthy.map(({ address }) => address),
     timeoutMs: CALL_MS,
   })
   const isAgreed = async (): Promise<boolean> => {
@@ -75,17 +75,17 @@ export async function judgeProgress(
   const names = (servers: readonly SimServer[]): string => servers.map(({ name }) => name).join(', ')
   const how = faults.map(({ kind, params }) => `${kind} ${JSON.stringify(params)}`).join(', ')
   return [
-    `livelock: ${names(well)} are well and a majority, and agree on nothing for ${PROGRESS_MS} ms while ${names(rest)} are not: ${how}`,
+    `livelock: ${names(healthy)} are well and a majority, and agree on nothing for ${PROGRESS_MS} ms while ${names(rest)} are not: ${how}`,
   ]
 }
 
 /**
  * Draws the voters to fail (`spared`), as many as the fault budget allows. `out` are servers already without a vote.
  */
-function restOf(
+function chooseFaultyServers(
   servers: readonly SimServer[],
   draws: Draws,
-  budget: Budget,
+  budget: LossBudget,
 ): { readonly out: readonly SimServer[]; readonly spared: readonly SimServer[] } {
   const staying = servers.filter(({ removed }) => !removed)
   const first = draws.integer(0, staying.length)
@@ -100,11 +100,11 @@ function restOf(
  * Tolerable added link latency for a server that may stay leader. A write crosses its links four times and a snapshot
  * chunk twice, which must take at most half of the respective timeout.
  */
-function bearableDelayMs({ requestTimeoutMs = Infinity, tuning }: Partial<ServerOptions>): number {
+function tolerableDelayMs({ requestTimeoutMs = Infinity, tuning }: Partial<ServerOptions>): number {
   return Math.min(100, requestTimeoutMs / 8, (tuning?.snapshotTimeoutMs ?? Infinity) / 4)
 }
 
-function brokenBy(place: number, draws: Draws, item: number, addedMs: number): Fault {
+function drawFault(place: number, draws: Draws, item: number, addedMs: number): Fault {
   const targets = [place]
   const u = draws.fraction(item)
   if (u < 0.25) return { kind: 'crash', atMs: 0, params: { targets, keepWrites: true, silent: u < 0.12 } }

@@ -44,10 +44,10 @@ type RaftFrame = Extract<PeerFrame, { readonly type: 'raft' }>
 type GroupMessage = RaftFrame['messages'][number]
 
 /** Random draws reserved per message. */
-const KINDS = 4
-/** Only snapshots with fewer frames are duplicated, at most `AGAIN_MS` later. */
-const MOST_FRAMES = 256
-const AGAIN_MS = 80
+const DRAWS_PER_MESSAGE = 4
+/** Only snapshots with fewer frames are duplicated, at most `MAX_REPLAY_DELAY_MS` later. */
+const MAX_REPLAYED_FRAMES = 256
+const MAX_REPLAY_DELAY_MS = 80
 
 export function createSimMessages(draws: Draws): SimMessages {
   const effects = new Set<MessageEffect>()
@@ -65,24 +65,24 @@ export function createSimMessages(draws: Draws): SimMessages {
   }
 
   /** Drops, delays or duplicates each message, and delivers the rest at once. `isAll`: the batch is unchanged. */
-  const hear = (
+  const applyFaults = (
     world: World,
     messages: readonly GroupMessage[],
-    tell: (messages: readonly GroupMessage[], isAll: boolean) => void,
+    deliver: (messages: readonly GroupMessage[], isAll: boolean) => void,
   ): void => {
     const now: GroupMessage[] = []
     let isAll = true
     for (const message of messages) {
-      const item = KINDS * items++
+      const item = DRAWS_PER_MESSAGE * items++
       const isLost = draws.fraction(item) < most.lost
       const isLate = !isLost && draws.fraction(item + 1) < most.late
       const isRepeated = !isLost && draws.fraction(item + 3) < most.repeated
-      if (isLate) world.clock.setTimer(draws.fraction(item + 2) * most.latestMs, () => tell([message], false))
+      if (isLate) world.clock.setTimer(draws.fraction(item + 2) * most.latestMs, () => deliver([message], false))
       else if (!isLost) now.push(message)
       if (isRepeated) now.push(message)
       isAll &&= !isLost && !isLate && !isRepeated
     }
-    if (now.length > 0) tell(now, isAll)
+    if (now.length > 0) deliver(now, isAll)
   }
 
   /** Records the latest snapshot's frames and may replay them after the last one, unless a new snapshot has started. */
@@ -93,11 +93,11 @@ export function createSimMessages(draws: Draws): SimMessages {
       if (!decoded.ok || !SNAPSHOT_FRAMES.has(decoded.value.type)) return
       if (decoded.value.type === 'snapshotStart') stream = []
       const mine = stream
-      if (mine.length < MOST_FRAMES) mine.push(bytes.slice())
-      if (decoded.value.type !== 'snapshotEnd' || mine.length === MOST_FRAMES) return
-      const item = KINDS * items++
+      if (mine.length < MAX_REPLAYED_FRAMES) mine.push(bytes.slice())
+      if (decoded.value.type !== 'snapshotEnd' || mine.length === MAX_REPLAYED_FRAMES) return
+      const item = DRAWS_PER_MESSAGE * items++
       if (draws.fraction(item) >= most.repeated) return
-      world.clock.setTimer(draws.fraction(item + 1) * AGAIN_MS, () => {
+      world.clock.setTimer(draws.fraction(item + 1) * MAX_REPLAY_DELAY_MS, () => {
         if (stream === mine) for (const frame of mine) onFrame(from, lane, frame)
       })
     }
@@ -117,12 +117,12 @@ export function createSimMessages(draws: Draws): SimMessages {
             if (effects.size > 0 && lane === 'bulk') repeatSnapshots(from, lane, bytes)
             return handlers.onFrame(from, lane, bytes)
           }
-          const tell = (messages: readonly GroupMessage[], isAll: boolean): void => {
+          const deliver = (messages: readonly GroupMessage[], isAll: boolean): void => {
             const honest = messages.filter((message) => !lies(from, message))
             if (isClosed || honest.length === 0) return
             handlers.onFrame(from, lane, isAll && honest.length === messages.length ? bytes : encode(honest))
           }
-          hear(world, frame.messages, tell)
+          applyFaults(world, frame.messages, deliver)
         },
       }
       const made = createLinks(world, options, impaired)

@@ -3,9 +3,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { yieldMacrotask } from '../platform/world/node/index.ts'
 import type { MemberId } from '../platform/base/index.ts'
-import type { RaftStanding, RaftStart, Ready } from '../raft/index.ts'
+import type { RaftBasicStatus, RaftStart, Ready } from '../raft/index.ts'
 import { type Fault, scenarioOf } from './index.ts'
-import { createMoments, MOMENTS } from './moments.ts'
+import { createFaultTriggers, FAULT_TRIGGERS } from './moments.ts'
 
 /** Returns when the first server gets paused, in a run with only that fault. */
 async function pausedAt(when: Fault['when']): Promise<number> {
@@ -36,17 +36,17 @@ test('a fault waits for its trigger point, and fires later anyway if none is rea
 })
 
 test('each trigger point is detected and reported once', () => {
-  const moments = createMoments()
+  const moments = createFaultTriggers()
   const observer = moments.observer('S1')
   const seen: string[] = []
-  for (const moment of MOMENTS) moments.await(moment, (server) => void seen.push(`${server} ${moment}`))
+  for (const moment of FAULT_TRIGGERS) moments.await(moment, (server) => void seen.push(`${server} ${moment}`))
   moments.await('write', () => assert.fail('nobody waits any more'))()
   const config = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
   const comesTo = (ready: object, standing: object = {}): readonly string[] => {
     const nothing = { messages: [], entries: [], snapshot: undefined, change: undefined }
     observer.ready(
       { ...nothing, ...ready } as unknown as Ready,
-      { role: 'follower', config, ...standing } as unknown as RaftStanding,
+      { role: 'follower', config, ...standing } as unknown as RaftBasicStatus,
     )
     return seen.splice(0)
   }

@@ -8,7 +8,7 @@
 import type { ReplicaObserver } from '../replication/replica/index.ts'
 
 /** Fault trigger points: each is an operation that a server has started but not completed. */
-export const MOMENTS = [
+export const FAULT_TRIGGERS = [
   /** Log entries are appended but not yet durable. */
   'write',
   /** The server requests votes or pre-votes. */
@@ -28,12 +28,12 @@ export const MOMENTS = [
   /** A configuration change is committed but not applied; the next one may start. */
   'regrouped',
 ] as const
-export type Moment = (typeof MOMENTS)[number]
+export type Moment = (typeof FAULT_TRIGGERS)[number]
 
 /** Trigger points that occur only during membership changes. */
-export const MEMBER_MOMENTS: readonly Moment[] = ['joint', 'regroups', 'regrouped']
+export const MEMBERSHIP_TRIGGERS: readonly Moment[] = ['joint', 'regroups', 'regrouped']
 
-export interface Moments {
+export interface FaultTriggers {
   /** Returns an observer for one incarnation of a server. */
   observer(server: string): ReplicaObserver
   /** Calls `hear` once, in the turn in which a server next reaches this trigger point. Returns a cancel function. */
@@ -42,7 +42,7 @@ export interface Moments {
 
 type Waiting = { readonly moment: Moment; readonly hear: (server: string) => void }
 
-export function createMoments(): Moments {
+export function createFaultTriggers(): FaultTriggers {
   const waiting = new Set<Waiting>()
 
   const reach = (server: string, moment: Moment): void => {

@@ -9,7 +9,7 @@ import type { LinkProfile } from './sim/link.ts'
 import { LAN } from './sim/link.ts'
 import type { Simulation } from './sim/simulation.ts'
 
-export type Planet = {
+export type Topology = {
   readonly summary: string
   /** Election timeout for this topology; longer than the longest RTT between participating servers. */
   readonly electionTimeoutMs: number
@@ -36,9 +36,9 @@ const LIGHT_KM_PER_MS = 299.792
 const NEAREST_KM = 54_600_000
 const FARTHEST_KM = 401_000_000
 
-export type PlanetName = 'lan' | 'regions' | 'edge' | 'mars'
+export type TopologyName = 'lan' | 'regions' | 'edge' | 'mars'
 
-export const PLANETS: Readonly<Record<PlanetName, Planet>> = {
+export const TOPOLOGIES: Readonly<Record<TopologyName, Topology>> = {
   lan: { summary: 'one building', electionTimeoutMs: 300, profile: () => LAN },
   regions: {
     summary: 'five regions on four continents, 80 to 310 ms there and back',
@@ -70,10 +70,10 @@ export const PLANETS: Readonly<Record<PlanetName, Planet>> = {
 }
 
 /** Weighted towards the LAN, where the most happens per simulated second. */
-const BY_SEED: readonly PlanetName[] = ['lan', 'lan', 'regions', 'lan', 'edge', 'lan', 'lan', 'mars']
+const BY_SEED: readonly TopologyName[] = ['lan', 'lan', 'regions', 'lan', 'edge', 'lan', 'lan', 'mars']
 
-export function drawPlanet(seed: number): PlanetName {
-  return BY_SEED[drawsOf(seed, 'planet', 'place').integer(0, BY_SEED.length)] as PlanetName
+export function drawTopology(seed: number): TopologyName {
+  return BY_SEED[drawsOf(seed, 'planet', 'place').integer(0, BY_SEED.length)] as TopologyName
 }
 
 /**
@@ -81,7 +81,7 @@ export function drawPlanet(seed: number): PlanetName {
  * next to server 0. The returned function places a later machine at the next free site.
  */
 export function settleOn(
-  planet: PlanetName,
+  planet: TopologyName,
   simulation: Simulation,
   machines: readonly string[],
   clients: readonly string[],
@@ -89,7 +89,8 @@ export function settleOn(
   const placed = [machines, clients].flatMap((names) => names.map((name, place) => ({ name, place })))
   for (const { name } of placed) simulation.process(name)
   const join = (one: Placed, other: Placed): void => {
-    if (one !== other) simulation.link(one.name, other.name).profile = PLANETS[planet].profile(one.place, other.place)
+    if (one !== other)
+      simulation.link(one.name, other.name).profile = TOPOLOGIES[planet].profile(one.place, other.place)
   }
   for (const one of placed) for (const other of placed) join(one, other)
   let next = machines.length

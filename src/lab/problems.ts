@@ -10,15 +10,15 @@ export function checkOf(problem: string): string {
 }
 
 /** Assertions that fail when the WAL cannot be written or read back. */
-const ENDS_BY_DISK = /^(?:log-[a-z]+-failed|committed-entry-readable|log-follows-state)$/
+const DISK_FAILURE_INVARIANTS = /^(?:log-[a-z]+-failed|committed-entry-readable|log-follows-state)$/
 
 /** Whether a server crashed because its disk failed. That is required fail-stop behaviour, not a bug. */
 export function isOwed({ violation, hadDiskFailure }: Finding): boolean {
-  return hadDiskFailure && ENDS_BY_DISK.test(violation.invariant)
+  return hadDiskFailure && DISK_FAILURE_INVARIANTS.test(violation.invariant)
 }
 
 /** Reports each process that crashed unexpectedly, with the assertion that failed. */
-export function broken({ findings }: Pick<Simulation, 'findings'>): readonly string[] {
+export function unexpectedCrashes({ findings }: Pick<Simulation, 'findings'>): readonly string[] {
   return findings
     .filter((finding) => !isOwed(finding))
     .map(
@@ -28,7 +28,7 @@ export function broken({ findings }: Pick<Simulation, 'findings'>): readonly str
 }
 
 /** Reports a scenario that threw or hung. */
-export function unended(error: unknown): string {
+export function describeAbortedRun(error: unknown): string {
   const why = error instanceof InvariantViolation ? error.detail : messageOf(error)
   return `ends: the scenario did not end: ${why}`
 }

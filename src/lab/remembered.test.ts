@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { PastEvent } from '../protocol/wire/index.ts'
-import { toldByServers } from './remembered.ts'
+import type { HistoryEvent } from '../protocol/wire/index.ts'
+import { eventHistoryOf } from './remembered.ts'
 import type { SimServer } from './sim-server.ts'
 import { EPOCH_MS } from './sim/clock.ts'
 
@@ -11,13 +11,13 @@ test('the event history is merged from the running servers, in simulated time', 
     run: string,
     number: number,
     atMs: number,
-  ): Pick<PastEvent, 'by' | 'run' | 'number' | 'atMs'> => ({
+  ): Pick<HistoryEvent, 'by' | 'run' | 'number' | 'atMs'> => ({
     by,
     run,
     number,
     atMs: EPOCH_MS + atMs,
   })
-  const events: readonly PastEvent[] = [
+  const events: readonly HistoryEvent[] = [
     { ...about('S1', 'a.1', 1, 100), type: 'started' },
     { ...about('S1', 'a.1', 2, 200), type: 'leads', spaces: '1', term: 1 },
     { ...about('S2', 'b.1', 1, 100), type: 'started' },
@@ -32,7 +32,7 @@ test('the event history is merged from the running servers, in simulated time', 
     { name: 'S3', removed: false, running: undefined },
     { name: 'S4', removed: true, running: undefined },
   ] as unknown as readonly SimServer[]
-  const [told, ...more] = toldByServers(servers, 9_000)
+  const [told, ...more] = eventHistoryOf(servers, 9_000)
   assert.deepEqual([told?.atMs, told?.toMs, more], [4_000, 6_500, []])
   assert.match(
     told?.text ?? '',

@@ -3,25 +3,25 @@
  * healing, `/metrics` must show a healthy cluster and the identity files must be up to date.
  */
 import type { ServerStatus } from '../cluster/member/index.ts'
-import { askHttp, type HttpReply } from './ask-http.ts'
-import { judgeFarewell, judgeIdentity } from './invariants/files.ts'
+import { httpGet, type HttpReply } from './ask-http.ts'
+import { checkRemovalPersisted, checkIdentityFile } from './invariants/files.ts'
 import type { SimCluster, SimServer } from './cluster.ts'
 import type { Simulation } from './sim/simulation.ts'
 
-const ASK_EVERY_MS = 250
+const POLL_INTERVAL_MS = 250
 /**
  * Election timeouts, on a server's own clock, within which it has certainly rechecked its readiness
  * (`cluster/member/members/readiness.ts`). Large because a fault may triple its election timeout.
  */
-const CHECKS_AGAIN = 6.5
+const RECHECK_ELECTION_TIMEOUTS = 6.5
 /** Time limit for metrics to look healthy after all faults have healed. */
-const PATIENCE_MS = 15_000
+const HEALTHY_TIMEOUT_MS = 15_000
 
-export interface Reporter {
+export interface HealthChecker {
   /** Stops polling. */
   stop(): void
   /** Waits until these servers report healthy. On timeout, returns what they report instead. */
-  wellness(servers: readonly SimServer[]): Promise<readonly string[]>
+  awaitHealthy(servers: readonly SimServer[]): Promise<readonly string[]>
 }
 
 /** A successful readiness probe, timed on the server's own clock. */
@@ -32,13 +32,13 @@ type ReportedGroup = {
   readonly committed: { atMs: number; index: number }[]
 }
 
-export function createReporter(
+export function createHealthChecker(
   simulation: Simulation,
   cluster: Pick<SimCluster, 'servers' | 'facts' | 'homeMoments' | 'access'>,
   electionTimeoutMs: number,
-  tell: (problem: string) => void,
-): Reporter {
-  const checksAgainMs = CHECKS_AGAIN * electionTimeoutMs
+  report: (problem: string) => void,
+): HealthChecker {
+  const checksAgainMs = RECHECK_ELECTION_TIMEOUTS * electionTimeoutMs
   const { tls } = cluster.access
   const { world } = simulation.process('reporter')
   const known = new Map<string, ReportedGroup>()
@@ -55,21 +55,21 @@ export function createReporter(
     own.committed.push({ atMs: askedMs, index: cluster.facts.highestCommitted() })
     const hear = (reply: HttpReply | undefined): void => {
       if (reply?.status !== 200 || server.running !== running) return
-      const owed = owedBy(own, askedMs, checksAgainMs)
+      const owed = minAppliedIndex(own, askedMs, checksAgainMs)
       const { appliedIndex } = running.status()
       if (owed > appliedIndex)
-        tell(
+        report(
           `reports: ${name} says that it is ready with ${appliedIndex} applied, and ${owed} was committed long before`,
         )
       own.ready.push({ askedMs, heardMs: localMs() })
     }
-    askHttp(world, address, '/readyz', hear, tls)
+    httpGet(world, address, '/readyz', hear, tls)
   }
 
-  const judgeStatus = (name: string): void => {
+  const checkStatus = (name: string): void => {
     const status = cluster.servers.find((server) => server.name === name)?.running?.status()
     const problems = status === undefined ? [] : misstatements(status, cluster.facts)
-    for (const problem of problems) tell(`reports: ${name} ${problem}`)
+    for (const problem of problems) report(`reports: ${name} ${problem}`)
   }
 
   const again = (): void => {
@@ -77,8 +77,8 @@ export function createReporter(
     for (const server of cluster.servers) askServer(server)
     // A status is most likely wrong mid-write, while entries are not yet durable. Use only the home group's writes:
     // during a space's, it may know of a commit that its observers have not seen.
-    cluster.homeMoments.await('write', judgeStatus)
-    simulation.at(simulation.nowMs + ASK_EVERY_MS, again)
+    cluster.homeMoments.await('write', checkStatus)
+    simulation.at(simulation.nowMs + POLL_INTERVAL_MS, again)
   }
   again()
 
@@ -86,35 +86,35 @@ export function createReporter(
     stop() {
       isOver = true
     },
-    async wellness(servers) {
-      const endMs = simulation.nowMs + PATIENCE_MS
+    async awaitHealthy(servers) {
+      const endMs = simulation.nowMs + HEALTHY_TIMEOUT_MS
       for (;;) {
         const told = await Promise.all(servers.map(async (server) => complaintsOf(server, servers)))
-        const kept = servers.flatMap((server) => judgeIdentity(server, servers))
-        const gone = cluster.servers.filter(({ removed }) => removed).flatMap(judgeFarewell)
+        const kept = servers.flatMap((server) => checkIdentityFile(server, servers))
+        const gone = cluster.servers.filter(({ removed }) => removed).flatMap(checkRemovalPersisted)
         const problems = [...told.flat(), ...kept, ...gone]
         if (problems.length === 0 || simulation.nowMs >= endMs) return problems
-        await simulation.sleep(ASK_EVERY_MS)
+        await simulation.sleep(POLL_INTERVAL_MS)
       }
     },
   }
 
   async function complaintsOf(server: SimServer, all: readonly SimServer[]): Promise<readonly string[]> {
     const ask = async (path: string): Promise<HttpReply | undefined> =>
-      new Promise((resolve) => askHttp(world, server.address, path, resolve, tls))
+      new Promise((resolve) => httpGet(world, server.address, path, resolve, tls))
     const [ready, metrics] = [await ask('/readyz'), await ask('/metrics')]
     const told = `reports: ${server.name} says when everything was mended`
     if (ready?.status !== 200) return [`${told}: /readyz ${ready?.status} ${ready?.body.trim()}`]
     const status = server.running?.status()
     if (metrics === undefined || status === undefined) return [`${told} nothing`]
-    return Object.entries(figuresOf(status, all.length))
+    return Object.entries(expectedMetrics(status, all.length))
       .filter(([name, value]) => !metrics.body.includes(`\n${name} ${value}\n`))
       .map(([name, value]) => `${told}: ${lineOf(metrics.body, name)}, and not ${value}`)
   }
 }
 
 /** Expected `/metrics` values of a healthy server. */
-function figuresOf({ role, isLearner, term }: ServerStatus, servers: number): Readonly<Record<string, number>> {
+function expectedMetrics({ role, isLearner, term }: ServerStatus, servers: number): Readonly<Record<string, number>> {
   return {
     etcd_server_has_leader: 1,
     etcd_server_is_leader: role === 'leader' ? 1 : 0,
@@ -151,7 +151,7 @@ function misstatements(status: ServerStatus, facts: SimCluster['facts']): readon
  * Minimum applied index for a server that reports ready: what was committed well before an earlier successful probe.
  * The server has rechecked its readiness since, so it must have caught up that far.
  */
-function owedBy({ ready, committed }: ReportedGroup, askedMs: number, checksAgainMs: number): number {
+function minAppliedIndex({ ready, committed }: ReportedGroup, askedMs: number, checksAgainMs: number): number {
   const before = ready.findLast(({ heardMs }) => heardMs <= askedMs - checksAgainMs)
   if (before === undefined) return 0
   return committed.findLast(({ atMs }) => atMs <= before.askedMs - checksAgainMs)?.index ?? 0

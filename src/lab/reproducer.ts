@@ -5,7 +5,7 @@
 import { crc32, err, failure, ok, type Result, utf8 } from '../platform/base/index.ts'
 import { deepPlace, TOO_DEEP } from './checkers/index.ts'
 import { parsePlan } from './faults/plan.ts'
-import { PLANETS } from './planets.ts'
+import { TOPOLOGIES } from './planets.ts'
 import type { Case, Workload } from './scenario.ts'
 import { scenarioOf } from './scenarios.ts'
 
@@ -21,10 +21,10 @@ export type Reproducer = {
   /** True if `given` was edited in the file, so the trace will differ. Undefined if unknown. */
   readonly isEdited?: boolean
   /** Progress of the shrinking that produced this case, if any. */
-  readonly search?: SearchSoFar
+  readonly search?: ShrinkProgress
 }
 
-export type SearchSoFar = {
+export type ShrinkProgress = {
   /** Hash of the original case and the failing check. */
   readonly from: string
   /** Number of operations in the original case. */
@@ -37,9 +37,9 @@ export type SearchSoFar = {
 const FORMAT = 'skein-run'
 const VERSION = 1
 /** Sanity limits for reproducer files, above what any scenario uses. */
-const MOST_SERVERS = 100
-const MOST_CLIENTS = 1_000
-const LONGEST_MS = 86_400_000
+const MAX_SERVERS = 100
+const MAX_CLIENTS = 1_000
+const MAX_DURATION_MS = 86_400_000
 
 export function formatReproducer({ build, scenario, given, problem, traceHash, search }: Reproducer): string {
   const { seed, plan, workload } = given
@@ -94,7 +94,7 @@ export function parseReproducer(text: string): Result<Reproducer> {
   if (typeof scenario !== 'string' || scenarioOf(scenario) === undefined)
     return refuse(`there is no scenario ${JSON.stringify(scenario)}`)
   if (!isCount(seed, 0, Number.MAX_SAFE_INTEGER)) return refuse('seed must be a whole number')
-  const wrong = misfit(workload)
+  const wrong = validateWorkload(workload)
   if (wrong !== undefined) return refuse(wrong)
   const faults = parsePlan(plan)
   if (!faults.ok) return faults
@@ -109,24 +109,25 @@ export function parseReproducer(text: string): Result<Reproducer> {
   })
 }
 
-function isSearch(value: unknown): value is SearchSoFar {
+function isSearch(value: unknown): value is ShrinkProgress {
   const { from, operations, runs, tried } = (value ?? {}) as Record<string, unknown>
   const areCounts = [operations, runs].every((count) => isCount(count, 0, Number.MAX_SAFE_INTEGER))
   return typeof from === 'string' && areCounts && Array.isArray(tried)
 }
 
 /** Returns why the workload is invalid, or undefined. */
-function misfit(workload: unknown): string | undefined {
+function validateWorkload(workload: unknown): string | undefined {
   if (typeof workload !== 'object' || workload === null) return 'workload must be an object'
   const { servers, clients, durationMs, isHopeless, trustsClocks, planet, only } = workload as Record<string, unknown>
-  if (!isCount(servers, 1, MOST_SERVERS)) return `workload.servers must be a whole number from 1 to ${MOST_SERVERS}`
-  if (!isCount(clients, 0, MOST_CLIENTS)) return `workload.clients must be a whole number from 0 to ${MOST_CLIENTS}`
-  if (!isCount(durationMs, 0, LONGEST_MS)) return `workload.durationMs must be a whole number from 0 to ${LONGEST_MS}`
+  if (!isCount(servers, 1, MAX_SERVERS)) return `workload.servers must be a whole number from 1 to ${MAX_SERVERS}`
+  if (!isCount(clients, 0, MAX_CLIENTS)) return `workload.clients must be a whole number from 0 to ${MAX_CLIENTS}`
+  if (!isCount(durationMs, 0, MAX_DURATION_MS))
+    return `workload.durationMs must be a whole number from 0 to ${MAX_DURATION_MS}`
   if (isHopeless !== undefined && typeof isHopeless !== 'boolean') return 'workload.isHopeless must be true or false'
   if (trustsClocks !== undefined && typeof trustsClocks !== 'boolean')
     return 'workload.trustsClocks must be true or false'
-  if (planet !== undefined && !Object.keys(PLANETS).some((name) => name === planet))
-    return `workload.planet must be one of ${Object.keys(PLANETS).join(', ')}`
+  if (planet !== undefined && !Object.keys(TOPOLOGIES).some((name) => name === planet))
+    return `workload.planet must be one of ${Object.keys(TOPOLOGIES).join(', ')}`
   const isList =
     Array.isArray(only) && (only as readonly unknown[]).every((one) => typeof one === 'string' && /:\d+$/.test(one))
   return only === undefined || isList ? undefined : 'workload.only must be a list of operations, each `client:number`'

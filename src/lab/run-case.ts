@@ -4,18 +4,18 @@
  */
 import type { ServerOptions } from '../cluster/member/index.ts'
 import type { MemberId } from '../platform/base/index.ts'
-import { type Budget, createBudget, NO_BUDGET } from './faults/budget.ts'
-import { settledMembers } from './members.ts'
+import { type LossBudget, createLossBudget, NO_BUDGET } from './faults/budget.ts'
+import { awaitStableMembership } from './members.ts'
 import { startNemesis } from './faults/nemesis.ts'
 import type { Evidence, Operation } from './checkers/index.ts'
 import { JOINED_ADDRESSES } from './faults/operator.ts'
 import type { FaultPlan } from './faults/fault.ts'
 import { changesMembers } from './faults/plan.ts'
-import { judgeProgress } from './liveness.ts'
-import { PLANETS, settleOn } from './planets.ts'
-import { broken, unended } from './problems.ts'
-import { toldByServers } from './remembered.ts'
-import { createReporter } from './reports.ts'
+import { checkLiveness } from './liveness.ts'
+import { TOPOLOGIES, settleOn } from './planets.ts'
+import { unexpectedCrashes, describeAbortedRun } from './problems.ts'
+import { eventHistoryOf } from './remembered.ts'
+import { createHealthChecker } from './reports.ts'
 import type { Case, ScenarioRun, Workload } from './scenario.ts'
 import { createSimCluster, movedAddresses, type SimCluster, type SimServer } from './cluster.ts'
 import { drawsOf } from './sim/draws.ts'
@@ -27,7 +27,7 @@ export interface Stage {
   readonly simulation: Simulation
   readonly cluster: SimCluster
   /** Limits how many servers may be faulty at once. Members being removed count against it. */
-  readonly budget: Budget
+  readonly budget: LossBudget
   /**
    * Simulated time at which the workload and fault plan end. The liveness check then fails other servers, perhaps the
    * leader, so later latencies say nothing about the plan.
@@ -44,7 +44,7 @@ export interface Stage {
   readonly problems: Pick<string[], 'push'>
 }
 
-export type Play = {
+export type ScenarioHooks = {
   /** Each client's main function, by name. It must resolve soon after `stage.running` turns false. */
   readonly clients: Readonly<Record<string, () => Promise<void>>>
   /** Clients that only observe. They perform no operations, so shrinking never removes them. */
@@ -67,20 +67,20 @@ export type Play = {
 }
 
 /** Simulated time allowed after the workload before a run counts as hung. */
-const LONGEST_END_MS = 300_000
-const MOST_EVENTS = 20_000_000
+const MAX_SETTLE_MS = 300_000
+const MAX_EVENTS = 20_000_000
 /** Lazy replication delays, one drawn per seed. The longest makes faults likely to hit while entries are held back. */
-const SPARE_COPY_DELAYS_MS = [0, 5, 0, 40] as const
+const LAZY_REPLICATION_DELAYS_MS = [0, 5, 0, 40] as const
 
 export async function runCase(
   { seed, plan, workload }: Case,
   doors: ScenarioDoors,
   server: Partial<ServerOptions>,
-  direct: (stage: Stage) => Play,
+  direct: (stage: Stage) => ScenarioHooks,
 ): Promise<ScenarioRun> {
   const simulation = simulationOf({ seed, ...doors })
   const mayJoin = workload.mayJoin === true || changesMembers(plan)
-  const options = { spareCopyDelayMs: spareCopyDelayOf(seed), ...server }
+  const options = { spareCopyDelayMs: lazyReplicationDelayOf(seed), ...server }
   const cluster = createSimCluster(simulation, workload.servers, options, laterAddresses(plan, workload, mayJoin))
   const only = workload.only && new Set(workload.only)
   const active = workload.only && new Set(workload.only.map((name) => name.slice(0, name.lastIndexOf(':'))))
@@ -92,9 +92,9 @@ export async function runCase(
       return met.push(...more)
     },
   }
-  const away = workload.planet === undefined ? undefined : PLANETS[workload.planet].away
+  const away = workload.planet === undefined ? undefined : TOPOLOGIES[workload.planet].away
   const isAway = (id: MemberId): boolean => away !== undefined && cluster.servers[away]?.member?.id === id
-  const budget = workload.isHopeless === true ? NO_BUDGET : createBudget(() => cluster.configs(), isAway)
+  const budget = workload.isHopeless === true ? NO_BUDGET : createLossBudget(() => cluster.configs(), isAway)
   const stage = {
     seed,
     simulation,
@@ -124,7 +124,7 @@ export async function runCase(
 
   // Skip health report checks if servers cannot detect what they have lost.
   const reporter = isHonest(plan, workload)
-    ? createReporter(simulation, cluster, server.electionTimeoutMs ?? 1_000, (told) => problems.push(told))
+    ? createHealthChecker(simulation, cluster, server.electionTimeoutMs ?? 1_000, (told) => problems.push(told))
     : undefined
 
   const scenario = async (): Promise<void> => {
@@ -133,7 +133,7 @@ export async function runCase(
     await simulation.sleep(workload.durationMs)
     if (workload.isHopeless !== true) {
       nemesis.mend()
-      stage.problems.push(...(await judgeProgress(stage, nemesis, server)))
+      stage.problems.push(...(await checkLiveness(stage, nemesis, server)))
       stage.problems.push(...(await nemesis.repaired()))
       await simulation.sleep(play.mendedMs)
     }
@@ -141,26 +141,26 @@ export async function runCase(
     reporter?.stop()
     await Promise.all(all)
     if (workload.isHopeless === true) return
-    const settled = mayJoin ? await settledMembers(simulation, cluster) : undefined
+    const settled = mayJoin ? await awaitStableMembership(simulation, cluster) : undefined
     stage.problems.push(...(settled?.problems ?? []))
     stage.problems.push(...cluster.strandedSpaces())
     const staying = settled?.servers ?? cluster.servers
     await play.settle?.(staying)
     stage.problems.push(...cluster.misplacedCopies())
-    stage.problems.push(...((await reporter?.wellness(staying)) ?? []))
+    stage.problems.push(...((await reporter?.awaitHealthy(staying)) ?? []))
   }
   try {
-    await simulation.runAsync(scenario, { untilMs: workload.durationMs + LONGEST_END_MS, maxEvents: MOST_EVENTS })
+    await simulation.runAsync(scenario, { untilMs: workload.durationMs + MAX_SETTLE_MS, maxEvents: MAX_EVENTS })
   } catch (error) {
-    stage.problems.push(unended(error))
+    stage.problems.push(describeAbortedRun(error))
   }
-  simulation.onlooker?.told(toldByServers(cluster.servers, simulation.nowMs))
+  simulation.onlooker?.told(eventHistoryOf(cluster.servers, simulation.nowMs))
   const { answered, tally: counted = {}, problems: judged = [], ...seen } = play.judge()
   const tally = { ...counted, ...(mayJoin && nemesis.changes) }
   return {
     traceHash: simulation.traceHash(),
     // Ordered so that causes precede their effects.
-    problems: [...new Set([...cluster.problems, ...judged, ...broken(simulation), ...met])],
+    problems: [...new Set([...cluster.problems, ...judged, ...unexpectedCrashes(simulation), ...met])],
     operations,
     faults: nemesis.injected,
     answered,
@@ -172,8 +172,10 @@ export async function runCase(
   }
 }
 
-function spareCopyDelayOf(seed: number): number {
-  return SPARE_COPY_DELAYS_MS[drawsOf(seed, 'spares', 'cluster').integer(0, SPARE_COPY_DELAYS_MS.length)] ?? 0
+function lazyReplicationDelayOf(seed: number): number {
+  return (
+    LAZY_REPLICATION_DELAYS_MS[drawsOf(seed, 'spares', 'cluster').integer(0, LAZY_REPLICATION_DELAYS_MS.length)] ?? 0
+  )
 }
 
 /** Addresses that servers may use later, after joins or address changes. */
@@ -185,7 +187,7 @@ function laterAddresses(plan: FaultPlan, { servers }: Workload, mayJoin: boolean
 /** Whether servers can know their true state: not with a lying disk or a Byzantine member. */
 function isHonest(plan: FaultPlan, { isHopeless, planet }: Workload): boolean {
   const isDeceived = plan.some(({ kind }) => kind === 'lying-syncs' || kind === 'old-image' || kind === 'liar')
-  return !isDeceived && isHopeless !== true && (planet === undefined || PLANETS[planet].away === undefined)
+  return !isDeceived && isHopeless !== true && (planet === undefined || TOPOLOGIES[planet].away === undefined)
 }
 
 /** Builds `count` clients named `<kind>0`, `<kind>1` and so on. */

@@ -6,7 +6,7 @@ import { drawsOf } from './sim/draws.ts'
 import { changesMembers, drawPlan } from './faults/plan.ts'
 import type { FaultCounts, FaultKind, FaultPlan } from './faults/fault.ts'
 import type { Evidence, Operation } from './checkers/index.ts'
-import { type PlanetName, PLANETS } from './planets.ts'
+import { type TopologyName, TOPOLOGIES } from './planets.ts'
 import type { ScenarioDoors } from './sim/simulation.ts'
 
 /** Cluster size, clients and duration of a run. */
@@ -19,7 +19,7 @@ export type Workload = {
   /** If true, faults may destroy the quorum and never heal. Safety is still checked, liveness is not. */
   readonly isHopeless?: boolean
   /** Network topology. Default: `lan`. */
-  readonly planet?: PlanetName
+  readonly planet?: TopologyName
   /** If true, servers may join during the run, and clients know their addresses from the start. */
   readonly mayJoin?: boolean
   /** If true, clients use lease reads (`ReadOptions.trustClocks`). */
@@ -76,7 +76,7 @@ export interface Scenario {
 /** No faults before this time, so that the first election is undisturbed. */
 const FIRST_FAULT_MS = 1_500
 /** Fraction of seeds with membership changes. `CHANGES_MS` is the range of intervals between them. */
-const CHANGED = 0.3
+const MEMBERSHIP_CHANGE_FRACTION = 0.3
 const CHANGES_MS = [400, 2_500] as const
 
 /**
@@ -98,8 +98,8 @@ export function drawCase(
 }
 
 function changesOf(seed: number, { planet = 'lan' }: Workload): readonly [number, number] | undefined {
-  if (PLANETS[planet].away !== undefined) return undefined
-  return drawsOf(seed, 'swarm', 'members').fraction(0) < CHANGED ? CHANGES_MS : undefined
+  if (TOPOLOGIES[planet].away !== undefined) return undefined
+  return drawsOf(seed, 'swarm', 'members').fraction(0) < MEMBERSHIP_CHANGE_FRACTION ? CHANGES_MS : undefined
 }
 
 /** Sets `mayJoin`, so that clients keep the same endpoints if shrinking removes the membership changes. */

@@ -16,8 +16,8 @@ import type { ScenarioDoors } from './sim/simulation.ts'
 import type { TraceEvent } from './sim/trace.ts'
 import { DEVICES } from './scenarios/devices.ts'
 import { FILES } from './scenarios/files.ts'
-import { HALF_CUT } from './scenarios/half-cut.ts'
-import { HOLDERS } from './scenarios/holders.ts'
+import { PARTIAL_PARTITION } from './scenarios/half-cut.ts'
+import { CLIENT_CRASHES } from './scenarios/holders.ts'
 import { MANY_FILES } from './scenarios/many-files.ts'
 import { MOVED } from './scenarios/moved.ts'
 import { WAITING } from './scenarios/waiting.ts'
@@ -27,22 +27,22 @@ import { APPLICATION } from './scenarios/application.ts'
 import { AVAILABLE } from './scenarios/available.ts'
 import { BACKUPS } from './scenarios/backups.ts'
 import { BANK } from './scenarios/bank.ts'
-import { BROKEN } from './scenarios/broken.ts'
-import { COPIES_THAT_MOVE } from './scenarios/copies.ts'
+import { RESOURCE_LEAKS } from './scenarios/broken.ts'
+import { CRDT_REPLICA_CHANGES } from './scenarios/copies.ts'
 import { COUNTER } from './scenarios/counter.ts'
 import { ELECTION } from './scenarios/election.ts'
-import { LIMIT_OF_RATE } from './scenarios/limit.ts'
+import { RATE_LIMIT } from './scenarios/limit.ts'
 import { NOTARY } from './scenarios/notary.ts'
-import { OUTAGES_PLAYED } from './scenarios/outages.ts'
-import { PAST } from './scenarios/past.ts'
+import { OUTAGE_REPLAYS } from './scenarios/outages.ts'
+import { OUTAGE_HISTORY } from './scenarios/past.ts'
 import { QUEUE } from './scenarios/queue.ts'
 import { REGISTER } from './scenarios/register.ts'
 import { SET } from './scenarios/set.ts'
 import { SPACES } from './scenarios/many-spaces.ts'
 import { RETURNED } from './scenarios/returned.ts'
 import { USERS } from './scenarios/users.ts'
-import { WIDE } from './scenarios/wide.ts'
-import { YOUNG } from './scenarios/young.ts'
+import { SHARDING } from './scenarios/wide.ts'
+import { BOOTSTRAP_CRASHES } from './scenarios/young.ts'
 import { scenarioFrom } from './scenarios/sketch.ts'
 
 export const SCENARIOS: readonly Scenario[] = [
@@ -61,7 +61,7 @@ export const SCENARIOS: readonly Scenario[] = [
   scenarioFrom(COUNTER),
   scenarioFrom(ELECTION),
   scenarioFrom(QUEUE),
-  scenarioFrom(LIMIT_OF_RATE),
+  scenarioFrom(RATE_LIMIT),
   LOST,
   LYING,
   OLD,
@@ -69,23 +69,23 @@ export const SCENARIOS: readonly Scenario[] = [
   FROZEN,
   MOVED,
   RETURNED,
-  YOUNG,
-  HOLDERS,
-  HALF_CUT,
+  BOOTSTRAP_CRASHES,
+  CLIENT_CRASHES,
+  PARTIAL_PARTITION,
   SPACES,
-  WIDE,
+  SHARDING,
   AVAILABLE,
-  COPIES_THAT_MOVE,
+  CRDT_REPLICA_CHANGES,
   LEAVING,
   APPLICATION,
   USERS,
   FILES,
   MANY_FILES,
   BACKUPS,
-  BROKEN,
+  RESOURCE_LEAKS,
   DEVICES,
-  OUTAGES_PLAYED,
-  PAST,
+  OUTAGE_REPLAYS,
+  OUTAGE_HISTORY,
   WAITING,
   NOTARY,
 ]

@@ -101,9 +101,9 @@ export type SharedCluster = {
   /** The founding servers with their current addresses. */
   readonly listNow: () => NonNullable<ServerOptions['cluster']>
   /** Reports a problem. */
-  readonly tell: (problem: string) => void
+  readonly report: (problem: string) => void
   /** Receives a server's events. `self` is its member id, once known. */
-  readonly heard: (name: string, event: ServerEvent, self: bigint | undefined) => void
+  readonly onServerEvent: (name: string, event: ServerEvent, self: bigint | undefined) => void
   /** Records that a server lost its disk or is being replaced. */
   readonly hasChanged: (name: string) => void
   /** Server options that attach the invariant observers. `lost` is its former member id after a disk loss. */
@@ -162,13 +162,13 @@ export function createSimServer(shared: SharedCluster, name: string, beginning: 
     isRetired: false,
   }
   begin(server)
-  return faceOf(server)
+  return toSimServer(server)
 }
 
-function startLater(server: ServerState, life: number): void {
+function startLater(server: ServerState, incarnation: number): void {
   const { simulation } = server.shared
   simulation.at(simulation.nowMs + RESTART_MS, () => {
-    if (life !== server.life || server.process.running) return
+    if (incarnation !== server.life || server.process.running) return
     server.process.restart()
     begin(server)
   })
@@ -177,7 +177,7 @@ function startLater(server: ServerState, life: number): void {
 /** Starts a new incarnation of the server in its already running process. */
 function begin(server: ServerState): void {
   const { name, shared, process } = server
-  const life = ++server.life
+  const incarnation = ++server.life
   server.isStopping = false
   server.startsAgain = false
   // `running` may still refer to an earlier incarnation that crashed by itself.
@@ -191,14 +191,14 @@ function begin(server: ServerState): void {
     settings,
     (event) => {
       if (event.type === 'removed') {
-        if (event.reason.code !== 'member-removed') shared.tell(`peers: ${name} stops: ${event.reason.message}`)
+        if (event.reason.code !== 'member-removed') shared.report(`peers: ${name} stops: ${event.reason.message}`)
         return end(server)
       }
       if (event.type === 'peer-refused' && server.hasLostDisk) server.refused = event.reason.code
-      shared.heard(name, event, self ?? server.running?.memberId)
+      shared.onServerEvent(name, event, self ?? server.running?.memberId)
     },
     (result: Result<RunningServer>) => {
-      if (life !== server.life) return
+      if (incarnation !== server.life) return
       if (!result.ok) return failed(server, result.error, wasFull)
       server.running = result.value
       self = result.value.memberId
@@ -250,7 +250,7 @@ function failed(server: ServerState, error: Failure, wasFull: boolean): void {
   const isExcused =
     (error.code === 'disk-full' && (wasFull || isFull(server))) ||
     (process.disk.hasFailed && REFUSED_BY_DISK.has(error.code))
-  if (!isExcused) shared.tell(`starts: ${name} does not start: ${error.code}: ${error.message}`)
+  if (!isExcused) shared.report(`starts: ${name} does not start: ${error.code}: ${error.message}`)
   endProcess(server)
   if (isExcused) startLater(server, server.life)
   return undefined
@@ -261,7 +261,7 @@ function endProcess({ process }: ServerState): void {
   process.crash({ keepWrites: true, silent: false })
 }
 
-function endLife(server: ServerState): void {
+function endIncarnation(server: ServerState): void {
   server.life++
   server.running = undefined
 }
@@ -269,7 +269,7 @@ function endLife(server: ServerState): void {
 /** Permanently stops a server that was removed from the cluster. */
 function end(server: ServerState): void {
   server.wasRemoved = true
-  endLife(server)
+  endIncarnation(server)
   endProcess(server)
 }
 
@@ -278,9 +278,9 @@ function joinOthers(server: ServerState): void {
   if (others.length > 0) server.beginning = { join: others.map((other) => other.address) }
 }
 
-function loseAll(server: ServerState): void {
+function wipeAndRestart(server: ServerState): void {
   const { process } = server
-  endLife(server)
+  endIncarnation(server)
   process.crash({ keepWrites: false, silent: false })
   process.disk.lose('data')
   server.shared.hasChanged(server.name)
@@ -301,20 +301,20 @@ function memberOf(server: ServerState): SimMember {
       return server.refused !== undefined || server.isRetired
     },
     loseDisk() {
-      loseAll(server)
+      wipeAndRestart(server)
       server.hasLostDisk = true
       // Once others have joined, an operator restarts a sole founder with `join`: see docs/operations.md.
       if (server.beginning.cluster?.length === 1) joinOthers(server)
       begin(server)
     },
     retire() {
-      endLife(server)
+      endIncarnation(server)
       server.isRetired = true
       server.shared.hasChanged(server.name)
       endProcess(server)
     },
     renew() {
-      loseAll(server)
+      wipeAndRestart(server)
       server.hasLostDisk = false
       server.isRetired = false
       joinOthers(server)
@@ -334,7 +334,7 @@ function memberOf(server: ServerState): SimMember {
   }
 }
 
-function faceOf(server: ServerState): SimServer {
+function toSimServer(server: ServerState): SimServer {
   const { name, process, messages } = server
   return {
     name,
@@ -358,7 +358,7 @@ function faceOf(server: ServerState): SimServer {
       return () => void server.changes.delete(change)
     },
     crash(how) {
-      endLife(server)
+      endIncarnation(server)
       process.crash(how)
     },
     stop: () => stop(server),
@@ -374,12 +374,12 @@ function faceOf(server: ServerState): SimServer {
 }
 
 function stop(server: ServerState): void {
-  const { life, running, process } = server
+  const { life: incarnation, running, process } = server
   if (running === undefined || server.isStopping) return
   server.isStopping = true
   const ended = (): void => {
-    if (life !== server.life) return
-    endLife(server)
+    if (incarnation !== server.life) return
+    endIncarnation(server)
     endProcess(server)
     if (!server.startsAgain) return
     process.restart()

@@ -3,8 +3,8 @@ import type { LogIndex, MemberId } from '../platform/base/index.ts'
 import { invariant, logIndex, term as makeTerm } from '../platform/base/index.ts'
 import { commitTo } from './commit.ts'
 import type { Core, MessageOf } from './core.ts'
-import { cutLog, forgetDurable, sendOnceDurable, sendOnceTermIsDurable } from './core.ts'
-import { isPromiseDurable, promise } from './promises.ts'
+import { truncateLog, capOutstanding, sendOnceDurable, sendOnceTermIsDurable } from './core.ts'
+import { isGrantDurable, grantLease } from './promises.ts'
 import { hearLeader } from './roles.ts'
 import type { Entry, RaftMessage } from './types.ts'
 
@@ -41,7 +41,7 @@ function acceptEntries(core: Core, entries: readonly Entry[]): void {
   if (first === undefined) return
   if (first.index <= log.lastIndex) {
     invariant(first.index > core.commit, 'committed-never-cut', () => `entry ${first.index}, commit ${core.commit}`)
-    cutLog(core, logIndex(first.index - 1))
+    truncateLog(core, logIndex(first.index - 1))
   }
   log.append(fresh === 0 ? entries : entries.slice(fresh))
 }
@@ -86,14 +86,14 @@ function acknowledge(core: Core, to: MemberId, index: LogIndex): void {
 
 export function onHeartbeat(core: Core, received: MessageOf<'heartbeat'>): void {
   const { from, round, promiseMs } = received
-  const isAsked = promiseMs > 0
-  if (isAsked) promise(core, promiseMs)
+  const isLeaseRequested = promiseMs > 0
+  if (isLeaseRequested) grantLease(core, promiseMs)
   hearLeader(core, from)
   commitTo(core, received.commit)
-  const isPromised = isAsked && isPromiseDurable(core)
+  const isPromised = isLeaseRequested && isGrantDurable(core)
   sendOnceTermIsDurable(core, from, { type: 'heartbeatReply', round, isPromised })
   // The immediate reply shows liveness even if the disk hangs; the lease grant follows once it is durable.
-  if (isAsked && !isPromised) sendOnceDurable(core, from, { type: 'heartbeatReply', round, isPromised: true })
+  if (isLeaseRequested && !isPromised) sendOnceDurable(core, from, { type: 'heartbeatReply', round, isPromised: true })
 }
 
 /**
@@ -122,7 +122,7 @@ export function onSnapshot(core: Core, received: MessageOf<'snapshot'>): void {
 function install(core: Core, meta: MessageOf<'snapshot'>['meta']): void {
   const kept = core.commit
   core.log.reset(meta, kept)
-  forgetDurable(core, kept)
+  capOutstanding(core, kept)
   core.commit = meta.index
   core.applied = meta.index
   core.handedLast = meta.index

@@ -4,13 +4,13 @@
  */
 import type { LogIndex } from '../platform/base/index.ts'
 import { invariant, logIndex } from '../platform/base/index.ts'
-import { isJoint, isVoter, leave } from './config.ts'
+import { isJoint, isVoter, leaveJointConfig } from './config.ts'
 import { encodeConfigEntry } from './config-codec.ts'
 import type { Core } from './core.ts'
 import { send } from './core.ts'
 import type { Progress } from './progress.ts'
 import { reachedByQuorum } from './quorum.ts'
-import { tellCommit, updatePeers } from './replication.ts'
+import { broadcastCommit, updatePeers } from './replication.ts'
 import { becomeFollower } from './roles.ts'
 import type { Config } from './types.ts'
 
@@ -69,17 +69,17 @@ export function commitTo(core: Core, index: LogIndex): void {
   if (log.configIndex > index) return
   if (configWasOpen) {
     // Members that the new configuration removes learn of the commit before the leader forgets them.
-    tellCommit(core)
+    broadcastCommit(core)
     updatePeers(core, true)
   }
   const { config } = log
   if (isJoint(config)) {
-    if (config.autoLeave) appendConfig(core, leave(config))
-  } else if (!isVoter(config, core.id)) stepAside(core)
+    if (config.autoLeave) appendConfig(core, leaveJointConfig(config))
+  } else if (!isVoter(config, core.id)) stepDownAfterRemoval(core)
 }
 
 /** Steps down after its own removal commits, sending TimeoutNow to the most up-to-date voter (dissertation 4.2.2). */
-function stepAside(core: Core): void {
+function stepDownAfterRemoval(core: Core): void {
   let best: Progress | undefined
   for (const peer of core.progress.values()) {
     if (isVoter(core.log.config, peer.id) && (best === undefined || peer.match > best.match)) best = peer

@@ -32,7 +32,7 @@ export function membersOf(config: Config): MemberId[] {
  * because old and new majorities overlap. Otherwise it is a joint one. Failure: config-change-refused if another change
  * is under way or the new membership is not possible.
  */
-export function enter(config: Config, change: ConfigChange): Result<Config> {
+export function enterChange(config: Config, change: ConfigChange): Result<Config> {
   const refuse = (why: string): Result<Config> => err(failure('config-change-refused', why))
   if (isJoint(config)) return refuse('another membership change is under way')
   const voters = sorted(change.voters)
@@ -57,7 +57,7 @@ export function enter(config: Config, change: ConfigChange): Result<Config> {
 }
 
 /** Returns the final configuration that ends a joint one. */
-export function leave(config: Config): Config {
+export function leaveJointConfig(config: Config): Config {
   return {
     voters: config.voters,
     votersOutgoing: [],

@@ -42,13 +42,13 @@ export type Core = {
   role: Role
   leader: MemberId | undefined
   /** When the leader was last heard. Vote requests are ignored for an election timeout afterwards. */
-  lastLeaderWord: number
+  leaderHeardMs: number
   electionDeadline: number
   readonly votes: Map<MemberId, boolean>
   /** This server is campaigning in place of a candidate with a shorter log. */
-  standsInstead: boolean
+  isSubstituteCandidate: boolean
   /** Expiry of the lease granted to a leader. Until then this server neither votes nor campaigns (`promises.ts`). */
-  promisedUntil: number
+  leaseGrantedUntil: number
   /** Duration of the granted leader lease. */
   promiseMs: number
 
@@ -65,7 +65,7 @@ export type Core = {
   reads: LeaderReads | undefined
   transfer: Transfer | undefined
   /** Heartbeats request a leader lease until this time, because of a recent lease read. */
-  promisesWantedUntil: number
+  leaseWantedUntil: number
   /** Set once TimeoutNow was sent in this term. It may arrive late, so the leader lease is void for the whole term. */
   isLeaseVoid: boolean
   /** The last index and the size of each batch of proposals that is not committed yet, or not durable here. */
@@ -96,7 +96,7 @@ export type Core = {
   handedCommit: LogIndex
   outstanding: Outstanding[]
   durableTerm: Term
-  durablePromiseMs: number
+  durableGrantMs: number
 }
 
 export function createCore(options: RaftOptions, start: RaftStart, now: number): Core {
@@ -116,12 +116,12 @@ export function createCore(options: RaftOptions, start: RaftStart, now: number):
     applied,
     role: 'follower',
     leader: undefined,
-    lastLeaderWord: Number.NEGATIVE_INFINITY,
+    leaderHeardMs: Number.NEGATIVE_INFINITY,
     electionDeadline: 0,
     votes: new Map(),
-    standsInstead: false,
+    isSubstituteCandidate: false,
     // The lease may have been granted just before the restart.
-    promisedUntil: promiseMs > 0 ? now + promiseMs : Number.NEGATIVE_INFINITY,
+    leaseGrantedUntil: promiseMs > 0 ? now + promiseMs : Number.NEGATIVE_INFINITY,
     promiseMs,
     heartbeatDeadline: 0,
     ledUntilMs: undefined,
@@ -131,7 +131,7 @@ export function createCore(options: RaftOptions, start: RaftStart, now: number):
     progress: new Map(),
     reads: undefined,
     transfer: undefined,
-    promisesWantedUntil: Number.NEGATIVE_INFINITY,
+    leaseWantedUntil: Number.NEGATIVE_INFINITY,
     isLeaseVoid: false,
     uncommitted: [],
     uncommittedBytes: 0,
@@ -153,15 +153,15 @@ export function createCore(options: RaftOptions, start: RaftStart, now: number):
     handedCommit: applied,
     outstanding: [],
     durableTerm: hardState.term,
-    durablePromiseMs: promiseMs,
+    durableGrantMs: promiseMs,
   }
-  drawElectionDeadline(core)
+  resetElectionDeadline(core)
   return core
 }
 
-export function drawElectionDeadline(core: Core): void {
+export function resetElectionDeadline(core: Core): void {
   const drawn = core.now + core.options.electionTimeoutMs * (1 + core.options.random())
-  core.electionDeadline = Math.max(drawn, core.promisedUntil)
+  core.electionDeadline = Math.max(drawn, core.leaseGrantedUntil)
 }
 
 export function message(core: Core, to: MemberId, body: MessageBody, term: Term = core.term): RaftMessage {
@@ -191,16 +191,16 @@ export function snapshotPending(core: Core): boolean {
 }
 
 /** Truncates the log above `index`, and drops pending acknowledgements of the removed entries. */
-export function cutLog(core: Core, index: LogIndex): void {
-  core.log.cut(index)
+export function truncateLog(core: Core, index: LogIndex): void {
+  core.log.truncate(index)
   if (core.handedLast > index) core.handedLast = index
-  forgetDurable(core, index)
+  capOutstanding(core, index)
   core.messagesAfterPersist = core.messagesAfterPersist.filter(
     (sent) => sent.type !== 'appendReply' || sent.rejected || sent.index <= index,
   )
 }
 
 /** Caps what in-flight writes count as durable: their entries above `index` have been replaced. */
-export function forgetDurable(core: Core, index: LogIndex): void {
+export function capOutstanding(core: Core, index: LogIndex): void {
   for (const ready of core.outstanding) if (ready.last > index) ready.last = index
 }

@@ -12,7 +12,7 @@ const statusOf = (group: Group, name: number): ReturnType<ReturnType<Group['at']
 const change = (group: Group, name: number, voters: number[], learners: number[] = []): ReturnType<Group['step']> =>
   group.step(name, { type: 'changeConfig', change: configOf(voters, learners) })
 /** Runs `count` heartbeat intervals, each until the group is quiescent. */
-const beats = (group: Group, count: number, ...without: number[]): void => {
+const runHeartbeats = (group: Group, count: number, ...without: number[]): void => {
   const names = [...group.servers.keys()].filter((name) => !without.includes(name))
   for (let i = 0; i < count; i++) {
     group.pass(100, ...names)
@@ -46,7 +46,7 @@ test('6.4: a minimal quorum of the most recently heard followers is asked, and a
   group.elect(1)
   group.settle()
   // Only 4 and 5 answer the last heartbeat.
-  beats(group, 1, 2, 3)
+  runHeartbeats(group, 1, 2, 3)
   group.flights = []
   const asked = (): bigint[] => group.sent(1, 'heartbeat').map(({ to }) => to)
   group.step(1, { type: 'readIndex', context: 1 })
@@ -83,7 +83,7 @@ test('6.4: a deposed leader confirms no read, and rejects pending ones when it s
   assert.equal(statusOf(group, 2).role, 'leader')
   group.step(1, { type: 'readIndex', context: 2 })
   group.settle()
-  beats(group, 1)
+  runHeartbeats(group, 1)
   assert.deepEqual(reads(group, 1), [])
   assert.deepEqual(refusedReads(group, 1), [1, 2])
 })
@@ -133,7 +133,7 @@ test('6.4: a reply meant for a previous incarnation of this server confirms no r
   group.crash(2)
   group.restart(2)
   group.settle()
-  beats(group, 1)
+  runHeartbeats(group, 1)
   group.step(2, { type: 'readIndex', context: 1 })
   group.flights = asked
   group.settle()
@@ -144,11 +144,11 @@ test('6.4: a reply meant for a previous incarnation of this server confirms no r
 function leased(count: number): Group {
   const group = createGroup(count)
   group.elect(1)
-  assert.equal(byClock(group, 1), undefined, 'nobody has promised anything yet')
-  beats(group, 1)
+  assert.equal(leaseRead(group, 1), undefined, 'nobody has promised anything yet')
+  runHeartbeats(group, 1)
   return group
 }
-const byClock = (group: Group, name: number): number | undefined => group.at(name).raft.indexByClock(group.now)
+const leaseRead = (group: Group, name: number): number | undefined => group.at(name).raft.leaseReadIndex(group.now)
 const vote = { type: 'vote', from: id(3), to: id(2), term: makeTerm(2), preVote: false, transfer: false } as const
 const VOTE = { ...vote, lastIndex: logIndex(1), lastTerm: makeTerm(1) }
 
@@ -156,11 +156,11 @@ test('6.4.1: lease reads need no round trip, for an election timeout minus the c
   const group = leased(3)
   const start = group.now
   group.now = start + 899
-  assert.equal(byClock(group, 1), 1)
-  assert.equal(byClock(group, 2), undefined, 'a follower has no lease')
+  assert.equal(leaseRead(group, 1), 1)
+  assert.equal(leaseRead(group, 2), undefined, 'a follower has no lease')
   assert.deepEqual(group.flights, [])
   group.now = start + 900
-  assert.equal(byClock(group, 1), undefined)
+  assert.equal(leaseRead(group, 1), undefined)
 })
 
 test('6.4.1: a ReadIndex read still takes a heartbeat round under a leader lease', () => {
@@ -173,7 +173,7 @@ test('6.4.1: a ReadIndex read still takes a heartbeat round under a leader lease
 test('6.4.1: a lease grant counts only once durable, but its follower counts as alive meanwhile', () => {
   const group = createGroup(3)
   group.elect(1)
-  byClock(group, 1)
+  leaseRead(group, 1)
   group.pass(100, 1)
   for (const name of [2, 3]) {
     group.deliver(1, name, 'heartbeat')
@@ -183,12 +183,12 @@ test('6.4.1: a lease grant counts only once durable, but its follower counts as 
     statusOf(group, 1).progress.map(({ heardMs }) => heardMs),
     [group.now, group.now],
   )
-  assert.equal(byClock(group, 1), undefined)
+  assert.equal(leaseRead(group, 1), undefined)
   group.sync(2)
   group.deliver(2, 1, 'heartbeatReply')
-  assert.equal(byClock(group, 1), 1)
+  assert.equal(leaseRead(group, 1), 1)
   const writes = group.readies.length
-  beats(group, 3)
+  runHeartbeats(group, 3)
   assert.ok(
     group.readies.slice(writes).every(({ ready }) => ready.hardState === undefined || ready.entries.length > 0),
     'one note is enough as long as promises go on',
@@ -199,9 +199,9 @@ test('6.4.1: no leader lease after TimeoutNow was sent in this term', () => {
   const group = leased(3)
   group.step(1, { type: 'transferLeadership', to: id(2) })
   group.lose(2)
-  beats(group, 11, 2)
+  runHeartbeats(group, 11, 2)
   assert.equal(statusOf(group, 1).transferee, undefined)
-  assert.equal(byClock(group, 1), undefined)
+  assert.equal(leaseRead(group, 1), undefined)
 })
 
 test('6.4.1: a restarted server neither votes nor campaigns until its lease grant has expired', () => {
@@ -240,20 +240,20 @@ test('6.4.1: a follower that restarts again and again within a lease grants no p
     group.step(2, { type: 'message', message: { ...VOTE, lastIndex, preVote: true } })
     return group.sent(2, 'voteReply').filter((reply) => reply.type === 'voteReply' && reply.granted).length
   }
-  assert.equal(byClock(group, 1), lastIndex, 'the leader relies on its lease')
+  assert.equal(leaseRead(group, 1), lastIndex, 'the leader relies on its lease')
   assert.deepEqual([preVotesAt(restartMs), preVotesAt(restartMs + 999), preVotesAt(restartMs + 1000)], [0, 0, 1])
 })
 
 test('6.4.1: a follower whose disk has not stored the promise before a restart does not confirm it afterwards', () => {
   const group = createGroup(3)
   group.elect(1)
-  byClock(group, 1)
+  leaseRead(group, 1)
   for (let restarts = 0; restarts < 2; restarts++) {
     group.pass(100, 1)
     group.lose(3)
     group.deliver(1, 2, 'heartbeat')
     group.deliver(2, 1, 'heartbeatReply')
-    assert.equal(byClock(group, 1), undefined)
+    assert.equal(leaseRead(group, 1), undefined)
     group.crash(2)
     group.restart(2)
   }
@@ -278,7 +278,7 @@ test('6.4.1: a server without a current lease grant votes at once after a restar
   never.elect(1)
   const once = leased(3)
   // The leader keeps renewing its lease for ten election timeouts after the last lease read.
-  beats(once, 120)
+  runHeartbeats(once, 120)
   once.propose(1, 'the next write forgets the promise')
   once.settle()
   for (const group of [never, once]) {

@@ -24,7 +24,7 @@ const withNewcomers = (members: number, newcomers: number, options: Partial<Raft
   return createGroup(members + newcomers, { config, disks, options })
 }
 /** Runs `count` heartbeat intervals, each until the group is quiescent. */
-const beats = (group: Group, count: number, ...without: number[]): void => {
+const runHeartbeats = (group: Group, count: number, ...without: number[]): void => {
   const names = [...group.servers.keys()].filter((name) => !without.includes(name))
   for (let i = 0; i < count; i++) {
     group.pass(100, ...names)
@@ -72,7 +72,7 @@ test('3.10: a transfer stops proposals and catches the target up, which wins at 
   assert.equal(!refused.ok && refused.error.code, 'transfer-in-progress')
   assert.equal(!refused.ok && refused.error.retryable, true)
   assert.equal(group.sent(1, 'timeoutNow').length, 0, 'the target lags')
-  beats(group, 4)
+  runHeartbeats(group, 4)
   assert.deepEqual([statusOf(group, 2).role, statusOf(group, 2).term], ['leader', 2])
   assert.deepEqual(termsOf(group.at(1)), [1, 1, 2])
 })
@@ -82,7 +82,7 @@ test('3.10: a transfer is aborted after an election timeout', () => {
   group.elect(1)
   group.step(1, { type: 'transferLeadership', to: id(2) })
   group.lose(2)
-  beats(group, 11, 2)
+  runHeartbeats(group, 11, 2)
   assert.equal(statusOf(group, 1).transferee, undefined)
   assert.equal(group.propose(1, 'x').ok, true)
   const learner = group.step(1, { type: 'transferLeadership', to: id(9) })
@@ -99,7 +99,7 @@ test('4.1: a configuration is in force once it is in the log, and only one chang
   group.settle(3, 4)
   assert.equal(statusOf(group, 1).commit, 1, 'two of four are no majority')
   group.settle()
-  beats(group, 2)
+  runHeartbeats(group, 2)
   assert.equal(statusOf(group, 1).commit, 2)
   assert.deepEqual(statusOf(group, 4).config.voters, ids(1, 2, 3, 4))
   assert.equal(change(group, 1, [1, 2, 4]).ok, true)
@@ -114,7 +114,7 @@ test('4.1: a configuration that is truncated from the log is reverted', () => {
   group.pass(2000, 2, 3)
   group.settle(1)
   group.elect(2, 1)
-  beats(group, 3)
+  runHeartbeats(group, 3)
   assert.deepEqual(statusOf(group, 1).config.voters, ids(1, 2, 3))
 })
 
@@ -141,13 +141,13 @@ test('4.2.1: a learner gets the log, but neither counts nor campaigns; promoted,
   const group = withNewcomers(2, 1)
   group.elect(1)
   change(group, 1, [1, 2], [3])
-  beats(group, 3)
+  runHeartbeats(group, 3)
   group.propose(1, 'x')
   group.settle(2)
   assert.equal(group.at(3).raft.status().lastIndex, 3)
   assert.equal(statusOf(group, 1).commit, 2)
   assert.equal(group.at(3).raft.nextDeadline(), Number.POSITIVE_INFINITY)
-  beats(group, 3)
+  runHeartbeats(group, 3)
   change(group, 1, [1, 2, 3])
   group.settle()
   group.propose(1, 'y')
@@ -189,7 +189,7 @@ test('4.2.2: a server that its newest configuration leaves out still campaigns u
   group.settle()
   group.pass(2300)
   group.settle()
-  beats(group, 3)
+  runHeartbeats(group, 3)
   assert.deepEqual(statusOf(group, 2).config.voters, ids(2))
   group.pass(2300, 2)
   group.settle()
@@ -201,7 +201,7 @@ test('4.2.2: removed servers learn of their removal and stop campaigning', () =>
   group.elect(1)
   change(group, 1, [1, 2])
   group.settle()
-  beats(group, 1)
+  runHeartbeats(group, 1)
   assert.deepEqual(statusOf(group, 3).config.voters, ids(1, 2))
   assert.equal(statusOf(group, 3).commit, 2)
   assert.equal(group.at(3).raft.nextDeadline(), Number.POSITIVE_INFINITY)
@@ -233,7 +233,7 @@ test('4.3: several members change at once through a joint configuration, which t
   change(group, 1, [1, 4, 5])
   const joint = statusOf(group, 1).config
   assert.deepEqual([joint.voters, joint.votersOutgoing, joint.autoLeave], [ids(1, 4, 5), ids(1, 2, 3), true])
-  beats(group, 4)
+  runHeartbeats(group, 4)
   for (const name of [1, 4, 5]) {
     assert.deepEqual(statusOf(group, name).config, configOf([1, 4, 5]))
     assert.equal(statusOf(group, name).commit, 3)
@@ -249,7 +249,7 @@ test('4.3: while joint, commits need a majority of the old and of the new', () =
     const group = withNewcomers(3, 2)
     group.elect(1)
     change(group, 1, [1, 4, 5])
-    for (let i = 0; i < 3; i++) beats(group, 1, ...without)
+    for (let i = 0; i < 3; i++) runHeartbeats(group, 1, ...without)
     assert.equal(statusOf(group, 1).commit, committed, `without ${without.join()}`)
   }
 })
@@ -267,7 +267,7 @@ test('4.3: while joint, elections and the check for a quorum need both majoritie
   }
   const group = createGroup(5, { config })
   group.elect(1)
-  beats(group, 25, 2, 3)
+  runHeartbeats(group, 25, 2, 3)
   assert.equal(statusOf(group, 1).role, 'follower')
 })
 
@@ -292,7 +292,7 @@ test('4.3: a voter becomes a learner only when the joint phase ends', () => {
   change(group, 1, [1, 2], [3])
   assert.deepEqual(statusOf(group, 1).config.learnersNext, ids(3))
   group.settle()
-  beats(group, 1)
+  runHeartbeats(group, 1)
   assert.deepEqual(statusOf(group, 3).config, configOf([1, 2], [3]))
 })
 
@@ -331,9 +331,9 @@ test('5.1: what follows a snapshot waits until it is durable, but heartbeats are
 test('6.2: a leader that a quorum does not answer for an election timeout steps down', () => {
   const group = createGroup(3)
   group.elect(1)
-  beats(group, 30, 3)
+  runHeartbeats(group, 30, 3)
   assert.equal(statusOf(group, 1).role, 'leader')
-  beats(group, 21, 2, 3)
+  runHeartbeats(group, 21, 2, 3)
   assert.equal(statusOf(group, 1).role, 'follower')
   const refused = group.propose(1, 'x')
   assert.equal(!refused.ok && refused.error.code, 'not-leader')
@@ -365,12 +365,12 @@ test('9.6: a partitioned server with a higher term rejoins without getting stuck
   const config = configOf([1, 2, 3])
   const group = createGroup(3, { disks: new Map([[3, diskWith([], config, 8)]]) })
   group.elect(1, 3)
-  beats(group, 3)
+  runHeartbeats(group, 3)
   for (let i = 0; i < 4; i++) {
     group.pass(1000)
     group.settle()
   }
-  beats(group, 5)
+  runHeartbeats(group, 5)
   assert.equal(new Set([1, 2, 3].map((name) => statusOf(group, name).term)).size, 1)
   assert.equal(new Set([1, 2, 3].map((name) => statusOf(group, name).leader)).size, 1)
 })
@@ -482,7 +482,7 @@ test('bounds: entries older than the in-memory tail are read from the log', () =
     group.settle(3)
   }
   assert.equal(group.at(1).raft.tail(logIndex(1), logIndex(3)), undefined)
-  beats(group, 3)
+  runHeartbeats(group, 3)
   assert.equal(group.at(3).state.digest, group.at(1).state.digest)
   assert.equal(group.at(3).state.index, 21)
   const asked = group.readies.flatMap(({ ready }) => ready.entriesWanted)

@@ -6,12 +6,12 @@ import { invariant, term as makeTerm } from '../platform/base/index.ts'
 import { appendData } from './commit.ts'
 import { isVoter, membersOf } from './config.ts'
 import type { Core, MessageOf } from './core.ts'
-import { drawElectionDeadline, message, sendOnceDurable, snapshotPending } from './core.ts'
+import { resetElectionDeadline, message, sendOnceDurable, snapshotPending } from './core.ts'
 import { createLeaderReads } from './leader-reads.ts'
-import { hasPromised } from './promises.ts'
+import { hasGrantedLease } from './promises.ts'
 import { hasQuorum, tally } from './quorum.ts'
-import { refuseForwarded } from './reads.ts'
-import { beat, updatePeers } from './replication.ts'
+import { rejectForwarded } from './reads.ts'
+import { broadcastHeartbeat, updatePeers } from './replication.ts'
 import { becomeFollower } from './roles.ts'
 
 const NO_OP = new Uint8Array(0)
@@ -28,12 +28,12 @@ export function mayCampaign({ id, log, commit }: Core): boolean {
 
 export function campaign(core: Core, kind: 'preVote' | 'vote' | 'transfer'): void {
   invariant(core.role !== 'leader', 'leader-campaigns-not')
-  drawElectionDeadline(core)
+  resetElectionDeadline(core)
   // A server whose snapshot is not durable yet must not start an election on its contents.
   if (!mayCampaign(core) || snapshotPending(core)) return
   core.votes.clear()
-  core.standsInstead = false
-  if (core.leader !== undefined) refuseForwarded(core)
+  core.isSubstituteCandidate = false
+  if (core.leader !== undefined) rejectForwarded(core)
   core.leader = undefined
   core.changed = true
   const preVote = kind === 'preVote'
@@ -85,7 +85,7 @@ function becomeLeader(core: Core): void {
   // A leader can commit earlier terms' entries only together with one of its own term, which this no-op provides (Raft
   // 5.4.2, section 8).
   appendData(core, [NO_OP])
-  beat(core)
+  broadcastHeartbeat(core)
 }
 
 /**
@@ -93,9 +93,9 @@ function becomeLeader(core: Core): void {
  */
 export function ignoresVote(core: Core, received: MessageOf<'vote'>): boolean {
   if (received.transfer) return false
-  if (hasPromised(core)) return true
+  if (hasGrantedLease(core)) return true
   if (!core.options.checkQuorum) return false
-  return core.role === 'leader' || core.now - core.lastLeaderWord < core.options.electionTimeoutMs
+  return core.role === 'leader' || core.now - core.leaderHeardMs < core.options.electionTimeoutMs
 }
 
 export function onVote(core: Core, received: MessageOf<'vote'>): void {
@@ -117,13 +117,13 @@ export function onVote(core: Core, received: MessageOf<'vote'>): void {
     )
     const out = granted || core.durableTerm >= core.term ? core.messages : core.messagesAfterPersist
     out.push(reply)
-    if (granted) giveWay(core, received)
-    else if (free) standInstead(core)
+    if (granted) yieldToBetterCandidate(core, received)
+    else if (free) campaignAsSubstitute(core)
     return
   }
   if (granted) {
     core.vote = received.from
-    drawElectionDeadline(core)
+    resetElectionDeadline(core)
   }
   sendOnceDurable(core, received.from, { type: 'voteReply', preVote: false, granted })
 }
@@ -132,18 +132,18 @@ export function onVote(core: Core, received: MessageOf<'vote'>): void {
  * Campaigns after rejecting a pre-vote from a shorter log, since this server has lost the leader too. Lazy replication
  * produces such candidates, and the group would otherwise wait for a second election timeout.
  */
-function standInstead(core: Core): void {
+function campaignAsSubstitute(core: Core): void {
   if (core.role !== 'follower' || core.leader === undefined || !core.options.checkQuorum) return
   campaign(core, 'preVote')
-  core.standsInstead = true
+  core.isSubstituteCandidate = true
 }
 
 /**
  * Several servers may campaign in place of a lagging candidate at once. To avoid a split vote, all but the one with the
  * longest log, then the lowest id, step back.
  */
-function giveWay(core: Core, { from, lastIndex, lastTerm }: MessageOf<'vote'>): void {
-  if (core.role !== 'preCandidate' || !core.standsInstead) return
+function yieldToBetterCandidate(core: Core, { from, lastIndex, lastTerm }: MessageOf<'vote'>): void {
+  if (core.role !== 'preCandidate' || !core.isSubstituteCandidate) return
   const isEqual = lastIndex === core.log.lastIndex && lastTerm === core.log.lastTerm
   if (!isEqual || from < core.id) becomeFollower(core, core.term, undefined)
 }
@@ -163,18 +163,18 @@ export function onTimeoutNow(core: Core): void {
 
 /** Campaigns on request, unless this server has granted an unexpired leader lease. */
 export function onCampaign(core: Core): void {
-  if (core.role !== 'leader' && !hasPromised(core)) campaign(core, core.options.preVote ? 'preVote' : 'vote')
+  if (core.role !== 'leader' && !hasGrantedLease(core)) campaign(core, core.options.preVote ? 'preVote' : 'vote')
 }
 
 /** Schedules an early, staggered election and drops leader stickiness. If the leader is alive, the others reject it. */
 export function onLeaderLost(core: Core, stepMs: number): void {
   const { leader, log } = core
   if (leader === undefined) return
-  core.lastLeaderWord = Number.NEGATIVE_INFINITY
+  core.leaderHeardMs = Number.NEGATIVE_INFINITY
   const place = log.config.voters.filter((voter) => voter !== leader).indexOf(core.id)
   if (place < 0) return
   // Even the first follower waits briefly, so that the others have noticed the loss too.
-  const fromMs = Math.max(core.now, core.promisedUntil)
+  const fromMs = Math.max(core.now, core.leaseGrantedUntil)
   core.electionDeadline = Math.min(core.electionDeadline, fromMs + stepMs * (place + FIRST_STEP))
 }
 
@@ -197,7 +197,7 @@ export function checkQuorum(core: Core): void {
  * the removal of the other voters is not known to be committed, one of them may still lead (dissertation 4.2.2) and
  * have a lease.
  */
-export function startAlone(core: Core): void {
+export function campaignIfSoleVoter(core: Core): void {
   const { voters, votersOutgoing } = core.log.config
   if (core.log.configIndex > core.commit) return
   if (voters.length === 1 && votersOutgoing.length === 0 && voters[0] === core.id) core.electionDeadline = core.now

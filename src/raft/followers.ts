@@ -4,9 +4,9 @@ import { invariant, logIndex } from '../platform/base/index.ts'
 import { maybeCommit } from './commit.ts'
 import type { Core, MessageOf } from './core.ts'
 import type { Progress } from './progress.ts'
-import { advance, becomeProbe, becomeReplicate, timeAnswer } from './progress.ts'
+import { advance, becomeProbe, becomeReplicate, recordLatency } from './progress.ts'
 import { confirmReads } from './reads.ts'
-import { sendCheck } from './replication.ts'
+import { sendEmptyAppend } from './replication.ts'
 import { continueTransfer } from './transfer.ts'
 
 export function onAppendReply(core: Core, received: MessageOf<'appendReply'>): void {
@@ -36,7 +36,7 @@ function onRejection(core: Core, peer: Progress, received: MessageOf<'appendRepl
 function onAcceptance(core: Core, peer: Progress, index: LogIndex): void {
   const { log } = core
   invariant(index <= log.lastIndex, 'match-within-log', () => `member ${peer.id} says ${index}, last ${log.lastIndex}`)
-  timeAnswer(peer, index, core.now)
+  recordLatency(peer, index, core.now)
   const advanced = advance(peer, index)
   peer.movedAt = core.now
   if (peer.state === 'probe') {
@@ -56,16 +56,16 @@ export function onHeartbeatReply(core: Core, received: MessageOf<'heartbeatReply
   peer.heardMs = core.now
   // Followers answer heartbeats faster than appends, which wait for their disks, and reads cause many heartbeats. So an
   // append gets a whole interval before it is checked.
-  if (core.now - peer.movedAt >= core.options.heartbeatIntervalMs) askAfter(core, peer)
+  if (core.now - peer.movedAt >= core.options.heartbeatIntervalMs) probeForLostAppend(core, peer)
   core.reads.ack(received.from, received.round, received.isPromised)
   confirmReads(core)
 }
 
 /** Probes for a lost append: the follower is alive, but has acknowledged none for a heartbeat interval. */
-function askAfter(core: Core, peer: Progress): void {
+function probeForLostAppend(core: Core, peer: Progress): void {
   if (peer.state === 'probe') peer.probeSent = false
   else if (peer.state === 'replicate' && peer.inflight.length > 0) {
     peer.movedAt = core.now
-    sendCheck(core, peer)
+    sendEmptyAppend(core, peer)
   }
 }

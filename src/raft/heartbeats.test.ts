@@ -36,7 +36,7 @@ test('a leader that steps down reports when a quorum last answered it', () => {
   answer(2, 3, 4, 5)
   answer(2, 3)
   const ledUntilMs = group.now
-  for (let beats = 0; beats < 30; beats++) answer(4)
+  for (let runHeartbeats = 0; runHeartbeats < 30; runHeartbeats++) answer(4)
   assert.equal(isLeading(), false)
   const changes = group.readies.flatMap(({ name, ready: { change } }) => (name === 1 && change ? [change] : []))
   assert.deepEqual(

@@ -31,7 +31,7 @@
  */
 export { membersOf } from './config.ts'
 export { decodeConfig, decodeConfigEntry, encodeConfig, encodeConfigEntry } from './config-codec.ts'
-export type { PeerProgress, Proposed, Raft, RaftStanding, RaftStatus } from './raft.ts'
+export type { PeerProgress, Proposed, Raft, RaftBasicStatus, RaftStatus } from './raft.ts'
 export { createRaft } from './raft.ts'
 export type {
   Config,

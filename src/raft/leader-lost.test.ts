@@ -7,10 +7,10 @@ import { configOf } from './server.testkit.ts'
 const STEP_MS = 100
 
 /** Four voters, of which the second one leads, and a learner. */
-function ledBySecond(isReadByClock = false): Group {
+function ledBySecond(hasLeaderLease = false): Group {
   const group = createGroup(5, { config: configOf([1, 2, 3, 4], [5]) })
   group.elect(2)
-  if (isReadByClock) group.at(2).raft.indexByClock(group.now)
+  if (hasLeaderLease) group.at(2).raft.leaseReadIndex(group.now)
   group.pass(100, 2)
   group.settle()
   return group

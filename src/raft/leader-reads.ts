@@ -7,8 +7,8 @@
  */
 import type { LogIndex, MemberId, Writable } from '../platform/base/index.ts'
 
-type Asked = { readonly from: MemberId; readonly context: number }
-type Begun = Asked & { readonly index: LogIndex; readonly round: number }
+type ReadRequest = { readonly from: MemberId; readonly context: number }
+type PendingRead = ReadRequest & { readonly index: LogIndex; readonly round: number }
 
 export const MAX_READS = 10_000
 
@@ -19,47 +19,47 @@ export interface LeaderReads {
   /** The round that confirms the oldest waiting read, or undefined if none waits. */
   oldestRound(): number | undefined
   /** Adds a read. Returns false if too many wait already. */
-  ask(from: MemberId, context: number): boolean
+  request(from: MemberId, context: number): boolean
   /** Assigns all requested reads to the next round, with this commit index. */
   begin(index: LogIndex): void
-  /** Starts a heartbeat round. `asksPromise`: it requests a leader lease (`promises.ts`). */
-  nextRound(now: number, asksPromise: boolean): number
+  /** Starts a heartbeat round. `requestsLease`: it requests a leader lease (`promises.ts`). */
+  nextRound(now: number, requestsLease: boolean): number
   /** Records a heartbeat reply. `isPromised`: the member also granted the requested lease. */
   ack(from: MemberId, round: number, isPromised: boolean): void
   ackedBy(id: MemberId): number
   /** Send time of the latest heartbeat for which this member granted a lease, or -Infinity. */
-  promisedAt(id: MemberId): number
+  leaseGrantedAt(id: MemberId): number
   /** Returns the reads that are confirmed because a quorum has answered up to this round. */
-  confirm(quorumRound: number): readonly Begun[]
-  drain(): readonly Asked[]
+  confirm(quorumRound: number): readonly PendingRead[]
+  drain(): readonly ReadRequest[]
 }
 
-const NONE: readonly Begun[] = []
+const NONE: readonly PendingRead[] = []
 
 /** `keepMs` is how long a round's send time is retained. */
 export function createLeaderReads(keepMs: number): LeaderReads {
-  let asked: Asked[] = []
+  let requested: ReadRequest[] = []
   /** Reads that wait for a round, in ascending order of rounds. */
-  let begun: Begun[] = []
+  let pending: PendingRead[] = []
   const acked = new Map<MemberId, number>()
-  const promised = new Map<MemberId, number>()
+  const grantedMs = new Map<MemberId, number>()
   /** `sent[i]` is the send time of round `firstSent + i`, or -Infinity if it requested no lease. */
   let sent: number[] = []
   let firstSent = 1
   const reads: Writable<LeaderReads> = {
     round: 0,
-    hasAsked: () => asked.length > 0,
-    oldestRound: () => begun[0]?.round,
-    ask(from, context) {
-      if (asked.length + begun.length >= MAX_READS) return false
-      asked.push({ from, context })
+    hasAsked: () => requested.length > 0,
+    oldestRound: () => pending[0]?.round,
+    request(from, context) {
+      if (requested.length + pending.length >= MAX_READS) return false
+      requested.push({ from, context })
       return true
     },
     begin(index) {
-      for (const { from, context } of asked) begun.push({ from, context, index, round: reads.round + 1 })
-      asked = []
+      for (const { from, context } of requested) pending.push({ from, context, index, round: reads.round + 1 })
+      requested = []
     },
-    nextRound(now, asksPromise) {
+    nextRound(now, requestsLease) {
       reads.round++
       let old = 0
       while (old < sent.length && (sent[old] as number) < now - keepMs) old++
@@ -68,30 +68,30 @@ export function createLeaderReads(keepMs: number): LeaderReads {
         sent = sent.slice(old)
         firstSent += old
       }
-      sent.push(asksPromise ? now : Number.NEGATIVE_INFINITY)
+      sent.push(requestsLease ? now : Number.NEGATIVE_INFINITY)
       return reads.round
     },
     ack(from, answered, isPromised) {
       if (answered > reads.round) return
       if (answered > (acked.get(from) ?? 0)) acked.set(from, answered)
       const sentMs = isPromised ? sent[answered - firstSent] : undefined
-      if (sentMs !== undefined && sentMs > reads.promisedAt(from)) promised.set(from, sentMs)
+      if (sentMs !== undefined && sentMs > reads.leaseGrantedAt(from)) grantedMs.set(from, sentMs)
     },
     ackedBy: (id) => acked.get(id) ?? 0,
-    promisedAt: (id) => promised.get(id) ?? Number.NEGATIVE_INFINITY,
+    leaseGrantedAt: (id) => grantedMs.get(id) ?? Number.NEGATIVE_INFINITY,
     confirm(quorumRound) {
-      const first = begun[0]
+      const first = pending[0]
       if (first === undefined || first.round > quorumRound) return NONE
       let released = 1
-      while (released < begun.length && (begun[released] as Begun).round <= quorumRound) released++
-      const done = begun.slice(0, released)
-      begun = begun.slice(released)
+      while (released < pending.length && (pending[released] as PendingRead).round <= quorumRound) released++
+      const done = pending.slice(0, released)
+      pending = pending.slice(released)
       return done
     },
     drain() {
-      const all = [...asked, ...begun]
-      asked = []
-      begun = []
+      const all = [...requested, ...pending]
+      requested = []
+      pending = []
       return all
     },
   }

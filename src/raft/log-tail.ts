@@ -18,7 +18,7 @@ export const ENTRY_OVERHEAD_BYTES = 16
 
 /** Takes the place of a dropped entry, so that the memory of its data is freed. */
 const DROPPED: Entry = { index: logIndex(0), term: term(0), type: 'normal', data: new Uint8Array(0) }
-const MOST_DROPPED = 1024
+const MAX_DROPPED = 1024
 
 export function sizeOf(entry: Entry): number {
   return entry.data.length + ENTRY_OVERHEAD_BYTES
@@ -34,7 +34,7 @@ export function addToTail(tail: LogTail, entry: Entry): void {
 }
 
 /** Removes all entries above `index`. */
-export function cutTail(tail: LogTail, index: number): void {
+export function truncateTail(tail: LogTail, index: number): void {
   const { entries, start, first } = tail
   while (entries.length > start && first + (entries.length - start) - 1 > index)
     tail.sizeBytes -= sizeOf(entries.pop() as Entry)
@@ -52,7 +52,7 @@ export function dropThrough(tail: LogTail, index: number): void {
 /** Drops entries up to `persisted`, the oldest first, until the rest has at most `maxBytes`. */
 export function trimTail(tail: LogTail, persisted: number, maxBytes: number): void {
   while (tail.start < tail.entries.length && tail.sizeBytes > maxBytes && tail.first <= persisted) dropFirst(tail)
-  if (tail.start > MOST_DROPPED && tail.start * 2 > tail.entries.length) {
+  if (tail.start > MAX_DROPPED && tail.start * 2 > tail.entries.length) {
     tail.entries = tail.entries.slice(tail.start)
     tail.start = 0
   }

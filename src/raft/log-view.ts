@@ -8,11 +8,11 @@
 import type { LogIndex, Term, Writable } from '../platform/base/index.ts'
 import { invariant, logIndex, term as makeTerm } from '../platform/base/index.ts'
 import { decodeConfigEntry } from './config-codec.ts'
-import { addToTail, cutTail, dropThrough, emptyTail, sliceOfBytes, trimTail } from './log-tail.ts'
+import { addToTail, truncateTail, dropThrough, emptyTail, sliceOfBytes, trimTail } from './log-tail.ts'
 import type { Config, Entry, RaftStart, SnapshotMeta } from './types.ts'
 
 /** Entries of one term that follow each other, up to the next run. */
-type Run = { readonly term: Term; readonly firstIndex: LogIndex }
+type TermRun = { readonly term: Term; readonly firstIndex: LogIndex }
 
 export interface LogView {
   readonly base: SnapshotMeta
@@ -34,7 +34,7 @@ export interface LogView {
   lastAtOrBelow(index: LogIndex, limit: Term): LogIndex
   append(entries: readonly Entry[]): void
   /** Removes all entries above `index`. */
-  cut(index: LogIndex): void
+  truncate(index: LogIndex): void
   /**
    * Records that the log is durable up to `index`. The caller must make sure that the disk has the entries that are
    * here now.
@@ -52,7 +52,7 @@ export interface LogView {
 }
 
 export function createLogView(start: RaftStart, maxTailBytes: number): LogView {
-  let runs: Run[] = [...start.termRuns]
+  let runs: TermRun[] = [...start.termRuns]
   let configs = start.configEntries.map((entry) => ({ index: entry.index, config: configIn(entry) }))
   let tail = emptyTail(start.lastIndex + 1)
 
@@ -71,13 +71,13 @@ export function createLogView(start: RaftStart, maxTailBytes: number): LogView {
     return runs[runAt(runs, index)]?.term
   }
 
-  const cut = (index: LogIndex): void => {
+  const truncate = (index: LogIndex): void => {
     if (index >= view.lastIndex) return
     invariant(index >= view.base.index, 'log-cut-above-base', () => `cut to ${index}, base ${view.base.index}`)
     view.lastIndex = index
     if (view.persisted > index) view.persisted = index
-    cutTail(tail, index)
-    while (runs.length > 0 && (runs.at(-1) as Run).firstIndex > index) runs.pop()
+    truncateTail(tail, index)
+    while (runs.length > 0 && (runs.at(-1) as TermRun).firstIndex > index) runs.pop()
     while (configs.length > 0 && (configs.at(-1) as { index: number }).index > index) configs.pop()
     refresh()
   }
@@ -102,7 +102,7 @@ export function createLogView(start: RaftStart, maxTailBytes: number): LogView {
       let at = index < view.lastIndex ? index : view.lastIndex
       if (at < view.base.index) return at
       while (at > view.base.index) {
-        const run = runs[runAt(runs, at)] as Run
+        const run = runs[runAt(runs, at)] as TermRun
         if (run.term <= limit) return at
         at = logIndex(run.firstIndex - 1)
       }
@@ -125,7 +125,7 @@ export function createLogView(start: RaftStart, maxTailBytes: number): LogView {
       refresh()
       trimTail(tail, view.persisted, maxTailBytes)
     },
-    cut,
+    truncate,
     persistedUpTo(index) {
       if (index <= view.persisted) return
       invariant(index <= view.lastIndex, 'persisted-within-log', () => `${index}, last ${view.lastIndex}`)
@@ -167,23 +167,23 @@ export function createLogView(start: RaftStart, maxTailBytes: number): LogView {
 }
 
 /** Returns the position of the run that an index belongs to. */
-function runAt(runs: readonly Run[], index: number): number {
+function runAt(runs: readonly TermRun[], index: number): number {
   let low = 0
   let high = runs.length - 1
   while (low < high) {
     const middle = (low + high + 1) >> 1
-    if ((runs[middle] as Run).firstIndex <= index) low = middle
+    if ((runs[middle] as TermRun).firstIndex <= index) low = middle
     else high = middle - 1
   }
   return low
 }
 
 /** Returns the runs of the entries above `index`, of which there is at least one. */
-function runsAfter(runs: readonly Run[], index: LogIndex): Run[] {
+function runsAfter(runs: readonly TermRun[], index: LogIndex): TermRun[] {
   const at = runAt(runs, index)
   const firstIndex = logIndex(index + 1)
   if (runs[at + 1]?.firstIndex === firstIndex) return runs.slice(at + 1)
-  return [{ term: (runs[at] as Run).term, firstIndex }, ...runs.slice(at + 1)]
+  return [{ term: (runs[at] as TermRun).term, firstIndex }, ...runs.slice(at + 1)]
 }
 
 function configIn(entry: Entry): Config {

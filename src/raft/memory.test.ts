@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { logIndex, memberId, term } from '../platform/base/index.ts'
 import { createLeaderReads, MAX_READS } from './leader-reads.ts'
-import { addToTail, cutTail, dropThrough, emptyTail, type LogTail, sliceOfBytes, trimTail } from './log-tail.ts'
+import { addToTail, truncateTail, dropThrough, emptyTail, type LogTail, sliceOfBytes, trimTail } from './log-tail.ts'
 
 const ONE = memberId(1n)
 const ENTRY_BYTES = 1_000
@@ -30,9 +30,9 @@ test('evicted entries take no memory, and the others are still found', () => {
   }
   dropThrough(tail, 19_995)
   assert.deepEqual([tail.first, heldBy(tail).bytes, find(19_996)], [19_996, 5 * ENTRY_BYTES, 19_996])
-  cutTail(tail, 19_998)
+  truncateTail(tail, 19_998)
   assert.deepEqual([heldBy(tail).bytes, sliceOfBytes(tail, 19_996, 1e9).length], [3 * ENTRY_BYTES, 3])
-  cutTail(tail, 19_990)
+  truncateTail(tail, 19_990)
   assert.deepEqual([heldBy(tail), tail.first, tail.sizeBytes], [{ bytes: 0, places: 0 }, 19_991, 0])
 })
 
@@ -44,7 +44,7 @@ test('a leader forgets when it sent a heartbeat as soon as no lease can depend o
   const sentAt = (round: number): number => {
     const member = memberId(++members)
     reads.ack(member, round, true)
-    return reads.promisedAt(member)
+    return reads.leaseGrantedAt(member)
   }
   for (let now = 0; now < 20_000; now += 10) {
     const round = reads.nextRound(now, true)
@@ -62,13 +62,13 @@ test('a leader forgets when it sent a heartbeat as soon as no lease can depend o
 test('pending reads are bounded, whether or not their round has started', () => {
   const reads = createLeaderReads(1_000)
   for (let context = 0; context < MAX_READS; context++) {
-    assert.ok(reads.ask(ONE, context))
+    assert.ok(reads.request(ONE, context))
     if (context === MAX_READS / 2) reads.begin(logIndex(1))
   }
-  assert.equal(reads.ask(ONE, MAX_READS), false)
+  assert.equal(reads.request(ONE, MAX_READS), false)
   reads.nextRound(0, false)
   assert.equal(reads.confirm(1).length, MAX_READS / 2 + 1)
-  assert.ok(reads.ask(ONE, MAX_READS))
+  assert.ok(reads.request(ONE, MAX_READS))
   assert.equal(reads.drain().length, MAX_READS / 2)
   assert.equal(reads.hasAsked(), false)
 })

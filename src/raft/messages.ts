@@ -6,7 +6,7 @@ import type { Core, MessageOf } from './core.ts'
 import { sendOnceTermIsDurable } from './core.ts'
 import { ignoresVote, onTimeoutNow, onVote, onVoteReply } from './election.ts'
 import { onAppendReply, onHeartbeatReply } from './followers.ts'
-import { onReadIndex, onReadIndexReply, refuse } from './reads.ts'
+import { onReadIndex, onReadIndexReply, rejectRead } from './reads.ts'
 import { becomeFollower } from './roles.ts'
 import type { RaftMessage } from './types.ts'
 
@@ -30,7 +30,7 @@ const HANDLERS: Handlers = {
 export function onMessage(core: Core, message: RaftMessage): void {
   if (message.type === 'vote' && ignoresVote(core, message)) return
   if (message.term < core.term) return onStale(core, message)
-  if (message.term > core.term && !speaksOfNextTerm(message)) {
+  if (message.term > core.term && !carriesFutureTerm(message)) {
     becomeFollower(core, message.term, leaderBy(message))
   }
   const handle = HANDLERS[message.type] as (core: Core, message: RaftMessage) => void
@@ -38,17 +38,17 @@ export function onMessage(core: Core, message: RaftMessage): void {
 }
 
 /** A pre-vote and its grant carry a future term, which must not advance the local term. */
-function speaksOfNextTerm(message: RaftMessage): boolean {
+function carriesFutureTerm(message: RaftMessage): boolean {
   return (
     (message.type === 'vote' && message.preVote) || (message.type === 'voteReply' && message.preVote && message.granted)
   )
 }
 
 /** Only leaders send these messages. */
-const LEADERS: ReadonlySet<RaftMessage['type']> = new Set(['append', 'heartbeat', 'commit', 'snapshot'])
+const LEADER_MESSAGES: ReadonlySet<RaftMessage['type']> = new Set(['append', 'heartbeat', 'commit', 'snapshot'])
 
 function leaderBy(message: RaftMessage): MemberId | undefined {
-  return LEADERS.has(message.type) ? message.from : undefined
+  return LEADER_MESSAGES.has(message.type) ? message.from : undefined
 }
 
 /**
@@ -74,7 +74,7 @@ function onStale(core: Core, message: RaftMessage): void {
       sendOnceTermIsDurable(core, message.from, { type: 'voteReply', preVote: message.preVote, granted: false })
       return
     case 'readIndex':
-      refuse(core, message)
+      rejectRead(core, message)
       return
     case 'readIndexReply':
       onReadIndexReply(core, message)

@@ -32,9 +32,9 @@ export interface Progress {
   /** When the follower last answered, or -Infinity if it has not done so in this leadership. */
   heardMs: number
   /** The commit index that was last sent to the follower. */
-  toldCommit: LogIndex
+  sentCommit: LogIndex
   /** Moving average (EWMA) of the follower's append latency. Infinity until the first acknowledgement. */
-  usualMs: number
+  latencyMs: number
   /** When the follower was last sent the end of the log, and the leader's `proposedBytes` at that time. */
   sentMs: number
   sentBytes: number
@@ -48,7 +48,7 @@ export interface Progress {
 }
 
 /** EWMA weight of a new latency sample. A larger one would let each GC pause reorder the followers. */
-const NEWEST_SHARE = 1 / 8
+const LATENCY_EWMA_WEIGHT = 1 / 8
 
 export function createProgress(id: MemberId, next: LogIndex, recentActive: boolean): Progress {
   return {
@@ -64,8 +64,8 @@ export function createProgress(id: MemberId, next: LogIndex, recentActive: boole
     reading: undefined,
     recentActive,
     heardMs: Number.NEGATIVE_INFINITY,
-    toldCommit: logIndex(0),
-    usualMs: Number.POSITIVE_INFINITY,
+    sentCommit: logIndex(0),
+    latencyMs: Number.POSITIVE_INFINITY,
     sentMs: Number.NEGATIVE_INFINITY,
     sentBytes: 0,
     heldSinceMs: undefined,
@@ -103,12 +103,13 @@ function clear(progress: Progress): void {
 }
 
 /** Updates the follower's latency estimate from an acknowledgement of `index`. Call before `advance`. */
-export function timeAnswer(progress: Progress, index: LogIndex, nowMs: number): void {
+export function recordLatency(progress: Progress, index: LogIndex, nowMs: number): void {
   const oldest = progress.inflight[0]
   if (oldest === undefined || oldest.last > index) return
   const tookMs = nowMs - oldest.sentMs
-  const { usualMs } = progress
-  progress.usualMs = usualMs === Number.POSITIVE_INFINITY ? tookMs : usualMs + (tookMs - usualMs) * NEWEST_SHARE
+  const { latencyMs: usualMs } = progress
+  progress.latencyMs =
+    usualMs === Number.POSITIVE_INFINITY ? tookMs : usualMs + (tookMs - usualMs) * LATENCY_EWMA_WEIGHT
 }
 
 /** Records that the follower has everything up to `index`. Returns false if that was known before. */

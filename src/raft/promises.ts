@@ -11,39 +11,39 @@ import type { Core } from './core.ts'
 import { reachedByQuorum } from './quorum.ts'
 
 /** How many election timeouts the leader keeps renewing its lease after a lease read. */
-const ASK_ON = 10
+const RENEW_FOR_TIMEOUTS = 10
 
 /** The lease duration that the next heartbeat requests, or 0 for none. */
-export function promiseWanted({ now, promisesWantedUntil, options }: Core): number {
+export function leaseToRequestMs({ now, leaseWantedUntil: promisesWantedUntil, options }: Core): number {
   return now < promisesWantedUntil ? Math.ceil(options.electionTimeoutMs) : 0
 }
 
 /** Grants the leader a lease: no voting or campaigning for `durationMs`. */
-export function promise(core: Core, durationMs: number): void {
-  core.promiseMs = Math.max(promiseInForce(core), durationMs)
-  core.promisedUntil = Math.max(core.promisedUntil, core.now + durationMs)
+export function grantLease(core: Core, durationMs: number): void {
+  core.promiseMs = Math.max(activeGrantMs(core), durationMs)
+  core.leaseGrantedUntil = Math.max(core.leaseGrantedUntil, core.now + durationMs)
 }
 
-export const hasPromised = ({ now, promisedUntil }: Core): boolean => now < promisedUntil
+export const hasGrantedLease = ({ now, leaseGrantedUntil: promisedUntil }: Core): boolean => now < promisedUntil
 
 /** The duration of the longest unexpired lease grant, or 0. Persisted, so that a restarted server waits it out. */
-export function promiseInForce(core: Core): number {
-  return hasPromised(core) ? core.promiseMs : 0
+export function activeGrantMs(core: Core): number {
+  return hasGrantedLease(core) ? core.promiseMs : 0
 }
 
 /** Whether the current lease grant survives a crash, whichever in-flight writes are lost. */
-export function isPromiseDurable(core: Core): boolean {
-  const leastMs = promiseInForce(core)
-  return core.durablePromiseMs >= leastMs && core.outstanding.every((ready) => ready.promiseMs >= leastMs)
+export function isGrantDurable(core: Core): boolean {
+  const minMs = activeGrantMs(core)
+  return core.durableGrantMs >= minMs && core.outstanding.every((ready) => ready.promiseMs >= minMs)
 }
 
 /**
  * Returns the read index for a lease read, if this leader holds a valid lease. Also makes heartbeats request leases for
  * a while, so that the next read finds one.
  */
-export function indexByClock(core: Core): LogIndex | undefined {
+export function leaseReadIndex(core: Core): LogIndex | undefined {
   if (core.role !== 'leader') return undefined
-  core.promisesWantedUntil = core.now + core.options.electionTimeoutMs * ASK_ON
+  core.leaseWantedUntil = core.now + core.options.electionTimeoutMs * RENEW_FOR_TIMEOUTS
   // Before its first commit in this term, a leader does not know how far its predecessors have committed.
   return core.log.termAt(core.commit) === core.term && leaseHolds(core) ? core.commit : undefined
 }
@@ -51,6 +51,6 @@ export function indexByClock(core: Core): LogIndex | undefined {
 /** Whether the leader lease is valid. Followers time it from receiving the heartbeat, the leader from sending it. */
 function leaseHolds({ id, now, options, reads, log, isLeaseVoid }: Core): boolean {
   if (isLeaseVoid || reads === undefined) return false
-  const sinceMs = reachedByQuorum(log.config, (member) => (member === id ? now : reads.promisedAt(member)))
+  const sinceMs = reachedByQuorum(log.config, (member) => (member === id ? now : reads.leaseGrantedAt(member)))
   return now < sinceMs + options.electionTimeoutMs * (1 - options.maxDriftPpm / 1_000_000)
 }

@@ -13,11 +13,11 @@ export type Checker = {
   /** Records a read request. Its read index must cover everything committed so far. */
   onAsk(server: Server, context: number): void
   /** Checks a lease read, which is answered without a round trip. */
-  onReadByClock(server: Server, index: number): void
+  onLeaseRead(server: Server, index: number): void
   onCrash(server: Server): void
   readonly committed: number
   readonly reads: number
-  readonly readsByClock: number
+  readonly leaseReads: number
   readonly leaders: number
 }
 
@@ -62,7 +62,7 @@ export function createChecker(servers: ReadonlyMap<MemberId, Server>): Checker {
   const leads = new Map<MemberId, { readonly term: number; last: number }>()
   const asked = new Map<string, number>()
   let reads = 0
-  let readsByClock = 0
+  let leaseReads = 0
 
   const logMatching = (server: Server, entry: Entry): void => {
     const key = `${entry.index}/${entry.term}`
@@ -146,10 +146,10 @@ export function createChecker(servers: ReadonlyMap<MemberId, Server>): Checker {
     onAsk(server, context) {
       asked.set(`${server.id}/${context}`, committed.length - 1)
     },
-    onReadByClock(server, index) {
+    onLeaseRead(server, index) {
       const least = committed.length - 1
       if (index < least) breach('reads by the clock', `${server.id} reads at ${index}, and ${least} is committed`)
-      readsByClock++
+      leaseReads++
     },
     onCrash(server) {
       seenCommit.delete(server.id)
@@ -162,8 +162,8 @@ export function createChecker(servers: ReadonlyMap<MemberId, Server>): Checker {
     get reads() {
       return reads
     },
-    get readsByClock() {
-      return readsByClock
+    get leaseReads() {
+      return leaseReads
     },
     get leaders() {
       return leaders.size

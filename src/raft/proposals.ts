@@ -5,7 +5,7 @@
 import type { Failure, LogIndex, Result, Term } from '../platform/base/index.ts'
 import { err, failure, ok } from '../platform/base/index.ts'
 import { appendConfig, appendData } from './commit.ts'
-import { enter, isJoint, leave } from './config.ts'
+import { enterChange, isJoint, leaveJointConfig } from './config.ts'
 import type { Core } from './core.ts'
 import { ENTRY_OVERHEAD_BYTES } from './log-tail.ts'
 import type { Config, ConfigChange } from './types.ts'
@@ -51,12 +51,14 @@ const MAX_CONTEXT_BYTES = 65_536
 export function changeConfig(core: Core, change: ConfigChange, context?: Uint8Array): Result<Proposed> {
   if (context !== undefined && context.length > MAX_CONTEXT_BYTES)
     return err(failure('request-too-large', `a membership change of ${context.length} bytes`))
-  return proposeConfig(core, (config) => enter(config, change), context)
+  return proposeConfig(core, (config) => enterChange(config, change), context)
 }
 
 export function leaveJoint(core: Core): Result<Proposed> {
   return proposeConfig(core, (config) =>
-    isJoint(config) ? ok(leave(config)) : err(failure('config-change-refused', 'the configuration is not joint')),
+    isJoint(config)
+      ? ok(leaveJointConfig(config))
+      : err(failure('config-change-refused', 'the configuration is not joint')),
   )
 }
 

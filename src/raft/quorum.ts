@@ -5,7 +5,7 @@ import type { Config } from './types.ts'
 export type Outcome = 'won' | 'lost' | 'pending'
 
 /** Counts the votes of one set of voters. `vote` returns undefined for a voter that has not answered. */
-function half(voters: readonly MemberId[], vote: (id: MemberId) => boolean | undefined): Outcome {
+function tallyVoters(voters: readonly MemberId[], vote: (id: MemberId) => boolean | undefined): Outcome {
   if (voters.length === 0) return 'won'
   let yes = 0
   let no = 0
@@ -20,8 +20,8 @@ function half(voters: readonly MemberId[], vote: (id: MemberId) => boolean | und
 }
 
 export function tally(config: Config, vote: (id: MemberId) => boolean | undefined): Outcome {
-  const incoming = half(config.voters, vote)
-  const outgoing = half(config.votersOutgoing, vote)
+  const incoming = tallyVoters(config.voters, vote)
+  const outgoing = tallyVoters(config.votersOutgoing, vote)
   if (incoming === 'lost' || outgoing === 'lost') return 'lost'
   return incoming === 'won' && outgoing === 'won' ? 'won' : 'pending'
 }
@@ -31,7 +31,7 @@ export function hasQuorum(config: Config, has: (id: MemberId) => boolean): boole
 }
 
 /** The largest number that a majority of `voters` has reached, or Infinity if there are no voters. */
-function reachedByHalf(voters: readonly MemberId[], value: (id: MemberId) => number): number {
+function reachedByMajority(voters: readonly MemberId[], value: (id: MemberId) => number): number {
   if (voters.length === 0) return Number.POSITIVE_INFINITY
   // The values are sorted in descending order by insertion. `sort` takes many times as long for so few, and this runs
   // for each acknowledgement.
@@ -47,5 +47,5 @@ function reachedByHalf(voters: readonly MemberId[], value: (id: MemberId) => num
 
 /** The highest value reached by a majority of both voter sets. Used for the commit index and the leader lease. */
 export function reachedByQuorum(config: Config, value: (id: MemberId) => number): number {
-  return Math.min(reachedByHalf(config.voters, value), reachedByHalf(config.votersOutgoing, value))
+  return Math.min(reachedByMajority(config.voters, value), reachedByMajority(config.votersOutgoing, value))
 }

@@ -9,7 +9,7 @@ import type { Core, MessageOf } from './core.ts'
 import { send } from './core.ts'
 import { reachedByQuorum } from './quorum.ts'
 import type { Progress } from './progress.ts'
-import { beat, beatTo } from './replication.ts'
+import { broadcastHeartbeat, sendHeartbeats } from './replication.ts'
 
 /** Maximum ReadIndex requests forwarded by a follower. Above it the oldest fails, and its caller retries. */
 const MAX_FORWARDED = 1024
@@ -22,8 +22,8 @@ const ASK_ALL_AFTER = 0.1
 
 type Reader = { readonly from: MemberId; readonly context: number }
 
-export function askHere(core: Core, context: number): void {
-  if (core.role === 'leader') askLeader(core, core.id, context)
+export function requestReadIndex(core: Core, context: number): void {
+  if (core.role === 'leader') enqueueRead(core, core.id, context)
   else if (core.leader === undefined) core.readsRefused.push(context)
   else {
     core.forwarded.set(core.nextForward, context)
@@ -31,52 +31,52 @@ export function askHere(core: Core, context: number): void {
     core.nextForward = (core.nextForward + 1) % Number.MAX_SAFE_INTEGER
     if (core.forwarded.size > MAX_FORWARDED) {
       const [oldest] = core.forwarded
-      if (oldest !== undefined) giveUp(core, oldest[0], oldest[1])
+      if (oldest !== undefined) failForwarded(core, oldest[0], oldest[1])
     }
   }
 }
 
 export function onReadIndex(core: Core, received: MessageOf<'readIndex'>): void {
-  if (core.role === 'leader') askLeader(core, received.from, received.context)
-  else refuse(core, received)
+  if (core.role === 'leader') enqueueRead(core, received.from, received.context)
+  else rejectRead(core, received)
 }
 
-function askLeader(core: Core, from: MemberId, context: number): void {
-  if (core.reads?.ask(from, context) !== true) refuse(core, { from, context })
+function enqueueRead(core: Core, from: MemberId, context: number): void {
+  if (core.reads?.request(from, context) !== true) rejectRead(core, { from, context })
 }
 
 /** Accepts an answer of any term: the index was confirmed after the read was requested, and that stays true. */
 export function onReadIndexReply(core: Core, received: MessageOf<'readIndexReply'>): void {
   const context = core.forwarded.get(received.context)
   if (context === undefined) return
-  if (received.refused) giveUp(core, received.context, context)
+  if (received.refused) failForwarded(core, received.context, context)
   else {
     core.forwarded.delete(received.context)
     core.readsDone.push({ context, index: received.index })
   }
 }
 
-function giveUp(core: Core, forward: number, context: number): void {
+function failForwarded(core: Core, forward: number, context: number): void {
   core.forwarded.delete(forward)
   core.readsRefused.push(context)
 }
 
 /** Fails the reads forwarded to a former leader. */
-export function refuseForwarded(core: Core): void {
+export function rejectForwarded(core: Core): void {
   for (const context of core.forwarded.values()) core.readsRefused.push(context)
   core.forwarded.clear()
 }
 
-export function refuseAll(core: Core, readers: readonly Reader[]): void {
-  for (const reader of readers) refuse(core, reader)
+export function rejectReads(core: Core, readers: readonly Reader[]): void {
+  for (const reader of readers) rejectRead(core, reader)
 }
 
-export function refuse(core: Core, { from, context }: Reader): void {
+export function rejectRead(core: Core, { from, context }: Reader): void {
   if (from === core.id) core.readsRefused.push(context)
   else send(core, from, { type: 'readIndexReply', context, index: logIndex(0), refused: true })
 }
 
-function give(core: Core, { from, context }: Reader, index: LogIndex): void {
+function releaseRead(core: Core, { from, context }: Reader, index: LogIndex): void {
   if (from === core.id) core.readsDone.push({ context, index })
   else send(core, from, { type: 'readIndexReply', context, index, refused: false })
 }
@@ -87,7 +87,7 @@ export function startReads(core: Core): void {
   // Before its first commit in this term, a leader does not know how far its predecessors have committed.
   if (reads === undefined || !reads.hasAsked() || core.log.termAt(core.commit) !== core.term) return
   reads.begin(core.commit)
-  askQuorum(core)
+  confirmWithQuorum(core)
   confirmReads(core)
 }
 
@@ -95,7 +95,7 @@ export function startReads(core: Core): void {
  * Sends a heartbeat round to a minimal quorum, the most recently heard followers. If one fails to reply, all are asked
  * shortly after. A joint configuration is short-lived, so it simply asks all.
  */
-function askQuorum(core: Core): void {
+function confirmWithQuorum(core: Core): void {
   const { reads, progress, options } = core
   const { voters, votersOutgoing } = core.log.config
   if (reads === undefined) return
@@ -104,11 +104,11 @@ function askQuorum(core: Core): void {
   for (const peer of progress.values())
     if (core.now - peer.heardMs < options.electionTimeoutMs && voters.includes(peer.id)) heard.push(peer)
   if (votersOutgoing.length > 0 || heard.length <= needed) {
-    beat(core)
+    broadcastHeartbeat(core)
     return
   }
   heard.sort((a, b) => b.heardMs - a.heardMs)
-  beatTo(core, reads, heard.slice(0, needed))
+  sendHeartbeats(core, reads, heard.slice(0, needed))
   const deadline = core.now + options.heartbeatIntervalMs * ASK_ALL_AFTER
   if (core.readsDeadline > deadline) watchReads(core, reads.round)
 }
@@ -120,19 +120,19 @@ function watchReads(core: Core, round: number): void {
 }
 
 /** Sends a heartbeat to all followers if the minimal quorum has not replied in time. */
-export function askEverybody(core: Core): void {
+export function confirmWithAllFollowers(core: Core): void {
   const { reads } = core
   core.readsDeadline = Number.POSITIVE_INFINITY
   const oldest = reads?.oldestRound()
   if (reads === undefined || oldest === undefined) return
-  if (oldest <= core.readsWatched) beat(core)
+  if (oldest <= core.readsWatched) broadcastHeartbeat(core)
   else watchReads(core, reads.round)
 }
 
 export function confirmReads(core: Core): void {
   const { reads } = core
   if (reads === undefined) return
-  for (const read of reads.confirm(quorumRound(core))) give(core, read, read.index)
+  for (const read of reads.confirm(quorumRound(core))) releaseRead(core, read, read.index)
 }
 
 /** The newest round that a quorum has answered. */

@@ -10,8 +10,8 @@ import type { LeaderReads } from './leader-reads.ts'
 import { sizeOf } from './log-tail.ts'
 import type { Progress } from './progress.ts'
 import { becomeProbe, becomeSnapshot, createProgress, isPaused } from './progress.ts'
-import { promiseWanted } from './promises.ts'
-import { holdBack } from './spares.ts'
+import { leaseToRequestMs } from './promises.ts'
+import { delayAppendsUntil } from './spares.ts'
 import type { Entry, RaftInput } from './types.ts'
 
 const NONE: readonly Entry[] = []
@@ -35,7 +35,7 @@ export function updatePeers(core: Core, recentActive: boolean): void {
 export function replicate(core: Core): void {
   core.heldUntilMs = Number.POSITIVE_INFINITY
   for (const peer of core.progress.values()) {
-    const untilMs = holdBack(core, peer)
+    const untilMs = delayAppendsUntil(core, peer)
     if (untilMs === undefined) sendAppends(core, peer)
     else if (untilMs < core.heldUntilMs) core.heldUntilMs = untilMs
   }
@@ -45,10 +45,10 @@ export function replicate(core: Core): void {
  * Sends the commit index of a membership change to followers, also to those whose acknowledgement is still under way,
  * because a removed member gets no later message.
  */
-export function tellCommit(core: Core): void {
+export function broadcastCommit(core: Core): void {
   for (const peer of core.progress.values()) {
     sendAppends(core, peer)
-    if (peer.state === 'replicate' && peer.toldCommit < core.commit) sendCheck(core, peer)
+    if (peer.state === 'replicate' && peer.sentCommit < core.commit) sendEmptyAppend(core, peer)
   }
 }
 
@@ -57,9 +57,9 @@ export function sendAppends(core: Core, peer: Progress): void {
   while (!isPaused(peer, options)) {
     if (peer.next > log.lastIndex && peer.state === 'replicate') {
       // If the follower has not acknowledged these entries yet, its acknowledgement will cause this message.
-      if (peer.toldCommit >= core.commit || peer.match < core.commit) return
+      if (peer.sentCommit >= core.commit || peer.match < core.commit) return
       send(core, peer.id, { type: 'commit', commit: core.commit })
-      peer.toldCommit = core.commit
+      peer.sentCommit = core.commit
       return
     }
     const prevIndex = logIndex(peer.next - 1)
@@ -99,7 +99,7 @@ function sendAppend(core: Core, peer: Progress, prevIndex: LogIndex, prevTerm: T
     commit,
     entries,
   })
-  peer.toldCommit = commit
+  peer.sentCommit = commit
   if (peer.state === 'probe') {
     pauseProbe(core, peer)
     return
@@ -134,7 +134,7 @@ function pauseProbe(core: Core, peer: Progress): void {
 }
 
 /** Sends an empty append to a follower in state `replicate`. A rejection shows that an earlier append was lost. */
-export function sendCheck(core: Core, peer: Progress): void {
+export function sendEmptyAppend(core: Core, peer: Progress): void {
   const prevIndex = logIndex(peer.next - 1)
   const prevTerm = core.log.termAt(prevIndex)
   if (prevTerm !== undefined) sendAppend(core, peer, prevIndex, prevTerm, NONE)
@@ -143,19 +143,19 @@ export function sendCheck(core: Core, peer: Progress): void {
 }
 
 /** Sends a heartbeat to all followers. */
-export function beat(core: Core): void {
+export function broadcastHeartbeat(core: Core): void {
   if (core.reads === undefined) return
   const { heartbeatIntervalMs: everyMs, alignHeartbeats = false } = core.options
   core.heartbeatDeadline = alignHeartbeats ? (Math.floor(core.now / everyMs) + 1) * everyMs : core.now + everyMs
-  beatTo(core, core.reads, core.progress.values())
+  sendHeartbeats(core, core.reads, core.progress.values())
 }
 
 /**
  * Sends a new round of heartbeats to these followers. The commit index in it is never above what the follower is known
  * to have. The deadline of the next heartbeat to all stays as it is.
  */
-export function beatTo(core: Core, reads: LeaderReads, peers: Iterable<Progress>): void {
-  const promiseMs = promiseWanted(core)
+export function sendHeartbeats(core: Core, reads: LeaderReads, peers: Iterable<Progress>): void {
+  const promiseMs = leaseToRequestMs(core)
   const round = reads.nextRound(core.now, promiseMs > 0)
   for (const peer of peers) {
     const commit = peer.match < core.commit ? peer.match : core.commit

@@ -2,9 +2,9 @@
 import type { MemberId, Term } from '../platform/base/index.ts'
 import { invariant } from '../platform/base/index.ts'
 import type { Core } from './core.ts'
-import { drawElectionDeadline } from './core.ts'
+import { resetElectionDeadline } from './core.ts'
 import { reachedByQuorum } from './quorum.ts'
-import { refuseAll, refuseForwarded } from './reads.ts'
+import { rejectReads, rejectForwarded } from './reads.ts'
 
 /**
  * Becomes a follower in `term`, which must not be older than the present one. A newer term clears the vote. A leader
@@ -17,8 +17,8 @@ export function becomeFollower(core: Core, term: Term, leader: MemberId | undefi
   if (core.role !== 'follower' || core.leader !== leader || term > core.term) core.changed = true
   // The election timeout starts again only after a leader's message, a granted vote or the loss of another role (Raft
   // 5.2). Otherwise a candidate that cannot win could keep others from starting an election.
-  if (core.role !== 'follower' || leader !== undefined) drawElectionDeadline(core)
-  if (core.leader !== leader) refuseForwarded(core)
+  if (core.role !== 'follower' || leader !== undefined) resetElectionDeadline(core)
+  if (core.leader !== leader) rejectForwarded(core)
   if (term > core.term) {
     core.term = term
     core.vote = undefined
@@ -26,7 +26,7 @@ export function becomeFollower(core: Core, term: Term, leader: MemberId | undefi
   core.role = 'follower'
   core.leader = leader
   core.votes.clear()
-  refuseAll(core, drained)
+  rejectReads(core, drained)
 }
 
 function leaveLeadership(core: Core): void {
@@ -45,7 +45,7 @@ function leaveLeadership(core: Core): void {
 /** Handles the sign of life in a leader's message (append, heartbeat or snapshot) of the present term. */
 export function hearLeader(core: Core, from: MemberId): void {
   invariant(core.role !== 'leader', 'one-leader-per-term', () => `term ${core.term}: ${core.id} and ${from}`)
-  core.lastLeaderWord = core.now
+  core.leaderHeardMs = core.now
   if (core.role !== 'follower' || core.leader !== from) becomeFollower(core, core.term, from)
-  else drawElectionDeadline(core)
+  else resetElectionDeadline(core)
 }

@@ -219,8 +219,8 @@ export function runSchedule(seed: number, steps: number): Outcome {
   }
   const read = (server: Server): void => {
     if (chance(byClock)) {
-      const index = server.raft.indexByClock(clock(server))
-      if (index !== undefined) return checker.onReadByClock(server, index)
+      const index = server.raft.leaseReadIndex(clock(server))
+      if (index !== undefined) return checker.onLeaseRead(server, index)
     }
     const context = (contexts.get(server.id) ?? 0) + 1
     contexts.set(server.id, context)
@@ -248,7 +248,7 @@ export function runSchedule(seed: number, steps: number): Outcome {
     if (result.ok) transfers++
     settle(server)
   }
-  const fall = (server: Server): void => {
+  const crashServer = (server: Server): void => {
     if (!server.up) return
     crashes++
     // In-flight writes may have reached the disk without being reported.
@@ -257,12 +257,12 @@ export function runSchedule(seed: number, steps: number): Outcome {
     checker.onCrash(server)
     contexts.delete(server.id)
   }
-  const rise = (server: Server): void => {
+  const restartServer = (server: Server): void => {
     if (server.up) return
     restart(server, clock(server))
     settle(server)
   }
-  const split = (): void => {
+  const partition = (): void => {
     blocked.clear()
     if (chance(0.3)) return
     const leader = leaderOf()?.id
@@ -280,7 +280,7 @@ export function runSchedule(seed: number, steps: number): Outcome {
     }
   }
   /** Picks a server that believes it leads, possibly a stale leader, or else `server`. */
-  const believer = (server: Server): Server => {
+  const anyLeader = (server: Server): Server => {
     const leading = list.filter(({ up, raft }) => up && raft.status().role === 'leader')
     return leading[below(leading.length)] ?? server
   }
@@ -296,27 +296,27 @@ export function runSchedule(seed: number, steps: number): Outcome {
       settle(server)
     },
     time: () => passTime(1 + below(14)),
-    propose: (server) => propose(chance(0.8) ? believer(server) : server),
-    read: (server) => read(chance(0.6) ? believer(server) : server),
+    propose: (server) => propose(chance(0.8) ? anyLeader(server) : server),
+    read: (server) => read(chance(0.6) ? anyLeader(server) : server),
     apply(server) {
       apply(server, 1 + below(6), clock(server))
       readWanted(server, clock(server))
       settle(server)
     },
-    configure: (server) => reconfigure(believer(server)),
+    configure: (server) => reconfigure(anyLeader(server)),
     compact: (server) => compact(server, below(4), clock(server)),
-    split,
-    transfer: (server) => transfer(believer(server)),
+    split: partition,
+    transfer: (server) => transfer(anyLeader(server)),
     unreachable: (server) => void step(server, { type: 'unreachable', to: any().id }, clock(server)),
     campaign(server) {
       step(server, { type: 'campaign' }, clock(server))
       settle(server)
     },
     crash(server) {
-      fall(server)
-      if (chance(0.5)) rise(server)
+      crashServer(server)
+      if (chance(0.5)) restartServer(server)
     },
-    restart: () => rise(any()),
+    restart: () => restartServer(any()),
     drain,
   }
   const names = Object.keys(WEIGHTS) as (keyof typeof WEIGHTS)[]
@@ -337,16 +337,16 @@ export function runSchedule(seed: number, steps: number): Outcome {
     const event = pick()
     const server = any()
     if (server.up || event === 'restart' || event === 'time') events[event](server)
-    else if (chance(0.1)) rise(server)
+    else if (chance(0.1)) restartServer(server)
   }
 
   for (let count = 0; count < steps; count++) turn()
-  comeTogether()
+  checkConvergence()
   return {
     committed: checker.committed,
     leaders: checker.leaders,
     reads: checker.reads,
-    byClock: checker.readsByClock,
+    byClock: checker.leaseReads,
     snapshots,
     crashes,
     configs,
@@ -354,9 +354,9 @@ export function runSchedule(seed: number, steps: number): Outcome {
   }
 
   /** Liveness: without faults, all members converge in bounded time and make progress. */
-  function comeTogether(): void {
+  function checkConvergence(): void {
     blocked.clear()
-    for (const server of list) rise(server)
+    for (const server of list) restartServer(server)
     const goal = (): boolean => {
       const leader = leaderOf()
       if (leader === undefined) return false
@@ -364,7 +364,7 @@ export function runSchedule(seed: number, steps: number): Outcome {
       if (status.config.votersOutgoing.length > 0 || status.commit !== status.lastIndex) return false
       return membersOf(status.config).every((id) => (servers.get(id) as Server).state.index === status.commit)
     }
-    quietly(goal, 'come together')
+    runWithoutFaults(goal, 'come together')
     const before = checker.committed
     let rounds = 0
     const more = (): boolean => {
@@ -373,7 +373,7 @@ export function runSchedule(seed: number, steps: number): Outcome {
       if (leader !== undefined && rounds++ % 50 === 0) propose(leader)
       return checker.committed > before && goal()
     }
-    quietly(more, 'commit once more')
+    runWithoutFaults(more, 'commit once more')
     const reads = checker.reads
     const answered = (): boolean => {
       const leader = leaderOf()
@@ -383,10 +383,10 @@ export function runSchedule(seed: number, steps: number): Outcome {
       }
       return checker.reads > reads
     }
-    quietly(answered, 'answer a read')
+    runWithoutFaults(answered, 'answer a read')
   }
 
-  function quietly(done: () => boolean, what: string): void {
+  function runWithoutFaults(done: () => boolean, what: string): void {
     for (let round = 0; round < 3000; round++) {
       for (const server of list) {
         drain(server)

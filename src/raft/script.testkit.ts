@@ -27,13 +27,13 @@ export interface Script {
 
 export function createScript(): Script {
   let group = createGroup(0)
-  let told = 0
+  let printedReadies = 0
   let reading = 0
 
   /** Describes the Readies produced since the last call. */
   const news = (): string[] => {
-    const fresh = group.readies.slice(told)
-    told = group.readies.length
+    const fresh = group.readies.slice(printedReadies)
+    printedReadies = group.readies.length
     return fresh.flatMap(({ name, ready }) => describeReady(name, ready))
   }
   const input = (name: number, what: RaftInput): string[] => {
@@ -117,12 +117,12 @@ export function createScript(): Script {
       const config = configOf(voters)
       const newcomers = learners.map((name) => [name, emptyDisk({ ...config, voters: [] })] as const)
       group = createGroup(count, { config, options, disks: new Map(newcomers) })
-      told = group.readies.length
+      printedReadies = group.readies.length
       return []
     },
     elect([name]) {
       group.elect(Number(name))
-      told = group.readies.length
+      printedReadies = group.readies.length
       return [`  ${name} leads term ${group.at(Number(name)).raft.status().term}`]
     },
     campaign: ([name]) => input(Number(name), { type: 'campaign' }),

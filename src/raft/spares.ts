@@ -15,24 +15,24 @@ import { isPaused } from './progress.ts'
 /** A follower is late once an append is unacknowledged for this multiple of its usual latency. */
 const LATE_AFTER = 3
 /** Above this size appends are not delayed: the write costs more than waking the follower. */
-const MOST_HELD_BYTES = 16_384
+const MAX_DELAYED_BYTES = 16_384
 /** In this final fraction of the delay any turn sends the delayed appends, which usually saves a timer wake-up. */
-const LAST_SHARE = 0.2
+const FLUSH_WINDOW_SHARE = 0.2
 
 /** Returns until when appends and commits to this follower are delayed, or undefined to send them now. */
-export function holdBack(core: Core, peer: Progress): number | undefined {
+export function delayAppendsUntil(core: Core, peer: Progress): number | undefined {
   const { spares } = core.options
   const { heldSinceMs } = peer
   peer.heldSinceMs = undefined
   if (spares === undefined || peer.state !== 'replicate') return undefined
   const hasEntries = peer.next <= core.log.lastIndex
   // Under continuous writes, the next append carries the commit index too.
-  if (!hasEntries && !(peer.wasHeld && peer.toldCommit < core.commit && peer.match >= core.commit)) return undefined
+  if (!hasEntries && !(peer.wasHeld && peer.sentCommit < core.commit && peer.match >= core.commit)) return undefined
   const isInTime =
     heldSinceMs === undefined
       ? core.now < peer.sentMs + spares.delayMs
-      : core.now < heldSinceMs + spares.delayMs * (1 - LAST_SHARE)
-  if (isInTime && mayWait(core, peer) && isCovered(core, peer, spares.distanceTo)) {
+      : core.now < heldSinceMs + spares.delayMs * (1 - FLUSH_WINDOW_SHARE)
+  if (isInTime && mayWait(core, peer) && isOutsideQuorum(core, peer, spares.distanceTo)) {
     peer.heldSinceMs = heldSinceMs ?? core.now
     return peer.heldSinceMs + spares.delayMs
   }
@@ -41,12 +41,12 @@ export function holdBack(core: Core, peer: Progress): number | undefined {
 }
 
 function mayWait(core: Core, peer: Progress): boolean {
-  if (core.now < peer.awaitedUntilMs || core.proposedBytes - peer.sentBytes > MOST_HELD_BYTES) return false
+  if (core.now < peer.awaitedUntilMs || core.proposedBytes - peer.sentBytes > MAX_DELAYED_BYTES) return false
   return core.transfer === undefined && core.log.configIndex <= core.commit
 }
 
 /** Whether faster followers form a quorum without this one. */
-function isCovered(core: Core, peer: Progress, distanceTo: (id: MemberId) => number | undefined): boolean {
+function isOutsideQuorum(core: Core, peer: Progress, distanceTo: (id: MemberId) => number | undefined): boolean {
   const { voters, votersOutgoing } = core.log.config
   if (votersOutgoing.length > 0 || !voters.includes(peer.id)) return false
   let quicker = 0
@@ -62,11 +62,11 @@ function isCovered(core: Core, peer: Progress, distanceTo: (id: MemberId) => num
 
 function isPrompt({ now, options }: Core, peer: Progress): boolean {
   if (peer.state !== 'replicate' || isPaused(peer, options)) return false
-  return now - (peer.inflight[0]?.sentMs ?? now) <= LATE_AFTER * peer.usualMs
+  return now - (peer.inflight[0]?.sentMs ?? now) <= LATE_AFTER * peer.latencyMs
 }
 
 /** Compares append latency. A follower without a latency estimate is never the faster one. */
 function isQuicker(one: Progress, other: Progress): boolean {
-  if (one.usualMs === Number.POSITIVE_INFINITY) return false
-  return one.usualMs < other.usualMs || (one.usualMs === other.usualMs && one.id < other.id)
+  if (one.latencyMs === Number.POSITIVE_INFINITY) return false
+  return one.latencyMs < other.latencyMs || (one.latencyMs === other.latencyMs && one.id < other.id)
 }

@@ -223,7 +223,7 @@ export type Ready = {
   readonly change: LeadershipChange | undefined
 }
 
-export type Spares = {
+export type LazyReplicationOptions = {
   /** Maximum delay of a lazily replicated entry. */
   readonly delayMs: number
   /**
@@ -249,7 +249,7 @@ export type RaftOptions = {
   readonly alignHeartbeats?: boolean
   readonly preVote: boolean
   readonly checkQuorum: boolean
-  /** Maximum clock drift between members. Only lease reads rely on it (`Raft.indexByClock`). */
+  /** Maximum clock drift between members. Only lease reads rely on it (`Raft.leaseReadIndex`). */
   readonly maxDriftPpm: number
   /** The largest size of one append message. */
   readonly maxAppendBytes: number
@@ -267,7 +267,7 @@ export type RaftOptions = {
    */
   readonly maxTailBytes: number
   /** Enables lazy replication: small appends to followers outside the quorum are delayed and batched (`spares.ts`). */
-  readonly spares?: Spares | undefined
+  readonly spares?: LazyReplicationOptions | undefined
   /** Returns a number in [0, 1). It is used for election timeouts and for the first number of forwarded reads. */
   readonly random: () => number
 }

@@ -8,7 +8,7 @@ import {
 } from '../api/etcd/index.ts'
 import { AUTHENTICATE_PATH } from '../protocol/etcd/index.ts'
 import type { Services, StreamHandler, UnaryHandler } from '../api/listener/index.ts'
-import type { AvailableCopy, Server } from '../cluster/spaces/index.ts'
+import type { AvailableReplica, Server } from '../cluster/spaces/index.ts'
 import { createValueUsers } from '../cluster/spaces/index.ts'
 import { AVAILABLE_PATHS, DEVICE_PATHS } from '../protocol/wire/index.ts'
 import type { World } from '../platform/world/index.ts'
@@ -17,7 +17,7 @@ export interface AvailableServices {
   /** `login` is the Authenticate handler of `default`: an available space has no users of its own. */
   servicesOf(
     server: Pick<Server, 'requests'>,
-    copy: AvailableCopy,
+    copy: AvailableReplica,
     login: UnaryHandler | undefined,
   ): Pick<Services, 'unary'> & { readonly streaming: ReadonlyMap<string, StreamHandler> }
   /** Closes all streams at shutdown. */

@@ -5,12 +5,12 @@ import { utf8 } from '../platform/base/index.ts'
 import { connectClient } from '../client/index.ts'
 import { createSimCluster, createSimulation } from '../lab/index.ts'
 import { yieldMacrotask } from '../platform/world/node/index.ts'
-import { contentOf, story } from '../objects/placement-groups/story.testkit.ts'
+import { contentOf, clusterTest } from '../objects/placement-groups/story.testkit.ts'
 
 const DAY_MS = 600_000
 const VERSIONING = '<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>'
 
-story(
+clusterTest(
   'the bucket list shows usage from the last daily count, and none for a new bucket',
   { servers: 1, seed: 1, dayMs: DAY_MS },
   async ({ ask, simulation, cluster }) => {

@@ -3,7 +3,7 @@
  * RPC like any other client.
  */
 import { crc32, EMPTY, text, utf8 } from '../platform/base/index.ts'
-import type { ConsolePage, HttpAnswer } from '../api/listener/index.ts'
+import type { ConsolePage, HttpResponse } from '../api/listener/index.ts'
 import { NO_SNIFFING } from '../api/listener/index.ts'
 import type { Requests, ServerOptions } from '../cluster/member/index.ts'
 import { clientTlsOf } from '../cluster/member/index.ts'
@@ -65,32 +65,32 @@ export function pageFile(
   name: string,
   servers: readonly Address[],
   scheme: 'ws' | 'wss',
-): HttpAnswer | undefined {
+): HttpResponse | undefined {
   const file = name === '' ? 'index.html' : name
   const found = files.get(file)
   const contentType = TYPES[file.replace(/^.*\./, '')]
   if (found === undefined || contentType === undefined) return undefined
   // Member addresses are user input. Allow only plain ones: `;` would inject into the CSP, and `"` into the HTML.
   const plain = servers.filter((one) => /^(?:\[[\da-f:.]+\]|[\w.-]+):\d+$/i.test(one))
-  const body = file === 'index.html' ? naming(plain, found) : found
+  const body = file === 'index.html' ? embedServers(plain, found) : found
   const fields = headersFor(plain, scheme)
-  return { status: 200, contentType, body, fields: [...fields, ['etag', tagOf(body, fields)]] }
+  return { status: 200, contentType, body, fields: [...fields, ['etag', etagOf(body, fields)]] }
 }
 
 /** Embeds the member addresses in the HTML, so the console can fail over even before its first RPC succeeds. */
-function naming(servers: readonly Address[], page: Uint8Array): Uint8Array {
+function embedServers(servers: readonly Address[], page: Uint8Array): Uint8Array {
   return utf8(
     text(page).replace('<meta name="servers" content=""', `<meta name="servers" content="${servers.join(' ')}"`),
   )
 }
 
 /** The ETag covers the headers too, because browsers cache them with the body. */
-function tagOf(body: Uint8Array, fields: NonNullable<HttpAnswer['fields']>): string {
+function etagOf(body: Uint8Array, fields: NonNullable<HttpResponse['fields']>): string {
   return `"${[crc32(body), body.length, crc32(utf8(fields.join()))].map((number) => number.toString(36)).join('-')}"`
 }
 
 /** Security headers: own scripts only, Trusted Types, connections only to these servers, no framing. */
-function headersFor(servers: readonly Address[], scheme: 'ws' | 'wss'): NonNullable<HttpAnswer['fields']> {
+function headersFor(servers: readonly Address[], scheme: 'ws' | 'wss'): NonNullable<HttpResponse['fields']> {
   const policy = [
     "default-src 'none'",
     "script-src 'self'",

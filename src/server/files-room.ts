@@ -1,5 +1,5 @@
 /** Measures the disk space available to objects, keeping a reserve for the WAL and the database. */
-import type { EndStep, Tasks } from '../platform/tasks/index.ts'
+import type { StepDone, Tasks } from '../platform/tasks/index.ts'
 import type { World } from '../platform/world/index.ts'
 
 /**
@@ -7,14 +7,14 @@ import type { World } from '../platform/world/index.ts'
  * deletes.
  */
 const RESERVED_BYTES = 2_147_483_648
-const RESERVED_PART = 0.05
-const LOOK_MS = 5_000
+const RESERVED_FRACTION = 0.05
+const POLL_MS = 5_000
 
 /**
  * Returns a getter for the bytes available to objects (Infinity if unknown). While `isUsed`, logs when the space runs
  * out or recovers.
  */
-export function measureRoom(
+export function measureObjectSpace(
   { diskSpace, diagnostics }: World,
   tasks: Tasks,
   directory: string,
@@ -24,15 +24,15 @@ export function measureRoom(
   const bytes = (): number => {
     const space = diskSpace?.(directory)
     if (space === undefined) return Number.POSITIVE_INFINITY
-    return Math.max(0, space.freeBytes - Math.min(RESERVED_BYTES, space.sizeBytes * RESERVED_PART))
+    return Math.max(0, space.freeBytes - Math.min(RESERVED_BYTES, space.sizeBytes * RESERVED_FRACTION))
   }
-  const step = (ended: EndStep): void => {
+  const step = (ended: StepDone): void => {
     if ((bytes() === 0) !== isFull && isUsed()) {
       isFull = !isFull
       diagnostics.log(isFull ? 'warn' : 'info', isFull ? 'no-room-for-files' : 'room-for-files')
     }
     ended()
   }
-  tasks.begin({ name: 'measure-room-for-files', everyMs: LOOK_MS, step }).wake()
+  tasks.begin({ name: 'measure-room-for-files', everyMs: POLL_MS, step }).wake()
   return bytes
 }

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict'
 import { connectClient } from '../client/index.ts'
 import { askS3 } from '../objects/placement-groups/sim-s3.testkit.ts'
-import { contentOf, story } from '../objects/placement-groups/story.testkit.ts'
-import { FILES_SPACE } from '../protocol/wire/index.ts'
+import { contentOf, clusterTest } from '../objects/placement-groups/story.testkit.ts'
+import { OBJECT_METADATA_SPACE } from '../protocol/wire/index.ts'
 
-story('a server that was down while users were created rejects earlier access keys', { seed: 1 }, async (b) => {
+clusterTest('a server that was down while users were created rejects earlier access keys', { seed: 1 }, async (b) => {
   const { simulation, cluster } = b
   const get = { method: 'GET', path: '/photos/a' }
   assert.equal((await b.ask(0, { method: 'PUT', path: '/photos/a', body: contentOf(100, 1) })).status, 200)
@@ -31,7 +31,7 @@ story('a server that was down while users were created rejects earlier access ke
   )
 })
 
-story(
+clusterTest(
   'a server partitioned from the leader of default serves users for only a few minutes',
   { seed: 1, servers: 5 },
   async (b) => {
@@ -46,12 +46,12 @@ story(
     nobody.close()
     const root = connectClient(operator.world, asRoot)
     const key = await root.accessKeys.create()
-    await root.spaces.resize(FILES_SPACE, 3)
+    await root.spaces.resize(OBJECT_METADATA_SPACE, 3)
     await simulation.sleep(10_000)
     const { spaces } = await root.spaces.drain()
     root.close()
     // The first three entries are metadata replicas. The rest are servers that only store blobs.
-    const copies = spaces.find(({ name }) => name === FILES_SPACE)?.copies.slice(0, 3) ?? []
+    const copies = spaces.find(({ name }) => name === OBJECT_METADATA_SPACE)?.copies.slice(0, 3) ?? []
     const holders = new Set(copies.map(({ name }) => name))
     const [first, second] = cluster.servers.filter(({ name }) => holders.has(name))
     const status = async (): Promise<number> => (await askS3(operator, first?.address ?? '', key, put)).status

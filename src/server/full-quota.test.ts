@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { text, utf8 } from '../platform/base/index.ts'
 import { connectClient } from '../client/index.ts'
-import { contentOf, filesOf, story } from '../objects/placement-groups/story.testkit.ts'
+import { contentOf, filesOf, clusterTest } from '../objects/placement-groups/story.testkit.ts'
 
 const DAY_MS = 600_000
 const AT_ONCE = 20
@@ -12,7 +12,7 @@ const RULE =
   '<LifecycleConfiguration><Rule><Status>Enabled</Status><Filter><Prefix></Prefix></Filter>' +
   '<Expiration><ExpiredObjectDeleteMarker>true</ExpiredObjectDeleteMarker></Expiration></Rule></LifecycleConfiguration>'
 
-story(
+clusterTest(
   'after delete markers fill the quota, version deletes and lifecycle expiration still work',
   { servers: 1, seed: 1, quotaBytes: 150_000, dayMs: DAY_MS },
   async ({ ask, simulation, cluster }) => {
@@ -48,7 +48,7 @@ story(
   },
 )
 
-story(
+clusterTest(
   'at a full quota, blobs can move, uploads can be aborted and versioning can be suspended',
   { servers: 4, seed: 12, quotaBytes: 1_000_000 },
   async ({ ask, simulation, cluster }) => {

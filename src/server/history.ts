@@ -8,8 +8,8 @@ import type { Result } from '../platform/base/index.ts'
 import { err, failure, ok, utf8, workSlice } from '../platform/base/index.ts'
 import type { HttpReply } from '../protocol/http/index.ts'
 import { NO_SNIFFING, type Services } from '../api/listener/index.ts'
-import type { AskedHistory, HistorySection, PastFigure } from '../protocol/wire/index.ts'
-import { HISTORY_OF_SERVER, HISTORY_SECTIONS, PAST_FIGURE_NAMES, PAST_STEPS } from '../protocol/wire/index.ts'
+import type { EventHistoryQuery, HistorySection, HistoryMetric } from '../protocol/wire/index.ts'
+import { EVENT_HISTORY_PATH, HISTORY_SECTIONS, HISTORY_METRIC_NAMES, HISTORY_STEPS } from '../protocol/wire/index.ts'
 import type { World } from '../platform/world/index.ts'
 
 const SLICE = { maxMs: 1, maxSteps: 20 } as const
@@ -18,15 +18,15 @@ const JSON_TYPE = 'application/json'
 /** `tell` yields the response body in chunks. */
 export function historyService(
   world: Pick<World, 'clock' | 'endOfTurn'>,
-  tell: (asked: AskedHistory) => Iterator<string, void>,
+  tell: (asked: EventHistoryQuery) => Iterator<string, void>,
 ): NonNullable<Services['inner']> {
   return ({ method, path: target }, out) => {
     const mark = target.indexOf('?')
-    if ((mark < 0 ? target : target.slice(0, mark)) !== HISTORY_OF_SERVER) return undefined
-    const asked = method === 'GET' ? readAsked(mark < 0 ? '' : target.slice(mark + 1)) : undefined
+    if ((mark < 0 ? target : target.slice(0, mark)) !== EVENT_HISTORY_PATH) return undefined
+    const asked = method === 'GET' ? parseHistoryQuery(mark < 0 ? '' : target.slice(mark + 1)) : undefined
     let isOver = false
     let pieces: Iterator<string, void> | undefined
-    const goOn = (): void => {
+    const writeNextSlice = (): void => {
       if (isOver || pieces === undefined) return
       const texts: string[] = []
       const all = pieces
@@ -39,29 +39,29 @@ export function historyService(
       if (isDone) {
         isOver = true
         out.end()
-      } else if (hasRoom) world.endOfTurn(goOn)
+      } else if (hasRoom) world.endOfTurn(writeNextSlice)
     }
     return {
       isOpenEnded: false,
       onBody() {},
       onBodyEnd() {
         if (asked === undefined)
-          return out.reply({ ...refused(405, `only GET is served at ${HISTORY_OF_SERVER}`), allow: 'GET' })
+          return out.reply({ ...refused(405, `only GET is served at ${EVENT_HISTORY_PATH}`), allow: 'GET' })
         if (!asked.ok) return out.reply(refused(400, asked.error.message))
         pieces = tell(asked.value)
         out.begin({ status: 200, contentType: JSON_TYPE, fields: [NO_SNIFFING] })
-        return goOn()
+        return writeNextSlice()
       },
-      onWritable: goOn,
+      onWritable: writeNextSlice,
       onCancel: () => void (isOver = true),
     }
   }
 }
 
 const PARAMETERS: ReadonlySet<string> = new Set(['after', 'step', 'from', 'figures', 'also'])
-const STEPS: readonly number[] = PAST_STEPS.map(({ stepMs }) => stepMs)
+const STEPS: readonly number[] = HISTORY_STEPS.map(({ stepMs }) => stepMs)
 
-function readAsked(query: string): Result<AskedHistory> {
+function parseHistoryQuery(query: string): Result<EventHistoryQuery> {
   const refuse = (why: string): Result<never> => err(failure('invalid-request', why))
   const asked = new URLSearchParams(query)
   const given = [...asked.keys()]
@@ -79,14 +79,14 @@ function readAsked(query: string): Result<AskedHistory> {
   if (stepMs === undefined) return refuse(`step is one of ${STEPS.join(', ')}`)
   const from = asked.get('from') ?? '0'
   if (!/^\d{1,15}$/.test(from)) return refuse('from is a time in milliseconds since 1970')
-  const names = asked.get('figures')?.split(',') ?? PAST_FIGURE_NAMES
+  const names = asked.get('figures')?.split(',') ?? HISTORY_METRIC_NAMES
   if (isRepeated(names) || !names.every(isFigure))
-    return refuse(`each of these figures may be given once: ${PAST_FIGURE_NAMES.join(', ')}`)
-  return ok({ after, also, figures: { stepMs, fromMs: Number(from), names: names as readonly PastFigure[] } })
+    return refuse(`each of these figures may be given once: ${HISTORY_METRIC_NAMES.join(', ')}`)
+  return ok({ after, also, figures: { stepMs, fromMs: Number(from), names: names as readonly HistoryMetric[] } })
 }
 
 const isRepeated = (names: readonly string[]): boolean => new Set(names).size < names.length
-const isFigure = (name: string): boolean => (PAST_FIGURE_NAMES as readonly string[]).includes(name)
+const isFigure = (name: string): boolean => (HISTORY_METRIC_NAMES as readonly string[]).includes(name)
 const isSection = (name: string): boolean => (HISTORY_SECTIONS as readonly string[]).includes(name)
 
 function refused(status: number, why: string): HttpReply {

@@ -6,14 +6,14 @@ import {
   ETCD_VERSION,
   etcdServices,
   guardedSpaces,
-  partServices,
+  shardServices,
   spaceHandlers,
 } from '../api/etcd/index.ts'
-import { recognisePeer } from '../replication/transport/index.ts'
+import { detectPeer } from '../replication/transport/index.ts'
 import type { Port, Services } from '../api/listener/index.ts'
 import { openPort } from '../api/listener/index.ts'
 import type { Requests, RunningServer, ServerEvent, ServerOptions } from '../cluster/member/index.ts'
-import type { Server, WidePart } from '../cluster/spaces/index.ts'
+import type { Server, ShardAuth } from '../cluster/spaces/index.ts'
 import { advertisedBy, clientTlsOf, LIMITS, peerTlsOf } from '../cluster/member/index.ts'
 import { createValueUsers, openServer } from '../cluster/spaces/index.ts'
 import { AUTHENTICATE_PATH } from '../protocol/etcd/index.ts'
@@ -22,13 +22,13 @@ import { addPort, addStorage, addValidities, addVitals } from './metrics.ts'
 import { createAvailableServices } from './available-services.ts'
 import type { PageFiles } from './console.ts'
 import { consoleOf } from './console.ts'
-import { hostFiles } from './files.ts'
+import { startObjectStorage } from './files.ts'
 import { historyService } from './history.ts'
 import { askToJoin } from './join.ts'
 import { knownHosts } from './known-hosts.ts'
-import { createPassOn } from './pass-on.ts'
-import { countDays } from './past-days.ts'
-import { lookForPast } from './past-look.ts'
+import { createForwarder } from './pass-on.ts'
+import { startDowntimeCounter } from './past-days.ts'
+import { startMetricsSampler } from './past-look.ts'
 import { createPool } from './pool.ts'
 import { closeAll, drainAll, openSpacePorts } from './space-ports.ts'
 import { routeSpaces } from './space-routes.ts'
@@ -102,20 +102,20 @@ export function startServer(
     const available = createAvailableServices(world)
     // Read-only calls never raise the feature level, so checksums stay off until the cluster has reached it.
     const knowsSums = (): boolean => server.requests.status().level >= LEVELS.sums
-    const passOn = createPassOn(createPool(world, peerTlsOf(options), knowsSums))
+    const passOn = createForwarder(createPool(world, peerTlsOf(options), knowsSums))
     const services = routeSpaces({
       world,
       server,
       home,
       passOn,
-      servicesOf(requests: Requests, part: WidePart | undefined) {
+      servicesOf(requests: Requests, part: ShardAuth | undefined) {
         const services = etcdServices(world, requests, { version: VERSION, backups, ...progress })
         if (part === undefined) return services
-        return { ...servicesOfPart(services, home.unary, server, part), stop: services.stop }
+        return { ...servicesOfShard(services, home.unary, server, part), stop: services.stop }
       },
       availableServicesOf: (copy) => available.servicesOf(server, copy, home.unary.get(AUTHENTICATE_PATH)),
     })
-    const files = hostFiles(world, options, server, { routes: services, knowsSums })
+    const files = startObjectStorage(world, options, server, { routes: services, knowsSums })
     const portOptions = {
       tls: clientTlsOf(options),
       ignoresCommonNames: options.access?.ignoresCommonNames === true,
@@ -140,10 +140,10 @@ export function startServer(
           if (!others.ok) return main.close(() => refuse(others.error))
           port = main
           const ports = (): readonly Port[] => [main, ...others.value.ports()]
-          lookNow = lookForPast({ world, server, ports, vitals })
+          lookNow = startMetricsSampler({ world, server, ports, vitals })
           world.diagnostics.log('info', 'serving', { name: options.name, address: main.address, version: VERSION })
-          countDays(server)
-          server.past.tell({ type: 'started' })
+          startDowntimeCounter(server)
+          server.past.record({ type: 'started' })
           const stop = (): void => {
             others.value.stop()
             services.stop()
@@ -181,7 +181,7 @@ export function startServer(
         console: consoleOf(options, server.requests, page),
         peer: (connection, firstBytes) => server.acceptPeer(connection, firstBytes),
       },
-      recognisePeer,
+      detectPeer,
       (main) => (main.ok ? listening(main.value) : refuse(main.error)),
     )
   }
@@ -207,14 +207,14 @@ function withHttpRules<Home extends Pick<Services, 'gateway'>>(
 const isCutOff = ({ requests }: Server): boolean => requests.status().leader === undefined
 
 /** Like an available space, a shard uses the users of `default`. */
-function servicesOfPart(
-  services: Parameters<typeof partServices>[0],
+function servicesOfShard(
+  services: Parameters<typeof shardServices>[0],
   home: Services['unary'],
   server: Server,
-  { refusalOf }: WidePart,
-): ReturnType<typeof partServices> {
+  { refusalOf }: ShardAuth,
+): ReturnType<typeof shardServices> {
   const { users } = server.requests
-  return partServices(services, {
+  return shardServices(services, {
     users: createValueUsers({ users, refusalOf, isCutOff: () => isCutOff(server) }),
     refusalOfRoot: (by) => users.refusal('root', by),
     home,
@@ -252,7 +252,7 @@ function running(
       }
       stopping = [done]
       world.diagnostics.log('info', 'stopping')
-      server.past.tell({ type: 'stopping' })
+      server.past.record({ type: 'stopping' })
       server.handOver(() => {
         services.stop()
         drainAll(ports(), LIMITS.drainMs, () =>

@@ -10,7 +10,7 @@ import type { Member } from '../protocol/etcd/index.ts'
 import { yieldMacrotask } from '../platform/world/node/index.ts'
 import { startServer } from './index.ts'
 
-type Hall = {
+type JoinHarness = {
   /** Rejects if the server does not start. */
   readonly start: (
     name: string,
@@ -29,11 +29,16 @@ type Hall = {
 }
 
 /** `names` are the bootstrap members, of which the first `running` are started. */
-function inCluster(what: string, names: readonly string[], running: number, tell: (hall: Hall) => Promise<void>): void {
+function inCluster(
+  what: string,
+  names: readonly string[],
+  running: number,
+  tell: (harness: JoinHarness) => Promise<void>,
+): void {
   test(what, async () => {
     const cluster = names.map((name) => ({ name, address: `${name}:2379` }))
     const simulation = createSimulation({ seed: 1, yieldMacrotask })
-    const start: Hall['start'] = (name, options, onEvent = () => {}) =>
+    const start: JoinHarness['start'] = (name, options, onEvent = () => {}) =>
       new Promise((resolve, reject) => {
         const listen = `${name}:2379`
         const fixed = { name, dataDirectory: 'data', listen, engine: 'memory', insecure: true } as const
@@ -42,7 +47,7 @@ function inCluster(what: string, names: readonly string[], running: number, tell
           result.ok ? resolve(result.value) : reject(new SkeinError(result.error))
         startServer(simulation.process(name).world, { ...fixed, clusterKey, ...options }, onEvent, started)
       })
-    const crash: Hall['crash'] = (name, { losesDisk } = { losesDisk: false }) => {
+    const crash: JoinHarness['crash'] = (name, { losesDisk } = { losesDisk: false }) => {
       const process = simulation.process(name)
       process.crash({ keepWrites: !losesDisk, silent: false })
       if (losesDisk) process.disk.lose('data')
@@ -51,19 +56,19 @@ function inCluster(what: string, names: readonly string[], running: number, tell
     await simulation.runAsync(async () => {
       await Promise.all(names.slice(0, running).map(async (one) => start(one, { cluster })))
       await simulation.sleep(3_000)
-      const members: Hall['members'] = async (at = 'S1') => {
+      const members: JoinHarness['members'] = async (at = 'S1') => {
         const one = connectClient(simulation.process('operator').world, { endpoints: [`${at}:2379`] })
         const { members: all } = await one.memberList()
         one.close()
         return all
       }
-      const replace: Hall['replace'] = async (replaces, peerUrl) => {
+      const replace: JoinHarness['replace'] = async (replaces, peerUrl) => {
         const one = connectClient(simulation.process('operator').world, { endpoints: ['S1:2379'] })
         const { member } = await one.memberAdd({ peerUrls: [peerUrl], replaces })
         one.close()
         return member?.id
       }
-      const readyz: Hall['readyz'] = (at) =>
+      const readyz: JoinHarness['readyz'] = (at) =>
         new Promise((resolve) => {
           let answer = ''
           simulation.process('operator').world.network.dial(`${at}:2379`, { timeoutMs: 1_000 }, (opened) => {
@@ -94,17 +99,17 @@ inCluster(
   },
 )
 
-inCluster('one of the first servers that is late may join: it is who it was to be', THREE, 2, async (hall) => {
-  const before = (await hall.members()).find(({ name }) => name === 'S3')
-  const late = await hall.start('S3', { join: ['S1:2379'] })
+inCluster('one of the first servers that is late may join: it is who it was to be', THREE, 2, async (harness) => {
+  const before = (await harness.members()).find(({ name }) => name === 'S3')
+  const late = await harness.start('S3', { join: ['S1:2379'] })
   assert.equal(late.memberId, before?.id)
-  await hall.sleep(3_000)
+  await harness.sleep(3_000)
   const { leader, isLearner, revision } = late.status()
   assert.deepEqual([leader !== undefined, isLearner, revision], [true, false, 1])
-  assert.equal((await hall.members()).length, 3)
+  assert.equal((await harness.members()).length, 3)
   // After the server has run once, an empty disk means that it was lost.
   await assert.rejects(
-    hall.start('S3', { dataDirectory: 'other', listen: 'S3:2380', advertise: 'S3:2379', join: ['S1:2379'] }),
+    harness.start('S3', { dataDirectory: 'other', listen: 'S3:2380', advertise: 'S3:2379', join: ['S1:2379'] }),
     {
       code: 'wrong-instance',
     },
@@ -115,25 +120,25 @@ inCluster(
   'who takes the place of a server that never told who it is begins as the new member',
   THREE,
   2,
-  async (hall) => {
-    const old = (await hall.members()).find(({ name }) => name === 'S3')
+  async (harness) => {
+    const old = (await harness.members()).find(({ name }) => name === 'S3')
     assert.equal(old?.unstarted, true)
-    const added = await hall.replace(old.id, 'http://S3:2379')
-    const next = await hall.start('S3', { join: ['S1:2379'] })
+    const added = await harness.replace(old.id, 'http://S3:2379')
+    const next = await harness.start('S3', { join: ['S1:2379'] })
     assert.equal(next.memberId, added)
-    await hall.sleep(5_000)
+    await harness.sleep(5_000)
     assert.equal(next.status().isLearner, false)
-    assert.ok((await hall.members()).every(({ id }) => id !== old.id))
+    assert.ok((await harness.members()).every(({ id }) => id !== old.id))
   },
 )
 
-inCluster('who joins says of itself that it has no vote yet, and is not counted on', THREE, 3, async (hall) => {
-  const joined = await hall.start('S4', { join: ['S1:2379'] })
+inCluster('who joins says of itself that it has no vote yet, and is not counted on', THREE, 3, async (harness) => {
+  const joined = await harness.start('S4', { join: ['S1:2379'] })
   const seen = new Set<string>()
   while (!seen.has('200 ok')) {
-    const answer = await hall.readyz('S4')
+    const answer = await harness.readyz('S4')
     seen.add(answer)
-    const self = (await hall.members('S4')).find(({ id }) => id === joined.memberId)
+    const self = (await harness.members('S4')).find(({ id }) => id === joined.memberId)
     if (answer === '200 ok' || self?.joining !== true) assert.equal(joined.status().isLearner, false)
   }
   assert.ok(seen.has('503 no leader') || seen.has('503 joining: it has no vote yet'), [...seen].join())
@@ -150,30 +155,30 @@ inCluster(
   'who began its cluster alone cannot begin it again on an empty disk once others have joined',
   ['S1'],
   1,
-  async (hall) => {
+  async (harness) => {
     const others: RunningServer[] = []
     for (const name of ['S2', 'S3']) {
-      others.push(await hall.start(name, { join: ['S1:2379'] }))
-      await hall.sleep(3_000)
+      others.push(await harness.start(name, { join: ['S1:2379'] }))
+      await harness.sleep(3_000)
     }
-    const before = await hall.members('S2')
-    hall.crash('S1', { losesDisk: true })
+    const before = await harness.members('S2')
+    harness.crash('S1', { losesDisk: true })
     // The server is started with the same options as when it was alone.
     const asEver = { cluster: [{ name: 'S1', address: 'S1:2379' }] }
     const events: ServerEvent[] = []
-    await hall.start('S1', asEver, (event) => void events.push(event))
-    await hall.sleep(3_000)
+    await harness.start('S1', asEver, (event) => void events.push(event))
+    await harness.sleep(3_000)
     const last = events.at(-1)
     assert.ok(last?.type === 'removed', events.map(({ type }) => type).join())
     assert.equal(last.reason.code, 'wrong-instance')
     assert.match(last.reason.hint, /skein member replace S1 NEW S1:2379/)
-    assert.match(await hall.readyz('S1'), /nothing listens there/)
-    hall.crash('S1')
-    await assert.rejects(hall.start('S1', asEver), { code: 'wrong-instance', message: last.reason.message })
+    assert.match(await harness.readyz('S1'), /nothing listens there/)
+    harness.crash('S1')
+    await assert.rejects(harness.start('S1', asEver), { code: 'wrong-instance', message: last.reason.message })
     // With a list of several members, the lost disk is detected before it bootstraps.
-    hall.crash('S1', { losesDisk: true })
-    await assert.rejects(hall.start('S1', { join: ['S2:2379', 'S3:2379'] }), { code: 'wrong-instance' })
-    assert.deepEqual(await hall.members('S2'), before)
+    harness.crash('S1', { losesDisk: true })
+    await assert.rejects(harness.start('S1', { join: ['S2:2379', 'S3:2379'] }), { code: 'wrong-instance' })
+    assert.deepEqual(await harness.members('S2'), before)
     for (const server of others) assert.notEqual(server.status().leader, undefined)
   },
 )
@@ -182,17 +187,17 @@ inCluster(
   'who began its cluster alone and has its disk goes on, and is told how to be started',
   ['S1'],
   1,
-  async (hall) => {
-    await hall.start('S2', { join: ['S1:2379'] })
-    await hall.sleep(3_000)
-    hall.crash('S1')
+  async (harness) => {
+    await harness.start('S2', { join: ['S1:2379'] })
+    await harness.sleep(3_000)
+    harness.crash('S1')
     const events: ServerEvent[] = []
-    const first = await hall.start(
+    const first = await harness.start(
       'S1',
       { cluster: [{ name: 'S1', address: 'S1:2379' }] },
       (event) => void events.push(event),
     )
-    await hall.sleep(3_000)
+    await harness.sleep(3_000)
     assert.notEqual(first.status().leader, undefined)
     const told = events.flatMap((event) => (event.type === 'warning' ? [event.message] : []))
     assert.match(told.join(), /S2 is a member too\. .* --join S2:2379 /)

@@ -5,10 +5,10 @@
  */
 import type { Failure, FailureCode, Result } from '../platform/base/index.ts'
 import { clusterId, EMPTY, err, failure, memberId, ok, utf8 } from '../platform/base/index.ts'
-import type { Ended, Introduced, ServerConnection } from '../client/index.ts'
-import { createServerConnection, judge } from '../client/index.ts'
+import type { CallResult, ServerIdentity, ServerConnection } from '../client/index.ts'
+import { createServerConnection, classifyFailure } from '../client/index.ts'
 import { equalProofs, proveKey } from '../replication/transport/index.ts'
-import type { AskToJoin, Beginning } from '../cluster/member/index.ts'
+import type { AskToJoin, BootstrapInfo } from '../cluster/member/index.ts'
 import { rootToken } from '../cluster/member/index.ts'
 import type { Member } from '../protocol/etcd/index.ts'
 import {
@@ -32,7 +32,7 @@ const CALL_MS = 3_000
 const DIAL_MS = 2_000
 const PAUSE_MS = 500
 /** Overall join timeout, after which the last error is returned. */
-const PATIENCE_MS = 30_000
+const JOIN_TIMEOUT_MS = 30_000
 
 /** Transient errors: the cluster admits concurrent joiners one at a time. */
 const BUSY: ReadonlySet<FailureCode> = new Set(['config-change-refused', 'not-enough-started', 'too-many-learners'])
@@ -40,25 +40,25 @@ const BUSY: ReadonlySet<FailureCode> = new Set(['config-change-refused', 'not-en
 const NO_METADATA: ReadonlyMap<string, string> = new Map()
 
 /** `again` marks a retryable failure. */
-type Answer = Result<Beginning> | { readonly again: Failure }
+type Answer = Result<BootstrapInfo> | { readonly again: Failure }
 
-/** Returns the join function. If no endpoint accepts at first, `tell` gets one warning, so the wait is not silent. */
-export function askToJoin(world: World, tls: TlsOptions | undefined, tell: (message: string) => void): AskToJoin {
+/** Returns the join function. If no endpoint accepts at first, `warn` gets one warning, so the wait is not silent. */
+export function askToJoin(world: World, tls: TlsOptions | undefined, warn: (message: string) => void): AskToJoin {
   return ({ endpoints, address, name, clusterKey }, done) => {
     const startMs = world.clock.monotonicMs()
     const ask = (at: number): void => {
       const endpoint = endpoints[at % endpoints.length] as Address
       const connection = createServerConnection(world, endpoint, tls, DIAL_MS)
       const scheme = tls === undefined ? 'http' : 'https'
-      askOne(world, connection, { endpoint, address, name, scheme, clusterKey }, (answer) => {
+      joinVia(world, connection, { endpoint, address, name, scheme, clusterKey }, (answer) => {
         connection.close()
         if ('ok' in answer) return done(answer)
         const { message } = answer.again
         world.diagnostics.log('warn', 'not-joined-yet', { endpoint, message })
         // Warn only after every endpoint was tried once.
         if (at + 1 === endpoints.length)
-          tell(`it has not joined yet, and goes on for ${PATIENCE_MS / 1_000} s: ${message}`)
-        if (world.clock.monotonicMs() - startMs >= PATIENCE_MS) return done(err(answer.again))
+          warn(`it has not joined yet, and goes on for ${JOIN_TIMEOUT_MS / 1_000} s: ${message}`)
+        if (world.clock.monotonicMs() - startMs >= JOIN_TIMEOUT_MS) return done(err(answer.again))
         world.clock.setTimer(at + 1 < endpoints.length ? 0 : PAUSE_MS, () => ask(at + 1))
         return undefined
       })
@@ -67,7 +67,7 @@ export function askToJoin(world: World, tls: TlsOptions | undefined, tell: (mess
   }
 }
 
-type Asked = {
+type JoinRequest = {
   readonly endpoint: Address
   readonly address: Address
   readonly name: string
@@ -75,19 +75,19 @@ type Asked = {
   readonly clusterKey: Uint8Array
 }
 
-function askOne(world: World, connection: ServerConnection, asked: Asked, done: (answer: Answer) => void): void {
+function joinVia(world: World, connection: ServerConnection, asked: JoinRequest, done: (answer: Answer) => void): void {
   const { endpoint, address, name, scheme, clusterKey } = asked
-  let server: Introduced
+  let server: ServerIdentity
   let authorized: ReadonlyMap<string, string> = NO_METADATA
   const call = (path: string, message: Uint8Array, writes: boolean, answered: (bytes: Uint8Array) => void): void => {
-    const metadata = (introduced: Introduced): ReadonlyMap<string, string> => {
+    const metadata = (introduced: ServerIdentity): ReadonlyMap<string, string> => {
       server = introduced
       return authorized
     }
     const deadlineMs = world.clock.monotonicMs() + CALL_MS
-    connection.call({ path, metadata, message, deadlineMs }, (ended: Ended) => {
+    connection.call({ path, metadata, message, deadlineMs }, (ended: CallResult) => {
       if (ended.status.code === GRPC_STATUS.ok && ended.outcome === 'answered') return answered(ended.message ?? EMPTY)
-      const { error, again, mayHaveEffect } = judge(endpoint, ended, writes)
+      const { error, again, mayHaveEffect } = classifyFailure(endpoint, ended, writes)
       if (error.code === 'unimplemented' && server === undefined) return done(err(notSkein(endpoint)))
       // The member may have been added already. The retry will find it in the member list.
       const isDone = mayHaveEffect || error.code === 'peer-url-exists'
@@ -97,7 +97,7 @@ function askOne(world: World, connection: ServerConnection, asked: Asked, done: 
   }
 
   const begin = (cluster: bigint, own: Member, members: readonly Member[]): void => {
-    const beginning: Beginning = {
+    const beginning: BootstrapInfo = {
       cluster: clusterId(cluster),
       member: memberId(own.id),
       token: undefined,

@@ -1,8 +1,8 @@
 /** Every server reports the last backup time, even without a replica of the space that records it. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { connectClient, connectSaving } from '../client/index.ts'
-import { askHttp } from '../lab/ask-http.ts'
+import { connectClient, connectObjectBackup } from '../client/index.ts'
+import { httpGet } from '../lab/ask-http.ts'
 import { createSimCluster, createSimulation } from '../lab/index.ts'
 import { yieldMacrotask } from '../platform/world/node/index.ts'
 
@@ -18,7 +18,7 @@ test('all servers report the last backup time, even in a cluster without objects
       Promise.all(
         cluster.servers.map(async ({ address }) => {
           const text = await new Promise<string>((hear) =>
-            askHttp(world, address, '/metrics', (reply) => hear(reply?.body ?? assert.fail('it answers'))),
+            httpGet(world, address, '/metrics', (reply) => hear(reply?.body ?? assert.fail('it answers'))),
           )
           return Number(METRIC.exec(text)?.[1] ?? 0)
         }),
@@ -36,7 +36,7 @@ test('all servers report the last backup time, even in a cluster without objects
     await simulation.sleep(20_000)
     assert.deepEqual(await told(), [0, 0, 0, 0, 0], 'nobody has made a backup')
 
-    const calls = connectSaving(world, { endpoints: cluster.endpoints, timeoutMs: 20_000 })
+    const calls = connectObjectBackup(world, { endpoints: cluster.endpoints, timeoutMs: 20_000 })
     await calls.noteBackup()
     const [first = 0, ...others] = await toldAfter(0)
     assert.deepEqual(others, [first, first, first, first])

@@ -4,10 +4,10 @@
  */
 import { failure } from '../platform/base/index.ts'
 import { toStatus } from '../api/etcd/index.ts'
-import { decodeTxnRequest, readsOnly } from '../protocol/etcd/index.ts'
+import { decodeTxnRequest, isReadOnlyTxn } from '../protocol/etcd/index.ts'
 import type { Call, StreamCall, StreamHandler } from '../api/listener/index.ts'
 import type { Server } from '../cluster/spaces/index.ts'
-import { AVAILABLE_PATHS, PASSED_ON_METADATA } from '../protocol/wire/index.ts'
+import { AVAILABLE_PATHS, FORWARDED_METADATA } from '../protocol/wire/index.ts'
 import type { Address } from '../platform/world/index.ts'
 
 const TXN = '/etcdserverpb.KV/Txn'
@@ -19,14 +19,18 @@ const FAR_BEHIND = failure(
   'this server has no space left on its disk, and its copy is far behind: watch at another one',
 )
 
-export interface LateReads {
+export interface LaggingReplicaReads {
   /** The servers that should serve this call instead of the local replica. Empty if it is up to date. */
   othersFor(path: string, name: string, call: Pick<Call, 'metadata'>, message?: Uint8Array): readonly Address[]
   /** Serves a watch locally, and closes it if the replica falls far behind, so that the client fails over. */
   watch(path: string, name: string, handler: StreamHandler): StreamHandler
 }
 
-export function createLateReads({ late, spaces, memberId }: Pick<Server, 'late' | 'spaces' | 'memberId'>): LateReads {
+export function createLaggingReplicaReads({
+  late,
+  spaces,
+  memberId,
+}: Pick<Server, 'late' | 'spaces' | 'memberId'>): LaggingReplicaReads {
   const open = new Map<object, { readonly name: string; readonly end: () => void }>()
   /** Other reachable replicas whose disk is not full, and which so do not lag for the same reason. */
   const ableFor = (name: string): readonly Address[] => {
@@ -42,12 +46,12 @@ export function createLateReads({ late, spaces, memberId }: Pick<Server, 'late' 
   })
   const changesNothing = (message: Uint8Array | undefined): boolean => {
     const request = message === undefined ? undefined : decodeTxnRequest(message)
-    return request?.ok === true && readsOnly(request.value)
+    return request?.ok === true && isReadOnlyTxn(request.value)
   }
 
   return {
     othersFor(path, name, { metadata }, message) {
-      if (!late.has(name) || metadata.has(PASSED_ON_METADATA)) return []
+      if (!late.has(name) || metadata.has(FORWARDED_METADATA)) return []
       const isRead = READS.has(path) || WATCHES.has(path) || (path === TXN && changesNothing(message))
       return isRead ? ableFor(name) : []
     },
@@ -56,7 +60,7 @@ export function createLateReads({ late, spaces, memberId }: Pick<Server, 'late' 
       return (call) => {
         const key = {}
         const over = (): boolean => open.delete(key)
-        const handlers = handler(new HeardCall(call, over))
+        const handlers = handler(new HookedCall(call, over))
         open.set(key, {
           name,
           end() {
@@ -80,7 +84,7 @@ export function createLateReads({ late, spaces, memberId }: Pick<Server, 'late' 
 }
 
 /** Wraps a stream to run a hook just before `finish`. */
-class HeardCall implements StreamCall {
+class HookedCall implements StreamCall {
   readonly metadata: StreamCall['metadata']
   readonly commonName: StreamCall['commonName']
   readonly deadlineMs: number

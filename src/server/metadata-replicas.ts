@@ -3,15 +3,15 @@
  * operator has set it. The raise is an ordinary resize, which all versions with objects understand, so it needs no
  * feature level. For the same reason the operator's choice is a key in the metadata, not a field in the catalogue.
  */
-import { DEFAULT_COPIES, EMPTY, err, METADATA_REPLICAS, ok } from '../platform/base/index.ts'
-import type { FilesStore } from '../objects/metadata/index.ts'
-import { putting, range, REPLICAS_PINNED_KEY } from '../objects/metadata/index.ts'
+import { DEFAULT_REPLICAS, EMPTY, err, METADATA_REPLICAS, ok } from '../platform/base/index.ts'
+import type { MetadataStore } from '../objects/metadata/index.ts'
+import { putOp, range, REPLICAS_PINNED_KEY } from '../objects/metadata/index.ts'
 import { failureOf } from '../objects/s3/index.ts'
 import type { Server, Spaces } from '../cluster/spaces/index.ts'
-import type { EndStep } from '../platform/tasks/index.ts'
+import type { StepDone } from '../platform/tasks/index.ts'
 import { UNTIL_WOKEN } from '../platform/tasks/index.ts'
 import type { SpaceRecord } from '../protocol/wire/index.ts'
-import { FILES_SPACE } from '../protocol/wire/index.ts'
+import { OBJECT_METADATA_SPACE } from '../protocol/wire/index.ts'
 import type { World } from '../platform/world/index.ts'
 
 const CHECK_EVERY_MS = 5_000
@@ -27,12 +27,12 @@ export type MetadataReplicas = {
 export function manageMetadataReplicas(
   { clock }: Pick<World, 'clock'>,
   { spaces, tasks }: Pick<Server, 'spaces' | 'tasks'>,
-  store: FilesStore,
+  store: MetadataStore,
   leads: () => boolean,
 ): MetadataReplicas {
-  const step = (ended: EndStep): void => {
-    const record = spaces.recordOf(FILES_SPACE)
-    if (record?.wanted !== DEFAULT_COPIES || !leads() || wasResizedInPlace(record)) return ended()
+  const step = (ended: StepDone): void => {
+    const record = spaces.recordOf(OBJECT_METADATA_SPACE)
+    if (record?.wanted !== DEFAULT_REPLICAS || !leads() || wasResizedInPlace(record)) return ended()
     const usable = spaces.servers().filter(({ awayMs, isDrained, isFull }) => awayMs === 0 && !isDrained && !isFull)
     if (usable.length < METADATA_REPLICAS) return ended()
     const untilMs = clock.monotonicMs() + TIMEOUT_MS
@@ -49,9 +49,9 @@ export function manageMetadataReplicas(
     resize(ask, session, deadlineMs, done) {
       const resize = (): void => spaces.resize(ask, session, deadlineMs, done)
       // Only a resize to the default needs a pin: any other replication factor shows that the operator chose it.
-      if (ask.name !== FILES_SPACE || ask.copies !== DEFAULT_COPIES) return resize()
+      if (ask.name !== OBJECT_METADATA_SPACE || ask.copies !== DEFAULT_REPLICAS) return resize()
       const untilMs = Math.min(deadlineMs, clock.monotonicMs() + TIMEOUT_MS)
-      const pin = { compare: [], success: [putting(REPLICAS_PINNED_KEY, EMPTY)], failure: [] }
+      const pin = { compare: [], success: [putOp(REPLICAS_PINNED_KEY, EMPTY)], failure: [] }
       return store.commit(pin, { untilMs, frees: true }, (pinned) =>
         // If the metadata space does not exist, let the resize report that.
         pinned.ok || pinned.error.code === 'InvalidAccessKeyId' ? resize() : done(err(failureOf(pinned.error))),
@@ -67,5 +67,5 @@ export function manageMetadataReplicas(
 function wasResizedInPlace({ version, copies, founders }: SpaceRecord): boolean {
   const isFounder = ({ id, state }: SpaceRecord['copies'][number]): boolean =>
     state === 'stays' && founders.includes(id)
-  return version > 1 && copies.length === DEFAULT_COPIES && copies.every(isFounder)
+  return version > 1 && copies.length === DEFAULT_REPLICAS && copies.every(isFounder)
 }

@@ -3,10 +3,10 @@ import type { Labels } from '../platform/base/index.ts'
 import { Metrics } from '../platform/base/index.ts'
 import type { MethodStats, PortStats } from '../api/listener/index.ts'
 import type { Vitals } from '../platform/world/index.ts'
-import type { RequestFigures } from '../objects/s3/index.ts'
+import type { RequestMetrics } from '../objects/s3/index.ts'
 import type { Spaces } from '../cluster/spaces/index.ts'
-import { FILES_SPACE } from '../protocol/wire/index.ts'
-import type { FilesFigures } from './files.ts'
+import { OBJECT_METADATA_SPACE } from '../protocol/wire/index.ts'
+import type { ObjectStorageMetrics } from './files.ts'
 
 /** The names of the gRPC status codes, as go-grpc-prometheus writes them. */
 const CODES: readonly string[] = [
@@ -77,13 +77,13 @@ export function addValidities(to: Metrics, validities: PortStats['validities'], 
     to.gauge('skein_tls_lifetime_seconds', whole, (untilMs - fromMs) / 1000, { of })
 }
 
-export function addStorage(to: Metrics, files: FilesFigures, margins: ReturnType<Spaces['margins']>): void {
+export function addStorage(to: Metrics, files: ObjectStorageMetrics, margins: ReturnType<Spaces['margins']>): void {
   addFiles(to, files)
   addFileRequests(to, files.requests)
   addMargins(to, margins, files.weakest)
 }
 
-function addFiles(to: Metrics, { stored, damage, refused, roomBytes, lastBackupMs }: FilesFigures): void {
+function addFiles(to: Metrics, { stored, damage, refused, roomBytes, lastBackupMs }: ObjectStorageMetrics): void {
   to.gauge('skein_files_parts', 'Parts of large files that belong on this server.', stored.blobs)
   to.gauge('skein_files_bytes', 'Their bytes.', stored.bytes)
   to.gauge('skein_files_late_parts', 'Parts that this server should have and has not whole yet.', stored.late)
@@ -107,15 +107,22 @@ function addFiles(to: Metrics, { stored, damage, refused, roomBytes, lastBackupM
 }
 
 /** Adds failure margins: one per space, and one for the weakest placement group. */
-function addMargins(to: Metrics, spaces: ReturnType<Spaces['margins']>, weakest: FilesFigures['weakest']): void {
+function addMargins(
+  to: Metrics,
+  spaces: ReturnType<Spaces['margins']>,
+  weakest: ObjectStorageMetrics['weakest'],
+): void {
   const help = 'How many more servers the group can lose, as this server sees it. Negative if it is unavailable.'
   for (const { space, margin } of spaces) to.gauge('skein_failure_margin', help, margin, { space })
   if (weakest === undefined) return
-  to.gauge('skein_failure_margin', help, weakest.margin, { space: FILES_SPACE, placement_group: `${weakest.number}` })
+  to.gauge('skein_failure_margin', help, weakest.margin, {
+    space: OBJECT_METADATA_SPACE,
+    placement_group: `${weakest.number}`,
+  })
 }
 
 /** Adds S3 request metrics, omitting unused operations. */
-function addFileRequests(to: Metrics, { operations, open, receivedBytes, sentBytes }: RequestFigures): void {
+function addFileRequests(to: Metrics, { operations, open, receivedBytes, sentBytes }: RequestMetrics): void {
   const ended = 'Answered requests for files. The code is that of S3, or OK.'
   for (const [operation, figures] of operations)
     for (const [code, count] of figures.ended)

@@ -4,18 +4,18 @@
  * effect, and the next one is tried.
  */
 import { failure } from '../platform/base/index.ts'
-import type { Ended, OpenStream } from '../client/index.ts'
+import type { CallResult, OpenStream } from '../client/index.ts'
 import { toStatus } from '../api/etcd/index.ts'
 import type { Call } from '../api/listener/index.ts'
 import type { GrpcStatus, Metadata } from '../protocol/http/index.ts'
 import { EMPTY } from '../platform/base/index.ts'
-import { CALL_EFFECTS, PASSED_ON_METADATA } from '../protocol/wire/index.ts'
+import { CALL_EFFECTS, FORWARDED_METADATA } from '../protocol/wire/index.ts'
 import { GRPC_STATUS } from '../protocol/http/index.ts'
 import type { Address } from '../platform/world/index.ts'
 import type { Pool } from './pool.ts'
 
 /** Callbacks of a forwarded stream. */
-export type StreamEnds = {
+export type ForwardCallbacks = {
   readonly onMessage: (message: Uint8Array) => void
   /** Called when the stream is writable again after `send` returned false. */
   readonly onWritable: () => void
@@ -24,28 +24,28 @@ export type StreamEnds = {
   readonly onEnd: (status: GrpcStatus) => void
 }
 
-type PassedOn = { readonly path: string; readonly metadata: Metadata; readonly untilMs: number }
+type ForwardedCall = { readonly path: string; readonly metadata: Metadata; readonly untilMs: number }
 
-export interface PassOn {
-  /** Tries the servers in order. Calls `nobody` if none has a replica. */
+export interface Forwarder {
+  /** Tries the servers in order. Calls `onNoReplica` if none has a replica. */
   unary(
-    asked: PassedOn & { readonly call: Call; readonly message: Uint8Array; readonly servers: readonly Address[] },
-    nobody: () => void,
+    asked: ForwardedCall & { readonly call: Call; readonly message: Uint8Array; readonly servers: readonly Address[] },
+    onNoReplica: () => void,
   ): void
   /** Opens a stream to one server. Returns a cancel function. */
   stream(
-    asked: PassedOn & { readonly server: Address },
+    asked: ForwardedCall & { readonly server: Address },
     opened: (stream: OpenStream) => void,
-    ends: StreamEnds,
+    ends: ForwardCallbacks,
   ): () => void
   close(): void
 }
 
-export function createPassOn(pool: Pool): PassOn {
-  const marked = (metadata: Metadata): Metadata => new Map([...metadata, [PASSED_ON_METADATA, '1']])
+export function createForwarder(pool: Pool): Forwarder {
+  const marked = (metadata: Metadata): Metadata => new Map([...metadata, [FORWARDED_METADATA, '1']])
 
   return {
-    unary({ path, servers, message, call, metadata: given, untilMs }, nobody) {
+    unary({ path, servers, message, call, metadata: given, untilMs }, onNoReplica) {
       const metadata = marked(given)
       const effect = CALL_EFFECTS.get(path)
       const isRead = effect === 'read'
@@ -58,7 +58,7 @@ export function createPassOn(pool: Pool): PassOn {
       const ask = (at: number): void => {
         const server = servers[at]
         if (call.cancelled) return
-        if (server === undefined) return open === undefined ? nobody() : call.fail(open)
+        if (server === undefined) return open === undefined ? onNoReplica() : call.fail(open)
         const { connection, release } = pool.lineTo(server)
         connection.call({ path, metadata: () => metadata, message, deadlineMs: untilMs }, (ended) => {
           release()
@@ -101,9 +101,9 @@ export function createPassOn(pool: Pool): PassOn {
   }
 }
 
-const codeOf = ({ status }: Ended): string | undefined => status.metadata?.get('skein-code')
+const codeOf = ({ status }: CallResult): string | undefined => status.metadata?.get('skein-code')
 
-function isElsewhere(ended: Ended): boolean {
+function isElsewhere(ended: CallResult): boolean {
   const code = codeOf(ended)
   return ended.outcome === 'not-processed' || code === 'space-elsewhere' || code === 'stale'
 }

@@ -1,11 +1,11 @@
 /** An alarm that blocks writes counts as an outage, even though there is a leader. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { askForText, connectClient } from '../client/index.ts'
-import { joinPast, storyOf } from '../ops/health/index.ts'
+import { httpGetText, connectClient } from '../client/index.ts'
+import { mergeHistories, incidentReportOf } from '../ops/health/index.ts'
 import { createSimCluster, createSimulation } from '../lab/index.ts'
 import { ALARM_TYPE } from '../protocol/etcd/index.ts'
-import { HISTORY_OF_SERVER, type HistoryAnswer } from '../protocol/wire/index.ts'
+import { EVENT_HISTORY_PATH, type EventHistoryResponse } from '../protocol/wire/index.ts'
 import { yieldMacrotask } from '../platform/world/node/index.ts'
 
 test('NOSPACE and CORRUPT outages are reported with their cause, and end with the alarm', async () => {
@@ -28,9 +28,9 @@ test('NOSPACE and CORRUPT outages are reported with their cause, and end with th
     }
     await simulation.sleep(2_000)
     const [{ address, name }] = cluster.servers as [(typeof cluster.servers)[number]]
-    const asked = { address, path: HISTORY_OF_SERVER, timeoutMs: 5_000, maxBytes: 1_000_000 }
-    const answer = JSON.parse((await askForText(world, asked)) ?? assert.fail('it answers')) as HistoryAnswer
-    const { told } = storyOf(joinPast(new Map([[name, answer]]), 60_000))
+    const asked = { address, path: EVENT_HISTORY_PATH, timeoutMs: 5_000, maxBytes: 1_000_000 }
+    const answer = JSON.parse((await httpGetText(world, asked)) ?? assert.fail('it answers')) as EventHistoryResponse
+    const { told } = incidentReportOf(mergeHistories(new Map([[name, answer]]), 60_000))
     assert.deepEqual(
       told.toReversed().map(({ text }) => text.replaceAll('\u00a0', ' ').replace(/For [78]\.\d s/, 'For 8 s')),
       [

@@ -1,10 +1,10 @@
 /** All servers count the same downtime, including one that was down. A leader change does not count. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { askForText, connectClient } from '../client/index.ts'
+import { httpGetText, connectClient } from '../client/index.ts'
 import { uptimes } from '../ops/health/index.ts'
 import { createSimCluster, createSimulation } from '../lab/index.ts'
-import { HISTORY_OF_SERVER, type HistoryAnswer } from '../protocol/wire/index.ts'
+import { EVENT_HISTORY_PATH, type EventHistoryResponse } from '../protocol/wire/index.ts'
 import { yieldMacrotask } from '../platform/world/node/index.ts'
 
 const HOUR_MS = 3_600_000
@@ -21,12 +21,12 @@ test('each server reports today’s write downtime per space', async () => {
     await client.space('orders').put('first', '')
     client.close()
     await simulation.sleep(150_000)
-    const ask = async (): Promise<readonly HistoryAnswer[]> =>
+    const ask = async (): Promise<readonly EventHistoryResponse[]> =>
       Promise.all(
         cluster.servers.map(async ({ address }) => {
-          const path = `${HISTORY_OF_SERVER}?also=days&step=${HOUR_MS}&figures=ranMs`
-          const text = await askForText(world, { address, path, timeoutMs: 5_000, maxBytes: 1_000_000 })
-          return JSON.parse(text ?? assert.fail('it answers')) as HistoryAnswer
+          const path = `${EVENT_HISTORY_PATH}?also=days&step=${HOUR_MS}&figures=ranMs`
+          const text = await httpGetText(world, { address, path, timeoutMs: 5_000, maxBytes: 1_000_000 })
+          return JSON.parse(text ?? assert.fail('it answers')) as EventHistoryResponse
         }),
       )
     for (const answer of await ask()) {

@@ -2,14 +2,14 @@
  * Computes each space's daily write downtime from the replicated event history. It uses the same analysis as the
  * incident list, so the two agree, and any server can report on any space.
  */
-import { type Past, storyOf } from '../ops/health/index.ts'
+import { type ClusterHistory, incidentReportOf } from '../ops/health/index.ts'
 import type { Server } from '../cluster/spaces/index.ts'
 
 const COUNT_MS = 60_000
 /** Delay before an outage is counted, because restarted servers report their events late. */
 const SETTLED_MS = 60_000
 
-export function countDays({
+export function startDowntimeCounter({
   tasks,
   days,
   jobs,
@@ -31,8 +31,8 @@ export function countDays({
 }
 
 /** Adds settled outages to the daily totals. Returns false if some must be counted later. */
-function count(past: Past, days: Server['days']): boolean {
-  const { outages, reigns } = storyOf(past)
+function count(past: ClusterHistory, days: Server['days']): boolean {
+  const { outages, leaderships: reigns } = incidentReportOf(past)
   days.keepOnly(new Set(past.spaces.keys()))
   const fresh = new Map(
     Array.from(past.spaces.keys()).flatMap((space) => (days.has(space) ? [] : [[space, past.toMs] as const])),

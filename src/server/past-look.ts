@@ -6,14 +6,14 @@ import type { HistogramReader } from '../platform/base/index.ts'
 import { ok } from '../platform/base/index.ts'
 import type { Port } from '../api/listener/index.ts'
 import type { Server } from '../cluster/spaces/index.ts'
-import { PAST_FIGURE_NAMES, PAST_STEPS, type PastFigure } from '../protocol/wire/index.ts'
+import { HISTORY_METRIC_NAMES, HISTORY_STEPS, type HistoryMetric } from '../protocol/wire/index.ts'
 import type { Vitals, World } from '../platform/world/index.ts'
 
-const LOOK_MS = PAST_STEPS[0].stepMs
+const SAMPLE_MS = HISTORY_STEPS[0].stepMs
 /** Minimum interval between samples: several consoles may ask at once. */
-const LEAST_MS = 500
+const MIN_INTERVAL_MS = 500
 
-type Watched = {
+type SamplerContext = {
   readonly world: Pick<World, 'clock'>
   readonly server: Pick<Server, 'clock' | 'tasks' | 'figures' | 'keepFigures'>
   readonly ports: () => readonly Pick<Port, 'stats' | 'takeWork'>[]
@@ -21,19 +21,19 @@ type Watched = {
 }
 
 /** Starts sampling. Returns a function that takes a sample now. */
-export function lookForPast({ world, server, ports, vitals }: Watched): () => void {
-  const sent = createGrowth()
-  const received = createGrowth()
-  const told = createGrowth()
-  const worked = createGrowth()
-  const synced = createLongest()
-  const late = createLongest()
+export function startMetricsSampler({ world, server, ports, vitals }: SamplerContext): () => void {
+  const sent = createDelta()
+  const received = createDelta()
+  const told = createDelta()
+  const worked = createDelta()
+  const synced = createRecentMax()
+  const late = createRecentMax()
   let lastMs = world.clock.monotonicMs()
 
-  const look = (): void => {
+  const sample = (): void => {
     const nowMs = world.clock.monotonicMs()
     const forMs = nowMs - lastMs
-    if (forMs < LEAST_MS) return
+    if (forMs < MIN_INTERVAL_MS) return
     lastMs = nowMs
     const process = vitals()
     const own = server.figures()
@@ -42,9 +42,9 @@ export function lookForPast({ world, server, ports, vitals }: Watched): () => vo
     const work = open.map((port) => port.takeWork())
     const writes = work.map((one) => one.writes)
     const reads = work.map((one) => one.reads)
-    const figures: Readonly<Record<PastFigure, number>> = {
+    const figures: Readonly<Record<HistoryMetric, number>> = {
       // Time beyond one interval means that the process was stalled, and counts as unobserved.
-      ranMs: Math.min(forMs, LOOK_MS),
+      ranMs: Math.min(forMs, SAMPLE_MS),
       writes: sumOf(writes, ({ done }) => done),
       writeMs: sumOf(writes, ({ ms }) => ms),
       writeLongestMs: Math.max(...writes.map(({ longestMs }) => longestMs)),
@@ -68,19 +68,19 @@ export function lookForPast({ world, server, ports, vitals }: Watched): () => vo
       queueWaitMs: own.queueWaitMs,
       behindMs: own.behindMs,
     }
-    server.keepFigures(PAST_FIGURE_NAMES.map((name) => figures[name]))
+    server.keepFigures(HISTORY_METRIC_NAMES.map((name) => figures[name]))
   }
 
   server.tasks.begin({
     name: 'keep-figures',
-    everyMs: LOOK_MS,
+    everyMs: SAMPLE_MS,
     step(ended) {
-      look()
+      sample()
       // Align the next sample with the end of the time bucket, so that the bucket is complete at once.
-      return ended(ok(), LOOK_MS - (server.clock.wallMs() % LOOK_MS))
+      return ended(ok(), SAMPLE_MS - (server.clock.wallMs() % SAMPLE_MS))
     },
   })
-  return look
+  return sample
 }
 
 function sumOf<T>(all: readonly T[], of: (one: T) => number): number {
@@ -88,7 +88,7 @@ function sumOf<T>(all: readonly T[], of: (one: T) => number): number {
 }
 
 /** Returns a function that yields a counter's increase since the last call. */
-function createGrowth(): (value: number) => number {
+function createDelta(): (value: number) => number {
   let last: number | undefined
   return (value) => {
     const grown = value - (last ?? value)
@@ -98,7 +98,7 @@ function createGrowth(): (value: number) => number {
 }
 
 /** Returns a function that yields a histogram's maximum since the last call, rounded up to a bucket bound. */
-function createLongest(): (histogram: HistogramReader) => number {
+function createRecentMax(): (histogram: HistogramReader) => number {
   const seen: number[] = []
   return (histogram) => {
     const { bounds } = histogram

@@ -1,16 +1,16 @@
 /** The history has each queue's job counts across leader changes, and each shard's origin. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { askForText, type Client, codecs, connectClient } from '../client/index.ts'
+import { httpGetText, type Client, codecs, connectClient } from '../client/index.ts'
 import { createSimCluster, createSimulation, type SimCluster, type Simulation } from '../lab/index.ts'
-import { HISTORY_OF_SERVER, type HistoryAnswer, type QueueOfPast } from '../protocol/wire/index.ts'
+import { EVENT_HISTORY_PATH, type EventHistoryResponse, type QueueHistory } from '../protocol/wire/index.ts'
 import { yieldMacrotask } from '../platform/world/node/index.ts'
 
 type Stage = {
   readonly simulation: Simulation
   readonly cluster: SimCluster
   readonly client: Client
-  ask(also: string): Promise<readonly HistoryAnswer[]>
+  ask(also: string): Promise<readonly EventHistoryResponse[]>
 }
 
 function stage(name: string, act: (stage: Stage) => Promise<void>): void {
@@ -21,11 +21,11 @@ function stage(name: string, act: (stage: Stage) => Promise<void>): void {
       while (cluster.leader() === undefined || cluster.servers.some(({ up }) => !up)) await simulation.sleep(100)
       const { world } = simulation.process('operator')
       const client = connectClient(world, { endpoints: cluster.endpoints, timeoutMs: 20_000 })
-      const ask = async (also: string): Promise<readonly HistoryAnswer[]> =>
+      const ask = async (also: string): Promise<readonly EventHistoryResponse[]> =>
         Promise.all(
           cluster.servers.map(async ({ address }) => {
-            const asked = { address, path: `${HISTORY_OF_SERVER}?also=${also}`, timeoutMs: 5_000, maxBytes: 1_000_000 }
-            return JSON.parse((await askForText(world, asked)) ?? assert.fail('it answers')) as HistoryAnswer
+            const asked = { address, path: `${EVENT_HISTORY_PATH}?also=${also}`, timeoutMs: 5_000, maxBytes: 1_000_000 }
+            return JSON.parse((await httpGetText(world, asked)) ?? assert.fail('it answers')) as EventHistoryResponse
           }),
         )
       await act({ simulation, cluster, client, ask })
@@ -61,7 +61,7 @@ stage('done and failed jobs are counted once, and those that come again are not'
   first?.start()
   await simulation.sleep(10_000)
   const queues = (await it.ask('queues')).flatMap((answer) => answer.queues ?? [])
-  const sum = (name: string, of: (queue: QueueOfPast) => QueueOfPast['done']): number =>
+  const sum = (name: string, of: (queue: QueueHistory) => QueueHistory['done']): number =>
     queues
       .filter(({ queue: one }) => one === name)
       .flatMap(of)

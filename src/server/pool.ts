@@ -6,7 +6,7 @@
  */
 import type { ServerConnection } from '../client/index.ts'
 import { createServerConnection } from '../client/index.ts'
-import { withSums } from '../api/listener/index.ts'
+import { withChecksummedDials } from '../api/listener/index.ts'
 import type { Address, TlsOptions, World } from '../platform/world/index.ts'
 
 const DIAL_MS = 2_000
@@ -14,14 +14,14 @@ const DIAL_MS = 2_000
 const MAX_CALLS = 1_000
 
 /** A pooled connection, borrowed for one call. */
-export type Line = {
+export type BorrowedConnection = {
   readonly connection: ServerConnection
   /** Call exactly once, when the call completes. */
   readonly release: () => void
 }
 
 export interface Pool {
-  lineTo(address: Address): Line
+  lineTo(address: Address): BorrowedConnection
   close(): void
 }
 
@@ -29,7 +29,7 @@ type Counted = { readonly connection: ServerConnection; readonly hasSums: boolea
 
 export function createPool(world: World, tls: TlsOptions | undefined, knowsSums: () => boolean): Pool {
   const servers = new Map<Address, Counted[]>()
-  const summed = withSums(world)
+  const summed = withChecksummedDials(world)
   let areSumsKnown = false
   /** Cached, because the cluster feature level never decreases. */
   const wantsSums = (): boolean => tls === undefined && (areSumsKnown ||= knowsSums())

@@ -1,16 +1,16 @@
 /** The root-only streaming RPCs for backing up and restoring objects. */
 import { guardedStream } from '../api/etcd/index.ts'
 import type { StreamHandler } from '../api/listener/index.ts'
-import { changedStream } from '../api/listener/index.ts'
+import { overrideStream } from '../api/listener/index.ts'
 import type { Server } from '../cluster/spaces/index.ts'
-import { FILES_SPACE, FORMAT_METADATA, SAVING_PATHS, SPACE_METADATA } from '../protocol/wire/index.ts'
+import { OBJECT_METADATA_SPACE, FORMAT_METADATA, OBJECT_BACKUP_PATHS, SPACE_METADATA } from '../protocol/wire/index.ts'
 import type { World } from '../platform/world/index.ts'
 import type { SpaceServices } from './space-lookup.ts'
 
 const SNAPSHOT_PATH = '/etcdserverpb.Maintenance/Snapshot'
 
 /** Only servers may access the object metadata space, so this server requests its snapshot with the server token. */
-export function savingStreams(
+export function backupStreams(
   world: World,
   { requests, spaces }: Server,
   routes: Pick<SpaceServices, 'streaming'>,
@@ -18,15 +18,15 @@ export function savingStreams(
 ): ReadonlyMap<string, StreamHandler> {
   const snapshot: StreamHandler = (call) => {
     const metadata = new Map([
-      [SPACE_METADATA, FILES_SPACE],
+      [SPACE_METADATA, OBJECT_METADATA_SPACE],
       [FORMAT_METADATA, 'skein'],
       ['token', spaces.serverToken()],
     ])
     const handler = routes.streaming.get(SNAPSHOT_PATH) as StreamHandler
-    return handler(changedStream(call, metadata))
+    return handler(overrideStream(call, metadata))
   }
   return new Map(
-    Array.from([...others, [SAVING_PATHS.snapshot, snapshot] as const], ([path, handler]) => [
+    Array.from([...others, [OBJECT_BACKUP_PATHS.snapshot, snapshot] as const], ([path, handler]) => [
       path,
       guardedStream(path, { world, requests }, handler),
     ]),

@@ -2,10 +2,10 @@
 import type { Failure } from '../platform/base/index.ts'
 import { failure } from '../platform/base/index.ts'
 import type { Call, Services, StreamHandler } from '../api/listener/index.ts'
-import type { AvailableCopy, Server, WidePart } from '../cluster/spaces/index.ts'
-import { unknownSpace, isWide } from '../cluster/spaces/index.ts'
+import type { AvailableReplica, Server, ShardAuth } from '../cluster/spaces/index.ts'
+import { unknownSpace, shardedSpaceError } from '../cluster/spaces/index.ts'
 import type { Requests } from '../cluster/member/index.ts'
-import { FILES_SPACE, PASSED_ON_METADATA } from '../protocol/wire/index.ts'
+import { OBJECT_METADATA_SPACE, FORWARDED_METADATA } from '../protocol/wire/index.ts'
 
 export type SpaceServices = Pick<Services, 'unary'> & {
   readonly streaming: ReadonlyMap<string, StreamHandler>
@@ -17,8 +17,8 @@ type CallServices = Pick<SpaceServices, 'unary' | 'streaming'>
 export type LookupContext = {
   readonly server: Pick<Server, 'spaces' | 'onCopyEnd' | 'late' | 'memberId'>
   /** Creates the services of a local replica. */
-  readonly servicesOf: (requests: Requests, part: WidePart | undefined) => SpaceServices
-  readonly availableServicesOf: (copy: AvailableCopy) => CallServices
+  readonly servicesOf: (requests: Requests, part: ShardAuth | undefined) => SpaceServices
+  readonly availableServicesOf: (copy: AvailableReplica) => CallServices
 }
 
 export type SpaceRoute =
@@ -35,7 +35,7 @@ export interface SpaceLookup {
 export function createSpaceLookup({ server, servicesOf, availableServicesOf }: LookupContext): SpaceLookup {
   const { spaces } = server
   const local = new Map<Requests, SpaceServices>()
-  const available = new WeakMap<AvailableCopy, CallServices>()
+  const available = new WeakMap<AvailableReplica, CallServices>()
   server.onCopyEnd((requests) => {
     local.get(requests)?.stop()
     local.delete(requests)
@@ -61,7 +61,7 @@ export function createSpaceLookup({ server, servicesOf, availableServicesOf }: L
       available.set(place.copy, services)
       return { type: 'here', services }
     }
-    if (place.type === 'wide') return { type: 'refused', why: isWide(name) }
+    if (place.type === 'wide') return { type: 'refused', why: shardedSpaceError(name) }
     if (wasPassedOn) return { type: 'refused', why: failure('space-elsewhere', `no copy of ${name} is served here`) }
     if (place.type === 'elsewhere') return place
     return catalogue === 'confirmed' ? { type: 'refused', why: unknownSpace(name, place.names) } : undefined
@@ -70,9 +70,9 @@ export function createSpaceLookup({ server, servicesOf, availableServicesOf }: L
   return {
     look(call, name, untilMs, found) {
       // Hide the object metadata space from clients, or they could read and change all objects without an access key.
-      if (name === FILES_SPACE && !spaces.isServer(call.metadata.get('token')))
+      if (name === OBJECT_METADATA_SPACE && !spaces.isServer(call.metadata.get('token')))
         return found({ type: 'refused', why: unknownSpace(name, ['default']) })
-      const wasPassedOn = call.metadata.has(PASSED_ON_METADATA)
+      const wasPassedOn = call.metadata.has(FORWARDED_METADATA)
       const known = find(name, wasPassedOn, undefined)
       if (known !== undefined) return found(known)
       return spaces.refresh(untilMs, (fresh) => {

@@ -6,7 +6,7 @@ import type { Failure, Result } from '../platform/base/index.ts'
 import { concatBytes, err, failure, ok, whenAll } from '../platform/base/index.ts'
 import { toStatus } from '../api/etcd/index.ts'
 import type { Port, PortOptions, Services, StreamHandler, UnaryHandler } from '../api/listener/index.ts'
-import { changedCall, changedStream, openPort } from '../api/listener/index.ts'
+import { overrideCall, overrideStream, openPort } from '../api/listener/index.ts'
 import type { Requests } from '../cluster/member/index.ts'
 import type { Server } from '../cluster/spaces/index.ts'
 import { decodeMemberListResponse, encodeMemberListResponse } from '../protocol/etcd/index.ts'
@@ -148,23 +148,23 @@ function servicesOf(context: SpacePortsContext, name: string): Pick<Services, 'u
     (message, call) => {
       const metadata = metadataOf(call)
       if (metadata === undefined) return call.fail(other)
-      return handler(message, changedCall(call, { metadata }))
+      return handler(message, overrideCall(call, { metadata }))
     }
   const streaming =
     (handler: StreamHandler): StreamHandler =>
     (call) => {
       const metadata = metadataOf(call)
-      if (metadata !== undefined) return handler(changedStream(call, metadata))
+      if (metadata !== undefined) return handler(overrideStream(call, metadata))
       // A stream must not be finished before its handler returns.
       context.world.endOfTurn(() => call.finish(other))
-      return IGNORES
+      return NOOP_HANDLERS
     }
   const memberList =
     (handler: UnaryHandler): UnaryHandler =>
     (message, call) =>
       handler(
         message,
-        changedCall(call, {
+        overrideCall(call, {
           respond(parts) {
             const list = decodeMemberListResponse(concatBytes(parts))
             if (!list.ok) return call.fail(toStatus(list.error))
@@ -187,4 +187,4 @@ function servicesOf(context: SpacePortsContext, name: string): Pick<Services, 'u
   }
 }
 
-const IGNORES: ReturnType<StreamHandler> = { onMessage() {}, onHalfClose() {}, onWritable() {}, onCancel() {} }
+const NOOP_HANDLERS: ReturnType<StreamHandler> = { onMessage() {}, onHalfClose() {}, onWritable() {}, onCancel() {} }

@@ -6,41 +6,41 @@ import type { Failure } from '../platform/base/index.ts'
 import { failure } from '../platform/base/index.ts'
 import { toStatus } from '../api/etcd/index.ts'
 import type { Call, StreamHandler, UnaryHandler } from '../api/listener/index.ts'
-import { changedCall } from '../api/listener/index.ts'
+import { overrideCall } from '../api/listener/index.ts'
 import type { Metadata } from '../protocol/http/index.ts'
 import {
   AVAILABLE_PATHS,
   DEVICE_PATHS,
-  PASSED_ON_METADATA,
+  FORWARDED_METADATA,
   SPACE_METADATA,
-  wideNameOf,
+  shardedSpaceNameOf,
 } from '../protocol/wire/index.ts'
 import type { World } from '../platform/world/index.ts'
-import type { PassOn } from './pass-on.ts'
-import { createLateReads } from './late-reads.ts'
+import type { Forwarder } from './pass-on.ts'
+import { createLaggingReplicaReads } from './late-reads.ts'
 import type { LookupContext, SpaceServices } from './space-lookup.ts'
 import { createSpaceLookup } from './space-lookup.ts'
 import { PAUSE_MS, routeStream } from './stream-route.ts'
 
 /** Maximum time that a call waits for a server with a replica of its space. */
-const PATIENCE_MS = 7_000
+const ROUTE_TIMEOUT_MS = 7_000
 
 export type RoutingContext = LookupContext & {
   readonly world: World
   /** The services of `default`, which also serve cluster-wide calls. */
   readonly home: SpaceServices
-  readonly passOn: PassOn
+  readonly passOn: Forwarder
 }
 
 export function routeSpaces(context: RoutingContext): SpaceServices {
   const { world, server, home, passOn } = context
   const { spaces } = server
   const lookup = createSpaceLookup(context)
-  const lateReads = createLateReads(server)
+  const lateReads = createLaggingReplicaReads(server)
   /** Close functions of the streams that are forwarded or still being routed. */
   const open = new Set<() => void>()
 
-  const untilOf = (deadlineMs: number): number => Math.min(deadlineMs, world.clock.monotonicMs() + PATIENCE_MS)
+  const untilOf = (deadlineMs: number): number => Math.min(deadlineMs, world.clock.monotonicMs() + ROUTE_TIMEOUT_MS)
 
   /**
    * Metadata for forwarding a call. The target cannot see the client certificate, so a token asserts its common name.
@@ -54,9 +54,9 @@ export function routeSpaces(context: RoutingContext): SpaceServices {
 
   /** Wraps a local call so that it is forwarded to the other replicas if the local one cannot serve it. */
   const orElsewhere = (path: string, name: string, message: Uint8Array, call: Call, untilMs: number): Call =>
-    changedCall(call, {
+    overrideCall(call, {
       fail(status) {
-        if (status.metadata?.get('skein-code') !== ASKED_ELSEWHERE.get(path)) return call.fail(status)
+        if (status.metadata?.get('skein-code') !== FORWARD_ON_ERROR.get(path)) return call.fail(status)
         const metadata = vouched(call, name)
         const servers = spaces.othersWith(name)
         return passOn.unary({ path, servers, message, call, metadata, untilMs }, () => call.fail(status))
@@ -71,12 +71,12 @@ export function routeSpaces(context: RoutingContext): SpaceServices {
         if (found.type === 'here') {
           const here = found.services.unary.get(path)
           if (here === undefined) return call.fail(toStatus(otherKind(name, path)))
-          const isPassable = ASKED_ELSEWHERE.has(path) && !call.metadata.has(PASSED_ON_METADATA)
+          const isPassable = FORWARD_ON_ERROR.has(path) && !call.metadata.has(FORWARDED_METADATA)
           return here(message, isPassable ? orElsewhere(path, name, message, call, untilMs) : call)
         }
         const metadata = vouched(call, name)
         return passOn.unary({ path, servers: found.servers, message, call, metadata, untilMs }, () => {
-          if (world.clock.monotonicMs() + PAUSE_MS >= untilMs) return call.fail(toStatus(nobodyServes(name)))
+          if (world.clock.monotonicMs() + PAUSE_MS >= untilMs) return call.fail(toStatus(noReplicaReachable(name)))
           return void world.clock.setTimer(PAUSE_MS, () => route(name, message, call, untilMs))
         })
       })
@@ -121,7 +121,7 @@ export function routeSpaces(context: RoutingContext): SpaceServices {
         },
         passTo: (address, opened, ends) =>
           passOn.stream({ path, server: address, metadata: vouched(call, name), untilMs }, opened, ends),
-        nobody: () => nobodyServes(name),
+        nobody: () => noReplicaReachable(name),
       })
     }
 
@@ -149,7 +149,7 @@ export function routeSpaces(context: RoutingContext): SpaceServices {
 }
 
 /** Per RPC, the error code on which another replica is tried. */
-const ASKED_ELSEWHERE: ReadonlyMap<string, string> = new Map([
+const FORWARD_ON_ERROR: ReadonlyMap<string, string> = new Map([
   [AVAILABLE_PATHS.read, 'stale'],
   // An offline client's batch must go to the server that it was first sent to.
   [DEVICE_PATHS.push, 'space-elsewhere'],
@@ -166,7 +166,7 @@ const onlyAvailable: ReadonlyMap<string, UnaryHandler> = new Map(
 )
 
 function otherKind(name: string, path: string): Failure {
-  const wide = wideNameOf(name)
+  const wide = shardedSpaceNameOf(name)
   if (wide !== undefined)
     return failure('space-kind', `the space ${wide} is wide, and has keys, transactions and watches only`)
   if (FOR_AVAILABLE.includes(path))
@@ -174,6 +174,6 @@ function otherKind(name: string, path: string): Failure {
   return failure('space-kind', `the space ${name} is available, and this needs a strong one`)
 }
 
-function nobodyServes(name: string): Failure {
+function noReplicaReachable(name: string): Failure {
   return failure('no-leader', `no server that has a copy of the space ${name} answers`)
 }

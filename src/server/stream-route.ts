@@ -8,13 +8,13 @@ import type { OpenStream } from '../client/index.ts'
 import { toStatus } from '../api/etcd/index.ts'
 import type { StreamCall, StreamHandler, StreamHandlers } from '../api/listener/index.ts'
 import type { Address, World } from '../platform/world/index.ts'
-import type { StreamEnds } from './pass-on.ts'
+import type { ForwardCallbacks } from './pass-on.ts'
 
 /** Retry interval while a new space's replicas start up. */
 export const PAUSE_MS = 25
 /** Limits on the messages and bytes buffered until a server responds. */
-const MAX_EARLY = 64
-const MAX_EARLY_BYTES = 262_144
+const MAX_BUFFERED = 64
+const MAX_BUFFERED_BYTES = 262_144
 
 export type StreamPlace =
   | { readonly type: 'here'; readonly serve: StreamHandler }
@@ -30,7 +30,7 @@ export type StreamRoute = {
   readonly open: Set<() => void>
   readonly look: (decided: (place: StreamPlace) => void) => void
   /** Forwards the stream to another server. Returns a cancel function. */
-  readonly passTo: (server: Address, opened: (stream: OpenStream) => void, ends: StreamEnds) => () => void
+  readonly passTo: (server: Address, opened: (stream: OpenStream) => void, ends: ForwardCallbacks) => () => void
   /** The error for the client if no server accepts the stream. */
   readonly nobody: () => Failure
 }
@@ -62,7 +62,7 @@ export function routeStream({ world, call, untilMs, open, look, passTo, nobody }
   open.add(stop)
 
   const holdBack = (): void => {
-    const hasEnough = early !== undefined && (early.length >= MAX_EARLY || earlyBytes >= MAX_EARLY_BYTES)
+    const hasEnough = early !== undefined && (early.length >= MAX_BUFFERED || earlyBytes >= MAX_BUFFERED_BYTES)
     const mustWait = isFull || hasEnough
     if (mustWait === isPaused) return
     isPaused = mustWait

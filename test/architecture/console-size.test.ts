@@ -6,11 +6,11 @@ import { test } from 'node:test'
 import { gzipSync } from 'node:zlib'
 import { repository } from './sources.ts'
 
-const MOST_BYTES = 140_000
+const MAX_BYTES = 140_000
 
 test('the whole console has at most 140 kB when it is compressed', () => {
   const folder = join(repository(), 'dist', 'console')
   const sizes = readdirSync(folder).map((name) => gzipSync(readFileSync(join(folder, name))).length)
   const whole = sizes.reduce((sum, size) => sum + size, 0)
-  assert.ok(whole > 10_000 && whole <= MOST_BYTES, `${whole} bytes`)
+  assert.ok(whole > 10_000 && whole <= MAX_BYTES, `${whole} bytes`)
 })

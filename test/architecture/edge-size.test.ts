@@ -6,7 +6,7 @@ import { gzipSync } from 'node:zlib'
 import { build } from 'esbuild'
 import { repository } from './sources.ts'
 
-const MOST_BYTES = 20_000
+const MAX_BYTES = 20_000
 
 test('a device in a browser has less than 20 kB with gzip', async () => {
   const resolveDir = join(repository(), 'dist', 'src')
@@ -19,5 +19,5 @@ test('a device in a browser has less than 20 kB with gzip', async () => {
     platform: 'browser',
   })
   const size = gzipSync(outputFiles[0]?.contents ?? '').length
-  assert.ok(size > 5_000 && size < MOST_BYTES, `${size} bytes`)
+  assert.ok(size > 5_000 && size < MAX_BYTES, `${size} bytes`)
 })

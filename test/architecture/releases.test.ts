@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { KNOWN_LEVEL, RELEASED, VERSION } from '../../src/platform/base/index.ts'
+import { MAX_SUPPORTED_LEVEL, RELEASED, VERSION } from '../../src/platform/base/index.ts'
 import { RELEASES } from '../compatibility/releases/older.testkit.ts'
 import { repository } from './sources.ts'
 
@@ -27,7 +27,7 @@ test('every release is in the changelog, buildable for tests, and identified by 
     RELEASES.map(({ version }) => version),
     older,
   )
-  const levels = [...RELEASED.map(({ level }) => level), KNOWN_LEVEL]
+  const levels = [...RELEASED.map(({ level }) => level), MAX_SUPPORTED_LEVEL]
   assert.deepEqual(
     levels,
     levels.toSorted((a, b) => a - b),

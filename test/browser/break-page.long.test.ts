@@ -1,9 +1,9 @@
 /** Drives the fault-injection page of `skein up --breakable` in Chromium, as a first-time user would. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { freeRow, startCluster, temporaryDirectory } from '../../src/cli/cli.testkit.ts'
+import { freePortRange, startCluster, temporaryDirectory } from '../../src/cli/cli.testkit.ts'
 import { Skein } from '../../src/index.ts'
-import { accessibilityProblems, openBrowser, PATIENCE_MS } from './browser.testkit.ts'
+import { accessibilityProblems, openBrowser, BROWSER_TIMEOUT_MS } from './browser.testkit.ts'
 import { missing } from '../compatibility/etcd/etcd.testkit.ts'
 
 test(
@@ -11,7 +11,7 @@ test(
   { skip: missing('chromium') },
   async (t) => {
     const temporary = temporaryDirectory()
-    const port = String(await freeRow(3))
+    const port = String(await freePortRange(3))
     const cluster = await startCluster(['--breakable', '--servers', '3', '--port', port, '--data', temporary.path])
     t.after(async () => {
       cluster.child.kill('SIGTERM')
@@ -22,7 +22,7 @@ test(
     const browser = await openBrowser()
     t.after(async () => browser.close())
     const page = await browser.newPage()
-    page.setDefaultTimeout(PATIENCE_MS)
+    page.setDefaultTimeout(BROWSER_TIMEOUT_MS)
     const errors: string[] = []
     page.on('pageerror', (error) => void errors.push(error.message))
     await page.goto(told.page)
@@ -34,7 +34,7 @@ test(
     const writeUntilDone = async (server: number, space: 'Strong' | 'Available'): Promise<void> => {
       const told = cell(server, space).getByText(/^Written in/)
       const isDone = (): Promise<boolean> =>
-        told.waitFor({ timeout: PATIENCE_MS / 10 }).then(
+        told.waitFor({ timeout: BROWSER_TIMEOUT_MS / 10 }).then(
           () => true,
           () => false,
         )

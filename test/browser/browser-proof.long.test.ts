@@ -29,7 +29,7 @@ test('a page in Chromium checks a proof', { skip: missing('chromium') }, async (
     writeFileSync(page, '<!doctype html><script src="proof.js"></script>')
     const tab = await openTab(browser)
     await tab.page.goto(pathToFileURL(page).href)
-    const judge = (one: unknown): Promise<string> => tab.page.evaluate(judgeInPage, one)
+    const judge = (one: unknown): Promise<string> => tab.page.evaluate(verifyInPage, one)
     assert.equal(await judge(given), 'one of 3')
     assert.equal(await judge({ ...given, change: { ...given.change, value: 'another' } }), 'proof-invalid')
     assert.equal(await judge({ ...given, keys: [pair(notary.key.name).text] }), 'proof-invalid')
@@ -41,7 +41,7 @@ test('a page in Chromium checks a proof', { skip: missing('chromium') }, async (
 })
 
 /** This runs in the page. */
-function judgeInPage(one: unknown): Promise<string> {
+function verifyInPage(one: unknown): Promise<string> {
   type Given = { readonly proof: string; readonly change: unknown; readonly keys: readonly string[] }
   type Verify = (...all: readonly unknown[]) => Promise<{ readonly size: number }>
   const { proofs } = globalThis as unknown as { readonly proofs: { readonly verifyProof: Verify } }

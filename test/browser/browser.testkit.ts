@@ -14,13 +14,13 @@ export type Tab = {
 const GIVEN_UP = /WebSocket is closed before the connection is established/
 
 /** A generous timeout, because page steps are slow on a busy machine. */
-export const PATIENCE_MS = 120_000
+export const BROWSER_TIMEOUT_MS = 120_000
 
 /** `more` are extra Chromium flags. */
 export async function openBrowser(more: readonly string[] = []): Promise<Browser> {
   const executablePath = execFileSync('which', ['chromium'], { encoding: 'utf8' }).trim()
   // Chromium's sandbox does not work as root. Disabling it is safe, because the pages are our own.
-  return chromium.launch({ executablePath, args: ['--no-sandbox', ...more], timeout: PATIENCE_MS })
+  return chromium.launch({ executablePath, args: ['--no-sandbox', ...more], timeout: BROWSER_TIMEOUT_MS })
 }
 
 /** `own` are the hosts that the page may contact. */
@@ -30,7 +30,7 @@ export async function openTab(
   own: readonly string[] = [],
 ): Promise<Tab> {
   const page = await browser.newPage(options)
-  page.setDefaultTimeout(PATIENCE_MS)
+  page.setDefaultTimeout(BROWSER_TIMEOUT_MS)
   const complaints: string[] = []
   page.on('console', (message) => {
     if (GIVEN_UP.test(message.text())) return

@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net'
 import { test } from 'node:test'
 import { connectClient } from '../../src/client/index.ts'
 import { openNodeWorld } from '../../src/platform/world/node/index.ts'
-import { openBrowser, PATIENCE_MS } from './browser.testkit.ts'
+import { openBrowser, BROWSER_TIMEOUT_MS } from './browser.testkit.ts'
 import { missing } from '../compatibility/etcd/etcd.testkit.ts'
 import { serverProcesses } from '../support/processes.testkit.ts'
 
@@ -48,7 +48,7 @@ test('a page of another site gets nothing from a local server', { skip: missing(
   t.after(async () => browser.close())
 
   const page = await browser.newPage()
-  page.setDefaultTimeout(PATIENCE_MS)
+  page.setDefaultTimeout(BROWSER_TIMEOUT_MS)
   const address = `http://${SITE}:${(site.address() as AddressInfo).port}/`
   await page.goto(address)
   const refused = 'refused'

@@ -30,7 +30,7 @@ const VIEWS: Readonly<Record<string, readonly [hash: string, words: string]>> = 
 }
 const WIDTHS = [360, 1_600] as const
 /** Far longer than a user would wait, because all servers share the machine with the browser. */
-const LONGEST_MS = 30_000
+const MAX_LOAD_MS = 30_000
 const { SKEIN_PICTURES: pictures } = process.env
 
 const scrollWidth = async (page: Page): Promise<number> =>
@@ -67,7 +67,7 @@ test('each view loads and is readable with much data', { skip: missing('chromium
     await shows(page, words)
     const tookMs = performance.now() - beganMs
     t.diagnostic(`${name}: ${tookMs.toFixed(0)} ms`)
-    assert.ok(tookMs < LONGEST_MS, `${name} took ${tookMs} ms`)
+    assert.ok(tookMs < MAX_LOAD_MS, `${name} took ${tookMs} ms`)
     for (const width of WIDTHS) {
       await page.setViewportSize({ width, height: 1_000 })
       assert.equal(await scrollWidth(page), width, `${name}: nothing sticks out of the window`)

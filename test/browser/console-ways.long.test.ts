@@ -8,7 +8,7 @@ import type { Browser, Page } from 'playwright-core'
 import { type Client, connectClient } from '../../src/client/index.ts'
 import { freePorts, openNodeWorld } from '../../src/platform/world/node/index.ts'
 import { openBrowser, openTab } from './browser.testkit.ts'
-import { createAuthority } from '../support/certificates.testkit.ts'
+import { createTestCa } from '../support/certificates.testkit.ts'
 import { isSound, shows } from './console.testkit.ts'
 import { missing } from '../compatibility/etcd/etcd.testkit.ts'
 import { pause, serverProcesses, type ServerProcesses } from '../support/processes.testkit.ts'
@@ -38,7 +38,7 @@ async function begin(t: TestContext, options: readonly string[] = [], ca?: strin
 }
 
 test('by TLS', { skip: missing('chromium') || missing('openssl') }, async (t) => {
-  const authority = createAuthority(t)
+  const authority = createTestCa(t)
   const { cert, key } = authority.issue('server')
   const options = ['--tls-cert', cert, '--tls-key', key, '--tls-ca', authority.ca]
   const { servers, browser } = await begin(t, options, readFileSync(authority.ca, 'utf8'))

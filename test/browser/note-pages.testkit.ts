@@ -6,7 +6,7 @@ import { build } from 'esbuild'
 import type { Browser, BrowserContext, Page } from 'playwright-core'
 import type { AvailableSpace } from '../../src/index.ts'
 import { Skein } from '../../src/index.ts'
-import { openBrowser, PATIENCE_MS } from './browser.testkit.ts'
+import { openBrowser, BROWSER_TIMEOUT_MS } from './browser.testkit.ts'
 import { startCluster } from '../support/cluster.testkit.ts'
 
 const SCRIPT = `
@@ -42,7 +42,7 @@ export async function startNotePages(servers: number, more: readonly string[] = 
     port,
     async open(profile, host = '127.0.0.1') {
       const page = await profile.newPage()
-      page.setDefaultTimeout(PATIENCE_MS)
+      page.setDefaultTimeout(BROWSER_TIMEOUT_MS)
       await page.goto(`http://${host}:${port}/`)
       await page.evaluate('openNotes()')
       return page

@@ -18,7 +18,7 @@ import {
 import type { World } from '../../src/platform/world/index.ts'
 import { openNodeWorld } from '../../src/platform/world/node/index.ts'
 import { pause, type ServerProcesses, serverProcesses } from '../support/processes.testkit.ts'
-import { dial, ended, rudeCaller } from './rude.testkit.ts'
+import { dial, ended, rawGrpcCaller } from './rude.testkit.ts'
 import { PREFIX, startBackgroundWrites, type BackgroundWrites } from '../support/background-writes.testkit.ts'
 
 export type CaseReport = {
@@ -41,7 +41,7 @@ type Stage = {
 }
 
 /** The timeout for anything that must happen eventually. */
-const PATIENCE_MS = 120_000
+const TIMEOUT_MS = 120_000
 const MEASURE_MS = 50
 
 type Play = (stage: Stage) => Promise<string>
@@ -94,9 +94,9 @@ async function stage(
 }
 
 async function waitFor(condition: () => boolean | Promise<boolean>): Promise<void> {
-  const end = performance.now() + PATIENCE_MS
+  const end = performance.now() + TIMEOUT_MS
   while (!(await condition())) {
-    if (performance.now() > end) throw new Error(`not within ${PATIENCE_MS} ms: ${condition.toString()}`)
+    if (performance.now() > end) throw new Error(`not within ${TIMEOUT_MS} ms: ${condition.toString()}`)
     await pause(20)
   }
 }
@@ -158,14 +158,14 @@ export function stoppedLeader(options: { readonly forMs: number; readonly grownM
     await background.stop()
     last = Math.max(...background.acknowledged.values())
     if ((watch.nextRevision ?? 0) > last) watch.close()
-    const late = pause(PATIENCE_MS).then(() => 'late')
+    const late = pause(TIMEOUT_MS).then(() => 'late')
     if ((await Promise.race([watching, late])) === 'late') problems.push(`the watcher was not told revision ${last}`)
     pinned.close()
     const acknowledged = Array.from(background.acknowledged, ([key, revision]): AcknowledgedWrite => {
       return { revision, changes: new Map([[key, 'w'.repeat(4_096)]]) }
     })
-    const judged = judgeWatches({ segments: [segment], acknowledged, compactAsked: 0, isEverything: false })
-    problems.push(...problemsOf(judged))
+    const violations = judgeWatches({ segments: [segment], acknowledged, compactAsked: 0, isEverything: false })
+    problems.push(...problemsOf(violations))
     return `stopped for ${options.forMs} ms, ${meanwhile} writes acknowledged meanwhile, ${segment.events.length} events told by it`
   })
 }
@@ -189,24 +189,24 @@ export function watchBacklog(options: { readonly events: number; readonly grownM
       while (next < batches) await fill(client, next++ * BATCH)
     })
     await Promise.all(filling)
-    const deaf = await rudeCaller(servers.endpoints[0] as string, false)
+    const deaf = await rawGrpcCaller(servers.endpoints[0] as string, false)
     deaf.call(
       '/etcdserverpb.Watch/Watch',
       encodeWatchRequest({ type: 'create', create: { ...WATCH, key: utf8('backlog/'), rangeEnd: utf8('backlog0') } }),
     )
-    let told = 0
+    let delivered = 0
     let revision = 0
     for await (const { events } of client.watch({ prefix: 'backlog/', startRevision: 1 })) {
       for (const { kv } of events) {
         if (kv.modRevision < revision) problems.push(`revision ${kv.modRevision} came after ${revision}`)
         revision = kv.modRevision
       }
-      told += events.length
-      if (told >= batches * BATCH) break
+      delivered += events.length
+      if (delivered >= batches * BATCH) break
     }
-    if (told !== batches * BATCH) problems.push(`${told} events were told of ${batches * BATCH}`)
+    if (delivered !== batches * BATCH) problems.push(`${delivered} events were told of ${batches * BATCH}`)
     deaf.socket.destroy()
-    return `${told} events told`
+    return `${delivered} events told`
   })
 }
 
@@ -233,7 +233,7 @@ export function unreadAnswers(options: {
     const ask = encodeRangeRequest({ ...RANGE_DEFAULTS, key: utf8('large') })
     const callers = []
     for (let i = 0; i < options.connections; i++) {
-      const caller = await rudeCaller(servers.endpoints[0] as string, false)
+      const caller = await rawGrpcCaller(servers.endpoints[0] as string, false)
       for (let n = 0; n < options.calls; n++) caller.call('/etcdserverpb.KV/Range', ask)
       callers.push(caller)
     }
@@ -284,7 +284,7 @@ export function garbage(options: { readonly rounds: number; readonly grownMiB: n
         for (const socket of sockets)
           socket.write(Buffer.concat([begin, randomBytes(1 + Math.floor(Math.random() * 300_000))]))
         sent += sockets.length
-        const late = pause(PATIENCE_MS).then(() => 'late')
+        const late = pause(TIMEOUT_MS).then(() => 'late')
         if ((await Promise.race([ends, late])) === 'late') problems.push(`${name}: it is not sent away`)
       }
       await serves(on, `after round ${round} of garbage`)
@@ -320,7 +320,7 @@ export function slowConnections(options: { readonly ofEach: number; readonly gro
       for (const { name, socket } of open) if (name.startsWith('drips')) socket.write('P')
     }, 1_000)
     await serves(on, `with ${open.length} slow connections`)
-    const late = pause(PATIENCE_MS).then(() => 'late')
+    const late = pause(TIMEOUT_MS).then(() => 'late')
     for (const { name, ends } of open)
       if ((await Promise.race([ends, late])) === 'late' && !problems.includes(`${name}: it is not sent away`))
         problems.push(`${name}: it is not sent away`)
@@ -336,9 +336,9 @@ export function idleConnections(options: { readonly count: number; readonly grow
   return stage(1, options.grownMiB, {}, async (on) => {
     const { servers, problems } = on
     const ask = encodeRangeRequest({ ...RANGE_DEFAULTS, key: utf8('served') })
-    const callers: Awaited<ReturnType<typeof rudeCaller>>[] = []
+    const callers: Awaited<ReturnType<typeof rawGrpcCaller>>[] = []
     for (let i = 0; i < options.count; i++) {
-      const caller = await rudeCaller(servers.endpoints[0] as string, true)
+      const caller = await rawGrpcCaller(servers.endpoints[0] as string, true)
       caller.call('/etcdserverpb.KV/Range', ask)
       callers.push(caller)
       if (i % 2_000 === 0) await serves(on, `with ${i} idle connections`)

@@ -12,7 +12,7 @@ export const LOCK = 'lock'
 export const GUARDED = 'guarded'
 /** The minimum lease TTL at the default election timeout. After a holder is killed, the others wait this long. */
 const TTL_SECONDS = 2
-const LONGEST_MS = 150
+const MAX_PAUSE_MS = 150
 
 export type HolderReport =
   | { readonly type: 'held'; readonly token: number }
@@ -29,21 +29,21 @@ async function holdForEver(space: string, endpoints: readonly string[]): Promise
   })
   const connected = connectClient(world, { endpoints, timeoutMs: 5_000 })
   const client = space === '' ? connected : connected.space(space)
-  const tell = (report: HolderReport): void => void process.send?.(report)
+  const notifyParent = (report: HolderReport): void => void process.send?.(report)
   for (;;) {
     try {
       const lock = await client.lock(LOCK, { ttlSeconds: TTL_SECONDS })
       const { token } = lock
-      tell({ type: 'held', token })
+      notifyParent({ type: 'held', token })
       const put = { ...PUT_DEFAULTS, key: utf8(GUARDED), value: utf8(String(token)) }
       try {
         for (let i = 1 + Math.floor(Math.random() * 4); i > 0; i--) {
           // The holder ignores the lock's abort signal, because only the store knows for certain whether it is held.
-          await pause(Math.random() * LONGEST_MS)
+          await pause(Math.random() * MAX_PAUSE_MS)
           const request = { compare: [lock.held.compare], success: [{ type: 'put', put } as const], failure: [] }
           const { succeeded, header } = await client.txn(request)
-          if (succeeded) tell({ type: 'wrote', token, revision: header?.revision ?? 0 })
-          else tell({ type: 'fenced', token })
+          if (succeeded) notifyParent({ type: 'wrote', token, revision: header?.revision ?? 0 })
+          else notifyParent({ type: 'fenced', token })
         }
       } finally {
         await lock.release()

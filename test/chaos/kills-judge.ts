@@ -13,7 +13,7 @@ import {
 export type Contents = { readonly endpoint: string; readonly found: ReadonlyMap<string, string> }
 
 /** Checks that every server has every acknowledged write, and no write that was definitely rejected. */
-export function judgeContents(
+export function checkContents(
   contents: readonly Contents[],
   acknowledged: ReadonlyMap<string, string>,
   refused: ReadonlySet<string>,
@@ -33,7 +33,7 @@ export function judgeContents(
  * Checks mutual exclusion from the store's history: the lock's wait queue keys, and the fenced writes to the guarded
  * key.
  */
-export function judgeLock(line: WatchSegment, guarded: WatchSegment, guardedKey: string): readonly string[] {
+export function checkLock(line: WatchSegment, guarded: WatchSegment, guardedKey: string): readonly string[] {
   const changes = line.events.map(({ type, kv }): LineChange => {
     return { revision: kv.modRevision, key: strictText(kv.key) ?? '', isThere: type === 'put' }
   })

@@ -43,7 +43,7 @@ export type LoadOptions = {
   readonly writePauseMs: number
 }
 
-export const WHOLE_LOAD: LoadOptions = {
+export const FULL_LOAD: LoadOptions = {
   space: undefined,
   writers: 8,
   registerClients: 4,
@@ -97,7 +97,7 @@ export function startLoad(
   world: World,
   servers: ServerProcesses,
   seed: number,
-  { space, writers, registerClients, readers, holders: holderCount, writePauseMs }: LoadOptions = WHOLE_LOAD,
+  { space, writers, registerClients, readers, holders: holderCount, writePauseMs }: LoadOptions = FULL_LOAD,
 ): Load {
   const { endpoints } = servers
   const state = { running: true, unknown: 0, fenced: 0, epoch: 0, holderKills: 0, last: Number.POSITIVE_INFINITY }
@@ -177,14 +177,14 @@ export function startLoad(
   }
 
   const readSerializable = async (client: Client, name: string, i: number, key: string): Promise<void> => {
-    const life = servers.lives[i]
-    const end = serial.invoke(`${name} in its life ${life}`, key, { type: 'get' })
+    const incarnation = servers.lives[i]
+    const end = serial.invoke(`${name} in its life ${incarnation}`, key, { type: 'get' })
     try {
       const { kvs, header } = await client.range({ key, serializable: true })
       const revision = header?.revision ?? 0
       const [kv] = kvs
       const value = kv === undefined ? undefined : strictText(kv.value)
-      if (life !== servers.lives[i]) end({ type: 'none' })
+      if (incarnation !== servers.lives[i]) end({ type: 'none' })
       else end({ type: 'answered', answer: { revision, value, ...(kv && { modRevision: kv.modRevision }) } })
     } catch (error) {
       if (!(error instanceof SkeinError)) throw error
@@ -210,23 +210,23 @@ export function startLoad(
     const client = connect(first)
     const draws = drawsOf(seed, 'watcher', name)
     let from = 1
-    for (let life = 1; from <= state.last; life++) {
+    for (let incarnation = 1; from <= state.last; incarnation++) {
       const watch = client.watch({ prefix, startRevision: from, prevKv: true })
       open.set(watch, from)
-      const segment: WatchSegment = { watcher: `${name} ${life}`, from, events: [], batchEnds: new Set() }
+      const segment: WatchSegment = { watcher: `${name} ${incarnation}`, from, events: [], batchEnds: new Set() }
       segmentsOf[prefix].push(segment)
-      const batches = isRestless ? 1 + draws.integer(life, RESTLESS_BATCHES) : Number.POSITIVE_INFINITY
+      const batches = isRestless ? 1 + draws.integer(incarnation, RESTLESS_BATCHES) : Number.POSITIVE_INFINITY
       from = await follow(segment, watch, batches, () => state.last)
       open.delete(watch)
     }
   }
 
-  const startHolder = (i: number, life: number): void => {
+  const startHolder = (i: number, incarnation: number): void => {
     const rotated = [...endpoints.slice(i), ...endpoints.slice(0, i)]
     const child = fork(HOLDER, [space ?? '', ...rotated], { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
     holders[i] = child
     child.on('message', (report: HolderReport) => {
-      if (report.type === 'held') holds.push({ holder: `holder${i} in its life ${life}`, token: report.token })
+      if (report.type === 'held') holds.push({ holder: `holder${i} in its life ${incarnation}`, token: report.token })
       else if (report.type === 'fenced') state.fenced++
       else {
         const changes = new Map([[GUARDED, String(report.token)]])
@@ -234,7 +234,7 @@ export function startLoad(
       }
     })
     child.on('exit', () => {
-      if (state.running) startHolder(i, life + 1)
+      if (state.running) startHolder(i, incarnation + 1)
     })
   }
 

@@ -9,7 +9,7 @@ import {
   problemsOf,
 } from '../../src/lab/checkers/index.ts'
 import { GUARDED, LOCK } from './kills-holder.ts'
-import { type Contents, judgeContents, judgeLock } from './kills-judge.ts'
+import { type Contents, checkContents, checkLock } from './kills-judge.ts'
 import { type Load, PREFIXES, writeLast } from './kills-load.ts'
 import { pause } from '../support/processes.testkit.ts'
 
@@ -32,7 +32,7 @@ export type LoadReport = {
   readonly problems: readonly string[]
 }
 
-export async function judgeLoad(endpoints: readonly string[], load: Load): Promise<LoadReport> {
+export async function checkLoad(endpoints: readonly string[], load: Load): Promise<LoadReport> {
   const problems: string[] = []
   const client = load.connect(endpoints, ASK_MS)
   await client
@@ -44,7 +44,7 @@ export async function judgeLoad(endpoints: readonly string[], load: Load): Promi
   if ((await Promise.race([load.watched(last), late])) === 'late')
     problems.push(`alive: not all watchers were told revision ${last} within ${SETTLE_MS} ms`)
 
-  problems.push(...judgeContents(await contentsOf(endpoints, load), load.acknowledged, load.refused))
+  problems.push(...checkContents(await contentsOf(endpoints, load), load.acknowledged, load.refused))
   const operations = load.history.operations()
   const verdict = checkLinearizable(operations)
   if (verdict.verdict === 'unknown') problems.push(`linearizable: ${verdict.key} is undecided: ${verdict.why}`)
@@ -53,13 +53,13 @@ export async function judgeLoad(endpoints: readonly string[], load: Load): Promi
   const serial = load.serial.operations()
   const found = [...judgeRevisions(operations), ...checkMonotonicReads(operations), ...checkMonotonicReads(serial)]
   problems.push(...problemsOf(found))
-  const watched = await judgeWatchers(endpoints, load, last)
+  const watched = await checkWatchers(endpoints, load, last)
   problems.push(...watched.problems)
   const [line, guarded] = [
     await load.replay(endpoints[0] as string, `${LOCK}/`, last),
     await load.replay(endpoints[0] as string, GUARDED, last),
   ]
-  problems.push(...problemsOf(judgeTokens(load.holds)), ...judgeLock(line, guarded, GUARDED))
+  problems.push(...problemsOf(judgeTokens(load.holds)), ...checkLock(line, guarded, GUARDED))
   const isRead = ({ call }: { readonly call: { readonly type: string } }): boolean => call.type === 'get'
   return {
     holderKills: load.holderKills,
@@ -74,7 +74,7 @@ export async function judgeLoad(endpoints: readonly string[], load: Load): Promi
   }
 }
 
-async function judgeWatchers(
+async function checkWatchers(
   endpoints: readonly string[],
   load: Load,
   last: number,

@@ -6,7 +6,7 @@ import type { Draws } from '../../src/lab/index.ts'
 import { drawsOf } from '../../src/lab/index.ts'
 import { pause, type ServerProcesses } from '../support/processes.testkit.ts'
 
-export type Turns = {
+export type KillSchedule = {
   readonly kills: number
   readonly seed: number
   /** No server is killed after this time. */
@@ -18,7 +18,7 @@ export type Turns = {
 }
 
 /** Returns the number of kills. All servers are restarted by then, but may still be recovering. */
-export async function killInTurn(servers: ServerProcesses, turns: Turns): Promise<number> {
+export async function killRepeatedly(servers: ServerProcesses, turns: KillSchedule): Promise<number> {
   const { kills, seed, longestMs = Number.POSITIVE_INFINITY, before, after } = turns
   const endMs = performance.now() + longestMs
   const draws = drawsOf(seed, 'kills', 'servers')

@@ -6,9 +6,9 @@
 export type Outcome = 'done' | 'refused' | 'unknown'
 
 /** An entry as a client sees it. Undefined if the key is missing. */
-export type Shown = { readonly version: number; readonly value: string } | undefined
+export type Observed = { readonly version: number; readonly value: string } | undefined
 
-export interface WideJudge {
+export interface ShardedChecker {
   /** One line per violation. */
   readonly problems: readonly string[]
   report(problem: string): void
@@ -22,9 +22,9 @@ export interface WideJudge {
    */
   write(key: string, value: string | undefined): (outcome: Outcome) => void
   /** Call before a read, then call the result with the response. */
-  read(by: string, key: string): (shown: Shown) => void
+  read(by: string, key: string): (shown: Observed) => void
   /** Records a watch event. */
-  watched(key: string, shown: Shown): void
+  watched(key: string, shown: Observed): void
   /** The watch has restarted, so its next event for a key may be any write. */
   watchesAnew(): void
   /** The keys whose last acknowledged write the watch has not delivered yet. */
@@ -32,7 +32,7 @@ export interface WideJudge {
 }
 
 /** One key's history. Writes are numbered from 1; 0 means never written. */
-type Life = {
+type KeyHistory = {
   /** The last write may still be in flight. */
   readonly writes: (string | undefined)[]
   acknowledged: number
@@ -42,23 +42,23 @@ type Life = {
   told: number | undefined
 }
 
-export function createWideJudge(): WideJudge {
-  const lives = new Map<string, Life>()
+export function createShardedChecker(): ShardedChecker {
+  const histories = new Map<string, KeyHistory>()
   const problems: string[] = []
   let acknowledged = 0
 
-  const lifeOf = (key: string): Life => {
-    const life = lives.get(key) ?? { writes: [], acknowledged: 0, seen: 0, told: 0 }
-    lives.set(key, life)
-    return life
+  const historyOf = (key: string): KeyHistory => {
+    const history = histories.get(key) ?? { writes: [], acknowledged: 0, seen: 0, told: 0 }
+    histories.set(key, history)
+    return history
   }
 
   /** The number of the write that produced this entry, or undefined if none did. */
-  const writeOf = ({ writes }: Life, shown: Shown): number | undefined => {
+  const writeOf = ({ writes }: KeyHistory, shown: Observed): number | undefined => {
     if (shown !== undefined) return writes[shown.version - 1] === shown.value ? shown.version : undefined
     return writes.length > 0 && writes.at(-1) === undefined ? writes.length : 0
   }
-  const named = (shown: Shown): string =>
+  const named = (shown: Observed): string =>
     shown === undefined ? 'nothing' : `${JSON.stringify(shown.value)} as version ${shown.version}`
 
   return {
@@ -67,47 +67,47 @@ export function createWideJudge(): WideJudge {
     get acknowledged() {
       return acknowledged
     },
-    keys: () => Array.from(lives.keys()),
+    keys: () => Array.from(histories.keys()),
     write(key, value) {
-      const life = lifeOf(key)
-      const number = life.writes.push(value)
+      const history = historyOf(key)
+      const number = history.writes.push(value)
       return (outcome) => {
         if (outcome === 'done') {
-          life.acknowledged = number
+          history.acknowledged = number
           acknowledged++
         } else if (outcome === 'refused') {
-          life.writes.pop()
-          if (Math.max(life.seen, life.told ?? 0) >= number)
+          history.writes.pop()
+          if (Math.max(history.seen, history.told ?? 0) >= number)
             problems.push(`refused: write ${number} of ${key} was refused for certain, and was seen`)
         }
       }
     },
     read(by, key) {
-      const life = lifeOf(key)
-      const least = Math.max(life.acknowledged, life.seen)
+      const history = historyOf(key)
+      const least = Math.max(history.acknowledged, history.seen)
       return (shown) => {
-        const found = writeOf(life, shown)
+        const found = writeOf(history, shown)
         if (found === undefined) problems.push(`repeated: ${by} saw ${named(shown)} in ${key}, which nobody wrote`)
         else if (found < least)
           problems.push(
             `${shown === undefined ? 'lost' : 'stale'}: ${by} saw ${named(shown)} in ${key} after write ${least}`,
           )
-        else life.seen = Math.max(life.seen, found)
+        else history.seen = Math.max(history.seen, found)
       }
     },
     watched(key, shown) {
-      const life = lifeOf(key)
-      const found = writeOf(life, shown)
-      const next = life.told === undefined ? found : life.told + 1
+      const history = historyOf(key)
+      const found = writeOf(history, shown)
+      const next = history.told === undefined ? found : history.told + 1
       if (found === undefined || found !== next)
-        problems.push(`watch: it told ${named(shown)} of ${key} after write ${life.told}`)
-      life.told = found
+        problems.push(`watch: it told ${named(shown)} of ${key} after write ${history.told}`)
+      history.told = found
     },
     watchesAnew() {
-      for (const life of lives.values()) life.told = undefined
+      for (const history of histories.values()) history.told = undefined
     },
     untold: () =>
-      Array.from(lives).flatMap(([key, { told, acknowledged: last }]) =>
+      Array.from(histories).flatMap(([key, { told, acknowledged: last }]) =>
         told !== undefined && told < last ? [key] : [],
       ),
   }

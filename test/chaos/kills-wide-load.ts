@@ -3,13 +3,13 @@ import { SkeinError } from '../../src/platform/base/index.ts'
 import { type Client, connectClient, type WideSpace } from '../../src/client/index.ts'
 import { drawsOf } from '../../src/lab/index.ts'
 import type { World } from '../../src/platform/world/index.ts'
-import type { Outcome, Shown, WideJudge } from './kills-wide-judge.ts'
+import type { Outcome, Observed, ShardedChecker } from './kills-wide-judge.ts'
 import { pause } from '../support/processes.testkit.ts'
 
 export const SPACE = 'users'
 /** The number of partition keys. A shard can be split between any two. */
-export const FOLDERS = 100
-export const folderOf = (number: number): string => `${String(number).padStart(2, '0')}/`
+export const PARTITIONS = 100
+export const partitionOf = (number: number): string => `${String(number).padStart(2, '0')}/`
 
 const WRITERS = 6
 const READERS = 2
@@ -17,15 +17,15 @@ const WRITE_PAUSE_MS = 15
 const READ_PAUSE_MS = 40
 const SCAN_PAUSE_MS = 500
 /** A writer switches to a new key after at most this many writes. */
-const WRITES_OF_A_KEY = 12
+const MAX_WRITES_PER_KEY = 12
 const DELETED_SHARE = 0.3
 /** The watch is closed after this many batches, and resumed from its token. */
-const BATCHES_OF_A_WATCH = 300
+const BATCHES_PER_WATCH = 300
 const REFUSED_PAUSE_MS = 50
 /** Error codes after which a write's outcome is unknown. */
 const UNCERTAIN: ReadonlySet<string> = new Set(['timed-out', 'outcome-unknown'])
 
-export interface WideLoad {
+export interface ShardedLoad {
   readonly client: Client
   readonly scans: number
   readonly events: number
@@ -39,7 +39,10 @@ export interface WideLoad {
 type Members = { readonly world: World; readonly endpoints: readonly string[]; readonly seed: number }
 
 /** Creates the space, and resolves once all clients are running. */
-export async function startWideLoad({ world, endpoints, seed }: Members, judge: WideJudge): Promise<WideLoad> {
+export async function startShardedLoad(
+  { world, endpoints, seed }: Members,
+  checker: ShardedChecker,
+): Promise<ShardedLoad> {
   const clients: Client[] = []
   const state = { running: true, watching: true, scans: 0, events: 0 }
   const connect = (first: number): Client => {
@@ -54,14 +57,14 @@ export async function startWideLoad({ world, endpoints, seed }: Members, judge: 
     const users = usersOf(number)
     const draws = drawsOf(seed, 'wide writer', String(number))
     for (let round = 1; state.running; round++) {
-      const key = `${folderOf(draws.integer(4 * round, FOLDERS))}${number}-${round}`
+      const key = `${partitionOf(draws.integer(4 * round, PARTITIONS))}${number}-${round}`
       const isDeleted = draws.fraction(4 * round + 1) < DELETED_SHARE
-      const last = 2 + draws.integer(4 * round + 2, WRITES_OF_A_KEY - 1)
+      const last = 2 + draws.integer(4 * round + 2, MAX_WRITES_PER_KEY - 1)
       for (let n = 1; n <= last && state.running; n++) {
         const value = isDeleted && n === last ? undefined : `${key} for the time ${n}`
         const outcome = await outcomeOf(
           value === undefined ? users.delete(key) : users.put(key, value),
-          judge.write(key, value),
+          checker.write(key, value),
         )
         if (outcome === 'unknown' || value === undefined) break
         await pause(outcome === 'refused' ? REFUSED_PAUSE_MS : draws.fraction(n) * WRITE_PAUSE_MS)
@@ -73,11 +76,11 @@ export async function startWideLoad({ world, endpoints, seed }: Members, judge: 
     const users = usersOf(number + 1)
     const draws = drawsOf(seed, 'wide reader', String(number))
     for (let n = 1; state.running; n++) {
-      const keys = judge.keys()
+      const keys = checker.keys()
       // Read recent keys, because they are the ones being written.
       const key = keys[Math.max(0, keys.length - 1 - draws.integer(2 * n, 2 * WRITERS))]
       if (key !== undefined) {
-        const seen = judge.read(`reader ${number}`, key)
+        const seen = checker.read(`reader ${number}`, key)
         await answered(async () => seen(await users.get(key)))
       }
       await pause(draws.fraction(2 * n + 1) * READ_PAUSE_MS)
@@ -86,11 +89,11 @@ export async function startWideLoad({ world, endpoints, seed }: Members, judge: 
 
   const scanner = usersOf(2)
   const scanOnce = async (timeoutMs?: number): Promise<void> => {
-    const asked = new Map(judge.keys().map((key) => [key, judge.read('a scan', key)]))
-    const found = new Map<string, Shown>()
+    const asked = new Map(checker.keys().map((key) => [key, checker.read('a scan', key)]))
+    const found = new Map<string, Observed>()
     let before = ''
     for await (const { key, version, value } of scanner.scan(timeoutMs === undefined ? {} : { timeoutMs })) {
-      if (key <= before) judge.report(`scan: it read ${key} after ${before}`)
+      if (key <= before) checker.report(`scan: it read ${key} after ${before}`)
       before = key
       found.set(key, { version, value })
     }
@@ -105,30 +108,30 @@ export async function startWideLoad({ world, endpoints, seed }: Members, judge: 
   }
 
   let token: string | undefined
-  const watchOnce = async (users: WideSpace, stands: () => void): Promise<void> => {
-    if (token === undefined && state.events > 0) judge.watchesAnew()
+  const watchOnce = async (users: WideSpace, onEstablished: () => void): Promise<void> => {
+    if (token === undefined && state.events > 0) checker.watchesAnew()
     const watch = users.watch(token === undefined ? {} : { after: token })
-    watch.started.then(stands, () => undefined)
+    watch.started.then(onEstablished, () => undefined)
     let batches = 0
     for await (const { events } of watch) {
-      for (const { type, entry } of events) judge.watched(entry.key, type === 'delete' ? undefined : entry)
+      for (const { type, entry } of events) checker.watched(entry.key, type === 'delete' ? undefined : entry)
       state.events += events.length
       ;({ token } = watch)
-      if (!state.watching || (++batches >= BATCHES_OF_A_WATCH && token !== undefined)) return
+      if (!state.watching || (++batches >= BATCHES_PER_WATCH && token !== undefined)) return
     }
   }
-  const watch = async (stands: () => void): Promise<void> => {
+  const watch = async (onEstablished: () => void): Promise<void> => {
     const users = usersOf(3)
     while (state.watching) {
       try {
-        await watchOnce(users, stands)
+        await watchOnce(users, onEstablished)
       } catch (error) {
         if (!(error instanceof SkeinError)) throw error
         if (error.code === 'compacted') {
           // A parent shard deletes the moved keys ten minutes after a split, and a slow machine may fall that far
           // behind.
           token = undefined
-        } else if (!error.retryable) judge.report(`watch: it ended with ${error.code}: ${error.message}`)
+        } else if (!error.retryable) checker.report(`watch: it ended with ${error.code}: ${error.message}`)
         await pause(REFUSED_PAUSE_MS)
       }
     }

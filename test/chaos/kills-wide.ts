@@ -7,12 +7,12 @@ import type { Client, SpaceInfo } from '../../src/client/index.ts'
 import type { Draws } from '../../src/lab/index.ts'
 import { drawsOf } from '../../src/lab/index.ts'
 import { openNodeWorld } from '../../src/platform/world/node/index.ts'
-import { killInTurn } from './kills-turns.ts'
-import { createWideJudge } from './kills-wide-judge.ts'
-import { folderOf, FOLDERS, SPACE, startWideLoad } from './kills-wide-load.ts'
+import { killRepeatedly } from './kills-turns.ts'
+import { createShardedChecker } from './kills-wide-judge.ts'
+import { partitionOf, PARTITIONS, SPACE, startShardedLoad } from './kills-wide-load.ts'
 import { pause, serverProcesses } from '../support/processes.testkit.ts'
 
-export type WideKillOptions = {
+export type ShardedKillOptions = {
   readonly kills: number
   readonly seed: number
   readonly servers?: number
@@ -21,7 +21,7 @@ export type WideKillOptions = {
   readonly longestMs?: number
 }
 
-export type WideKillReport = {
+export type ShardedKillReport = {
   readonly kills: number
   readonly cuts: number
   readonly moves: number
@@ -33,15 +33,18 @@ export type WideKillReport = {
 }
 
 /** Kills per cluster. Shards are never merged, and one machine can run only a few. */
-const KILLS_OF_A_ROUND = 20
+const KILLS_PER_ROUND = 20
 /** The pauses after an accepted and after a rejected split or move. */
 const CHANGE_PAUSE_MS = 1_500
 const REFUSED_PAUSE_MS = 300
-const KILLS_OF_A_LINE = 5
+const KILLS_PER_LOG_LINE = 5
 /** The deadline after the last kill for all splits to complete and the watch to catch up. */
 const SETTLE_MS = 120_000
 
-export async function killWide(options: WideKillOptions, tell: (line: string) => void): Promise<WideKillReport> {
+export async function killSharded(
+  options: ShardedKillOptions,
+  log: (line: string) => void,
+): Promise<ShardedKillReport> {
   const { seed, servers: count = 5, electionTimeoutMs = 1_000 } = options
   const servers = await serverProcesses(count, ['--election-timeout-ms', `${electionTimeoutMs}`])
   const world = openNodeWorld({
@@ -49,16 +52,16 @@ export async function killWide(options: WideKillOptions, tell: (line: string) =>
       throw violation
     },
   })
-  const judge = createWideJudge()
+  const checker = createShardedChecker()
   const done = { cuts: 0, moves: 0 }
   const state = { isChanging: true }
-  let load: Awaited<ReturnType<typeof startWideLoad>> | undefined
+  let load: Awaited<ReturnType<typeof startShardedLoad>> | undefined
   try {
     for (let i = 0; i < count; i++) servers.start(i)
     for (let i = 0; i < count; i++) await servers.healthy(i)
-    const running = await startWideLoad({ world, endpoints: servers.endpoints, seed }, judge)
+    const running = await startShardedLoad({ world, endpoints: servers.endpoints, seed }, checker)
     load = running
-    tell(`${count} servers have the space ${SPACE}, and all clients work`)
+    log(`${count} servers have the space ${SPACE}, and all clients work`)
     const change = async (what: 'cuts' | 'moves', ask: Change): Promise<void> => {
       const draws = drawsOf(seed, 'wide', what)
       for (let n = 0; state.isChanging; n++) {
@@ -67,23 +70,23 @@ export async function killWide(options: WideKillOptions, tell: (line: string) =>
         await pause(isAgreed ? CHANGE_PAUSE_MS : REFUSED_PAUSE_MS)
       }
     }
-    const changes = [change('cuts', cutPart), change('moves', moveCopy)]
-    const tellKills = (_draws: Draws, _item: number, killsNow: number): void => {
-      if (killsNow % KILLS_OF_A_LINE > 0) return
-      tell(`${killsNow} kills, ${done.cuts} cuts, ${done.moves} moves, ${judge.acknowledged} writes acknowledged`)
+    const changes = [change('cuts', splitShard), change('moves', moveReplica)]
+    const logKills = (_draws: Draws, _item: number, killsNow: number): void => {
+      if (killsNow % KILLS_PER_LOG_LINE > 0) return
+      log(`${killsNow} kills, ${done.cuts} cuts, ${done.moves} moves, ${checker.acknowledged} writes acknowledged`)
     }
-    const killed = await killInTurn(servers, { ...options, before: () => undefined, after: tellKills })
+    const killed = await killRepeatedly(servers, { ...options, before: () => undefined, after: logKills })
     state.isChanging = false
     await Promise.all(changes)
     for (let i = 0; i < count; i++) await servers.healthy(i)
     await running.stop()
-    const late = (what: string): void => judge.report(`alive: ${what} within ${SETTLE_MS / 1_000} s`)
-    if (!(await comesTrue(async () => isCut(running.client)))) late('not all cuts have ended')
+    const late = (what: string): void => checker.report(`alive: ${what} within ${SETTLE_MS / 1_000} s`)
+    if (!(await comesTrue(async () => noSplitRunning(running.client)))) late('not all cuts have ended')
     await running.scan()
-    if (!(await comesTrue(async () => Promise.resolve(judge.untold().length === 0))))
-      late(`the watch has not told the last write of ${judge.untold().slice(0, 5).join(', ')}`)
+    if (!(await comesTrue(async () => Promise.resolve(checker.untold().length === 0))))
+      late(`the watch has not told the last write of ${checker.untold().slice(0, 5).join(', ')}`)
     const { scans, events } = running
-    return { kills: killed, ...done, acknowledged: judge.acknowledged, events, scans, problems: judge.problems }
+    return { kills: killed, ...done, acknowledged: checker.acknowledged, events, scans, problems: checker.problems }
   } finally {
     state.isChanging = false
     load?.close()
@@ -101,21 +104,21 @@ async function comesTrue(look: () => Promise<boolean>): Promise<boolean> {
   return false
 }
 
-const partsOf = async (client: Client): Promise<readonly SpaceInfo[]> =>
+const shardsOf = async (client: Client): Promise<readonly SpaceInfo[]> =>
   (await client.spaces.list({ timeoutMs: 20_000 })).filter(({ part }) => part?.of === SPACE)
 
-const isCut = async (client: Client): Promise<boolean> =>
-  (await partsOf(client)).every(({ part }) => part?.cutFrom === undefined)
+const noSplitRunning = async (client: Client): Promise<boolean> =>
+  (await shardsOf(client)).every(({ part }) => part?.cutFrom === undefined)
 
 /** Requests a split or a move. Returns false if none is possible. */
 type Change = (client: Client, draws: Draws, item: number) => Promise<boolean>
 
-const cutPart: Change = async (client, draws, item) => {
-  await client.spaces.cut(SPACE, folderOf(draws.integer(item, FOLDERS)))
+const splitShard: Change = async (client, draws, item) => {
+  await client.spaces.cut(SPACE, partitionOf(draws.integer(item, PARTITIONS)))
   return true
 }
 
-const moveCopy: Change = async (client, draws, item) => {
+const moveReplica: Change = async (client, draws, item) => {
   const [home, ...spaces] = await client.spaces.list()
   const parts = spaces.filter(({ part }) => part?.of === SPACE)
   const part = parts[draws.integer(item, parts.length)]
@@ -137,7 +140,7 @@ async function agreed(ask: () => Promise<boolean>): Promise<boolean> {
   }
 }
 
-export function wideSummaryOf(report: WideKillReport): string {
+export function shardedSummaryOf(report: ShardedKillReport): string {
   const { kills, cuts, moves, acknowledged, events, scans, problems } = report
   const verdict = problems.length === 0 ? 'nothing is wrong' : `${problems.length} things are wrong`
   return (
@@ -147,19 +150,21 @@ export function wideSummaryOf(report: WideKillReport): string {
 }
 
 /** Prints progress, and returns whether all checks passed. */
-export async function killWideInRounds({ kills, seed: first, ...options }: WideKillOptions): Promise<boolean> {
-  const reports: WideKillReport[] = []
-  for (let done = 0, seed = first; done < kills; done += KILLS_OF_A_ROUND, seed++) {
-    const round = { ...options, kills: Math.min(KILLS_OF_A_ROUND, kills - done), seed }
-    const report = await killWide(round, (line) => console.error(`seed ${seed}: ${line}`))
-    console.log(`seed ${seed}: ${wideSummaryOf(report)}`)
+export async function killShardedInRounds({ kills, seed: first, ...options }: ShardedKillOptions): Promise<boolean> {
+  const reports: ShardedKillReport[] = []
+  for (let done = 0, seed = first; done < kills; done += KILLS_PER_ROUND, seed++) {
+    const round = { ...options, kills: Math.min(KILLS_PER_ROUND, kills - done), seed }
+    const report = await killSharded(round, (line) => console.error(`seed ${seed}: ${line}`))
+    console.log(`seed ${seed}: ${shardedSummaryOf(report)}`)
     for (const problem of report.problems.slice(0, 20)) console.log(`  seed ${seed}: ${problem}`)
     reports.push(report)
   }
-  const total = (of: Exclude<keyof WideKillReport, 'problems'>): number =>
+  const total = (of: Exclude<keyof ShardedKillReport, 'problems'>): number =>
     reports.reduce((sum, report) => sum + report[of], 0)
   const problems = reports.flatMap((report) => report.problems)
   const sum = { cuts: total('cuts'), moves: total('moves'), events: total('events'), scans: total('scans') }
-  console.log(`all: ${wideSummaryOf({ kills: total('kills'), ...sum, acknowledged: total('acknowledged'), problems })}`)
+  console.log(
+    `all: ${shardedSummaryOf({ kills: total('kills'), ...sum, acknowledged: total('acknowledged'), problems })}`,
+  )
   return problems.length === 0
 }

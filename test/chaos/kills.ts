@@ -17,18 +17,18 @@ import { type Client, connectClient } from '../../src/client/index.ts'
 import type { Draws } from '../../src/lab/index.ts'
 import type { World } from '../../src/platform/world/index.ts'
 import { openNodeWorld } from '../../src/platform/world/node/index.ts'
-import { type Load, type LoadOptions, SMALL_LOAD, startLoad, WHOLE_LOAD } from './kills-load.ts'
-import { judgeLoad, type LoadReport, sumOf } from './kills-report.ts'
-import { killInTurn } from './kills-turns.ts'
-import { killWideInRounds } from './kills-wide.ts'
+import { type Load, type LoadOptions, SMALL_LOAD, startLoad, FULL_LOAD } from './kills-load.ts'
+import { checkLoad, type LoadReport, sumOf } from './kills-report.ts'
+import { killRepeatedly } from './kills-turns.ts'
+import { killShardedInRounds } from './kills-wide.ts'
 import { pause, type ServerProcesses, serverProcesses } from '../support/processes.testkit.ts'
 
 /** Kills per cluster. Bounded, because all responses stay in memory until they are checked. */
-const KILLS_OF_A_ROUND = 100
-const KILLS_OF_AN_EPOCH = 10
+const KILLS_PER_ROUND = 100
+const KILLS_PER_EPOCH = 10
 const HOLDER_PAUSE_MS = 3_500
 /** Replica moves per kill. */
-const MOVES_OF_A_KILL = 0.4
+const MOVES_PER_KILL = 0.4
 /** Timeout for creating the first space, which needs all servers to be connected. */
 const FIRST_MS = 60_000
 
@@ -44,10 +44,10 @@ export type KillOptions = {
   readonly electionTimeoutMs?: number
 }
 
-type Told = (line: string) => void
+type Log = (line: string) => void
 
 /** Runs one cluster from startup to the final checks. */
-export async function killServers(options: KillOptions, report: Told): Promise<KillReport> {
+export async function killServers(options: KillOptions, report: Log): Promise<KillReport> {
   const { kills, seed, servers: count = 5, spaces = 0, electionTimeoutMs = 1_000 } = options
   const servers = await serverProcesses(count, ['--election-timeout-ms', `${electionTimeoutMs}`])
   for (let i = 0; i < count; i++) servers.start(i)
@@ -56,19 +56,19 @@ export async function killServers(options: KillOptions, report: Told): Promise<K
   const disturb = async (running: readonly Load[]): Promise<void> => {
     moves = await killAll(servers, running, { kills, seed }, report)
   }
-  const judged = await judgeUnderLoad(servers, seed, disturb, spaces === 0 ? [WHOLE_LOAD] : loads)
-  return { ...judged, kills, moves }
+  const checked = await checkUnderLoad(servers, seed, disturb, spaces === 0 ? [FULL_LOAD] : loads)
+  return { ...checked, kills, moves }
 }
 
 /**
  * Runs the workload on started servers while `disturb` injects faults, then runs the checkers and closes the servers.
  * `disturb` must leave all servers running.
  */
-export async function judgeUnderLoad(
+export async function checkUnderLoad(
   servers: ServerProcesses,
   seed: number,
   disturb: (loads: readonly Load[]) => Promise<void>,
-  wanted: readonly LoadOptions[] = [WHOLE_LOAD],
+  wanted: readonly LoadOptions[] = [FULL_LOAD],
 ): Promise<LoadReport> {
   const world = openNodeWorld({
     onFail: (violation) => {
@@ -85,7 +85,7 @@ export async function judgeUnderLoad(
     for (let i = 0; i < endpoints.length; i++) await servers.healthy(i)
     for (const load of loads) await load.stop()
     const reports: LoadReport[] = []
-    for (const load of loads) reports.push(await judgeLoad(endpoints, load))
+    for (const load of loads) reports.push(await checkLoad(endpoints, load))
     return sumOf(reports)
   } finally {
     for (const load of loads) load.close()
@@ -108,23 +108,23 @@ async function killAll(
   servers: ServerProcesses,
   loads: readonly Load[],
   { kills, seed }: Pick<KillOptions, 'kills' | 'seed'>,
-  report: Told,
+  report: Log,
 ): Promise<number> {
   const client = loads[0]?.connect(servers.endpoints)
   let moves = 0
-  await killInTurn(servers, {
+  await killRepeatedly(servers, {
     kills,
     seed,
     before(draws, item) {
       const load = loads[draws.integer(item, loads.length)] as Load
-      if (client !== undefined && load.name !== '' && draws.fraction(item + 1) < MOVES_OF_A_KILL)
-        void moveCopy(client, load.name, draws, item + 2).then((isAsked) => (moves += isAsked ? 1 : 0))
+      if (client !== undefined && load.name !== '' && draws.fraction(item + 1) < MOVES_PER_KILL)
+        void moveReplica(client, load.name, draws, item + 2).then((isAsked) => (moves += isAsked ? 1 : 0))
     },
     after(draws, item, count) {
       const load = loads[draws.integer(item + 7, loads.length)] as Load
       if (draws.fraction(item) < 0.2) load.killHolder(draws.integer(item + 1, 16))
       else if (draws.fraction(item + 2) < 0.1) load.pauseHolder(draws.integer(item + 3, 16), HOLDER_PAUSE_MS)
-      if (count % KILLS_OF_AN_EPOCH > 0) return
+      if (count % KILLS_PER_EPOCH > 0) return
       for (const one of loads) one.turnOver()
       const acknowledged = loads.reduce((sum, one) => sum + one.acknowledged.size, 0)
       const holds = loads.reduce((sum, one) => sum + one.holds.length, 0)
@@ -135,7 +135,7 @@ async function killAll(
 }
 
 /** Requests a move of one replica to a server that has none. Returns whether it was accepted. */
-async function moveCopy(client: Client, name: string, draws: Draws, item: number): Promise<boolean> {
+async function moveReplica(client: Client, name: string, draws: Draws, item: number): Promise<boolean> {
   try {
     const [home, ...spaces] = await client.spaces.list()
     const copies = spaces.find((space) => space.name === name)?.copies ?? []
@@ -180,10 +180,10 @@ if (process.argv[1] === fileURLToPath(import.meta.url)) {
     const [seed, servers] = [Number(values.seed), Number(values.servers)]
     const electionTimeoutMs = Number(values['election-timeout-ms'])
     const longestMs = Number(values.minutes) * 60_000
-    process.exit((await killWideInRounds({ kills, seed, servers, electionTimeoutMs, longestMs })) ? 0 : 1)
+    process.exit((await killShardedInRounds({ kills, seed, servers, electionTimeoutMs, longestMs })) ? 0 : 1)
   }
-  for (let done = 0, seed = Number(values.seed); done < kills; done += KILLS_OF_A_ROUND, seed++) {
-    const round = Math.min(KILLS_OF_A_ROUND, kills - done)
+  for (let done = 0, seed = Number(values.seed); done < kills; done += KILLS_PER_ROUND, seed++) {
+    const round = Math.min(KILLS_PER_ROUND, kills - done)
     const options = {
       kills: round,
       seed,

@@ -40,7 +40,7 @@ export function ended(socket: Socket): Promise<void> {
   })
 }
 
-export type RudeCaller = {
+export type RawGrpcCaller = {
   readonly socket: Socket
   /** Makes a unary call. Responses are read only if `isRead` is true. */
   call(path: string, message: Uint8Array): void
@@ -49,7 +49,7 @@ export type RudeCaller = {
 }
 
 /** A valid HTTP/2 gRPC client that, unless `isRead` is true, never reads from its socket. */
-export async function rudeCaller(endpoint: string, isRead: boolean): Promise<RudeCaller> {
+export async function rawGrpcCaller(endpoint: string, isRead: boolean): Promise<RawGrpcCaller> {
   const socket = await dial(endpoint)
   let messages = 0
   const machine = createGrpcClient(LIMITS, {

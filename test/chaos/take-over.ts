@@ -15,14 +15,14 @@ import { fileURLToPath } from 'node:url'
 import { parseArgs, promisify } from 'node:util'
 import { withWorld } from '../../src/cli/client-session.ts'
 import { checkLoad, type Load, startLoad } from '../../src/cli/follow/load.testkit.ts'
-import { insist } from '../../src/cli/follow/steps.ts'
+import { retry } from '../../src/cli/follow/steps.ts'
 import type { Client } from '../../src/client/index.ts'
 import { type Draws, drawsOf } from '../../src/lab/index.ts'
 import { type EtcdCluster, startEtcd } from '../compatibility/etcd/etcd.testkit.ts'
 import { pause, type ServerProcesses, serverProcesses } from '../support/processes.testkit.ts'
 
 const CLI = fileURLToPath(new URL('../../src/cli/main.js', import.meta.url))
-const PATIENCE_MS = 120_000
+const TIMEOUT_MS = 120_000
 const PROBE_MS = 5_000
 /** The approximate duration of `follow finish`, including process startup. */
 const FINISH_MS = 3_000
@@ -46,7 +46,7 @@ export type TakeOverReport = {
 }
 
 type Told = (line: string) => void
-type Story = { readonly etcd: EtcdCluster; readonly servers: ServerProcesses; readonly client: Client }
+type Setup = { readonly etcd: EtcdCluster; readonly servers: ServerProcesses; readonly client: Client }
 
 /** Spawns the CLI with stderr inherited, which may be the only trace of why a takeover failed. */
 const command = (...words: readonly string[]): ChildProcess =>
@@ -76,9 +76,9 @@ async function makeCluster(etcd: EtcdCluster, count: number): Promise<ServerProc
 }
 
 /** Runs `skein follow` until `ms` after its first progress report. It also cleans up after a killed `finish`. */
-async function followFor({ etcd, servers }: Story, ms: number): Promise<void> {
+async function followFor({ etcd, servers }: Setup, ms: number): Promise<void> {
   const follower = command('follow', etcd.endpoints.join(), '--endpoints', servers.endpoints.join())
-  const late = setTimeout(() => follower.kill('SIGKILL'), PATIENCE_MS)
+  const late = setTimeout(() => follower.kill('SIGKILL'), TIMEOUT_MS)
   await Promise.race([once(follower.stdout as NodeJS.ReadableStream, 'data'), once(follower, 'exit')])
   clearTimeout(late)
   await pause(ms)
@@ -91,7 +91,7 @@ const childrenOf = (pid: number): readonly number[] =>
 
 /** Runs `skein follow finish` and kills the victims at a random time. Returns the command's output. */
 async function finish(
-  { etcd, servers }: Story,
+  { etcd, servers }: Setup,
   victims: readonly Victim[],
   draws: Draws,
   item: number,
@@ -131,7 +131,7 @@ const succeeds = async (call: Promise<unknown>): Promise<boolean> =>
   )
 
 /** Returns whether the new cluster is open. Throws if both sides or neither accept writes, or if data is lost. */
-async function judge({ client }: Story, etcd: Client, load: Load): Promise<boolean> {
+async function checkOutcome({ client }: Setup, etcd: Client, load: Load): Promise<boolean> {
   const { phase } = await client.maintenance.follow({ type: 'look' })
   const takesWrites = await succeeds(etcd.put('probe', 'x', { timeoutMs: PROBE_MS }))
   const isOpen = await succeeds(client.range({ key: 'probe' }, { timeoutMs: PROBE_MS }))
@@ -144,7 +144,7 @@ async function judge({ client }: Story, etcd: Client, load: Load): Promise<boole
   return true
 }
 
-export async function takeOverAgain(options: TakeOverOptions, tell: Told): Promise<TakeOverReport> {
+export async function takeOverAgain(options: TakeOverOptions, log: Told): Promise<TakeOverReport> {
   const draws = drawsOf(options.seed, 'take-over', 'moments')
   const etcd = await startEtcd(1)
   let attempts = 0
@@ -152,23 +152,23 @@ export async function takeOverAgain(options: TakeOverOptions, tell: Told): Promi
   let pauseMs = Number.NaN
   try {
     return await withWorld(async (connect) => {
-      const old = connect({ endpoints: etcd.endpoints, timeoutMs: PATIENCE_MS })
+      const old = connect({ endpoints: etcd.endpoints, timeoutMs: TIMEOUT_MS })
       const load = startLoad(old, options.perSecond)
       for (let isLast = false; !isLast;) {
         const servers = await makeCluster(etcd, options.servers)
-        const client = connect({ endpoints: servers.endpoints, timeoutMs: PATIENCE_MS })
-        const story = { etcd, servers, client }
+        const client = connect({ endpoints: servers.endpoints, timeoutMs: TIMEOUT_MS })
+        const setup = { etcd, servers, client }
         for (let isOpen = false; !isOpen;) {
           const item = attempts * 10
           const victims = options.victims(attempts++)
           isLast = victims.length === 0
-          await followFor(story, draws.fraction(item) * 1_000)
-          const printed = await finish(story, victims, draws, item + 1)
+          await followFor(setup, draws.fraction(item) * 1_000)
+          const printed = await finish(setup, victims, draws, item + 1)
           // Wait for killed servers to restart. The next `skein follow` completes the cleanup.
-          await insist({ pause }, async () => client.maintenance.follow({ type: 'look' }))
-          if (victims.length > 0) await followFor(story, 0)
-          isOpen = await judge(story, old, load)
-          tell(`${victims.join(' and ') || 'nobody'} killed: ${isOpen ? 'taken over' : 'the etcd goes on'}`)
+          await retry({ pause }, async () => client.maintenance.follow({ type: 'look' }))
+          if (victims.length > 0) await followFor(setup, 0)
+          isOpen = await checkOutcome(setup, old, load)
+          log(`${victims.join(' and ') || 'nobody'} killed: ${isOpen ? 'taken over' : 'the etcd goes on'}`)
           pauseMs = Number(/no writes for (\d+) ms/.exec(printed)?.[1])
           assert.ok(isOpen || !isLast, 'nobody was killed, and the cluster did not open')
         }

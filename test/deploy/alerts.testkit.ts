@@ -11,7 +11,7 @@ import { promisify } from 'node:util'
 import { protocolOf, RELEASED } from '../../src/platform/base/index.ts'
 import type { Client } from '../../src/client/index.ts'
 import { codecs, connectClient } from '../../src/client/index.ts'
-import { askHttp } from '../../src/lab/ask-http.ts'
+import { httpGet } from '../../src/lab/ask-http.ts'
 import type { SimCluster, Simulation } from '../../src/lab/index.ts'
 import { createSimCluster, createSimulation } from '../../src/lab/index.ts'
 import type { CreateLinks } from '../../src/replication/transport/index.ts'
@@ -54,7 +54,7 @@ export type Cast = {
 /** Runs the scenario under a light mixed load, and records the metrics. */
 export async function record(
   { servers, areOlder = false }: Cast,
-  story: (scene: Scene) => Promise<void>,
+  scenario: (scene: Scene) => Promise<void>,
 ): Promise<Recording> {
   const simulation = createSimulation({ seed: 36, yieldMacrotask })
   const cluster = createSimCluster(simulation, servers, {
@@ -90,7 +90,7 @@ export async function record(
       await Promise.all(
         asked.map(async ({ name, address }) => {
           const text = await new Promise<string | undefined>((told) =>
-            askHttp(operator.world, address, '/metrics', (reply) => told(reply?.body)),
+            httpGet(operator.world, address, '/metrics', (reply) => told(reply?.body)),
           )
           const labels = `job="skein",instance="${name}"`
           note(`up{${labels}}`, text === undefined ? '0' : '1')
@@ -129,7 +129,7 @@ export async function record(
       }),
     ]
     const scraping = repeat(INTERVAL_S * 1_000, scrape)
-    await story({
+    await scenario({
       simulation,
       cluster,
       client,

@@ -11,7 +11,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { freePorts } from '../../src/platform/world/node/index.ts'
-import { createAuthority } from '../support/certificates.testkit.ts'
+import { createTestCa } from '../support/certificates.testkit.ts'
 import { missing } from '../compatibility/etcd/etcd.testkit.ts'
 import { pause, serverProcesses } from '../support/processes.testkit.ts'
 
@@ -49,7 +49,7 @@ test(
   'clients behind HAProxy keep working while servers die',
   { skip: missing('haproxy') || missing('openssl') },
   async (t) => {
-    const authority = createAuthority(t)
+    const authority = createTestCa(t)
     const { cert, key } = authority.issue('server')
     const tls = ['--tls-cert', cert, '--tls-key', key, '--tls-ca', authority.ca]
     const servers = await serverProcesses(3, tls)

@@ -9,7 +9,7 @@ import { pause } from '../support/processes.testkit.ts'
 /** Reports an acknowledged order, or that the instance has stopped ordering. */
 export type InstanceReport = { readonly type: 'ordered'; readonly id: string } | { readonly type: 'closed' }
 
-const tell = (report: InstanceReport): void => void process.send?.(report)
+const notifyParent = (report: InstanceReport): void => void process.send?.(report)
 
 /** Retries an order until it is acknowledged, logging in again each time. */
 async function order(shop: Shop, id: string): Promise<void> {
@@ -30,10 +30,10 @@ async function runInstance(name: string, library: string, endpoints: readonly st
   while (!closing.signal.aborted) {
     const id = crypto.randomUUID()
     await order(shop, id)
-    tell({ type: 'ordered', id })
+    notifyParent({ type: 'ordered', id })
     await pause(20)
   }
-  tell({ type: 'closed' })
+  notifyParent({ type: 'closed' })
 }
 
 const [name, library, ...endpoints] = process.argv.slice(2)

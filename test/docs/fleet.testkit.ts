@@ -13,7 +13,7 @@ const LIBRARY = new URL('../../src/index.js', import.meta.url).href
 type Confirmed = { readonly id: string; readonly by: string }
 
 /** Retries a read, because on a busy machine an election may outlast the call's timeout. */
-async function onceLed<T>(read: () => Promise<T>): Promise<T> {
+async function retryRead<T>(read: () => Promise<T>): Promise<T> {
   for (;;) {
     try {
       return await read()
@@ -26,7 +26,7 @@ async function onceLed<T>(read: () => Promise<T>): Promise<T> {
 
 /** The confirmations so far, including duplicates. */
 async function confirmedIn(client: Client): Promise<readonly Confirmed[]> {
-  const entries = await onceLed(async () => client.scan({ prefix: 'shop/sent/' }).all())
+  const entries = await retryRead(async () => client.scan({ prefix: 'shop/sent/' }).all())
   const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes)
   return entries.map(({ key, value }) => ({
     id: text(key).split('/')[2] ?? '',
@@ -80,7 +80,7 @@ export function startFleet(endpoints: readonly string[], client: Client): Fleet 
       await Promise.all(Array.from(children.values(), closeInstance))
       const jobs = client.queue('shop/mails', codecs.bytes)
       for (let left = 1; left > 0; await pause(100)) {
-        const { waiting, active, delayed } = await onceLed(async () => jobs.counts())
+        const { waiting, active, delayed } = await retryRead(async () => jobs.counts())
         left = waiting + active + delayed
       }
       const all = (await confirmedIn(client)).map(({ id }) => id)

@@ -5,17 +5,17 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { SkeinError } from '../../src/index.ts'
 import { skein, statusWith, untilTrue } from '../../src/cli/cli.testkit.ts'
-import { startCarts, whenCertain } from '../support/carts.testkit.ts'
+import { startCarts, retryIfStale } from '../support/carts.testkit.ts'
 
 test('a bounded-staleness read sees all earlier acknowledged writes, or names the unreachable server', async (t) => {
   const { cluster, carts } = await startCarts(t)
   const [first, second, third] = carts
   for (let i = 1; i <= 30; i++) {
     await (i % 2 === 0 ? first : second).counter('views').add(1)
-    assert.equal(await whenCertain(async () => third.counter('views').get({ atMostStaleMs: 0 })), i)
+    assert.equal(await retryIfStale(async () => third.counter('views').get({ atMostStaleMs: 0 })), i)
   }
   await first.set('ann').add('book')
-  assert.deepEqual(await whenCertain(async () => second.set('ann').values({ atMostStaleMs: 0 })), ['book'])
+  assert.deepEqual(await retryIfStale(async () => second.set('ann').values({ atMostStaleMs: 0 })), ['book'])
   await assert.rejects(first.counter('views').get({ atMostStaleMs: -1 }), { code: 'invalid-request' })
   const at = ['--endpoints', cluster.endpoints.slice(0, 2).join(',')]
   // The third replica may receive the last write just after its acknowledgement.

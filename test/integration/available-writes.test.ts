@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { skein, untilTrue } from '../../src/cli/cli.testkit.ts'
-import { startCarts, whenCertain } from '../support/carts.testkit.ts'
+import { startCarts, retryIfStale } from '../support/carts.testkit.ts'
 
 /** Long enough for a value to replicate before it expires, even on a busy machine. */
 const TTL = 5
@@ -31,7 +31,7 @@ test('values expire on all replicas, and a write reports its replica count', asy
   // Replica clocks have millisecond resolution.
   assert.ok(performance.now() - beganMs > TTL * 1_000 - 1, 'nothing ends before its time')
   for (const space of carts)
-    assert.equal(await whenCertain(async () => space.counter('ends').get({ atMostStaleMs: 0 })), 5)
+    assert.equal(await retryIfStale(async () => space.counter('ends').get({ atMostStaleMs: 0 })), 5)
   await assert.rejects(first.set('ends').add('ann', { ttlSeconds: 0 }), { code: 'invalid-request' })
 
   const at = ['--space', 'carts', '--endpoints', cluster.endpoints.slice(0, 2).join(',')]

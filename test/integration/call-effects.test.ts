@@ -4,19 +4,19 @@ import { EMPTY, ok, SkeinError, utf8 } from '../../src/platform/base/index.ts'
 import { createCalls } from '../../src/client/calls/calls.ts'
 import type { Client } from '../../src/client/index.ts'
 import { connectClient } from '../../src/client/index.ts'
-import { readScrape } from '../../src/ops/health/index.ts'
-import { askHttp } from '../../src/lab/ask-http.ts'
-import type { Bench } from '../../src/objects/placement-groups/story.testkit.ts'
-import { story } from '../../src/objects/placement-groups/story.testkit.ts'
+import { parseMetrics } from '../../src/ops/health/index.ts'
+import { httpGet } from '../../src/lab/ask-http.ts'
+import type { Harness } from '../../src/objects/placement-groups/story.testkit.ts'
+import { clusterTest } from '../../src/objects/placement-groups/story.testkit.ts'
 import { alwaysWrites, CALL_EFFECTS, DO_PATH, SPACE_PATHS } from '../../src/protocol/wire/index.ts'
 
 /** How many calls of each method the servers have received together. */
-async function callCounts({ simulation, cluster }: Bench): Promise<ReadonlyMap<string, number>> {
+async function callCounts({ simulation, cluster }: Harness): Promise<ReadonlyMap<string, number>> {
   const { world } = simulation.process('client')
   const counts = new Map<string, number>()
   for (const address of cluster.endpoints) {
-    const text = await new Promise<string>((done) => askHttp(world, address, '/metrics', (r) => done(r?.body ?? '')))
-    for (const { labels, value } of readScrape(text).get('grpc_server_started_total') ?? []) {
+    const text = await new Promise<string>((done) => httpGet(world, address, '/metrics', (r) => done(r?.body ?? '')))
+    for (const { labels, value } of parseMetrics(text).get('grpc_server_started_total') ?? []) {
       const path = `/${labels['grpc_service']}/${labels['grpc_method']}`
       counts.set(path, (counts.get(path) ?? 0) + value)
     }
@@ -27,11 +27,11 @@ async function callCounts({ simulation, cluster }: Bench): Promise<ReadonlyMap<s
 const pathsOf = (effect: string): readonly string[] =>
   Array.from(CALL_EFFECTS).flatMap(([path, own]) => (own === effect ? [path] : []))
 
-story('every method that a server offers is classified', { servers: 1, seed: 1 }, async (b) => {
+clusterTest('every method that a server offers is classified', { servers: 1, seed: 1 }, async (b) => {
   assert.deepEqual([...(await callCounts(b)).keys()].sort(), [...CALL_EFFECTS.keys()].sort())
 })
 
-story('a slow call that no session deduplicates reaches one server only', { seed: 2 }, async (b) => {
+clusterTest('a slow call that no session deduplicates reaches one server only', { seed: 2 }, async (b) => {
   const { simulation, cluster } = b
   const { world } = simulation.process('client')
   const calls = createCalls(world, { endpoints: cluster.endpoints, hedgeReads: { afterMs: 10 }, timeoutMs: 1_800 })
@@ -60,7 +60,7 @@ story('a slow call that no session deduplicates reaches one server only', { seed
 
 type Step = readonly [path: string, act: (client: Client) => Promise<unknown>]
 
-story(
+clusterTest(
   'each method that claims a session answers a duplicate at another server like the original',
   { seed: 3 },
   async (b) => {
@@ -156,7 +156,7 @@ const putOf = (key: string) => ({
   ignoreLease: false,
 })
 
-story(
+clusterTest(
   'a write to object metadata that may still commit is reported as unknown, not retried',
   { servers: 3, seed: 4 },
   async (b) => {

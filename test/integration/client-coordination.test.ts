@@ -12,7 +12,7 @@ import type { TestCluster } from '../support/cluster.testkit.ts'
 import { startCluster, until } from '../support/cluster.testkit.ts'
 import type { EtcdCluster } from '../compatibility/etcd/etcd.testkit.ts'
 import { missing, startEtcd } from '../compatibility/etcd/etcd.testkit.ts'
-import { PATIENT } from '../compatibility/etcd/etcdctl.testkit.ts'
+import { LONG_TIMEOUTS } from '../compatibility/etcd/etcdctl.testkit.ts'
 import { codeOf } from '../../src/platform/base/refusals.testkit.ts'
 
 /** Commands that may still run after a failed test. */
@@ -20,7 +20,7 @@ const children: ChildProcess[] = []
 
 /** Runs etcdctl until `end` is called. `said` returns its output so far. */
 function ctl(endpoints: readonly string[], ...args: string[]): { said: () => string; end: () => Promise<void> } {
-  const child = spawn('etcdctl', [...PATIENT, `--endpoints=${endpoints.join(',')}`, ...args], {
+  const child = spawn('etcdctl', [...LONG_TIMEOUTS, `--endpoints=${endpoints.join(',')}`, ...args], {
     env: { ...process.env, ETCDCTL_API: '3' },
     stdio: ['ignore', 'pipe', 'ignore'],
   })

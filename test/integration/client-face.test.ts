@@ -10,7 +10,7 @@ import { codecs, connectClient } from '../../src/client/index.ts'
 import { openNodeWorld } from '../../src/platform/world/node/index.ts'
 import type { TestCluster } from '../support/cluster.testkit.ts'
 import { startCluster } from '../support/cluster.testkit.ts'
-import { tellStories, tellToEtcd } from '../support/stories.testkit.ts'
+import { testScenarios, testScenariosOnEtcd } from '../support/stories.testkit.ts'
 
 type User = { readonly name: string; readonly balance: number }
 const user = (name: string, balance: number): User => ({ name, balance })
@@ -395,7 +395,7 @@ describe('the client API', () => {
     world.stop()
   })
 
-  tellStories(STORIES, EXPECTED, () => client)
+  testScenarios(STORIES, EXPECTED, () => client)
 
-  tellToEtcd(STORIES, EXPECTED, (endpoints) => connectClient(world, { endpoints }))
+  testScenariosOnEtcd(STORIES, EXPECTED, (endpoints) => connectClient(world, { endpoints }))
 })

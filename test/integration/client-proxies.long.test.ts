@@ -5,8 +5,8 @@ import { SkeinError } from '../../src/platform/base/index.ts'
 import type { Client } from '../../src/client/index.ts'
 import { connectClient } from '../../src/client/index.ts'
 import { openNodeWorld } from '../../src/platform/world/node/index.ts'
-import type { Front } from '../support/proxy.testkit.ts'
-import { grpc, openFront, page, TTL } from '../support/proxy.testkit.ts'
+import type { FakeProxy } from '../support/proxy.testkit.ts'
+import { grpc, openFakeProxy, page, TTL } from '../support/proxy.testkit.ts'
 import { codeOf } from '../../src/platform/base/refusals.testkit.ts'
 
 const PUT = '/etcdserverpb.KV/Put'
@@ -31,11 +31,14 @@ describe('behind proxies and load balancers', () => {
   after(() => world.stop())
 
   /** Runs a scenario with `count` load balancers and a client that knows all of them. */
-  const tell = async (count: number, story: (client: Client, ...fronts: Front[]) => Promise<void>): Promise<void> => {
-    const fronts = await Promise.all(Array.from({ length: count }, openFront))
+  const withProxies = async (
+    count: number,
+    scenario: (client: Client, ...fronts: FakeProxy[]) => Promise<void>,
+  ): Promise<void> => {
+    const fronts = await Promise.all(Array.from({ length: count }, openFakeProxy))
     const client = connectClient(world, { endpoints: fronts.map(({ endpoint }) => endpoint), timeoutMs: 5_000 })
     try {
-      await story(client, ...fronts)
+      await scenario(client, ...fronts)
     } finally {
       client.close()
       for (const front of fronts) front.close()
@@ -44,7 +47,7 @@ describe('behind proxies and load balancers', () => {
 
   for (const [name, answer] of Object.entries(AWAY)) {
     test(`${name} at once from one endpoint, before and after it has served: few calls fail`, async () => {
-      await tell(2, async (client, bad, good) => {
+      await withProxies(2, async (client, bad, good) => {
         let failed = 0
         const ask = async (): Promise<void> => {
           for (let i = 0; i < 20; i++) {
@@ -64,7 +67,7 @@ describe('behind proxies and load balancers', () => {
     })
 
     test(`${name} for a moment ends neither watch nor lease`, async () => {
-      await tell(1, async (client, front) => {
+      await withProxies(1, async (client, front) => {
         assert.ok(front)
         const watch = client.watch({ key: 'k' })
         await watch.started
@@ -88,7 +91,7 @@ describe('behind proxies and load balancers', () => {
   }
 
   test('a graceful connection close fails no call and duplicates no write', async () => {
-    await tell(1, async (client, front) => {
+    await withProxies(1, async (client, front) => {
       assert.ok(front)
       let calls = 0
       front.decide = () => (++calls % 10 === 0 ? 'refuse' : undefined)
@@ -103,7 +106,7 @@ describe('behind proxies and load balancers', () => {
   })
 
   test('a backup request that races with a connection close is retried', async () => {
-    await tell(1, async (client, front) => {
+    await withProxies(1, async (client, front) => {
       assert.ok(front)
       let asked = 0
       front.decide = (path) => (path.endsWith('/Snapshot') && ++asked === 1 ? 'refuse' : undefined)
@@ -114,7 +117,7 @@ describe('behind proxies and load balancers', () => {
   })
 
   test('a server that refuses every stream is reported unreachable, not retried forever', async () => {
-    await tell(1, async (client, front) => {
+    await withProxies(1, async (client, front) => {
       assert.ok(front)
       let refused = 0
       front.decide = (path) => (path === PUT && ++refused > 0 ? 'refuse' : undefined)
@@ -125,7 +128,7 @@ describe('behind proxies and load balancers', () => {
 
   test('works through a proxy that forwards only etcd’s methods', async () => {
     for (const answer of [page(404), page(503), grpc(14, 'no route')]) {
-      await tell(1, async (client, front) => {
+      await withProxies(1, async (client, front) => {
         assert.ok(front)
         front.decide = (path) => (path.startsWith('/etcdserverpb.') ? undefined : answer)
         await client.put('k', 'v')
@@ -134,7 +137,7 @@ describe('behind proxies and load balancers', () => {
   })
 
   test('a write waits while a load balancer has no backend, and is sent once', async () => {
-    await tell(1, async (client, front) => {
+    await withProxies(1, async (client, front) => {
       assert.ok(front)
       front.decide = () => page(503)
       setTimeout(() => (front.decide = () => undefined), 300)
@@ -144,7 +147,7 @@ describe('behind proxies and load balancers', () => {
   })
 
   test('an error page leaves a write’s outcome unknown only if a server may have received it', async () => {
-    await tell(1, async (client, front) => {
+    await withProxies(1, async (client, front) => {
       assert.ok(front)
       await client.get('k')
       for (const [status, code] of [

@@ -12,8 +12,8 @@ import { openNodeWorld } from '../../src/platform/world/node/index.ts'
 import type { EtcdCluster } from '../compatibility/etcd/etcd.testkit.ts'
 import { missing, startEtcd } from '../compatibility/etcd/etcd.testkit.ts'
 import { etcdctl } from '../compatibility/etcd/etcdctl.testkit.ts'
-import type { Front } from '../support/proxy.testkit.ts'
-import { grpc, openFront, TTL } from '../support/proxy.testkit.ts'
+import type { FakeProxy } from '../support/proxy.testkit.ts'
+import { grpc, openFakeProxy, TTL } from '../support/proxy.testkit.ts'
 
 const ROOT = '--user=root:secret'
 const ANN = { username: 'ann', password: 'pa55' }
@@ -30,9 +30,9 @@ describe('invalidated auth tokens', () => {
     clients.push(client)
     return client
   }
-  const fronts: Front[] = []
-  const openServer = async (): Promise<Front> => {
-    const front = await openFront()
+  const fronts: FakeProxy[] = []
+  const openServer = async (): Promise<FakeProxy> => {
+    const front = await openFakeProxy()
     fronts.push(front)
     return front
   }
@@ -46,7 +46,7 @@ describe('invalidated auth tokens', () => {
     assert.equal(status, 0, `${line}: ${stderr}`)
   }
   /** Starts an etcd in which ann may do everything below `ann/`. */
-  const withUsers = async (flags: readonly string[], story: (etcd: EtcdCluster) => Promise<void>): Promise<void> => {
+  const withUsers = async (flags: readonly string[], scenario: (etcd: EtcdCluster) => Promise<void>): Promise<void> => {
     const etcd = await startEtcd(1, ['--bcrypt-cost', '4', ...flags])
     try {
       for (const line of [
@@ -58,7 +58,7 @@ describe('invalidated auth tokens', () => {
         'auth enable',
       ])
         await ctl(etcd, line)
-      await story(etcd)
+      await scenario(etcd)
     } finally {
       await etcd.close()
     }

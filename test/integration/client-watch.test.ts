@@ -11,7 +11,7 @@ import type { NodeWorld } from '../../src/platform/world/node/index.ts'
 import { openNodeWorld } from '../../src/platform/world/node/index.ts'
 import type { TestCluster } from '../support/cluster.testkit.ts'
 import { startCluster } from '../support/cluster.testkit.ts'
-import { tellStories, tellToEtcd } from '../support/stories.testkit.ts'
+import { testScenarios, testScenariosOnEtcd } from '../support/stories.testkit.ts'
 
 const PUT = { lease: 0n, prevKv: false, ignoreValue: false, ignoreLease: false }
 const prefix = (of: string): Pick<WatchOptions, 'key' | 'rangeEnd'> => {
@@ -155,7 +155,7 @@ describe("the client's watches", () => {
     world?.stop()
   })
 
-  tellStories(STORIES, EXPECTED, () => client)
+  testScenarios(STORIES, EXPECTED, () => client)
 
   test('when a server stops, the watch resumes at another without a gap', async (t) => {
     const three = await startCluster(3)
@@ -180,5 +180,5 @@ describe("the client's watches", () => {
     )
   })
 
-  tellToEtcd(STORIES, EXPECTED, (endpoints) => connectClient(world, { endpoints }))
+  testScenariosOnEtcd(STORIES, EXPECTED, (endpoints) => connectClient(world, { endpoints }))
 })

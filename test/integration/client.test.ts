@@ -132,7 +132,7 @@ async function exercise(client: Client, endpoints: readonly string[]): Promise<u
  * Runs two leases: one is kept alive past its TTL, and the other expires. The results must be the same on every etcd v3
  * cluster.
  */
-async function leaseStory(client: Client): Promise<unknown[]> {
+async function leaseScenario(client: Client): Promise<unknown[]> {
   const seen: unknown[] = []
   const [kept, left] = await Promise.all([client.grantLease(2), client.grantLease(2)])
   seen.push(kept.ttlSeconds, await codeOf(client.grantLease(2, { id: kept.id })))
@@ -198,7 +198,7 @@ describe('client', () => {
 
     test('leases are renewed and expire as on Skein', async () => {
       const [theirs, ours] = await Promise.all(
-        [etcd, skein].map(({ endpoints }) => leaseStory(open({ endpoints: [...endpoints] }))),
+        [etcd, skein].map(({ endpoints }) => leaseScenario(open({ endpoints: [...endpoints] }))),
       )
       assert.deepEqual(ours, theirs)
     })

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import { connectClient } from '../../src/client/index.ts'
-import { throughSockets } from '../../src/api/listener/socket.testkit.ts'
+import { throughWebSockets } from '../../src/api/listener/socket.testkit.ts'
 import { openNodeWorld } from '../../src/platform/world/node/index.ts'
 import type { TestCluster } from '../support/cluster.testkit.ts'
 import { startCluster } from '../support/cluster.testkit.ts'
@@ -22,7 +22,7 @@ describe('a client over a WebSocket', () => {
   after(async () => cluster?.close())
 
   test('puts, reads and watches', async () => {
-    const client = connectClient(throughSockets(world()), { endpoints: cluster.endpoints })
+    const client = connectClient(throughWebSockets(world()), { endpoints: cluster.endpoints })
     await client.put('key', 'x'.repeat(100_000))
     const entry = await client.get('key')
     assert.equal(entry?.value.length, 100_000)

@@ -8,7 +8,7 @@ import type { Edge, EdgeOptions } from '../../src/edge.ts'
 import { openEdge } from '../../src/edge.ts'
 import type { AvailableSpace, Client } from '../../src/index.ts'
 import { Skein } from '../../src/index.ts'
-import { whenCertain } from '../support/carts.testkit.ts'
+import { retryIfStale } from '../support/carts.testkit.ts'
 import type { TestCluster } from '../support/cluster.testkit.ts'
 import { startCluster } from '../support/cluster.testkit.ts'
 
@@ -80,7 +80,7 @@ test('a device shows its writes at once, and another one at another server gets 
   const mistake = (): unknown => plan.put({ hours: 3 })
   // Programs that name no type are compiled as before.
   assert.deepEqual([days, typeof mistake, laptop.register('ann/plan', JSON).value.days], [3, 'function', 3])
-  assert.equal(await whenCertain(async () => space.register('ann/title').get({ atMostStaleMs: 0 })), 'Oslo')
+  assert.equal(await retryIfStale(async () => space.register('ann/title').get({ atMostStaleMs: 0 })), 'Oslo')
   await phone.close()
   await laptop.close()
 })
@@ -100,7 +100,7 @@ test('offline writes are sent later, even after a restart, and concurrent values
   assert.deepEqual([...online.register('ann/seat').values].toSorted(), ['aisle', 'window'])
   assert.equal(online.counter('ann/trips').value, 1)
   await online.register('ann/seat').put('aisle').sent
-  assert.deepEqual(await whenCertain(async () => space.register('ann/seat').all({ atMostStaleMs: 0 })), ['aisle'])
+  assert.deepEqual(await retryIfStale(async () => space.register('ann/seat').all({ atMostStaleMs: 0 })), ['aisle'])
   await online.close()
 })
 
@@ -232,5 +232,5 @@ test('a batch is taken by the server that it names, whichever one passes it on',
   const answers = [await push(1), ...(await Promise.all([2, 0].map(push)))]
   for (const answer of answers) assert.deepEqual(answer, answers[0])
   assert.equal((answers[0] as { readonly results: readonly object[] }).results.length, 1)
-  assert.equal(await whenCertain(async () => space.counter('ann/once').get({ atMostStaleMs: 0 })), 1)
+  assert.equal(await retryIfStale(async () => space.counter('ann/once').get({ atMostStaleMs: 0 })), 1)
 })

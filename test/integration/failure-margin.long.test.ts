@@ -3,49 +3,49 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Client } from '../../src/client/index.ts'
 import { connectClient } from '../../src/client/index.ts'
-import type { Health, MemberAnswer, Scrape } from '../../src/ops/health/index.ts'
-import { examineAnswers, keepsNoHistory, readScrape } from '../../src/ops/health/index.ts'
+import type { Health, MemberResponse, Scrape } from '../../src/ops/health/index.ts'
+import { examineResponses, keepsNoHistory, parseMetrics } from '../../src/ops/health/index.ts'
 import { summary } from '../../src/cli/cluster/status.ts'
-import { askHttp } from '../../src/lab/ask-http.ts'
+import { httpGet } from '../../src/lab/ask-http.ts'
 import type { SimServer } from '../../src/lab/index.ts'
-import type { Bench } from '../../src/objects/placement-groups/story.testkit.ts'
-import { contentOf, story, until } from '../../src/objects/placement-groups/story.testkit.ts'
+import type { Harness } from '../../src/objects/placement-groups/story.testkit.ts'
+import { contentOf, clusterTest, until } from '../../src/objects/placement-groups/story.testkit.ts'
 
 const COMMANDS = { name: 'skein', line: (words: string) => words, place: '', howToReach: () => '' }
 
-async function withClient<T>(b: Bench, use: (client: Client) => Promise<T>): Promise<T> {
+async function withClient<T>(b: Harness, use: (client: Client) => Promise<T>): Promise<T> {
   const endpoints = b.cluster.servers.flatMap(({ up, address }) => (up ? [address] : []))
   const client = connectClient(b.simulation.process('client').world, { endpoints, timeoutMs: 20_000 })
   return use(client).finally(() => client.close())
 }
 
 /** Surveys the cluster as the console does. `without` leaves a metric out, as servers of older versions do. */
-const healthOf = (b: Bench, without = ''): Promise<Health> =>
+const healthOf = (b: Harness, without = ''): Promise<Health> =>
   withClient(b, async (client) => {
     const { world } = b.simulation.process('client')
-    const [answers, figures] = [new Map<bigint, MemberAnswer>(), new Map<bigint, Scrape>()]
+    const [answers, figures] = [new Map<bigint, MemberResponse>(), new Map<bigint, Scrape>()]
     for (const { address } of b.cluster.servers.filter(({ up }) => up)) {
       const status = await client.status(address)
-      const text = await new Promise<string>((done) => askHttp(world, address, '/metrics', (r) => done(r?.body ?? '')))
+      const text = await new Promise<string>((done) => httpGet(world, address, '/metrics', (r) => done(r?.body ?? '')))
       answers.set(status.header?.memberId ?? 0n, { status })
-      figures.set(status.header?.memberId ?? 0n, new Map([...readScrape(text)].filter(([name]) => name !== without)))
+      figures.set(status.header?.memberId ?? 0n, new Map([...parseMetrics(text)].filter(([name]) => name !== without)))
     }
     const [{ members }, spaces] = [await client.memberList(), await client.spaces.list({ serializable: true })]
-    return examineAnswers({ members, answers, spaces, figures, commands: COMMANDS }, world.clock.wallMs())
+    return examineResponses({ members, answers, spaces, figures, commands: COMMANDS }, world.clock.wallMs())
   })
 
 const weakest = ({ margin }: Health): string => `${margin.group} ${margin.servers}`
 const sentence = ({ standing, margin }: Health): string =>
   summary(standing, { addresses: [], from: 'default', directory: undefined }, { margin })
-const holders = ({ cluster }: Bench, space: string): readonly SimServer[] =>
+const holders = ({ cluster }: Harness, space: string): readonly SimServer[] =>
   cluster.servers.filter(({ name }) => cluster.copyAt(name, space) !== undefined)
 
-async function crash(b: Bench, servers: readonly SimServer[]): Promise<void> {
+async function crash(b: Harness, servers: readonly SimServer[]): Promise<void> {
   for (const server of servers) server.crash()
   await b.simulation.sleep(15_000)
 }
 
-async function grow(b: Bench): Promise<void> {
+async function grow(b: Harness): Promise<void> {
   for (const name of ['S4', 'S5']) {
     const server = b.cluster.join(name)
     await until(b, `${name} runs`, () => server.up)
@@ -53,30 +53,34 @@ async function grow(b: Bench): Promise<void> {
   }
 }
 
-story('five servers serve objects without two, and a weaker space is named', { servers: 5, seed: 1 }, async (b) => {
-  assert.equal(holders(b, '.files').length, 5)
-  assert.equal((await b.ask(0, { method: 'PUT', path: '/photos/cat', body: contentOf(5_000, 1) })).status, 200)
-  await b.simulation.sleep(15_000)
-  assert.match(sentence(await healthOf(b)), /3 are needed: 2 more may fail\. No group is weaker than default\.$/)
-  await withClient(b, (client) => client.spaces.create('orders'))
-  await b.simulation.sleep(3_000)
-  assert.match(sentence(await healthOf(b)), /The weakest group is the space orders: one more may fail\.$/)
+clusterTest(
+  'five servers serve objects without two, and a weaker space is named',
+  { servers: 5, seed: 1 },
+  async (b) => {
+    assert.equal(holders(b, '.files').length, 5)
+    assert.equal((await b.ask(0, { method: 'PUT', path: '/photos/cat', body: contentOf(5_000, 1) })).status, 200)
+    await b.simulation.sleep(15_000)
+    assert.match(sentence(await healthOf(b)), /3 are needed: 2 more may fail\. No group is weaker than default\.$/)
+    await withClient(b, (client) => client.spaces.create('orders'))
+    await b.simulation.sleep(3_000)
+    assert.match(sentence(await healthOf(b)), /The weakest group is the space orders: one more may fail\.$/)
 
-  await crash(b, holders(b, 'orders').slice(0, 2))
-  const health = await healthOf(b)
-  assert.match(sentence(health), /But the space orders is unavailable/)
-  assert.match(health.findings.find(({ code }) => code === 'space-without-leader')?.what ?? '', /quorum/)
-  await withClient(b, (client) => assert.rejects(client.space('orders').get('a'), /the space orders has no leader/))
-  const alive = b.cluster.servers.findIndex(({ up }) => up)
-  assert.equal((await b.ask(alive, { method: 'GET', path: '/photos/cat' })).status, 200)
-})
+    await crash(b, holders(b, 'orders').slice(0, 2))
+    const health = await healthOf(b)
+    assert.match(sentence(health), /But the space orders is unavailable/)
+    assert.match(health.findings.find(({ code }) => code === 'space-without-leader')?.what ?? '', /quorum/)
+    await withClient(b, (client) => assert.rejects(client.space('orders').get('a'), /the space orders has no leader/))
+    const alive = b.cluster.servers.findIndex(({ up }) => up)
+    assert.equal((await b.ask(alive, { method: 'GET', path: '/photos/cat' })).status, 200)
+  },
+)
 
-story('object metadata gets five replicas when the cluster grows to five servers', { seed: 2 }, async (b) => {
+clusterTest('object metadata gets five replicas when the cluster grows to five servers', { seed: 2 }, async (b) => {
   await grow(b)
   await until(b, 'five replicas', () => holders(b, '.files').length === 5)
 })
 
-story(
+clusterTest(
   'the operator’s three replicas stay, limit the margin, and are named without a quorum',
   { servers: 5, seed: 3 },
   async (b) => {
@@ -102,7 +106,7 @@ story(
   },
 )
 
-story('on seven servers a placement group can be the weakest', { servers: 7, seed: 4 }, async (b) => {
+clusterTest('on seven servers a placement group can be the weakest', { servers: 7, seed: 4 }, async (b) => {
   await withClient(b, (client) => client.spaces.resize('.files', 7))
   await b.ask(0, { method: 'PUT', path: '/photos/cat', body: contentOf(5_000, 1) })
   await b.simulation.sleep(20_000)

@@ -4,7 +4,7 @@ import { execFile } from 'node:child_process'
 import { after, before, describe, test } from 'node:test'
 import { promisify } from 'node:util'
 import { freePorts } from '../../src/platform/world/node/index.ts'
-import { createAuthority, textsOf } from '../support/certificates.testkit.ts'
+import { createTestCa, textsOf } from '../support/certificates.testkit.ts'
 import type { TestCluster } from '../support/cluster.testkit.ts'
 import { allReady, startCluster } from '../support/cluster.testkit.ts'
 import { missing } from '../compatibility/etcd/etcd.testkit.ts'
@@ -53,7 +53,7 @@ describe('the host of plain HTTP on a loopback address', { skip: missing('curl')
   }
 
   test('with TLS every name is answered, because no browser takes the certificate for another one', async (t) => {
-    const secure = await startCluster(1, { tls: textsOf(createAuthority(t).issue('server')) })
+    const secure = await startCluster(1, { tls: textsOf(createTestCa(t).issue('server')) })
     t.after(() => secure.close())
     const { code } = await curl('-H', 'Host: evil.example', `https://${secure.endpoints[0]}/version`)
     assert.equal(code, 200)

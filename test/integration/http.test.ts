@@ -3,11 +3,11 @@ import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { after, before, describe, test } from 'node:test'
 import { promisify } from 'node:util'
-import { createServerConnection, type Ended } from '../../src/client/index.ts'
+import { createServerConnection, type CallResult } from '../../src/client/index.ts'
 import { Skein } from '../../src/index.ts'
 import { ALARM_TYPE, encodeMemberListRequest } from '../../src/protocol/etcd/index.ts'
 import { GRPC_STATUS } from '../../src/protocol/http/index.ts'
-import type { HistoryAnswer } from '../../src/protocol/wire/index.ts'
+import type { EventHistoryResponse } from '../../src/protocol/wire/index.ts'
 import { openNodeWorld } from '../../src/platform/world/node/index.ts'
 import type { TestCluster } from '../support/cluster.testkit.ts'
 import { allReady, startCluster, until } from '../support/cluster.testkit.ts'
@@ -74,11 +74,11 @@ describe('plain HTTP', { skip: missing('curl') }, () => {
   test('/history is served only over HTTP/2, and never cross-origin', async () => {
     const ask = async (...args: readonly string[]) => curl('--http2-prior-knowledge', '-i', ...args)
     const { code, body } = await curl('--http2-prior-knowledge', url('/history'))
-    const { name, events, mark } = JSON.parse(body) as HistoryAnswer
+    const { name, events, mark } = JSON.parse(body) as EventHistoryResponse
     assert.deepEqual([code, name], [200, 'S1'])
     assert.ok(events.some(({ by, type }) => by === 'S1' && type === 'started'))
     const later = await curl('--http2-prior-knowledge', url(`/history?after=${mark}`))
-    assert.ok((JSON.parse(later.body) as HistoryAnswer).events.length < events.length)
+    assert.ok((JSON.parse(later.body) as EventHistoryResponse).events.length < events.length)
     assert.equal((await curl('--http1.1', url('/history'))).code, 404)
     const refused = [
       'also=all',
@@ -106,9 +106,9 @@ describe('plain HTTP', { skip: missing('curl') }, () => {
     client.close()
     const sum = (values: readonly (number | null)[] = []): number =>
       values.reduce<number>((all, one) => all + (one ?? 0), 0)
-    const look = async (): Promise<HistoryAnswer> => {
+    const look = async (): Promise<EventHistoryResponse> => {
       const told = await curl('--http2-prior-knowledge', url(`/history?step=60000&from=${beforeMs}`))
-      return JSON.parse(told.body) as HistoryAnswer
+      return JSON.parse(told.body) as EventHistoryResponse
     }
     // A server samples its metrics at most every half second for responses.
     let answer = await look()
@@ -223,7 +223,7 @@ describe('plain HTTP', { skip: missing('curl') }, () => {
       const world = openNodeWorld({ onFail: assert.ifError })
       const connection = createServerConnection(world, cluster.endpoints[0] as string, undefined, 30_000)
       const asked = { path: '/etcdserverpb.Cluster/MemberList', metadata: () => new Map<string, string>() }
-      const ended = await new Promise<Ended>((done) => {
+      const ended = await new Promise<CallResult>((done) => {
         const deadlineMs = world.clock.monotonicMs() + 30_000
         connection.call({ ...asked, message: request, deadlineMs }, done)
       })

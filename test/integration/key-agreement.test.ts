@@ -10,7 +10,7 @@ import { test } from 'node:test'
 import tls from 'node:tls'
 import { Skein } from '../../src/index.ts'
 import { freePorts } from '../../src/platform/world/node/index.ts'
-import { createAuthority } from '../support/certificates.testkit.ts'
+import { createTestCa } from '../support/certificates.testkit.ts'
 import { missing } from '../compatibility/etcd/etcd.testkit.ts'
 
 const [major = 0, minor = 0] = process.versions.node.split('.').map(Number)
@@ -18,7 +18,7 @@ const isTooOld = major < 24 || (major === 24 && minor < 5)
 const skip = isTooOld ? 'Node.js knows X25519MLKEM768 from 24.5 on' : missing('openssl')
 
 test('current servers and clients negotiate a post-quantum key', { skip }, async (t) => {
-  const authority = createAuthority(t)
+  const authority = createTestCa(t)
   const dataDirectory = mkdtempSync(join(tmpdir(), 'skein-keys-'))
   const [port] = await freePorts(1)
   const address = `127.0.0.1:${port}`

@@ -4,8 +4,8 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { TestContext } from 'node:test'
 import { test } from 'node:test'
-import type { LeveledFunction } from '../../src/platform/base/index.ts'
-import { KNOWN_LEVEL, LEVELS, RELEASED } from '../../src/platform/base/index.ts'
+import type { GatedFeature } from '../../src/platform/base/index.ts'
+import { MAX_SUPPORTED_LEVEL, LEVELS, RELEASED } from '../../src/platform/base/index.ts'
 import { runHere } from '../../src/cli/cli.testkit.ts'
 import { CLIENT_OPTIONS, withSession } from '../../src/cli/client-session.ts'
 import { COMMANDS } from '../../src/cli/commands.ts'
@@ -58,7 +58,7 @@ test('the table knows the level that a command needs, and a script is told when 
     if (lost === undefined) assert.equal(stderr, '', line)
     else assert.match(stderr, new RegExp(`ends the way back to ${lost.version}[^]*risen from ${before} to ${level()}:`))
   }
-  assert.equal(level(), KNOWN_LEVEL)
+  assert.equal(level(), MAX_SUPPORTED_LEVEL)
 })
 
 test('with --json the notice is an object', async (t) => {
@@ -90,7 +90,7 @@ test('the manual lists exactly the levels that callers of Levels.need ask for', 
     .filter((path) => /(?<!\.test|\.testkit)\.ts$/.test(path) && !path.startsWith('cli'))
     .flatMap((path) => [...read(`src/${path}`).matchAll(/\bneed\([^,')]*'(\w+)'/g)].map(([, name]) => name))
   // Creating a space asks for the level of its kind, by a variable.
-  const levels = new Set([...called, 'available'].map((name) => LEVELS[name as LeveledFunction]))
+  const levels = new Set([...called, 'available'].map((name) => LEVELS[name as GatedFeature]))
   const [table = ''] = /^\| rises to [^]*?\n\n/m.exec(read('docs/operations.md')) ?? []
   assert.deepEqual(
     new Set([...table.matchAll(/^\| (\d+) /gm)].map(([, level]) => Number(level))),

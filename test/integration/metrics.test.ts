@@ -10,11 +10,11 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { scrape as scrapeOf } from '../../src/cli/doctor/scrape.ts'
 import { type Scrape } from '../../src/ops/health/figures.ts'
-import { connectSaving } from '../../src/client/index.ts'
+import { connectObjectBackup } from '../../src/client/index.ts'
 import { codecs, Skein } from '../../src/index.ts'
 import { ALARM_TYPE } from '../../src/protocol/etcd/index.ts'
 import { openNodeWorld } from '../../src/platform/world/node/index.ts'
-import { createAuthority } from '../support/certificates.testkit.ts'
+import { createTestCa } from '../support/certificates.testkit.ts'
 import type { TestCluster } from '../support/cluster.testkit.ts'
 import { startCluster } from '../support/cluster.testkit.ts'
 import { missing, startEtcd } from '../compatibility/etcd/etcd.testkit.ts'
@@ -31,7 +31,7 @@ async function scrape(endpoint: string): Promise<string> {
 
 /** Scrapes a TLS server, whose metrics include its certificate's expiry. */
 async function scrapeWithTls(t: TestContext): Promise<Scrape> {
-  const authority = createAuthority(t)
+  const authority = createTestCa(t)
   const tls = { files: { ...authority.issue('server', { days: 3 }), ca: authority.ca } }
   const secure = await startCluster(1, { tls, peerTls: tls })
   t.after(() => secure.close())
@@ -101,7 +101,7 @@ async function scrapeWithQueue(endpoints: readonly string[]): Promise<Families> 
 /** Records a backup, and scrapes once the metrics show its time. */
 async function scrapeWithBackup(endpoint: string): Promise<Families> {
   const world = openNodeWorld({ onFail: (violation) => assert.fail(violation) })
-  const calls = connectSaving(world, { endpoints: [endpoint] })
+  const calls = connectObjectBackup(world, { endpoints: [endpoint] })
   const beganS = Math.floor(Date.now() / 1000)
   await calls.noteBackup()
   calls.close()

@@ -5,7 +5,7 @@ import { FlowProducer, type JobsOptions, Queue, Worker } from 'bullmq'
 import { Redis } from 'ioredis'
 import { type RedisServer, startRedis } from '../../bench/redis.ts'
 import { text, utf8 } from '../../src/platform/base/index.ts'
-import { type Ran, skein, untilTrue } from '../../src/cli/cli.testkit.ts'
+import { type CommandResult, skein, untilTrue } from '../../src/cli/cli.testkit.ts'
 import { connectPostgresql, connectRedis, type OpenPostgresql } from '../../src/cli/migration/drivers.ts'
 import { type Client, codecs, Skein } from '../../src/index.ts'
 import { exportPostgresql, importBullmq, importRedis, type RedisConnection } from '../../src/ops/migration/index.ts'
@@ -29,11 +29,11 @@ after(async () => {
   await cluster?.close()
 })
 
-const run = (url: string, ...words: readonly string[]): Promise<Ran> =>
+const run = (url: string, ...words: readonly string[]): Promise<CommandResult> =>
   skein([...words, '--url', url, '--endpoints', cluster.endpoints.join(','), '--timeout-ms', String(PATIENCE_MS)])
 const revision = async (): Promise<number | undefined> => (await client.range({ key: 'x' })).header?.revision
 /** The items that a run has named as problems. */
-const named = ({ stderr }: Ran): string[] =>
+const named = ({ stderr }: CommandResult): string[] =>
   [...stderr.matchAll(/^skein: (?:job|key) "?(.*?)"? is not \w+:/gm)].map(([, item = '']) => item).toSorted()
 
 function recorder(): { lines: string[]; problem(item: string, reason: string): void; notice(): void } {
@@ -358,7 +358,7 @@ describe('to PostgreSQL', { skip: missingPostgres() }, () => {
     await postgres?.close()
   })
 
-  const once = (prefix: string, table: string, ...more: readonly string[]): Promise<Ran> =>
+  const once = (prefix: string, table: string, ...more: readonly string[]): Promise<CommandResult> =>
     run(postgres.url, 'export', 'postgresql', prefix, '--table', table, '--once', ...more)
   const rows = async (table: string): Promise<Record<string, unknown>> =>
     Object.fromEntries(

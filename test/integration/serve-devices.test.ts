@@ -13,7 +13,7 @@ import type { AvailableSpace, Client } from '../../src/index.ts'
 import { serveDevices, Skein } from '../../src/index.ts'
 import { temporaryDirectory } from '../../src/cli/cli.testkit.ts'
 import { freePorts } from '../../src/platform/world/node/index.ts'
-import { createAuthority } from '../support/certificates.testkit.ts'
+import { createTestCa } from '../support/certificates.testkit.ts'
 import type { TestCluster } from '../support/cluster.testkit.ts'
 import { startCluster } from '../support/cluster.testkit.ts'
 import { missing } from '../compatibility/etcd/etcd.testkit.ts'
@@ -163,7 +163,7 @@ test('devices fail over while servers are down, and application errors are not e
 })
 
 test('the client’s TLS and auth options are used', { skip: missing('openssl') }, async (t) => {
-  const authority = createAuthority(t)
+  const authority = createTestCa(t)
   const files = { ...authority.issue('server'), ca: authority.ca }
   const data = temporaryDirectory()
   const [port] = await freePorts(1)

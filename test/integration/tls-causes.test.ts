@@ -9,14 +9,14 @@ import type { ClientOptions, EmbeddedServer, ServerEvent, StartOptions } from '.
 import { Skein } from '../../src/index.ts'
 import { freePorts } from '../../src/platform/world/node/index.ts'
 import type { Pair } from '../support/certificates.testkit.ts'
-import { createAuthority, textsOf } from '../support/certificates.testkit.ts'
+import { createTestCa, textsOf } from '../support/certificates.testkit.ts'
 import { until } from '../support/cluster.testkit.ts'
 import { missing } from '../compatibility/etcd/etcd.testkit.ts'
 
 const PAST = ['20200101000000Z', '20210101000000Z'] as const
 const FUTURE = ['20400101000000Z', '20490101000000Z'] as const
 
-type Told = { readonly message: RegExp; readonly hint: RegExp }
+type Expected = { readonly message: RegExp; readonly hint: RegExp }
 type Member = { readonly name: string; readonly address: string }
 
 async function start(
@@ -36,7 +36,12 @@ async function start(
 }
 
 /** The client and the CLI must report the same cause for an unreachable server. */
-async function assertTold(endpoint: string, ca: string | undefined, own: Pair | undefined, told: Told): Promise<void> {
+async function assertReported(
+  endpoint: string,
+  ca: string | undefined,
+  own: Pair | undefined,
+  told: Expected,
+): Promise<void> {
   const tls: ClientOptions['tls'] = {
     ...(ca !== undefined && { ca: readFileSync(ca, 'utf8') }),
     ...(own && textsOf(own)),
@@ -60,9 +65,9 @@ async function assertTold(endpoint: string, ca: string | undefined, own: Pair | 
 
 describe('why TLS fails', { skip: missing('openssl') }, () => {
   test('a server whose certificate is refused', async (t) => {
-    const authority = createAuthority(t)
+    const authority = createTestCa(t)
     const { ca } = authority
-    const cases: readonly (readonly [pair: Pair, ca: string, told: Told])[] = [
+    const cases: readonly (readonly [pair: Pair, ca: string, told: Expected])[] = [
       [
         authority.issue('old', { times: PAST }),
         ca,
@@ -76,57 +81,57 @@ describe('why TLS fails', { skip: missing('openssl') }, () => {
       ],
       [
         authority.issue('good'),
-        createAuthority(t, 'another').ca,
+        createTestCa(t, 'another').ca,
         { message: /is not trusted/, hint: /Give the authority that signed .*--tls-ca/ },
       ],
     ]
     for (const [pair, trusted, told] of cases) {
       const { address } = await start(t, { tls: textsOf(pair) })
-      await assertTold(address, trusted, undefined, told)
+      await assertReported(address, trusted, undefined, told)
     }
   })
 
   test('one side speaks TLS and the other does not; SKEIN_TLS_CA is enough for the command', async (t) => {
-    const authority = createAuthority(t)
+    const authority = createTestCa(t)
     const { ca } = authority
     const secure = await start(t, { tls: { ...textsOf(authority.issue('server')), ca: readFileSync(ca, 'utf8') } })
     const plain = await start(t)
     const speaksTls = { message: /it speaks TLS, and this side does not/, hint: /Give the authority .*--tls-ca/ }
-    await assertTold(secure.address, undefined, undefined, speaksTls)
-    await assertTold(plain.address, ca, undefined, { message: /it speaks no TLS/, hint: /Leave out --tls-ca/ })
+    await assertReported(secure.address, undefined, undefined, speaksTls)
+    await assertReported(plain.address, ca, undefined, { message: /it speaks no TLS/, hint: /Leave out --tls-ca/ })
     const env = { SKEIN_TLS_CA: ca }
     const put = await skein(['put', 'key', 'value', '--endpoints', secure.address], { env })
     assert.equal(put.code, 0, put.stderr)
   })
 
   test('a client whose certificate is refused', async (t) => {
-    const authority = createAuthority(t)
+    const authority = createTestCa(t)
     const { ca } = authority
     const shown = (name: string, times?: readonly [string, string]): Pair => authority.issue(name, times && { times })
     const [good, old, early, revoked] = [shown('good'), shown('old', PAST), shown('early', FUTURE), shown('revoked')]
     const files = { ...shown('server'), ca, crl: authority.revoke('revoked') }
     const { address } = await start(t, { tls: { files, requestClientCert: true } })
-    const cases: readonly (readonly [pair: Pair | undefined, told: Told])[] = [
+    const cases: readonly (readonly [pair: Pair | undefined, told: Expected])[] = [
       [undefined, { message: /shows no certificate/, hint: /--tls-cert FILE --tls-key FILE/ }],
       [old, { message: /certificate "old" .* has expired/, hint: /Renew that certificate/ }],
       [early, { message: /certificate "early" .* is not valid yet/, hint: /clock of the server/ }],
       [revoked, { message: /certificate "revoked" .* was revoked/, hint: /Issue a new certificate/ }],
       [
-        createAuthority(t, 'another').issue('strange'),
+        createTestCa(t, 'another').issue('strange'),
         {
           message: /certificate "strange" .* unknown authority/,
           hint: /issued by an authority in the --tls-ca of the server/,
         },
       ],
     ]
-    for (const [pair, told] of cases) await assertTold(address, ca, pair, told)
+    for (const [pair, told] of cases) await assertReported(address, ca, pair, told)
     const own = Skein.connect({ endpoints: [address], tls: { ca: readFileSync(ca, 'utf8'), ...textsOf(good) } })
     await own.put('key', 'value')
     own.close()
   })
 
   test('a member whose certificate has expired is named by the others', async (t) => {
-    const authority = createAuthority(t)
+    const authority = createTestCa(t)
     const ca = readFileSync(authority.ca, 'utf8')
     const cluster: readonly Member[] = (await freePorts(2)).map((port, i) => ({
       name: `S${i + 1}`,

@@ -12,10 +12,10 @@ import { text } from '../../src/platform/base/index.ts'
 import { Skein, type Client, type EmbeddedServer, type ServerEvent, type StartOptions } from '../../src/index.ts'
 import { parseAddress, type TlsOptions } from '../../src/platform/world/index.ts'
 import { freePorts } from '../../src/platform/world/node/index.ts'
-import { type Authority, createAuthority, textsOf } from '../support/certificates.testkit.ts'
+import { type TestCa, createTestCa, textsOf } from '../support/certificates.testkit.ts'
 import { until } from '../support/cluster.testkit.ts'
 import { missing } from '../compatibility/etcd/etcd.testkit.ts'
-import { PATIENT } from '../compatibility/etcd/etcdctl.testkit.ts'
+import { LONG_TIMEOUTS } from '../compatibility/etcd/etcdctl.testkit.ts'
 
 type Member = { readonly name: string; readonly address: string }
 
@@ -41,7 +41,7 @@ async function membersOf(count: number): Promise<readonly Member[]> {
   return (await freePorts(count)).map((port, i) => ({ name: `S${i + 1}`, address: `127.0.0.1:${port}` }))
 }
 
-function connectAs(t: TestContext, authority: Authority, endpoint: string, name?: string): Client {
+function connectAs(t: TestContext, authority: TestCa, endpoint: string, name?: string): Client {
   const own = name === undefined ? {} : textsOf(authority.issue(name))
   const ca = readFileSync(authority.ca, 'utf8')
   const client = Skein.connect({ endpoints: [endpoint], tls: { ca, ...own }, timeoutMs: 20_000 })
@@ -56,7 +56,7 @@ async function read(client: Client): Promise<string | undefined> {
 
 describe('servers that require client certificates', { skip: missing('openssl') }, () => {
   test('a valid, allowed and unrevoked certificate is accepted, and others get a reason', async (t) => {
-    const authority = createAuthority(t)
+    const authority = createTestCa(t)
     // An expired CRL must not lock out all clients.
     const files = { ...authority.issue('server'), ca: authority.ca, crl: authority.revokeLongAgo() }
     const rules = {
@@ -77,7 +77,7 @@ describe('servers that require client certificates', { skip: missing('openssl') 
       connectAs(t, authority, address, 'bob').put('k', 'w'),
       refused(/certificate "bob" \(serial \w+\), which has none of the allowed names/),
     )
-    const stranger = textsOf(createAuthority(t, 'another').issue('ann-of-another'))
+    const stranger = textsOf(createTestCa(t, 'another').issue('ann-of-another'))
     const strange = { endpoints: [address], tls: { ca: readFileSync(authority.ca, 'utf8'), ...stranger } }
     const other = Skein.connect(strange)
     t.after(() => other.close())
@@ -106,7 +106,7 @@ describe('servers that require client certificates', { skip: missing('openssl') 
   })
 
   test('probes need no certificate but metrics do, and session resumption does not bypass the check', async (t) => {
-    const authority = createAuthority(t)
+    const authority = createTestCa(t)
     const files = { ...authority.issue('server'), ca: authority.ca }
     const members = await membersOf(1)
     const server = await start(t, members[0] as Member, members, { tls: { files, requestClientCert: true } })
@@ -144,7 +144,7 @@ describe('servers that require client certificates', { skip: missing('openssl') 
   })
 
   test('a member with a wrongly named certificate is rejected until it has a valid one', async (t) => {
-    const authority = createAuthority(t)
+    const authority = createTestCa(t)
     const members = await membersOf(3)
     const events: ServerEvent[] = []
     const as = (name: string): Partial<StartOptions> => {
@@ -169,7 +169,7 @@ describe('servers that require client certificates', { skip: missing('openssl') 
   })
 
   test('etcdctl also gets the reason', { skip: missing('etcdctl') }, async (t) => {
-    const authority = createAuthority(t)
+    const authority = createTestCa(t)
     const files = { ...authority.issue('server'), ca: authority.ca }
     const members = await membersOf(1)
     const server = await start(t, members[0] as Member, members, { tls: { files, requestClientCert: true } })
@@ -177,7 +177,7 @@ describe('servers that require client certificates', { skip: missing('openssl') 
     const { cert, key } = authority.issue('ann')
     const run = async (...own: readonly string[]): Promise<string> => {
       const args = [
-        ...PATIENT,
+        ...LONG_TIMEOUTS,
         '--endpoints',
         `https://${server.address}`,
         '--cacert',
@@ -196,7 +196,7 @@ describe('servers that require client certificates', { skip: missing('openssl') 
     'the JSON gateway requires an accepted certificate, over both HTTP versions',
     { skip: missing('curl') },
     async (t) => {
-      const authority = createAuthority(t)
+      const authority = createTestCa(t)
       const files = { ...authority.issue('server'), ca: authority.ca }
       const members = await membersOf(1)
       const { address } = await start(t, members[0] as Member, members, { tls: { files, requestClientCert: true } })
@@ -214,7 +214,7 @@ describe('servers that require client certificates', { skip: missing('openssl') 
   )
 
   test('clients must meet the minimum TLS version and share a cipher suite', async (t) => {
-    const authority = createAuthority(t)
+    const authority = createTestCa(t)
     const files = { ...authority.issue('server'), ca: authority.ca }
     const speak = async (
       options: Pick<TlsOptions, 'minVersion' | 'cipherSuites'>,

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { existsSync, readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { mutated, openWorkshop, WORKER } from '../../src/cli/lab/mutants.ts'
+import { mutated, openMutantBuilder, WORKER } from '../../src/cli/lab/mutants.ts'
 import { mutantsTable } from '../../src/cli/lab/mutants-table.ts'
 import { SCENARIOS } from '../../src/lab/index.ts'
 import { MUTANTS } from './mutants.ts'
@@ -11,7 +11,7 @@ import { MUTANTS } from './mutants.ts'
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url))
 
 test('each mutant’s text occurs exactly once, and the result compiles', () => {
-  const workshop = openWorkshop(ROOT, MUTANTS, false)
+  const workshop = openMutantBuilder(ROOT, MUTANTS, false)
   workshop.remove()
   assert.deepEqual(workshop.complaints, [])
 })

@@ -40,7 +40,7 @@ export type Node = {
   readonly computed?: unknown
 }
 /** A mutation site: the text between `start` and `end` is replaced. */
-type Place = {
+type Site = {
   readonly kind: Change['kind']
   readonly start: number
   readonly end: number
@@ -55,7 +55,7 @@ const WRAPPERS = new Set([
   'TSInstantiationExpression',
 ])
 /** Calls that only assert or log. */
-const ONLY_TELLS = /^(?:invariant|failure|unreachable)$|\bdiagnostics\.log$|\bprobe$|\.(?:observe|tell|trace)$/
+const LOGS_OR_ASSERTS = /^(?:invariant|failure|unreachable)$|\bdiagnostics\.log$|\bprobe$|\.(?:observe|tell|trace)$/
 const OTHER_OPERATOR: Readonly<Record<string, string>> = {
   '<': '<=',
   '<=': '<',
@@ -76,7 +76,7 @@ export const isNode = (value: unknown): value is Node =>
 
 /** Returns all possible mutations of a source file, in source order. */
 export function changesIn(file: string, source: string): readonly Change[] {
-  const places: Place[] = []
+  const places: Site[] = []
   const textOf = ({ start, end }: Pick<Node, 'start' | 'end'>): string => source.slice(start, end)
   const visit = (value: unknown): void => {
     if (Array.isArray(value)) {
@@ -86,9 +86,9 @@ export function changesIn(file: string, source: string): readonly Change[] {
     }
     if (!isNode(value) || value.type === 'ImportDeclaration') return
     if (isType(value) && !WRAPPERS.has(value.type)) return
-    if (isNode(value.callee) && ONLY_TELLS.test(textOf(value.callee))) return
+    if (isNode(value.callee) && LOGS_OR_ASSERTS.test(textOf(value.callee))) return
     // `x satisfies never` has no runtime effect.
-    if (value.type === 'ExpressionStatement' && (tellsOnly(value, textOf) || isType(value.expression))) return
+    if (value.type === 'ExpressionStatement' && (onlyLogsOrAsserts(value, textOf) || isType(value.expression))) return
     placeIn(value, textOf, places)
     for (const [name, each] of Object.entries(value))
       if (typeof each === 'object' && (name !== 'key' || value.computed === true)) visit(each)
@@ -112,24 +112,24 @@ export function changesIn(file: string, source: string): readonly Change[] {
 export const isType = (value: unknown): boolean => isNode(value) && value.type.startsWith('TS')
 
 /** Whether a statement is only a logging or assertion call, possibly with `?.`. */
-function tellsOnly({ expression }: Node, textOf: (node: Node) => string): boolean {
+function onlyLogsOrAsserts({ expression }: Node, textOf: (node: Node) => string): boolean {
   const inner = isNode(expression) && expression.type === 'ChainExpression' ? expression.expression : expression
-  return isNode(inner) && isNode(inner.callee) && ONLY_TELLS.test(textOf(inner.callee))
+  return isNode(inner) && isNode(inner.callee) && LOGS_OR_ASSERTS.test(textOf(inner.callee))
 }
 
 /** Adds mutations that swap two adjacent statements. */
-function placeSwaps(list: readonly unknown[], textOf: (node: Node) => string, places: Place[]): void {
+function placeSwaps(list: readonly unknown[], textOf: (node: Node) => string, places: Site[]): void {
   for (const [i, one] of list.entries()) {
     const next = list[i + 1]
     if (!isNode(one) || !isNode(next)) continue
     if (one.type !== 'ExpressionStatement' || next.type !== 'ExpressionStatement') continue
-    if (tellsOnly(one, textOf) || tellsOnly(next, textOf) || areApart(one, next, textOf)) continue
+    if (onlyLogsOrAsserts(one, textOf) || onlyLogsOrAsserts(next, textOf) || areIndependent(one, next, textOf)) continue
     places.push({ kind: 'order', start: one.start, end: next.end, instead: `${textOf(next)}\n${textOf(one)}` })
   }
 }
 
 /** Whether two statements are independent assignments, so that their order cannot matter. */
-function areApart(one: Node, other: Node, textOf: (node: Node) => string): boolean {
+function areIndependent(one: Node, other: Node, textOf: (node: Node) => string): boolean {
   const storedBy = ({ expression }: Node): string | undefined => {
     if (!isNode(expression) || /\w\(/.test(textOf(expression).replace(/^\w+\.set\w*\(/, ''))) return undefined
     if (isNode(expression.callee)) return textOf(expression)
@@ -142,7 +142,7 @@ function areApart(one: Node, other: Node, textOf: (node: Node) => string): boole
 }
 
 /** Adds the mutations of this node itself, not of its children. */
-function placeIn(node: Node, textOf: (node: Node) => string, places: Place[]): void {
+function placeIn(node: Node, textOf: (node: Node) => string, places: Site[]): void {
   const { type, start, end, operator, left, right, argument } = node
   const add = (kind: Change['kind'], instead: string): void => void places.push({ kind, start, end, instead })
   switch (type) {
@@ -188,7 +188,7 @@ function isGuard({ consequent, alternate }: Node): boolean {
 }
 
 /** Widens the edit until its text is unique in the file, because mutants are located by text. */
-function editOf(file: string, source: string, { start, end, instead }: Place): Edit {
+function editOf(file: string, source: string, { start, end, instead }: Site): Edit {
   let [from, to] = [start, end]
   while (source.indexOf(source.slice(from, to)) !== source.lastIndexOf(source.slice(from, to))) {
     from = Math.max(0, source.lastIndexOf('\n', from - 2) + 1)

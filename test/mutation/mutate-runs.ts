@@ -5,18 +5,18 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { mkdirSync, rmSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
-import type { Answer, Limit, Measured, Question } from './mutate-worker.ts'
+import type { WorkerMessage, Limit, Measured, WorkerRequest } from './mutate-worker.ts'
 
 /** A mutation can cause unbounded allocation. */
-const MOST_MEMORY_MIB = 2_048
+const MAX_MEMORY_MIB = 2_048
 /** The time limit for a test on unmutated code. */
-const LONGEST: Limit = { busyMs: 2 * 60_000, ms: 10 * 60_000 }
+const BASELINE_LIMIT: Limit = { busyMs: 2 * 60_000, ms: 10 * 60_000 }
 /** A test that exceeds its baseline by this much counts as hung, even on a busy machine. */
 const SLACK = { times: 5, busyMs: 2_000, ms: 20_000 } as const
 
 export type Runs = {
   /** Runs each test once on unmutated code. Failing tests get a `trouble`. */
-  measure(tell: (test: Measured) => void): Promise<void>
+  measure(onMeasured: (test: Measured) => void): Promise<void>
   /** Returns the first test that kills the mutation, if any. `isStatic` means that it acts at module load. */
   attempt(change: number, tests: readonly Measured[], isStatic: boolean): Promise<Measured | undefined>
   /** The mutations whose sites run at module load. */
@@ -38,13 +38,13 @@ export function openRuns(worker: URL, files: readonly string[], scratch: string)
   }
 
   /** Passes worker messages to `hear` until it returns true. Resolves to undefined if the worker exits first. */
-  function listen(child: ChildProcess, hear: (answer: Answer) => boolean): Promise<true | undefined> {
+  function listen(child: ChildProcess, hear: (answer: WorkerMessage) => boolean): Promise<true | undefined> {
     return new Promise((resolve) => {
       const stop = (value: true | undefined): void => {
         child.off('message', onMessage).off('exit', onExit)
         resolve(value)
       }
-      const onMessage = (answer: Answer): void => void (hear(answer) && stop(true))
+      const onMessage = (answer: WorkerMessage): void => void (hear(answer) && stop(true))
       const onExit = (): void => stop(undefined)
       child.on('message', onMessage).on('exit', onExit)
     })
@@ -63,15 +63,15 @@ export function openRuns(worker: URL, files: readonly string[], scratch: string)
     return running
   }
 
-  async function measure(tell: (test: Measured) => void): Promise<void> {
+  async function measure(onMeasured: (test: Measured) => void): Promise<void> {
     let next = 0
     for (let isDone = false; !isDone;) {
       const process = await start()
       if (process === undefined) throw new Error('the tests cannot be loaded')
-      process.child.send({ type: 'measure', from: next, limit: LONGEST } satisfies Question)
+      process.child.send({ type: 'measure', from: next, limit: BASELINE_LIMIT } satisfies WorkerRequest)
       const answered = await listen(process.child, (answer) => {
         if (answer.type === 'begins') next = answer.test + 1
-        if (answer.type === 'measured') tell(answer.test)
+        if (answer.type === 'measured') onMeasured(answer.test)
         return answer.type === 'done'
       })
       isDone = answered === true
@@ -90,7 +90,7 @@ export function openRuns(worker: URL, files: readonly string[], scratch: string)
     }))
     let last: number | undefined
     let isSure = true
-    process.child.send({ type: 'try', change, tests: limits } satisfies Question)
+    process.child.send({ type: 'try', change, tests: limits } satisfies WorkerRequest)
     const answered = await listen(process.child, (answer) => {
       if (answer.type === 'begins') last = answer.test
       if (answer.type !== 'done') return false
@@ -109,7 +109,7 @@ export function openRuns(worker: URL, files: readonly string[], scratch: string)
 
 function startProcess(worker: URL, files: readonly string[], scratch: string, change: number | undefined): Process {
   const { NODE_TEST_CONTEXT: _, NODE_V8_COVERAGE: __, SKEIN_CHANGE: ___, ...env } = process.env
-  const child = spawn(process.execPath, [`--max-old-space-size=${MOST_MEMORY_MIB}`, fileURLToPath(worker), ...files], {
+  const child = spawn(process.execPath, [`--max-old-space-size=${MAX_MEMORY_MIB}`, fileURLToPath(worker), ...files], {
     // A separate process group, because tests spawn servers and other programs.
     detached: true,
     stdio: ['ignore', 'ignore', change === undefined ? 'inherit' : 'ignore', 'ipc'],

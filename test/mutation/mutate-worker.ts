@@ -10,10 +10,10 @@ import { switchTo, takeReached } from './mutate-switch.ts'
 /** A test's limits on CPU time and wall time. */
 export type Limit = { readonly busyMs: number; readonly ms: number }
 /** Tests are identified by their index in load order. */
-export type Question =
+export type WorkerRequest =
   | { readonly type: 'measure'; readonly from: number; readonly limit: Limit }
   | { readonly type: 'try'; readonly change: number; readonly tests: readonly (Limit & { readonly test: number })[] }
-export type Answer =
+export type WorkerMessage =
   | { readonly type: 'loaded'; readonly reached: readonly number[] }
   | { readonly type: 'begins'; readonly test: number }
   | { readonly type: 'measured'; readonly test: Measured }
@@ -41,7 +41,7 @@ const tests: (Collected & { readonly path: string })[] = []
 /** Fails the running test. Uncaught errors are attributed to it. */
 let fail: (why: unknown) => void = () => undefined
 
-const say = (answer: Answer): void => void process.send?.(answer)
+const say = (answer: WorkerMessage): void => void process.send?.(answer)
 const busyMs = (): number => {
   const { user, system } = process.cpuUsage()
   return (user + system) / 1000
@@ -91,7 +91,7 @@ async function measure(from: number, limit: Limit): Promise<void> {
   say({ type: 'done' })
 }
 
-async function attempt({ change, tests: list }: Question & { readonly type: 'try' }): Promise<void> {
+async function attempt({ change, tests: list }: WorkerRequest & { readonly type: 'try' }): Promise<void> {
   const begun = new Set<File>()
   switchTo(change)
   for (const limit of list) {
@@ -106,7 +106,7 @@ async function attempt({ change, tests: list }: Question & { readonly type: 'try
   say({ type: 'done' })
 }
 
-process.on('message', (question: Question) => {
+process.on('message', (question: WorkerRequest) => {
   process.channel?.unref()
   const done = question.type === 'try' ? attempt(question) : measure(question.from, question.limit)
   void done.finally(() => process.channel?.ref())

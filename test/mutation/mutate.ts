@@ -9,7 +9,7 @@ import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from '
 import { basename, join, relative, resolve } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { parseArgs } from 'node:util'
-import { openCopy, openWorkshop } from '../../src/cli/lab/mutants.ts'
+import { openCopy, openMutantBuilder } from '../../src/cli/lab/mutants.ts'
 import { changesIn, KINDS, shuffled } from './mutate-changes.ts'
 import { openRuns, type Runs } from './mutate-runs.ts'
 import { scriptOf } from './mutate-script.ts'
@@ -81,11 +81,11 @@ function sourcesOf(root: string, place: string): ReadonlyMap<string, string> {
 
 /** The test files of the module that contains `place`, or those selected by the options. */
 function testsOf(build: string, place: string, { tests, without }: Options): readonly string[] {
-  const room = `src/${moduleOf(place.endsWith('.ts') ? place : `${place}/`)}/`
+  const moduleFolder = `src/${moduleOf(place.endsWith('.ts') ? place : `${place}/`)}/`
   const isNear = (path: string): boolean =>
     tests.length > 0
       ? tests.some((word) => path.includes(word))
-      : !path.endsWith('.long.test.js') && path.startsWith(room)
+      : !path.endsWith('.long.test.js') && path.startsWith(moduleFolder)
   return readdirSync(build, { recursive: true, encoding: 'utf8' })
     .filter((path) => path.endsWith('.test.js') && isNear(path) && !without.some((word) => path.includes(word)))
     .sort()
@@ -209,7 +209,7 @@ async function mutate(options: Options): Promise<void> {
 function compilable(survivors: readonly Survivor[]): readonly Survivor[] {
   if (survivors.length === 0) return []
   const named = survivors.map((survivor, i) => ({ survivor, name: `m${i}`, edits: [survivor.change.edit] }))
-  const workshop = openWorkshop(ROOT, named, false)
+  const workshop = openMutantBuilder(ROOT, named, false)
   workshop.remove()
   return named
     .filter(({ name }) => !workshop.complaints.some((line) => line.includes(`.mutant-${name}.ts`)))

@@ -3,7 +3,7 @@ import { SkeinError, text } from '../../src/platform/base/index.ts'
 import type { Client } from '../../src/client/index.ts'
 import { connectClient } from '../../src/client/index.ts'
 import type { World } from '../../src/platform/world/index.ts'
-import { judgeContents } from '../chaos/kills-judge.ts'
+import { checkContents } from '../chaos/kills-judge.ts'
 import { pause } from './processes.testkit.ts'
 
 export interface BackgroundWrites {
@@ -57,7 +57,7 @@ export function startBackgroundWrites(
         reader.close()
         contents.push({ endpoint, found })
       }
-      return judgeContents(contents, expected, new Set())
+      return checkContents(contents, expected, new Set())
     },
   }
 }

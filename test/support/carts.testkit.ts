@@ -15,7 +15,7 @@ export type Carts = {
  * Retries a read that fails with `stale`. Replicas allow each other one second to report, which a stalled machine can
  * miss.
  */
-export async function whenCertain<T>(read: () => Promise<T>): Promise<T> {
+export async function retryIfStale<T>(read: () => Promise<T>): Promise<T> {
   for (;;) {
     try {
       return await read()

@@ -24,7 +24,7 @@ commonName = optional
 `
 
 export type Pair = { readonly cert: string; readonly key: string }
-export type Wish = {
+export type IssueOptions = {
   /** Subject alternative names in openssl's syntax. Default: the loopback addresses. */
   readonly names?: string
   /** The subject in openssl's syntax. Default: the name as common name. */
@@ -36,19 +36,19 @@ export type Wish = {
   readonly usage?: string
 }
 
-export interface Authority {
+export interface TestCa {
   readonly directory: string
   /** The certificate's path, for `--tls-ca`. */
   readonly ca: string
   /** Issues a certificate and returns the paths of NAME.pem and NAME-key.pem. Each file is replaced atomically. */
-  issue(name: string, wish?: Wish): Pair
+  issue(name: string, wish?: IssueOptions): Pair
   /** Revokes the newest certificates with these names, and returns the path of the new CRL. */
   revoke(...names: readonly string[]): string
   /** Like `revoke`, but the CRL has expired. */
   revokeLongAgo(...names: readonly string[]): string
 }
 
-export function createAuthority(t: Pick<TestContext, 'after'>, name = 'authority'): Authority {
+export function createTestCa(t: Pick<TestContext, 'after'>, name = 'authority'): TestCa {
   const directory = mkdtempSync(join(tmpdir(), 'skein-tls-'))
   t.after(() => rmSync(directory, { recursive: true }))
   const path = (file: string): string => join(directory, file)

@@ -11,7 +11,7 @@ import { startServer } from '../../src/server/index.ts'
 import { freePorts, openNodeWorld } from '../../src/platform/world/node/index.ts'
 
 /** A timeout that is long enough even on a busy machine. */
-const PATIENCE_MS = 60_000
+const TIMEOUT_MS = 60_000
 
 export type TestServer = { readonly name: string; readonly address: string; readonly running: RunningServer }
 
@@ -86,7 +86,7 @@ export async function startCluster(
 }
 
 /** Polls until the condition is true. Rejects after `limitMs`. */
-export async function until(condition: () => boolean, limitMs: number = PATIENCE_MS): Promise<void> {
+export async function until(condition: () => boolean, limitMs: number = TIMEOUT_MS): Promise<void> {
   const end = Date.now() + limitMs
   while (!condition()) {
     if (Date.now() > end)
@@ -98,9 +98,9 @@ export async function until(condition: () => boolean, limitMs: number = PATIENCE
 /** Resolves once each of these servers reports that it is ready. */
 export async function allReady(endpoints: readonly string[]): Promise<void> {
   const isReady = async (endpoint: string): Promise<boolean> => (await fetch(`http://${endpoint}/readyz`)).ok
-  const end = Date.now() + PATIENCE_MS
+  const end = Date.now() + TIMEOUT_MS
   while (!(await Promise.all(endpoints.map(isReady))).every(Boolean)) {
-    if (Date.now() > end) throw new Error(`not all of ${endpoints.join(', ')} are ready after ${PATIENCE_MS} ms`)
+    if (Date.now() > end) throw new Error(`not all of ${endpoints.join(', ')} are ready after ${TIMEOUT_MS} ms`)
     await new Promise((resolve) => setTimeout(resolve, 5))
   }
 }
@@ -111,12 +111,12 @@ export async function allReady(endpoints: readonly string[]): Promise<void> {
  */
 export async function allListed(endpoints: readonly string[], options: Partial<ClientOptions> = {}): Promise<void> {
   const world = openNodeWorld({ onFail: assert.ifError })
-  const end = Date.now() + PATIENCE_MS
+  const end = Date.now() + TIMEOUT_MS
   for (const endpoint of endpoints) {
     const client = connectClient(world, { ...options, endpoints: [endpoint] })
     try {
       while ((await client.memberList()).members.some(({ name }) => name === '')) {
-        if (Date.now() > end) throw new Error(`${endpoint} does not know all names after ${PATIENCE_MS} ms`)
+        if (Date.now() > end) throw new Error(`${endpoint} does not know all names after ${TIMEOUT_MS} ms`)
         await new Promise((resolve) => setTimeout(resolve, 5))
       }
     } finally {

@@ -7,7 +7,7 @@ import type { S3Client } from './s3.testkit.ts'
 const SIZES = [1_000, 100_000, 700_000, 9_000_000] as const
 const LARGEST_EVERY = 40
 
-export interface FilesLoad {
+export interface ObjectsLoad {
   readonly counts: { written: number; read: number; refused: number }
   stop(): Promise<void>
   /** Reads every written object through each server, retrying until the server responds. */
@@ -21,7 +21,7 @@ function contentOf(name: string): Buffer {
   return Buffer.alloc(SIZES[size] ?? 0, `${name} `)
 }
 
-export function startFilesLoad(s3: S3Client, bucket: string, endpoints: readonly string[]): FilesLoad {
+export function startObjectsLoad(s3: S3Client, bucket: string, endpoints: readonly string[]): ObjectsLoad {
   const counts = { written: 0, read: 0, refused: 0 }
   const names: string[] = []
   let next = 0

@@ -24,7 +24,7 @@ type State = readonly KeyValue[]
 type Interval = { readonly key: Uint8Array; readonly rangeEnd: Uint8Array }
 
 /** Aborts an operation without any effect. */
-class Refused extends Error {}
+class Rejected extends Error {}
 
 export class Model {
   /** The pairs of each revision. */
@@ -50,7 +50,7 @@ export class Model {
     try {
       return this.#execute(operation)
     } catch (error) {
-      if (error instanceof Refused) return { error: error.message }
+      if (error instanceof Rejected) return { error: error.message }
       throw error
     }
   }
@@ -68,19 +68,19 @@ export class Model {
         this.#checkRevision(operation.request.revision > 0 ? operation.request.revision : this.revision)
         return { response: this.rangeAt(operation.request, this.revision), revision: this.revision }
       case 'compact':
-        if (operation.request.revision <= this.compacted) throw new Refused('ErrCompacted')
-        if (operation.request.revision > this.revision) throw new Refused('ErrFutureRev')
+        if (operation.request.revision <= this.compacted) throw new Rejected('ErrCompacted')
+        if (operation.request.revision > this.revision) throw new Rejected('ErrFutureRev')
         this.compacted = operation.request.revision
         return { response: {}, revision: this.revision }
       case 'leaseGrant': {
         const { id, ttl } = operation.request
-        if (this.leases.has(id)) throw new Refused('ErrLeaseExist')
+        if (this.leases.has(id)) throw new Rejected('ErrLeaseExist')
         this.leases.add(id)
         return { response: { id, ttl: Number(ttl), error: '' }, revision: this.revision }
       }
       case 'leaseRevoke': {
         const { id } = operation.request
-        if (!this.leases.delete(id)) throw new Refused('ErrLeaseNotFound')
+        if (!this.leases.delete(id)) throw new Rejected('ErrLeaseNotFound')
         const gone = this.attached(id)
         if (gone.length > 0) this.states.push((this.states.at(-1) as State).filter((pair) => !gone.includes(pair)))
         return { response: {}, revision: this.revision }
@@ -111,12 +111,12 @@ export class Model {
   }
 
   #checkRevision(revision: number): void {
-    if (revision > this.revision) throw new Refused('ErrFutureRev')
-    if (revision < this.compacted) throw new Refused('ErrCompacted')
+    if (revision > this.revision) throw new Rejected('ErrFutureRev')
+    if (revision < this.compacted) throw new Rejected('ErrCompacted')
   }
 
   #checkLease({ lease }: PutRequest): void {
-    if (lease !== 0n && !this.leases.has(lease)) throw new Refused('ErrLeaseNotFound')
+    if (lease !== 0n && !this.leases.has(lease)) throw new Rejected('ErrLeaseNotFound')
   }
 
   /** Validates the branches that will run before executing anything: first all puts, then all ranges. */
@@ -125,7 +125,7 @@ export class Model {
     for (const op of ops) {
       if (op.type !== 'put') continue
       const missing = select(this.states.at(-1) as State, { key: op.put.key, rangeEnd: new Uint8Array(0) }).length === 0
-      if (missing && (op.put.ignoreValue || op.put.ignoreLease)) throw new Refused('ErrKeyNotFound')
+      if (missing && (op.put.ignoreValue || op.put.ignoreLease)) throw new Rejected('ErrKeyNotFound')
       this.#checkLease(op.put)
     }
     for (const op of ops) if (op.type === 'range' && op.range.revision !== 0) this.#checkRevision(op.range.revision)
@@ -149,7 +149,7 @@ class Draft {
 
   put(request: PutRequest): { readonly prevKv?: KeyValue } {
     const [old] = select(this.state, { key: request.key, rangeEnd: new Uint8Array(0) })
-    if (old === undefined && (request.ignoreValue || request.ignoreLease)) throw new Refused('ErrKeyNotFound')
+    if (old === undefined && (request.ignoreValue || request.ignoreLease)) throw new Rejected('ErrKeyNotFound')
     const main = this.#states.length
     const pair: KeyValue = {
       key: request.key,
@@ -277,21 +277,21 @@ function chosen(request: TxnRequest, state: State): readonly RequestOp[] {
 }
 
 function checkKey({ key }: { readonly key: Uint8Array }): void {
-  if (key.length === 0) throw new Refused('ErrEmptyKey')
+  if (key.length === 0) throw new Rejected('ErrEmptyKey')
 }
 
 function checkPut(request: PutRequest): void {
   checkKey(request)
-  if (request.ignoreValue && request.value.length > 0) throw new Refused('ErrValueProvided')
-  if (request.ignoreLease && request.lease !== 0n) throw new Refused('ErrLeaseProvided')
+  if (request.ignoreValue && request.value.length > 0) throw new Rejected('ErrValueProvided')
+  if (request.ignoreLease && request.lease !== 0n) throw new Rejected('ErrLeaseProvided')
 }
 
 function checkTxn(request: TxnRequest, left: number): void {
   const widest = Math.max(request.compare.length, request.success.length, request.failure.length)
-  if (widest > left) throw new Refused('ErrTooManyOps')
+  if (widest > left) throw new Rejected('ErrTooManyOps')
   for (const condition of request.compare) checkKey(condition)
   for (const op of [...request.success, ...request.failure]) {
-    if (op.type === 'none') throw new Refused('ErrKeyNotFound')
+    if (op.type === 'none') throw new Rejected('ErrKeyNotFound')
     if (op.type === 'txn') checkTxn(op.txn, left - widest)
     if (op.type === 'put') checkPut(op.put)
     if (op.type === 'range') checkKey(op.range)
@@ -307,7 +307,7 @@ function changesOf(ops: readonly RequestOp[]): Changes {
   const deletions: Interval[] = ops.flatMap((op) => (op.type === 'deleteRange' ? [op.deleteRange] : []))
   const add = (key: string, mayRepeat: ReadonlySet<string>): void => {
     const repeated = puts.has(key) && !mayRepeat.has(key)
-    if (repeated || deletions.some((deletion) => covers(deletion, key))) throw new Refused('ErrDuplicateKey')
+    if (repeated || deletions.some((deletion) => covers(deletion, key))) throw new Rejected('ErrDuplicateKey')
     puts.add(key)
   }
   for (const op of ops) {

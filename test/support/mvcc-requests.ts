@@ -2,7 +2,7 @@
 import type { Result } from '../../src/platform/base/index.ts'
 import { EMPTY, spaceId, text, utf8 } from '../../src/platform/base/index.ts'
 import type { EngineWriter } from '../../src/storage/engine/index.ts'
-import type { Answered, MvccOperation, MvccStore, StoreOptions } from '../../src/storage/mvcc/index.ts'
+import type { ApplyResponse, MvccOperation, MvccStore, StoreOptions } from '../../src/storage/mvcc/index.ts'
 import {
   openStore,
   validateCompact,
@@ -138,10 +138,10 @@ export type Batch = <T>(write: (writer: EngineWriter) => T) => T
 /** Handles a decoded request as a server does: validates it, then applies or reads. */
 export function execute(
   store: MvccStore,
-  apply: (write: MvccOperation) => Result<Answered>,
+  apply: (write: MvccOperation) => Result<ApplyResponse>,
   operation: Operation,
   slice: number = 3,
-): Result<Answered> {
+): Result<ApplyResponse> {
   const valid = validated(operation)
   if (!valid.ok) return valid
   if (operation.type === 'range') return readRange(store, operation.request, slice)

@@ -18,7 +18,7 @@ import { missing } from '../compatibility/etcd/etcd.testkit.ts'
 
 const VERSIONS = '/usr/lib/postgresql'
 export const PASSWORD = 'secret'
-const PATIENCE_MS = 120_000
+const TIMEOUT_MS = 120_000
 
 /** PostgreSQL refuses to run as root, so root runs it as Debian's unprivileged user `postgres`. */
 export type Owner = { readonly uid?: number; readonly gid?: number }
@@ -40,7 +40,7 @@ export const OWNER: Owner =
   process.getuid?.() === 0 && missingPostgres() === false ? { uid: idOf('-u'), gid: idOf('-g') } : {}
 
 /** Changes the files' owner to PostgreSQL's user. */
-export function give(...paths: readonly string[]): void {
+export function chownToPostgres(...paths: readonly string[]): void {
   const { uid, gid } = OWNER
   if (uid !== undefined && gid !== undefined) for (const path of paths) chownSync(path, uid, gid)
 }
@@ -89,7 +89,7 @@ export type Postgres = { readonly url: string; close(): Promise<void> }
 export async function startPostgres(): Promise<Postgres> {
   const home = mkdtempSync(join(tmpdir(), 'skein-postgres-'))
   chmodSync(home, 0o700)
-  give(home)
+  chownToPostgres(home)
   const close = async (): Promise<void> => {
     await killAll(home)
     rmSync(home, { recursive: true, force: true })
@@ -100,9 +100,9 @@ export async function startPostgres(): Promise<Postgres> {
     const options = ['-D', 'data', '-p', String(port), '-h', '127.0.0.1', '-k', home, '-c', 'fsync=off']
     spawn(join(programs(), 'postgres'), options, { ...OWNER, cwd: home, stdio: 'ignore' })
     const url = `postgresql://postgres:${PASSWORD}@127.0.0.1:${port}/postgres`
-    const end = Date.now() + PATIENCE_MS
+    const end = Date.now() + TIMEOUT_MS
     while ((await psql(url, 'SELECT 1').catch(() => '')) !== '1') {
-      if (Date.now() > end) throw new Error(`PostgreSQL did not answer within ${PATIENCE_MS} ms`)
+      if (Date.now() > end) throw new Error(`PostgreSQL did not answer within ${TIMEOUT_MS} ms`)
       await new Promise((resolve) => setTimeout(resolve, 100))
     }
     return { url, close }

@@ -15,20 +15,20 @@ import {
 } from '../../src/protocol/etcd/index.ts'
 
 /** The load balancer's own response. `refuse` rejects the stream unprocessed and closes the connection. */
-export type InItsPlace = 'refuse' | Readonly<Record<string, string | number>>
+export type ProxyResponse = 'refuse' | Readonly<Record<string, string | number>>
 
-export const page = (status: number): InItsPlace => ({ ':status': status, 'content-type': 'text/html' })
-export const grpc = (status: number, message: string): InItsPlace => ({
+export const page = (status: number): ProxyResponse => ({ ':status': status, 'content-type': 'text/html' })
+export const grpc = (status: number, message: string): ProxyResponse => ({
   ':status': 200,
   'content-type': 'application/grpc',
   'grpc-status': String(status),
   'grpc-message': message,
 })
 
-export type Front = {
+export type FakeProxy = {
   readonly endpoint: string
   /** Intercepts each call with its auth token. Returning undefined passes the call to the backend. */
-  decide: (path: string, token: string | undefined) => InItsPlace | undefined
+  decide: (path: string, token: string | undefined) => ProxyResponse | undefined
   /** The auth token that Authenticate returns. */
   token: string
   /** A lease that the client may not renew. A keep-alive for it closes the stream, as in etcd. */
@@ -48,7 +48,7 @@ const HEADER = { clusterId: 1n, memberId: 1n, revision: 5, raftTerm: 1 }
 /** The lease TTL in seconds. Two thirds of it may pass without a renewal, which must suffice on a busy machine. */
 export const TTL = 9
 
-export async function openFront(): Promise<Front> {
+export async function openFakeProxy(): Promise<FakeProxy> {
   const sessions = new Set<ServerHttp2Session>()
   const open = new Set<ServerHttp2Stream>()
   const watches = new Set<ServerHttp2Stream>()
@@ -72,7 +72,7 @@ export async function openFront(): Promise<Front> {
     serve(stream, path, front)
   })
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-  const front: Front = {
+  const front: FakeProxy = {
     endpoint: `127.0.0.1:${(server.address() as AddressInfo).port}`,
     decide: () => undefined,
     token: '1',
@@ -101,7 +101,7 @@ export async function openFront(): Promise<Front> {
   return front
 }
 
-function serve(stream: ServerHttp2Stream, path: string, front: Front): void {
+function serve(stream: ServerHttp2Stream, path: string, front: FakeProxy): void {
   const answer = answerTo(path, front)
   const isKeepAlive = path.endsWith('/LeaseKeepAlive')
   if (answer === undefined && !isKeepAlive && !path.endsWith('/Watch'))
@@ -152,7 +152,7 @@ const watchResponse = (response: Partial<Parameters<typeof encodeWatchResponse>[
     ...response,
   })
 
-function answerTo(path: string, front: Front): Uint8Array | undefined {
+function answerTo(path: string, front: FakeProxy): Uint8Array | undefined {
   switch (path) {
     case '/etcdserverpb.Auth/Authenticate':
       // Field 2 of AuthenticateResponse, a text.

@@ -3,7 +3,7 @@ import { request as ask } from 'node:http'
 import { createHash } from 'node:crypto'
 import { signedFields } from '../../src/objects/s3/index.ts'
 
-export type S3Answer = {
+export type S3Response = {
   readonly status: number
   readonly fields: Readonly<Record<string, string | string[] | undefined>>
   readonly body: string
@@ -24,7 +24,7 @@ export type S3Client = (
     /** Called after `100 Continue`, before the body is sent. Needs `expect: 100-continue`. */
     readonly beforeBody?: () => Promise<unknown>
   },
-) => Promise<S3Answer>
+) => Promise<S3Response>
 
 export function s3Client(
   endpoint: string,
@@ -51,7 +51,7 @@ function send(
   path: string,
   headers: Record<string, string>,
   { body, beforeBody }: Pick<NonNullable<Parameters<S3Client>[2]>, 'body' | 'beforeBody'>,
-): Promise<S3Answer> {
+): Promise<S3Response> {
   return new Promise((resolve, reject) => {
     let hasAsked = false
     const request = ask(url, { method, path, headers, agent: false }, (response) => {

@@ -5,17 +5,21 @@ import type { Client } from '../../src/client/index.ts'
 import type { EtcdCluster } from '../compatibility/etcd/etcd.testkit.ts'
 import { missing, startEtcd } from '../compatibility/etcd/etcd.testkit.ts'
 
-export type Stories = Readonly<Record<string, (client: Client) => Promise<unknown>>>
+export type ClientScenarios = Readonly<Record<string, (client: Client) => Promise<unknown>>>
 
 /** Registers one test per scenario, which asserts its expected result. `client` is called when the test runs. */
-export function tellStories(stories: Stories, expected: Readonly<Record<string, unknown>>, client: () => Client): void {
-  for (const [name, story] of Object.entries(stories))
-    test(name, async () => assert.deepEqual(await story(client()), expected[name]))
+export function testScenarios(
+  scenarios: ClientScenarios,
+  expected: Readonly<Record<string, unknown>>,
+  client: () => Client,
+): void {
+  for (const [name, scenario] of Object.entries(scenarios))
+    test(name, async () => assert.deepEqual(await scenario(client()), expected[name]))
 }
 
 /** Registers the same tests against one Debian etcd server. */
-export function tellToEtcd(
-  stories: Stories,
+export function testScenariosOnEtcd(
+  scenarios: ClientScenarios,
   expected: Readonly<Record<string, unknown>>,
   connect: (endpoints: readonly string[]) => Client,
 ): void {
@@ -30,6 +34,6 @@ export function tellToEtcd(
       client?.close()
       await etcd?.close()
     })
-    tellStories(stories, expected, () => client)
+    testScenarios(scenarios, expected, () => client)
   })
 }

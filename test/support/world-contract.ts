@@ -33,7 +33,7 @@ export type MakeRig = () => Promise<Rig>
 type Closed = { readonly reason: Failure | undefined }
 
 /** One end of a connection, which records its events so that a test can wait for them. */
-class Ear implements ConnectionHandlers {
+class RecordingEnd implements ConnectionHandlers {
   readonly received: Uint8Array[] = []
   drains = 0
   closed: Closed | undefined
@@ -84,22 +84,22 @@ function code<T>(result: Result<T>): string {
 }
 
 /** Waits until `met` returns true, checking after each event at this end. */
-function until(rig: Rig, ear: Ear, met: () => boolean): Promise<void> {
+function until(rig: Rig, side: RecordingEnd, met: () => boolean): Promise<void> {
   return rig.settle<void>((done) => {
     const look = (): void => {
       if (!met()) return
-      ear.heard = () => {}
+      side.heard = () => {}
       done()
     }
-    ear.heard = look
+    side.heard = look
     look()
   })
 }
 
-type Pair = { readonly listener: Listener; readonly dialled: Ear; readonly accepted: Ear }
+type Pair = { readonly listener: Listener; readonly dialled: RecordingEnd; readonly accepted: RecordingEnd }
 
 async function connect(rig: Rig): Promise<Pair> {
-  const accepted = new Ear()
+  const accepted = new RecordingEnd()
   const listener = value(
     await rig.settle<Result<Listener>>((done) => {
       rig.there.network.listen(
@@ -114,7 +114,7 @@ async function connect(rig: Rig): Promise<Pair> {
       )
     }),
   )
-  const dialled = new Ear()
+  const dialled = new RecordingEnd()
   await rig.settle<void>((done) => {
     rig.here.network.dial(listener.address, { timeoutMs: 5000 }, (result) => {
       dialled.connection = value(result)
@@ -278,7 +278,7 @@ function streams(name: string, makeRig: MakeRig): void {
       })
       assert.equal(code(dialled), 'unreachable')
       const listening = await rig.settle<Result<Listener>>((done) => {
-        rig.here.network.listen(address, {}, () => new Ear(), done)
+        rig.here.network.listen(address, {}, () => new RecordingEnd(), done)
       })
       assert.equal(code(listening), 'invalid-request')
     }
@@ -287,7 +287,7 @@ function streams(name: string, makeRig: MakeRig): void {
   on('two listeners cannot share an address; closing one frees it and leaves its connections', async (rig) => {
     const { listener, dialled, accepted } = await connect(rig)
     const again = (): Promise<Result<Listener>> =>
-      rig.settle((done) => rig.there.network.listen(listener.address, {}, () => new Ear(), done))
+      rig.settle((done) => rig.there.network.listen(listener.address, {}, () => new RecordingEnd(), done))
     assert.equal(code(await again()), 'address-in-use')
     await rig.settle<void>((done) => listener.close(done))
     const second = value(await again())
@@ -299,7 +299,7 @@ function streams(name: string, makeRig: MakeRig): void {
 
   on('a connection that its owner does not want is dropped', async (rig) => {
     const { listener } = await connect(rig)
-    const kept = new Ear()
+    const kept = new RecordingEnd()
     const connection = await rig.settle<Connection>((done) => {
       rig.here.network.dial(listener.address, { timeoutMs: 5000 }, (result) => {
         done(value(result))
@@ -519,21 +519,21 @@ function clocks(name: string, makeRig: MakeRig): void {
 
   on('endOfTurn: in order, after the turn, and what is asked for meanwhile comes in a next round', async (rig) => {
     const { here } = rig
-    const told: string[] = []
+    const order: string[] = []
     await rig.settle<void>((done) => {
       here.clock.setTimer(1, () => {
         here.endOfTurn(() => {
-          told.push('first')
+          order.push('first')
           here.endOfTurn(() => {
-            told.push('round two')
+            order.push('round two')
             done()
           })
         })
-        here.endOfTurn(() => told.push('second'))
-        told.push('turn')
+        here.endOfTurn(() => order.push('second'))
+        order.push('turn')
       })
     })
-    assert.deepEqual(told, ['turn', 'first', 'second', 'round two'])
+    assert.deepEqual(order, ['turn', 'first', 'second', 'round two'])
   })
 
   on('endOfTurn works outside of a turn too', async (rig) => {

@@ -6,22 +6,22 @@ import { describeRule } from '../../src/client/index.ts'
 import { Action } from './action.tsx'
 import { HOME } from './cluster.ts'
 import { Command } from './command.tsx'
-import { Many } from './many.tsx'
-import { spell } from './names.ts'
+import { Paginated } from './many.tsx'
+import { escapeText } from './names.ts'
 import { usePage } from './page.tsx'
-import { useAnswers } from './poll.ts'
+import { usePolledRequest } from './poll.ts'
 import { count, size, utcDay } from './units.ts'
 
 type About = { readonly users: readonly BucketUser[]; readonly versions: BucketVersions }
 
 const PACE = { everyMs: 30_000 }
 /** Maximum number of damaged objects to list. */
-const MOST_LOST = 1_000
+const MAX_DAMAGED_OBJECTS = 1_000
 
-export function AboutBucket({ bucket }: { readonly bucket: string }): JSX.Element | null {
+export function BucketDetails({ bucket }: { readonly bucket: string }): JSX.Element | null {
   const { cluster, logins } = usePage()
   const [checked, setChecked] = useState<FilesCheck>()
-  const { value } = useAnswers<About>(
+  const { value } = usePolledRequest<About>(
     async (signal) => {
       const { buckets } = cluster.client(HOME)
       const [users, versions] = await Promise.all([
@@ -36,19 +36,19 @@ export function AboutBucket({ bucket }: { readonly bucket: string }): JSX.Elemen
   // Only the root user may read a bucket's users and versioning settings.
   if (value === undefined) return null
   const check = async (): Promise<void> =>
-    setChecked(await cluster.client(HOME).buckets.check({ bucket, limit: MOST_LOST }))
+    setChecked(await cluster.client(HOME).buckets.check({ bucket, limit: MAX_DAMAGED_OBJECTS }))
   return (
     <section>
       <h2>About this bucket</h2>
       <p>{usersIn(value.users)}</p>
       <p>{versionsIn(value.versions)}</p>
       {value.versions.rules?.map((rule) => (
-        <p key={rule.id}>{spell(describeRule(rule, utcDay))}</p>
+        <p key={rule.id}>{escapeText(describeRule(rule, utcDay))}</p>
       ))}
       <p class="actions">
         <Action run={check}>Look for damaged files</Action>
       </p>
-      {checked !== undefined && <Lost checked={checked} />}
+      {checked !== undefined && <DamagedObjects checked={checked} />}
       <Command words={['bucket', 'check', bucket]} />
     </section>
   )
@@ -57,7 +57,9 @@ export function AboutBucket({ bucket }: { readonly bucket: string }): JSX.Elemen
 function usersIn(users: readonly BucketUser[]): string {
   if (users.length === 0)
     return 'No user has a right to it. Root may use it, and everybody may while the cluster has no users.'
-  const each = users.map(({ name, right }) => `${spell(name)} may ${right === 'read' ? 'read' : 'read and write'} it`)
+  const each = users.map(
+    ({ name, right }) => `${escapeText(name)} may ${right === 'read' ? 'read' : 'read and write'} it`,
+  )
   return `${each.join(', ')}.`
 }
 
@@ -68,7 +70,7 @@ function versionsIn({ state, days, rules }: BucketVersions): string {
   return state === 'on' ? `What is replaced or deleted is kept${end}.` : `Old versions from before are kept${end}.`
 }
 
-function Lost({ checked: { files, hasMore } }: { readonly checked: FilesCheck }): JSX.Element {
+function DamagedObjects({ checked: { files, hasMore } }: { readonly checked: FilesCheck }): JSX.Element {
   if (files.length === 0) return <p>Every file can be read whole.</p>
   return (
     <>
@@ -76,17 +78,17 @@ function Lost({ checked: { files, hasMore } }: { readonly checked: FilesCheck })
         {hasMore ? 'More than ' : ''}
         {count(files.length, 'file')} cannot be read whole.
       </p>
-      <Many items={files}>
+      <Paginated items={files}>
         {(shown) => (
           <ul>
             {shown.map(({ key, version, lostBytes, sizeBytes }) => (
               <li key={`${key} ${version}`}>
-                <bdi>{spell(key)}</bdi>: {size(lostBytes)} of {size(sizeBytes)} are missing
+                <bdi>{escapeText(key)}</bdi>: {size(lostBytes)} of {size(sizeBytes)} are missing
               </li>
             ))}
           </ul>
         )}
-      </Many>
+      </Paginated>
     </>
   )
 }

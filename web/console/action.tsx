@@ -2,8 +2,8 @@
 import type { ComponentChildren, JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { usePage } from './page.tsx'
-import { Problem } from './problem.tsx'
-import { type ActionName, may } from './rights.ts'
+import { ErrorMessage } from './problem.tsx'
+import { type ActionName, isAllowed } from './rights.ts'
 
 type Props = {
   /** Omitted if only the servers can check the permission. */
@@ -20,7 +20,7 @@ export function Action({ does, at, isOff = false, run, children, ...rest }: Prop
   const { rights } = usePage()
   const [isBusy, setBusy] = useState(false)
   const [problem, setProblem] = useState<unknown>()
-  if (does !== undefined && !may(rights, does, at)) return null
+  if (does !== undefined && !isAllowed(rights, does, at)) return null
   const begin = async (): Promise<void> => {
     setBusy(true)
     setProblem(undefined)
@@ -32,7 +32,7 @@ export function Action({ does, at, isOff = false, run, children, ...rest }: Prop
       <button type="button" disabled={isOff || isBusy} onClick={() => void begin()} {...rest}>
         {children}
       </button>
-      {problem !== undefined && <Problem why={problem} />}
+      {problem !== undefined && <ErrorMessage why={problem} />}
     </>
   )
 }

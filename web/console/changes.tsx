@@ -3,14 +3,14 @@ import type { JSX } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { HOME } from './cluster.ts'
 import { Command } from './command.tsx'
-import { followAvailable, followStrong, type Line, type Place } from './follow.ts'
-import { spellBytes } from './names.ts'
+import { watchAvailable, watchStrong, type Line, type ResumePoint } from './follow.ts'
+import { escapeBytes } from './names.ts'
 import { usePage } from './page.tsx'
-import { useAnswers, useIsSeen } from './poll.ts'
-import { needsLogin, Problem } from './problem.tsx'
+import { usePolledRequest, useIsVisible } from './poll.ts'
+import { needsLogin, ErrorMessage } from './problem.tsx'
 import { clockTime } from './units.ts'
 
-const MOST_LINES = 1_000
+const MAX_LINES = 1_000
 /** Minimum interval between renders. */
 const DRAW_MS = 250
 const STATUS_MS = 5_000
@@ -27,7 +27,7 @@ export function Changes(): JSX.Element {
   return (
     <section>
       <h1>
-        Changes {place.length > 0 && <bdi>of {spellBytes(place)}… </bdi>}in {space}
+        Changes {place.length > 0 && <bdi>of {escapeBytes(place)}… </bdi>}in {space}
       </h1>
       <div class="search">
         <input
@@ -42,7 +42,7 @@ export function Changes(): JSX.Element {
         </button>
       </div>
       <Connected />
-      {problem !== undefined && <Problem why={problem} />}
+      {problem !== undefined && <ErrorMessage why={problem} />}
       {leftOut > 0 && <p class="dim">{leftOut.toLocaleString('en-US')} older lines are left out.</p>}
       {shown.length === 0 && <p class="dim">Nothing has changed since you look.</p>}
       <ol class="lines">
@@ -60,21 +60,21 @@ export function Changes(): JSX.Element {
   )
 }
 
-type Told = { readonly lines: readonly Line[]; readonly leftOut: number; readonly problem?: unknown }
-const NOTHING: Told = { lines: [], leftOut: 0 }
+type WatchState = { readonly lines: readonly Line[]; readonly leftOut: number; readonly problem?: unknown }
+const NOTHING: WatchState = { lines: [], leftOut: 0 }
 
-/** Collects watch events. While the view is paused, up to `MOST_LINES` are buffered. */
-function useChanges(isPaused: boolean): Told {
+/** Collects watch events. While the view is paused, up to `MAX_LINES` are buffered. */
+function useChanges(isPaused: boolean): WatchState {
   const { cluster, route, spaces, wantLogin } = usePage()
   const { space, place } = route
   const isAvailable = spaces.find(({ name }) => name === space)?.kind === 'available'
   const source = isAvailable ? cluster.available(space) : cluster.client(space)
-  const [told, setTold] = useState(NOTHING)
+  const [watchState, setWatchState] = useState(NOTHING)
   const latest = useRef(NOTHING)
-  const reached = useRef<Place>({})
+  const reached = useRef<ResumePoint>({})
   const paused = useRef(isPaused)
   paused.current = isPaused
-  const isSeen = useIsSeen()
+  const isSeen = useIsVisible()
   useEffect(() => {
     latest.current = NOTHING
     reached.current = {}
@@ -82,39 +82,39 @@ function useChanges(isPaused: boolean): Told {
   useEffect(() => {
     // A hidden tab cancels its watch, and resumes after the last received event once it is visible.
     if (!isSeen) return undefined
-    const life = new AbortController()
+    const controller = new AbortController()
     const { lines, leftOut } = latest.current
     latest.current = { lines, leftOut }
-    const tell = (fresh: readonly Line[]): void => {
+    const append = (fresh: readonly Line[]): void => {
       const { lines, leftOut } = latest.current
       const all = [...lines, ...fresh]
-      const over = Math.max(0, all.length - MOST_LINES)
+      const over = Math.max(0, all.length - MAX_LINES)
       latest.current = { lines: all.slice(over), leftOut: leftOut + over }
     }
     const follow =
       'map' in source
-        ? followAvailable(source, place, reached.current, tell, life.signal)
-        : followStrong(source, place, reached.current, tell, life.signal)
+        ? watchAvailable(source, place, reached.current, append, controller.signal)
+        : watchStrong(source, place, reached.current, append, controller.signal)
     follow.catch((problem: unknown) => {
-      if (life.signal.aborted) return
+      if (controller.signal.aborted) return
       if (needsLogin(problem)) wantLogin(isAvailable ? HOME : space)
       latest.current = { ...latest.current, problem }
     })
     const timer = setInterval(() => {
-      if (!paused.current) setTold(latest.current)
+      if (!paused.current) setWatchState(latest.current)
     }, DRAW_MS)
     return () => {
-      life.abort()
+      controller.abort()
       clearInterval(timer)
     }
   }, [source, place.join(), isSeen])
-  return told
+  return watchState
 }
 
 /** Polls for connectivity, because an idle watch and an unreachable cluster look the same. */
 function Connected(): JSX.Element | null {
   const { cluster, route } = usePage()
-  const status = useAnswers(
+  const status = usePolledRequest(
     async (signal) => {
       const client = cluster.client(HOME)
       const options = { timeoutMs: STATUS_MS / 2, signal }
@@ -125,7 +125,7 @@ function Connected(): JSX.Element | null {
     { everyMs: STATUS_MS },
   )
   useEffect(() => {
-    if (status.problem !== undefined) cluster.goOn(route.space)
+    if (status.problem !== undefined) cluster.failOver(route.space)
   }, [status.problem])
   if (status.problem === undefined) return null
   const since = status.atMs === undefined ? '' : ` since ${clockTime(status.atMs)}`

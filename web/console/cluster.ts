@@ -13,16 +13,16 @@ import {
 } from '../../src/client/index.ts'
 import type { Member } from '../../src/protocol/etcd/index.ts'
 import { addressOfUrl, type World } from '../../src/platform/world/index.ts'
-import { askServer, createFigures, type ReadFigures } from './figures.ts'
+import { fetchFromServer, createMetricsReader, type ReadMetrics } from './figures.ts'
 import { byName } from './names.ts'
 
 /** The default space. Available spaces share its users. */
 export const HOME = 'default'
-const ASK_MS = 2_000
+const REQUEST_TIMEOUT_MS = 2_000
 /** How long a replaced client stays open for its in-flight calls. */
 const GRACE_MS = 10_000
 /** Maximum number of endpoints for the client of any space other than `default`. */
-const AT_ONCE = 2
+const MAX_ENDPOINTS = 2
 
 /** A member, and the address at which this browser reaches it. */
 export type Server = { readonly member: Member; readonly address: string }
@@ -37,14 +37,14 @@ export interface Cluster {
   /** The client of an available space. Do not cache it: a login or a failover replaces it. */
   available(space: string): AvailableSpace
   /** Closes the clients of all spaces except `space` and `default`. */
-  stayIn(space: string): void
+  closeOtherClients(space: string): void
   /** Fetches the member list. Falls back to the cached list on failure. */
   findServers(): Promise<readonly Server[]>
   /** Lists all spaces, sorted by name, with a serializable read. */
   listSpaces(options: CallOptions): Promise<readonly SpaceInfo[]>
   /** Fails the clients of a space over to the next endpoints. */
-  goOn(space: string): void
-  readonly readFigures: ReadFigures
+  failOver(space: string): void
+  readonly readMetrics: ReadMetrics
   /** Fetches a path from a server. Undefined if the server is unreachable or too old to serve it. */
   readText(address: string, path: string): Promise<string | undefined>
   /** The user who is logged in to the space. */
@@ -64,14 +64,14 @@ export function createCluster(world: World, own: string, isSecure: boolean, told
   const users = new Map<string, UserOptions>()
   const clients = new Map<string, Client>()
   /** Clients of available spaces. Separate from `clients`, because these name the space in each call. */
-  const apart = new Map<string, Client>()
+  const availableClients = new Map<string, Client>()
   const listeners = new Set<(isLogin: boolean) => void>()
 
   const endpointsOf = (space: string): readonly string[] => {
     const named = servers.flatMap(({ member, address }) => (member.name === '' ? [] : [address]))
     const all = [...new Set([own, ...(servers.length === 0 && isOwnLost ? told : named)])]
     if (space === HOME) return all
-    return [...all.slice(offset % all.length), ...all].slice(0, Math.min(AT_ONCE, all.length))
+    return [...all.slice(offset % all.length), ...all].slice(0, Math.min(MAX_ENDPOINTS, all.length))
   }
   const optionsOf = (space: string, auth = users.get(space)): ClientOptions => ({
     endpoints: endpointsOf(space),
@@ -92,13 +92,14 @@ export function createCluster(world: World, own: string, isSecure: boolean, told
   const renew = (space: string, isLogin = false): void => {
     retire(clients, space)
     // Available spaces share the cluster's users, so a cluster login replaces their clients too.
-    for (const name of apart.keys()) if (name === space || (space === HOME && isLogin)) retire(apart, name)
+    for (const name of availableClients.keys())
+      if (name === space || (space === HOME && isLogin)) retire(availableClients, name)
     for (const listener of listeners) listener(isLogin)
   }
   /**
    * Falls back to the seed addresses. Otherwise a page whose server died just after loading would retry it for ever.
    */
-  const leaveOwn = (): void => {
+  const fallBackToSeeds = (): void => {
     if (isOwnLost || servers.length > 0 || told.length === 0) return
     isOwnLost = true
     renew(HOME)
@@ -112,12 +113,12 @@ export function createCluster(world: World, own: string, isSecure: boolean, told
   const find = async (): Promise<readonly Server[]> => {
     const before = endpointsOf(HOME).join()
     const home = client(HOME)
-    const status = ownId === undefined ? home.status(own, { timeoutMs: ASK_MS }) : undefined
-    const [list, told] = await Promise.allSettled([home.memberList({ timeoutMs: ASK_MS }), status])
+    const status = ownId === undefined ? home.status(own, { timeoutMs: REQUEST_TIMEOUT_MS }) : undefined
+    const [list, told] = await Promise.allSettled([home.memberList({ timeoutMs: REQUEST_TIMEOUT_MS }), status])
     if (told.status === 'fulfilled') ownId ??= told.value?.header?.memberId
     if (list.status === 'fulfilled') servers = list.value.members.map(serverOf)
     else if (servers.length === 0) {
-      leaveOwn()
+      fallBackToSeeds()
       throw list.reason
     }
     if (endpointsOf(HOME).join() !== before) renew(HOME)
@@ -129,16 +130,17 @@ export function createCluster(world: World, own: string, isSecure: boolean, told
     isSecure,
     client,
     available(space) {
-      const known = apart.get(space) ?? connectClient(world, { ...optionsOf(HOME), endpoints: endpointsOf(space) })
-      apart.set(space, known)
+      const known =
+        availableClients.get(space) ?? connectClient(world, { ...optionsOf(HOME), endpoints: endpointsOf(space) })
+      availableClients.set(space, known)
       return known.space(space, { kind: 'available' })
     },
-    stayIn(space) {
-      for (const all of [clients, apart])
+    closeOtherClients(space) {
+      for (const all of [clients, availableClients])
         for (const name of all.keys()) if (name !== HOME && name !== space) retire(all, name)
     },
-    readFigures: createFigures(world, isSecure),
-    readText: async (address, path) => askServer(world, isSecure, address, path),
+    readMetrics: createMetricsReader(world, isSecure),
+    readText: async (address, path) => fetchFromServer(world, isSecure, address, path),
     get servers() {
       return servers
     },
@@ -152,9 +154,9 @@ export function createCluster(world: World, own: string, isSecure: boolean, told
       const isHome = ({ name }: SpaceInfo): number => Number(name === HOME)
       return all.toSorted((one, other) => isHome(other) - isHome(one) || byName(one.name, other.name))
     },
-    goOn(space) {
-      if (space === HOME) return leaveOwn()
-      offset += AT_ONCE
+    failOver(space) {
+      if (space === HOME) return fallBackToSeeds()
+      offset += MAX_ENDPOINTS
       renew(space)
     },
     userOf: (space) => users.get(space)?.username,

@@ -42,11 +42,11 @@ export function commandOf(parts: CommandParts): string | undefined {
 
 export function Command(parts: CommandParts): JSX.Element {
   const command = commandOf(parts)
-  if (command !== undefined) return <Copied command={command} />
+  if (command !== undefined) return <CopyableCommand command={command} />
   return <p class="dim">No command does this, because a name has characters that cannot be typed.</p>
 }
 
-export function Copied({ command }: { readonly command: string }): JSX.Element {
+export function CopyableCommand({ command }: { readonly command: string }): JSX.Element {
   const [isCopied, setCopied] = useState(false)
   const copy = (): void => {
     const done = (): void => {

@@ -7,7 +7,7 @@ import { codecs } from '../../src/client/index.ts'
 import { Action } from './action.tsx'
 import { Command } from './command.tsx'
 import { Formatted } from './formatted.tsx'
-import { spell } from './names.ts'
+import { escapeText } from './names.ts'
 import { usePage } from './page.tsx'
 import { READ_MS } from './reading.ts'
 import { count } from './units.ts'
@@ -26,7 +26,7 @@ export function Conflict({ value, onDone }: Props): JSX.Element | null {
         <Keep space={route.space} value={value} kept={kept} />
       </>
     )
-    if (!(await ask({ title: `Keep this value of ${spell(name)}?`, action: 'Keep it', detail }))) return
+    if (!(await ask({ title: `Keep this value of ${escapeText(name)}?`, action: 'Keep it', detail }))) return
     const space = cluster.available(route.space)
     const register = (map === undefined ? space : space.map(map)).register(name, codecs.bytes)
     const now = await register.all({ timeoutMs: READ_MS })
@@ -39,10 +39,10 @@ export function Conflict({ value, onDone }: Props): JSX.Element | null {
   return (
     <section class="conflict">
       <h2>
-        <bdi>{spell(name)}</bdi>
+        <bdi>{escapeText(name)}</bdi>
         {map !== undefined && (
           <small>
-            in the map <bdi>{spell(map)}</bdi>
+            in the map <bdi>{escapeText(map)}</bdi>
           </small>
         )}
       </h2>

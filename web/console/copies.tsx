@@ -1,10 +1,10 @@
 /** Draws the replica placement of a space: one column per server, one shape per state (leader, replica, down). */
 import type { JSX } from 'preact'
 import type { SpaceInfo } from '../../src/client/index.ts'
-import { spell } from './names.ts'
+import { escapeText } from './names.ts'
 
 type Mark = 'leads' | 'copy' | 'away' | 'none'
-const SAID: { readonly [State in Mark]: string } = {
+const LABELS: { readonly [State in Mark]: string } = {
   leads: 'leads',
   copy: 'has a copy',
   away: 'is away',
@@ -12,16 +12,16 @@ const SAID: { readonly [State in Mark]: string } = {
 }
 
 /** Limits on server count and name length for the names to fit as column headers. */
-const MOST_NAMED = 9
-const LONGEST_NAME = 4
+const MAX_NAMED_SERVERS = 9
+const MAX_NAME_LENGTH = 4
 /** With more servers than this, the placement is not drawn. */
-const MOST_MARKS = 60
+const MAX_MARKS = 60
 
 export type MarkColumns = { readonly names: readonly string[]; readonly width: number; readonly isNamed: boolean }
 
 export function columnsFor(names: readonly string[]): MarkColumns | undefined {
-  const isNamed = names.length <= MOST_NAMED && names.every((name) => name.length <= LONGEST_NAME)
-  return names.length > MOST_MARKS ? undefined : { names, width: isNamed ? 34 : 12, isNamed }
+  const isNamed = names.length <= MAX_NAMED_SERVERS && names.every((name) => name.length <= MAX_NAME_LENGTH)
+  return names.length > MAX_MARKS ? undefined : { names, width: isNamed ? 34 : 12, isNamed }
 }
 
 function markOf({ copies, leader, kind }: SpaceInfo, name: string): Mark {
@@ -31,17 +31,23 @@ function markOf({ copies, leader, kind }: SpaceInfo, name: string): Mark {
   return copy.memberId === leader && kind !== 'available' ? 'leads' : 'copy'
 }
 
-export function Copies({ space, columns }: { readonly space: SpaceInfo; readonly columns: MarkColumns }): JSX.Element {
+export function ReplicaPlacement({
+  space,
+  columns,
+}: {
+  readonly space: SpaceInfo
+  readonly columns: MarkColumns
+}): JSX.Element {
   const { names, width } = columns
   const marks = names.map((name) => markOf(space, name))
-  const told = names.flatMap((name, i) => (marks[i] === 'none' ? [] : `${name} ${SAID[marks[i] ?? 'none']}`))
+  const labels = names.flatMap((name, i) => (marks[i] === 'none' ? [] : `${name} ${LABELS[marks[i] ?? 'none']}`))
   return (
     <svg
       class="copies"
       viewBox={`0 0 ${names.length * width} 16`}
       width={names.length * width}
       role="img"
-      aria-label={spell(told.join(', '))}
+      aria-label={escapeText(labels.join(', '))}
     >
       {marks.map((mark, i) => (
         <g key={names[i]} transform={`translate(${(i + 0.5) * width} 8)`}>
@@ -57,7 +63,7 @@ function Sign({ mark }: { readonly mark: Mark }): JSX.Element {
   return <circle class={mark} r={mark === 'leads' ? 5.5 : mark === 'copy' ? 3.5 : 0.9} />
 }
 
-export function CopiesLegend(): JSX.Element {
+export function PlacementLegend(): JSX.Element {
   return (
     <p class="legend">
       {(['leads', 'copy', 'away', 'none'] as const).map((mark) => (
@@ -65,7 +71,7 @@ export function CopiesLegend(): JSX.Element {
           <svg class="copies" viewBox="-7 -8 14 16" width="14" aria-hidden="true">
             <Sign mark={mark} />
           </svg>{' '}
-          {SAID[mark]}
+          {LABELS[mark]}
         </span>
       ))}
     </p>

@@ -7,12 +7,12 @@ import { Action } from './action.tsx'
 import { Command } from './command.tsx'
 import { editableText } from './format.ts'
 import { Formatted } from './formatted.tsx'
-import { spell, spellLines } from './names.ts'
+import { escapeText, escapeLines } from './names.ts'
 import { useClient, usePage } from './page.tsx'
-import { count, moment } from './units.ts'
+import { count, formatTimestamp } from './units.ts'
 
 /** Longest job value to include in a copyable command. */
-const LONGEST_VALUE = 1_000
+const MAX_COMMAND_VALUE_BYTES = 1_000
 
 export type Dead = DeadJob<Uint8Array>
 
@@ -31,18 +31,18 @@ export function DeadJobRow({ queue, job, isTicked, onTick, onDone }: RowProps): 
     <li>
       <input
         type="checkbox"
-        aria-label={`Choose ${spell(id)}`}
+        aria-label={`Choose ${escapeText(id)}`}
         checked={isTicked}
         onChange={({ currentTarget }) => onTick(currentTarget.checked)}
       />
       <details onToggle={({ currentTarget }) => setOpen(currentTarget.open)}>
         <summary>
-          <time>{moment(failedMs)}</time>
+          <time>{formatTimestamp(failedMs)}</time>
           <span class="what">{count(attempts, 'try', 'tries')}</span>
           <span class="key">
-            <bdi>{spell(error)}</bdi>
+            <bdi>{escapeText(error)}</bdi>
             <small>
-              <bdi>{spell(id)}</bdi>
+              <bdi>{escapeText(id)}</bdi>
             </small>
           </span>
         </summary>
@@ -66,13 +66,13 @@ function Opened({ queue, job, onDone }: Props): JSX.Element {
   }
   const forget = async (): Promise<void> => {
     const detail = <JobCommand queue={queue} option="--forget" id={id} />
-    if (!(await ask({ title: `Forget the job ${spell(id)}?`, action: 'Forget it', detail }))) return
+    if (!(await ask({ title: `Forget the job ${escapeText(id)}?`, action: 'Forget it', detail }))) return
     await dead.delete(id)
     onDone()
   }
   return (
     <>
-      <p>{spellLines(error)}</p>
+      <p>{escapeLines(error)}</p>
       {isChanged ? (
         <Changed queue={queue} job={job} onDone={onDone} onCancel={() => setChanged(false)} />
       ) : (
@@ -145,7 +145,7 @@ export function JobCommand({ queue, option, id, value, isEvery = false }: Comman
   const { space } = usePage().route
   // The CLI would read a job whose id is `all` as every job.
   if (id === 'all' && !isEvery) return <p class="dim">No command does this, because “all” means every job there.</p>
-  const isLong = value !== undefined && value.length > LONGEST_VALUE
+  const isLong = value !== undefined && value.length > MAX_COMMAND_VALUE_BYTES
   if (isLong || (value !== undefined && editableText(value) === undefined))
     return <p class="dim">No command of one line does the same.</p>
   const options = [[option, id] as const, ...(value === undefined ? [] : [['--value', text(value)] as const])]

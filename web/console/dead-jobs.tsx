@@ -5,10 +5,10 @@ import { SkeinError, utf8 } from '../../src/platform/base/index.ts'
 import { codecs } from '../../src/client/index.ts'
 import { Action } from './action.tsx'
 import { type Dead, DeadJobRow, JobCommand } from './dead-job.tsx'
-import { spell } from './names.ts'
+import { escapeText } from './names.ts'
 import { useClient, usePage } from './page.tsx'
 import { usePoll } from './poll.ts'
-import { Shown } from './shown.tsx'
+import { PollResult } from './shown.tsx'
 import { count } from './units.ts'
 
 const FIRST = 100
@@ -16,7 +16,7 @@ const FIRST = 100
 const EVERY_MS = 10_000
 const LIST_MS = 10_000
 /** Concurrency of bulk retry and delete. */
-const AT_ONCE = 8
+const CONCURRENCY = 8
 
 type Props = { readonly queue: string; readonly total: number; readonly onDone: () => void }
 
@@ -49,10 +49,10 @@ export function DeadJobs({ queue, total, onDone }: Props): JSX.Element {
   return (
     <section class="versions">
       <h2>Dead</h2>
-      <Shown of={dead}>
+      <PollResult of={dead}>
         {(jobs) => (
           <>
-            {jobs.length > 1 && <Together queue={queue} jobs={jobs} ticked={ticked} onDone={done} />}
+            {jobs.length > 1 && <BulkActions queue={queue} jobs={jobs} ticked={ticked} onDone={done} />}
             <ul class="jobs">
               {jobs.map((job) => (
                 <DeadJobRow
@@ -75,7 +75,7 @@ export function DeadJobs({ queue, total, onDone }: Props): JSX.Element {
             )}
           </>
         )}
-      </Shown>
+      </PollResult>
     </section>
   )
 }
@@ -88,25 +88,30 @@ type TogetherProps = {
 }
 
 /** Bulk retry or delete. Affects only the jobs listed when the confirmation opened, not ones that failed since. */
-function Together({ queue, jobs, ticked, onDone }: TogetherProps): JSX.Element {
+function BulkActions({ queue, jobs, ticked, onDone }: TogetherProps): JSX.Element {
   const { ask } = usePage()
   const { dead } = useClient().queue(queue, codecs.bytes)
-  const [told, setTold] = useState('')
+  const [progress, setProgress] = useState('')
   const some = jobs.filter(({ id }) => ticked.has(id))
   const wanted = some.length > 0 ? some : jobs
   const many = count(wanted.length, 'job')
   const each = async (verb: string, act: (id: string) => Promise<unknown>): Promise<void> => {
     if (
-      !(await ask({ title: `${verb} ${many}?`, action: `${verb} ${many}`, count: wanted.length, name: spell(queue) }))
+      !(await ask({
+        title: `${verb} ${many}?`,
+        action: `${verb} ${many}`,
+        count: wanted.length,
+        name: escapeText(queue),
+      }))
     )
       return
     try {
-      for (let i = 0; i < wanted.length; i += AT_ONCE) {
-        setTold(`${i} of ${many} are done.`)
-        await Promise.all(wanted.slice(i, i + AT_ONCE).map(async ({ id }) => act(id).catch(ignoreGone)))
+      for (let i = 0; i < wanted.length; i += CONCURRENCY) {
+        setProgress(`${i} of ${many} are done.`)
+        await Promise.all(wanted.slice(i, i + CONCURRENCY).map(async ({ id }) => act(id).catch(ignoreGone)))
       }
     } finally {
-      setTold('')
+      setProgress('')
       onDone()
     }
   }
@@ -120,7 +125,7 @@ function Together({ queue, jobs, ticked, onDone }: TogetherProps): JSX.Element {
       <Action does="forget a job" at={at} run={async () => each('Forget', async (id) => dead.delete(id))}>
         Forget {which} {many}
       </Action>
-      <span role="status">{told}</span>
+      <span role="status">{progress}</span>
     </div>
   )
 }

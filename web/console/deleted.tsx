@@ -8,8 +8,8 @@ import { Action } from './action.tsx'
 import { HOME } from './cluster.ts'
 import { Command } from './command.tsx'
 import type { FolderPlace } from './listing.ts'
-import { Many } from './many.tsx'
-import { spell } from './names.ts'
+import { Paginated } from './many.tsx'
+import { escapeText } from './names.ts'
 import { usePage } from './page.tsx'
 import { count, utcDay } from './units.ts'
 
@@ -23,14 +23,14 @@ const SPANS = [
 type Found = { readonly span: (typeof SPANS)[number]; readonly keys: readonly string[] }
 
 /** `onBack` is called after objects are restored. */
-export function Deleted({ bucket, folder, onBack }: FolderPlace & { readonly onBack: () => void }): JSX.Element {
+export function DeletedObjects({ bucket, folder, onBack }: FolderPlace & { readonly onBack: () => void }): JSX.Element {
   const { cluster, ask } = usePage()
   const [found, setFound] = useState<Found>()
   const find = async (span: Found['span']): Promise<void> => {
     const keys = await cluster.client(HOME).buckets.undelete(bucket, span.ms, { prefix: folder, dryRun: true })
     setFound({ span, keys })
   }
-  const putBack = async (prefix: string, { span }: Found): Promise<void> => {
+  const undelete = async (prefix: string, { span }: Found): Promise<void> => {
     const { buckets } = cluster.client(HOME)
     const expirations: Expiration[] = []
     const onExpiration = (one: Expiration): void => void expirations.push(one)
@@ -65,27 +65,27 @@ export function Deleted({ bucket, folder, onBack }: FolderPlace & { readonly onB
       {found?.keys.length === 0 && <p class="dim">No file was deleted here within the last {found.span.title}.</p>}
       {found !== undefined && found.keys.length > 0 && (
         <>
-          <Many items={found.keys}>
+          <Paginated items={found.keys}>
             {(shown) => (
               <table>
                 <tbody>
                   {shown.map((key) => (
                     <tr key={key}>
                       <th scope="row">
-                        <bdi>{spell(key.slice(folder.length))}</bdi>
+                        <bdi>{escapeText(key.slice(folder.length))}</bdi>
                       </th>
                       <td class="number">
-                        <Action run={() => putBack(key, found)}>Put back</Action>
+                        <Action run={() => undelete(key, found)}>Put back</Action>
                       </td>
                     </tr>
                   ))}
                 </tbody>
               </table>
             )}
-          </Many>
+          </Paginated>
           {found.keys.length > 1 && (
             <p class="actions">
-              <Action run={() => putBack(folder, found)}>Put all back</Action>
+              <Action run={() => undelete(folder, found)}>Put all back</Action>
             </p>
           )}
           <Command
@@ -107,7 +107,7 @@ function Names({ of: keys }: { readonly of: readonly string[] }): JSX.Element {
     <ul>
       {keys.slice(0, NAMED).map((key) => (
         <li key={key}>
-          <bdi>{spell(key)}</bdi>
+          <bdi>{escapeText(key)}</bdi>
         </li>
       ))}
       {keys.length > NAMED && <li>and {keys.length - NAMED} more</li>}

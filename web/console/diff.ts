@@ -2,7 +2,7 @@
 export type DiffLine = { readonly kind: 'same' | 'removed' | 'added'; readonly text: string }
 
 /** Above this many differing lines, the diff skips the LCS and shows one removed and one added block. */
-const MOST_LINES = 1_000
+const MAX_LINES = 1_000
 
 export function diffLines(before: string, after: string): readonly DiffLine[] {
   const [old, fresh] = [before.split('\n'), after.split('\n')]
@@ -14,7 +14,7 @@ export function diffLines(before: string, after: string): readonly DiffLine[] {
   const as = (kind: DiffLine['kind'], lines: readonly string[]): readonly DiffLine[] =>
     lines.map((text) => ({ kind, text }))
   const [removed, added] = [old.slice(head, old.length - tail), fresh.slice(head, fresh.length - tail)]
-  const isLong = Math.max(removed.length, added.length) > MOST_LINES
+  const isLong = Math.max(removed.length, added.length) > MAX_LINES
   return [
     ...as('same', old.slice(0, head)),
     ...(isLong ? [...as('removed', removed), ...as('added', added)] : middle(removed, added)),

@@ -4,10 +4,10 @@ import { useState } from 'preact/hooks'
 import { EMPTY, equalBytes, fromHex, toHex, utf8 } from '../../src/platform/base/index.ts'
 import type { KeyValue } from '../../src/protocol/etcd/index.ts'
 import { Action } from './action.tsx'
-import { Copied } from './command.tsx'
+import { CopyableCommand } from './command.tsx'
 import { aroundChanges, diffLines } from './diff.ts'
 import { editableText } from './format.ts'
-import { spellLines } from './names.ts'
+import { escapeLines } from './names.ts'
 import { useClient, usePage } from './page.tsx'
 import { isSameVersion, saveCommand, saveUnchanged } from './saving.ts'
 
@@ -74,7 +74,7 @@ export function Editor({ name, now, isOff, onDone }: Props): JSX.Element {
 }
 
 function SameCommand({ command }: { readonly command: string | undefined }): JSX.Element {
-  if (command !== undefined) return <Copied command={command} />
+  if (command !== undefined) return <CopyableCommand command={command} />
   return <p class="dim">No command of one line does the same.</p>
 }
 
@@ -88,7 +88,7 @@ function Difference({ before, after }: { readonly before: string; readonly after
           <span key={at}>⋯</span>
         ) : (
           <span key={at} class={line.kind}>
-            {SIGNS[line.kind]} {spellLines(line.text)}
+            {SIGNS[line.kind]} {escapeLines(line.text)}
           </span>
         ),
       )}

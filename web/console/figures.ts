@@ -1,33 +1,44 @@
 /** Fetches metrics and other text endpoints from servers, over WebSockets because cross-origin HTTP is blocked. */
-import { askForText } from '../../src/client/index.ts'
-import { readScrape, type Scrape } from '../../src/ops/health/index.ts'
+import { httpGetText } from '../../src/client/index.ts'
+import { parseMetrics, type Scrape } from '../../src/ops/health/index.ts'
 import type { World } from '../../src/platform/world/index.ts'
 
-const ASK_MS = 2_000
+const REQUEST_TIMEOUT_MS = 2_000
 /** How long metrics are cached, unless the set of live servers changes. They cover minutes anyway. */
-const FRESH_MS = 5_000
-const MOST_BYTES = 4 * 1024 * 1024
+const CACHE_TTL_MS = 5_000
+const MAX_RESPONSE_BYTES = 4 * 1024 * 1024
 
 /** `moment` is a cache key for the cluster's state: a cached scrape is reused only if it matches. */
-export type ReadFigures = (address: string, moment: string) => Promise<Scrape | undefined>
+export type ReadMetrics = (address: string, moment: string) => Promise<Scrape | undefined>
 
-type Known = { readonly atMs: number; readonly moment: string; readonly figures: Promise<Scrape | undefined> }
+type CachedScrape = { readonly atMs: number; readonly moment: string; readonly figures: Promise<Scrape | undefined> }
 
 /** Returns a caching metrics scraper, which yields undefined for an unreachable server. */
-export function createFigures(world: World, isSecure: boolean): ReadFigures {
-  const known = new Map<string, Known>()
+export function createMetricsReader(world: World, isSecure: boolean): ReadMetrics {
+  const known = new Map<string, CachedScrape>()
   return (address, moment) => {
     const now = world.clock.monotonicMs()
     const last = known.get(address)
-    if (last !== undefined && last.moment === moment && now - last.atMs < FRESH_MS) return last.figures
-    const figures = askServer(world, isSecure, address, '/metrics').then((text) =>
-      text === undefined ? undefined : readScrape(text),
+    if (last !== undefined && last.moment === moment && now - last.atMs < CACHE_TTL_MS) return last.figures
+    const figures = fetchFromServer(world, isSecure, address, '/metrics').then((text) =>
+      text === undefined ? undefined : parseMetrics(text),
     )
     known.set(address, { atMs: now, moment, figures })
     return figures
   }
 }
 
-export function askServer(world: World, isSecure: boolean, address: string, path: string): Promise<string | undefined> {
-  return askForText(world, { address, path, tls: isSecure ? {} : undefined, timeoutMs: ASK_MS, maxBytes: MOST_BYTES })
+export function fetchFromServer(
+  world: World,
+  isSecure: boolean,
+  address: string,
+  path: string,
+): Promise<string | undefined> {
+  return httpGetText(world, {
+    address,
+    path,
+    tls: isSecure ? {} : undefined,
+    timeoutMs: REQUEST_TIMEOUT_MS,
+    maxBytes: MAX_RESPONSE_BYTES,
+  })
 }

@@ -6,19 +6,19 @@ import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { text, utf8 } from '../../src/platform/base/index.ts'
 import type { BucketSize, ListedFileInfo } from '../../src/client/index.ts'
-import { AboutBucket } from './about-bucket.tsx'
+import { BucketDetails } from './about-bucket.tsx'
 import { Action } from './action.tsx'
 import { HOME } from './cluster.ts'
 import { Command } from './command.tsx'
-import { Deleted } from './deleted.tsx'
-import { addressOf, filesIn, type FolderPlace } from './listing.ts'
-import { Many } from './many.tsx'
-import { spell } from './names.ts'
+import { DeletedObjects } from './deleted.tsx'
+import { downloadPath, listObjects, type FolderPlace } from './listing.ts'
+import { Paginated } from './many.tsx'
+import { escapeText } from './names.ts'
 import { usePage } from './page.tsx'
-import { useAnswers } from './poll.ts'
+import { usePolledRequest } from './poll.ts'
 import { hrefOf } from './route.ts'
-import { Shown } from './shown.tsx'
-import { count, moment, size } from './units.ts'
+import { PollResult } from './shown.tsx'
+import { count, formatTimestamp, size } from './units.ts'
 
 const PACE = { everyMs: 10_000 }
 /** Bucket sizes are this view's most expensive request, so they are polled rarely. */
@@ -28,7 +28,7 @@ const FIRST = 100
 /** The route's `place` is `BUCKET/FOLDER`. */
 const hrefTo = (place: string): string => hrefOf({ view: 'files', place: utf8(place) })
 
-export function Files(): JSX.Element {
+export function ObjectBrowser(): JSX.Element {
   const place = text(usePage().route.place)
   const slash = place.indexOf('/')
   if (place === '') return <Buckets />
@@ -38,9 +38,9 @@ export function Files(): JSX.Element {
 
 function Buckets(): JSX.Element {
   const { cluster, logins } = usePage()
-  const buckets = useAnswers((signal) => cluster.client(HOME).buckets.list({ signal }), [logins], PACE)
+  const buckets = usePolledRequest((signal) => cluster.client(HOME).buckets.list({ signal }), [logins], PACE)
   const names = (buckets.value ?? []).map(({ name }) => name)
-  const sizes = useAnswers<Sizes>(
+  const sizes = usePolledRequest<Sizes>(
     async (signal, show) => {
       const found = new Map<string, BucketSize>()
       // Sequential, because computing a bucket's size is expensive for the servers.
@@ -56,11 +56,11 @@ function Buckets(): JSX.Element {
   return (
     <section>
       <h1>Buckets</h1>
-      <Shown of={buckets} space={HOME}>
+      <PollResult of={buckets} space={HOME}>
         {(found) => (
           <>
             {found.length === 0 && <p class="dim">There is no bucket that you may read.</p>}
-            <Many items={found}>
+            <Paginated items={found}>
               {(shown) => (
                 <table>
                   <tbody>
@@ -75,10 +75,10 @@ function Buckets(): JSX.Element {
                   </tbody>
                 </table>
               )}
-            </Many>
+            </Paginated>
           </>
         )}
-      </Shown>
+      </PollResult>
       <Command words={['bucket', 'list']} />
     </section>
   )
@@ -95,22 +95,22 @@ function sizeOf(known: BucketSize | undefined): string {
 function Bucket({ bucket, folder }: FolderPlace): JSX.Element {
   const { cluster, logins } = usePage()
   const [limit, setLimit] = useState(FIRST)
-  const files = useAnswers(
-    (signal) => filesIn(cluster.client(HOME).buckets, { bucket, folder }, limit, signal),
+  const files = usePolledRequest(
+    (signal) => listObjects(cluster.client(HOME).buckets, { bucket, folder }, limit, signal),
     [bucket, folder, limit, logins],
     PACE,
   )
   return (
     <section>
       <Path bucket={bucket} folder={folder} />
-      <Shown of={files} space={HOME}>
+      <PollResult of={files} space={HOME}>
         {({ entries, next }) => (
           <>
             {entries.length === 0 && <p class="dim">Nothing is here.</p>}
             <table>
               <tbody>
                 {entries.map((entry) => (
-                  <File key={entry.key} bucket={bucket} folder={folder} entry={entry} />
+                  <ObjectRow key={entry.key} bucket={bucket} folder={folder} entry={entry} />
                 ))}
               </tbody>
             </table>
@@ -121,24 +121,24 @@ function Bucket({ bucket, folder }: FolderPlace): JSX.Element {
             )}
           </>
         )}
-      </Shown>
+      </PollResult>
       <Command
         words={['bucket', 'ls']}
         keys={[utf8(folder === '' ? bucket : `${bucket}/${folder}`)]}
         takesHex={false}
       />
       <div class="columns">
-        <Deleted key={`${bucket}/${folder}`} bucket={bucket} folder={folder} onBack={files.refresh} />
-        {folder === '' && <AboutBucket bucket={bucket} />}
+        <DeletedObjects key={`${bucket}/${folder}`} bucket={bucket} folder={folder} onBack={files.refresh} />
+        {folder === '' && <BucketDetails bucket={bucket} />}
       </div>
     </section>
   )
 }
 
-function File({ bucket, folder, entry }: FolderPlace & { readonly entry: ListedFileInfo }): JSX.Element {
+function ObjectRow({ bucket, folder, entry }: FolderPlace & { readonly entry: ListedFileInfo }): JSX.Element {
   const { key, sizeBytes, modifiedMs } = entry
   const { cluster } = usePage()
-  const short = <bdi>{spell(key.slice(folder.length)) || '(no name)'}</bdi>
+  const short = <bdi>{escapeText(key.slice(folder.length)) || '(no name)'}</bdi>
   if (sizeBytes === undefined)
     return (
       <tr>
@@ -148,7 +148,7 @@ function File({ bucket, folder, entry }: FolderPlace & { readonly entry: ListedF
       </tr>
     )
   const download = async (): Promise<void> => {
-    const path = await addressOf(cluster.client(HOME).buckets, bucket, key)
+    const path = await downloadPath(cluster.client(HOME).buckets, bucket, key)
     const link = document.createElement('a')
     // A relative URL, because a reverse proxy may mount the server under a path prefix.
     link.href = `..${path}`
@@ -159,7 +159,7 @@ function File({ bucket, folder, entry }: FolderPlace & { readonly entry: ListedF
     <tr>
       <th scope="row">{short}</th>
       <td class="number">{size(sizeBytes)}</td>
-      <td>{modifiedMs !== undefined && moment(modifiedMs)}</td>
+      <td>{modifiedMs !== undefined && formatTimestamp(modifiedMs)}</td>
       <td>
         <Action run={download}>Download</Action>
       </td>
@@ -176,7 +176,7 @@ function Path({ bucket, folder }: FolderPlace): JSX.Element {
       <a href={hrefTo(bucket)}>{bucket}</a>
       {names.map((name, i) => (
         <a key={i} href={hrefTo(`${bucket}/${names.slice(0, i + 1).join('/')}/`)}>
-          <bdi>{spell(name)}/</bdi>
+          <bdi>{escapeText(name)}/</bdi>
         </a>
       ))}
     </h1>

@@ -3,13 +3,13 @@ import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { equalBytes, utf8 } from '../../src/platform/base/index.ts'
 import { Command } from './command.tsx'
-import { type Entry, foldersAbove, type Listing, listFolder, behindFolder } from './folders.ts'
-import { spellBytes } from './names.ts'
+import { type Entry, parentFolders, type Listing, listFolder, stripFolder } from './folders.ts'
+import { escapeBytes } from './names.ts'
 import { usePage } from './page.tsx'
 import { usePoll } from './poll.ts'
-import { READ_PACE, type Read, readEither } from './reading.ts'
+import { READ_PACE, type Read, readWithStaleFallback } from './reading.ts'
 import { hrefOf } from './route.ts'
-import { MayBeOld, Shown } from './shown.tsx'
+import { StaleWarning, PollResult } from './shown.tsx'
 
 const FIRST = 100
 
@@ -19,7 +19,7 @@ export function Folder(): JSX.Element {
   const [most, setMost] = useState(FIRST)
   const listing = usePoll<Read<Listing>>(
     async (client, signal) =>
-      readEither((serializable) => listFolder(client, { prefix: place, most, serializable }, signal)),
+      readWithStaleFallback((serializable) => listFolder(client, { prefix: place, most, serializable }, signal)),
     [place.join(), most],
     READ_PACE,
   )
@@ -27,11 +27,11 @@ export function Folder(): JSX.Element {
     <section class="folder">
       <Path space={space} prefix={place} />
       <Search space={space} />
-      <Shown of={listing}>
+      <PollResult of={listing}>
         {({ value: { entries, hasMore }, mayBeOld }) => (
           <>
             {/* The panel of a selected key shows its own staleness warning. */}
-            {mayBeOld && item === undefined && <MayBeOld />}
+            {mayBeOld && item === undefined && <StaleWarning />}
             {entries.length === 0 && (
               <p class="dim">{place.length === 0 ? 'This space is empty.' : 'Nothing is here.'}</p>
             )}
@@ -47,7 +47,7 @@ export function Folder(): JSX.Element {
             )}
           </>
         )}
-      </Shown>
+      </PollResult>
       <p class="actions">
         <a href={hrefOf({ view: 'history', space, place })}>History of this list</a>
         <a href={hrefOf({ view: 'changes', space, place })}>Watch it</a>
@@ -61,12 +61,12 @@ function Name({ entry: { name, isFolder } }: { readonly entry: Entry }): JSX.Ele
   const { space, place, item } = usePage().route
   const isChosen = !isFolder && item !== undefined && equalBytes(item, name)
   const href = hrefOf({ view: 'data', space, ...(isFolder ? { place: name } : { place, item: name }) })
-  const short = spellBytes(behindFolder(name, place))
+  const short = escapeBytes(stripFolder(name, place))
   return (
     <li>
       <a href={href} class={isFolder ? 'inner' : undefined} aria-current={isChosen ? 'true' : undefined}>
         {/* A key may equal its folder's prefix, which leaves an empty short name. */}
-        <bdi>{short === '' ? spellBytes(name) : short}</bdi>
+        <bdi>{short === '' ? escapeBytes(name) : short}</bdi>
       </a>
     </li>
   )
@@ -74,17 +74,17 @@ function Name({ entry: { name, isFolder } }: { readonly entry: Entry }): JSX.Ele
 
 /** Breadcrumb links to the parent folders. */
 function Path({ space, prefix }: { readonly space: string; readonly prefix: Uint8Array }): JSX.Element {
-  const folders = foldersAbove(prefix)
-  const rest = behindFolder(prefix, prefix)
+  const folders = parentFolders(prefix)
+  const rest = stripFolder(prefix, prefix)
   return (
     <h1 class="path">
       <a href={hrefOf({ view: 'data', space })}>{space}</a>
       {folders.map((folder, i) => (
         <a key={folder.join()} href={hrefOf({ view: 'data', space, place: folder })}>
-          <bdi>{spellBytes(folder.slice(folders[i - 1]?.length ?? 0))}</bdi>
+          <bdi>{escapeBytes(folder.slice(folders[i - 1]?.length ?? 0))}</bdi>
         </a>
       ))}
-      {rest.length > 0 && <bdi>{spellBytes(rest)}…</bdi>}
+      {rest.length > 0 && <bdi>{escapeBytes(rest)}…</bdi>}
     </h1>
   )
 }
@@ -93,7 +93,7 @@ function Search({ space }: { readonly space: string }): JSX.Element {
   const [typed, setTyped] = useState('')
   const go = (isKey: boolean): void => {
     const name = utf8(typed)
-    const folder = foldersAbove(name).at(-1) ?? new Uint8Array()
+    const folder = parentFolders(name).at(-1) ?? new Uint8Array()
     location.hash = hrefOf({ view: 'data', space, ...(isKey ? { place: folder, item: name } : { place: name }) })
   }
   return (

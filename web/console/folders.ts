@@ -10,7 +10,7 @@ const SLASH = 0x2f
 const FIRST_KEY = new Uint8Array(1)
 /** Time budget for one page, because uncompacted tombstones slow range reads down. */
 const LIMIT_MS = 1_000
-const MOST_READ = 1_000
+const MAX_KEYS_PER_READ = 1_000
 
 export type Entry = { readonly name: Uint8Array; readonly isFolder: boolean }
 export type Listing = {
@@ -22,17 +22,17 @@ export type FolderRequest = { readonly prefix: Uint8Array; readonly most: number
 
 export async function listFolder(
   client: Pick<Client, 'range'>,
-  asked: FolderRequest,
+  folderRequest: FolderRequest,
   signal?: AbortSignal,
 ): Promise<Listing> {
-  const { prefix, most, serializable } = asked
+  const { prefix, most, serializable } = folderRequest
   const rangeEnd = prefixEnd(prefix)
   const options = { keysOnly: true, withoutCount: true, serializable }
   const endMs = performance.now() + LIMIT_MS
   const entries: Entry[] = []
   let from = prefix.length === 0 ? FIRST_KEY : prefix
   // Read one extra key to detect a next page.
-  let limit = Math.min(most + 1, MOST_READ)
+  let limit = Math.min(most + 1, MAX_KEYS_PER_READ)
   for (;;) {
     const request = { ...options, key: from, rangeEnd, limit }
     const { kvs, more } = await client.range(request, { timeoutMs: READ_MS, ...(signal && { signal }) })
@@ -50,16 +50,16 @@ export async function listFolder(
     if (performance.now() > endMs) return { entries, hasMore: true }
     const found = entries.length - before
     // Shrink the next read if most keys collapsed into a few folders.
-    limit = found === kvs.length ? Math.min(limit * 4, MOST_READ) : found * 2
+    limit = found === kvs.length ? Math.min(limit * 4, MAX_KEYS_PER_READ) : found * 2
   }
 }
 
 /** Returns the ancestor folders of a prefix, outermost first: `a/b/c` gives `a/` and `a/b/`. */
-export function foldersAbove(prefix: Uint8Array): readonly Uint8Array[] {
+export function parentFolders(prefix: Uint8Array): readonly Uint8Array[] {
   return [...prefix.entries()].flatMap(([at, byte]) => (byte === SLASH ? [prefix.slice(0, at + 1)] : []))
 }
 
 /** Strips the folder of `prefix` from a name: `a/b/c` becomes `b/c` for the prefixes `a/` and `a/b`. */
-export function behindFolder(name: Uint8Array, prefix: Uint8Array): Uint8Array {
-  return name.slice((foldersAbove(prefix).at(-1) ?? EMPTY).length)
+export function stripFolder(name: Uint8Array, prefix: Uint8Array): Uint8Array {
+  return name.slice((parentFolders(prefix).at(-1) ?? EMPTY).length)
 }

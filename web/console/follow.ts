@@ -4,7 +4,7 @@
  */
 import { SkeinError, text } from '../../src/platform/base/index.ts'
 import type { AvailableChange, AvailableSpace, Client, WatchEvent } from '../../src/client/index.ts'
-import { spell, spellBytes } from './names.ts'
+import { escapeText, escapeBytes } from './names.ts'
 
 export type Line = {
   readonly atMs: number
@@ -18,16 +18,16 @@ export type Line = {
 /** Values are truncated to this length for display. */
 const VALUE_BYTES = 300
 
-export type Tell = (lines: readonly Line[]) => void
+export type OnLines = (lines: readonly Line[]) => void
 
 /** Where the watch resumes if the client is replaced. */
-export type Place = { revision?: number; token?: string }
+export type ResumePoint = { revision?: number; token?: string }
 
-export async function followStrong(
+export async function watchStrong(
   client: Client,
   prefix: Uint8Array,
-  place: Place,
-  tell: Tell,
+  place: ResumePoint,
+  onLines: OnLines,
   signal: AbortSignal,
 ): Promise<void> {
   for (;;) {
@@ -37,13 +37,13 @@ export async function followStrong(
       place.revision ??= (await watch.started) + 1
       for await (const { events, revision } of watch) {
         place.revision = revision + 1
-        tell(events.map(lineOf))
+        onLines(events.map(lineOf))
       }
       return
     } catch (error) {
       const first = error instanceof SkeinError && error.code === 'compacted' && error.details['compactRevision']
       if (typeof first !== 'number') throw error
-      tell([note(`History was compacted: changes before revision ${first} are missing here.`)])
+      onLines([note(`History was compacted: changes before revision ${first} are missing here.`)])
       place.revision = first
     }
   }
@@ -54,34 +54,34 @@ function lineOf({ type, kv }: WatchEvent): Line {
   return {
     atMs: Date.now(),
     what: type === 'delete' ? 'deleted' : 'written',
-    name: spellBytes(kv.key),
-    value: value === undefined ? spellBytes(kv.value) : spell(value),
+    name: escapeBytes(kv.key),
+    value: value === undefined ? escapeBytes(kv.value) : escapeText(value),
     revision: kv.modRevision,
   }
 }
 
-export async function followAvailable(
+export async function watchAvailable(
   space: AvailableSpace,
   prefix: Uint8Array,
-  place: Place,
-  tell: Tell,
+  place: ResumePoint,
+  onLines: OnLines,
   signal: AbortSignal,
 ): Promise<void> {
   const watch = space.watch({ prefix, signal, ...(place.token !== undefined && { after: place.token }) })
   for await (const change of watch) {
     if (watch.token !== undefined) place.token = watch.token
-    tell([availableLine(change)])
+    onLines([availableLine(change)])
   }
 }
 
 function availableLine(change: AvailableChange): Line {
   if (change.type === 'reset') return note('Changes may be missing here. What there is now follows.')
-  const name = `${change.type} ${spell(change.map === undefined ? change.name : `${change.map} / ${change.name}`)}`
+  const name = `${change.type} ${escapeText(change.map === undefined ? change.name : `${change.map} / ${change.name}`)}`
   const line = (isThere: boolean, value: string): Line => ({
     atMs: Date.now(),
     what: isThere ? 'written' : 'deleted',
     name,
-    value: spell(value.length > VALUE_BYTES ? `${value.slice(0, VALUE_BYTES)}…` : value),
+    value: escapeText(value.length > VALUE_BYTES ? `${value.slice(0, VALUE_BYTES)}…` : value),
   })
   if (change.type === 'set') return line(change.has, change.element)
   if (change.type === 'counter') return line(change.value !== undefined, String(change.exact ?? change.value ?? ''))

@@ -30,7 +30,7 @@ function isJson(text: string): boolean {
 }
 
 /** Pretty-prints valid JSON. */
-export function layOut(json: string): string {
+export function prettyPrintJson(json: string): string {
   let depth = 0
   const line = (): string => `\n${'  '.repeat(depth)}`
   const parts = json.match(/"(?:[^"\\]|\\.)*"|[{}[\],:]|[^\s{}[\],:"]+/g) ?? []

@@ -2,8 +2,8 @@
 import type { JSX } from 'preact'
 import { useMemo, useState } from 'preact/hooks'
 import { text } from '../../src/platform/base/index.ts'
-import { type Format, formatsOf, hexRows, layOut } from './format.ts'
-import { spellLines } from './names.ts'
+import { type Format, formatsOf, hexRows, prettyPrintJson } from './format.ts'
+import { escapeLines } from './names.ts'
 import { size } from './units.ts'
 
 const FIRST_BYTES = 64 * 1024
@@ -43,5 +43,5 @@ export function Formatted({ bytes }: { readonly bytes: Uint8Array }): JSX.Elemen
 function written(format: Format, bytes: Uint8Array): string {
   if (format === 'hex') return hexRows(bytes)
   const read = text(bytes)
-  return spellLines(format === 'JSON' ? layOut(read) : read)
+  return escapeLines(format === 'JSON' ? prettyPrintJson(read) : read)
 }

@@ -5,26 +5,26 @@ import type { SpaceInfo } from '../../src/client/index.ts'
 import { type Cluster, HOME } from './cluster.ts'
 import { Login } from './login.tsx'
 import { type Page, PageContext, type View } from './page.tsx'
-import { useAnswers } from './poll.ts'
-import { AskDialog, type Question } from './question.tsx'
-import { type Rights, rightsIn } from './rights.ts'
+import { usePolledRequest } from './poll.ts'
+import { ConfirmDialog, type Confirmation } from './question.tsx'
+import { type UserPermissions, readPermissions } from './rights.ts'
 import { hrefOf, readRoute, type Route } from './route.ts'
 
 const SPACES_MS = 10_000
-const RIGHTS_MS = 60_000
+const PERMISSIONS_POLL_MS = 60_000
 
 type Props = { readonly cluster: Cluster; readonly views: readonly View[] }
-type OpenQuestion = { readonly question: Question; readonly answer: (isAgreed: boolean) => void }
+type OpenQuestion = { readonly question: Confirmation; readonly answer: (isAgreed: boolean) => void }
 
-export function Frame({ cluster, views }: Props): JSX.Element {
+export function Layout({ cluster, views }: Props): JSX.Element {
   const logins = useLogins(cluster)
   const route = useRoute()
   const [asked, setAsked] = useState<OpenQuestion>()
   /** The space that requires a login, if any. */
   const [closed, setClosed] = useState<string>()
   useEffect(() => setClosed(undefined), [logins, route])
-  useEffect(() => cluster.stayIn(route.space), [route.space])
-  const { value: spaces = [], problem } = useAnswers(
+  useEffect(() => cluster.closeOtherClients(route.space), [route.space])
+  const { value: spaces = [], problem } = usePolledRequest(
     async (signal) => {
       // Discover the other members, so that the console can fail over.
       await cluster.findServers()
@@ -35,11 +35,11 @@ export function Frame({ cluster, views }: Props): JSX.Element {
   )
   const kind = spaces.find(({ name }) => name === route.space)?.kind ?? 'strong'
   const rightsSpace = kind === 'available' ? HOME : route.space
-  const { value: rights = cluster.userOf(rightsSpace) === undefined ? 'all' : [] } = useAnswers<Rights>(
-    () => rightsIn(cluster, rightsSpace),
+  const { value: rights = cluster.userOf(rightsSpace) === undefined ? 'all' : [] } = usePolledRequest<UserPermissions>(
+    () => readPermissions(cluster, rightsSpace),
     [logins, rightsSpace],
     {
-      everyMs: RIGHTS_MS,
+      everyMs: PERMISSIONS_POLL_MS,
     },
   )
   const isShown = ({ name, kinds }: View): boolean =>
@@ -82,7 +82,7 @@ export function Frame({ cluster, views }: Props): JSX.Element {
           />
         )}
       </main>
-      {asked !== undefined && <AskDialog question={asked.question} onAnswer={asked.answer} />}
+      {asked !== undefined && <ConfirmDialog question={asked.question} onAnswer={asked.answer} />}
     </PageContext.Provider>
   )
 }

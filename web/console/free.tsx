@@ -7,7 +7,7 @@ import { equalBytes } from '../../src/platform/base/index.ts'
 import type { Client, Contender } from '../../src/client/index.ts'
 import { Action } from './action.tsx'
 import { Command } from './command.tsx'
-import { spellBytes } from './names.ts'
+import { escapeBytes } from './names.ts'
 import { useClient, usePage } from './page.tsx'
 import { READ_MS } from './reading.ts'
 import { count } from './units.ts'
@@ -16,19 +16,19 @@ const LISTED = 20
 
 type Props = { readonly name: Uint8Array; readonly held: Contender; readonly onDone: () => void }
 
-export function Free({ name, held, onDone }: Props): JSX.Element {
+export function ReleaseLock({ name, held, onDone }: Props): JSX.Element {
   const { ask, route } = usePage()
   const client = useClient()
   const { key, lease } = held
   const run = async (): Promise<void> => {
-    const before = await readHold(client, held)
+    const before = await readLeaseKeys(client, held)
     if (before === undefined) return onDone()
     const others = before.filter((one) => !equalBytes(one, key))
     const isAgreed = await ask({
-      title: `Free ${spellBytes(name)}?`,
+      title: `Free ${escapeBytes(name)}?`,
       action: 'Free it',
       count: before.length,
-      name: spellBytes(name),
+      name: escapeBytes(name),
       detail: (
         <>
           <p>The next one in the line gets it at once, also if the present holder still works.</p>
@@ -36,7 +36,7 @@ export function Free({ name, held, onDone }: Props): JSX.Element {
           <ul>
             {others.slice(0, LISTED).map((one) => (
               <li key={one.join()}>
-                <bdi>{spellBytes(one)}</bdi>
+                <bdi>{escapeBytes(one)}</bdi>
               </li>
             ))}
             {others.length > LISTED && <li>and {others.length - LISTED} more</li>}
@@ -46,7 +46,7 @@ export function Free({ name, held, onDone }: Props): JSX.Element {
       ),
     })
     if (!isAgreed) return
-    const now = await readHold(client, held)
+    const now = await readLeaseKeys(client, held)
     if (now !== undefined) {
       if (now.join('\n') !== before.join('\n'))
         throw new Error('The keys of this lease have changed since you were asked, so nothing was done. Try again.')
@@ -62,7 +62,10 @@ export function Free({ name, held, onDone }: Props): JSX.Element {
 }
 
 /** Returns the keys attached to the holder's lease, or undefined if it no longer holds the lock. */
-async function readHold(client: Client, { key, lease, token }: Contender): Promise<readonly Uint8Array[] | undefined> {
+async function readLeaseKeys(
+  client: Client,
+  { key, lease, token }: Contender,
+): Promise<readonly Uint8Array[] | undefined> {
   const options = { timeoutMs: READ_MS }
   const [{ kvs }, times] = await Promise.all([
     client.range({ key, keysOnly: true }, options),

@@ -5,14 +5,14 @@ import type { PastChange } from '../../src/client/index.ts'
 import { Action } from './action.tsx'
 import { Command } from './command.tsx'
 import { Formatted } from './formatted.tsx'
-import { spell, spellBytes } from './names.ts'
+import { escapeText, escapeBytes } from './names.ts'
 import { useClient, usePage } from './page.tsx'
-import { type Past, readPast } from './past.ts'
+import { type KeyHistory, readKeyHistory } from './past.ts'
 import { usePoll } from './poll.ts'
 import { READ_MS } from './reading.ts'
 import { type Change, planRestore, restore } from './restoring.ts'
-import { Shown } from './shown.tsx'
-import { count, moment } from './units.ts'
+import { PollResult } from './shown.tsx'
+import { count, formatTimestamp } from './units.ts'
 
 const FIRST = 100
 const EVERY_MS = 5_000
@@ -22,18 +22,18 @@ export function History(): JSX.Element {
   const [most, setMost] = useState(FIRST)
   const [isKey, name] = item === undefined ? [false, place] : [true, item]
   const past = usePoll(
-    async (client, signal) => readPast(client, { prefix: name, isKey, most }, signal),
+    async (client, signal) => readKeyHistory(client, { prefix: name, isKey, most }, signal),
     [name.join(), isKey, most],
     { everyMs: EVERY_MS },
   )
   return (
     <section>
       <h1>
-        History of {name.length > 0 && <bdi>{`${spellBytes(name)}${isKey ? '' : '…'} in `}</bdi>}
+        History of {name.length > 0 && <bdi>{`${escapeBytes(name)}${isKey ? '' : '…'} in `}</bdi>}
         {space}
       </h1>
-      <Shown of={past}>
-        {({ changes, hasMore, isCut }: Past) => (
+      <PollResult of={past}>
+        {({ changes, hasMore, isCut }: KeyHistory) => (
           <>
             {changes.length === 0 && !isCut && <p>Nothing has changed here.</p>}
             <ol class="versions">
@@ -55,7 +55,7 @@ export function History(): JSX.Element {
             )}
           </>
         )}
-      </Shown>
+      </PollResult>
       <Command words={isKey ? ['log'] : ['log', '--prefix']} space={space} keys={[name]} />
     </section>
   )
@@ -76,10 +76,10 @@ function Row({ change, name, isKey, onDone }: RowProps): JSX.Element {
     <li class={verb}>
       <details onToggle={({ currentTarget }) => setOpen(currentTarget.open)}>
         <summary>
-          <time>{timeMs === undefined ? 'earlier' : moment(timeMs)}</time>
+          <time>{timeMs === undefined ? 'earlier' : formatTimestamp(timeMs)}</time>
           <span class="what">{verb}</span>
-          <bdi class="key">{spellBytes(kv.key)}</bdi>
-          <span class="dim">{user !== undefined && `by ${spell(user)}`}</span>
+          <bdi class="key">{escapeBytes(kv.key)}</bdi>
+          <span class="dim">{user !== undefined && `by ${escapeText(user)}`}</span>
         </summary>
         {isOpen && <Opened change={change} name={name} isKey={isKey} onDone={onDone} />}
       </details>
@@ -94,13 +94,13 @@ function Opened({ change: { type, kv }, name, isKey, onDone }: RowProps): JSX.El
     <>
       {isDeletion ? <Before name={key} revision={modRevision - 1} /> : <Formatted bytes={kv.value} />}
       <div class="actions">
-        <PutBack name={key} isKey revision={isDeletion ? modRevision - 1 : modRevision} onDone={onDone}>
+        <RestoreButton name={key} isKey revision={isDeletion ? modRevision - 1 : modRevision} onDone={onDone}>
           Put back this value
-        </PutBack>
+        </RestoreButton>
         {!isKey && (
-          <PutBack name={name} isKey={false} revision={modRevision - 1} onDone={onDone}>
+          <RestoreButton name={name} isKey={false} revision={modRevision - 1} onDone={onDone}>
             Put back everything here as before this change
-          </PutBack>
+          </RestoreButton>
         )}
       </div>
     </>
@@ -115,13 +115,13 @@ function Before({ name, revision }: { readonly name: Uint8Array; readonly revisi
     { everyMs: Infinity },
   )
   return (
-    <Shown of={found}>
+    <PollResult of={found}>
       {(kv) => (kv === undefined ? <p>What it was is compacted.</p> : <Formatted bytes={kv.value} />)}
-    </Shown>
+    </PollResult>
   )
 }
 
-type PutBackProps = {
+type RestoreButtonProps = {
   readonly name: Uint8Array
   readonly isKey: boolean
   /** The revision to restore. */
@@ -130,7 +130,7 @@ type PutBackProps = {
   readonly children: string
 }
 
-function PutBack({ name, isKey, revision, onDone, children }: PutBackProps): JSX.Element {
+function RestoreButton({ name, isKey, revision, onDone, children }: RestoreButtonProps): JSX.Element {
   const { ask, route } = usePage()
   const client = useClient()
   const [done, setDone] = useState('')
@@ -144,7 +144,7 @@ function PutBack({ name, isKey, revision, onDone, children }: PutBackProps): JSX
       title: `${many(changes.length)} as of revision ${revision}?`,
       action: many(changes.length),
       count: changes.length,
-      name: name.length === 0 ? route.space : spellBytes(name),
+      name: name.length === 0 ? route.space : escapeBytes(name),
       detail: <Changes changes={changes} hasJobs={hasJobs} />,
       ...(leased.length > 0 && {
         more: {
@@ -169,7 +169,7 @@ function PutBack({ name, isKey, revision, onDone, children }: PutBackProps): JSX
   )
 }
 
-const MOST_NAMED = 20
+const MAX_LISTED_KEYS = 20
 
 type ChangesProps = { readonly changes: readonly Change[]; readonly hasJobs: boolean }
 
@@ -178,14 +178,14 @@ function Changes({ changes, hasJobs }: ChangesProps): JSX.Element {
     <>
       {hasJobs && <p class="problem">These keys belong to a queue: jobs that are finished would be done again.</p>}
       <ul class="changes">
-        {changes.slice(0, MOST_NAMED).map(({ key, old, now }) => (
+        {changes.slice(0, MAX_LISTED_KEYS).map(({ key, old, now }) => (
           <li key={key.join()}>
             <span class="what">{old === undefined ? 'delete' : now === undefined ? 'create' : 'change'}</span>
-            <bdi>{spellBytes(key)}</bdi>
+            <bdi>{escapeBytes(key)}</bdi>
           </li>
         ))}
       </ul>
-      {changes.length > MOST_NAMED && <p>And {count(changes.length - MOST_NAMED, 'more key')}.</p>}
+      {changes.length > MAX_LISTED_KEYS && <p>And {count(changes.length - MAX_LISTED_KEYS, 'more key')}.</p>}
       {changes.length > 128 && <p>They are put back in several steps, so others can see some of them earlier.</p>}
     </>
   )

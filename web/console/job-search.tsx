@@ -2,12 +2,12 @@
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { findJob, type FoundJob } from '../../src/client/index.ts'
-import { spell } from './names.ts'
+import { escapeText } from './names.ts'
 import { usePoll } from './poll.ts'
 import { nameOf } from './queue-state.ts'
 import { READ_MS } from './reading.ts'
-import { Shown } from './shown.tsx'
-import { count, moment } from './units.ts'
+import { PollResult } from './shown.tsx'
+import { count, formatTimestamp } from './units.ts'
 
 export function JobSearch({ queue }: { readonly queue: string }): JSX.Element {
   const [typed, setTyped] = useState('')
@@ -41,13 +41,13 @@ function Answer({ queue, id }: { readonly queue: string; readonly id: string }):
     [queue, id],
   )
   return (
-    <Shown of={found}>
+    <PollResult of={found}>
       {(job) => (
         <p role="status">
-          <bdi>{spell(id)}</bdi>: {whyNotDone(job)}
+          <bdi>{escapeText(id)}</bdi>: {whyNotDone(job)}
         </p>
       )}
-    </Shown>
+    </PollResult>
   )
 }
 
@@ -58,14 +58,14 @@ export function whyNotDone(job: FoundJob): string {
     case 'active':
       return `${nameOf(job)} has it, attempt ${job.attempt} of ${job.attempts}.`
     case 'delayed': {
-      const failed = job.error === undefined ? '' : ` It has failed: ${spell(job.error)}`
+      const failed = job.error === undefined ? '' : ` It has failed: ${escapeText(job.error)}`
       const paused = job.isPaused ? ', and the queue is paused' : ''
-      return `${job.atMs === undefined ? 'Its time has not come' : `Its time is at ${moment(job.atMs)}`}${paused}.${failed}`
+      return `${job.atMs === undefined ? 'Its time has not come' : `Its time is at ${formatTimestamp(job.atMs)}`}${paused}.${failed}`
     }
     case 'dead':
-      return `It is dead after ${count(job.attempts, 'attempt')}: ${spell(job.error)}`
+      return `It is dead after ${count(job.attempts, 'attempt')}: ${escapeText(job.error)}`
     case 'done':
-      return `It was done at ${moment(job.doneMs)}.`
+      return `It was done at ${formatTimestamp(job.doneMs)}.`
     case 'unknown':
       return 'No such job is here: it is done and was not kept, or it was never pushed.'
     default:

@@ -1,17 +1,23 @@
 /** The cluster's recent event history, as text and as a timeline. */
 import type { JSX } from 'preact'
 import { useMemo, useRef, useState } from 'preact/hooks'
-import { FIGURES_OF_SLOWNESS, type Story, storyOf, toldWithSlowness, type Uptime } from '../../src/ops/health/index.ts'
+import {
+  SLOW_WRITE_METRICS,
+  type IncidentReport,
+  incidentReportOf,
+  incidentsWithSlowWrites,
+  type Uptime,
+} from '../../src/ops/health/index.ts'
 import { HOME } from './cluster.ts'
 import { usePage } from './page.tsx'
-import { type Cuts, cutsIn } from './cuts.ts'
+import { type ShardSplits, describeSplits } from './cuts.ts'
 import { FIRST_LINES, MORE_LINES, namesIn, plotsOf } from './past-plots.ts'
-import { pictureOf } from './picture.ts'
-import { useAnswers } from './poll.ts'
+import { buildTimeline } from './picture.ts'
+import { usePolledRequest } from './poll.ts'
 import { uptimesWith } from './recent.ts'
-import { createPastReader, type PastRecord, type Range } from './record.ts'
-import { Strip, type StripWords } from './strip/strip.tsx'
-import { Notes, Sentences } from './told.tsx'
+import { createHistoryReader, type HistoryRecord, type Range } from './record.ts'
+import { Timeline, type TimelineLabels } from './strip/strip.tsx'
+import { Notes, EventList } from './told.tsx'
 
 const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS
@@ -24,48 +30,52 @@ const RANGES = [
   { name: '90 days', lengthMs: 90 * DAY_MS, stepMs: HOUR_MS },
 ] as const satisfies readonly Range[]
 
-const WORDS: StripWords = { leads: `leads ${HOME}`, outage: 'outage', outages: 'no writes' }
+const WORDS: TimelineLabels = { leads: `leads ${HOME}`, outage: 'outage', outages: 'no writes' }
 const EVERY_MS = 5_000
 const DAYS_MS = 60_000
 
-export type LatelyKnown = { readonly record: PastRecord; readonly story: Story }
-type LatelyState = {
+export type LoadedHistory = { readonly record: HistoryRecord; readonly story: IncidentReport }
+type EventHistoryState = {
   readonly range: Range
   readonly setRange: (range: Range) => void
   /** Whether all metrics are plotted. */
   readonly isAll: boolean
   readonly setAll: (isAll: boolean) => void
   /** Undefined until a server has responded. */
-  readonly known: LatelyKnown | undefined
+  readonly known: LoadedHistory | undefined
   /** Write availability of each space over the last 90 days. */
   readonly uptimes: ReadonlyMap<string, Uptime> | undefined
-  readonly cuts: Cuts
+  readonly cuts: ShardSplits
 }
 
-export function useLately(): LatelyState {
+export function useEventHistory(): EventHistoryState {
   const { cluster, logins, spaces } = usePage()
-  const last = useRef<PastRecord | undefined>(undefined)
+  const last = useRef<HistoryRecord | undefined>(undefined)
   const [chosen, setRange] = useState<Range>()
   const range = chosen ?? RANGES[isYoung(last.current) ? 0 : 1]
   const [isAll, setAll] = useState(false)
-  const reader = useMemo(() => createPastReader(cluster), [cluster])
-  const { value } = useAnswers(
-    async () => reader.read(range, [...new Set([...FIGURES_OF_SLOWNESS, ...namesIn(linesOf(isAll))])]),
+  const reader = useMemo(() => createHistoryReader(cluster), [cluster])
+  const { value } = usePolledRequest(
+    async () => reader.read(range, [...new Set([...SLOW_WRITE_METRICS, ...namesIn(linesOf(isAll))])]),
     [logins, range, isAll],
     {
       everyMs: EVERY_MS,
     },
   )
-  const { value: days } = useAnswers(async () => reader.readSection('days'), [logins], { everyMs: DAYS_MS })
+  const { value: days } = usePolledRequest(async () => reader.readSection('days'), [logins], { everyMs: DAYS_MS })
   // Keep showing the previous data while the next range loads.
   last.current = value ?? last.current
   const record = last.current
-  const known = useMemo(() => record && { record, story: wholeStory(record) }, [record])
+  const known = useMemo(() => record && { record, story: buildIncidents(record) }, [record])
   const hasParts = spaces.some(({ part }) => part !== undefined)
-  const { value: told } = useAnswers(async () => (hasParts ? reader.readSection('parts') : []), [logins, hasParts], {
-    everyMs: DAYS_MS,
-  })
-  const cuts = useMemo(() => cutsIn(told ?? []), [told])
+  const { value: told } = usePolledRequest(
+    async () => (hasParts ? reader.readSection('parts') : []),
+    [logins, hasParts],
+    {
+      everyMs: DAYS_MS,
+    },
+  )
+  const cuts = useMemo(() => describeSplits(told ?? []), [told])
   // Memoised on the outages, because computing uptimes is slow with a thousand spaces.
   const outages = known?.story.outages.map(({ fromMs, toMs }) => `${fromMs}-${toMs}`).join()
   const uptimes = useMemo(() => days && uptimesWith(days, known?.story), [days, outages])
@@ -73,24 +83,24 @@ export function useLately(): LatelyState {
 }
 
 /** True for a cluster with less than 10 minutes of history, whose one-hour chart would be nearly empty. */
-function isYoung(record: PastRecord | undefined): boolean {
+function isYoung(record: HistoryRecord | undefined): boolean {
   const [first] = record?.past.events ?? []
   return first !== undefined && record !== undefined && record.past.toMs - first.atMs < RANGES[0].lengthMs
 }
 
-function wholeStory({ past, answers, range }: PastRecord): Story {
-  const story = storyOf(past)
-  return { ...story, told: toldWithSlowness(story, past, answers, range.stepMs) }
+function buildIncidents({ past, answers, range }: HistoryRecord): IncidentReport {
+  const story = incidentReportOf(past)
+  return { ...story, told: incidentsWithSlowWrites(story, past, answers, range.stepMs) }
 }
 
 const linesOf = (isAll: boolean): typeof FIRST_LINES => (isAll ? [...FIRST_LINES, ...MORE_LINES] : FIRST_LINES)
 
-type Props = LatelyState & {
+type Props = EventHistoryState & {
   /** Servers too old to record event history. */
   readonly tooOld: readonly string[]
 }
 
-export function Lately(props: Props): JSX.Element {
+export function EventHistory(props: Props): JSX.Element {
   const { range, setRange, known } = props
   return (
     <section class="lately">
@@ -107,17 +117,17 @@ export function Lately(props: Props): JSX.Element {
       {known === undefined ? (
         <p class="dim">Asking the servers what they remember…</p>
       ) : (
-        <Happened {...props} {...known} />
+        <HistoryDetails {...props} {...known} />
       )}
     </section>
   )
 }
 
-function Happened({ record, story, tooOld, isAll, setAll }: Props & LatelyKnown): JSX.Element {
+function HistoryDetails({ record, story, tooOld, isAll, setAll }: Props & LoadedHistory): JSX.Element {
   const { past, answers, range } = record
   /** If set, only this server's metrics are plotted. */
   const [server, setServer] = useState<string>()
-  const { outages, unknown, lanes, others } = pictureOf(past, story, HOME)
+  const { outages, unknown, lanes, others } = buildTimeline(past, story, HOME)
   const [first] = unknown
   const { stepMs } = range
   const toMs = (Math.floor(past.toMs / stepMs) + 1) * stepMs
@@ -132,8 +142,8 @@ function Happened({ record, story, tooOld, isAll, setAll }: Props & LatelyKnown)
         tooOld={tooOld}
         beginMs={first?.fromMs === past.fromMs ? first.toMs : undefined}
       />
-      <Sentences past={past} story={story} />
-      <Strip
+      <EventList past={past} story={story} />
+      <Timeline
         axis={axis}
         nowMs={past.toMs}
         plots={plots}
@@ -148,7 +158,7 @@ function Happened({ record, story, tooOld, isAll, setAll }: Props & LatelyKnown)
         <button type="button" class="quiet" aria-expanded={isAll} onClick={() => setAll(!isAll)}>
           {isAll ? 'Fewer figures' : 'More figures'}
         </button>
-      </Strip>
+      </Timeline>
     </>
   )
 }

@@ -7,7 +7,7 @@ import { commandOf } from './command.tsx'
 export type FolderPlace = { readonly bucket: string; readonly folder: string }
 
 /** Paginates until there are `most` entries, because servers cap the page size. */
-export async function filesIn(
+export async function listObjects(
   buckets: Pick<Client['buckets'], 'files'>,
   { bucket, folder }: FolderPlace,
   most: number,
@@ -23,7 +23,7 @@ export async function filesIn(
 }
 
 /** Returns the URL path from which the browser downloads an object. */
-export async function addressOf(
+export async function downloadPath(
   buckets: Pick<Client['buckets'], 'address'>,
   bucket: string,
   key: string,

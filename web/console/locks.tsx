@@ -2,25 +2,25 @@
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { text, utf8 } from '../../src/platform/base/index.ts'
-import { type Contender, type LockLine, lockLines } from '../../src/client/index.ts'
+import { type Contender, type LockQueue, lockLines } from '../../src/client/index.ts'
 import { Command } from './command.tsx'
-import { Free } from './free.tsx'
-import { Many } from './many.tsx'
-import { spell, spellBytes } from './names.ts'
+import { ReleaseLock } from './free.tsx'
+import { Paginated } from './many.tsx'
+import { escapeText, escapeBytes } from './names.ts'
 import { usePage } from './page.tsx'
 import { usePoll } from './poll.ts'
 import { needsLogin } from './problem.tsx'
 import { ageOf } from './queue-state.ts'
 import { READ_MS } from './reading.ts'
 import { hrefOf } from './route.ts'
-import { Shown } from './shown.tsx'
+import { PollResult } from './shown.tsx'
 import { count } from './units.ts'
 
 /** Initial page size: leases, or keys when filtering by lock name. */
 const FIRST = 1_000
 /** Maximum number of holders or waiters to name per lock. The rest are counted. */
 const NAMED = 5
-const LONGEST_NAME = 100
+const MAX_NAME_LENGTH = 100
 
 export function Locks(): JSX.Element {
   const { space, place } = usePage().route
@@ -35,13 +35,13 @@ export function Locks(): JSX.Element {
   return (
     <section>
       <h1>
-        Locks and elections {place.length > 0 && <bdi>of {spellBytes(place)}… </bdi>}in {space}
+        Locks and elections {place.length > 0 && <bdi>of {escapeBytes(place)}… </bdi>}in {space}
       </h1>
       <Search />
       {problem !== undefined && !needsLogin(problem) && (
         <p class="late">While this space has no quorum, no lease ends, so nobody loses a lock.</p>
       )}
-      <Shown of={locks}>
+      <PollResult of={locks}>
         {({ lines, hidden, more }) => (
           <>
             {lines.length === 0 ? <p>Nobody holds a lock.</p> : <Table lines={lines} onDone={locks.refresh} />}
@@ -53,7 +53,7 @@ export function Locks(): JSX.Element {
             )}
           </>
         )}
-      </Shown>
+      </PollResult>
       <Command words={['lock', 'list']} space={space} keys={isNamed ? [place] : []} takesHex={false} />
     </section>
   )
@@ -82,11 +82,11 @@ function Search(): JSX.Element {
   )
 }
 
-type TableProps = { readonly lines: readonly LockLine[]; readonly onDone: () => void }
+type TableProps = { readonly lines: readonly LockQueue[]; readonly onDone: () => void }
 
 function Table({ lines, onDone }: TableProps): JSX.Element {
   return (
-    <Many items={lines}>
+    <Paginated items={lines}>
       {(shown) => (
         <table>
           <thead>
@@ -103,7 +103,7 @@ function Table({ lines, onDone }: TableProps): JSX.Element {
           </tbody>
         </table>
       )}
-    </Many>
+    </Paginated>
   )
 }
 
@@ -111,13 +111,13 @@ function Row({
   line: { name, holders, waiting },
   onDone,
 }: {
-  readonly line: LockLine
+  readonly line: LockQueue
   readonly onDone: () => void
 }): JSX.Element {
   return (
     <tr>
       <th scope="row">
-        <bdi>{spellBytes(name)}</bdi>
+        <bdi>{escapeBytes(name)}</bdi>
       </th>
       <td data-title="Held by">
         {holders.slice(0, NAMED).map((one) => (
@@ -128,13 +128,13 @@ function Row({
                 {one.sinceMs !== undefined && `asked for it ${ageOf(one.sinceMs)} ago, `}token {one.token}
               </small>
             </span>
-            <Free name={name} held={one} onDone={onDone} />
+            <ReleaseLock name={name} held={one} onDone={onDone} />
           </div>
         ))}
         {holders.length > NAMED && <small>and {holders.length - NAMED} more, who share it</small>}
       </td>
       <td data-title="Waiting">
-        {spell(waiting.slice(0, NAMED).map(whoIs).join(', '))}
+        {escapeText(waiting.slice(0, NAMED).map(whoIs).join(', '))}
         {waiting.length > NAMED && <small>and {(waiting.length - NAMED).toLocaleString('en-US')} more</small>}
       </td>
     </tr>
@@ -142,8 +142,8 @@ function Row({
 }
 
 function whoIs({ by, holder, sinceMs, lease }: Contender): string {
-  if (by === undefined) return spell(holder ?? `lease ${BigInt.asUintN(64, lease).toString(16)}`)
-  const said = by.length > LONGEST_NAME ? `${by.slice(0, LONGEST_NAME)}…` : by
+  if (by === undefined) return escapeText(holder ?? `lease ${BigInt.asUintN(64, lease).toString(16)}`)
+  const said = by.length > MAX_NAME_LENGTH ? `${by.slice(0, MAX_NAME_LENGTH)}…` : by
   // An election candidate's value is its proposal, which need not identify the candidate.
-  return spell(sinceMs === undefined && holder !== undefined ? `${said} from ${holder}` : said)
+  return escapeText(sinceMs === undefined && holder !== undefined ? `${said} from ${holder}` : said)
 }

@@ -2,7 +2,7 @@
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import type { UserOptions } from '../../src/client/index.ts'
-import { Problem } from './problem.tsx'
+import { ErrorMessage } from './problem.tsx'
 
 type Props = {
   /** What the user logs in to, such as `the cluster`. */
@@ -37,7 +37,7 @@ export function Login({ to, login }: Props): JSX.Element {
         />
       </label>
       <button disabled={username === ''}>Log in</button>
-      {problem !== undefined && <Problem why={problem} />}
+      {problem !== undefined && <ErrorMessage why={problem} />}
     </form>
   )
 }

@@ -7,20 +7,20 @@
  * - `usePage()` has the route, the cluster, the user's permissions and `ask`. `useClient()` is the current space's
  *   client. For available spaces use `cluster.available(name)`.
  * - `usePoll(async (client, signal) => …, inputs)` polls while the tab is visible, and `<Shown of={…}>` renders the
- *   last result, and handles staleness, login and failover. Give each call a timeout and the signal. `readEither` falls
+ *   last result, and handles staleness, login and failover. Give each call a timeout and the signal. `readWithStaleFallback` falls
  *   back to a serializable read without a quorum.
  * - `<Action does="…" run={…}>` is a button for an action of `rights.ts`, hidden without the permission. A destructive
  *   action first awaits `ask({ title, action, count, name })`. Afterwards call the poll's `refresh()`.
  * - `<Command words={['get']} keys={[key]} />` shows the equivalent CLI command.
  * - `<Many items={…}>` paginates a list.
- * - Keys and values are untrusted: escape them with `spellBytes` or `spell`, and never render them as markup.
+ * - Keys and values are untrusted: escape them with `escapeBytes` or `spell`, and never render them as markup.
  */
 import { render } from 'preact'
 import { Changes } from './changes.tsx'
 import { createCluster } from './cluster.ts'
 import { Data } from './data.tsx'
-import { Files } from './files.tsx'
-import { Frame } from './frame.tsx'
+import { ObjectBrowser } from './files.tsx'
+import { Layout } from './frame.tsx'
 import { History } from './history.tsx'
 import { Locks } from './locks.tsx'
 import { Overview } from './overview.tsx'
@@ -31,7 +31,7 @@ import { openBrowserWorld } from './world.ts'
 
 const VIEWS: readonly View[] = [
   { name: 'overview', title: 'Overview', Show: Overview },
-  { name: 'files', title: 'Files', Show: Files },
+  { name: 'files', title: 'Files', Show: ObjectBrowser },
   { name: 'data', title: 'Data', kinds: ['strong'], Show: Data },
   { name: 'history', title: 'History', kinds: ['strong'], Show: History },
   { name: 'queues', title: 'Queues', kinds: ['strong'], Show: Queues },
@@ -55,5 +55,6 @@ const world = openBrowserWorld(
     document.body.prepend(note)
   },
 )
-const told = document.querySelector<HTMLMetaElement>('meta[name=servers]')?.content.split(' ').filter(Boolean) ?? []
-render(<Frame cluster={createCluster(world, own, isSecure, told)} views={VIEWS} />, document.body)
+const seedAddresses =
+  document.querySelector<HTMLMetaElement>('meta[name=servers]')?.content.split(' ').filter(Boolean) ?? []
+render(<Layout cluster={createCluster(world, own, isSecure, seedAddresses)} views={VIEWS} />, document.body)

@@ -11,7 +11,7 @@ type Props<T> = {
   readonly children: (shown: readonly T[]) => ComponentChildren
 }
 
-export function Many<T>({ items, children }: Props<T>): JSX.Element {
+export function Paginated<T>({ items, children }: Props<T>): JSX.Element {
   const [most, setMost] = useState(FIRST)
   const left = items.length - most
   return (

@@ -3,14 +3,14 @@ import type { JSX } from 'preact'
 import { keepsNoHistory } from '../../src/ops/health/index.ts'
 import { useRef } from 'preact/hooks'
 import { HOME } from './cluster.ts'
-import { Lately, useLately } from './lately.tsx'
+import { EventHistory, useEventHistory } from './lately.tsx'
 import { usePage } from './page.tsx'
 import { usePoll } from './poll.ts'
 import { Servers } from './servers.tsx'
-import { Shown } from './shown.tsx'
+import { PollResult } from './shown.tsx'
 import { Spaces } from './spaces.tsx'
 import { type Survey, surveyCluster } from './survey.ts'
-import { Looking, Verdict } from './verdict.tsx'
+import { HealthLoading, HealthSummary } from './verdict.tsx'
 
 /** With more servers than this, the replica placement chart needs the full page width. */
 const FEW = 9
@@ -23,20 +23,23 @@ export function Overview(): JSX.Element {
     last.current = found
     return found
   }
-  const lately = useLately()
+  const lately = useEventHistory()
   const survey = usePoll(look, [], { times: 2 })
   return (
-    <Shown of={survey} space={HOME}>
+    <PollResult of={survey} space={HOME}>
       {(found) => (
         <>
-          {found.isWhole ? <Verdict health={found.health} known={lately.known} /> : <Looking />}
-          <Lately {...lately} tooOld={found.health.standing.asked.filter(keepsNoHistory).map(({ name }) => name)} />
+          {found.isWhole ? <HealthSummary health={found.health} known={lately.known} /> : <HealthLoading />}
+          <EventHistory
+            {...lately}
+            tooOld={found.health.standing.asked.filter(keepsNoHistory).map(({ name }) => name)}
+          />
           <div class={`columns ${found.servers.length > FEW ? 'many' : 'few'}`}>
             <Spaces survey={found} uptimes={lately.uptimes} cuts={lately.cuts} />
             <Servers survey={found} />
           </div>
         </>
       )}
-    </Shown>
+    </PollResult>
   )
 }

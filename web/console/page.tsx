@@ -3,8 +3,8 @@ import { createContext, type JSX } from 'preact'
 import { useContext } from 'preact/hooks'
 import type { Client, SpaceInfo } from '../../src/client/index.ts'
 import type { Cluster } from './cluster.ts'
-import type { Question } from './question.tsx'
-import type { Rights } from './rights.ts'
+import type { Confirmation } from './question.tsx'
+import type { UserPermissions } from './rights.ts'
 import type { Route } from './route.ts'
 
 export type Page = {
@@ -13,13 +13,13 @@ export type Page = {
   readonly logins: number
   readonly route: Route
   /** The user's permissions in the current space. */
-  readonly rights: Rights
+  readonly rights: UserPermissions
   /** All spaces, as last listed. */
   readonly spaces: readonly SpaceInfo[]
   /** Replaces the view with a login form for this space. */
   readonly wantLogin: (space: string) => void
   /** Opens a confirmation dialog and resolves with true if the user confirms. Rejects if one is already open. */
-  readonly ask: (question: Question) => Promise<boolean>
+  readonly ask: (question: Confirmation) => Promise<boolean>
 }
 
 /** One entry of the navigation. */

@@ -1,12 +1,12 @@
 /** The historical metrics that the console plots, with their aggregation and formatting. */
-import { rate, series, spanOf, type StepRange } from '../../src/ops/health/index.ts'
-import type { HistoryAnswer, PastFigure } from '../../src/protocol/wire/index.ts'
+import { rate, series, formatDuration, type StepRange } from '../../src/ops/health/index.ts'
+import type { EventHistoryResponse, HistoryMetric } from '../../src/protocol/wire/index.ts'
 import type { Plot } from './strip/plot.tsx'
 import { perSecond, size } from './units.ts'
 
 type Values = readonly (number | null)[]
 type PlotLine = Omit<Plot, 'values'> & {
-  readonly figures: readonly PastFigure[]
+  readonly figures: readonly HistoryMetric[]
   /** `rate`: per second. `series`: maximum or minimum over all servers. `busiest`: the highest per-server rate. */
   readonly as: 'rate' | 'series' | 'busiest'
 }
@@ -14,7 +14,7 @@ type PlotLine = Omit<Plot, 'values'> & {
 const bytesPerSecond = (value: number): string => `${size(Math.round(value))}/s`
 const number = (value: number): string => Math.round(value).toLocaleString('en-US')
 /** Latencies use a log scale: normally milliseconds, but seconds during an incident. */
-const WAIT = { as: 'series', write: spanOf, powers: [1, 10_000] } as const
+const WAIT = { as: 'series', write: formatDuration, powers: [1, 10_000] } as const
 
 export const FIRST_LINES: readonly PlotLine[] = [
   { title: 'Writes', figures: ['writes'], as: 'rate', write: perSecond },
@@ -36,13 +36,13 @@ export const MORE_LINES: readonly PlotLine[] = [
   { title: 'Oldest job waits', figures: ['queueWaitMs'], ...WAIT },
 ]
 
-export function namesIn(lines: readonly PlotLine[]): readonly PastFigure[] {
+export function namesIn(lines: readonly PlotLine[]): readonly HistoryMetric[] {
   return ['ranMs', ...lines.flatMap(({ figures }) => figures)]
 }
 
 export function plotsOf(
   lines: readonly PlotLine[],
-  answers: readonly HistoryAnswer[],
+  answers: readonly EventHistoryResponse[],
   range: StepRange,
 ): readonly Plot[] {
   return lines.map(({ figures, as, ...line }) => ({

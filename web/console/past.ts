@@ -4,7 +4,7 @@
  */
 import type { Client, PastChange } from '../../src/client/index.ts'
 
-export type Past = {
+export type KeyHistory = {
   readonly changes: readonly PastChange[]
   /** True if older changes exist. */
   readonly hasMore: boolean
@@ -12,23 +12,27 @@ export type Past = {
   readonly isCut: boolean
 }
 
-export type PastRequest = { readonly prefix: Uint8Array; readonly isKey: boolean; readonly most: number }
+export type KeyHistoryRequest = { readonly prefix: Uint8Array; readonly isKey: boolean; readonly most: number }
 
 const FIRST_MS = 2_000
 /** The factor by which the lookback window grows when it held too few changes. */
-const FURTHER = 30
+const WINDOW_GROWTH = 30
 /** Beyond this lookback window, the search reads the whole history. */
-const LONGEST_MS = 30 * 24 * 3_600_000
+const MAX_WINDOW_MS = 30 * 24 * 3_600_000
 /** Sentinel lookback window for the whole history. */
-const EVER_MS = 100 * LONGEST_MS
+const EVER_MS = 100 * MAX_WINDOW_MS
 /** The search narrows the window if it holds more than this multiple of the requested changes. */
 const TOO_MANY = 10
 /** Allows for request latency: servers measure the lookback window from when the request arrives. */
 const MARGIN_MS = 1_000
-const MOST_BYTES = 8 * 1024 * 1024
+const MAX_BYTES = 8 * 1024 * 1024
 const READ_MS = 5_000
 
-export async function readPast(client: Client, asked: PastRequest, signal: AbortSignal): Promise<Past> {
+export async function readKeyHistory(
+  client: Client,
+  request: KeyHistoryRequest,
+  signal: AbortSignal,
+): Promise<KeyHistory> {
   const beganMs = performance.now()
   /** Search bounds: a window of `shortMs` held too few changes, and one of `longMs` too many. */
   let [shortMs, longMs] = [0, Infinity]
@@ -38,18 +42,18 @@ export async function readPast(client: Client, asked: PastRequest, signal: Abort
     const isAll = (isLast ? longMs : ageMs) === EVER_MS
     // The window is relative to now, so add the time that the search has taken.
     const withinMs = (isLast ? longMs + MARGIN_MS : ageMs) + performance.now() - beganMs
-    const found = await readSince(client, asked, { withinMs, isAll, isLast }, signal)
+    const found = await readSince(client, request, { withinMs, isAll, isLast }, signal)
     if (found === undefined) longMs = ageMs
     else if (found.hasMore || isAll) return found
     // If even the final attempt found too few, its request was delayed until the changes had left the window.
     else [shortMs, longMs] = isLast ? [longMs, Infinity] : [ageMs, longMs]
-    const furtherMs = Math.max(FIRST_MS, shortMs * FURTHER)
+    const furtherMs = Math.max(FIRST_MS, shortMs * WINDOW_GROWTH)
     if (longMs < Infinity) ageMs = Math.sqrt(Math.max(shortMs, 1) * longMs)
-    else ageMs = furtherMs > LONGEST_MS ? EVER_MS : furtherMs
+    else ageMs = furtherMs > MAX_WINDOW_MS ? EVER_MS : furtherMs
   }
 }
 
-type Look = {
+type Attempt = {
   readonly withinMs: number
   readonly isAll: boolean
   /** Return the changes even if there are too many. */
@@ -59,10 +63,10 @@ type Look = {
 /** Returns undefined if the window holds far more changes than requested. */
 async function readSince(
   client: Client,
-  { prefix, isKey, most }: PastRequest,
-  { withinMs, isAll, isLast }: Look,
+  { prefix, isKey, most }: KeyHistoryRequest,
+  { withinMs, isAll, isLast }: Attempt,
   signal: AbortSignal,
-): Promise<Past | undefined> {
+): Promise<KeyHistory | undefined> {
   const keys = isKey ? { key: prefix } : { prefix }
   const history = client.history({ ...keys, withinMs: isAll ? 0 : Math.ceil(withinMs), timeoutMs: READ_MS, signal })
   const changes: PastChange[] = []
@@ -72,7 +76,7 @@ async function readSince(
     changes.push(change)
     bytes += bytesOf(change)
     // Changes arrive oldest first, and only the newest are kept.
-    while (changes.length > 1 && (changes.length > most || bytes > MOST_BYTES)) {
+    while (changes.length > 1 && (changes.length > most || bytes > MAX_BYTES)) {
       dropped++
       const gone = changes.shift()
       if (gone !== undefined) bytes -= bytesOf(gone)

@@ -7,7 +7,7 @@ import type { Client } from '../../src/client/index.ts'
 import { usePage } from './page.tsx'
 
 /** A poll's state. The last value and its time are kept when a later request fails. */
-export type Latest<T> = {
+export type PollState<T> = {
   readonly value?: T
   readonly atMs?: number
   /** The delay before the next poll, set only if a slow response has lengthened it. */
@@ -22,12 +22,12 @@ export type Latest<T> = {
  * The poll interval is the larger of `everyMs` and `times` × the last latency. Set `times` to 1 for cheap requests,
  * which are slow only when a server is down.
  */
-export type Pace<T = unknown> = {
+export type PollInterval<T = unknown> = {
   readonly everyMs?: number
   readonly times?: number | ((value: T) => number)
 }
 const EVERY_MS = 2_000
-export const TIMES = 20
+export const BACKOFF_FACTOR = 20
 
 /**
  * Polls the current space. A change of `inputs` discards the last value. `client` is replaced after a login or a
@@ -36,8 +36,8 @@ export const TIMES = 20
 export function usePoll<T>(
   ask: (client: Client, signal: AbortSignal, show: (value: T) => void) => Promise<T>,
   inputs: readonly unknown[],
-  pace: Pace<T> = {},
-): Latest<T> {
+  pace: PollInterval<T> = {},
+): PollState<T> {
   const { cluster, route, logins } = usePage()
   const askAny = async (signal: AbortSignal, show: (value: T) => void): Promise<T> => {
     for (;;) {
@@ -50,20 +50,20 @@ export function usePoll<T>(
       }
     }
   }
-  return useAnswers(askAny, [...inputs, logins, route.space], pace)
+  return usePolledRequest(askAny, [...inputs, logins, route.space], pace)
 }
 
 /** Like `usePoll`, but not tied to the current space's client. */
-export function useAnswers<T>(
+export function usePolledRequest<T>(
   ask: (signal: AbortSignal, show: (value: T) => void) => Promise<T>,
   inputs: readonly unknown[],
-  { everyMs = EVERY_MS, times = TIMES }: Pace<T> = {},
-): Latest<T> {
-  const [state, setState] = useState<Omit<Latest<T>, 'refresh'>>({})
+  { everyMs = EVERY_MS, times = BACKOFF_FACTOR }: PollInterval<T> = {},
+): PollState<T> {
+  const [state, setState] = useState<Omit<PollState<T>, 'refresh'>>({})
   const refresh = useRef(() => {})
   useEffect(() => {
     /** Aborts the in-flight request. */
-    let question: AbortController | undefined
+    let inFlight: AbortController | undefined
     let timer = 0
     /** Monotonic time of the next poll. */
     let dueMs = 0
@@ -72,8 +72,8 @@ export function useAnswers<T>(
     let isOver = false
     setState({})
     const turn = async (): Promise<void> => {
-      question = new AbortController()
-      const { signal } = question
+      inFlight = new AbortController()
+      const { signal } = inFlight
       const beganMs = performance.now()
       dueMs = beganMs + everyMs
       try {
@@ -93,13 +93,13 @@ export function useAnswers<T>(
       }
       // An aborted request gave no result, so the next poll is due at once.
       if (signal.aborted) dueMs = 0
-      question = undefined
+      inFlight = undefined
       look()
     }
     const look = (): void => {
       clearTimeout(timer)
-      if (document.hidden) question?.abort()
-      if (isOver || document.hidden || question !== undefined || dueMs === Infinity) return
+      if (document.hidden) inFlight?.abort()
+      if (isOver || document.hidden || inFlight !== undefined || dueMs === Infinity) return
       const waitMs = dueMs - performance.now()
       if (waitMs > 0) timer = setTimeout(look, Math.min(waitMs, 2 ** 31 - 1))
       else void turn()
@@ -112,7 +112,7 @@ export function useAnswers<T>(
     document.addEventListener('visibilitychange', look)
     return () => {
       isOver = true
-      question?.abort()
+      inFlight?.abort()
       clearTimeout(timer)
       document.removeEventListener('visibilitychange', look)
     }
@@ -121,7 +121,7 @@ export function useAnswers<T>(
 }
 
 /** Returns whether the tab is visible. */
-export function useIsSeen(): boolean {
+export function useIsVisible(): boolean {
   const [isSeen, setSeen] = useState(!document.hidden)
   useEffect(() => {
     const look = (): void => setSeen(!document.hidden)

@@ -1,14 +1,14 @@
 /** Shows an error's message and hint. */
 import type { JSX } from 'preact'
 import { type FailureCode, SkeinError } from '../../src/platform/base/index.ts'
-import { spellLines } from './names.ts'
+import { escapeLines } from './names.ts'
 
-export function Problem({ why }: { readonly why: unknown }): JSX.Element {
+export function ErrorMessage({ why }: { readonly why: unknown }): JSX.Element {
   const { message, hint } = wordsOf(why)
   return (
     <div class="problem" role="alert">
-      <p>{spellLines(message)}</p>
-      {hint !== undefined && <p class="dim">{spellLines(hint)}</p>}
+      <p>{escapeLines(message)}</p>
+      {hint !== undefined && <p class="dim">{escapeLines(hint)}</p>}
     </div>
   )
 }
@@ -30,6 +30,6 @@ export function needsLogin(why: unknown): boolean {
 const LOST: readonly FailureCode[] = ['unreachable', 'connection-lost', 'timed-out']
 
 /** True for connectivity errors, where failing over to another server may help. */
-export function isLost(why: unknown): boolean {
+export function isConnectivityError(why: unknown): boolean {
   return why instanceof SkeinError && LOST.includes(why.code)
 }

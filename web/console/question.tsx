@@ -2,7 +2,7 @@
 import type { ComponentChildren, JSX } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 
-export type Question = {
+export type Confirmation = {
   readonly title: string
   readonly detail?: ComponentChildren
   /** The text of the button, such as `Delete 12 keys`. */
@@ -24,9 +24,9 @@ export type Question = {
 /** Above this many items, the user must type the name to confirm. */
 const MANY = 100
 
-type Props = { readonly question: Question; readonly onAnswer: (isAgreed: boolean) => void }
+type Props = { readonly question: Confirmation; readonly onAnswer: (isAgreed: boolean) => void }
 
-export function AskDialog({ question, onAnswer }: Props): JSX.Element {
+export function ConfirmDialog({ question, onAnswer }: Props): JSX.Element {
   const { title, detail, name, more } = question
   const dialog = useRef<HTMLDialogElement>(null)
   const [typed, setTyped] = useState('')

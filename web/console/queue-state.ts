@@ -1,21 +1,21 @@
 /** Reads the state of one queue, and describes its workers. */
 import { type ActiveJob, type Client, codecs, type IdleWorker, type JobCounts } from '../../src/client/index.ts'
-import { spell } from './names.ts'
+import { escapeText } from './names.ts'
 import { READ_MS } from './reading.ts'
 import { span } from './units.ts'
 
 /** Workers are listed only up to this many active jobs. */
-const MOST_ACTIVE = 1_000
-const MOST_NAMED = 5
+const MAX_ACTIVE_JOBS = 1_000
+const MAX_LISTED_WORKERS = 5
 
 export type QueueFacts = {
   readonly name: string
   readonly counts: JobCounts
   readonly isPaused: boolean
   readonly oldestMs: number | undefined
-  /** Jobs being processed. Empty if there are more than `MOST_ACTIVE`. */
+  /** Jobs being processed. Empty if there are more than `MAX_ACTIVE_JOBS`. */
   readonly active: readonly ActiveJob[]
-  /** Idle workers. Empty if there are more than `MOST_ACTIVE` active jobs. */
+  /** Idle workers. Empty if there are more than `MAX_ACTIVE_JOBS` active jobs. */
   readonly idle: readonly IdleWorker[]
 }
 
@@ -25,8 +25,8 @@ export async function readQueue(client: Client, name: string, signal: AbortSigna
   const [counts, { paused }] = await Promise.all([queue.counts(options), queue.settings(options)])
   const [oldestMs, active, idle] = await Promise.all([
     counts.waiting > 0 ? queue.waitingSince(options) : undefined,
-    counts.active > 0 && counts.active <= MOST_ACTIVE ? queue.active(options) : [],
-    counts.active <= MOST_ACTIVE ? queue.idle(options) : [],
+    counts.active > 0 && counts.active <= MAX_ACTIVE_JOBS ? queue.active(options) : [],
+    counts.active <= MAX_ACTIVE_JOBS ? queue.idle(options) : [],
   ])
   return { name, counts, isPaused: paused, oldestMs, active, idle }
 }
@@ -36,7 +36,7 @@ export function ageOf(sinceMs: number | undefined): string {
 }
 
 export function nameOf({ worker, lease }: IdleWorker): string {
-  return worker === undefined ? `lease ${lease.toString(16)}` : spell(worker)
+  return worker === undefined ? `lease ${lease.toString(16)}` : escapeText(worker)
 }
 
 export function workersOf({ active, idle }: QueueFacts): string {
@@ -45,6 +45,8 @@ export function workersOf({ active, idle }: QueueFacts): string {
   for (const worker of idle) jobs.set(nameOf(worker), jobs.get(nameOf(worker)) ?? 0)
   const namedOf = (name: string, many: number): string =>
     many === 1 ? name : many === 0 ? `${name} (idle)` : `${name} (${many} jobs)`
-  const named = [...jobs].slice(0, MOST_NAMED).map(([name, many]) => namedOf(name, many))
-  return jobs.size > MOST_NAMED ? `${named.join(', ')} and ${jobs.size - MOST_NAMED} more` : named.join(', ')
+  const named = [...jobs].slice(0, MAX_LISTED_WORKERS).map(([name, many]) => namedOf(name, many))
+  return jobs.size > MAX_LISTED_WORKERS
+    ? `${named.join(', ')} and ${jobs.size - MAX_LISTED_WORKERS} more`
+    : named.join(', ')
 }

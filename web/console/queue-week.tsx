@@ -1,11 +1,11 @@
 /** Charts a queue's completed and failed jobs per hour over the last week. */
 import type { JSX } from 'preact'
 import { useMemo } from 'preact/hooks'
-import type { HistoryAnswer } from '../../src/protocol/wire/index.ts'
+import type { EventHistoryResponse } from '../../src/protocol/wire/index.ts'
 import { usePage } from './page.tsx'
-import { useAnswers } from './poll.ts'
-import { createPastReader } from './record.ts'
-import { Strip } from './strip/strip.tsx'
+import { usePolledRequest } from './poll.ts'
+import { createHistoryReader } from './record.ts'
+import { Timeline } from './strip/strip.tsx'
 import { count } from './units.ts'
 
 const HOUR_MS = 3_600_000
@@ -20,13 +20,13 @@ export type WeekOfQueue = { readonly done: Hours; readonly failed: Hours; readon
 /** Returns last week's job counts by queue name for the current space. Undefined until a server responds. */
 export function useWeeks(): ReadonlyMap<string, WeekOfQueue> | undefined {
   const { cluster, logins, route } = usePage()
-  const reader = useMemo(() => createPastReader(cluster), [cluster])
-  const { value } = useAnswers(async () => reader.readSection('queues'), [logins], { everyMs: EVERY_MS })
+  const reader = useMemo(() => createHistoryReader(cluster), [cluster])
+  const { value } = usePolledRequest(async () => reader.readSection('queues'), [logins], { everyMs: EVERY_MS })
   return useMemo(() => value && weeksOf(value, route.space), [value, route.space])
 }
 
 /** Each server counts jobs only while it leads the space, so the servers' counts are summed. */
-function weeksOf(answers: readonly HistoryAnswer[], space: string): ReadonlyMap<string, WeekOfQueue> {
+function weeksOf(answers: readonly EventHistoryResponse[], space: string): ReadonlyMap<string, WeekOfQueue> {
   const first = Math.floor(Math.max(0, ...answers.map(({ nowMs }) => nowMs)) / HOUR_MS) - HOURS + 1
   const weeks = new Map<
     string,
@@ -85,7 +85,7 @@ export function WholeWeek({ week: { done, failed, fromMs } }: { readonly week: W
   return (
     <section class="lately">
       <h2>Jobs in each hour</h2>
-      <Strip
+      <Timeline
         axis={axis}
         nowMs={axis.toMs}
         unknown={done.flatMap((value, i) =>

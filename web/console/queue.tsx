@@ -6,15 +6,15 @@ import { Action } from './action.tsx'
 import { Command } from './command.tsx'
 import { DeadJobs } from './dead-jobs.tsx'
 import { JobSearch } from './job-search.tsx'
-import { spell } from './names.ts'
+import { escapeText } from './names.ts'
 import { useClient, usePage } from './page.tsx'
 import { usePoll } from './poll.ts'
 import { ageOf, nameOf, type QueueFacts, readQueue, workersOf } from './queue-state.ts'
 import { useWeeks, WholeWeek } from './queue-week.tsx'
 import { READ_MS } from './reading.ts'
 import { hrefOf } from './route.ts'
-import { Shown } from './shown.tsx'
-import { count, moment } from './units.ts'
+import { PollResult } from './shown.tsx'
+import { count, formatTimestamp } from './units.ts'
 
 /** Maximum number of jobs listed per state, to keep the dead-letter list below in view. */
 const LISTED = 8
@@ -48,24 +48,24 @@ export function Queue({ name }: { readonly name: string }): JSX.Element {
         <a href={hrefOf({ view: 'queues', space })}>All queues</a>
       </p>
       <h1>
-        <bdi>{spell(name)}</bdi>
+        <bdi>{escapeText(name)}</bdi>
       </h1>
-      <Shown of={queue}>
+      <PollResult of={queue}>
         {(facts) => (
           <>
             <Pause facts={facts} onDone={queue.refresh} />
             <JobSearch queue={name} />
             <div class="columns">
-              <AtWork facts={facts} />
+              <ActiveJobs facts={facts} />
               <Waiting facts={facts} />
-              <Later facts={facts} />
+              <DelayedJobs facts={facts} />
               <Repeated jobs={facts.repeated} />
             </div>
             {week !== undefined && <WholeWeek week={week} />}
             {facts.counts.dead > 0 && <DeadJobs queue={name} total={facts.counts.dead} onDone={queue.refresh} />}
           </>
         )}
-      </Shown>
+      </PollResult>
     </section>
   )
 }
@@ -124,15 +124,15 @@ function Part({ title, total, listed, children }: PartProps): JSX.Element | null
   )
 }
 
-function AtWork({ facts: { active, counts } }: { readonly facts: QueueFacts }): JSX.Element {
+function ActiveJobs({ facts: { active, counts } }: { readonly facts: QueueFacts }): JSX.Element {
   const listed = active.slice(0, LISTED)
   return (
     <Part title="At work" total={counts.active} listed={listed.length}>
       {listed.map((job) => (
         <tr key={job.id}>
           <th scope="row">
-            <bdi>{spell(job.id)}</bdi>
-            {job.progress !== undefined && <small>{spell(JSON.stringify(job.progress).slice(0, 200))}</small>}
+            <bdi>{escapeText(job.id)}</bdi>
+            {job.progress !== undefined && <small>{escapeText(JSON.stringify(job.progress).slice(0, 200))}</small>}
           </th>
           <td>
             {nameOf(job)}
@@ -150,7 +150,7 @@ function Waiting({ facts: { waiting, counts } }: { readonly facts: QueueFacts & 
       {waiting.map(({ id, sinceMs }) => (
         <tr key={id}>
           <th scope="row">
-            <bdi>{spell(id)}</bdi>
+            <bdi>{escapeText(id)}</bdi>
           </th>
           <td>{sinceMs !== undefined && `for ${ageOf(sinceMs)}`}</td>
         </tr>
@@ -159,15 +159,15 @@ function Waiting({ facts: { waiting, counts } }: { readonly facts: QueueFacts & 
   )
 }
 
-function Later({ facts: { delayed, counts } }: { readonly facts: QueueFacts & Jobs }): JSX.Element {
+function DelayedJobs({ facts: { delayed, counts } }: { readonly facts: QueueFacts & Jobs }): JSX.Element {
   return (
     <Part title="Later" total={counts.delayed} listed={delayed.length}>
       {delayed.map(({ id, atMs }) => (
         <tr key={id}>
           <th scope="row">
-            <bdi>{spell(id)}</bdi>
+            <bdi>{escapeText(id)}</bdi>
           </th>
-          <td>at {moment(atMs)}</td>
+          <td>at {formatTimestamp(atMs)}</td>
         </tr>
       ))}
     </Part>
@@ -181,11 +181,11 @@ function Repeated({ jobs }: { readonly jobs: readonly RepeatedJob[] }): JSX.Elem
       {listed.map(({ name, lastMs, nextMs }) => (
         <tr key={name}>
           <th scope="row">
-            <bdi>{spell(name)}</bdi>
+            <bdi>{escapeText(name)}</bdi>
           </th>
           <td>
-            {nextMs !== undefined && `next at ${moment(nextMs)}`}
-            <small>{lastMs === 0 ? 'not added so far' : `last at ${moment(lastMs)}`}</small>
+            {nextMs !== undefined && `next at ${formatTimestamp(nextMs)}`}
+            <small>{lastMs === 0 ? 'not added so far' : `last at ${formatTimestamp(lastMs)}`}</small>
           </td>
         </tr>
       ))}

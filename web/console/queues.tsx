@@ -4,19 +4,19 @@ import { useState } from 'preact/hooks'
 import { SkeinError, text, utf8 } from '../../src/platform/base/index.ts'
 import type { Client } from '../../src/client/index.ts'
 import { Command } from './command.tsx'
-import { spell } from './names.ts'
+import { escapeText } from './names.ts'
 import { usePage } from './page.tsx'
 import { usePoll } from './poll.ts'
 import { Queue } from './queue.tsx'
 import { ageOf, type QueueFacts, readQueue, workersOf } from './queue-state.ts'
 import { useWeeks, Week, type WeekOfQueue } from './queue-week.tsx'
 import { hrefOf } from './route.ts'
-import { Shown } from './shown.tsx'
+import { PollResult } from './shown.tsx'
 import { count } from './units.ts'
 
 const FIRST = 50
 /** The number of queues read concurrently. */
-const AT_ONCE = 8
+const CONCURRENCY = 8
 /** Timeout for listing queues, which may have to scan all keys. */
 const NAMES_MS = 10_000
 
@@ -45,8 +45,8 @@ function List(): JSX.Element {
     async (client, signal) => {
       const names = await client.queues({ timeoutMs: NAMES_MS, signal })
       const facts: Listed[] = []
-      for (let i = 0; i < Math.min(most, names.length); i += AT_ONCE) {
-        const some = names.slice(i, Math.min(most, i + AT_ONCE))
+      for (let i = 0; i < Math.min(most, names.length); i += CONCURRENCY) {
+        const some = names.slice(i, Math.min(most, i + CONCURRENCY))
         facts.push(...(await Promise.all(some.map(async (name) => readListed(client, name, signal)))))
       }
       return { total: names.length, facts }
@@ -56,7 +56,7 @@ function List(): JSX.Element {
   return (
     <section>
       <h1>Queues in {space}</h1>
-      <Shown of={queues}>
+      <PollResult of={queues}>
         {({ total, facts }) => (
           <>
             {total === 0 ? <p>There is no queue with jobs or workers.</p> : <Table facts={facts} weeks={weeks} />}
@@ -67,7 +67,7 @@ function List(): JSX.Element {
             )}
           </>
         )}
-      </Shown>
+      </PollResult>
       <Command words={['queue']} space={space} />
     </section>
   )
@@ -98,9 +98,9 @@ function Table({ facts, weeks = new Map() }: QueuesProps): JSX.Element {
           'problem' in one ? (
             <tr key={one.name}>
               <th scope="row">
-                <bdi>{spell(one.name)}</bdi>
+                <bdi>{escapeText(one.name)}</bdi>
               </th>
-              <td colSpan={7}>{spell(one.problem)}</td>
+              <td colSpan={7}>{escapeText(one.problem)}</td>
             </tr>
           ) : (
             <Row key={one.name} facts={one} week={weeks.get(one.name)} />
@@ -125,7 +125,7 @@ function Row({ facts, week }: RowProps): JSX.Element {
     <tr>
       <th scope="row">
         <a href={hrefOf({ view: 'queues', space, place: utf8(name) })}>
-          <bdi>{spell(name)}</bdi>
+          <bdi>{escapeText(name)}</bdi>
         </a>
         {isPaused && <small>paused</small>}
       </th>

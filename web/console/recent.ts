@@ -1,6 +1,6 @@
 /** Adds recent outages to the servers' daily downtime totals. */
-import { type Story, type Uptime, uptimes } from '../../src/ops/health/index.ts'
-import type { DaysOfSpace, HistoryAnswer } from '../../src/protocol/wire/index.ts'
+import { type IncidentReport, type Uptime, uptimes } from '../../src/ops/health/index.ts'
+import type { DaysOfSpace, EventHistoryResponse } from '../../src/protocol/wire/index.ts'
 
 const DAY_MS = 86_400_000
 
@@ -8,7 +8,10 @@ const DAY_MS = 86_400_000
  * Returns uptime by space name. Servers count an outage only minutes after it ends. Until then it is taken from the
  * incident list, so that no space shows 100 % next to its own outage.
  */
-export function uptimesWith(answers: readonly HistoryAnswer[], story: Story | undefined): ReadonlyMap<string, Uptime> {
+export function uptimesWith(
+  answers: readonly EventHistoryResponse[],
+  story: IncidentReport | undefined,
+): ReadonlyMap<string, Uptime> {
   return uptimes(
     answers.map((answer) => {
       const { days, nowMs } = answer

@@ -1,67 +1,67 @@
 /** Fetches the servers' event history and metrics incrementally, because a console may stay open for a month. */
-import { joinPast, type Past } from '../../src/ops/health/index.ts'
+import { mergeHistories, type ClusterHistory } from '../../src/ops/health/index.ts'
 import {
-  type FiguresOfPast,
-  HISTORY_OF_SERVER,
-  type HistoryAnswer,
+  type MetricSeries,
+  EVENT_HISTORY_PATH,
+  type EventHistoryResponse,
   type HistorySection,
-  type PastEvent,
-  type PastFigure,
+  type HistoryEvent,
+  type HistoryMetric,
 } from '../../src/protocol/wire/index.ts'
 import type { Cluster, Server } from './cluster.ts'
 
 /** A selectable time range and the resolution of its metrics. */
 export type Range = { readonly name: string; readonly lengthMs: number; readonly stepMs: number }
 
-export type PastRecord = {
+export type HistoryRecord = {
   readonly range: Range
-  readonly past: Past
+  readonly past: ClusterHistory
   /** Each server's response, with its metrics for the whole range. */
-  readonly answers: readonly HistoryAnswer[]
+  readonly answers: readonly EventHistoryResponse[]
 }
 
 /** Above this many cached events, all are refetched. Each server keeps 2,000, mostly the same ones. */
-const MOST_EVENTS = 6_000
+const MAX_EVENTS = 6_000
 
-export interface PastReader {
+export interface HistoryReader {
   /** Rejects if no server responds. */
-  read(range: Range, names: readonly PastFigure[]): Promise<PastRecord>
+  read(range: Range, names: readonly HistoryMetric[]): Promise<HistoryRecord>
   /** Fetches one optional section of the history from every server. */
-  readSection(section: HistorySection): Promise<readonly HistoryAnswer[]>
+  readSection(section: HistorySection): Promise<readonly EventHistoryResponse[]>
 }
 
-export function createPastReader(cluster: Cluster): PastReader {
-  const events = new Map<string, PastEvent>()
+export function createHistoryReader(cluster: Cluster): HistoryReader {
+  const events = new Map<string, HistoryEvent>()
   /** The last response of each server, by address. */
-  const known = new Map<string, HistoryAnswer>()
+  const known = new Map<string, EventHistoryResponse>()
   let asked = ''
 
-  const tell = async (
+  const fetchHistory = async (
     address: string,
     wanted: Readonly<Record<string, string>>,
-  ): Promise<HistoryAnswer | undefined> => {
-    const text = await cluster.readText(address, `${HISTORY_OF_SERVER}?${new URLSearchParams(wanted)}`)
+  ): Promise<EventHistoryResponse | undefined> => {
+    const text = await cluster.readText(address, `${EVENT_HISTORY_PATH}?${new URLSearchParams(wanted)}`)
     if (text === undefined) return undefined
-    const answer = JSON.parse(text) as HistoryAnswer
+    const answer = JSON.parse(text) as EventHistoryResponse
     for (const event of answer.events) events.set(`${event.run} ${event.number}`, event)
     return answer
   }
   /** The first response gives the server's time, which may differ from the browser's. */
-  const lastOf = async (address: string): Promise<HistoryAnswer | undefined> => {
-    const last = known.get(address) ?? (await tell(address, {}))
+  const lastOf = async (address: string): Promise<EventHistoryResponse | undefined> => {
+    const last = known.get(address) ?? (await fetchHistory(address, {}))
     if (last !== undefined) known.set(address, { ...last, events: [] })
     return last
   }
   const ask = async (
     address: string,
     range: Range,
-    names: readonly PastFigure[],
-  ): Promise<HistoryAnswer | undefined> => {
+    names: readonly HistoryMetric[],
+  ): Promise<EventHistoryResponse | undefined> => {
     const last = await lastOf(address)
     if (last === undefined) return undefined
     const firstMs = last.nowMs - range.lengthMs
-    const figures = hasFigures(last) ? last : undefined
-    const answer = await tell(address, {
+    const figures = hasMetrics(last) ? last : undefined
+    const answer = await fetchHistory(address, {
       after: last.mark,
       step: `${range.stepMs}`,
       // Refetch the last step, which was still incomplete.
@@ -69,7 +69,7 @@ export function createPastReader(cluster: Cluster): PastReader {
       figures: names.join(),
     })
     if (answer === undefined) return undefined
-    const whole = figures !== undefined && hasFigures(answer) ? joined(figures, answer, firstMs) : {}
+    const whole = figures !== undefined && hasMetrics(answer) ? joined(figures, answer, firstMs) : {}
     const next = { ...answer, ...whole, events: [] }
     known.set(address, next)
     return next
@@ -79,8 +79,8 @@ export function createPastReader(cluster: Cluster): PastReader {
   const findStarted = async (): Promise<readonly Server[]> =>
     (await cluster.findServers()).filter(({ member }) => member.name !== '')
 
-  const read = async (range: Range, names: readonly PastFigure[]): Promise<PastRecord> => {
-    if (events.size > MOST_EVENTS) {
+  const read = async (range: Range, names: readonly HistoryMetric[]): Promise<HistoryRecord> => {
+    if (events.size > MAX_EVENTS) {
       events.clear()
       known.clear()
     }
@@ -92,14 +92,14 @@ export function createPastReader(cluster: Cluster): PastReader {
     if (answers.every((answer) => answer === undefined)) throw new Error('No server tells anything about the past.')
     // Events from a server that is now down still count, so all cached events go with the first response.
     let rest = [...events.values()]
-    const told = servers.map(({ member }, i) => {
+    const responses = servers.map(({ member }, i) => {
       const answer = answers[i] && { ...answers[i], events: rest }
       if (answer !== undefined) rest = []
       return [member.name, answer] as const
     })
     return {
       range,
-      past: joinPast(new Map(told), range.lengthMs),
+      past: mergeHistories(new Map(responses), range.lengthMs),
       answers: servers.flatMap(({ address }) => known.get(address) ?? []),
     }
   }
@@ -111,31 +111,32 @@ export function createPastReader(cluster: Cluster): PastReader {
       const wanted = { also: section, ...(section === 'days' && { step: '3600000', figures: 'ranMs' }) }
       const answers = servers.map(async ({ address }) => {
         const last = await lastOf(address)
-        return last && tell(address, { ...wanted, after: last.mark })
+        return last && fetchHistory(address, { ...wanted, after: last.mark })
       })
       return (await Promise.all(answers)).filter((answer) => answer !== undefined)
     },
   }
 }
 
-const hasFigures = (answer: HistoryAnswer): answer is HistoryAnswer & FiguresOfPast => answer.columns !== undefined
+const hasMetrics = (answer: EventHistoryResponse): answer is EventHistoryResponse & MetricSeries =>
+  answer.columns !== undefined
 
 /** Returns the index of the first step after the end of the series. */
-function endOf({ from, columns }: FiguresOfPast): number {
+function endOf({ from, columns }: MetricSeries): number {
   return from + Math.max(0, ...Object.values(columns).map(({ length }) => length))
 }
 
 /** Appends new steps to the cached series, and drops those before `firstMs`. */
-function joined(known: FiguresOfPast, fresh: FiguresOfPast, firstMs: number): FiguresOfPast {
+function joined(known: MetricSeries, fresh: MetricSeries, firstMs: number): MetricSeries {
   const { stepMs } = fresh
   const from = Math.max(known.from, Math.floor(firstMs / stepMs))
   const steps = Array.from({ length: endOf(fresh) - from }, (_, i) => from + i)
   const columns = Object.entries(fresh.columns).map(([name, column]) => {
-    const old = known.columns[name as PastFigure]
+    const old = known.columns[name as HistoryMetric]
     return [
       name,
       steps.map((step) => (step < fresh.from ? old?.[step - known.from] : column[step - fresh.from]) ?? null),
     ]
   })
-  return { stepMs, from, columns: Object.fromEntries(columns) as FiguresOfPast['columns'] }
+  return { stepMs, from, columns: Object.fromEntries(columns) as MetricSeries['columns'] }
 }

@@ -5,7 +5,7 @@
 import { compareBytes, equalBytes } from '../../src/platform/base/index.ts'
 import { type Client, codecs, type Comparison, type Operation, type When } from '../../src/client/index.ts'
 import type { KeyValue } from '../../src/protocol/etcd/index.ts'
-import { isPlace } from '../../src/protocol/wire/index.ts'
+import { isWaiterKey } from '../../src/protocol/wire/index.ts'
 import { size } from './units.ts'
 
 export type Change = {
@@ -27,12 +27,12 @@ export type Plan = {
 }
 
 /** Maximum number of keys that the console restores. Use `skein restore` for more. */
-const MOST_KEYS = 20_000
+const MAX_KEYS = 20_000
 /** Limit on bytes read, because both revisions are held in memory for the diff. */
-const MOST_READ_BYTES = 64 * 1024 * 1024
+const MAX_READ_BYTES = 64 * 1024 * 1024
 const READ_MS = 10_000
-const MOST_OPERATIONS = 128
-const MOST_BYTES = 1024 * 1024
+const MAX_TXN_OPERATIONS = 128
+const MAX_TXN_BYTES = 1024 * 1024
 const COMPARED_BYTES = 4_096
 const SLASH = 0x2f
 const CLAIM = /(?:^|\/)claims\//
@@ -48,17 +48,19 @@ export async function planRestore(client: Client, { prefix, isKey, revision }: R
     for await (const page of client.scan({ ...keys, ...at, timeoutMs: READ_MS }).pages()) {
       found.push(...page)
       for (const { key, value } of page) bytes += key.length + value.length
-      if (found.length > MOST_KEYS)
+      if (found.length > MAX_KEYS)
         throw new Error(
-          `There are more than ${MOST_KEYS.toLocaleString('en-US')} keys here. Choose a folder with fewer.`,
+          `There are more than ${MAX_KEYS.toLocaleString('en-US')} keys here. Choose a folder with fewer.`,
         )
-      if (bytes > MOST_READ_BYTES)
-        throw new Error(`There is more than ${size(MOST_READ_BYTES)} to compare here. Choose a folder with less.`)
+      if (bytes > MAX_READ_BYTES)
+        throw new Error(`There is more than ${size(MAX_READ_BYTES)} to compare here. Choose a folder with less.`)
     }
     return found
   }
   const [then, now] = [await read({ revision }), await read({})]
-  const all = differences(then, now).filter(({ old, now }) => old === undefined || now !== undefined || !isHold(old))
+  const all = differences(then, now).filter(
+    ({ old, now }) => old === undefined || now !== undefined || !isLockOrClaim(old),
+  )
   const isLeased = ({ old, now }: Change): boolean => (old?.lease ?? 0n) !== 0n || (now?.lease ?? 0n) !== 0n
   const changes = all.filter((change) => !isLeased(change))
   const hasJobs = changes.some(({ key }) => OF_QUEUE.test(codecs.text.decode(key)))
@@ -69,9 +71,9 @@ export async function planRestore(client: Client, { prefix, isKey, revision }: R
  * True for a lock, election or job claim key. Restored without its lease it would never expire, and would block the
  * lock or job for ever.
  */
-function isHold(kv: KeyValue): boolean {
+function isLockOrClaim(kv: KeyValue): boolean {
   const prefix = kv.key.subarray(0, kv.key.lastIndexOf(SLASH) + 1)
-  return isPlace(prefix, kv) || (kv.lease !== 0n && CLAIM.test(codecs.text.decode(kv.key)))
+  return isWaiterKey(prefix, kv) || (kv.lease !== 0n && CLAIM.test(codecs.text.decode(kv.key)))
 }
 
 /** Both lists must be sorted by key. */
@@ -103,10 +105,10 @@ export async function restore(
     const conditions: Comparison[] = []
     const operations: Operation<unknown>[] = []
     let bytes = 0
-    for (const { key, old, now } of changes.slice(done, done + MOST_OPERATIONS)) {
+    for (const { key, old, now } of changes.slice(done, done + MAX_TXN_OPERATIONS)) {
       const condition = asListed(all.when(key), now)
       bytes += 2 * key.length + (old?.value.length ?? 0) + (condition.isValue ? (now?.value.length ?? 0) : 0)
-      if (operations.length > 0 && bytes > MOST_BYTES) break
+      if (operations.length > 0 && bytes > MAX_TXN_BYTES) break
       conditions.push(condition.comparison)
       // A key that has a lease now keeps it.
       const ignoreLease = (now?.lease ?? 0n) !== 0n

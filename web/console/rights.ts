@@ -3,7 +3,7 @@ import { compareBytes, EMPTY } from '../../src/platform/base/index.ts'
 import type { RolePermission } from '../../src/client/index.ts'
 import type { Cluster } from './cluster.ts'
 
-export const NEEDS = {
+export const REQUIRED_PERMISSIONS = {
   'save a value': 'write',
   'delete a key': 'write',
   'put back': 'write',
@@ -13,16 +13,18 @@ export const NEEDS = {
   'free a lock': 'write',
   'keep a value': 'write',
 } as const
-export type ActionName = keyof typeof NEEDS
+export type ActionName = keyof typeof REQUIRED_PERMISSIONS
 
 /** `all` if the space has no authentication, or if the user is root. */
-export type Rights = 'all' | readonly RolePermission[]
+export type UserPermissions = 'all' | readonly RolePermission[]
 
 /** Whether the user may perform the action on `key`, or on at least one key if `key` is omitted. */
-export function may(rights: Rights, action: ActionName, key?: Uint8Array): boolean {
+export function isAllowed(rights: UserPermissions, action: ActionName, key?: Uint8Array): boolean {
   if (rights === 'all') return true
   return rights.some(
-    (one) => (one.right === 'readwrite' || one.right === NEEDS[action]) && (key === undefined || covers(one, key)),
+    (one) =>
+      (one.right === 'readwrite' || one.right === REQUIRED_PERMISSIONS[action]) &&
+      (key === undefined || covers(one, key)),
   )
 }
 
@@ -34,7 +36,7 @@ function covers({ key: from, rangeEnd }: RolePermission, key: Uint8Array): boole
 }
 
 /** Reads the user's permissions. With certificate authentication the name is unknown, so nothing is hidden. */
-export async function rightsIn(cluster: Cluster, space: string): Promise<Rights> {
+export async function readPermissions(cluster: Cluster, space: string): Promise<UserPermissions> {
   const { users } = cluster.client(space)
   const name = cluster.userOf(space)
   if (name === undefined) return 'all'

@@ -7,17 +7,21 @@ import { HIDDEN } from './names.ts'
 
 const WRITE_MS = 5_000
 /** Longest command to offer for copying. */
-const LONGEST_COMMAND = 2_000
+const MAX_COMMAND_LENGTH = 2_000
 
 /** Both the old and the new value have to fit into one transaction. */
 const COMPARED_BYTES = 512 * 1024
-const UNSURE: readonly FailureCode[] = ['outcome-unknown', 'timed-out']
+const UNKNOWN_OUTCOME_CODES: readonly FailureCode[] = ['outcome-unknown', 'timed-out']
 
 /**
  * The conditions that a key is unchanged since it was read. Also compares the value unless it is large, because a
  * recreated space may reuse revisions.
  */
-export function stillAs(client: Client, key: Uint8Array, read: KeyValue | undefined): readonly Comparison[] {
+export function unchangedConditions(
+  client: Client,
+  key: Uint8Array,
+  read: KeyValue | undefined,
+): readonly Comparison[] {
   const now = client.with({ codec: codecs.bytes }).when(key)
   if (read === undefined) return [now.missing()]
   const { modRevision, createRevision, value } = read
@@ -45,10 +49,10 @@ export async function saveUnchanged(
   const hasLease = base !== undefined && base.lease !== 0n
   const { succeeded } = await all
     .txn()
-    .if(...stillAs(client, key, base))
+    .if(...unchangedConditions(client, key, base))
     .do(all.op.put(key, value, { ignoreLease: hasLease }))
     .commit({ timeoutMs: WRITE_MS })
-    .catch(tellDoubt)
+    .catch(rethrowUnknownOutcome)
   if (!succeeded) throw new Error('Somebody else has changed this key since it was read, so nothing was saved.')
 }
 
@@ -57,16 +61,16 @@ export async function deleteUnchanged(client: Client, read: KeyValue): Promise<v
   const all = client.with({ codec: codecs.bytes })
   const outcome = await all
     .txn()
-    .if(...stillAs(client, key, read))
+    .if(...unchangedConditions(client, key, read))
     .do(all.op.delete(key))
     .commit({ timeoutMs: WRITE_MS })
-    .catch(tellDoubt)
+    .catch(rethrowUnknownOutcome)
   if (!outcome.succeeded) throw new Error('Somebody else has changed this key since it was read, so it was kept.')
 }
 
 /** Rewords unknown-outcome errors for the console, because their hints are meant for programmers. */
-function tellDoubt(why: unknown): never {
-  if (!(why instanceof SkeinError) || !UNSURE.includes(why.code)) throw why
+function rethrowUnknownOutcome(why: unknown): never {
+  if (!(why instanceof SkeinError) || !UNKNOWN_OUTCOME_CODES.includes(why.code)) throw why
   throw new Error(
     'The servers have not agreed on this in time, so it may still take effect or not. Once they answer, this page shows what the key is.',
   )
@@ -84,7 +88,7 @@ export function saveCommand(
   const lines = [`mod(${word(name)}) = "${base?.modRevision ?? 0}"`, '', `put ${word(name)} ${word(written)}`]
   const where = space === HOME ? '' : ` --space ${quote(space)}`
   const command = String.raw`printf '%s\n' ${lines.map(quote).join(' ')} | skein txn${where}`
-  return command.length > LONGEST_COMMAND ? undefined : command
+  return command.length > MAX_COMMAND_LENGTH ? undefined : command
 }
 
 /** Quotes a `skein txn` argument as a JSON string, with invisible characters escaped. */

@@ -1,15 +1,15 @@
 /** The table of servers: state, version and data size. */
 import type { JSX } from 'preact'
-import { type Asked, busyIn } from '../../src/ops/health/index.ts'
-import { Many } from './many.tsx'
-import { spell } from './names.ts'
+import { type ServerProbe, slowServersIn } from '../../src/ops/health/index.ts'
+import { Paginated } from './many.tsx'
+import { escapeText } from './names.ts'
 import { usePage } from './page.tsx'
 import type { Survey } from './survey.ts'
 import { size } from './units.ts'
 
 export function Servers({ survey: { health, servers } }: { readonly survey: Survey }): JSX.Element {
   const { asked, leader, takesPart } = health.standing
-  const busy = busyIn(health.standing)
+  const busy = slowServersIn(health.standing)
   const rows = asked.map((server, at) => ({
     server,
     state: busy.includes(server) ? 'is slow to answer' : stateOf(server, at === leader, takesPart[at] === true),
@@ -18,7 +18,7 @@ export function Servers({ survey: { health, servers } }: { readonly survey: Surv
   return (
     <section>
       <h2>Servers</h2>
-      <Many items={rows}>
+      <Paginated items={rows}>
         {(shown) => (
           <table>
             <thead>
@@ -36,12 +36,12 @@ export function Servers({ survey: { health, servers } }: { readonly survey: Surv
             </tbody>
           </table>
         )}
-      </Many>
+      </Paginated>
     </section>
   )
 }
 
-type RowProps = { readonly server: Asked; readonly state: string; readonly address: string }
+type RowProps = { readonly server: ServerProbe; readonly state: string; readonly address: string }
 
 function Row({ server, state, address }: RowProps): JSX.Element {
   const { cluster } = usePage()
@@ -50,8 +50,8 @@ function Row({ server, state, address }: RowProps): JSX.Element {
   return (
     <tr class={isDown ? 'bad' : undefined}>
       <th scope="row">
-        {spell(name)}
-        <small>{spell(address)}</small>
+        {escapeText(name)}
+        <small>{escapeText(address)}</small>
       </th>
       <td data-title="State">
         {state}
@@ -70,7 +70,7 @@ function Row({ server, state, address }: RowProps): JSX.Element {
   )
 }
 
-function stateOf({ status, seenBy, isNew, votes }: Asked, isLeader: boolean, takesPart: boolean): string {
+function stateOf({ status, seenBy, isNew, votes }: ServerProbe, isLeader: boolean, takesPart: boolean): string {
   if (isNew === true) return 'added, never started'
   if (status === undefined) return seenBy === undefined ? 'does not answer' : 'not reachable from here'
   if (isLeader) return 'leads'

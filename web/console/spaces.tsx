@@ -2,10 +2,10 @@
 import type { JSX } from 'preact'
 import type { SpaceInfo } from '../../src/client/index.ts'
 import { movesOf, type Uptime } from '../../src/ops/health/index.ts'
-import { columnsFor, Copies, CopiesLegend, type MarkColumns } from './copies.tsx'
-import type { Cuts } from './cuts.ts'
-import { Many } from './many.tsx'
-import { byName, spell } from './names.ts'
+import { columnsFor, ReplicaPlacement, PlacementLegend, type MarkColumns } from './copies.tsx'
+import type { ShardSplits } from './cuts.ts'
+import { Paginated } from './many.tsx'
+import { byName, escapeText } from './names.ts'
 import { hrefOf } from './route.ts'
 import type { Survey } from './survey.ts'
 import { perSecond, size, span } from './units.ts'
@@ -15,7 +15,7 @@ type SpacesProps = {
   readonly survey: Survey
   /** Uptime by space name. Undefined until a server responds. */
   readonly uptimes: ReadonlyMap<string, Uptime> | undefined
-  readonly cuts: Cuts
+  readonly cuts: ShardSplits
 }
 
 export function Spaces({ survey: { spaces, late, servers }, uptimes, cuts }: SpacesProps): JSX.Element {
@@ -23,7 +23,7 @@ export function Spaces({ survey: { spaces, late, servers }, uptimes, cuts }: Spa
   return (
     <section>
       <h2>Spaces</h2>
-      <Many items={spaces}>
+      <Paginated items={spaces}>
         {(shown) => (
           <table>
             <thead>
@@ -52,8 +52,8 @@ export function Spaces({ survey: { spaces, late, servers }, uptimes, cuts }: Spa
             </tbody>
           </table>
         )}
-      </Many>
-      {columns !== undefined && <CopiesLegend />}
+      </Paginated>
+      {columns !== undefined && <PlacementLegend />}
     </section>
   )
 }
@@ -62,7 +62,7 @@ function Names({ columns: { names, width } }: { readonly columns: MarkColumns })
   return (
     <span class="copies" style={{ gridAutoColumns: `${width}px` }}>
       {names.map((name) => (
-        <span key={name}>{spell(name)}</span>
+        <span key={name}>{escapeText(name)}</span>
       ))}
     </span>
   )
@@ -89,17 +89,17 @@ function Row({ space, late, servers, columns, uptimes, cut }: RowProps): JSX.Ele
     <tr class={isBad ? 'bad' : undefined}>
       <th scope="row">
         <a href={hrefOf({ view: isAvailable ? 'values' : 'data', space: name })}>{name}</a>
-        {cut !== undefined && <small>{spell(cut)}</small>}
+        {cut !== undefined && <small>{escapeText(cut)}</small>}
       </th>
-      <td data-title="Led by">{isAvailable ? 'each copy' : spell(led ?? 'nobody')}</td>
+      <td data-title="Led by">{isAvailable ? 'each copy' : escapeText(led ?? 'nobody')}</td>
       <td data-title="Copies on">
-        {columns !== undefined && <Copies space={space} columns={columns} />}
-        <small class={columns?.isNamed === true ? 'narrow' : undefined}>{spell(placesOf(space, servers))}</small>
-        {moves !== '' && <small>{spell(moves)}</small>}
+        {columns !== undefined && <ReplicaPlacement space={space} columns={columns} />}
+        <small class={columns?.isNamed === true ? 'narrow' : undefined}>{escapeText(placesOf(space, servers))}</small>
+        {moves !== '' && <small>{escapeText(moves)}</small>}
         {space.copies
           .flatMap((copy) => troubleOf(copy, late.get(copy.name)))
           .map((text) => (
-            <small key={text}>{spell(text)}</small>
+            <small key={text}>{escapeText(text)}</small>
           ))}
       </td>
       {uptimes !== undefined && <td data-title="90 days">{uptime && <Days uptime={uptime} />}</td>}

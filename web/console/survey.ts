@@ -2,18 +2,18 @@
 import type { Client, SpaceInfo } from '../../src/client/index.ts'
 import {
   type Commands,
-  examineAnswers,
+  examineResponses,
   type Health,
-  isSlowness,
-  type MemberAnswer,
+  isTimeout,
+  type MemberResponse,
   type Scrape,
 } from '../../src/ops/health/index.ts'
 import { type Cluster, HOME, type Server } from './cluster.ts'
 
-const ASK_MS = 2_000
+const REQUEST_TIMEOUT_MS = 2_000
 
 /** Replication lag of available spaces in milliseconds, by space name and then server name. */
-export type LateCopies = ReadonlyMap<string, ReadonlyMap<string, number>>
+export type ReplicationLag = ReadonlyMap<string, ReadonlyMap<string, number>>
 
 export type Survey = {
   /** Addresses of the servers that responded. */
@@ -21,7 +21,7 @@ export type Survey = {
   readonly health: Health
   readonly servers: readonly Server[]
   readonly spaces: readonly SpaceInfo[]
-  readonly late: LateCopies
+  readonly late: ReplicationLag
   /** False until the metrics have arrived. The findings are incomplete until then. */
   readonly isWhole: boolean
 }
@@ -39,50 +39,51 @@ export async function surveyCluster(
   const expected = last?.up ?? servers.map(({ address }) => address)
   const client = cluster.client(HOME)
   // The first survey scrapes metrics only after the statuses, which makes the first render faster.
-  const early = last === undefined ? undefined : readFigures(cluster, servers, expected)
-  const [spaces, told] = await Promise.all([
-    cluster.listSpaces({ timeoutMs: ASK_MS }),
+  const early = last === undefined ? undefined : scrapeAll(cluster, servers, expected)
+  const [spaces, responses] = await Promise.all([
+    cluster.listSpaces({ timeoutMs: REQUEST_TIMEOUT_MS }),
     Promise.all(servers.map(async ({ address }) => ask(client, address))),
   ])
-  const silence = told.find(({ isSilent }) => isSilent === true)
+  const silence = responses.find(({ isSilent }) => isSilent === true)
   // Throwing keeps the previous survey on screen, with its timestamp.
-  if (last !== undefined && silence !== undefined && told.every(({ status }) => status === undefined)) throw silence.why
-  const up = servers.flatMap(({ address }, at) => (told[at]?.status === undefined ? [] : [address]))
-  const judge = (figures: ReadonlyMap<bigint, Scrape> | undefined, isWhole: boolean): Survey => {
+  if (last !== undefined && silence !== undefined && responses.every(({ status }) => status === undefined))
+    throw silence.why
+  const up = servers.flatMap(({ address }, at) => (responses[at]?.status === undefined ? [] : [address]))
+  const diagnose = (figures: ReadonlyMap<bigint, Scrape> | undefined, isWhole: boolean): Survey => {
     const answers = {
       members: servers.map(({ member }) => member),
-      answers: new Map(servers.map(({ member }, at) => [member.id, told[at] ?? {}])),
+      answers: new Map(servers.map(({ member }, at) => [member.id, responses[at] ?? {}])),
       ...(figures !== undefined && { figures }),
       spaces,
       commands: commandsOf(cluster),
     }
-    const health = examineAnswers(answers, Date.now())
-    return { up, health, servers, spaces, late: lateIn([...(figures?.values() ?? [])]), isWhole }
+    const health = examineResponses(answers, Date.now())
+    return { up, health, servers, spaces, late: replicationLagIn([...(figures?.values() ?? [])]), isWhole }
   }
-  if (last === undefined) show(judge(undefined, false))
+  if (last === undefined) show(diagnose(undefined, false))
   // If the set of live servers has changed, the early scrape is stale.
   const isSame = up.join() === expected.join()
-  return judge((isSame ? await early : undefined) ?? (await readFigures(cluster, servers, up)), true)
+  return diagnose((isSame ? await early : undefined) ?? (await scrapeAll(cluster, servers, up)), true)
 }
 
-async function readFigures(
+async function scrapeAll(
   cluster: Cluster,
   servers: readonly Server[],
   up: readonly string[],
 ): Promise<ReadonlyMap<bigint, Scrape>> {
   const asked = servers.filter(({ address }) => up.includes(address))
-  const told = await Promise.all(asked.map(async ({ address }) => cluster.readFigures(address, up.join())))
-  return new Map(asked.flatMap(({ member }, at) => (told[at] === undefined ? [] : [[member.id, told[at]]])))
+  const responses = await Promise.all(asked.map(async ({ address }) => cluster.readMetrics(address, up.join())))
+  return new Map(asked.flatMap(({ member }, at) => (responses[at] === undefined ? [] : [[member.id, responses[at]]])))
 }
 
-async function ask(client: Client, address: string): Promise<MemberAnswer & { readonly why?: unknown }> {
+async function ask(client: Client, address: string): Promise<MemberResponse & { readonly why?: unknown }> {
   const beganMs = performance.now()
   try {
-    const status = await client.status(address, { timeoutMs: ASK_MS })
+    const status = await client.status(address, { timeoutMs: REQUEST_TIMEOUT_MS })
     return { status, latencyMs: performance.now() - beganMs }
   } catch (error) {
     const problem = error instanceof Error ? error.message : String(error)
-    return { problem, isSilent: isSlowness(error), why: error }
+    return { problem, isSilent: isTimeout(error), why: error }
   }
 }
 
@@ -96,7 +97,7 @@ function commandsOf({ own, servers }: Cluster): Commands {
 }
 
 /** Reads replication lag from the metrics, because querying each space would need extra connections. */
-function lateIn(figures: readonly Scrape[]): LateCopies {
+function replicationLagIn(figures: readonly Scrape[]): ReplicationLag {
   const late = new Map<string, Map<string, number>>()
   for (const { labels, value } of figures.flatMap((one) => one.get('skein_space_behind_seconds') ?? [])) {
     const { space = '', copy = '' } = labels

@@ -1,38 +1,45 @@
 /** The list of events, newest first. Outages are numbered as in the timeline. */
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
-import { listOf, type Past, series, spanOf, type Story, type Told } from '../../src/ops/health/index.ts'
-import type { PastFigure } from '../../src/protocol/wire/index.ts'
-import { Many } from './many.tsx'
-import { spell } from './names.ts'
-import type { PastRecord } from './record.ts'
-import { momentOn } from './strip/axis.ts'
+import {
+  formatList,
+  type ClusterHistory,
+  series,
+  formatDuration,
+  type IncidentReport,
+  type Incident,
+} from '../../src/ops/health/index.ts'
+import type { HistoryMetric } from '../../src/protocol/wire/index.ts'
+import { Paginated } from './many.tsx'
+import { escapeText } from './names.ts'
+import type { HistoryRecord } from './record.ts'
+import { formatTimeOn } from './strip/axis.ts'
 import { count } from './units.ts'
 
 /** The number of events shown initially. */
 const FIRST = 6
 
-type Props = { readonly past: Past; readonly story: Story }
+type Props = { readonly past: ClusterHistory; readonly story: IncidentReport }
 
-export function Sentences({ past, story: { told } }: Props): JSX.Element {
+export function EventList({ past, story: { told } }: Props): JSX.Element {
   const [isWhole, setWhole] = useState(false)
   const outages = told.filter(({ isOutage }) => isOutage)
   const shown = isWhole ? told : mostImportant(told)
   return (
     <>
-      <Many items={shown}>
+      <Paginated items={shown}>
         {(some) => (
           <ol class="told">
             {some.map((one) => (
               <li key={`${one.atMs} ${one.text}`}>
-                <time>{momentOn(past, one.atMs)}</time>
+                <time>{formatTimeOn(past, one.atMs)}</time>
                 {one.isOutage && <b>{outages.length - outages.indexOf(one)}</b>}
-                <span>{spell(one.text)}</span>
+                <span>{escapeText(one.text)}</span>
               </li>
             ))}
           </ol>
         )}
-      </Many>
+      </Paginated>
       {shown.length < told.length && (
         <button type="button" class="more" onClick={() => setWhole(true)}>
           Show all {count(told.length, 'event')}
@@ -43,15 +50,15 @@ export function Sentences({ past, story: { told } }: Props): JSX.Element {
 }
 
 /** Picks the newest `FIRST` events, preferring outages, and keeps their order. */
-function mostImportant(told: readonly Told[]): readonly Told[] {
+function mostImportant(told: readonly Incident[]): readonly Incident[] {
   const rest = told.filter(({ isOutage }) => !isOutage)
   const chosen = new Set([...told.filter(({ isOutage }) => isOutage), ...rest].slice(0, FIRST))
   return told.filter((one) => chosen.has(one))
 }
 
 type NotesProps = {
-  readonly record: PastRecord
-  readonly story: Story
+  readonly record: HistoryRecord
+  readonly story: IncidentReport
   /** Servers too old to record event history. */
   readonly tooOld: readonly string[]
   /** The start of the recorded history, if it is within the range. */
@@ -69,19 +76,19 @@ export function Notes({ record, story, tooOld, beginMs }: NotesProps): JSX.Eleme
   const witnesses = servers.filter((name) => !silent.includes(name))
   const notes = [
     story.told.length === 0 && 'No server was away, and every space took writes all the time.',
-    doneIn(record),
-    beginMs !== undefined && `The record begins at ${momentOn(past, beginMs)}.`,
+    summariseRequests(record),
+    beginMs !== undefined && `The record begins at ${formatTimeOn(past, beginMs)}.`,
     away.length > 0 &&
       `${who(away, 'has', 'have')} sent no history, so this is what ${who(witnesses, 'knows', 'know')}.`,
     older.length > 0 && `${who(older, 'keeps', 'keep')} no history, because of an older version.`,
   ].filter((note) => note !== false)
-  return <>{notes.length > 0 && <p class="dim">{spell(notes.join(' '))}</p>}</>
+  return <>{notes.length > 0 && <p class="dim">{escapeText(notes.join(' '))}</p>}</>
 }
 
 /** Summarises the range's reads, writes, failures and maximum latency. */
-function doneIn({ past, answers, range }: PastRecord): string | false {
+function summariseRequests({ past, answers, range }: HistoryRecord): string | false {
   const whole = { fromMs: past.fromMs, toMs: past.toMs + range.stepMs, stepMs: range.stepMs }
-  const all = (figure: PastFigure): number => Math.round(series(answers, whole, figure, 1)[0] ?? 0)
+  const all = (figure: HistoryMetric): number => Math.round(series(answers, whole, figure, 1)[0] ?? 0)
   const [writes, reads, failed] = [all('writes'), all('reads'), all('failed')]
   if (all('ranMs') === 0) return false
   if (writes + reads + failed === 0) return 'Nobody read or wrote anything.'
@@ -89,9 +96,9 @@ function doneIn({ past, answers, range }: PastRecord): string | false {
   return [
     `${count(writes, 'write')} and ${count(reads, 'read')} were answered.`,
     failed === 0 ? 'None failed.' : `${count(failed, 'call')} failed.`,
-    `Nobody waited longer than ${spanOf(longestMs)}.`,
+    `Nobody waited longer than ${formatDuration(longestMs)}.`,
   ].join(' ')
 }
 
 const who = (names: readonly string[], one: string, many: string): string =>
-  `${listOf(names)} ${names.length === 1 ? one : many}`
+  `${formatList(names)} ${names.length === 1 ? one : many}`

@@ -5,7 +5,7 @@ export function clockTime(ms: number): string {
 }
 
 /** Formats a timestamp, without the date if it is today. */
-export function moment(ms: number): string {
+export function formatTimestamp(ms: number): string {
   const at = new Date(ms)
   const isToday = at.toDateString() === new Date().toDateString()
   return isToday ? clockTime(ms) : `${at.toLocaleDateString('en-CA')} ${clockTime(ms)}`

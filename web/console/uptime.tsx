@@ -1,6 +1,6 @@
 /** A space's write availability over 90 days: a bar per day and a percentage. */
 import type { JSX } from 'preact'
-import { spanOf, type Uptime } from '../../src/ops/health/index.ts'
+import { formatDuration, type Uptime } from '../../src/ops/health/index.ts'
 import { dayOf } from './strip/axis.ts'
 
 const DAY_MS = 86_400_000
@@ -12,7 +12,7 @@ export function Days({ uptime }: { readonly uptime: Uptime }): JSX.Element {
   const { days, downMs, watchedMs, percent } = uptime
   const todayMs = Math.floor(Date.now() / DAY_MS) * DAY_MS
   const isWhole = watchedMs > (days.length - 1) * DAY_MS * 0.99
-  const told = downMs === 0 ? 'no outage' : `${spanOf(downMs)} without writes`
+  const told = downMs === 0 ? 'no outage' : `${formatDuration(downMs)} without writes`
   return (
     <span class="uptime">
       <span>{percent}&nbsp;%</span>
@@ -22,13 +22,13 @@ export function Days({ uptime }: { readonly uptime: Uptime }): JSX.Element {
           return (
             <rect key={i} class={kind} x={i * BAR} y={HIGH - height} width={BAR - 1} height={height}>
               {ms !== undefined && ms > 0 && (
-                <title>{`${dayOf(todayMs - (days.length - 1 - i) * DAY_MS)}: ${spanOf(ms)} without writes`}</title>
+                <title>{`${dayOf(todayMs - (days.length - 1 - i) * DAY_MS)}: ${formatDuration(ms)} without writes`}</title>
               )}
             </rect>
           )
         })}
       </svg>
-      <small>{isWhole ? told : `${told} in ${spanOf(watchedMs)}`}</small>
+      <small>{isWhole ? told : `${told} in ${formatDuration(watchedMs)}`}</small>
     </span>
   )
 }

@@ -14,14 +14,14 @@ export type Value = { readonly name: string; readonly map?: string } & (
 export type ValueList = { readonly values: readonly Value[]; readonly more: boolean }
 
 /** Timeout for the listing, because a watch would retry for ever. */
-const PATIENCE_MS = 5_000
+const TIMEOUT_MS = 5_000
 
 export async function listValues(
   space: AvailableSpace,
   { prefix, most }: { readonly prefix: Uint8Array; readonly most: number },
   signal: AbortSignal,
 ): Promise<ValueList> {
-  const late = AbortSignal.timeout(PATIENCE_MS)
+  const late = AbortSignal.timeout(TIMEOUT_MS)
   const watch = space.watch({
     existing: true,
     once: true,

@@ -6,13 +6,13 @@ import { Action } from './action.tsx'
 import { Command } from './command.tsx'
 import { Editor } from './editor.tsx'
 import { Formatted } from './formatted.tsx'
-import { spellBytes } from './names.ts'
+import { escapeBytes } from './names.ts'
 import { useClient, usePage } from './page.tsx'
 import { usePoll } from './poll.ts'
-import { READ_MS, type Read, readEither } from './reading.ts'
-import { may } from './rights.ts'
+import { READ_MS, type Read, readWithStaleFallback } from './reading.ts'
+import { isAllowed } from './rights.ts'
 import { hrefOf } from './route.ts'
-import { MayBeOld, Shown } from './shown.tsx'
+import { StaleWarning, PollResult } from './shown.tsx'
 import { deleteUnchanged } from './saving.ts'
 import { count, size } from './units.ts'
 
@@ -27,12 +27,12 @@ export function Value({ name }: { readonly name: Uint8Array }): JSX.Element {
         <a href={hrefOf({ view: 'data', space, place })}>Back to the list</a>
       </p>
       <h2 class="name">
-        <bdi>{spellBytes(name)}</bdi>
+        <bdi>{escapeBytes(name)}</bdi>
       </h2>
-      <Shown of={found}>
+      <PollResult of={found}>
         {({ value: kv, mayBeOld }) => (
           <>
-            {mayBeOld && <MayBeOld />}
+            {mayBeOld && <StaleWarning />}
             {kv === undefined ? <p>There is no such key.</p> : <Facts kv={kv} />}
             {isEdited ? (
               <Editor
@@ -48,7 +48,7 @@ export function Value({ name }: { readonly name: Uint8Array }): JSX.Element {
               <>
                 {kv !== undefined && <Formatted bytes={kv.value} />}
                 <div class="actions">
-                  {may(rights, 'save a value', name) && (
+                  {isAllowed(rights, 'save a value', name) && (
                     <button type="button" disabled={mayBeOld} onClick={() => setEdited(true)}>
                       {kv === undefined ? 'Create it' : 'Edit'}
                     </button>
@@ -62,7 +62,7 @@ export function Value({ name }: { readonly name: Uint8Array }): JSX.Element {
             )}
           </>
         )}
-      </Shown>
+      </PollResult>
     </section>
   )
 }
@@ -75,7 +75,7 @@ function useKey(name: Uint8Array): ReturnType<typeof usePoll<Read<KeyValue | und
   const last = useRef<{ readonly kv: KeyValue | undefined; readonly life: bigint | undefined }>(undefined)
   return usePoll(
     async (client, signal) =>
-      readEither(async (serializable) => {
+      readWithStaleFallback(async (serializable) => {
         const options = { timeoutMs: READ_MS, signal }
         const { header, kvs } = await client.range({ key: name, keysOnly: true, serializable }, options)
         const known = last.current
@@ -106,7 +106,7 @@ function Delete({ kv, isOff, onDone }: DeleteProps): JSX.Element {
   const client = useClient()
   const run = async (): Promise<void> => {
     const detail = <Command words={['del']} space={route.space} keys={[kv.key]} />
-    if (!(await ask({ title: `Delete ${spellBytes(kv.key)}?`, action: 'Delete', detail }))) return
+    if (!(await ask({ title: `Delete ${escapeBytes(kv.key)}?`, action: 'Delete', detail }))) return
     await deleteUnchanged(client, kv)
     onDone()
   }

@@ -7,13 +7,13 @@ import { useState } from 'preact/hooks'
 import { HOME } from './cluster.ts'
 import { Command } from './command.tsx'
 import { Conflict } from './conflict.tsx'
-import { Many } from './many.tsx'
-import { spell, spellBytes } from './names.ts'
+import { Paginated } from './many.tsx'
+import { escapeText, escapeBytes } from './names.ts'
 import { usePage } from './page.tsx'
-import { useAnswers } from './poll.ts'
+import { usePolledRequest } from './poll.ts'
 import { READ_MS } from './reading.ts'
 import { hrefOf } from './route.ts'
-import { Shown } from './shown.tsx'
+import { PollResult } from './shown.tsx'
 import { count, span } from './units.ts'
 import { listValues, type Value } from './value-list.ts'
 
@@ -26,7 +26,7 @@ export function Values(): JSX.Element {
   const { cluster, route, logins } = usePage()
   const { space, place } = route
   const [most, setMost] = useState(FIRST)
-  const found = useAnswers(
+  const found = usePolledRequest(
     async (signal) => {
       const values = cluster.available(space)
       const [list, copies] = await Promise.all([
@@ -40,22 +40,23 @@ export function Values(): JSX.Element {
   return (
     <section>
       <h1>
-        Values {place.length > 0 && <bdi>of {spellBytes(place)}… </bdi>}in {space}
+        Values {place.length > 0 && <bdi>of {escapeBytes(place)}… </bdi>}in {space}
       </h1>
-      <Shown of={found} space={HOME}>
+      <PollResult of={found} space={HOME}>
         {({ values, more, away }) => {
           const split = values.filter((value) => value.type === 'register' && value.values.length > 1)
           return (
             <>
               {away.map(({ name, awayMs }) => (
                 <p key={name} class="late">
-                  The copy on {spell(name)} is away for {span(awayMs)}. What was written there since is missing here.
+                  The copy on {escapeText(name)} is away for {span(awayMs)}. What was written there since is missing
+                  here.
                 </p>
               ))}
               {values.length === 0 && <p class="dim">Nothing is here.</p>}
-              <Many items={split}>
+              <Paginated items={split}>
                 {(shown) => shown.map((one) => <Conflict key={idOf(one)} value={one} onDone={found.refresh} />)}
-              </Many>
+              </Paginated>
               <Table values={values.filter((value) => !split.includes(value))} />
               {more && (
                 <button type="button" class="more" onClick={() => setMost(most * 2)}>
@@ -65,7 +66,7 @@ export function Values(): JSX.Element {
             </>
           )
         }}
-      </Shown>
+      </PollResult>
       <p class="actions">
         <a href={hrefOf({ view: 'changes', space, place })}>Watch</a>
       </p>
@@ -81,7 +82,7 @@ function idOf({ type, map, name }: Value): string {
 function Table({ values }: { readonly values: readonly Value[] }): JSX.Element | null {
   if (values.length === 0) return null
   return (
-    <Many items={values}>
+    <Paginated items={values}>
       {(shown) => (
         <table>
           <thead>
@@ -95,10 +96,10 @@ function Table({ values }: { readonly values: readonly Value[] }): JSX.Element |
             {shown.map((value) => (
               <tr key={idOf(value)}>
                 <th scope="row">
-                  <bdi>{spell(value.name)}</bdi>
+                  <bdi>{escapeText(value.name)}</bdi>
                   {value.map !== undefined && (
                     <small>
-                      in the map <bdi>{spell(value.map)}</bdi>
+                      in the map <bdi>{escapeText(value.map)}</bdi>
                     </small>
                   )}
                 </th>
@@ -111,7 +112,7 @@ function Table({ values }: { readonly values: readonly Value[] }): JSX.Element |
           </tbody>
         </table>
       )}
-    </Many>
+    </Paginated>
   )
 }
 
@@ -119,7 +120,7 @@ function written(value: Value): string {
   if (value.type === 'counter') return value.sum
   const listed = value.values.slice(0, SHOWN_ELEMENTS).map((bytes) => {
     const isLong = bytes.length > SHOWN_BYTES
-    return spellBytes(isLong ? bytes.subarray(0, SHOWN_BYTES) : bytes) + (isLong ? '…' : '')
+    return escapeBytes(isLong ? bytes.subarray(0, SHOWN_BYTES) : bytes) + (isLong ? '…' : '')
   })
   const left = value.values.length - listed.length
   return listed.join(', ') + (left > 0 ? ` and ${left.toLocaleString('en-US')} more` : '')

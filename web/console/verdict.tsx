@@ -2,18 +2,18 @@
 import type { JSX } from 'preact'
 import { describeGroup, type Finding, type Health, withSince } from '../../src/ops/health/index.ts'
 import { adviceIn } from './advice.ts'
-import { Copied } from './command.tsx'
-import type { LatelyKnown } from './lately.tsx'
-import { spell } from './names.ts'
-import { moment } from './units.ts'
+import { CopyableCommand } from './command.tsx'
+import type { LoadedHistory } from './lately.tsx'
+import { escapeText } from './names.ts'
+import { formatTimestamp } from './units.ts'
 
 type Props = {
   readonly health: Health
   /** The event history, once a server has returned it. */
-  readonly known: LatelyKnown | undefined
+  readonly known: LoadedHistory | undefined
 }
 
-export function Verdict({ health, known }: Props): JSX.Element {
+export function HealthSummary({ health, known }: Props): JSX.Element {
   const all =
     known === undefined
       ? health.findings
@@ -28,17 +28,17 @@ export function Verdict({ health, known }: Props): JSX.Element {
       <div role="status">
         <h1>{sentence}</h1>
         <p class="dim">
-          {sinceMs !== undefined && `Since ${moment(sinceMs)}. `}
-          {spell(marginText(health))}
+          {sinceMs !== undefined && `Since ${formatTimestamp(sinceMs)}. `}
+          {escapeText(marginText(health))}
         </p>
       </div>
       {findings.length > 0 && (
         <ol class="findings">
           {findings.map((finding) => (
-            <Found
+            <FindingItem
               key={`${finding.code} ${finding.what}`}
               finding={finding}
-              isTold={spell(finding.what) === sentence}
+              isTold={escapeText(finding.what) === sentence}
             />
           ))}
         </ol>
@@ -48,7 +48,7 @@ export function Verdict({ health, known }: Props): JSX.Element {
 }
 
 /** Placeholder for the health summary while the survey is incomplete. */
-export function Looking(): JSX.Element {
+export function HealthLoading(): JSX.Element {
   return (
     <div role="status">
       <h1 class="dim">Looking…</h1>
@@ -58,7 +58,7 @@ export function Looking(): JSX.Element {
 }
 
 /** These problems stop all writes, so they are mentioned first. */
-const GRAVEST: readonly string[] = [
+const BLOCKING_CODES: readonly string[] = [
   'unreachable',
   'servers-busy',
   'no-leader',
@@ -70,12 +70,12 @@ const GRAVEST: readonly string[] = [
 /** Returns the most severe error finding, if any. */
 function worstOf(findings: readonly Finding[]): Finding | undefined {
   const errors = findings.filter(({ severity }) => severity === 'error')
-  return errors.find(({ code }) => GRAVEST.includes(code)) ?? errors[0]
+  return errors.find(({ code }) => BLOCKING_CODES.includes(code)) ?? errors[0]
 }
 
 function sentenceOf(findings: readonly Finding[]): string {
   const worst = worstOf(findings)
-  if (worst !== undefined) return spell(worst.what)
+  if (worst !== undefined) return escapeText(worst.what)
   if (findings.length === 0) return 'All is well.'
   return findings.length === 1
     ? 'All works. One thing could be better.'
@@ -97,29 +97,29 @@ function marginText({ margin, standing: { asked, leader } }: Health): string {
   return `${servers === 1 ? 'One more server' : `${servers} more servers`} can fail, and all goes on.${weakest}`
 }
 
-type FoundProps = {
+type FindingItemProps = {
   readonly finding: Finding
   /** True if the headline already states this finding. */
   readonly isTold: boolean
 }
 
-function Found({ finding, isTold }: FoundProps): JSX.Element {
+function FindingItem({ finding, isTold }: FindingItemProps): JSX.Element {
   const { severity, what, evidence, fix, sinceMs } = finding
   const { advice, command } = adviceIn(fix)
   return (
     <li class={severity}>
       {!isTold && (
         <p class="what">
-          {spell(what)} {sinceMs !== undefined && <small>Since {moment(sinceMs)}</small>}
+          {escapeText(what)} {sinceMs !== undefined && <small>Since {formatTimestamp(sinceMs)}</small>}
         </p>
       )}
-      <p>{spell(advice)}</p>
-      {command !== undefined && <Copied command={spell(command)} />}
+      <p>{escapeText(advice)}</p>
+      {command !== undefined && <CopyableCommand command={escapeText(command)} />}
       <details>
         <summary>What shows it</summary>
         <ul>
           {evidence.map((line) => (
-            <li key={line}>{spell(line)}</li>
+            <li key={line}>{escapeText(line)}</li>
           ))}
         </ul>
       </details>

@@ -4,7 +4,7 @@ import type { Clock, World } from '../../src/platform/world/index.ts'
 import { dialSocket } from './socket.ts'
 import { createTurns, type Turns } from './turns.ts'
 
-const LONGEST_WAIT_MS = 2 ** 31 - 1
+const MAX_TIMER_MS = 2 ** 31 - 1
 
 /** `urlOf` maps a server address to its WebSocket URL. `onFail` is called if a bug stops the client. */
 export function openBrowserWorld(urlOf: (address: string) => string, onFail: (why: Error) => void): World {
@@ -44,7 +44,7 @@ function createClock({ enter }: Turns): Clock {
       let timer = 0
       // Re-arm until due: browsers round delays and cap them at 2^31-1 ms.
       const wait = (): void => {
-        const leftMs = Math.min(Math.ceil(dueMs - performance.now()), LONGEST_WAIT_MS)
+        const leftMs = Math.min(Math.ceil(dueMs - performance.now()), MAX_TIMER_MS)
         timer = setTimeout(() => (performance.now() < dueMs ? wait() : enter(callback)), Math.max(0, leftMs))
       }
       wait()

@@ -5,9 +5,9 @@ import { type JSX, render } from 'preact'
 import { useState } from 'preact/hooks'
 import { Patterns } from '../console/strip/across.tsx'
 import type { CampaignPicture, ShownFailure } from '../../src/lab/picture/campaign.ts'
-import { Small } from './small.tsx'
+import { Thumbnail } from './small.tsx'
 import { ScenarioRuns } from './scenario-runs.tsx'
-import { Whole } from './whole.tsx'
+import { RunSummary } from './whole.tsx'
 
 const count = (amount: number, one: string): string =>
   `${amount.toLocaleString('en-US')} ${one}${amount === 1 ? '' : 's'}`
@@ -70,7 +70,7 @@ function Failure({ failure }: { readonly failure: ShownFailure }): JSX.Element {
           {scenario} {seed}
         </b>
         <span>{first}</span>
-        {whole && <Small run={whole} />}
+        {whole && <Thumbnail run={whole} />}
       </summary>
       {isOpen && (
         <div class="inside">
@@ -81,7 +81,7 @@ function Failure({ failure }: { readonly failure: ShownFailure }): JSX.Element {
             {page !== undefined && <a href={encodeURIComponent(page)}>Every message of this run</a>}{' '}
             <code>{replay}</code>
           </p>
-          {whole && <Whole run={whole} />}
+          {whole && <RunSummary run={whole} />}
         </div>
       )}
     </details>

@@ -4,7 +4,7 @@ import type { Colours } from './colours.ts'
 import { EVENT, type Events } from './events.ts'
 import { type Row, rowsOf, RULER_PX, type Scale, scaleOf, tickMs, timeAt, xOf } from './layout.ts'
 import { drawFaults, drawOperations, drawRoles, type Scene } from './lives.ts'
-import { drawMessages, endsOf, inSight, label, messageAt, type Messages } from './messages.ts'
+import { drawMessages, endsOf, visibleMessages, label, messageAt, type Messages } from './messages.ts'
 import type { State } from './state.ts'
 import { duration } from './words.ts'
 
@@ -64,7 +64,7 @@ export function createDiagram(canvas: HTMLCanvasElement, picture: Picture, event
       context.setTransform(ratio, 0, 0, ratio, 0, 0)
       context.clearRect(0, 0, width, height)
       scale = scaleOf(state.fromMs, state.toMs, width)
-      sight = inSight(messages, picture, scale)
+      sight = visibleMessages(messages, picture, scale)
       const scene: Scene = { scale, rows, colours }
       drawGround(context, picture, scene, height)
       drawFaults(context, picture, scene)

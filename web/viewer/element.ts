@@ -11,11 +11,11 @@ export function element<Name extends keyof HTMLElementTagNameMap>(
 }
 
 /** Returns an element of the page's static markup, or throws. */
-export function the(selector: string): HTMLElement {
-  return theKind(selector, HTMLElement)
+export function requireElement(selector: string): HTMLElement {
+  return requireElementOf(selector, HTMLElement)
 }
 
-export function theKind<Kind extends HTMLElement>(selector: string, kind: abstract new () => Kind): Kind {
+export function requireElementOf<Kind extends HTMLElement>(selector: string, kind: abstract new () => Kind): Kind {
   const found = document.querySelector(selector)
   if (!(found instanceof kind)) throw new Error(`the page has no ${selector}`)
   return found

@@ -46,7 +46,7 @@ export function eventsOf(picture: Picture): Events {
 }
 
 /** Binary search: the number of sorted `values` below `wanted`, or up to it if `isInclusive`. */
-export function placeIn(values: ArrayLike<number>, wanted: number, isInclusive: boolean): number {
+export function bisect(values: ArrayLike<number>, wanted: number, isInclusive: boolean): number {
   let low = 0
   let high = values.length
   while (low < high) {

@@ -3,7 +3,7 @@ import type { Picture } from '../../src/lab/picture/picture.ts'
 import { EVENT, type Events } from './events.ts'
 import { describe } from './words.ts'
 
-export type Wanted = {
+export type EventFilter = {
   readonly hiddenTopics: ReadonlySet<string>
   /** Shows only events that concern one of these processes. If the set is empty, all events are shown. */
   readonly lanes: ReadonlySet<number>
@@ -11,7 +11,7 @@ export type Wanted = {
 }
 
 /** Returns the indices of the matching events, in their order. */
-export function eventsWanted(picture: Picture, events: Events, wanted: Wanted): Uint32Array {
+export function filterEvents(picture: Picture, events: Events, wanted: EventFilter): Uint32Array {
   const words = wanted.query.toLowerCase().split(/\s+/).filter(Boolean)
   const hidden = picture.topics.map((topic) => wanted.hiddenTopics.has(topic))
   const lanes = picture.lanes.map((_, lane) => wanted.lanes.size === 0 || wanted.lanes.has(lane))

@@ -1,11 +1,11 @@
 /** Handles the keyboard. */
-import { theKind } from './element.ts'
+import { requireElementOf } from './element.ts'
 import type { Store } from './state.ts'
-import type { Steps } from './steps.ts'
+import type { RunNavigation } from './steps.ts'
 import { toggleTheme } from './tools.ts'
 
-export function keysOf(store: Store, steps: Steps): void {
-  const search = theKind('.search input', HTMLInputElement)
+export function bindKeys(store: Store, steps: RunNavigation): void {
+  const search = requireElementOf('.search input', HTMLInputElement)
   const clear = (): void => {
     search.value = ''
     search.blur()
@@ -24,11 +24,11 @@ export function keysOf(store: Store, steps: Steps): void {
     '/': () => search.focus(),
     Escape: clear,
     t: toggleTheme,
-    '?': () => theKind('dialog', HTMLDialogElement).showModal(),
+    '?': () => requireElementOf('dialog', HTMLDialogElement).showModal(),
   }
   document.addEventListener('keydown', (event) => {
     const isTyping = event.target === search
-    if (event.ctrlKey || event.metaKey || event.altKey || theKind('dialog', HTMLDialogElement).open) return
+    if (event.ctrlKey || event.metaKey || event.altKey || requireElementOf('dialog', HTMLDialogElement).open) return
     if (isTyping && event.key !== 'Escape' && event.key !== 'Enter') return
     if (event.key === 'Enter' && isTyping) {
       search.blur()

@@ -1,7 +1,7 @@
 /** Shows the events as a list. Only the visible rows exist as elements. */
 import type { Picture } from '../../src/lab/picture/picture.ts'
-import { type Events, placeIn } from './events.ts'
-import { describe, moment } from './words.ts'
+import { type Events, bisect } from './events.ts'
+import { describe, formatTime } from './words.ts'
 
 const ROW_PX = 24
 
@@ -37,7 +37,7 @@ export function createList(
     row.dataset['event'] = String(event)
     row.style.top = `${at * ROW_PX}px`
     const who = lanes.map((lane) => picture.lanes[lane]).join(tone === 'fault' ? ', ' : ' → ')
-    for (const words of [moment(events.atMs[event] ?? 0), who, text]) {
+    for (const words of [formatTime(events.atMs[event] ?? 0), who, text]) {
       const cell = document.createElement('span')
       cell.textContent = words
       row.append(cell)
@@ -56,7 +56,7 @@ export function createList(
       chosen = cursor
       rows.style.height = `${shown.length * ROW_PX}px`
       element.setAttribute('aria-activedescendant', `event-${cursor}`)
-      const at = Math.min(placeIn(shown, cursor, false), Math.max(0, shown.length - 1))
+      const at = Math.min(bisect(shown, cursor, false), Math.max(0, shown.length - 1))
       const top = at * ROW_PX
       const isInSight = top >= element.scrollTop && top + ROW_PX <= element.scrollTop + element.clientHeight
       if (!isInSight) element.scrollTop = top - element.clientHeight / 2

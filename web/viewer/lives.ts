@@ -1,7 +1,7 @@
 /** Draws the process lanes: server roles, client operations, faults and violations. */
 import type { Picture } from '../../src/lab/picture/picture.ts'
 import type { Colours } from './colours.ts'
-import { placeIn } from './events.ts'
+import { bisect } from './events.ts'
 import { type Row, type Scale, timeAt, xOf } from './layout.ts'
 
 export type Scene = { readonly scale: Scale; readonly rows: readonly Row[]; readonly colours: Colours }
@@ -12,7 +12,7 @@ const ROLE_COLOURS: Readonly<Record<string, string>> = {
   candidate: 'vote',
   leader: 'accent',
 }
-const LEAST_PX = 3
+const MIN_WIDTH_PX = 3
 
 export function drawFaults(context: CanvasRenderingContext2D, picture: Picture, { scale, rows, colours }: Scene): void {
   context.font = `11px ${colours['font'] ?? ''}`
@@ -40,7 +40,7 @@ export function drawRoles(context: CanvasRenderingContext2D, picture: Picture, {
   for (const [server, { atMs, role, term }] of picture.states.entries()) {
     const row = rows[server]
     if (row === undefined) continue
-    let at = Math.max(0, placeIn(atMs, scale.fromMs, true) - 1)
+    let at = Math.max(0, bisect(atMs, scale.fromMs, true) - 1)
     while (at < atMs.length && (atMs[at] ?? 0) < endMs) {
       let next = at + 1
       while (next < atMs.length && role[next] === role[at] && term[next] === term[at]) next++
@@ -98,7 +98,7 @@ export function drawOperations(
     const row = rows[lane]
     if (row === undefined || fromMs > toMs || endMs < scale.fromMs) continue
     const x = xOf(scale, fromMs)
-    const width = Math.max(LEAST_PX, (endMs - fromMs) * scale.pxPerMs)
+    const width = Math.max(MIN_WIDTH_PX, (endMs - fromMs) * scale.pxPerMs)
     const isMarked = marked.has(place)
     if (!isMarked && x + width - (drawn[lane] ?? 0) < 1) continue
     drawn[lane] = x + width

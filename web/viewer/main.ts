@@ -6,28 +6,28 @@ import type { Picture } from '../../src/lab/picture/picture.ts'
 import { drawEvent, drawProblems, drawServers } from './aside.ts'
 import { type Colours, coloursOf } from './colours.ts'
 import { createDiagram } from './diagram.ts'
-import { element, the, theKind } from './element.ts'
+import { element, requireElement, requireElementOf } from './element.ts'
 import { EVENT, eventsOf } from './events.ts'
-import { eventsWanted } from './filter.ts'
-import { keysOf } from './keys.ts'
+import { filterEvents } from './filter.ts'
+import { bindKeys } from './keys.ts'
 import { createLabels } from './labels.ts'
 import { createList } from './list.ts'
 import { messagesOf } from './messages.ts'
 import { createOverview } from './overview.ts'
-import { pointersOf } from './pointers.ts'
+import { bindPointer } from './pointers.ts'
 import { SKELETON } from './skeleton.ts'
 import { createStore } from './state.ts'
-import { createSteps } from './steps.ts'
-import { createTools } from './tools.ts'
-import { drawWhole } from './whole.tsx'
-import { moment } from './words.ts'
+import { createNavigation } from './steps.ts'
+import { createToolbar } from './tools.ts'
+import { drawSummary } from './whole.tsx'
+import { formatTime } from './words.ts'
 
 /** If a run has fewer events than this, all of them are shown at the beginning. */
 const FEW = 400
 
-const app = the('#app')
+const app = requireElement('#app')
 app.innerHTML = SKELETON
-const picture = JSON.parse(the('#run').textContent ?? '') as Picture
+const picture = JSON.parse(requireElement('#run').textContent ?? '') as Picture
 const events = eventsOf(picture)
 const store = createStore({
   fromMs: 0,
@@ -39,24 +39,24 @@ const store = createStore({
   lanes: new Set<number>(),
   query: '',
 })
-let wanted = eventsWanted(picture, events, store.state)
+let wanted = filterEvents(picture, events, store.state)
 let messages = messagesOf(picture, events, wanted)
 let colours: Colours = coloursOf(app)
 
-const canvas = theKind('.diagram canvas', HTMLCanvasElement)
+const canvas = requireElementOf('.diagram canvas', HTMLCanvasElement)
 const diagram = createDiagram(canvas, picture, events)
-const steps = createSteps(picture, events, store, () => wanted)
-const list = createList(the('.list'), picture, events, steps.goTo)
-const drawOverview = createOverview(theKind('.overview', HTMLCanvasElement), picture, store)
-const drawLabels = createLabels(the('.lanes'), picture, diagram.rows, store)
-const drawTools = createTools(picture, store, steps, () => {
+const steps = createNavigation(picture, events, store, () => wanted)
+const list = createList(requireElement('.list'), picture, events, steps.goTo)
+const drawOverview = createOverview(requireElementOf('.overview', HTMLCanvasElement), picture, store)
+const drawLabels = createLabels(requireElement('.lanes'), picture, diagram.rows, store)
+const drawTools = createToolbar(picture, store, steps, () => {
   colours = coloursOf(app)
   store.change({ hover: undefined })
 })
-pointersOf(canvas, the('.tip'), picture, events, diagram, store, steps)
-keysOf(store, steps)
+bindPointer(canvas, requireElement('.tip'), picture, events, diagram, store, steps)
+bindKeys(store, steps)
 
-drawWhole(the('.whole > div'), picture, steps.goToMoment)
+drawSummary(requireElement('.whole > div'), picture, steps.goToMoment)
 
 store.onChange((changed) => {
   const has = (...names: (keyof typeof store.state)[]): boolean => names.some((name) => changed.has(name))
@@ -64,7 +64,7 @@ store.onChange((changed) => {
   const atMs = events.atMs[state.cursor] ?? 0
   const isFiltered = has('query', 'hiddenTopics', 'lanes')
   if (isFiltered) {
-    wanted = eventsWanted(picture, events, state)
+    wanted = filterEvents(picture, events, state)
     messages = messagesOf(picture, events, wanted)
   }
   diagram.draw(state, messages, colours)
@@ -73,7 +73,7 @@ store.onChange((changed) => {
   if (has('cursor')) {
     drawEvent(picture, events, state.cursor)
     drawServers(picture, atMs)
-    the('.now').textContent = moment(atMs)
+    requireElement('.now').textContent = formatTime(atMs)
   }
   if (has('cursor', 'lanes')) drawLabels(state, atMs)
   if (has('problem'))
@@ -82,7 +82,7 @@ store.onChange((changed) => {
 })
 
 const redraw = (): void => store.change({ hover: undefined })
-new ResizeObserver(redraw).observe(the('main'))
+new ResizeObserver(redraw).observe(requireElement('main'))
 matchMedia('(prefers-color-scheme: dark)').addEventListener('change', () => {
   colours = coloursOf(app)
   redraw()
@@ -90,11 +90,11 @@ matchMedia('(prefers-color-scheme: dark)').addEventListener('change', () => {
 
 const { scenario, seed, problems, servers, endMs, build, traceHash } = picture
 document.title = `${scenario} ${seed}: ${problems[0]?.text.split(':')[0] ?? 'nothing is wrong'}`
-the('h1').textContent = `${scenario}, seed ${seed}`
-the('.verdict').textContent = problems.length === 0 ? 'holds' : 'fails'
-the('.verdict').dataset['verdict'] = problems.length === 0 ? 'holds' : 'fails'
-the('header .problem').textContent = problems[0]?.text ?? ''
-the('header .facts').replaceChildren(
+requireElement('h1').textContent = `${scenario}, seed ${seed}`
+requireElement('.verdict').textContent = problems.length === 0 ? 'holds' : 'fails'
+requireElement('.verdict').dataset['verdict'] = problems.length === 0 ? 'holds' : 'fails'
+requireElement('header .problem').textContent = problems[0]?.text ?? ''
+requireElement('header .facts').replaceChildren(
   ...[
     `${servers} servers`,
     `${(endMs / 1_000).toFixed(1)} s`,

@@ -4,7 +4,7 @@
  */
 import type { Picture } from '../../src/lab/picture/picture.ts'
 import type { Colours } from './colours.ts'
-import { EVENT, type Events, placeIn } from './events.ts'
+import { EVENT, type Events, bisect } from './events.ts'
 import { type Row, type Scale, timeAt, xOf } from './layout.ts'
 
 /**
@@ -31,14 +31,14 @@ export function messagesOf(picture: Picture, events: Events, wanted: Uint32Array
 }
 
 /** The messages in flight during the visible time range. */
-export function inSight({ places, sentMs, long }: Messages, picture: Picture, scale: Scale): readonly number[] {
+export function visibleMessages({ places, sentMs, long }: Messages, picture: Picture, scale: Scale): readonly number[] {
   const toMs = timeAt(scale, scale.width)
-  const first = placeIn(sentMs, scale.fromMs - LONG_MS, false)
+  const first = bisect(sentMs, scale.fromMs - LONG_MS, false)
   const late = long.filter((place) => {
     const { sentMs: sent, arrivedMs: arrived } = picture.messages
     return (sent[place] ?? 0) < scale.fromMs - LONG_MS && (arrived[place] ?? 0) > scale.fromMs
   })
-  return [...late, ...places.subarray(first, placeIn(sentMs, toMs, true))]
+  return [...late, ...places.subarray(first, bisect(sentMs, toMs, true))]
 }
 
 type Ends = {

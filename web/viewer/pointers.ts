@@ -7,19 +7,19 @@ import { delayOf, type Diagram } from './diagram.ts'
 import { EVENT, type Events } from './events.ts'
 import { timeAt } from './layout.ts'
 import type { Store } from './state.ts'
-import type { Steps } from './steps.ts'
-import { describe, moment } from './words.ts'
+import type { RunNavigation } from './steps.ts'
+import { describe, formatTime } from './words.ts'
 
 const CLICK_PX = 4
 
-export function pointersOf(
+export function bindPointer(
   canvas: HTMLCanvasElement,
   tip: HTMLElement,
   picture: Picture,
   events: Events,
   diagram: Diagram,
   store: Store,
-  steps: Steps,
+  steps: RunNavigation,
 ): void {
   let grabbed: { readonly x: number; readonly fromMs: number; readonly toMs: number } | undefined
   let isDragged = false
@@ -30,7 +30,7 @@ export function pointersOf(
     const { lanes, text } = describe(picture, events, event)
     const who = lanes.map((lane) => picture.lanes[lane]).join(' → ')
     const took = events.kind[event] === EVENT.message ? `, ${delayOf(picture, events.place[event] ?? 0)}` : ''
-    tip.textContent = `${who}  ${text}\n${moment(events.atMs[event] ?? 0)}${took}`
+    tip.textContent = `${who}  ${text}\n${formatTime(events.atMs[event] ?? 0)}${took}`
     const left = Math.min(x + 14, canvas.clientWidth - tip.offsetWidth - 4)
     tip.style.transform = `translate(${canvas.offsetLeft + Math.max(0, left)}px, ${y + 16}px)`
   }

@@ -1,7 +1,7 @@
 /** A chart of all runs of one scenario, with failures marked and details of the selected run. */
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
-import { Across } from '../console/strip/across.tsx'
+import { Overlays } from '../console/strip/across.tsx'
 import type { Axis } from '../console/strip/axis.ts'
 import { Curve } from '../console/strip/plot.tsx'
 import type { CampaignPicture, ShownScenario } from '../../src/lab/picture/campaign.ts'
@@ -27,7 +27,12 @@ export function ScenarioRuns({ scenario, campaign }: Props): JSX.Element {
         {seeds.length > 0 && (
           <div class="runs axis">
             <svg class="track" aria-hidden="true">
-              <Across axis={axis} outages={bands} unknown={[]} atMs={chosen === undefined ? undefined : chosen + 0.5} />
+              <Overlays
+                axis={axis}
+                outages={bands}
+                unknown={[]}
+                atMs={chosen === undefined ? undefined : chosen + 0.5}
+              />
               <Curve plot={{ title: name, values: answered, write: String }} />
             </svg>
             <input

@@ -1,7 +1,7 @@
 /** Shows the state of every server at the cursor: its role, and its log beside those of the others. */
 import type { Picture } from '../../src/lab/picture/picture.ts'
 import { element } from './element.ts'
-import { placeIn } from './events.ts'
+import { bisect } from './events.ts'
 
 const SHOWN_ENTRIES = 12
 /** The number of colours for terms in the style sheet. Terms use them in turn. */
@@ -21,7 +21,7 @@ type Server = {
 
 export function serversAt(picture: Picture, atMs: number): readonly Server[] {
   return picture.states.map((states, server) => {
-    const at = placeIn(states.atMs, atMs, true) - 1
+    const at = bisect(states.atMs, atMs, true) - 1
     const runs = picture.texts[states.runs[at] ?? -1] ?? ''
     return {
       name: picture.lanes[server] ?? '',

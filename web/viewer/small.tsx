@@ -1,18 +1,18 @@
 /** A thumbnail of a run's servers and faults. Similar failures look alike. */
 import type { JSX } from 'preact'
-import { Across } from '../console/strip/across.tsx'
+import { Overlays } from '../console/strip/across.tsx'
 import { Bars } from '../console/strip/lane.tsx'
 import type { WholeRun } from '../../src/lab/picture/whole.ts'
 import { axisOf } from './whole.tsx'
 
-export function Small({ run }: { readonly run: WholeRun }): JSX.Element {
+export function Thumbnail({ run }: { readonly run: WholeRun }): JSX.Element {
   const axis = axisOf(run)
   return (
     <span class="strip small" aria-hidden="true">
       {run.servers.map((server) => (
         <span key={server.name} class="lane">
           <svg class="track">
-            <Across axis={axis} outages={run.happened} unknown={[]} atMs={undefined} />
+            <Overlays axis={axis} outages={run.happened} unknown={[]} atMs={undefined} />
             <Bars lane={server} axis={axis} />
           </svg>
         </span>

@@ -1,7 +1,7 @@
 /** The viewer's state store. Subscribers are notified once per animation frame. */
-import type { Wanted } from './filter.ts'
+import type { EventFilter } from './filter.ts'
 
-export type State = Wanted & {
+export type State = EventFilter & {
   /** The part of the run that the diagram shows. */
   readonly fromMs: number
   readonly toMs: number
@@ -15,27 +15,27 @@ export type State = Wanted & {
 export interface Store {
   readonly state: State
   change(changes: Partial<State>): void
-  onChange(hear: (changed: ReadonlySet<keyof State>) => void): void
+  onChange(listener: (changed: ReadonlySet<keyof State>) => void): void
 }
 
 export function createStore(first: State): Store {
   let state = first
-  const hearers: ((changed: ReadonlySet<keyof State>) => void)[] = []
+  const listeners: ((changed: ReadonlySet<keyof State>) => void)[] = []
   let changed = new Set<keyof State>()
-  const tell = (): void => {
+  const notify = (): void => {
     const told = changed
     changed = new Set()
-    for (const hear of hearers) hear(told)
+    for (const listener of listeners) listener(told)
   }
   return {
     get state() {
       return state
     },
     change(changes) {
-      if (changed.size === 0) requestAnimationFrame(tell)
+      if (changed.size === 0) requestAnimationFrame(notify)
       for (const name of Object.keys(changes) as (keyof State)[]) changed.add(name)
       state = { ...state, ...changes }
     },
-    onChange: (hear) => void hearers.push(hear),
+    onChange: (listener) => void listeners.push(listener),
   }
 }

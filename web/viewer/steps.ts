@@ -1,16 +1,16 @@
 /** Moves through the run: from event to event, to a problem, and by zooming. */
 import type { Picture } from '../../src/lab/picture/picture.ts'
-import { EVENT, type Events, placeIn } from './events.ts'
+import { EVENT, type Events, bisect } from './events.ts'
 import type { Store } from './state.ts'
 
-const LEAST_MS = 0.05
+const MIN_SPAN_MS = 0.05
 /** The margin around focused events, as a fraction of their span. `AROUND_MS` is its minimum. */
 const MARGIN = 0.35
 const AROUND_MS = 10
 /** How many preceding events are shown with a violation, to include its cause. */
 const EVENTS_BEFORE = 150
 
-export interface Steps {
+export interface RunNavigation {
   readonly goTo: (event: number) => void
   /** Goes to the first event at or after a time. */
   readonly goToMoment: (atMs: number) => void
@@ -24,9 +24,14 @@ export interface Steps {
   showAll(): void
 }
 
-export function createSteps(picture: Picture, events: Events, store: Store, wanted: () => Uint32Array): Steps {
+export function createNavigation(
+  picture: Picture,
+  events: Events,
+  store: Store,
+  wanted: () => Uint32Array,
+): RunNavigation {
   const show = (fromMs: number, toMs: number): void => {
-    const length = Math.min(Math.max(toMs - fromMs, LEAST_MS), picture.endMs)
+    const length = Math.min(Math.max(toMs - fromMs, MIN_SPAN_MS), picture.endMs)
     const from = Math.min(Math.max(0, fromMs), picture.endMs - length)
     store.change({ fromMs: from, toMs: from + length })
   }
@@ -68,13 +73,13 @@ export function createSteps(picture: Picture, events: Events, store: Store, want
 
   return {
     goTo,
-    goToMoment: (atMs) => goTo(Math.min(events.count - 1, placeIn(events.atMs, atMs, false))),
+    goToMoment: (atMs) => goTo(Math.min(events.count - 1, bisect(events.atMs, atMs, false))),
     goToProblem,
     goToOperation,
     step(way, onlyBig) {
       const list = wanted()
       const { cursor } = store.state
-      let at = way > 0 ? placeIn(list, cursor, true) : placeIn(list, cursor, false) - 1
+      let at = way > 0 ? bisect(list, cursor, true) : bisect(list, cursor, false) - 1
       const isPassed = (event: number | undefined): boolean => onlyBig && event !== undefined && !isBig(event)
       while (isPassed(list[at])) at += way
       const event = list[at]

@@ -1,16 +1,16 @@
 /** The bar above the diagram: the search, the filters, and buttons for the functions that also have keys. */
 import type { Picture } from '../../src/lab/picture/picture.ts'
-import { element, the, theKind } from './element.ts'
+import { element, requireElement, requireElementOf } from './element.ts'
 import type { State, Store } from './state.ts'
-import type { Steps } from './steps.ts'
+import type { RunNavigation } from './steps.ts'
 
-export function createTools(
+export function createToolbar(
   picture: Picture,
   store: Store,
-  steps: Steps,
+  steps: RunNavigation,
   onTheme: () => void,
 ): (state: State, count: number) => void {
-  const search = theKind('.search input', HTMLInputElement)
+  const search = requireElementOf('.search input', HTMLInputElement)
   search.addEventListener('input', () => store.change({ query: search.value }))
   const topics = [...picture.topics, 'operation'].map((topic) => {
     const button = element('button', topic === 'operation' ? 'operations' : topic)
@@ -23,7 +23,7 @@ export function createTools(
     })
     return [topic, button] as const
   })
-  the('.topics').replaceChildren(...topics.map(([, button]) => button))
+  requireElement('.topics').replaceChildren(...topics.map(([, button]) => button))
 
   const acts: Readonly<Record<string, () => void>> = {
     back: () => steps.step(-1, false),
@@ -32,16 +32,18 @@ export function createTools(
     out: () => steps.zoom(2),
     all: () => steps.showAll(),
   }
-  the('.steps').addEventListener('click', ({ target }) => acts[(target as HTMLElement).dataset['act'] ?? '']?.())
-  the('header .problem').addEventListener('click', () => steps.goToProblem(0))
-  the('#help').addEventListener('click', () => theKind('dialog', HTMLDialogElement).showModal())
-  the('#theme').addEventListener('click', toggleTheme)
+  requireElement('.steps').addEventListener('click', ({ target }) =>
+    acts[(target as HTMLElement).dataset['act'] ?? '']?.(),
+  )
+  requireElement('header .problem').addEventListener('click', () => steps.goToProblem(0))
+  requireElement('#help').addEventListener('click', () => requireElementOf('dialog', HTMLDialogElement).showModal())
+  requireElement('#theme').addEventListener('click', toggleTheme)
   new MutationObserver(onTheme).observe(document.documentElement, { attributeFilter: ['data-theme'] })
 
   return ({ hiddenTopics, query, lanes }, count) => {
     for (const [topic, button] of topics) button.ariaPressed = String(!hiddenTopics.has(topic))
     const isFiltered = query !== '' || lanes.size > 0 || hiddenTopics.size > 0
-    the('.matches').textContent = isFiltered ? `${count} events` : ''
+    requireElement('.matches').textContent = isFiltered ? `${count} events` : ''
   }
 }
 

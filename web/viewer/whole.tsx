@@ -4,13 +4,13 @@ import type { Picture } from '../../src/lab/picture/picture.ts'
 import { type WholeRun, wholeOf } from '../../src/lab/picture/whole.ts'
 import type { Axis } from '../console/strip/axis.ts'
 import type { Plot } from '../console/strip/plot.tsx'
-import { Strip, type StripWords } from '../console/strip/strip.tsx'
+import { Timeline, type TimelineLabels } from '../console/strip/strip.tsx'
 
-const WORDS: StripWords = { leads: 'leads', outage: 'fault', outages: 'faults and broken promises' }
+const WORDS: TimelineLabels = { leads: 'leads', outage: 'fault', outages: 'faults and broken promises' }
 
 /** Shows the run above its messages. */
-export function drawWhole(at: HTMLElement, picture: Picture, onMoment: (atMs: number) => void): void {
-  render(<Whole run={wholeOf(picture)} onMoment={onMoment} />, at)
+export function drawSummary(at: HTMLElement, picture: Picture, onMoment: (atMs: number) => void): void {
+  render(<RunSummary run={wholeOf(picture)} onMoment={onMoment} />, at)
 }
 
 export const axisOf = ({ endMs }: WholeRun): Axis => ({ fromMs: 0, toMs: Math.max(1, endMs), isRun: true })
@@ -21,7 +21,7 @@ type Props = {
   readonly onMoment?: (atMs: number) => void
 }
 
-export function Whole({ run, onMoment }: Props): JSX.Element {
+export function RunSummary({ run, onMoment }: Props): JSX.Element {
   const axis = axisOf(run)
   const { happened, told, servers } = run
   const at = (ms: number, children: JSX.Element): JSX.Element =>
@@ -34,7 +34,7 @@ export function Whole({ run, onMoment }: Props): JSX.Element {
     )
   return (
     <div class="run">
-      <Strip
+      <Timeline
         axis={axis}
         nowMs={axis.toMs}
         plots={plotsOf(run)}

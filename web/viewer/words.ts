@@ -54,7 +54,7 @@ export function describe(picture: Picture, events: Events, event: number): Descr
 }
 
 /** Writes a time, such as `1 234.567 ms`. */
-export function moment(ms: number): string {
+export function formatTime(ms: number): string {
   const [whole = '', part] = ms.toFixed(3).split('.')
   return `${whole.replace(/\B(?=(?:\d{3})+$)/g, '\u2009')}.${part} ms`
 }

@@ -5,8 +5,8 @@
 import type { Result } from '../../platform/base/index.ts'
 import { err, failure, fromBase64, ok, text } from '../../platform/base/index.ts'
 import type { UnaryHandler } from '../listener/index.ts'
-import type { Looked, Requests } from '../../cluster/member/index.ts'
-import { refusalOfRoot, unknownRole, unknownUser } from '../../cluster/member/index.ts'
+import type { AuthView, Requests } from '../../cluster/member/index.ts'
+import { authorizeRoot, unknownRole, unknownUser } from '../../cluster/member/index.ts'
 import type { AuthChange } from '../../protocol/wire/index.ts'
 import type { NamesRequest, UserAddRequest } from '../../protocol/etcd/index.ts'
 import {
@@ -20,7 +20,7 @@ import {
   encodeNameListResponse,
   encodePermissionsResponse,
 } from '../../protocol/etcd/index.ts'
-import { answer, refuse, sessionOf } from './call.ts'
+import { answer, rejectCall, sessionOf } from './call.ts'
 
 type AuthRequest = { readonly change: AuthChange; readonly password?: string }
 
@@ -29,40 +29,40 @@ export function authHandlers(requests: Requests): ReadonlyMap<string, UnaryHandl
   const changing =
     <Request>(
       decode: (bytes: Uint8Array) => Result<Request>,
-      askedBy: (request: Request) => AuthRequest,
+      toChange: (request: Request) => AuthRequest,
     ): UnaryHandler =>
     (bytes, call) => {
       const request = decode(bytes)
-      if (!request.ok) return refuse(call, request.error)
+      if (!request.ok) return rejectCall(call, request.error)
       const session = sessionOf(call)
-      if (!session.ok) return refuse(call, session.error)
-      const { change, password } = askedBy(request.value)
+      if (!session.ok) return rejectCall(call, session.error)
+      const { change, password } = toChange(request.value)
       return users.change({ change, password, by: call, session: session.value }, call.deadlineMs, (result) =>
         answer(requests, call, result),
       )
     }
-  const named = (askedBy: (names: NamesRequest) => AuthChange): UnaryHandler =>
-    changing(decodeNamesRequest, (names) => ({ change: askedBy(names) }))
+  const named = (toChange: (names: NamesRequest) => AuthChange): UnaryHandler =>
+    changing(decodeNamesRequest, (names) => ({ change: toChange(names) }))
 
-  const asking =
-    (find: (view: Looked, names: NamesRequest) => Result<Uint8Array>): UnaryHandler =>
+  const reading =
+    (find: (view: AuthView, names: NamesRequest) => Result<Uint8Array>): UnaryHandler =>
     (bytes, call) => {
       const request = decodeNamesRequest(bytes)
-      if (!request.ok) return refuse(call, request.error)
+      if (!request.ok) return rejectCall(call, request.error)
       return users.look(call, call.deadlineMs, (result) => {
         const body = result.ok ? find(result.value, request.value) : result
         answer(requests, call, body.ok ? ok({ body: body.value, revision: requests.status().revision }) : body)
       })
     }
-  const askingAsRoot = (find: (view: Looked) => Uint8Array): UnaryHandler =>
-    asking((view) => {
-      const refusal = refusalOfRoot(view.auth, view.caller)
+  const readingAsRoot = (find: (view: AuthView) => Uint8Array): UnaryHandler =>
+    reading((view) => {
+      const refusal = authorizeRoot(view.auth, view.caller)
       return refusal === undefined ? ok(find(view)) : err(refusal)
     })
 
   const authenticate: UnaryHandler = (bytes, call) => {
     const request = decodeAuthenticateRequest(bytes)
-    if (!request.ok) return refuse(call, request.error)
+    if (!request.ok) return rejectCall(call, request.error)
     const { name, password } = request.value
     return users.login(name, password, call.deadlineMs, (result) => {
       const body = result.ok ? ok(encodeAuthenticateResponse({ token: result.value })) : result
@@ -75,15 +75,15 @@ export function authHandlers(requests: Requests): ReadonlyMap<string, UnaryHandl
       Authenticate: authenticate,
       AuthEnable: named(() => ({ type: 'enable' })),
       AuthDisable: named(() => ({ type: 'disable' })),
-      AuthStatus: askingAsRoot(({ auth }) =>
+      AuthStatus: readingAsRoot(({ auth }) =>
         encodeAuthStatusResponse({ enabled: auth.isEnabled, authRevision: auth.revision }),
       ),
       UserAdd: changing(decodeNewUser, ({ name, password, options, passwordHash }) => ({
         change: { type: 'userAdd', user: name, passwordHash },
         ...(options?.noPassword !== true && passwordHash === '' && { password }),
       })),
-      UserGet: asking(userGet),
-      UserList: askingAsRoot(({ auth }) => encodeNameListResponse({ names: auth.userNames() })),
+      UserGet: reading(userGet),
+      UserList: readingAsRoot(({ auth }) => encodeNameListResponse({ names: auth.userNames() })),
       UserDelete: named(({ first }) => ({ type: 'userDelete', user: first })),
       UserChangePassword: changing(decodeNamesRequest, ({ first, second }) => ({
         change: { type: 'userChangePassword', user: first },
@@ -92,8 +92,8 @@ export function authHandlers(requests: Requests): ReadonlyMap<string, UnaryHandl
       UserGrantRole: named(({ first, second }) => ({ type: 'userGrantRole', user: first, role: second })),
       UserRevokeRole: named(({ first, second }) => ({ type: 'userRevokeRole', user: first, role: second })),
       RoleAdd: named(({ first }) => ({ type: 'roleAdd', role: first })),
-      RoleGet: asking(roleGet),
-      RoleList: askingAsRoot(({ auth }) => encodeNameListResponse({ names: auth.roleNames() })),
+      RoleGet: reading(roleGet),
+      RoleList: readingAsRoot(({ auth }) => encodeNameListResponse({ names: auth.roleNames() })),
       RoleDelete: named(({ first }) => ({ type: 'roleDelete', role: first })),
       RoleGrantPermission: changing(decodeGrantPermissionRequest, ({ name, permission }) => ({
         change: { type: 'roleGrantPermission', role: name, ...(permission && { permission }) },
@@ -121,16 +121,16 @@ function decodeNewUser(bytes: Uint8Array): Result<UserAddRequest & { readonly pa
 }
 
 /** Users may read their own record. An anonymous call has the empty name, which no user can have. */
-function userGet({ auth, caller }: Looked, { first: name }: NamesRequest): Result<Uint8Array> {
-  const refusal = refusalOfRoot(auth, caller)
+function userGet({ auth, caller }: AuthView, { first: name }: NamesRequest): Result<Uint8Array> {
+  const refusal = authorizeRoot(auth, caller)
   if (refusal !== undefined && (caller?.name ?? '') !== name) return err(refusal)
   const user = auth.user(name)
   return user === undefined ? unknownUser(name) : ok(encodeNameListResponse({ names: user.roles }))
 }
 
 /** Users may read the roles granted to them. */
-function roleGet({ auth, caller }: Looked, { first: name }: NamesRequest): Result<Uint8Array> {
-  const refusal = refusalOfRoot(auth, caller)
+function roleGet({ auth, caller }: AuthView, { first: name }: NamesRequest): Result<Uint8Array> {
+  const refusal = authorizeRoot(auth, caller)
   const own = caller === undefined ? undefined : auth.user(caller.name)
   if (refusal !== undefined && own?.roles.includes(name) !== true) return err(refusal)
   const role = auth.role(name)

@@ -1,31 +1,31 @@
 /** skein.v1.Available/Watch: streams the changes of an available space from the local replica. */
 import type { Failure, Result } from '../../platform/base/index.ts'
 import { EMPTY, err, failure, ok } from '../../platform/base/index.ts'
-import type { Watching, WatchNews, WatchSpec } from '../../replication/crdt/index.ts'
-import { MAX_CELL_BYTES, placeOfCell, prefixesOf, shownFirst, sumOf } from '../../replication/crdt/index.ts'
+import type { Watching, WatchUpdate, WatchSpec } from '../../replication/crdt/index.ts'
+import { MAX_ENTRY_KEY_BYTES, decodeEntryKey, prefixesOf, latestFirst, sumOf } from '../../replication/crdt/index.ts'
 import type { StreamHandler } from '../listener/index.ts'
-import type { AvailableCopy, ValueUsers } from '../../cluster/spaces/index.ts'
+import type { AvailableReplica, ValueUsers } from '../../cluster/spaces/index.ts'
 import type {
   AvailableChange,
   AvailableWatchRequest,
   AvailableWatchResponse,
-  Cell,
+  CrdtEntry,
   Dot,
-  Held,
+  DottedValue,
 } from '../../protocol/wire/index.ts'
 import {
   decodeAvailableWatch,
   decodeVector,
-  encodeAvailableNews,
+  encodeAvailableWatchResponse,
   encodeVector,
   VALUE_TYPE,
 } from '../../protocol/wire/index.ts'
-import { MAX_OWN, tooManyOwn } from './available.ts'
+import { MAX_OWN_WRITES, tooManyOwnWrites } from './available.ts'
 import { toStatus } from './errors.ts'
 
 export interface AvailableWatches {
   /** Permissions can be revoked, so `users` rechecks them before each response. */
-  handler(copy: AvailableCopy, users: Pick<ValueUsers, 'reading'>): StreamHandler
+  handler(copy: AvailableReplica, users: Pick<ValueUsers, 'reading'>): StreamHandler
   /** Closes all watches at shutdown. */
   stop(): void
 }
@@ -59,9 +59,9 @@ export function createAvailableWatches(): AvailableWatches {
           const reading = users.reading(call)
           if (!reading.ok) return end(reading.error)
           const refusalNow = reading.value
-          const tell = (news: WatchNews): boolean => {
+          const tell = (news: WatchUpdate): boolean => {
             const refusal = refusalNow()
-            if (refusal === undefined) return call.send(encodeAvailableNews(told(news)))
+            if (refusal === undefined) return call.send(encodeAvailableWatchResponse(toResponse(news)))
             end(refusal)
             return false
           }
@@ -90,18 +90,20 @@ function specOf(message: Uint8Array): Result<WatchSpec & { readonly own: readonl
   const request = decodeAvailableWatch(message)
   if (!request.ok) return request
   const { token, existing, own = [] }: AvailableWatchRequest = request.value
-  if (own.length > MAX_OWN) return err(tooManyOwn(own))
+  if (own.length > MAX_OWN_WRITES) return err(tooManyOwnWrites(own))
   const after = token.length === 0 ? undefined : decodeVector(token)
   if (after?.ok === false) return err(failure('invalid-request', 'the token is none that a watch has given'))
   const prefixes = prefixesOf(request.value)
   // An oversized prefix matches nothing, yet would stay in memory while the watch is open.
   const sizeBytes = Math.max(...prefixes.map(({ length }) => length))
-  if (sizeBytes > MAX_CELL_BYTES)
-    return err(failure('invalid-request', `the watched names have ${sizeBytes} bytes, the limit is ${MAX_CELL_BYTES}`))
+  if (sizeBytes > MAX_ENTRY_KEY_BYTES)
+    return err(
+      failure('invalid-request', `the watched names have ${sizeBytes} bytes, the limit is ${MAX_ENTRY_KEY_BYTES}`),
+    )
   return ok({ prefixes, after: after?.value, withExisting: existing, own })
 }
 
-function told({ cells, vector, isReset, nowMs }: WatchNews): AvailableWatchResponse {
+function toResponse({ cells, vector, isReset, nowMs }: WatchUpdate): AvailableWatchResponse {
   return {
     changes: cells.flatMap((cell) => changeOf(cell, nowMs) ?? []),
     token: vector === undefined ? EMPTY : encodeVector(vector),
@@ -109,8 +111,8 @@ function told({ cells, vector, isReset, nowMs }: WatchNews): AvailableWatchRespo
   }
 }
 
-function changeOf({ key, held }: Cell, nowMs: number): AvailableChange | undefined {
-  const place = placeOfCell(key)
+function changeOf({ key, held }: CrdtEntry, nowMs: number): AvailableChange | undefined {
+  const place = decodeEntryKey(key)
   if (place === undefined) return undefined
   const { type, name, map, element } = place
   return {
@@ -119,15 +121,15 @@ function changeOf({ key, held }: Cell, nowMs: number): AvailableChange | undefin
     map,
     element,
     removed: held.length === 0,
-    values: type === 'register' ? shownFirst(held).map(({ bytes, timeMs }) => ({ value: bytes, timeMs })) : [],
+    values: type === 'register' ? latestFirst(held).map(({ bytes, timeMs }) => ({ value: bytes, timeMs })) : [],
     sum: type === 'counter' ? sumOf(held) : 0n,
-    leftMs: type === 'counter' ? 0 : leftOf(held, nowMs),
+    leftMs: type === 'counter' ? 0 : remainingTtlMs(held, nowMs),
     endingSum: type === 'counter' ? sumOf(held.filter(({ endsMs }) => endsMs !== undefined)) : 0n,
   }
 }
 
 /** Remaining TTL in milliseconds, or 0 if the key has no value or a value without expiry. */
-function leftOf(held: readonly Held[], nowMs: number): number {
+function remainingTtlMs(held: readonly DottedValue[], nowMs: number): number {
   if (held.length === 0 || held.some(({ endsMs }) => endsMs === undefined)) return 0
   return Math.max(1, Math.ceil(Math.max(...held.map(({ endsMs = 0 }) => endsMs)) - nowMs))
 }

@@ -1,72 +1,79 @@
 /** skein.v1.Available: reads and writes the CRDTs of an available space on the local replica. */
 import type { Failure, Result } from '../../platform/base/index.ts'
 import { EMPTY, err, failure, ok } from '../../platform/base/index.ts'
-import type { CellType, Operation, ValueName } from '../../replication/crdt/index.ts'
-import { cellOf, elementsOf, MAX_CELL_BYTES, shownFirst, sumOf } from '../../replication/crdt/index.ts'
+import type { CrdtType, Operation, ValueName } from '../../replication/crdt/index.ts'
+import {
+  encodeEntryKey,
+  setElementRange,
+  MAX_ENTRY_KEY_BYTES,
+  latestFirst,
+  sumOf,
+} from '../../replication/crdt/index.ts'
 import type { Call, UnaryHandler } from '../listener/index.ts'
 import { LIMITS } from '../../cluster/member/index.ts'
-import type { AvailableCopy } from '../../cluster/spaces/index.ts'
+import type { AvailableReplica } from '../../cluster/spaces/index.ts'
 import type { AvailableOperation, AvailableReadRequest, AvailableReadResponse, Dot } from '../../protocol/wire/index.ts'
 import {
   AVAILABLE_PATHS,
   decodeAvailableRead,
   decodeAvailableWrite,
   DESCRIBE_PATH,
-  encodeAvailableDistance,
-  encodeAvailableFound,
-  encodeAvailableWritten,
+  encodeAvailableLag,
+  encodeAvailableReadResponse,
+  encodeAvailableWriteResponse,
   encodeDescribeResponse,
-  PASSED_ON_METADATA,
+  FORWARDED_METADATA,
   VALUE_TYPE,
   WRITE_ACTION,
 } from '../../protocol/wire/index.ts'
-import { refuse } from './call.ts'
+import { rejectCall } from './call.ts'
 
 /** Same limit as for a transaction in a strong space. */
 const MAX_OPERATIONS = 128
 /** Read-your-writes: a client sends one dot for each server incarnation that accepted its writes. */
-export const MAX_OWN = 64
+export const MAX_OWN_WRITES = 64
 /** A few thousand years. Adding timestamps to it stays within safe integers. */
 const MAX_TTL_MS = 2 ** 47
 /** Memory budget for one page of set elements: up to 4,000, read in a few milliseconds. */
 const PAGE_BYTES = 262_144
 
-export function availableHandlers(copy: AvailableCopy, wallMs: () => number): ReadonlyMap<string, UnaryHandler> {
+export function availableHandlers(copy: AvailableReplica, wallMs: () => number): ReadonlyMap<string, UnaryHandler> {
   const write: UnaryHandler = (bytes, call) => {
     const request = decodeAvailableWrite(bytes)
-    if (!request.ok) return refuse(call, request.error)
+    if (!request.ok) return rejectCall(call, request.error)
     const operations = operationsOf(request.value.operations, bytes.length, Math.max(0, Math.floor(wallMs())))
-    if (!operations.ok) return refuse(call, operations.error)
+    if (!operations.ok) return rejectCall(call, operations.error)
     const isRemoval = operations.value.every(({ type }) => type === 'remove')
     const full = isRemoval ? undefined : copy.refusalOfSize(bytes.length)
-    if (full !== undefined) return refuse(call, full)
-    return afterOwn(copy, request.value.own, call, (lacking) =>
+    if (full !== undefined) return rejectCall(call, full)
+    return afterOwnWrites(copy, request.value.own, call, (lacking) =>
       copy.write(operations.value, (result) => {
-        if (!result.ok) return refuse(call, result.error)
+        if (!result.ok) return rejectCall(call, result.error)
         const name = result.value
-        const tell = (copies: number): void => call.respond([encodeAvailableWritten({ copies, name, lacking })])
-        return request.value.copies > 1 ? copy.confirm(request.value.copies, tell) : tell(1)
+        const respond = (copies: number): void =>
+          call.respond([encodeAvailableWriteResponse({ copies, name, lacking })])
+        return request.value.copies > 1 ? copy.confirm(request.value.copies, respond) : respond(1)
       }),
     )
   }
   const read: UnaryHandler = (bytes, call) => {
     const request = decodeAvailableRead(bytes)
-    if (!request.ok) return refuse(call, request.error)
-    const place = placeOf(request.value)
-    if (!place.ok) return refuse(call, place.error)
+    if (!request.ok) return rejectCall(call, request.error)
+    const place = valueNameOf(request.value)
+    if (!place.ok) return rejectCall(call, place.error)
     const { bounded, staleMs, own } = request.value
-    return afterOwn(copy, own, call, (lacking) => {
+    return afterOwnWrites(copy, own, call, (lacking) => {
       const answer = (): void => find(copy, place.value, request.value, call, lacking)
       if (!bounded) return answer()
-      return copy.fresh(staleMs, (fresh) => (fresh.ok ? answer() : refuse(call, fresh.error)))
+      return copy.fresh(staleMs, (fresh) => (fresh.ok ? answer() : rejectCall(call, fresh.error)))
     })
   }
   const distance: UnaryHandler = (_bytes, call) =>
-    copy.distance((copies) => call.respond([encodeAvailableDistance({ copies })]))
+    copy.distance((copies) => call.respond([encodeAvailableLag({ copies })]))
   const describe: UnaryHandler = (_bytes, call) => {
     const { clusterId, memberId } = copy
     // An available space has no Raft log to start a session from, so `appliedIndex` is 0.
-    const isHere = !call.metadata.has(PASSED_ON_METADATA)
+    const isHere = !call.metadata.has(FORWARDED_METADATA)
     call.respond([encodeDescribeResponse({ clusterId, memberId, appliedIndex: 0, isHere })])
   }
   return new Map([
@@ -78,50 +85,52 @@ export function availableHandlers(copy: AvailableCopy, wallMs: () => number): Re
 }
 
 /** Read-your-writes: waits until the replica has the client's writes, or passes on the dots still missing. */
-function afterOwn(
-  copy: AvailableCopy,
+function afterOwnWrites(
+  copy: AvailableReplica,
   own: readonly Dot[] = [],
   call: Call,
-  goOn: (lacking: readonly Dot[]) => void,
+  proceed: (lacking: readonly Dot[]) => void,
 ): void {
-  if (own.length > MAX_OWN) return refuse(call, tooManyOwn(own))
-  return copy.waitFor(own, call.deadlineMs, (lacking) => (call.cancelled ? undefined : goOn(lacking)))
+  if (own.length > MAX_OWN_WRITES) return rejectCall(call, tooManyOwnWrites(own))
+  return copy.waitFor(own, call.deadlineMs, (lacking) => (call.cancelled ? undefined : proceed(lacking)))
 }
 
-export function tooManyOwn({ length }: readonly Dot[]): Failure {
-  return failure('invalid-request', `${length} writes to wait for, the limit is ${MAX_OWN}`)
+export function tooManyOwnWrites({ length }: readonly Dot[]): Failure {
+  return failure('invalid-request', `${length} writes to wait for, the limit is ${MAX_OWN_WRITES}`)
 }
 
 function find(
-  copy: AvailableCopy,
+  copy: AvailableReplica,
   place: ValueName,
   { element, after }: AvailableReadRequest,
   call: Call,
   lacking: readonly Dot[],
 ): void {
-  const tell = (result: Result<AvailableReadResponse>): void => {
-    if (!result.ok) return refuse(call, result.error)
-    return call.respond([encodeAvailableFound(lacking.length === 0 ? result.value : { ...result.value, lacking })])
+  const respond = (result: Result<AvailableReadResponse>): void => {
+    if (!result.ok) return rejectCall(call, result.error)
+    return call.respond([
+      encodeAvailableReadResponse(lacking.length === 0 ? result.value : { ...result.value, lacking }),
+    ])
   }
   if (place.type !== 'set' || element.length > 0) {
-    const cell = cellOf(place, place.type === 'set' ? element : undefined)
-    if (cell.length > MAX_CELL_BYTES) return refuse(call, tooLong(cell))
+    const cell = encodeEntryKey(place, place.type === 'set' ? element : undefined)
+    if (cell.length > MAX_ENTRY_KEY_BYTES) return rejectCall(call, tooLong(cell))
     return copy.read(cell, call, (held) => {
-      if (!held.ok) return tell(held)
-      const values = shownFirst(held.value).map(({ bytes, timeMs }) => ({ value: bytes, timeMs }))
+      if (!held.ok) return respond(held)
+      const values = latestFirst(held.value).map(({ bytes, timeMs }) => ({ value: bytes, timeMs }))
       const isOfSet = place.type === 'set' && values.length > 0
-      return tell(
+      return respond(
         ok({ values: isOfSet ? [{ value: element, timeMs: 0 }] : values, sum: sumOf(held.value), more: false }),
       )
     })
   }
-  const interval = elementsOf(place, after.length === 0 ? undefined : after)
-  if (interval.start.length > MAX_CELL_BYTES + 1) return refuse(call, tooLong(interval.start))
-  const ask = { ...interval, prefixBytes: cellOf(place).length, maxBytes: PAGE_BYTES }
+  const interval = setElementRange(place, after.length === 0 ? undefined : after)
+  if (interval.start.length > MAX_ENTRY_KEY_BYTES + 1) return rejectCall(call, tooLong(interval.start))
+  const ask = { ...interval, prefixBytes: encodeEntryKey(place).length, maxBytes: PAGE_BYTES }
   return copy.list(ask, call, (listed) => {
-    if (!listed.ok) return tell(listed)
+    if (!listed.ok) return respond(listed)
     const values = listed.value.names.map((value) => ({ value, timeMs: 0 }))
-    return tell(ok({ values, sum: 0n, more: listed.value.hasMore }))
+    return respond(ok({ values, sum: 0n, more: listed.value.hasMore }))
   })
 }
 
@@ -146,14 +155,14 @@ function operationsOf(
 }
 
 export function operationOf(asked: AvailableOperation, timeMs: number): Result<Operation> {
-  const place = placeOf(asked)
+  const place = valueNameOf(asked)
   if (!place.ok) return place
   const { type } = place.value
   const { action, value, amount, ttlMs } = asked
   if (type === 'set' && value.length === 0)
     return err(failure('invalid-request', 'an element of a set must not be empty'))
-  const cell = cellOf(place.value, type === 'set' ? value : undefined)
-  if (cell.length > MAX_CELL_BYTES) return err(tooLong(cell))
+  const cell = encodeEntryKey(place.value, type === 'set' ? value : undefined)
+  if (cell.length > MAX_ENTRY_KEY_BYTES) return err(tooLong(cell))
   if (action === WRITE_ACTION.remove) return ok({ type: 'remove', cell })
   if (action !== WRITE_ACTION.put) return err(failure('invalid-request', `there is no action ${action}`))
   if (ttlMs > MAX_TTL_MS) return err(failure('invalid-request', `a time to live of ${ttlMs} ms is too long`))
@@ -162,13 +171,13 @@ export function operationOf(asked: AvailableOperation, timeMs: number): Result<O
   return ok({ type: 'put', cell, timeMs: type === 'set' ? 0 : timeMs, bytes: type === 'set' ? EMPTY : value, ...ends })
 }
 
-const TYPES: ReadonlyMap<number, CellType> = new Map([
+const TYPES: ReadonlyMap<number, CrdtType> = new Map([
   [VALUE_TYPE.register, 'register'],
   [VALUE_TYPE.counter, 'counter'],
   [VALUE_TYPE.set, 'set'],
 ])
 
-function placeOf({ type, name, map }: Pick<AvailableOperation, 'type' | 'name' | 'map'>): Result<ValueName> {
+function valueNameOf({ type, name, map }: Pick<AvailableOperation, 'type' | 'name' | 'map'>): Result<ValueName> {
   const known = TYPES.get(type)
   if (known === undefined) return err(failure('invalid-request', `there is no type ${type}`))
   if (name.length === 0) return err(failure('invalid-request', 'the name of a value must not be empty'))
@@ -177,5 +186,5 @@ function placeOf({ type, name, map }: Pick<AvailableOperation, 'type' | 'name' |
 
 function tooLong(cell: Uint8Array): ReturnType<typeof failure> {
   const what = 'the names of a value, its map and its element have'
-  return failure('request-too-large', `${what} ${cell.length} bytes together, the limit is ${MAX_CELL_BYTES}`)
+  return failure('request-too-large', `${what} ${cell.length} bytes together, the limit is ${MAX_ENTRY_KEY_BYTES}`)
 }

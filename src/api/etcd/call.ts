@@ -57,6 +57,6 @@ export function header(requests: Requests, revision: number): Uint8Array {
   })
 }
 
-export function refuse(call: Call, error: Failure): void {
+export function rejectCall(call: Call, error: Failure): void {
   call.fail(toStatus(error))
 }

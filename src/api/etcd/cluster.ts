@@ -5,7 +5,7 @@
 import type { Result } from '../../platform/base/index.ts'
 import { err, failure, memberId, ok, utf8 } from '../../platform/base/index.ts'
 import type { Call, UnaryHandler } from '../listener/index.ts'
-import type { MemberAsk, Requests } from '../../cluster/member/index.ts'
+import type { MemberChangeRequest, Requests } from '../../cluster/member/index.ts'
 import {
   decodeMemberAddRequest,
   decodeMemberIdRequest,
@@ -14,12 +14,12 @@ import {
   encodeMemberListResponse,
 } from '../../protocol/etcd/index.ts'
 import { MAX_MEMBER_URL_BYTES, MAX_MEMBER_URLS } from '../../protocol/wire/index.ts'
-import { answer, refuse, sessionOf } from './call.ts'
+import { answer, rejectCall, sessionOf } from './call.ts'
 
 export function clusterHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler> {
   const memberList: UnaryHandler = (bytes, call) => {
     const request = decodeMemberListRequest(bytes)
-    if (!request.ok) return refuse(call, request.error)
+    if (!request.ok) return rejectCall(call, request.error)
     // etcd 3.4 clients do not set `linearizable`. They get the local member list, even without a leader.
     return requests.members(request.value.linearizable === true, call.deadlineMs, (result) => {
       if (!result.ok) return answer(requests, call, result)
@@ -30,18 +30,18 @@ export function clusterHandlers(requests: Requests): ReadonlyMap<string, UnaryHa
   }
 
   const changing =
-    <T>(decode: (bytes: Uint8Array) => Result<T>, askOf: (request: T) => Result<MemberAsk>): UnaryHandler =>
+    <T>(decode: (bytes: Uint8Array) => Result<T>, askOf: (request: T) => Result<MemberChangeRequest>): UnaryHandler =>
     (bytes, call) => {
       const request = decode(bytes)
-      if (!request.ok) return refuse(call, request.error)
+      if (!request.ok) return rejectCall(call, request.error)
       const ask = askOf(request.value)
-      if (!ask.ok) return refuse(call, ask.error)
+      if (!ask.ok) return rejectCall(call, ask.error)
       change(ask.value, call)
     }
 
-  const change = (ask: MemberAsk, call: Call): void => {
+  const change = (ask: MemberChangeRequest, call: Call): void => {
     const session = sessionOf(call)
-    if (!session.ok) return refuse(call, session.error)
+    if (!session.ok) return rejectCall(call, session.error)
     requests.changeMembers(ask, session.value, call.deadlineMs, (result) => answer(requests, call, result))
   }
 
@@ -50,7 +50,7 @@ export function clusterHandlers(requests: Requests): ReadonlyMap<string, UnaryHa
     [
       '/etcdserverpb.Cluster/MemberAdd',
       changing(decodeMemberAddRequest, ({ peerUrls, isLearner, replaces = 0n }) => {
-        const urls = soundUrls(peerUrls)
+        const urls = validateUrls(peerUrls)
         if (!urls.ok) return urls
         if (isLearner && replaces !== 0n)
           return err(failure('invalid-request', 'a learner that stays one takes nobody’s place'))
@@ -63,7 +63,7 @@ export function clusterHandlers(requests: Requests): ReadonlyMap<string, UnaryHa
     [
       '/etcdserverpb.Cluster/MemberUpdate',
       changing(decodeMemberUpdateRequest, ({ id, peerUrls }) => {
-        const urls = soundUrls(peerUrls)
+        const urls = validateUrls(peerUrls)
         if (!urls.ok) return urls
         if (id === 0n) return err(NO_MEMBER_ZERO)
         return ok({ type: 'update', id: memberId(id), peerUrls: urls.value })
@@ -74,15 +74,15 @@ export function clusterHandlers(requests: Requests): ReadonlyMap<string, UnaryHa
 
 const NO_MEMBER_ZERO = failure('member-not-found', 'no member has the id 0')
 
-function byId(type: 'remove' | 'promote', id: bigint): Result<MemberAsk> {
+function byId(type: 'remove' | 'promote', id: bigint): Result<MemberChangeRequest> {
   return id === 0n ? err(NO_MEMBER_ZERO) : ok({ type, id: memberId(id) })
 }
 
 /** Validates and sorts URLs like etcd's `types.NewURLs`: http or https, host and port, no path. */
-function soundUrls(urls: readonly string[]): Result<readonly string[]> {
-  const isSound = (url: string): boolean =>
+function validateUrls(urls: readonly string[]): Result<readonly string[]> {
+  const isValid = (url: string): boolean =>
     utf8(url).length <= MAX_MEMBER_URL_BYTES && /^https?:\/\/(?:\[[0-9a-fA-F:.]+\]|[^:[\]/?#@\s]+):\d{1,5}$/.test(url)
-  if (urls.length > 0 && urls.length <= MAX_MEMBER_URLS && urls.every(isSound)) return ok([...urls].sort())
+  if (urls.length > 0 && urls.length <= MAX_MEMBER_URLS && urls.every(isValid)) return ok([...urls].sort())
   return err(
     failure('invalid-request', `a member needs one to ${MAX_MEMBER_URLS} URLs of the form http://HOST:PORT`, {
       etcd: 'ErrMemberBadURLs',

@@ -1,23 +1,23 @@
 /** skein.v1.Devices/Pull: streams changes under an offline client's permitted prefixes from the local replica. */
 import type { Failure, Result } from '../../platform/base/index.ts'
 import { EMPTY, err, failure, ok, startsWith } from '../../platform/base/index.ts'
-import type { Watching, WatchNews, WatchSpec } from '../../replication/crdt/index.ts'
-import { MAX_CELL_BYTES, placeOfCell, prefixesOf, shownFirst } from '../../replication/crdt/index.ts'
+import type { Watching, WatchUpdate, WatchSpec } from '../../replication/crdt/index.ts'
+import { MAX_ENTRY_KEY_BYTES, decodeEntryKey, prefixesOf, latestFirst } from '../../replication/crdt/index.ts'
 import type { StreamHandler } from '../listener/index.ts'
-import type { AvailableCopy } from '../../cluster/spaces/index.ts'
-import type { Cell, DeviceCell, DevicePullResponse, DeviceToken, Dot } from '../../protocol/wire/index.ts'
-import { decodeDevicePull, encodeDeviceNews, VALUE_TYPE } from '../../protocol/wire/index.ts'
+import type { AvailableReplica } from '../../cluster/spaces/index.ts'
+import type { CrdtEntry, DeviceEntry, DevicePullResponse, DeviceToken, Dot } from '../../protocol/wire/index.ts'
+import { decodeDevicePull, encodeDevicePullResponse, VALUE_TYPE } from '../../protocol/wire/index.ts'
 import type { Timer, World } from '../../platform/world/index.ts'
 import type { DeviceUsers } from './devices.ts'
-import { deviceOf, refusalOfPerson, refusalOfToken } from './devices.ts'
+import { verifyDeviceToken, refusalOfPerson, refusalOfToken } from './devices.ts'
 import { toStatus } from './errors.ts'
 
 /** An idle stream gets a heartbeat at this interval. */
-const SILENCE_MS = 15_000
+const HEARTBEAT_MS = 15_000
 const MAX_PREFIXES = 64
 
 export interface DevicePulls {
-  handler(copy: AvailableCopy, users: DeviceUsers): StreamHandler
+  handler(copy: AvailableReplica, users: DeviceUsers): StreamHandler
   /** Closes all streams at shutdown. */
   stop(): void
 }
@@ -43,10 +43,10 @@ export function createDevicePulls({ clock }: Pick<World, 'clock'>): DevicePulls 
       open.add(end)
 
       const begin = (message: Uint8Array): void => {
-        const token = deviceOf(copy, users, call.metadata, clock.wallMs())
+        const token = verifyDeviceToken(copy, users, call.metadata, clock.wallMs())
         const asked = token.ok ? specOf(message, token.value) : token
         if (!token.ok || !asked.ok) return end(asked.ok ? failure('internal', 'no token') : asked.error)
-        const news = createNews(copy, asked.value.after)
+        const news = createResponseBuilder(copy, asked.value.after)
         const send = (response: DevicePullResponse): boolean => {
           const refusal = refusalOfToken(copy, users, token.value, clock.wallMs())
           if (refusal !== undefined) {
@@ -54,8 +54,8 @@ export function createDevicePulls({ clock }: Pick<World, 'clock'>): DevicePulls 
             return false
           }
           silence?.cancel()
-          silence = clock.setTimer(SILENCE_MS, () => send(news({ cells: [], vector: undefined, isReset: false })))
-          return call.send(encodeDeviceNews(response))
+          silence = clock.setTimer(HEARTBEAT_MS, () => send(news({ cells: [], vector: undefined, isReset: false })))
+          return call.send(encodeDevicePullResponse(response))
         }
         const opened = copy.watch(asked.value, { tell: (told) => send(news(told)), end })
         if (!opened.ok) return end(opened.error)
@@ -91,8 +91,8 @@ function specOf(message: Uint8Array, token: DeviceToken): Result<WatchSpec> {
   const forbidden = prefixes.find((prefix) => ![...read, ...write].some((one) => startsWith(prefix, one)))
   if (forbidden !== undefined)
     return err(failure('permission-denied', `${person} may not read everything that is asked for`))
-  if (prefixes.some(({ length }) => length > MAX_CELL_BYTES))
-    return err(failure('invalid-request', `a name has at most ${MAX_CELL_BYTES} bytes`))
+  if (prefixes.some(({ length }) => length > MAX_ENTRY_KEY_BYTES))
+    return err(failure('invalid-request', `a name has at most ${MAX_ENTRY_KEY_BYTES} bytes`))
   const widest = prefixes.filter(
     (one, place) => !prefixes.some((other, at) => startsWith(one, other) && (other.length < one.length || at < place)),
   )
@@ -104,10 +104,10 @@ function specOf(message: Uint8Array, token: DeviceToken): Result<WatchSpec> {
 }
 
 /** Returns a builder of pull responses. Each carries only the version vector entries that changed since the last. */
-function createNews(
-  { clusterId: life, memberId: server, devices }: AvailableCopy,
+function createResponseBuilder(
+  { clusterId: life, memberId: server, devices }: AvailableReplica,
   after: WatchSpec['after'],
-): (news: Pick<WatchNews, 'cells' | 'vector' | 'isReset'>) => DevicePullResponse {
+): (news: Pick<WatchUpdate, 'cells' | 'vector' | 'isReset'>) => DevicePullResponse {
   let known = new Map(after)
   return ({ cells, vector, isReset }) => {
     if (isReset) known = new Map()
@@ -122,11 +122,11 @@ function createNews(
   }
 }
 
-function cellOf({ key, held }: Cell): DeviceCell | undefined {
-  const place = placeOfCell(key)
+function cellOf({ key, held }: CrdtEntry): DeviceEntry | undefined {
+  const place = decodeEntryKey(key)
   if (place === undefined) return undefined
   const { type, name, map, element } = place
-  const values = shownFirst(held).map(({ dot, bytes, timeMs, shares }) => ({
+  const values = latestFirst(held).map(({ dot, bytes, timeMs, shares }) => ({
     run: dot.run,
     number: dot.number,
     value: bytes,

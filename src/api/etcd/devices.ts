@@ -5,11 +5,11 @@
 import { sha256 } from '@noble/hashes/sha2.js'
 import type { Failure, Result } from '../../platform/base/index.ts'
 import { concatBytes, EMPTY, err, failure, memberId, ok, startsWith, utf8 } from '../../platform/base/index.ts'
-import type { DeviceAnswer, DeviceOperation } from '../../replication/crdt/index.ts'
+import type { OfflineBatchResult, OfflineOperation } from '../../replication/crdt/index.ts'
 import type { Metadata } from '../../protocol/http/index.ts'
 import type { Call, UnaryHandler } from '../listener/index.ts'
 import { LIMITS } from '../../cluster/member/index.ts'
-import type { AvailableCopy, ValueUsers } from '../../cluster/spaces/index.ts'
+import type { AvailableReplica, ValueUsers } from '../../cluster/spaces/index.ts'
 import type {
   DevicePushRequest,
   DevicePushResponse,
@@ -21,14 +21,14 @@ import {
   decodeDevicePush,
   decodeDeviceTokenRequest,
   DEVICE_PATHS,
-  encodeDevicePushed,
+  encodeDevicePushResponse,
   encodeDeviceToken,
   encodeDeviceWrite,
   PUSH_OUTCOME,
   WRITE_ACTION,
 } from '../../protocol/wire/index.ts'
 import { operationOf } from './available.ts'
-import { refuse } from './call.ts'
+import { rejectCall } from './call.ts'
 
 export const DEVICE_BYTES = 16
 const MAX_WRITES = 128
@@ -40,19 +40,19 @@ const DIGEST_BYTES = 16
 export type DeviceUsers = Pick<ValueUsers, 'allowed' | 'refusalLater'>
 
 export function deviceHandlers(
-  copy: AvailableCopy,
+  copy: AvailableReplica,
   users: DeviceUsers,
   wallMs: () => number,
 ): ReadonlyMap<string, UnaryHandler> {
   const token: UnaryHandler = (bytes, call) => {
     const request = decodeDeviceTokenRequest(bytes)
-    if (!request.ok) return refuse(call, request.error)
+    if (!request.ok) return rejectCall(call, request.error)
     const { person, read, write, ttlSeconds } = request.value
-    const wrong = mistakeIn(request.value)
-    if (wrong !== undefined) return refuse(call, failure('invalid-request', wrong))
+    const wrong = validateTokenRequest(request.value)
+    if (wrong !== undefined) return rejectCall(call, failure('invalid-request', wrong))
     const caller = users.allowed('read', call)
     const writer = write.length > 0 && caller.ok ? users.allowed('write', call) : caller
-    if (!writer.ok) return refuse(call, writer.error)
+    if (!writer.ok) return rejectCall(call, writer.error)
     const { name: user = '', passwordRevision = 0 } = writer.value ?? {}
     const endsMs = Math.floor(wallMs()) + ttlSeconds * 1_000
     const said = { life: copy.clusterId, person, read, write, endsMs, user, passwordRevision }
@@ -60,13 +60,13 @@ export function deviceHandlers(
   }
   const push: UnaryHandler = (bytes, call) => {
     const request = decodeDevicePush(bytes)
-    if (!request.ok) return refuse(call, request.error)
-    const held = deviceOf(copy, users, call.metadata, wallMs())
+    if (!request.ok) return rejectCall(call, request.error)
+    const held = verifyDeviceToken(copy, users, call.metadata, wallMs())
     const refusal = held.ok
       ? (refusalOfPerson(held.value, request.value.person) ?? refusalOf(request.value, bytes.length))
       : held.error
-    if (!held.ok || refusal !== undefined) return refuse(call, refusal ?? failure('internal', 'no token'))
-    return take(copy, held.value, request.value, wallMs(), call)
+    if (!held.ok || refusal !== undefined) return rejectCall(call, refusal ?? failure('internal', 'no token'))
+    return applyBatch(copy, held.value, request.value, wallMs(), call)
   }
   return new Map([
     [DEVICE_PATHS.token, token],
@@ -75,8 +75,8 @@ export function deviceHandlers(
 }
 
 /** Verifies the call's offline-client token. Errors: authentication-failed, permission-denied. */
-export function deviceOf(
-  copy: Pick<AvailableCopy, 'clusterId' | 'deviceTokens'>,
+export function verifyDeviceToken(
+  copy: Pick<AvailableReplica, 'clusterId' | 'deviceTokens'>,
   users: Pick<DeviceUsers, 'refusalLater'>,
   metadata: Metadata,
   nowMs: number,
@@ -89,7 +89,7 @@ export function deviceOf(
 }
 
 export function refusalOfToken(
-  copy: Pick<AvailableCopy, 'clusterId'>,
+  copy: Pick<AvailableReplica, 'clusterId'>,
   users: Pick<DeviceUsers, 'refusalLater'>,
   { life, endsMs, user, passwordRevision, write }: DeviceToken,
   nowMs: number,
@@ -107,7 +107,7 @@ export function refusalOfPerson({ person }: DeviceToken, asked: string): Failure
     : failure('authentication-failed', `the token is for ${person}, and the device for ${asked}`)
 }
 
-function mistakeIn({ person, read, write, ttlSeconds }: DeviceTokenRequest): string | undefined {
+function validateTokenRequest({ person, read, write, ttlSeconds }: DeviceTokenRequest): string | undefined {
   if (person === '' || utf8(person).length > MAX_PERSON_BYTES)
     return `the name of a person has 1 to ${MAX_PERSON_BYTES} bytes`
   if (read.length + write.length === 0) return 'a token is for names that begin with something: name `read` or `write`'
@@ -126,11 +126,17 @@ function refusalOf({ device, number, attempt, writes }: DevicePushRequest, sizeB
   return undefined
 }
 
-function take(copy: AvailableCopy, token: DeviceToken, request: DevicePushRequest, nowMs: number, call: Call): void {
+function applyBatch(
+  copy: AvailableReplica,
+  token: DeviceToken,
+  request: DevicePushRequest,
+  nowMs: number,
+  call: Call,
+): void {
   const { life, server, door, attempt, device, number, writes } = request
-  const tell = (answer: Partial<DevicePushResponse>): void =>
+  const respond = (answer: Partial<DevicePushResponse>): void =>
     call.respond([
-      encodeDevicePushed({
+      encodeDevicePushResponse({
         outcome: PUSH_OUTCOME.taken,
         results: [],
         known: 0,
@@ -140,25 +146,25 @@ function take(copy: AvailableCopy, token: DeviceToken, request: DevicePushReques
         ...answer,
       }),
     ])
-  if (life !== copy.clusterId) return tell({ outcome: PUSH_OUTCOME.otherLife })
+  if (life !== copy.clusterId) return respond({ outcome: PUSH_OUTCOME.otherLife })
   const isHere = server === copy.memberId
   // While the server first sent this batch still has a replica, only it can tell that it did not accept the batch.
   if (!isHere && server !== 0n && copy.isAt(memberId(server)))
-    return refuse(call, failure('space-elsewhere', 'another server was asked to take this batch'))
+    return rejectCall(call, failure('space-elsewhere', 'another server was asked to take this batch'))
   const operations = writes.map((write) => allowed(copy, token, write, nowMs))
   const digest = sha256(concatBytes(writes.map((write) => encodeDeviceWrite(write)))).subarray(0, DIGEST_BYTES)
   const { person } = token
   const batch = { device, person, number, digest, door: isHere ? door : undefined, attempt, operations }
   return copy.devices.push(batch, call.deadlineMs, (answer) => {
-    if (!answer.ok) return refuse(call, answer.error)
-    return tell(told(answer.value))
+    if (!answer.ok) return rejectCall(call, answer.error)
+    return respond(toPushResponse(answer.value))
   })
 }
 
-const NOTHING: DeviceOperation['operation'] = { type: 'remove', cell: EMPTY }
+const NOTHING: OfflineOperation['operation'] = { type: 'remove', cell: EMPTY }
 
 /** Validates and authorizes one write. A rejected write does not affect the rest of its batch. */
-function allowed(copy: AvailableCopy, token: DeviceToken, write: DeviceWrite, nowMs: number): DeviceOperation {
+function allowed(copy: AvailableReplica, token: DeviceToken, write: DeviceWrite, nowMs: number): OfflineOperation {
   const { name, map, seen, own, timeMs, action, value } = write
   // Clamp the timestamp: a client clock years ahead would make its values sort first for years.
   const operation = operationOf({ ...write, ttlMs: 0 }, Math.min(timeMs, Math.max(0, Math.floor(nowMs))))
@@ -167,10 +173,10 @@ function allowed(copy: AvailableCopy, token: DeviceToken, write: DeviceWrite, no
   const mayWrite = token.write.some((prefix) => startsWith(first, prefix))
   const full = action === WRITE_ACTION.remove ? undefined : copy.refusalOfSize(value.length)
   const refusal = mayWrite ? full?.message : `${token.person} may not write this`
-  return { operation: operation.value as DeviceOperation['operation'], seen, own, refusal }
+  return { operation: operation.value as OfflineOperation['operation'], seen, own, refusal }
 }
 
-function told(answer: DeviceAnswer): Partial<DevicePushResponse> {
+function toPushResponse(answer: OfflineBatchResult): Partial<DevicePushResponse> {
   switch (answer.type) {
     case 'taken': {
       const results = answer.results.map(({ name, refusal = '' }) => ({ run: 0n, number: 0, ...name, refusal }))

@@ -8,42 +8,48 @@ import { describeLevel, err, failure, ok } from '../../platform/base/index.ts'
 import type { UnaryHandler } from '../listener/index.ts'
 import type { Requests } from '../../cluster/member/index.ts'
 import { decodeDowngradeRequest, DOWNGRADE_ACTION, encodeDowngradeResponse } from '../../protocol/etcd/index.ts'
-import { answer, refuse } from './call.ts'
+import { answer, rejectCall } from './call.ts'
 import { clusterVersion } from './version.ts'
 
 /** The etcd API version of the previous Skein release. */
-const BEFORE = '3.4'
+const PREVIOUS_VERSION = '3.4'
 
 export function downgradeHandler(requests: Requests): UnaryHandler {
   return (bytes, call) => {
     const request = decodeDowngradeRequest(bytes)
-    if (!request.ok) return refuse(call, request.error)
+    if (!request.ok) return rejectCall(call, request.error)
     const { action, version } = request.value
     if (action < DOWNGRADE_ACTION.validate || action > DOWNGRADE_ACTION.cancel)
-      return refuse(call, named('ErrUnknownMethod', `there is no action ${action} for downgrades`))
+      return rejectCall(call, named('ErrUnknownMethod', `there is no action ${action} for downgrades`))
     const isCancel = action === DOWNGRADE_ACTION.cancel
     const target = minorOf(version)
     if (!isCancel && target === undefined)
-      return refuse(call, named('ErrWrongDowngradeVersionFormat', `${JSON.stringify(version)} is no version like 3.4`))
+      return rejectCall(
+        call,
+        named('ErrWrongDowngradeVersionFormat', `${JSON.stringify(version)} is no version like 3.4`),
+      )
     // The feature level is stored in the membership, so read the membership linearizably.
     return requests.members(true, call.deadlineMs, (confirmed) => {
-      if (!confirmed.ok) return refuse(call, confirmed.error)
-      const judged = isCancel ? err(NO_DOWNGRADE) : judge(requests, target)
+      if (!confirmed.ok) return rejectCall(call, confirmed.error)
+      const validated = isCancel ? err(NO_DOWNGRADE) : validateDowngrade(requests, target)
       return answer(
         requests,
         call,
-        judged.ok ? ok({ body: judged.value, revision: requests.status().revision }) : judged,
+        validated.ok ? ok({ body: validated.value, revision: requests.status().revision }) : validated,
       )
     })
   }
 }
 
-function judge(requests: Requests, target: string | undefined): Result<Uint8Array> {
+function validateDowngrade(requests: Requests, target: string | undefined): Result<Uint8Array> {
   const now = clusterVersion(requests)
   const { level } = requests.status()
-  if (now !== BEFORE && target === BEFORE && level === 0) return ok(encodeDowngradeResponse({ version: `${now}.0` }))
+  if (now !== PREVIOUS_VERSION && target === PREVIOUS_VERSION && level === 0)
+    return ok(encodeDowngradeResponse({ version: `${now}.0` }))
   const why =
-    level > 0 ? `the cluster uses ${describeLevel(level)}` : `it speaks ${now}, and nothing is older than ${BEFORE}`
+    level > 0
+      ? `the cluster uses ${describeLevel(level)}`
+      : `it speaks ${now}, and nothing is older than ${PREVIOUS_VERSION}`
   return err(named('ErrInvalidDowngradeTargetVersion', `the cluster cannot go back to ${target}: ${why}`))
 }
 

@@ -21,10 +21,10 @@ import {
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
 import { createdAt } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import { refuse } from './call.ts'
-import type { Fail, InnerCalls, Outer } from './inner-calls.ts'
-import { afterwards } from './inner-calls.ts'
-import { awaitTurn, keyOf, prefixOf, readOldest, withLease } from './line.ts'
+import { rejectCall } from './call.ts'
+import type { Fail, InnerCalls, CallContext } from './inner-calls.ts'
+import { cleanupContext } from './inner-calls.ts'
+import { awaitPredecessors, keyOf, prefixOf, readOldest, withLease } from './line.ts'
 import type { WaitingService } from './waiting-call.ts'
 
 /** etcd sends its errors about elections with the gRPC code `unknown`. */
@@ -36,7 +36,7 @@ const NO_LEADER = unknown('election: no leader')
 /** Updates or deletes a leader key if its create revision is still `rev`. */
 function changeKey(
   calls: InnerCalls,
-  outer: Outer,
+  outer: CallContext,
   { key, rev }: Pick<LeaderKey, 'key' | 'rev'>,
   change: RequestOp,
   {
@@ -73,7 +73,7 @@ export function electionStreams(
       let isGone = false
 
       const withdraw = (place: Pick<LeaderKey, 'key' | 'rev'>): void =>
-        changeKey(calls, afterwards(world, call), place, resigning(place.key), { done() {}, fail() {} })
+        changeKey(calls, cleanupContext(world, call), place, resigning(place.key), { done() {}, fail() {} })
 
       const stand = (lease: bigint): void => {
         const key = keyOf(prefix, lease)
@@ -106,7 +106,7 @@ export function electionStreams(
       const wait = (leader: LeaderKey, header: ResponseHeader | undefined): void => {
         if (isGone) return withdraw(leader)
         const elected = (): void => respond(CAMPAIGN_RESPONSE.encode({ ...(header && { header }), leader }))
-        const end = awaitTurn(calls, call, { prefix, revision: leader.rev }, elected, fail)
+        const end = awaitPredecessors(calls, call, { prefix, revision: leader.rev }, elected, fail)
         stopWaiting = () => {
           end()
           withdraw(leader)
@@ -131,7 +131,7 @@ export function electionHandlers(calls: InnerCalls): ReadonlyMap<string, UnaryHa
     (change: (leader: LeaderKey, value: Uint8Array) => RequestOp, mustLead: boolean): UnaryHandler =>
     (bytes, call) => {
       const request = PROCLAIM_REQUEST.decode(bytes)
-      if (!request.ok) return refuse(call, request.error)
+      if (!request.ok) return rejectCall(call, request.error)
       const { leader, value } = request.value
       if (leader === undefined) return call.fail(NO_LEADER_FIELD)
       return changeKey(calls, call, leader, change(leader, value), {
@@ -144,7 +144,7 @@ export function electionHandlers(calls: InnerCalls): ReadonlyMap<string, UnaryHa
     }
   const leader: UnaryHandler = (bytes, call) => {
     const request = LEADER_REQUEST.decode(bytes)
-    if (!request.ok) return refuse(call, request.error)
+    if (!request.ok) return rejectCall(call, request.error)
     return readOldest(
       calls,
       call,

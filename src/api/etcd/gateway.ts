@@ -4,7 +4,7 @@
  * `v3election.proto`.
  */
 import { err, failure, utf8 } from '../../platform/base/index.ts'
-import type { GatewayRoute, HttpAnswer } from '../listener/index.ts'
+import type { GatewayRoute, HttpResponse } from '../listener/index.ts'
 import { JsonWriter, messageFromJson, parseJson } from '../../protocol/etcd/index.ts'
 import { isSpaceName, SPACE_METADATA } from '../../protocol/wire/index.ts'
 
@@ -64,8 +64,8 @@ const ROUTES: Readonly<Record<string, string>> = {
 }
 
 /** Client-streaming and server-streaming methods. */
-const TAKE_MANY: readonly string[] = ['watch', 'lease/keepalive']
-const ANSWER_MANY: readonly string[] = [...TAKE_MANY, 'maintenance/snapshot', 'election/observe']
+const CLIENT_STREAMING: readonly string[] = ['watch', 'lease/keepalive']
+const SERVER_STREAMING: readonly string[] = [...CLIENT_STREAMING, 'maintenance/snapshot', 'election/observe']
 
 const BY_PATH: ReadonlyMap<string, GatewayRoute> = new Map(
   Object.entries(ROUTES).map(([path, line]) => [path, routeOf(path, line)]),
@@ -75,8 +75,8 @@ function routeOf(path: string, line: string): GatewayRoute {
   const [method = '', request = '', response = ''] = line.split(' ')
   return {
     path: method.includes('.') ? `/${method}` : `/etcdserverpb.${method}`,
-    takesMany: TAKE_MANY.includes(path),
-    answersMany: ANSWER_MANY.includes(path),
+    isClientStreaming: CLIENT_STREAMING.includes(path),
+    isServerStreaming: SERVER_STREAMING.includes(path),
     toMessage(json) {
       const value = parseJson(json)
       return value === undefined ? err(NOT_JSON) : messageFromJson(request, value)
@@ -89,7 +89,7 @@ function routeOf(path: string, line: string): GatewayRoute {
  * Rejects a gateway call whose client certificate has a common name while auth is enabled. As in etcd, the gateway does
  * not authenticate by CN, and the client may expect it to.
  */
-export const NO_COMMON_NAMES: HttpAnswer = {
+export const NO_COMMON_NAMES: HttpResponse = {
   status: 400,
   contentType: 'text/plain; charset=utf-8',
   body: utf8('CommonName of client sending a request against gateway will be ignored and not used as expected\n'),
@@ -104,7 +104,12 @@ export function deviceRoute(path: string): GatewayRoute | undefined {
   if (space === undefined || !isSpaceName(space)) return undefined
   const line = `skein.v1.${call === 'pull' ? PULL : PUSH}`
   const route = routeOf(path, line)
-  return { ...route, answersMany: call === 'pull', metadata: new Map([[SPACE_METADATA, space]]), isForPages: true }
+  return {
+    ...route,
+    isServerStreaming: call === 'pull',
+    metadata: new Map([[SPACE_METADATA, space]]),
+    isForPages: true,
+  }
 }
 
 const NOT_JSON = failure('invalid-request', 'the body is no JSON, or is cut off')

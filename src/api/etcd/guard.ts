@@ -34,9 +34,9 @@ import { toStatus } from './errors.ts'
  * - `cluster`: root of the space `default` (RPCs on members or spaces).
  * - `server`: root of `default` (RPCs that load shared servers), or of the call's space if `default` has no users.
  */
-type Need = 'anybody' | 'keys' | 'user' | 'root' | 'cluster' | 'server'
+type RequiredAccess = 'anybody' | 'keys' | 'user' | 'root' | 'cluster' | 'server'
 
-const NEEDS: ReadonlyMap<string, Need> = new Map<string, Need>([
+const REQUIRED_ACCESS: ReadonlyMap<string, RequiredAccess> = new Map<string, RequiredAccess>([
   [HEALTH_CHECK_PATH, 'anybody'],
   [DESCRIBE_PATH, 'anybody'],
   [PROVE_KEY_PATH, 'anybody'],
@@ -66,31 +66,35 @@ const NEEDS: ReadonlyMap<string, Need> = new Map<string, Need>([
   [SPACE_PATHS.parts, 'user'],
 ])
 
-function each(service: string, need: Need, calls: readonly string[]): readonly (readonly [string, Need])[] {
+function each(
+  service: string,
+  need: RequiredAccess,
+  calls: readonly string[],
+): readonly (readonly [string, RequiredAccess])[] {
   return calls.map((call) => [`${service}${call}`, need])
 }
 
-function refusalOf(need: Need, { users, clusterUsers }: Requests, by: Credentials): Failure | undefined {
+function refusalOf(need: RequiredAccess, { users, clusterUsers }: Requests, by: Credentials): Failure | undefined {
   if (need === 'user' || need === 'root') return users.refusal(need, by)
-  const hasUsers = clusterUsers.refusal('user', NOBODY) !== undefined
+  const hasUsers = clusterUsers.refusal('user', ANONYMOUS) !== undefined
   return need === 'cluster' || hasUsers ? clusterUsers.refusal('root', by) : users.refusal('root', by)
 }
 
-const NOBODY: Credentials = { metadata: new Map() }
+const ANONYMOUS: Credentials = { metadata: new Map() }
 
 /** Wraps a unary handler in its authorization check. */
 export function guarded(path: string, requests: Requests, handler: UnaryHandler): UnaryHandler {
-  const need = NEEDS.get(path) ?? 'root'
+  const need = REQUIRED_ACCESS.get(path) ?? 'root'
   if (need === 'anybody' || need === 'keys') return handler
   return (message, call) => {
-    const refusal = refusalOf(path === ALARM && isQuestion(message) ? 'user' : need, requests, call)
+    const refusal = refusalOf(path === ALARM && isAlarmList(message) ? 'user' : need, requests, call)
     if (refusal === undefined) handler(message, call)
     else call.fail(statusFor(path, refusal))
   }
 }
 
 /** RPCs open to any authenticated user, because they touch only the caller's own resources. */
-const OWN: ReadonlySet<string> = new Set([
+const SELF_SERVICE_PATHS: ReadonlySet<string> = new Set([
   FILES_PATHS.createKey,
   FILES_PATHS.deleteKey,
   FILES_PATHS.listKeys,
@@ -115,7 +119,9 @@ export function guardedSpaces(
     (path: string, handler: UnaryHandler): UnaryHandler =>
     (message, call) =>
       clusterUsers.look(call, call.deadlineMs, (looked) => {
-        const refusal = looked.ok ? clusterUsers.refusal(OWN.has(path) ? 'user' : 'root', call) : looked.error
+        const refusal = looked.ok
+          ? clusterUsers.refusal(SELF_SERVICE_PATHS.has(path) ? 'user' : 'root', call)
+          : looked.error
         if (refusal === undefined) handler(message, call)
         else call.fail(toStatus(refusal))
       })
@@ -146,7 +152,7 @@ function statusFor(path: string, refusal: Failure): GrpcStatus {
 const ALARM = '/etcdserverpb.Maintenance/Alarm'
 
 /** Every user may list the alarms. Only changing them needs root. */
-function isQuestion(message: Uint8Array): boolean {
+function isAlarmList(message: Uint8Array): boolean {
   const request = decodeAlarmRequest(message)
   return request.ok && request.value.action === ALARM_ACTION.get
 }
@@ -184,7 +190,7 @@ export function guardedStream(
   { world, requests }: { readonly world: World; readonly requests: Requests },
   handler: StreamHandler,
 ): StreamHandler {
-  const need = NEEDS.get(path) ?? 'root'
+  const need = REQUIRED_ACCESS.get(path) ?? 'root'
   if (need === 'anybody' || need === 'keys') {
     return (call) => {
       // Resolve the token now: it may expire before the client sends its first message.
@@ -197,7 +203,7 @@ export function guardedStream(
     // A stream must not be finished before its handler returns.
     if (refusal !== undefined) {
       world.endOfTurn(() => call.finish(statusFor(path, refusal)))
-      return IGNORES
+      return NOOP_HANDLERS
     }
     const handlers = handler(call)
     return {
@@ -244,8 +250,8 @@ export function streamUnlessFollowing(
     if (refusal === undefined) return handler(call)
     // A stream must not be finished before its handler returns.
     world.endOfTurn(() => call.finish(toStatus(refusal)))
-    return IGNORES
+    return NOOP_HANDLERS
   }
 }
 
-const IGNORES: StreamHandlers = { onMessage() {}, onHalfClose() {}, onWritable() {}, onCancel() {} }
+const NOOP_HANDLERS: StreamHandlers = { onMessage() {}, onHalfClose() {}, onWritable() {}, onCancel() {} }

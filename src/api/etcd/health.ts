@@ -5,11 +5,11 @@
 import type { UnaryHandler } from '../listener/index.ts'
 import { decodeHealthCheckRequest, encodeHealthCheckResponse, SERVING } from '../../protocol/etcd/index.ts'
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
-import { refuse } from './call.ts'
+import { rejectCall } from './call.ts'
 
 export const checkHealth: UnaryHandler = (bytes, call) => {
   const request = decodeHealthCheckRequest(bytes)
-  if (!request.ok) return refuse(call, request.error)
+  if (!request.ok) return rejectCall(call, request.error)
   // As in etcd, only the empty service name is known.
   if (request.value.service !== '') return call.fail({ code: GRPC_STATUS.notFound, message: 'unknown service' })
   return call.respond([encodeHealthCheckResponse({ status: SERVING })])

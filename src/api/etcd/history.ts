@@ -4,17 +4,17 @@ import type { UnaryHandler } from '../listener/index.ts'
 import type { Requests } from '../../cluster/member/index.ts'
 import { RANGE_DEFAULTS } from '../../protocol/etcd/index.ts'
 import { decodeHistoryRequest, HISTORY_PATH } from '../../protocol/wire/index.ts'
-import { answer, refuse } from './call.ts'
+import { answer, rejectCall } from './call.ts'
 
 export function historyHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler> {
   const history: UnaryHandler = (bytes, call) => {
     const request = decodeHistoryRequest(bytes)
-    if (!request.ok) return refuse(call, request.error)
+    if (!request.ok) return rejectCall(call, request.error)
     const { key, rangeEnd } = request.value
     const valid = validateRange({ ...RANGE_DEFAULTS, key, rangeEnd })
-    if (!valid.ok) return refuse(call, valid.error)
+    if (!valid.ok) return rejectCall(call, valid.error)
     const now = requests.timeOfChanges()
-    if (!now.ok) return refuse(call, now.error)
+    if (!now.ok) return rejectCall(call, now.error)
     return requests.read(
       {
         by: call,

@@ -1,7 +1,7 @@
 /** Answers plain HTTP on the same port, as etcd does: probes, `/version` and `/metrics`. */
 import type { Metric } from '../../platform/base/index.ts'
 import { utf8 } from '../../platform/base/index.ts'
-import type { HttpAnswer } from '../listener/index.ts'
+import type { HttpResponse } from '../listener/index.ts'
 import type { Requests } from '../../cluster/member/index.ts'
 import { exposition } from './exposition.ts'
 import { createProbes } from './probes.ts'
@@ -19,7 +19,7 @@ export function httpAnswers(
   requests: Requests,
   version: string,
   metrics: () => readonly Metric[],
-): (method: string, path: string, query: string) => HttpAnswer | undefined {
+): (method: string, path: string, query: string) => HttpResponse | undefined {
   const probes = createProbes(requests)
   return (method, path, query) => {
     if (method !== 'GET' && method !== 'HEAD')
@@ -37,6 +37,6 @@ export function httpAnswers(
   }
 }
 
-function json(status: number, value: unknown): HttpAnswer {
+function json(status: number, value: unknown): HttpResponse {
   return { status, contentType: 'application/json', body: utf8(`${JSON.stringify(value)}\n`) }
 }

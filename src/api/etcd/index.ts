@@ -14,7 +14,7 @@ import type { Services, StreamHandler, UnaryHandler } from '../listener/index.ts
 import type { World } from '../../platform/world/index.ts'
 import { HEALTH_CHECK_PATH } from '../../protocol/etcd/index.ts'
 import { authHandlers } from './auth.ts'
-import { refuse } from './call.ts'
+import { rejectCall } from './call.ts'
 import { clusterHandlers } from './cluster.ts'
 import { deviceRoute, gatewayRoute, isGatewayPath, NO_COMMON_NAMES } from './gateway.ts'
 import { guarded, guardedAll, guardedStream, streamUnlessFollowing, unlessFollowing } from './guard.ts'
@@ -37,16 +37,16 @@ import { createWatchService } from './watch.ts'
 
 export { clusterVersion, ETCD_VERSION } from './version.ts'
 export { toStatus } from './errors.ts'
-export { createInnerCalls, type InnerCalls, type Outer } from './inner-calls.ts'
+export { createInnerCalls, type InnerCalls, type CallContext } from './inner-calls.ts'
 export { availableHandlers } from './available.ts'
 export { createAvailableWatches } from './available-watch.ts'
 export { createDevicePulls } from './device-pull.ts'
 export { deviceHandlers } from './devices.ts'
 export { spaceHandlers } from './spaces.ts'
 export { guardedSpaces, guardedStream, guardedValues } from './guard.ts'
-export { partServices } from './part.ts'
+export { shardServices } from './part.ts'
 
-const NOBODY: Credentials = { metadata: new Map() }
+const ANONYMOUS: Credentials = { metadata: new Map() }
 
 /** Builds the gRPC and HTTP handlers for etcd clients and health probes. */
 export function etcdServices(
@@ -70,7 +70,7 @@ export function etcdServices(
     ...clusterHandlers(requests),
     ...maintenanceHandlers(requests),
     ...authHandlers(requests),
-  ].map(([path, handler]) => [path, whereWanted(requests, guarded(path, requests, handler))] as const)
+  ].map(([path, handler]) => [path, withRequireLeader(requests, guarded(path, requests, handler))] as const)
   const own = guardedAll(requests, [
     ...skeinHandlers(requests, () => world.clock.wallMs()),
     ...historyHandlers(requests),
@@ -113,7 +113,7 @@ export function etcdServices(
     gateway(path, commonName = '') {
       const route = deviceRoute(path)
       if (route !== undefined || !isGatewayPath(path)) return route
-      const needsUser = commonName !== '' && requests.users.refusal('user', NOBODY) !== undefined
+      const needsUser = commonName !== '' && requests.users.refusal('user', ANONYMOUS) !== undefined
       return needsUser ? NO_COMMON_NAMES : (gatewayRoute(path) ?? 'unknown')
     },
     isProbe,
@@ -122,10 +122,10 @@ export function etcdServices(
 }
 
 /** Fails fast if the call has the metadata `hasleader: true` (etcd's WithRequireLeader) and no leader is known. */
-function whereWanted(requests: Requests, handler: UnaryHandler): UnaryHandler {
+function withRequireLeader(requests: Requests, handler: UnaryHandler): UnaryHandler {
   return (message, call) => {
     if (call.metadata.get('hasleader') === 'true' && requests.status().leader === undefined)
-      refuse(call, failure('no-leader', 'this server knows no leader'))
+      rejectCall(call, failure('no-leader', 'this server knows no leader'))
     else handler(message, call)
   }
 }

@@ -31,12 +31,12 @@ export type Handlers = {
 }
 
 /** The client's call, or a substitute with its own deadline for cleanup after the client disconnects. */
-export type Outer = Pick<StreamCall, 'metadata' | 'commonName' | 'deadlineMs' | 'cancelled'>
+export type CallContext = Pick<StreamCall, 'metadata' | 'commonName' | 'deadlineMs' | 'cancelled'>
 
 export type InnerCalls = {
   /** Makes a unary call: `done` gets the response, or `fail` the status. */
   ask<T>(
-    outer: Outer,
+    outer: CallContext,
     method: string,
     message: Uint8Array,
     answered: {
@@ -45,17 +45,17 @@ export type InnerCalls = {
       readonly fail: Fail
     },
   ): void
-  range(outer: Outer, request: RangeRequest, done: (answer: RangeResponse) => void, fail: Fail): void
-  txn(outer: Outer, request: TxnRequest, done: (answer: TxnResponse) => void, fail: Fail): void
+  range(outer: CallContext, request: RangeRequest, done: (answer: RangeResponse) => void, fail: Fail): void
+  txn(outer: CallContext, request: TxnRequest, done: (answer: TxnResponse) => void, fail: Fail): void
   /** Opens a stream. Responses are delivered asynchronously, so that a listener cannot cancel it in mid-send. */
   stream(
-    outer: Outer,
+    outer: CallContext,
     method: string,
     heard: { readonly onMessage: (message: Uint8Array) => void; readonly onEnd: (status: GrpcStatus) => void },
   ): { readonly send: (message: Uint8Array) => void; readonly cancel: () => void }
   /** Watches a key or range from a revision. Returns a cancel function. */
   watch(
-    outer: Outer,
+    outer: CallContext,
     range: {
       readonly key: Uint8Array
       readonly rangeEnd: Uint8Array
@@ -160,9 +160,12 @@ function asUnknown(status: GrpcStatus): GrpcStatus {
 }
 
 /** Deadline for cleanup after a client disconnects. */
-const AFTERWARDS_MS = 5_000
+const CLEANUP_TIMEOUT_MS = 5_000
 
 /** Returns a detached call context, for undoing the work of a client that has disconnected. */
-export function afterwards(world: World, { metadata, commonName }: Pick<Outer, 'metadata' | 'commonName'>): Outer {
-  return { metadata, commonName, deadlineMs: world.clock.monotonicMs() + AFTERWARDS_MS, cancelled: false }
+export function cleanupContext(
+  world: World,
+  { metadata, commonName }: Pick<CallContext, 'metadata' | 'commonName'>,
+): CallContext {
+  return { metadata, commonName, deadlineMs: world.clock.monotonicMs() + CLEANUP_TIMEOUT_MS, cancelled: false }
 }

@@ -20,17 +20,17 @@ import {
   decodeRangeRequest,
   decodeTxnRequest,
   isSerializable,
-  readsOnly,
+  isReadOnlyTxn,
 } from '../../protocol/etcd/index.ts'
 import { DO_PATH, TRUST_CLOCKS_METADATA } from '../../protocol/wire/index.ts'
-import { answer, refuse, sessionOf } from './call.ts'
+import { answer, rejectCall, sessionOf } from './call.ts'
 import { costOfPut, costOfTxn, costsNothing } from './cost.ts'
 
 /**
  * Backpressure: larger write responses wait until the client has read earlier ones, unless `MAX_HELD_BYTES` are already
  * waiting.
  */
-const LARGE_ANSWER_BYTES = 4096
+const LARGE_RESPONSE_BYTES = 4096
 const MAX_HELD_BYTES = 268_435_456
 
 export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler> {
@@ -39,7 +39,7 @@ export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler
   /** The write is already applied, so its response may be delayed by backpressure but never replaced by an error. */
   const answerWrite = (call: Call, result: Result<Answer>): void => {
     const sizeBytes = result.ok ? result.value.body.length : 0
-    const mustLeave = sizeBytes <= LARGE_ANSWER_BYTES || heldBytes + sizeBytes > MAX_HELD_BYTES
+    const mustLeave = sizeBytes <= LARGE_RESPONSE_BYTES || heldBytes + sizeBytes > MAX_HELD_BYTES
     const again = (): void => {
       heldBytes -= sizeBytes
       answerWrite(call, result)
@@ -57,9 +57,9 @@ export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler
     ): Use<T> =>
     (request, bytes, call) => {
       write(kind, bytes, call, cost(request), (result) => {
-        const tell = (): void => answerWrite(call, result)
-        if (result.ok && settle !== undefined) settle(request, tell)
-        else tell()
+        const respond = (): void => answerWrite(call, result)
+        if (result.ok && settle !== undefined) settle(request, respond)
+        else respond()
       })
     }
 
@@ -71,13 +71,13 @@ export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler
     done: (result: Result<Answer>) => void,
   ): void => {
     if (bytes.length > LIMITS.maxRequestBytes) {
-      return refuse(
+      return rejectCall(
         call,
         failure('request-too-large', `the request has ${bytes.length} bytes, the limit is ${LIMITS.maxRequestBytes}`),
       )
     }
     const session = sessionOf(call)
-    if (!session.ok) return refuse(call, session.error)
+    if (!session.ok) return rejectCall(call, session.error)
     requests.write({ kind, by: call, bytes, session: session.value, costBytes, deadlineMs: call.deadlineMs }, done)
   }
 
@@ -106,7 +106,7 @@ export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler
 
   const writeTxn = writing('txn', costOfTxn)
   const txn: Use<TxnRequest> = (request, bytes, call) => {
-    if (readsOnly(request)) read(call, request, isSerializable(request))
+    if (isReadOnlyTxn(request)) read(call, request, isSerializable(request))
     else writeTxn(request, bytes, call)
   }
 
@@ -114,7 +114,7 @@ export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler
   const doAll: Use<TxnRequest> = (request, bytes, call) => {
     const lack = requests.lacks('commands')
     if (lack === undefined) writeDo(request, bytes, call)
-    else refuse(call, lack)
+    else rejectCall(call, lack)
   }
 
   return new Map<string, UnaryHandler>([
@@ -140,9 +140,9 @@ function checked<T>(
 ): UnaryHandler {
   return (bytes, call) => {
     const request = decode(bytes)
-    if (!request.ok) return refuse(call, request.error)
+    if (!request.ok) return rejectCall(call, request.error)
     const valid = validate(request.value)
-    if (!valid.ok) return refuse(call, valid.error)
+    if (!valid.ok) return rejectCall(call, valid.error)
     return use(request.value, bytes, call)
   }
 }

@@ -3,7 +3,7 @@
  *
  * Guarantees: (1) responses and errors match etcd 3.4, except that keys and ids are sorted; (2) a keep-alive writes no
  * log entry, and is answered only after the leader has confirmed its leadership; (3) keep-alives on one stream do not
- * block each other, even if one waits for a revocation; (4) the server stops reading a stream with `MAX_OPEN_BEATS`
+ * block each other, even if one waits for a revocation; (4) the server stops reading a stream with `MAX_PENDING_KEEP_ALIVES`
  * pending keep-alives. Source: etcd 3.4 `etcdserver/api/v3rpc/lease.go`, `etcdserver/v3_server.go`.
  */
 import type { Failure } from '../../platform/base/index.ts'
@@ -24,17 +24,17 @@ import {
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
 import { LEASE_BYTES } from './cost.ts'
 import type { World } from '../../platform/world/index.ts'
-import { answer, header, refuse, sessionOf } from './call.ts'
+import { answer, header, rejectCall, sessionOf } from './call.ts'
 import { toStatus } from './errors.ts'
 
-const MAX_OPEN_BEATS = 1_000
+const MAX_PENDING_KEEP_ALIVES = 1_000
 /** Maximum length of a lease holder's name. Skein's client enforces it too. */
-const LONGEST_NAME = 100
+const MAX_NAME_LENGTH = 100
 /** Retries after a lease id collision, which is rare with 63 random bits. */
-const MAX_DRAWS = 3
+const MAX_ID_RETRIES = 3
 
 export function leaseHandlers(world: World, requests: Requests): ReadonlyMap<string, UnaryHandler> {
-  const drawId = (): bigint => {
+  const randomId = (): bigint => {
     for (;;) {
       const bytes = world.random.bytes(8)
       const drawn = BigInt.asUintN(63, new DataView(bytes.buffer, bytes.byteOffset, 8).getBigUint64(0))
@@ -44,17 +44,20 @@ export function leaseHandlers(world: World, requests: Requests): ReadonlyMap<str
 
   const grant: UnaryHandler = (bytes, call) => {
     const decoded = decodeLeaseGrantRequest(bytes)
-    if (!decoded.ok) return refuse(call, decoded.error)
+    if (!decoded.ok) return rejectCall(call, decoded.error)
     const session = sessionOf(call)
-    if (!session.ok) return refuse(call, session.error)
+    if (!session.ok) return rejectCall(call, session.error)
     const asked = decoded.value
     if (asked.ttl > BigInt(MAX_LEASE_TTL)) {
       const text = `a lease lasts at most ${MAX_LEASE_TTL} seconds, not ${asked.ttl}`
-      return refuse(call, failure('invalid-request', text, { etcd: 'ErrLeaseTTLTooLarge' }))
+      return rejectCall(call, failure('invalid-request', text, { etcd: 'ErrLeaseTTLTooLarge' }))
     }
     const { name = '' } = asked
-    if (name.length > LONGEST_NAME)
-      return refuse(call, failure('invalid-request', `the name of a client has at most ${LONGEST_NAME} characters`))
+    if (name.length > MAX_NAME_LENGTH)
+      return rejectCall(
+        call,
+        failure('invalid-request', `the name of a client has at most ${MAX_NAME_LENGTH} characters`),
+      )
     // An older server would ignore the holder's name at apply time, and its state would diverge.
     const named = requests.keepsHolders() ? { name } : {}
     const least = BigInt(requests.minLeaseTtl)
@@ -71,18 +74,18 @@ export function leaseHandlers(world: World, requests: Requests): ReadonlyMap<str
         },
         (result) => {
           const isTaken = !result.ok && result.error.code === 'lease-exists' && asked.id === 0n
-          if (isTaken && drawsLeft > 0) attempt(drawId(), drawsLeft - 1)
+          if (isTaken && drawsLeft > 0) attempt(randomId(), drawsLeft - 1)
           else answer(requests, call, result)
         },
       )
-    attempt(asked.id === 0n ? drawId() : asked.id, MAX_DRAWS)
+    attempt(asked.id === 0n ? randomId() : asked.id, MAX_ID_RETRIES)
   }
 
   const revoke: UnaryHandler = (bytes, call) => {
     const decoded = decodeLeaseRevokeRequest(bytes)
-    if (!decoded.ok) return refuse(call, decoded.error)
+    if (!decoded.ok) return rejectCall(call, decoded.error)
     const session = sessionOf(call)
-    if (!session.ok) return refuse(call, session.error)
+    if (!session.ok) return rejectCall(call, session.error)
     requests.write(
       {
         kind: 'leaseRevoke',
@@ -97,10 +100,10 @@ export function leaseHandlers(world: World, requests: Requests): ReadonlyMap<str
 
   const timeToLive: UnaryHandler = (bytes, call) => {
     const decoded = decodeLeaseTimeToLiveRequest(bytes)
-    if (!decoded.ok) return refuse(call, decoded.error)
+    if (!decoded.ok) return rejectCall(call, decoded.error)
     const { id, keys } = decoded.value
     requests.leases.timeToLive({ ...questionOf(call), id, keys }, (result) => {
-      if (!result.ok) return refuse(call, result.error)
+      if (!result.ok) return rejectCall(call, result.error)
       const found = result.value
       const body =
         found === undefined
@@ -121,7 +124,7 @@ export function leaseHandlers(world: World, requests: Requests): ReadonlyMap<str
 
   const leases: UnaryHandler = (_bytes, call) => {
     requests.leases.list(questionOf(call), (result) => {
-      if (!result.ok) return refuse(call, result.error)
+      if (!result.ok) return rejectCall(call, result.error)
       const { leases: found, revision } = result.value
       const body = encodeLeaseLeasesResponse({ leases: found.map(({ id, holder = '' }) => ({ id, name: holder })) })
       answer(requests, call, { ok: true, value: { body, revision } })
@@ -181,7 +184,7 @@ export function createKeepAliveService(world: World, requests: Requests): KeepAl
 
     /** Backpressure: pauses reading while the client is not reading or too many keep-alives are pending. */
     const pace = (): void => {
-      const mustWait = isBlocked || open >= MAX_OPEN_BEATS
+      const mustWait = isBlocked || open >= MAX_PENDING_KEEP_ALIVES
       if (mustWait === isPaused) return
       isPaused = mustWait
       if (mustWait) call.pause()

@@ -13,9 +13,9 @@ import {
   SORT_ORDER,
   SORT_TARGET,
 } from '../../protocol/etcd/index.ts'
-import { firstPage, isPlace, lastBefore, nextPage } from '../../protocol/wire/index.ts'
+import { firstPage, isWaiterKey, predecessorOf, nextPage } from '../../protocol/wire/index.ts'
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
-import type { Fail, InnerCalls, Outer } from './inner-calls.ts'
+import type { Fail, InnerCalls, CallContext } from './inner-calls.ts'
 
 /** TTL of the lease granted to a client that supplies none. */
 const LEASE_SECONDS = 60n
@@ -50,7 +50,7 @@ export function oldest(prefix: Uint8Array): RangeRequest {
 /** Calls back with the request's lease, or grants one if its id is 0. */
 export function withLease(
   calls: InnerCalls,
-  outer: Outer,
+  outer: CallContext,
   lease: bigint,
   done: (lease: bigint) => void,
   fail: Fail,
@@ -64,9 +64,9 @@ export function withLease(
 }
 
 /** Reads the waiters' keys without values, skipping unrelated keys under the same prefix. */
-function readLine(
+function readWaiters(
   calls: InnerCalls,
-  outer: Outer,
+  outer: CallContext,
   prefix: Uint8Array,
   done: (places: readonly KeyValue[], header: ResponseHeader | undefined) => void,
   fail: Fail,
@@ -79,7 +79,7 @@ function readLine(
       page,
       ({ kvs, header }) => {
         first ??= header
-        places.push(...kvs.filter((kv) => isPlace(prefix, kv)))
+        places.push(...kvs.filter((kv) => isWaiterKey(prefix, kv)))
         const next = nextPage(prefix, page, kvs)
         if (next === undefined) done(places, first)
         else read(next)
@@ -92,13 +92,13 @@ function readLine(
 /** Reads the oldest waiter's key. Fast path: it is usually the oldest key under the prefix. */
 export function readOldest(
   calls: InnerCalls,
-  outer: Outer,
+  outer: CallContext,
   prefix: Uint8Array,
   done: (kv: KeyValue | undefined, header: ResponseHeader | undefined) => void,
   fail: Fail,
 ): void {
   const search = (): void =>
-    readLine(
+    readWaiters(
       calls,
       outer,
       prefix,
@@ -118,7 +118,7 @@ export function readOldest(
   calls.range(
     outer,
     oldest(prefix),
-    ({ kvs: [kv], header }) => (kv === undefined || isPlace(prefix, kv) ? done(kv, header) : search()),
+    ({ kvs: [kv], header }) => (kv === undefined || isWaiterKey(prefix, kv) ? done(kv, header) : search()),
     fail,
   )
 }
@@ -127,9 +127,9 @@ export function readOldest(
  * Waits until all waiter keys created before `revision` are deleted. Watches only the predecessor, to avoid a
  * thundering herd. Returns a cancel function.
  */
-export function awaitTurn(
+export function awaitPredecessors(
   calls: InnerCalls,
-  outer: Outer,
+  outer: CallContext,
   place: { readonly prefix: Uint8Array; readonly revision: number },
   done: (header: ResponseHeader | undefined) => void,
   fail: Fail,
@@ -138,13 +138,13 @@ export function awaitTurn(
   let isOver = false
   const look = (): void => {
     if (isOver) return
-    readLine(
+    readWaiters(
       calls,
       outer,
       place.prefix,
       (places, header) => {
         if (isOver) return
-        const last = lastBefore(places, place.revision)
+        const last = predecessorOf(places, place.revision)
         if (last !== undefined) return watch(last.key, (header?.revision ?? 0) + 1)
         isOver = true
         done(header)

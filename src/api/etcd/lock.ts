@@ -18,10 +18,10 @@ import {
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
 import { createdAt } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import { refuse } from './call.ts'
-import type { Fail, InnerCalls, Outer } from './inner-calls.ts'
-import { awaitTurn, keyOf, oldest, prefixOf, withLease } from './line.ts'
-import { afterwards } from './inner-calls.ts'
+import { rejectCall } from './call.ts'
+import type { Fail, InnerCalls, CallContext } from './inner-calls.ts'
+import { awaitPredecessors, keyOf, oldest, prefixOf, withLease } from './line.ts'
+import { cleanupContext } from './inner-calls.ts'
 import type { WaitingService } from './waiting-call.ts'
 
 export function lockStreams(
@@ -52,7 +52,7 @@ export function lockStreams(
     const withdraw = (key: Uint8Array): void =>
       remove(
         calls,
-        afterwards(world, call),
+        cleanupContext(world, call),
         key,
         () => {},
         () => {},
@@ -76,7 +76,7 @@ export function lockStreams(
           const revision = (succeeded ? header?.revision : known) ?? 0
           const holds = holder?.type === 'range' && holder.range.kvs[0]?.createRevision === revision
           if (holds) return give(key, header)
-          const end = awaitTurn(
+          const end = awaitPredecessors(
             calls,
             call,
             { prefix, revision },
@@ -107,7 +107,7 @@ export function lockStreams(
 export function lockHandlers(calls: InnerCalls): ReadonlyMap<string, UnaryHandler> {
   const unlock: UnaryHandler = (bytes, call) => {
     const request = UNLOCK_REQUEST.decode(bytes)
-    if (!request.ok) return refuse(call, request.error)
+    if (!request.ok) return rejectCall(call, request.error)
     const done = (header: ResponseHeader | undefined): void =>
       call.respond([HEADER_RESPONSE.encode({ ...(header && { header }) })])
     return remove(calls, call, request.value.key, done, (status) => call.fail(status))
@@ -117,7 +117,7 @@ export function lockHandlers(calls: InnerCalls): ReadonlyMap<string, UnaryHandle
 
 function remove(
   calls: InnerCalls,
-  outer: Outer,
+  outer: CallContext,
   key: Uint8Array,
   done: (header: ResponseHeader | undefined) => void,
   fail: Fail,

@@ -2,7 +2,7 @@
  * etcdserverpb.Maintenance: Status, Alarm, Defragment, Hash, HashKV, MoveLeader and Downgrade. `HashKV` matches etcd's
  * hash of the same data. `Hash` covers the keys, not the whole database file as in etcd.
  */
-import { failure, KNOWN_LEVEL, memberId, VERSION } from '../../platform/base/index.ts'
+import { failure, MAX_SUPPORTED_LEVEL, memberId, VERSION } from '../../platform/base/index.ts'
 import type { UnaryHandler } from '../listener/index.ts'
 import type { Requests } from '../../cluster/member/index.ts'
 import type { AlarmMember, BackgroundTask } from '../../protocol/etcd/index.ts'
@@ -20,18 +20,18 @@ import {
   encodeMoveLeaderResponse,
   encodeStatusResponse,
 } from '../../protocol/etcd/index.ts'
-import { answer, refuse, sessionOf } from './call.ts'
+import { answer, rejectCall, sessionOf } from './call.ts'
 import { downgradeHandler } from './downgrade.ts'
 import { ETCD_VERSION } from './version.ts'
 
 /** Threshold for reporting a background task as slow or failing. Most steps and transient errors are shorter. */
-const LONG_MS = 3_000
+const SLOW_TASK_MS = 3_000
 
 /** Reports a background task only if it is slow or keeps failing. */
-function noteworthy({ name, runningMs = 0, failingMs = 0, lastFailure }: TaskStatus): readonly BackgroundTask[] {
-  if (runningMs < LONG_MS && failingMs < LONG_MS) return []
+function slowOrFailingTask({ name, runningMs = 0, failingMs = 0, lastFailure }: TaskStatus): readonly BackgroundTask[] {
+  if (runningMs < SLOW_TASK_MS && failingMs < SLOW_TASK_MS) return []
   const problem =
-    failingMs >= LONG_MS && lastFailure !== undefined ? `${lastFailure.message} (${lastFailure.code})` : ''
+    failingMs >= SLOW_TASK_MS && lastFailure !== undefined ? `${lastFailure.message} (${lastFailure.code})` : ''
   return [
     {
       name: name.replaceAll('-', ' '),
@@ -63,9 +63,9 @@ export function maintenanceHandlers(requests: Requests): ReadonlyMap<string, Una
       dbSizeInUse: storage.inUseBytes,
       isLearner: now.isLearner,
       level: now.level,
-      knownLevel: KNOWN_LEVEL,
+      knownLevel: MAX_SUPPORTED_LEVEL,
       skeinVersion: VERSION,
-      tasks: requests.tasks().flatMap(noteworthy),
+      tasks: requests.tasks().flatMap(slowOrFailingTask),
       ...(follows && { following: { ...follows.record, lastsMs: follows.lastsMs, silentMs: follows.silentMs } }),
     })
     answer(requests, call, { ok: true, value: { body, revision: now.revision } })
@@ -73,12 +73,12 @@ export function maintenanceHandlers(requests: Requests): ReadonlyMap<string, Una
 
   const moveLeader: UnaryHandler = (bytes, call) => {
     const request = decodeMoveLeaderRequest(bytes)
-    if (!request.ok) return refuse(call, request.error)
+    if (!request.ok) return rejectCall(call, request.error)
     if (request.value.targetId <= 0n) {
-      return refuse(call, failure('invalid-request', 'targetID is 0', { etcd: 'ErrBadLeaderTransferee' }))
+      return rejectCall(call, failure('invalid-request', 'targetID is 0', { etcd: 'ErrBadLeaderTransferee' }))
     }
     requests.moveLeader(memberId(request.value.targetId), call.deadlineMs, (result) => {
-      if (!result.ok) return refuse(call, result.error)
+      if (!result.ok) return rejectCall(call, result.error)
       answer(requests, call, {
         ok: true,
         value: { body: encodeMoveLeaderResponse({}), revision: requests.status().revision },
@@ -89,27 +89,27 @@ export function maintenanceHandlers(requests: Requests): ReadonlyMap<string, Una
   /** Listing alarms also goes through the log, so that the list includes every earlier alarm. */
   const alarm: UnaryHandler = (bytes, call) => {
     const request = decodeAlarmRequest(bytes)
-    if (!request.ok) return refuse(call, request.error)
+    if (!request.ok) return rejectCall(call, request.error)
     const problem = problemOf(request.value)
-    if (problem !== undefined) return refuse(call, failure('invalid-request', problem))
+    if (problem !== undefined) return rejectCall(call, failure('invalid-request', problem))
     const session = sessionOf(call)
-    if (!session.ok) return refuse(call, session.error)
+    if (!session.ok) return rejectCall(call, session.error)
     const write = { kind: 'alarm', by: call, bytes, session: session.value } as const
     requests.write({ ...write, deadlineMs: call.deadlineMs }, (result) => answer(requests, call, result))
   }
 
   const hashKv: UnaryHandler = (bytes, call) => {
     const request = decodeHashKvRequest(bytes)
-    if (!request.ok) return refuse(call, request.error)
+    if (!request.ok) return rejectCall(call, request.error)
     const asked = request.value.revision
     // Older servers have only Skein's own hash, and all members must use the same algorithm.
     const kind = requests.lacks('snapshots') === undefined ? 'etcd' : 'own'
     requests.hashKeys(kind, Math.max(0, asked), (result) => {
-      if (!result.ok) return refuse(call, result.error)
+      if (!result.ok) return rejectCall(call, result.error)
       const { hash, compactedRevision } = result.value
       // As in etcd, the compacted revision itself is rejected too.
       if (asked > 0 && asked <= compactedRevision)
-        return refuse(call, failure('compacted', `revision ${asked} is compacted`, { etcd: 'ErrCompacted' }))
+        return rejectCall(call, failure('compacted', `revision ${asked} is compacted`, { etcd: 'ErrCompacted' }))
       const body = encodeHashKvResponse({ hash, compactRevision: compactedRevision })
       return answer(requests, call, { ok: true, value: { body, revision: requests.status().revision } })
     })
@@ -117,14 +117,14 @@ export function maintenanceHandlers(requests: Requests): ReadonlyMap<string, Una
 
   const hash: UnaryHandler = (_bytes, call) =>
     requests.hashKeys('own', 0, (result) => {
-      if (!result.ok) return refuse(call, result.error)
+      if (!result.ok) return rejectCall(call, result.error)
       const body = encodeHashResponse({ hash: result.value.hash })
       return answer(requests, call, { ok: true, value: { body, revision: result.value.revision } })
     })
 
   const defragment: UnaryHandler = (_bytes, call) =>
     requests.defragment((result) => {
-      if (!result.ok) return refuse(call, result.error)
+      if (!result.ok) return rejectCall(call, result.error)
       // The answer has no header, as in etcd.
       return call.respond([encodeDefragmentResponse({})])
     })

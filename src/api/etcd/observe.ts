@@ -9,7 +9,7 @@ import type { KeyValue, ResponseHeader, WatchedEvent } from '../../protocol/etcd
 import { EVENT_TYPE, LEADER_REQUEST, LEADER_RESPONSE } from '../../protocol/etcd/index.ts'
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
 import { toStatus } from './errors.ts'
-import type { InnerCalls, Outer } from './inner-calls.ts'
+import type { InnerCalls, CallContext } from './inner-calls.ts'
 import { endOf, prefixOf, readOldest } from './line.ts'
 
 export function observeHandler(calls: InnerCalls): StreamHandler {
@@ -47,7 +47,7 @@ type Listener = {
 }
 
 /** Observes an election. Returns a cancel function. */
-function follow(calls: InnerCalls, outer: Outer, prefix: Uint8Array, { onLeader, onEnd }: Listener): () => void {
+function follow(calls: InnerCalls, outer: CallContext, prefix: Uint8Array, { onLeader, onEnd }: Listener): () => void {
   let isOver = false
   let stopWatch = (): void => {}
 

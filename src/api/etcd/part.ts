@@ -8,7 +8,7 @@ import {
   decodeDeleteRangeRequest,
   decodePutRequest,
   decodeTxnRequest,
-  readsOnly,
+  isReadOnlyTxn,
 } from '../../protocol/etcd/index.ts'
 import type { Call, StreamHandler, UnaryHandler } from '../listener/index.ts'
 import type { Credentials } from '../../cluster/member/index.ts'
@@ -16,7 +16,7 @@ import type { ValueUsers } from '../../cluster/spaces/index.ts'
 import { DESCRIBE_PATH } from '../../protocol/wire/index.ts'
 import { toStatus } from './errors.ts'
 
-export type PartServices = {
+export type ShardServices = {
   readonly unary: ReadonlyMap<string, UnaryHandler>
   readonly streaming: ReadonlyMap<string, StreamHandler>
 }
@@ -41,7 +41,7 @@ const NEEDS: ReadonlyMap<string, (message: Uint8Array) => readonly Access[]> = n
     '/etcdserverpb.KV/Txn',
     (message) => {
       const request = decodeTxnRequest(message)
-      return request.ok && readsOnly(request.value) ? READS : BOTH
+      return request.ok && isReadOnlyTxn(request.value) ? READS : BOTH
     },
   ],
 ])
@@ -51,32 +51,32 @@ function needOf(request: ReturnType<typeof decodePutRequest | typeof decodeDelet
 }
 
 /** Auth RPCs that a shard delegates to `default`, whose users it shares. */
-const OF_USERS: readonly string[] = [AUTHENTICATE_PATH, '/etcdserverpb.Auth/AuthStatus']
+const AUTH_PATHS: readonly string[] = [AUTHENTICATE_PATH, '/etcdserverpb.Auth/AuthStatus']
 /**
  * Root-only RPCs. Without them a shard could never recover from a quota full of retained history or from a CORRUPT
  * alarm.
  */
-const OF_ROOT: readonly string[] = ['/etcdserverpb.KV/Compact', '/etcdserverpb.Maintenance/Alarm']
+const ROOT_PATHS: readonly string[] = ['/etcdserverpb.KV/Compact', '/etcdserverpb.Maintenance/Alarm']
 
-export type PartAccess = {
+export type ShardAccess = {
   readonly users: ValueUsers
   /** Returns an error unless the caller is root of `default` or auth is disabled. */
   readonly refusalOfRoot: (by: Credentials) => Failure | undefined
   /** The unary handlers of the space `default`. */
-  readonly home: PartServices['unary']
+  readonly home: ShardServices['unary']
   /** Calls back once local users and permissions are up to date, or if no leader is reachable. */
   readonly refresh: (deadlineMs: number, done: () => void) => void
 }
 
-export function partServices(services: PartServices, access: PartAccess): PartServices {
+export function shardServices(services: ShardServices, access: ShardAccess): ShardServices {
   const { users, refusalOfRoot, home } = access
   const guarded =
-    (judge: (message: Uint8Array, call: Call) => Failure | undefined, handler: UnaryHandler): UnaryHandler =>
+    (authorize: (message: Uint8Array, call: Call) => Failure | undefined, handler: UnaryHandler): UnaryHandler =>
     (message, call) =>
-      judgeSurely(
+      authorizeWithRefresh(
         access,
         call,
-        () => judge(message, call),
+        () => authorize(message, call),
         (refusal) => {
           if (refusal === undefined) handler(message, call)
           else call.fail(toStatus(refusal))
@@ -85,8 +85,8 @@ export function partServices(services: PartServices, access: PartAccess): PartSe
   const guard = (path: string, handler: UnaryHandler): UnaryHandler | undefined => {
     const need = NEEDS.get(path)
     if (need !== undefined) return guarded((message, call) => refusalOf(users, need(message), call), handler)
-    if (OF_ROOT.includes(path)) return guarded((_message, call) => refusalOfRoot(call), handler)
-    return OF_USERS.includes(path) ? home.get(path) : undefined
+    if (ROOT_PATHS.includes(path)) return guarded((_message, call) => refusalOfRoot(call), handler)
+    return AUTH_PATHS.includes(path) ? home.get(path) : undefined
   }
   return {
     unary: new Map(
@@ -107,17 +107,17 @@ export function partServices(services: PartServices, access: PartAccess): PartSe
  * Authorizes a call. The permission may have just been granted through another server, so a denial is rechecked after a
  * refresh. Permitted calls never wait.
  */
-function judgeSurely(
-  { refresh }: Pick<PartAccess, 'refresh'>,
+function authorizeWithRefresh(
+  { refresh }: Pick<ShardAccess, 'refresh'>,
   call: Pick<Call, 'deadlineMs' | 'cancelled'>,
-  judge: () => Failure | undefined,
+  authorize: () => Failure | undefined,
   done: (refusal: Failure | undefined) => void,
 ): void {
-  const refusal = judge()
+  const refusal = authorize()
   // `no-leader` already tells the client that the local permissions may be stale.
   if (refusal === undefined || refusal.code === 'no-leader') return done(refusal)
   return refresh(call.deadlineMs, () => {
-    if (!call.cancelled) done(judge())
+    if (!call.cancelled) done(authorize())
   })
 }
 
@@ -130,7 +130,7 @@ function refusalOf(users: ValueUsers, needed: readonly Access[], call: Call): Fa
 }
 
 /** Rechecks read permission before each watch response, because it can be revoked. */
-function guardedWatch(access: PartAccess, handler: StreamHandler): StreamHandler {
+function guardedWatch(access: ShardAccess, handler: StreamHandler): StreamHandler {
   const { users } = access
   return (call) => {
     // Resolve the token now: it may expire before the client sends its request.
@@ -145,7 +145,7 @@ function guardedWatch(access: PartAccess, handler: StreamHandler): StreamHandler
       handlers.onCancel()
       call.finish(toStatus(why))
     }
-    const mayTell = (): boolean => {
+    const maySend = (): boolean => {
       const refusal = refusalNow?.()
       if (refusal !== undefined) end(refusal)
       return !isOver
@@ -157,8 +157,8 @@ function guardedWatch(access: PartAccess, handler: StreamHandler): StreamHandler
       get cancelled() {
         return call.cancelled
       },
-      send: (message) => mayTell() && call.send(message),
-      sendParts: (parts) => mayTell() && call.sendParts(parts),
+      send: (message) => maySend() && call.send(message),
+      sendParts: (parts) => maySend() && call.sendParts(parts),
       finish(status) {
         if (isOver) return
         isOver = true
@@ -184,7 +184,7 @@ function guardedWatch(access: PartAccess, handler: StreamHandler): StreamHandler
         const messages = [message]
         let isPaused = false
         early = messages
-        judgeSurely(access, call, look, (refusal) => {
+        authorizeWithRefresh(access, call, look, (refusal) => {
           early = undefined
           if (isPaused) call.resume()
           if (refusal !== undefined) return end(refusal)

@@ -4,7 +4,7 @@
  */
 import type { Metric } from '../../platform/base/index.ts'
 import { utf8 } from '../../platform/base/index.ts'
-import type { HttpAnswer } from '../listener/index.ts'
+import type { HttpResponse } from '../listener/index.ts'
 import type { Requests } from '../../cluster/member/index.ts'
 import { alarmName } from './maintenance.ts'
 import { ProbeResults } from './probe-results.ts'
@@ -31,7 +31,7 @@ const PROBES: ReadonlyMap<string, readonly CheckName[]> = new Map([
 
 export type Probes = {
   /** Returns undefined if the path is not a probe. */
-  readonly answer: (path: string, query: string) => HttpAnswer | undefined
+  readonly answer: (path: string, query: string) => HttpResponse | undefined
   readonly metrics: () => readonly Metric[]
 }
 
@@ -61,10 +61,10 @@ export function createProbes(requests: ProbedRequests): Probes {
             names.filter((name) => !left.includes(name)),
           )
           // Without a query, `/readyz` keeps the short body of older versions, which scripts may compare.
-          return tell(requests, checked, isVerbose, probe === 'readyz' && query === '')
+          return probeResponse(requests, checked, isVerbose, probe === 'readyz' && query === '')
         }
         const only = names.filter((name) => path === `/${probe}/${name}`)
-        if (only.length > 0) return tell(requests, check(probe, only), isVerbose, false)
+        if (only.length > 0) return probeResponse(requests, check(probe, only), isVerbose, false)
       }
       return undefined
     },
@@ -72,7 +72,7 @@ export function createProbes(requests: ProbedRequests): Probes {
 }
 
 /** `exclude=ALARM` ignores an alarm. `serializable=true` checks only this server, so it passes without a leader. */
-function health(requests: ProbedRequests, parameters: URLSearchParams): HttpAnswer {
+function health(requests: ProbedRequests, parameters: URLSearchParams): HttpResponse {
   const overlooked = parameters.getAll('exclude')
   const alarm = alarmsOf(requests).find((one) => !overlooked.includes(one))
   const isAlone = parameters.get('serializable') === 'true'
@@ -90,7 +90,12 @@ function whyUnready(requests: ProbedRequests): string {
   return problem === undefined ? '' : `RANGE ERROR:${problem}`
 }
 
-function tell(requests: ProbedRequests, checked: readonly Checked[], isVerbose: boolean, isOld: boolean): HttpAnswer {
+function probeResponse(
+  requests: ProbedRequests,
+  checked: readonly Checked[],
+  isVerbose: boolean,
+  isOld: boolean,
+): HttpResponse {
   const lines = checked.map(({ name, why }) => (why === undefined ? `[+]${name} ok\n` : `[-]${name} failed: ${why}\n`))
   const failed = checked.filter(({ why }) => why !== undefined)
   if (failed.length === 0) return text(200, `${isVerbose ? lines.join('') : ''}ok\n`)
@@ -102,6 +107,6 @@ function alarmsOf(requests: ProbedRequests): readonly string[] {
   return requests.alarms().map(alarmName)
 }
 
-function text(status: number, body: string): HttpAnswer {
+function text(status: number, body: string): HttpResponse {
   return { status, contentType: 'text/plain; charset=utf-8', body: utf8(body) }
 }

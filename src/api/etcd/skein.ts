@@ -16,12 +16,12 @@ import {
   FINISH_UPGRADE_PATH,
   FOLLOW_PATH,
   KEY_NONCE_BYTES,
-  PASSED_ON_METADATA,
+  FORWARDED_METADATA,
   PROVE_KEY_PATH,
   RESTORE_PATH,
   SPACE_METADATA,
 } from '../../protocol/wire/index.ts'
-import { refuse } from './call.ts'
+import { rejectCall } from './call.ts'
 
 export function skeinHandlers(requests: Requests, clockMs: () => number): ReadonlyMap<string, UnaryHandler> {
   const describe: UnaryHandler = (_bytes, call) => {
@@ -31,46 +31,46 @@ export function skeinHandlers(requests: Requests, clockMs: () => number): Readon
     // Every server has a replica of `default`, so the location fields are omitted.
     if (!call.metadata.has(SPACE_METADATA))
       return call.respond([encodeDescribeResponse({ clusterId, memberId, appliedIndex, wallMs })])
-    const isHere = !call.metadata.has(PASSED_ON_METADATA) && leader !== undefined && !isLearner
+    const isHere = !call.metadata.has(FORWARDED_METADATA) && leader !== undefined && !isLearner
     const leads = leader === memberId
     return call.respond([encodeDescribeResponse({ clusterId, memberId, appliedIndex, isHere, leads, wallMs })])
   }
   const proveKey: UnaryHandler = (bytes, call) => {
     const request = decodeProveKeyRequest(bytes)
-    if (!request.ok) return refuse(call, request.error)
+    if (!request.ok) return rejectCall(call, request.error)
     const { nonce } = request.value
     if (nonce.length !== KEY_NONCE_BYTES)
-      return refuse(call, failure('invalid-request', `the nonce has ${KEY_NONCE_BYTES} bytes, not ${nonce.length}`))
+      return rejectCall(call, failure('invalid-request', `the nonce has ${KEY_NONCE_BYTES} bytes, not ${nonce.length}`))
     call.respond([encodeProveKeyResponse({ proof: requests.proveKey(nonce) })])
   }
   const finishUpgrade: UnaryHandler = (_bytes, call) =>
     requests.finishUpgrade(call.deadlineMs, (result) => {
       if (result.ok) call.respond([EMPTY])
-      else refuse(call, result.error)
+      else rejectCall(call, result.error)
     })
   const follow: UnaryHandler = (bytes, call) => {
     const entry = decodeFollowEntry(bytes)
-    if (!entry.ok) return refuse(call, entry.error)
+    if (!entry.ok) return rejectCall(call, entry.error)
     const lacking = requests.lacksFollowing()
-    if (lacking !== undefined) return refuse(call, lacking)
+    if (lacking !== undefined) return rejectCall(call, lacking)
     const { deadlineMs } = call
     return requests.write({ kind: 'follow', by: call, bytes, session: undefined, deadlineMs }, (result) => {
       if (result.ok) call.respond([result.value.body])
-      else refuse(call, result.error)
+      else rejectCall(call, result.error)
     })
   }
   const restore: UnaryHandler = (bytes, call) => {
     const entry = decodeRestoreEntry(bytes)
-    if (!entry.ok) return refuse(call, entry.error)
+    if (!entry.ok) return rejectCall(call, entry.error)
     const { type } = entry.value
-    if (type === 'reserve') return refuse(call, failure('invalid-request', 'only a new space can be reserved'))
+    if (type === 'reserve') return rejectCall(call, failure('invalid-request', 'only a new space can be reserved'))
     const lacking = requests.lacks('restores')
-    if (lacking !== undefined) return refuse(call, lacking)
+    if (lacking !== undefined) return rejectCall(call, lacking)
     const { deadlineMs } = call
     const costBytes = type === 'records' ? bytes.length : 0
     return requests.write({ kind: 'restore', by: call, bytes, session: undefined, costBytes, deadlineMs }, (result) => {
       if (result.ok) call.respond([result.value.body])
-      else refuse(call, result.error)
+      else rejectCall(call, result.error)
     })
   }
   return new Map([

@@ -17,7 +17,7 @@ import { toStatus } from './errors.ts'
 
 /** Time slice for sending a backup. */
 const SLICE = { maxMs: 4, maxSteps: 8 } as const
-const PATIENCE_MS = 30_000
+const STALL_TIMEOUT_MS = 30_000
 /**
  * Each backup holds one of the engine's four snapshots, shared by all spaces. The rest are kept for lagging followers.
  */
@@ -57,11 +57,11 @@ export function createSnapshotService(world: World, requests: Requests, all: Ope
     let isOver = false
     let isBlocked = false
     let isScheduled = false
-    let patience: Timer | undefined
+    let stallTimer: Timer | undefined
 
     const close = (): void => {
       isOver = true
-      patience?.cancel()
+      stallTimer?.cancel()
       backup?.close()
       backup = undefined
       open.delete(giveUp)
@@ -73,9 +73,9 @@ export function createSnapshotService(world: World, requests: Requests, all: Ope
     }
     const giveUp = (): void => refuse(STOPPING)
     const wait = (): void => {
-      patience?.cancel()
-      patience = world.clock.setTimer(PATIENCE_MS, () => {
-        if (!isOver) refuse(failure('timed-out', `nothing of the backup was taken for ${PATIENCE_MS} ms`))
+      stallTimer?.cancel()
+      stallTimer = world.clock.setTimer(STALL_TIMEOUT_MS, () => {
+        if (!isOver) refuse(failure('timed-out', `nothing of the backup was taken for ${STALL_TIMEOUT_MS} ms`))
       })
     }
     const pump = (): void => {

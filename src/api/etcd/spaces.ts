@@ -9,12 +9,12 @@ import type { Spaces } from '../../cluster/spaces/index.ts'
 import {
   decodeAllowRequest,
   decodeCreateSpaceRequest,
-  decodeCreateWideRequest,
-  decodeCutSpaceRequest,
+  decodeCreateShardedRequest,
+  decodeSplitSpaceRequest,
   decodeDeleteSpaceRequest,
   decodeLeadSpaceRequest,
   decodeListSpacesRequest,
-  decodePartsRequest,
+  decodeShardsRequest,
   decodeDrainRequest,
   decodeMoveSpaceRequest,
   decodeSpaceUsersRequest,
@@ -22,7 +22,7 @@ import {
   encodeSpaceUsersResponse,
   SPACE_PATHS,
 } from '../../protocol/wire/index.ts'
-import { refuse, sessionOf } from './call.ts'
+import { rejectCall, sessionOf } from './call.ts'
 
 /** Decodes a mutating request and the client's session. */
 function withRequest<Request>(
@@ -31,53 +31,53 @@ function withRequest<Request>(
 ): UnaryHandler {
   return (bytes, call) => {
     const request = decode(bytes)
-    if (!request.ok) return refuse(call, request.error)
+    if (!request.ok) return rejectCall(call, request.error)
     const session = sessionOf(call)
-    if (!session.ok) return refuse(call, session.error)
+    if (!session.ok) return rejectCall(call, session.error)
     return run(request.value, session.value, call)
   }
 }
 
 export function spaceHandlers(spaces: Spaces): ReadonlyMap<string, UnaryHandler> {
-  const tell =
+  const respondSpace =
     (call: Call) =>
     (result: Result<SpaceView>): void => {
       if (result.ok) call.respond([encodeSpacesResponse({ spaces: [result.value], drained: [] })])
-      else refuse(call, result.error)
+      else rejectCall(call, result.error)
     }
-  const tellAll =
+  const respondSpaces =
     (call: Call) =>
     (result: Result<readonly SpaceView[]>): void => {
       if (result.ok) call.respond([encodeSpacesResponse({ spaces: result.value, drained: spaces.drained() })])
-      else refuse(call, result.error)
+      else rejectCall(call, result.error)
     }
-  const tellUsers =
+  const respondUsers =
     (call: Call) =>
     (result: Result<readonly SpaceUserView[]>): void => {
       if (result.ok) call.respond([encodeSpaceUsersResponse({ users: result.value })])
-      else refuse(call, result.error)
+      else rejectCall(call, result.error)
     }
   const list: UnaryHandler = (bytes, call) => {
     const request = decodeListSpacesRequest(bytes)
-    if (!request.ok) return refuse(call, request.error)
-    return spaces.list(request.value, call, call.deadlineMs, tellAll(call))
+    if (!request.ok) return rejectCall(call, request.error)
+    return spaces.list(request.value, call, call.deadlineMs, respondSpaces(call))
   }
 
   const parts: UnaryHandler = (bytes, call) => {
-    const request = decodePartsRequest(bytes)
-    if (!request.ok) return refuse(call, request.error)
-    return spaces.parts(request.value, call, call.deadlineMs, tellAll(call))
+    const request = decodeShardsRequest(bytes)
+    if (!request.ok) return rejectCall(call, request.error)
+    return spaces.parts(request.value, call, call.deadlineMs, respondSpaces(call))
   }
 
   const users: UnaryHandler = (bytes, call) => {
     const request = decodeSpaceUsersRequest(bytes)
-    if (!request.ok) return refuse(call, request.error)
-    return spaces.users(request.value, call.deadlineMs, tellUsers(call))
+    if (!request.ok) return rejectCall(call, request.error)
+    return spaces.users(request.value, call.deadlineMs, respondUsers(call))
   }
 
   const create = (how: Pick<Parameters<Spaces['create']>[0], 'kind' | 'isReserved'>): UnaryHandler =>
     withRequest(decodeCreateSpaceRequest, (ask, session, call) =>
-      spaces.create({ ...ask, ...how }, session, call.deadlineMs, tell(call)),
+      spaces.create({ ...ask, ...how }, session, call.deadlineMs, respondSpace(call)),
     )
 
   return new Map([
@@ -87,48 +87,50 @@ export function spaceHandlers(spaces: Spaces): ReadonlyMap<string, UnaryHandler>
     [
       SPACE_PATHS.resize,
       withRequest(decodeCreateSpaceRequest, (ask, session, call) =>
-        spaces.resize(ask, session, call.deadlineMs, tell(call)),
+        spaces.resize(ask, session, call.deadlineMs, respondSpace(call)),
       ),
     ],
     [
       SPACE_PATHS.move,
       withRequest(decodeMoveSpaceRequest, (ask, session, call) =>
-        spaces.move(ask, session, call.deadlineMs, tell(call)),
+        spaces.move(ask, session, call.deadlineMs, respondSpace(call)),
       ),
     ],
     [
       SPACE_PATHS.lead,
       withRequest(decodeLeadSpaceRequest, (ask, session, call) =>
-        spaces.lead(ask, session, call.deadlineMs, tell(call)),
+        spaces.lead(ask, session, call.deadlineMs, respondSpace(call)),
       ),
     ],
     [
       SPACE_PATHS.drain,
       withRequest(decodeDrainRequest, (ask, session, call) =>
-        spaces.drain(ask, session, call.deadlineMs, tellAll(call)),
+        spaces.drain(ask, session, call.deadlineMs, respondSpaces(call)),
       ),
     ],
     [
       SPACE_PATHS.delete,
       withRequest(decodeDeleteSpaceRequest, ({ name }, session, call) =>
-        spaces.delete(name, session, call.deadlineMs, tell(call)),
+        spaces.delete(name, session, call.deadlineMs, respondSpace(call)),
       ),
     ],
     [
       SPACE_PATHS.allow,
       withRequest(decodeAllowRequest, (ask, session, call) =>
-        spaces.allow(ask, session, call.deadlineMs, tellUsers(call)),
+        spaces.allow(ask, session, call.deadlineMs, respondUsers(call)),
       ),
     ],
     [
       SPACE_PATHS.createWide,
-      withRequest(decodeCreateWideRequest, (ask, session, call) =>
-        spaces.createWide(ask, session, call.deadlineMs, tellAll(call)),
+      withRequest(decodeCreateShardedRequest, (ask, session, call) =>
+        spaces.createWide(ask, session, call.deadlineMs, respondSpaces(call)),
       ),
     ],
     [
       SPACE_PATHS.cut,
-      withRequest(decodeCutSpaceRequest, (ask, session, call) => spaces.cut(ask, session, call.deadlineMs, tell(call))),
+      withRequest(decodeSplitSpaceRequest, (ask, session, call) =>
+        spaces.cut(ask, session, call.deadlineMs, respondSpace(call)),
+      ),
     ],
     [SPACE_PATHS.parts, parts],
     [SPACE_PATHS.users, users],

@@ -8,14 +8,14 @@ import type { WatchEvent } from '../../storage/mvcc/index.ts'
 /** Fragment size limit: etcd's `--max-request-bytes` plus overhead. */
 export const FRAGMENT_BYTES: number = 2 * 1024 * 1024
 
-export type Part = { readonly bytes: Uint8Array; readonly isLast: boolean }
+export type Fragment = { readonly bytes: Uint8Array; readonly isLast: boolean }
 
 /** Whether the encoded events fit in the given size. Stops encoding at the first overflow. */
-export function isWithin(events: readonly WatchEvent[], prevKv: boolean, mostBytes: number): boolean {
+export function isWithin(events: readonly WatchEvent[], prevKv: boolean, maxBytes: number): boolean {
   let sizeBytes = 0
   for (const [at, event] of events.entries()) {
     sizeBytes += event.encoded(prevKv).length
-    if (sizeBytes <= mostBytes) continue
+    if (sizeBytes <= maxBytes) continue
     for (let i = 0; i <= at; i++) events[i]?.forget()
     return false
   }
@@ -26,7 +26,7 @@ export function isWithin(events: readonly WatchEvent[], prevKv: boolean, mostByt
  * Returns a generator of fragments. As in etcd, each holds at least one whole event. `emptyBytes` is the size of a
  * response without events.
  */
-export function partsOf(events: readonly WatchEvent[], prevKv: boolean, emptyBytes: number): () => Part {
+export function fragmentsOf(events: readonly WatchEvent[], prevKv: boolean, emptyBytes: number): () => Fragment {
   let from = 0
   return () => {
     const fields: Uint8Array[] = []

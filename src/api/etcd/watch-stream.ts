@@ -8,8 +8,8 @@ import { MAX_RESPONSE_BYTES } from '../../storage/mvcc/index.ts'
 import type { StreamCall, StreamHandlers } from '../listener/index.ts'
 import type { Requests } from '../../cluster/member/index.ts'
 import { asGoPrints, toStatus } from './errors.ts'
-import type { Part } from './watch-parts.ts'
-import { FRAGMENT_BYTES, isWithin, partsOf } from './watch-parts.ts'
+import type { Fragment } from './watch-parts.ts'
+import { FRAGMENT_BYTES, isWithin, fragmentsOf } from './watch-parts.ts'
 
 /** The watch id of responses that apply to the whole stream. */
 const NO_WATCH = -1
@@ -55,7 +55,7 @@ type Unsent = {
   readonly watchId: number
   readonly head: Uint8Array
   readonly revision: number
-  readonly next: () => Part
+  readonly next: () => Fragment
   /** The client cancelled the watch. Confirmed after the last fragment, so that it can resume from that revision. */
   isCancelled: boolean
 }
@@ -85,21 +85,21 @@ export function openWatches(
         if (!open.isBlocked) call.resume()
         return !open.isBlocked
       },
-      onCompaction: () => tellPositions(open),
+      onCompaction: () => sendProgressToAll(open),
       onCompacted(watchId, compactRevision) {
         open.watches.delete(watchId)
         // As in etcd, a compaction cancel has no header revision and no reason.
-        tell(open, 0, { watchId, canceled: true, compactRevision })
+        sendControl(open, 0, { watchId, canceled: true, compactRevision })
       },
-      onSynced: (revision) => tell(open, revision, { watchId: NO_WATCH }),
+      onSynced: (revision) => sendControl(open, revision, { watchId: NO_WATCH }),
       onMoved(watchId, cancelReason) {
         open.watches.delete(watchId)
-        tell(open, revisionOf(open), { watchId, canceled: true, cancelReason })
+        sendControl(open, revisionOf(open), { watchId, canceled: true, cancelReason })
       },
-      onRights: (refusal) => endForbidden(open, refusal),
+      onRights: (refusal) => cancelForbidden(open, refusal),
     }),
     stopListening: wantsLeader(call)
-      ? requests.onLeaderless(() => endWatches(open, failure('no-leader', 'this server has lost its leader')))
+      ? requests.onLeaderless(() => closeWatches(open, failure('no-leader', 'this server has lost its leader')))
       : undefined,
     onOver,
     isBlocked: false,
@@ -118,7 +118,7 @@ export function handlersOf(open: OpenWatches): StreamHandlers {
     onMessage(message) {
       if (open.isOver) return
       const decoded = decodeWatchRequest(message)
-      if (!decoded.ok) return endWatches(open, decoded.error)
+      if (!decoded.ok) return closeWatches(open, decoded.error)
       const request = decoded.value
       switch (request.type) {
         case 'create':
@@ -155,7 +155,7 @@ function close(open: OpenWatches): void {
   open.onOver()
 }
 
-export function endWatches(open: OpenWatches, why: Failure): void {
+export function closeWatches(open: OpenWatches, why: Failure): void {
   if (open.isOver) return
   close(open)
   open.call.finish(toStatus(why))
@@ -165,18 +165,18 @@ export function endWatches(open: OpenWatches, why: Failure): void {
 export function notifyProgress(open: OpenWatches): void {
   for (const [watchId, watch] of open.watches) {
     if (!watch.progressNotify) continue
-    if (watch.isDue) tellPosition(open, watchId)
+    if (watch.isDue) sendProgress(open, watchId)
     watch.isDue = true
   }
 }
 
 /** Sends a progress notification to every watch with `progressNotify`. */
-export function tellPositions(open: OpenWatches): void {
-  for (const [watchId, { progressNotify }] of open.watches) if (progressNotify) tellPosition(open, watchId)
+export function sendProgressToAll(open: OpenWatches): void {
+  for (const [watchId, { progressNotify }] of open.watches) if (progressNotify) sendProgress(open, watchId)
 }
 
-function tellPosition(open: OpenWatches, watchId: number): void {
-  if (open.source.isSynced(watchId) && !open.isBlocked) tell(open, revisionOf(open), { watchId })
+function sendProgress(open: OpenWatches, watchId: number): void {
+  if (open.source.isSynced(watchId) && !open.isBlocked) sendControl(open, revisionOf(open), { watchId })
 }
 
 function revisionOf({ requests }: OpenWatches): number {
@@ -187,7 +187,7 @@ function create(open: OpenWatches, request: WatchCreateRequest): void {
   const { startRevision, rangeEnd, filters, prevKv, fragment, progressNotify } = request
   const revision = revisionOf(open)
   const refuse = (cancelReason: string): void =>
-    tell(open, revision, { watchId: NO_WATCH, created: true, canceled: true, cancelReason })
+    sendControl(open, revision, { watchId: NO_WATCH, created: true, canceled: true, cancelReason })
   if (startRevision < 0) return refuse(COMPACTED)
   const key = request.key.length === 0 ? FIRST_KEY : request.key
   const created = open.source.create({
@@ -199,12 +199,12 @@ function create(open: OpenWatches, request: WatchCreateRequest): void {
     noDelete: filters.includes(WATCH_FILTER.noDelete),
   })
   // This shard is not serving yet. The client retries on a new stream.
-  if (!created.ok && created.error.code === 'transfer-in-progress') return endWatches(open, created.error)
+  if (!created.ok && created.error.code === 'transfer-in-progress') return closeWatches(open, created.error)
   if (!created.ok) return refuse(reasonOf(created.error))
   const watchId = created.value
   const head = encodeWatchHead({ watchId })
   open.watches.set(watchId, { key, rangeEnd, prevKv, fragment, progressNotify, head, isDue: progressNotify })
-  return tell(open, revision, { watchId, created: true })
+  return sendControl(open, revision, { watchId, created: true })
 }
 
 function cancel(open: OpenWatches, watchId: number): void {
@@ -215,18 +215,18 @@ function cancel(open: OpenWatches, watchId: number): void {
   // As in etcd, cancelling an unknown watch gets no response.
   if (!open.source.cancel(watchId)) return
   open.watches.delete(watchId)
-  tell(open, revisionOf(open), { watchId, canceled: true })
+  sendControl(open, revisionOf(open), { watchId, canceled: true })
 }
 
 /** Cancels watches whose read permission was revoked. */
-function endForbidden(open: OpenWatches, refusal: (watch: Watch) => Failure | undefined): void {
+function cancelForbidden(open: OpenWatches, refusal: (watch: Watch) => Failure | undefined): void {
   for (const [watchId, watch] of Array.from(open.watches)) {
     const why = refusal(watch)
     if (why === undefined) continue
     open.watches.delete(watchId)
     if (open.unsent?.watchId === watchId) open.unsent = undefined
     open.source.cancel(watchId)
-    tell(open, revisionOf(open), { watchId, canceled: true, cancelReason: reasonOf(why) })
+    sendControl(open, revisionOf(open), { watchId, canceled: true, cancelReason: reasonOf(why) })
   }
 }
 
@@ -237,7 +237,7 @@ function reasonOf(why: Failure): string {
   return code === 'invalid-request' ? message : `skein: ${message}`
 }
 
-function tell(open: OpenWatches, revision: number, head: Parameters<typeof encodeWatchHead>[0]): void {
+function sendControl(open: OpenWatches, revision: number, head: Parameters<typeof encodeWatchHead>[0]): void {
   send(open, revision, encodeWatchHead(head))
 }
 
@@ -258,16 +258,16 @@ function sendEvents(
   const { prevKv, fragment, head } = watch
   watch.isDue = false
   const emptyBytes = open.headers(revision).length + head.length
-  const mostBytes = (fragment ? FRAGMENT_BYTES - 1 : MAX_RESPONSE_BYTES) - emptyBytes
-  if (isWithin(events, prevKv, mostBytes)) return send(open, revision, head, open.bodies(events, prevKv))
+  const maxBytes = (fragment ? FRAGMENT_BYTES - 1 : MAX_RESPONSE_BYTES) - emptyBytes
+  if (isWithin(events, prevKv, maxBytes)) return send(open, revision, head, open.bodies(events, prevKv))
   if (fragment) {
-    open.unsent = { watchId, head, revision, next: partsOf(events, prevKv, emptyBytes), isCancelled: false }
+    open.unsent = { watchId, head, revision, next: fragmentsOf(events, prevKv, emptyBytes), isCancelled: false }
     return sendRest(open)
   }
   open.watches.delete(watchId)
   open.source.cancel(watchId)
   const cancelReason = `skein: the events of revision ${revision} have more than ${MAX_RESPONSE_BYTES} bytes, which is the most for a response: watch with fragments`
-  return tell(open, revision, { watchId, canceled: true, cancelReason })
+  return sendControl(open, revision, { watchId, canceled: true, cancelReason })
 }
 
 /** Sends pending fragments until flow control blocks the stream. */

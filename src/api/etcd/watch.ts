@@ -18,7 +18,14 @@ import type { Requests } from '../../cluster/member/index.ts'
 import type { Timer, World } from '../../platform/world/index.ts'
 import { header } from './call.ts'
 import type { Bodies, Headers, OpenWatches } from './watch-stream.ts'
-import { endWatches, handlersOf, notifyProgress, openWatches, tellPositions, wantsLeader } from './watch-stream.ts'
+import {
+  closeWatches,
+  handlersOf,
+  notifyProgress,
+  openWatches,
+  sendProgressToAll,
+  wantsLeader,
+} from './watch-stream.ts'
 
 /** The default of etcd's `--experimental-watch-progress-notify-interval`, plus up to 10 % jitter. */
 const PROGRESS_INTERVAL_MS = 600_000
@@ -57,7 +64,7 @@ export function createWatchService(world: World, requests: Requests, options: Wa
       const stream = openWatches(requests, headers, bodies, call, () => streams.delete(stream))
       streams.add(stream)
       // A stream must not be finished before its handler returns.
-      if (refusal !== undefined) world.endOfTurn(() => endWatches(stream, refusal))
+      if (refusal !== undefined) world.endOfTurn(() => closeWatches(stream, refusal))
       schedule()
       return handlersOf(stream)
     },
@@ -65,8 +72,8 @@ export function createWatchService(world: World, requests: Requests, options: Wa
       isStopped = true
       timer?.cancel()
       for (const stream of Array.from(streams)) {
-        tellPositions(stream)
-        endWatches(stream, STOPPING)
+        sendProgressToAll(stream)
+        closeWatches(stream, STOPPING)
       }
     },
   }

@@ -7,7 +7,7 @@
  */
 import type { Clock } from '../../platform/world/index.ts'
 
-export interface Holder {
+export interface BacklogConnection {
   /** Closes the connection, freeing its buffered output. */
   giveUp(reason: string): void
 }
@@ -20,7 +20,7 @@ const SMALL_BYTES = 65_536
 export class Backlog {
   readonly #clock: Pick<Clock, 'monotonicMs'>
   readonly #maxBytes: number
-  readonly #holders: Map<Holder, Held> = new Map()
+  readonly #holders: Map<BacklogConnection, Held> = new Map()
   #totalBytes = 0
 
   constructor(clock: Pick<Clock, 'monotonicMs'>, maxBytes: number) {
@@ -33,7 +33,7 @@ export class Backlog {
   }
 
   /** Reports a connection's unread bytes; call after each of its turns. May close this or other connections. */
-  holds(holder: Holder, bytes: number): void {
+  holds(holder: BacklogConnection, bytes: number): void {
     const held = this.#holders.get(holder)
     if (bytes < SMALL_BYTES) {
       if (held !== undefined) this.#forget(holder, held)
@@ -49,13 +49,13 @@ export class Backlog {
     while (this.#totalBytes > this.#maxBytes) this.#endOldest()
   }
 
-  #forget(holder: Holder, held: Held): void {
+  #forget(holder: BacklogConnection, held: Held): void {
     this.#holders.delete(holder)
     this.#totalBytes -= held.bytes
   }
 
   #endOldest(): void {
-    let oldest: readonly [Holder, Held] | undefined
+    let oldest: readonly [BacklogConnection, Held] | undefined
     for (const one of this.#holders) if (oldest === undefined || one[1].takenMs < oldest[1].takenMs) oldest = one
     if (oldest === undefined) return
     this.#forget(...oldest)

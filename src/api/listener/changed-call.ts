@@ -5,11 +5,11 @@ import type { Call, StreamCall } from './types.ts'
 type Changes = Partial<Pick<Call, 'metadata' | 'respond' | 'fail'>>
 
 /** Returns `call` with some members overridden. `cancelled` still tracks the original. */
-export function changedCall(call: Call, changes: Changes): Call {
-  return new ChangedCall(call, changes)
+export function overrideCall(call: Call, changes: Changes): Call {
+  return new OverriddenCall(call, changes)
 }
 
-class ChangedCall implements Call {
+class OverriddenCall implements Call {
   readonly metadata: Metadata
   readonly #call: Call
   readonly #changes: Changes
@@ -54,7 +54,7 @@ class ChangedCall implements Call {
 }
 
 /** Returns the same stream with other metadata. */
-export function changedStream(call: StreamCall, metadata: Metadata): StreamCall {
+export function overrideStream(call: StreamCall, metadata: Metadata): StreamCall {
   return {
     metadata,
     commonName: call.commonName,

@@ -5,9 +5,9 @@
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
 import { AVAILABLE_PATHS, DEVICE_PATHS, DO_PATH } from '../../protocol/wire/index.ts'
 
-export type WorkKind = 'writes' | 'reads'
+export type CallKind = 'writes' | 'reads'
 
-const KINDS: ReadonlyMap<string, WorkKind> = new Map([
+const KINDS: ReadonlyMap<string, CallKind> = new Map([
   ...['Put', 'DeleteRange', 'Txn'].map((method) => [`/etcdserverpb.KV/${method}`, 'writes'] as const),
   ...[DO_PATH, AVAILABLE_PATHS.write, DEVICE_PATHS.push].map((path) => [path, 'writes'] as const),
   ...['/etcdserverpb.KV/Range', AVAILABLE_PATHS.read].map((path) => [path, 'reads'] as const),
@@ -26,7 +26,7 @@ const FAULTS: ReadonlySet<number> = new Set([
 ])
 
 /** Statistics of the calls completed since the last `take`. */
-export type WorkDone = {
+export type CallStatsSample = {
   /** The calls that succeeded. */
   readonly done: number
   readonly failed: number
@@ -36,10 +36,10 @@ export type WorkDone = {
   readonly longestMs: number
 }
 
-const [DONE, FAILED, SLOW, MS, LONGEST] = [0, 1, 2, 3, 4] as const
+const [DONE, FAILED, SLOW, MS, MAX_MS] = [0, 1, 2, 3, 4] as const
 
 /** Allocation-free call statistics. */
-export class ClientWork {
+export class CallStats {
   /** A typed array, because V8 allocates on each update of a float field. */
   readonly #cells = new Float64Array(5)
 
@@ -48,10 +48,10 @@ export class ClientWork {
     else if (FAULTS.has(code)) this.#add(FAILED, 1)
     if (tookMs > SLOW_MS) this.#add(SLOW, 1)
     this.#add(MS, tookMs)
-    if (tookMs > (this.#cells[LONGEST] as number)) this.#cells[LONGEST] = tookMs
+    if (tookMs > (this.#cells[MAX_MS] as number)) this.#cells[MAX_MS] = tookMs
   }
 
-  take(): WorkDone {
+  take(): CallStatsSample {
     const [done = 0, failed = 0, slow = 0, ms = 0, longestMs = 0] = this.#cells
     this.#cells.fill(0)
     return { done, failed, slow, ms, longestMs }
@@ -62,10 +62,10 @@ export class ClientWork {
   }
 }
 
-export type ClientWorks = Readonly<Record<WorkKind, ClientWork>>
+export type CallStatsByKind = Readonly<Record<CallKind, CallStats>>
 
 /** Returns the statistics for a method, or undefined if it is neither a write nor a read. */
-export function workOf(path: string, works: ClientWorks): ClientWork | undefined {
+export function callStatsOf(path: string, callStats: CallStatsByKind): CallStats | undefined {
   const kind = KINDS.get(path)
-  return kind && works[kind]
+  return kind && callStats[kind]
 }

@@ -1,7 +1,7 @@
 /** Serves the web console and accepts its WebSocket. */
 import { utf8 } from '../../platform/base/index.ts'
 import type { HttpReply, HttpRequest } from '../../protocol/http/index.ts'
-import { acceptSocket } from '../../protocol/http/index.ts'
+import { acceptWebSocket } from '../../protocol/http/index.ts'
 import { isOwnHost, isOwnOrigin } from './host-rule.ts'
 import type { SessionContext } from './session.ts'
 
@@ -15,7 +15,7 @@ const FOREIGN_HOST: HttpReply = {
   ),
 }
 
-export function refuseHost(
+export function rejectHost(
   { remoteAddress }: SessionContext['connection'],
   tellRefusal: SessionContext['tellRefusal'],
 ): HttpReply {
@@ -24,15 +24,15 @@ export function refuseHost(
   return FOREIGN_HOST
 }
 
-const LONGEST_ORIGIN = 100
+const MAX_ORIGIN_CHARS = 100
 
 /** The log message for a rejected origin. */
-export function foreignPage({ fields }: HttpRequest): string {
-  const origin = fields.get('origin')?.slice(0, LONGEST_ORIGIN) ?? 'no origin'
+export function describeRejectedOrigin({ fields }: HttpRequest): string {
+  const origin = fields.get('origin')?.slice(0, MAX_ORIGIN_CHARS) ?? 'no origin'
   return `it shows a page of ${origin}, which is neither of this cluster nor in --cors`
 }
 
-function refused(why: string): HttpReply {
+function forbidden(why: string): HttpReply {
   return { status: 403, contentType: 'text/plain; charset=utf-8', body: utf8(`${why}\n`) }
 }
 
@@ -43,7 +43,7 @@ export type HttpContext = Pick<
 >
 
 /** Returns undefined if the request is not for the console. */
-export function answerConsole(
+export function serveConsole(
   { services, demandsCertificates, connection, tellRefusal }: HttpContext,
   version: 1 | 2,
   request: HttpRequest,
@@ -51,13 +51,13 @@ export function answerConsole(
   const { console: page, hosts = () => [], cors = [] } = services
   const [path = ''] = request.path.split('?', 1)
   if (page === undefined || !/^\/(?:console(?:\/.*)?)?$/.test(path)) return undefined
-  const answer = path === SOCKET_PATH ? acceptSocket(request) : page.answer(request.method, path, request.fields)
+  const answer = path === SOCKET_PATH ? acceptWebSocket(request) : page.answer(request.method, path, request.fields)
   if (answer === undefined) return undefined
-  if (!isOwnHost(request.fields.get('host'), hosts)) return refuseHost(connection, tellRefusal)
+  if (!isOwnHost(request.fields.get('host'), hosts)) return rejectHost(connection, tellRefusal)
   if (answer.status !== 101) return answer
-  if (version === 2) return refused('WebSockets are spoken over HTTP/1.1 here.')
+  if (version === 2) return forbidden('WebSockets are spoken over HTTP/1.1 here.')
   const why = page.refusal()
-  if (why !== undefined) return refused(why)
+  if (why !== undefined) return forbidden(why)
   // Browsers send the user's client certificate with any page's requests. So with mTLS, ignore the CORS list and
   // require an HTTPS origin.
   const known = {
@@ -67,8 +67,8 @@ export function answerConsole(
     needsTls: demandsCertificates,
   }
   if (isOwnOrigin(request.fields.get('origin'), request.fields.get('host'), known)) return answer
-  tellRefusal(connection.remoteAddress, foreignPage(request))
-  return refused(
+  tellRefusal(connection.remoteAddress, describeRejectedOrigin(request))
+  return forbidden(
     'Pages of this origin may not connect to this server: start it with --cors and the origin to allow them.',
   )
 }

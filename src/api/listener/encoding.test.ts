@@ -5,7 +5,7 @@ import { gunzipSync } from 'node:zlib'
 import { utf8 } from '../../platform/base/index.ts'
 import type { HttpReply } from '../../protocol/http/index.ts'
 import { openNodeWorld } from '../../platform/world/node/index.ts'
-import { encodedFor, takesGzip } from './encoding.ts'
+import { encodedFor, acceptsGzip } from './encoding.ts'
 
 const BODY = utf8('skein_proposals_total 7\n'.repeat(1_000))
 const PAGE: HttpReply = { status: 200, contentType: 'text/javascript', body: BODY, fields: [['etag', '"a"']] }
@@ -58,7 +58,7 @@ test('small responses, images and errors are not compressed', () => {
 
 test('Accept-Encoding decides whether gzip is allowed', () => {
   for (const yes of ['gzip', 'deflate, GZIP;q=0.5', '*', 'x-gzip', 'br;q=1.0, gzip; q=0.8'])
-    assert.ok(takesGzip(yes), yes)
+    assert.ok(acceptsGzip(yes), yes)
   for (const no of ['', 'br', 'gzip;q=0', '*;q=0', 'gzip;q=0, *', 'identity', 'gzip;q=no'])
-    assert.ok(!takesGzip(no), no)
+    assert.ok(!acceptsGzip(no), no)
 })

@@ -9,9 +9,9 @@ import type { SessionContext } from './session.ts'
 
 const TEXTS = /^(?:text\/|application\/(?:json|openmetrics-text)|image\/svg)/
 /** Smaller responses fit in one packet anyway, and are not compressed. */
-const LEAST_BYTES = 1_400
+const MIN_GZIP_BYTES = 1_400
 /** Compressing a larger response would block the event loop for too long. */
-const MOST_BYTES = 2_097_152
+const MAX_GZIP_BYTES = 2_097_152
 /** gzip levels: fastest for dynamic responses, best for static files, which are compressed only once. */
 const [QUICK, BEST] = [1, 9]
 
@@ -27,15 +27,16 @@ export function encodedFor(
   const { status, contentType, body } = reply
   if (status !== 200) return reply
   const tag = reply.fields?.find(([name]) => name === 'etag')?.[1]
-  const isText = TEXTS.test(contentType) && body.length >= LEAST_BYTES && body.length <= MOST_BYTES
-  if (gzip === undefined || !isText) return unlessKnown(reply, tag, fields)
+  const isText = TEXTS.test(contentType) && body.length >= MIN_GZIP_BYTES && body.length <= MAX_GZIP_BYTES
+  if (gzip === undefined || !isText) return applyIfNoneMatch(reply, tag, fields)
   const varying: Fields = [...(reply.fields ?? []), ['vary', 'accept-encoding']]
-  if (!takesGzip(fields.get('accept-encoding') ?? '')) return unlessKnown({ ...reply, fields: varying }, tag, fields)
+  if (!acceptsGzip(fields.get('accept-encoding') ?? ''))
+    return applyIfNoneMatch({ ...reply, fields: varying }, tag, fields)
   // Each encoding needs its own ETag, because a cache may combine ranges that share one.
   const zipped = tag?.replace(/"$/, '-gzip"')
   const others = varying.map(([name, value]) => [name, name === 'etag' ? (zipped ?? value) : value] as const)
   const head: HttpReply = { ...reply, fields: [...others, ['content-encoding', 'gzip']] }
-  const short = unlessKnown(head, zipped, fields)
+  const short = applyIfNoneMatch(head, zipped, fields)
   if (short !== head) return short
   const smaller = compressed.get(body) ?? gzip(body, tag === undefined ? QUICK : BEST)
   if (tag !== undefined) compressed.set(body, smaller)
@@ -43,7 +44,7 @@ export function encodedFor(
 }
 
 /** Returns 304 if If-None-Match matches the response's ETag. */
-function unlessKnown(reply: HttpReply, tag: string | undefined, fields: HttpRequest['fields']): HttpReply {
+function applyIfNoneMatch(reply: HttpReply, tag: string | undefined, fields: HttpRequest['fields']): HttpReply {
   const asked = fields.get('if-none-match')
   if (tag === undefined || asked === undefined) return reply
   const tags = asked.split(',').map((one) => one.trim().replace(/^W\//, ''))
@@ -53,7 +54,7 @@ function unlessKnown(reply: HttpReply, tag: string | undefined, fields: HttpRequ
 }
 
 /** Whether an Accept-Encoding value such as `gzip, deflate;q=0.5, *;q=0` allows gzip. */
-export function takesGzip(accepted: string): boolean {
+export function acceptsGzip(accepted: string): boolean {
   const qualities = new Map(
     accepted
       .toLowerCase()

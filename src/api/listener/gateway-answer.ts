@@ -12,7 +12,7 @@ const LINE_END = utf8('\n')
 /** A larger answer is written in parts of this size, one a turn. */
 const PART_CHARACTERS = 262_144
 
-export interface GatewayAnswer extends CallOutput {
+export interface GatewayResponse extends CallOutput {
   /** The response is complete or the request was cancelled. */
   isOver: boolean
   fail(status: GrpcStatus): void
@@ -20,11 +20,11 @@ export interface GatewayAnswer extends CallOutput {
   writeMore(): boolean
 }
 
-export function createGatewayAnswer(
+export function createGatewayResponse(
   world: Pick<World, 'endOfTurn'>,
   route: GatewayRoute,
   out: HttpOutput,
-): GatewayAnswer {
+): GatewayResponse {
   let hasBegun = false
   let next: (() => void) | undefined
   /** The buffered response of a unary call whose handler is implemented as a stream. */
@@ -44,15 +44,15 @@ export function createGatewayAnswer(
   }
   /** Writes a large answer, as fast as the client reads it. */
   const writeOn = (json: ReturnType<GatewayRoute['toJson']>, part: string): void => {
-    const goOn = (): void => {
+    const proceed = (): void => {
       next = undefined
       if (answer.isOver) return
       const following = json.next(PART_CHARACTERS)
       if (following.ok && following.value !== undefined) writeOn(json, following.value)
       else end()
     }
-    if (out.write(utf8(part))) world.endOfTurn(goOn)
-    else next = goOn
+    if (out.write(utf8(part))) world.endOfTurn(proceed)
+    else next = proceed
   }
   const endStream = ({ code, message }: GrpcStatus): void => {
     const http = httpStatusOf(code)
@@ -64,16 +64,16 @@ export function createGatewayAnswer(
     end()
   }
 
-  const answer: GatewayAnswer = {
+  const answer: GatewayResponse = {
     isOver: false,
     fail({ code, message }) {
       const text = jsonString(message)
       reply(httpStatusOf(code), `{"error":${text},"message":${text},"code":${code}}`)
     },
     writeMore() {
-      const goOn = next
-      goOn?.()
-      return goOn !== undefined
+      const proceed = next
+      proceed?.()
+      return proceed !== undefined
     },
     respond(_id, parts) {
       const json = route.toJson(concatBytes(parts))
@@ -87,12 +87,12 @@ export function createGatewayAnswer(
       return writeOn(json, second.value)
     },
     finish(_id, status) {
-      if (route.answersMany) endStream(status)
+      if (route.isServerStreaming) endStream(status)
       else if (status.code === GRPC_STATUS.ok && only !== undefined) answer.respond(0, only)
       else answer.fail(status)
     },
     sendParts(_id, parts) {
-      if (!route.answersMany) {
+      if (!route.isServerStreaming) {
         only = parts
         return true
       }

@@ -4,9 +4,9 @@
  */
 import type { HttpExchange, HttpRequest, Metadata } from '../../protocol/http/index.ts'
 import { GRPC_STATUS, parseTimeout } from '../../protocol/http/index.ts'
-import { JsonDocuments } from '../../protocol/etcd/index.ts'
+import { JsonStreamSplitter } from '../../protocol/etcd/index.ts'
 import { createDeadlines } from './deadlines.ts'
-import { createGatewayAnswer } from './gateway-answer.ts'
+import { createGatewayResponse } from './gateway-answer.ts'
 import type { CallHost, OpenCall } from './open-call.ts'
 import { OpenStream, OpenUnary } from './open-call.ts'
 import type { SessionContext } from './session.ts'
@@ -23,16 +23,16 @@ export function openGatewayCall(
 ): HttpExchange {
   const arrivedMs = world.clock.monotonicMs()
   const method = methods.get(route.path)
-  const documents = new JsonDocuments()
+  const documents = new JsonStreamSplitter()
   const calls = new Map<number, OpenCall>()
   const deadlines = createDeadlines(world.clock, calls)
   let call: OpenCall | undefined
-  const answer = createGatewayAnswer(world, route, out)
+  const answer = createGatewayResponse(world, route, out)
   /**
    * True if no further message is accepted: the call takes only one and has it, or the client has sent a malformed
    * message.
    */
-  let isDeaf = false
+  let isInputClosed = false
 
   const host: CallHost = {
     machine: answer,
@@ -59,13 +59,13 @@ export function openGatewayCall(
     const timeout = request.fields.get('grpc-timeout')
     const timeoutMs = timeout === undefined ? undefined : parseTimeout(timeout)
     const deadlineMs = timeoutMs === undefined ? Number.POSITIVE_INFINITY : arrivedMs + timeoutMs
-    const asked = { id: 0, path: route.path, metadata: metadataOf(request.fields, route.metadata), timeoutMs }
+    const grpcCall = { id: 0, path: route.path, metadata: metadataOf(request.fields, route.metadata), timeoutMs }
     method.counters.started++
     counters.calls++
     counters.openCalls++
-    if (method.type === 'unary') call = new OpenUnary(host, asked, deadlineMs, arrivedMs, method)
+    if (method.type === 'unary') call = new OpenUnary(host, grpcCall, deadlineMs, arrivedMs, method)
     else {
-      const stream = new OpenStream(host, asked, deadlineMs, method.counters)
+      const stream = new OpenStream(host, grpcCall, deadlineMs, method.counters)
       call = stream
       stream.begin(method.handler)
     }
@@ -75,28 +75,29 @@ export function openGatewayCall(
   }
 
   const refuse = (why: string): void => {
-    isDeaf = true
+    isInputClosed = true
     // A malformed message in mid-stream only half-closes the call.
     if (call !== undefined) call.onHalfClose()
-    else answer.fail({ code: route.takesMany ? GRPC_STATUS.unknown : GRPC_STATUS.invalidArgument, message: why })
+    else
+      answer.fail({ code: route.isClientStreaming ? GRPC_STATUS.unknown : GRPC_STATUS.invalidArgument, message: why })
   }
 
-  const give = (json: string): boolean => {
+  const deliver = (json: string): boolean => {
     const message = route.toMessage(json)
     if (!message.ok) refuse(message.error.message)
     else if (message.value.length > limits.maxMessageBytes) {
       const sizes = `${message.value.length} vs. ${limits.maxMessageBytes}`
       answer.fail({ code: GRPC_STATUS.resourceExhausted, message: `grpc: received message larger than max (${sizes})` })
     } else open()?.onMessage(message.value)
-    isDeaf ||= !route.takesMany
-    return !isDeaf && !answer.isOver
+    isInputClosed ||= !route.isClientStreaming
+    return !isInputClosed && !answer.isOver
   }
 
   return {
-    isOpenEnded: route.takesMany,
+    isOpenEnded: route.isClientStreaming,
     onBody(bytes) {
-      if (isDeaf || answer.isOver) return
-      documents.push(bytes, give)
+      if (isInputClosed || answer.isOver) return
+      documents.push(bytes, deliver)
       if (documents.heldBytes <= limits.maxMessageBytes * JSON_SIZE) return
       answer.fail({
         code: GRPC_STATUS.resourceExhausted,
@@ -105,10 +106,10 @@ export function openGatewayCall(
     },
     onBodyEnd() {
       if (answer.isOver) return
-      const rest = isDeaf ? undefined : documents.end()
-      if (rest !== undefined) give(rest)
-      else if (!isDeaf && !route.takesMany) give('null')
-      if (!answer.isOver && !(isDeaf && route.takesMany)) open()?.onHalfClose()
+      const rest = isInputClosed ? undefined : documents.end()
+      if (rest !== undefined) deliver(rest)
+      else if (!isInputClosed && !route.isClientStreaming) deliver('null')
+      if (!answer.isOver && !(isInputClosed && route.isClientStreaming)) open()?.onHalfClose()
     },
     onWritable() {
       if (!answer.writeMore()) call?.onWritable()
@@ -121,8 +122,8 @@ export function openGatewayCall(
 }
 
 /** The header `authorization` holds the token of `authenticate`, and `grpc-metadata-NAME` any other metadata. */
-function metadataOf(fields: HttpRequest['fields'], said: Metadata = new Map()): Metadata {
-  const metadata = new Map(said)
+function metadataOf(fields: HttpRequest['fields'], routeMetadata: Metadata = new Map()): Metadata {
+  const metadata = new Map(routeMetadata)
   const token = fields.get('authorization')
   if (token !== undefined) metadata.set('authorization', token).set('token', token)
   for (const [name, value] of fields)

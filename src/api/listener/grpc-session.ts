@@ -5,7 +5,7 @@
 import type { GrpcCall, GrpcServerConnection, GrpcServerHandlers } from '../../protocol/http/index.ts'
 import { createGrpcServer, GRPC_STATUS } from '../../protocol/http/index.ts'
 import type { ConnectionHandlers } from '../../platform/world/index.ts'
-import type { Holder } from './backlog.ts'
+import type { BacklogConnection } from './backlog.ts'
 import type { Deadlines } from './deadlines.ts'
 import { createDeadlines } from './deadlines.ts'
 import type { Flushable } from './flusher.ts'
@@ -14,10 +14,10 @@ import { answerHttp, takeRequest } from './http-answer.ts'
 import { KeepAlive } from './keep-alive.ts'
 import type { CallHost, OpenCall } from './open-call.ts'
 import { OpenStream, OpenUnary } from './open-call.ts'
-import { Room, ROOM_BYTES } from './room.ts'
+import { OutputGate, MAX_UNREAD_BYTES } from './room.ts'
 import type { PortSession, SessionContext } from './session.ts'
 
-export class GrpcSession implements CallHost, Flushable, Holder, PortSession {
+export class GrpcSession implements CallHost, Flushable, BacklogConnection, PortSession {
   readonly handlers: ConnectionHandlers
   readonly machine: GrpcServerConnection
   readonly commonName: CallHost['commonName']
@@ -27,7 +27,7 @@ export class GrpcSession implements CallHost, Flushable, Holder, PortSession {
   private readonly calls = new Map<number, OpenCall>()
   private readonly deadlines: Deadlines
   private readonly keepAlive: KeepAlive
-  private readonly room: Room
+  private readonly outputGate: OutputGate
   /** The socket applies backpressure, so nothing is written or read until it drains. */
   private isHeld = false
   private isEnded = false
@@ -40,10 +40,10 @@ export class GrpcSession implements CallHost, Flushable, Holder, PortSession {
     this.tracing = context.world.tracing
     this.machine = createGrpcServer(context.limits, this.receiving())
     // Count only complete responses: an unread stream must not block other calls.
-    this.room = new Room(
-      () => this.isEnded || this.machine.queuedAnswerBytes + context.connection.bufferedBytes() <= ROOM_BYTES,
+    this.outputGate = new OutputGate(
+      () => this.isEnded || this.machine.queuedAnswerBytes + context.connection.bufferedBytes() <= MAX_UNREAD_BYTES,
     )
-    this.hasRoom = this.room.has
+    this.hasRoom = this.outputGate.has
     this.deadlines = createDeadlines(context.world.clock, this.calls)
     this.keepAlive = new KeepAlive(context.world.clock, context.times, {
       ask: (answered) => {
@@ -74,7 +74,7 @@ export class GrpcSession implements CallHost, Flushable, Holder, PortSession {
     else if (machine.isDrained && !this.isHeld) this.close()
     else {
       backlog.holds(this, machine.queuedBytes + connection.bufferedBytes())
-      this.room.tell()
+      this.outputGate.notify()
     }
   }
 
@@ -119,7 +119,7 @@ export class GrpcSession implements CallHost, Flushable, Holder, PortSession {
         const isWaiting = request.fields.get('expect')?.toLowerCase() === '100-continue'
         const output = this.outputOf(request.id, isWaiting)
         const exchange = this.context.services.inner?.(request, output) ?? takeRequest(this.context, request, output)
-        if (exchange !== undefined && exchange.asksForBody !== true) output.askForBody()
+        if (exchange !== undefined && exchange.asksForBody !== true) output.sendContinue()
         return exchange
       },
     }
@@ -160,7 +160,7 @@ export class GrpcSession implements CallHost, Flushable, Holder, PortSession {
         machine.respondHttp(id, reply)
         this.mark()
       },
-      askForBody: () => {
+      sendContinue: () => {
         if (isWaiting) machine.continueHttp(id)
         this.mark()
       },
@@ -231,7 +231,7 @@ export class GrpcSession implements CallHost, Flushable, Holder, PortSession {
     this.deadlines.stop()
     this.machine.closed()
     this.context.backlog.holds(this, 0)
-    this.room.tell()
+    this.outputGate.notify()
     this.context.onEnd()
   }
 }

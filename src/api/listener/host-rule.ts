@@ -12,9 +12,9 @@ export function isOwnHost(host: string | undefined, hosts: () => readonly string
   const [, address, name] = /^(?:\[([\da-f:.]+)\]|([\w.-]+))(?::\d{0,5})?$/i.exec(host) ?? []
   if (address !== undefined) return true
   if (name === undefined) return false
-  const asked = plain(name)
+  const asked = normalizeHost(name)
   if (!asked.includes('.') || asked.endsWith('.localhost') || /^\d{1,3}(?:\.\d{1,3}){3}$/.test(asked)) return true
-  return hosts().some((own) => plain(own) === asked)
+  return hosts().some((own) => normalizeHost(own) === asked)
 }
 
 /** etcd's `--host-whitelist`: the host, without its port, must be listed exactly. Without a list all are allowed. */
@@ -25,7 +25,7 @@ export function isWhitelisted(host: string | undefined, whitelist: readonly stri
 }
 
 /** Normalizes a host name: lower case, no trailing dot. */
-function plain(name: string): string {
+function normalizeHost(name: string): string {
   return name.toLowerCase().replace(/\.$/, '')
 }
 
@@ -53,11 +53,11 @@ export function isOwnOrigin(origin: string | undefined, host: string | undefined
   const usualPort = scheme.toLowerCase() === 'https' ? '443' : '80'
   const normal = (text: string): string => {
     const [, name = '', port = usualPort] = /^(.*?)(?::(\d+))?$/.exec(text) ?? []
-    return `${plain(name) === 'localhost' ? '127.0.0.1' : plain(name)}:${port}`
+    return `${normalizeHost(name) === 'localhost' ? '127.0.0.1' : normalizeHost(name)}:${port}`
   }
   const asking = normal(place)
   if ((host !== undefined && asking === normal(host)) || known.addresses.some((one) => asking === normal(one)))
     return true
   const ports = ['80', '443', ...known.addresses.map((one) => normal(one).replace(/^.*:/, ''))]
-  return known.names.some((name) => ports.some((port) => asking === `${plain(name)}:${port}`))
+  return known.names.some((name) => ports.some((port) => asking === `${normalizeHost(name)}:${port}`))
 }

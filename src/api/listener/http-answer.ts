@@ -2,7 +2,7 @@
 import { EMPTY, utf8 } from '../../platform/base/index.ts'
 import type { HttpExchange, HttpReply, HttpRequest } from '../../protocol/http/index.ts'
 import type { HttpContext } from './console.ts'
-import { answerConsole, foreignPage, refuseHost } from './console.ts'
+import { serveConsole, describeRejectedOrigin, rejectHost } from './console.ts'
 import { encodedFor } from './encoding.ts'
 import type { HttpOutput } from './types.ts'
 import { openGatewayCall } from './gateway-call.ts'
@@ -47,14 +47,14 @@ function split(target: string): { readonly path: string; readonly query: string 
 }
 
 /** The response to a disallowed origin (CSRF protection): CORS hides a response, but the request could still write. */
-const FOREIGN_PAGE: HttpReply = {
+const FORBIDDEN_ORIGIN: HttpReply = {
   status: 403,
   contentType: 'text/plain; charset=utf-8',
   body: utf8('Web pages of this origin may not call this server: start it with --cors and the origin to allow them.\n'),
 }
 
 /** The response to a CORS preflight. */
-const ALLOWED: HttpReply = { status: 200, contentType: 'text/plain', body: EMPTY }
+const PREFLIGHT_OK: HttpReply = { status: 200, contentType: 'text/plain', body: EMPTY }
 
 /** Returns the CORS headers, as etcd sends them. */
 function corsFields({ cors = [] }: Services, { fields }: HttpRequest): NonNullable<HttpReply['fields']> {
@@ -79,12 +79,12 @@ export function answerHttp(context: HttpContext, version: 1 | 2, request: HttpRe
 function findReply(context: HttpContext, version: 1 | 2, request: HttpRequest): HttpReply {
   const { services, checksHost, connection, tellRefusal } = context
   if (!isWhitelisted(request.fields.get('host'), services.hostWhitelist)) return NOT_WHITELISTED
-  const page = answerConsole(context, version, request)
+  const page = serveConsole(context, version, request)
   if (page !== undefined) return page
   const reply = (): HttpReply => {
-    if (request.method === 'OPTIONS' && services.cors !== undefined) return ALLOWED
+    if (request.method === 'OPTIONS' && services.cors !== undefined) return PREFLIGHT_OK
     if (checksHost && !isOwnHost(request.fields.get('host'), services.hosts ?? (() => [])))
-      return refuseHost(connection, tellRefusal)
+      return rejectHost(connection, tellRefusal)
     return findAnswer(services, version, request)
   }
   return { ...reply(), fields: [NO_SNIFFING, ...corsFields(services, request)] }
@@ -101,7 +101,7 @@ function findAnswer(services: Services, version: 1 | 2, { method, path: target }
 /** Claims S3 and JSON gateway requests. Returns undefined for all others. */
 export function takeRequest(context: SessionContext, request: HttpRequest, out: HttpOutput): HttpExchange | undefined {
   const { services, commonName } = context
-  if (!isWhitelisted(request.fields.get('host'), services.hostWhitelist)) return answerAtEnd(out, NOT_WHITELISTED)
+  if (!isWhitelisted(request.fields.get('host'), services.hostWhitelist)) return replyAfterBody(out, NOT_WHITELISTED)
   // A signed request cannot be forged by a web page, so Host and Origin are not checked.
   if (services.objects?.isFor(request) === true) return services.objects.open(request, out)
   // Skip the common name check for a rejected certificate: the call itself reports the reason.
@@ -116,17 +116,19 @@ export function takeRequest(context: SessionContext, request: HttpRequest, out: 
     begin: (head) => out.begin({ ...head, fields: [NO_SNIFFING, ...fields] }),
   }
   if (fields.length === 0 && request.fields.has('origin')) {
-    context.tellRefusal(context.connection.remoteAddress, foreignPage(request))
-    return answerAtEnd(shared, FOREIGN_PAGE)
+    context.tellRefusal(context.connection.remoteAddress, describeRejectedOrigin(request))
+    return replyAfterBody(shared, FORBIDDEN_ORIGIN)
   }
-  if (route === 'unknown') return answerAtEnd(shared, NOT_FOUND)
-  if ('status' in route) return answerAtEnd(shared, route)
-  if (isForPages && request.method === 'OPTIONS') return answerAtEnd(shared, ALLOWED)
-  return request.method === 'POST' ? openGatewayCall(context, route, request, shared) : answerAtEnd(shared, ONLY_POST)
+  if (route === 'unknown') return replyAfterBody(shared, NOT_FOUND)
+  if ('status' in route) return replyAfterBody(shared, route)
+  if (isForPages && request.method === 'OPTIONS') return replyAfterBody(shared, PREFLIGHT_OK)
+  return request.method === 'POST'
+    ? openGatewayCall(context, route, request, shared)
+    : replyAfterBody(shared, ONLY_POST)
 }
 
 /** Replies only after the request body ends, because some clients treat an early response as a failure. */
-export function answerAtEnd(out: HttpOutput, reply: HttpReply): HttpExchange {
+export function replyAfterBody(out: HttpOutput, reply: HttpReply): HttpExchange {
   return {
     isOpenEnded: false,
     onBody() {},

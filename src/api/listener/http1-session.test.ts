@@ -113,7 +113,7 @@ test('onWritable is called only after a write returned false', () => {
 test('a service can extend the read timeout for its clients', () =>
   on(
     (out, world) => ({
-      readingMs: 60_000,
+      readTimeoutMs: 60_000,
       onBodyEnd: () =>
         world.endOfTurn(() =>
           out.reply({ status: 200, contentType: '', body: utf8(`${' '.repeat(3_000_000)}taken;`) }),

@@ -2,22 +2,22 @@
 import { Http1Server } from '../../protocol/http/index.ts'
 import type { HttpExchange } from '../../protocol/http/index.ts'
 import type { ConnectionHandlers, Timer } from '../../platform/world/index.ts'
-import type { Holder } from './backlog.ts'
+import type { BacklogConnection } from './backlog.ts'
 import type { Flushable } from './flusher.ts'
 import type { HttpOutput } from './types.ts'
 import { answerHttp, takeRequest } from './http-answer.ts'
-import { Room, ROOM_BYTES } from './room.ts'
+import { OutputGate, MAX_UNREAD_BYTES } from './room.ts'
 import type { PortSession, SessionContext } from './session.ts'
 
 /** What the connection's timeout is waiting for: the rest of a request, the client reading, or the next request. */
 type Wait = 'request' | 'read' | 'idle'
 
-export class Http1Session implements Flushable, Holder, PortSession {
+export class Http1Session implements Flushable, BacklogConnection, PortSession {
   readonly handlers: ConnectionHandlers
   private readonly context: SessionContext
   private readonly machine: Http1Server
   private readonly output: HttpOutput
-  private readonly room: Room
+  private readonly outputGate: OutputGate
   private isEnded = false
   /** True while the socket applies backpressure. */
   private isFull = false
@@ -36,7 +36,7 @@ export class Http1Session implements Flushable, Holder, PortSession {
   constructor(context: SessionContext) {
     const { connection } = context
     this.context = context
-    this.room = new Room(() => this.isEnded || connection.bufferedBytes() <= ROOM_BYTES)
+    this.outputGate = new OutputGate(() => this.isEnded || connection.bufferedBytes() <= MAX_UNREAD_BYTES)
     this.machine = new Http1Server(
       (request) => answerHttp(context, 1, request),
       (request) => (this.exchange = takeRequest(context, request, this.output)),
@@ -44,7 +44,7 @@ export class Http1Session implements Flushable, Holder, PortSession {
     this.output = this.outputTo(this.machine)
     this.handlers = {
       onData: (bytes) => (this.successor === undefined ? this.receive(bytes) : this.successor.onData(bytes)),
-      onDrain: () => (this.successor === undefined ? this.goOn() : this.successor.onDrain()),
+      onDrain: () => (this.successor === undefined ? this.onDrained() : this.successor.onDrain()),
       onClose: (reason) => {
         this.successor?.onClose(reason)
         this.finish()
@@ -64,10 +64,10 @@ export class Http1Session implements Flushable, Holder, PortSession {
       connection.close()
       this.finish()
     } else if (machine.isUpgraded && !this.isFull) {
-      this.successor = context.openSocket(machine.takeRest())
+      this.successor = context.openWebSocket(machine.takeRest())
       this.finish()
     } else {
-      this.regulate()
+      this.updateBackpressure()
       this.wait()
     }
   }
@@ -97,10 +97,10 @@ export class Http1Session implements Flushable, Holder, PortSession {
     return {
       reply: (reply) => {
         machine.reply(reply)
-        this.endAnswer()
+        this.endResponse()
       },
-      askForBody: () => {
-        machine.askForBody()
+      sendContinue: () => {
+        machine.sendContinue()
         this.mark()
       },
       begin: (head) => machine.begin(head),
@@ -112,12 +112,12 @@ export class Http1Session implements Flushable, Holder, PortSession {
       },
       end: () => {
         machine.end()
-        this.endAnswer()
+        this.endResponse()
       },
       abort: () => this.end(),
       pause: () => this.pauseForCall(true),
       resume: () => this.pauseForCall(false),
-      hasRoom: this.room.has,
+      hasRoom: this.outputGate.has,
     }
   }
 
@@ -129,13 +129,13 @@ export class Http1Session implements Flushable, Holder, PortSession {
   }
 
   /** Resumes once the socket has drained. */
-  private goOn(): void {
+  private onDrained(): void {
     if (this.isEnded) return
     const { owesWritable } = this
     this.isFull = false
     this.owesWritable = false
     if (owesWritable && this.machine.isAnswering) this.exchange?.onWritable()
-    this.room.tell()
+    this.outputGate.notify()
     this.mark()
   }
 
@@ -155,7 +155,7 @@ export class Http1Session implements Flushable, Holder, PortSession {
   }
 
   /** Clears any pause left by the service, so that the next request is read. */
-  private endAnswer(): void {
+  private endResponse(): void {
     this.isPausedByCall = false
     this.owesWritable = false
     this.mark()
@@ -163,11 +163,11 @@ export class Http1Session implements Flushable, Holder, PortSession {
 
   private pauseForCall(isPaused: boolean): void {
     this.isPausedByCall = isPaused
-    this.regulate()
+    this.updateBackpressure()
   }
 
   /** Pauses reading under backpressure, or while a pipelined request waits. */
-  private regulate(): void {
+  private updateBackpressure(): void {
     const mustPause = this.isFull || this.isPausedByCall || this.machine.isHolding
     if (mustPause === this.isPaused) return
     this.isPaused = mustPause
@@ -188,7 +188,7 @@ export class Http1Session implements Flushable, Holder, PortSession {
     if (next === undefined) return
     const { world, times, connection } = context
     const { keepAliveMs, patienceMs } = times
-    const readingMs = this.exchange?.readingMs ?? patienceMs
+    const readingMs = this.exchange?.readTimeoutMs ?? patienceMs
     const waitMs = { idle: keepAliveMs, request: patienceMs, read: readingMs }[next]
     this.timer = world.clock.setTimer(waitMs, () => {
       if (next === 'read') connection.reset()
@@ -203,7 +203,7 @@ export class Http1Session implements Flushable, Holder, PortSession {
     this.timer?.cancel()
     this.context.backlog.holds(this, 0)
     if (this.machine.isAnswering) this.exchange?.onCancel()
-    this.room.tell()
+    this.outputGate.notify()
     this.context.onEnd()
   }
 }

@@ -10,15 +10,15 @@
  * Never: interprets a request.
  * Source: RFC 9113 section 3.4 (connection preface).
  */
-export { changedCall, changedStream } from './changed-call.ts'
+export { overrideCall, overrideStream } from './changed-call.ts'
 export { NO_SNIFFING } from './http-answer.ts'
 export { openPort } from './port.ts'
-export { withSums } from './summed-connection.ts'
+export { withChecksummedDials } from './summed-connection.ts'
 export type {
   Call,
   ConsolePage,
   GatewayRoute,
-  HttpAnswer,
+  HttpResponse,
   HttpOutput,
   MethodStats,
   ObjectService,

@@ -13,7 +13,7 @@ import { after, before, describe, test } from 'node:test'
 import * as grpc from '@grpc/grpc-js'
 import { text, utf8 } from '../../platform/base/index.ts'
 import { createServerConnection } from '../../client/calls/connection.ts'
-import type { Ended } from '../../client/calls/connection.ts'
+import type { CallResult } from '../../client/calls/connection.ts'
 import type { NodeWorld } from '../../platform/world/node/index.ts'
 import { openNodeWorld } from '../../platform/world/node/index.ts'
 import type { Port } from './index.ts'
@@ -227,9 +227,11 @@ describe('@grpc/grpc-js is the server', () => {
   after(() => server.forceShutdown())
 
   const metadata = new Map([['why', 'not-leader']])
-  const asker = (): ((path: string, message: Uint8Array, timeoutMs?: number) => Promise<Ended>) & { close(): void } => {
+  const asker = (): ((path: string, message: Uint8Array, timeoutMs?: number) => Promise<CallResult>) & {
+    close(): void
+  } => {
     const connection = createServerConnection(world, address, undefined, 20_000)
-    const ask = (path: string, message: Uint8Array, timeoutMs = 20_000): Promise<Ended> =>
+    const ask = (path: string, message: Uint8Array, timeoutMs = 20_000): Promise<CallResult> =>
       new Promise((done) => {
         const deadlineMs = world.clock.monotonicMs() + timeoutMs
         connection.call({ path: `/test.Test/${path}`, metadata: () => metadata, message, deadlineMs }, done)

@@ -1,7 +1,7 @@
 /** The listener's gRPC methods by path, each with its handler and metrics. */
 import { MethodCounters } from './method-counters.ts'
-import type { ClientWork, ClientWorks } from './client-work.ts'
-import { workOf } from './client-work.ts'
+import type { CallStats, CallStatsByKind } from './client-work.ts'
+import { callStatsOf } from './client-work.ts'
 import type { Services, StreamHandler, UnaryHandler } from './types.ts'
 
 export type Method =
@@ -10,13 +10,13 @@ export type Method =
       readonly handler: UnaryHandler
       readonly counters: MethodCounters
       /** The read or write statistics that its calls count towards, if any. */
-      readonly work: ClientWork | undefined
+      readonly work: CallStats | undefined
     }
   | { readonly type: 'streaming'; readonly handler: StreamHandler; readonly counters: MethodCounters }
 
 export function methodsOf(
   services: Pick<Services, 'unary' | 'streaming'>,
-  works: ClientWorks,
+  callStats: CallStatsByKind,
 ): ReadonlyMap<string, Method> {
   const methods = new Map<string, Method>()
   for (const [path, handler] of services.streaming ?? [])
@@ -26,7 +26,7 @@ export function methodsOf(
       type: 'unary',
       handler,
       counters: new MethodCounters(path, 'unary'),
-      work: workOf(path, works),
+      work: callStatsOf(path, callStats),
     })
   return methods
 }

@@ -53,7 +53,7 @@ before(async () => {
         let body = ''
         world.endOfTurn(() => {
           if (request.path === '/refused') out.reply({ status: 403, contentType: 'text/plain', body: utf8('no') })
-          else out.askForBody()
+          else out.sendContinue()
         })
         return {
           isOpenEnded: true,

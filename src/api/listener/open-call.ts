@@ -3,8 +3,8 @@ import { EMPTY } from '../../platform/base/index.ts'
 import type { Span, Tracing } from '../../platform/world/index.ts'
 import type { GrpcCall, GrpcServerConnection, GrpcStatus, Metadata } from '../../protocol/http/index.ts'
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
-import { PASSED_ON_METADATA } from '../../protocol/wire/index.ts'
-import type { ClientWork } from './client-work.ts'
+import { FORWARDED_METADATA } from '../../protocol/wire/index.ts'
+import type { CallStats } from './client-work.ts'
 import type { MethodCounters } from './method-counters.ts'
 import type { Method } from './methods.ts'
 import type { Call, StreamCall, StreamHandler, StreamHandlers, UnaryHandler } from './types.ts'
@@ -84,7 +84,7 @@ class CallBase {
 
 export class OpenUnary extends CallBase implements Call, OpenCall {
   private readonly handler: UnaryHandler
-  private readonly work: ClientWork | undefined
+  private readonly work: CallStats | undefined
   private readonly arrivedMs: number
   private message: Uint8Array | undefined = undefined
 
@@ -106,7 +106,7 @@ export class OpenUnary extends CallBase implements Call, OpenCall {
     const tookMs = this.host.nowMs() - this.arrivedMs
     this.counters.seconds.observe(tookMs / 1000)
     // A forwarded call is counted by the server that forwarded it.
-    if (this.work !== undefined && !this.metadata.has(PASSED_ON_METADATA)) this.work.ended(code, tookMs)
+    if (this.work !== undefined && !this.metadata.has(FORWARDED_METADATA)) this.work.ended(code, tookMs)
     return true
   }
 
@@ -157,10 +157,10 @@ export class OpenUnary extends CallBase implements Call, OpenCall {
   }
 }
 
-const NOBODY: StreamHandlers = { onMessage() {}, onHalfClose() {}, onWritable() {}, onCancel() {} }
+const NOOP_HANDLERS: StreamHandlers = { onMessage() {}, onHalfClose() {}, onWritable() {}, onCancel() {} }
 
 export class OpenStream extends CallBase implements StreamCall, OpenCall {
-  private handlers: StreamHandlers = NOBODY
+  private handlers: StreamHandlers = NOOP_HANDLERS
 
   begin(handler: StreamHandler): void {
     this.handlers = handler(this)

@@ -5,28 +5,28 @@
 import { utf8 } from '../../platform/base/index.ts'
 import type { GrpcStatus, HttpReply } from '../../protocol/http/index.ts'
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
-import { answerAtEnd } from './http-answer.ts'
-import type { TellRefusal } from './refusals.ts'
+import { replyAfterBody } from './http-answer.ts'
+import type { LogRejection } from './refusals.ts'
 import type { Services } from './types.ts'
 
-export type Outsiders = {
+export type UntrustedClients = {
   /** `problem` completes the sentence "the client …". */
   servicesFor(client: string, problem: string): Services
 }
 
-function refusalOf(reason: string): HttpReply {
+function forbiddenReply(reason: string): HttpReply {
   return { status: 403, contentType: 'text/plain; charset=utf-8', body: utf8(`refused: ${reason}\n`) }
 }
 
 /** S3 clients display only errors in S3's XML format. */
-function filesRefusalOf(reason: string): HttpReply {
+function s3ForbiddenReply(reason: string): HttpReply {
   const text = reason.replace(/[^ !#-%'-;=?-~]/gu, (sign) => (sign < ' ' ? '?' : `&#${sign.codePointAt(0)};`))
   const error = `<Error><Code>AccessDenied</Code><Message>refused: ${text}</Message></Error>`
   const body = utf8(`<?xml version="1.0" encoding="UTF-8"?>\n${error}\n`)
   return { status: 403, contentType: 'application/xml', body }
 }
 
-export function createOutsiders(services: Services, tell: TellRefusal): Outsiders {
+export function createUntrustedClients(services: Services, logRejection: LogRejection): UntrustedClients {
   return {
     servicesFor(client, problem) {
       const reason = `the client ${problem}`
@@ -40,22 +40,22 @@ export function createOutsiders(services: Services, tell: TellRefusal): Outsider
         console: undefined,
         inner: undefined,
         refusal() {
-          tell(client, reason)
+          logRejection(client, reason)
           return status
         },
         ...(services.objects !== undefined && {
           objects: {
             isFor: services.objects.isFor,
             open(_request, out) {
-              tell(client, reason)
-              return answerAtEnd(out, filesRefusalOf(reason))
+              logRejection(client, reason)
+              return replyAfterBody(out, s3ForbiddenReply(reason))
             },
           },
         }),
         http(method, path, query) {
           if (services.isProbe?.(path) === true) return services.http(method, path, query)
-          tell(client, reason)
-          return refusalOf(reason)
+          logRejection(client, reason)
+          return forbiddenReply(reason)
         },
       }
     },

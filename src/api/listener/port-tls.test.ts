@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { text, utf8 } from '../../platform/base/index.ts'
-import type { Ended } from '../../client/calls/connection.ts'
+import type { CallResult } from '../../client/calls/connection.ts'
 import { createServerConnection } from '../../client/calls/connection.ts'
 import { openNodeWorld } from '../../platform/world/node/index.ts'
 import { HEALTH, listen, makeKit } from './port.testkit.ts'
@@ -53,7 +53,7 @@ test(
     session.close()
 
     const client = createServerConnection(world, port.address, { ca: pem.cert, serverName: 'localhost' }, 5000)
-    const ended = await new Promise<Ended>((done) => {
+    const ended = await new Promise<CallResult>((done) => {
       const deadlineMs = world.clock.monotonicMs() + 10_000
       client.call({ path: '/test.Test/Echo', metadata: () => new Map(), message: utf8('hello'), deadlineMs }, done)
     })

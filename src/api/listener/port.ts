@@ -6,31 +6,31 @@ import type { Result } from '../../platform/base/index.ts'
 import { concatBytes, EMPTY, err, ok, utf8 } from '../../platform/base/index.ts'
 import type { Connection, ConnectionHandlers, Listener, World } from '../../platform/world/index.ts'
 import { isLoopback } from '../../platform/world/index.ts'
-import { type Recognised, recognise } from '../../protocol/http/index.ts'
-import { recogniseSums, SUMS_BEGINNING } from '../../protocol/wire/index.ts'
+import { type DetectedProtocol, detectProtocol } from '../../protocol/http/index.ts'
+import { detectChecksumPreamble, CHECKSUM_PREAMBLE } from '../../protocol/wire/index.ts'
 import { Backlog } from './backlog.ts'
 import { createFlusher } from './flusher.ts'
 import { GrpcSession } from './grpc-session.ts'
 import { Http1Session } from './http1-session.ts'
-import { ClientWork, type ClientWorks } from './client-work.ts'
+import { CallStats, type CallStatsByKind } from './client-work.ts'
 import { methodsOf } from './methods.ts'
-import { createOutsiders } from './outsiders.ts'
-import { createRefusals } from './refusals.ts'
+import { createUntrustedClients } from './outsiders.ts'
+import { createRejectionLog } from './refusals.ts'
 import type { PortSession, SessionContext, SessionCounters } from './session.ts'
-import { insideSocket } from './socket-connection.ts'
-import { insideSums } from './summed-connection.ts'
+import { tunnelOverWebSocket } from './socket-connection.ts'
+import { wrapChecksummed } from './summed-connection.ts'
 import type { Port, PortOptions, Services } from './types.ts'
 
 /** Maximum bytes needed to detect the protocol. */
 const MAX_PREFIX_BYTES = 64
 /** Maximum connections with a rejected certificate. The oldest is evicted, so they never displace valid clients. */
-const MAX_OUTSIDERS = 256
+const MAX_UNTRUSTED = 256
 const DEFAULT_KEEP_ALIVE_MS = 60_000
-const DEFAULT_PATIENCE_MS = 20_000
+const DEFAULT_CLIENT_TIMEOUT_MS = 20_000
 
-type Protocol = Exclude<Recognised, 'need-more' | 'tls' | 'unknown'>
+type Protocol = Exclude<DetectedProtocol, 'need-more' | 'tls' | 'unknown'>
 
-/** The session of each protocol that `recognise` can name. A protocol without an entry does not compile. */
+/** The session of each protocol that `detectProtocol` can name. A protocol without an entry does not compile. */
 const SESSIONS: Readonly<Record<Protocol, new (context: SessionContext) => PortSession>> = {
   http1: Http1Session,
   http2: GrpcSession,
@@ -39,7 +39,7 @@ const SESSIONS: Readonly<Record<Protocol, new (context: SessionContext) => PortS
 const NO_TLS: Uint8Array = utf8('HTTP/1.1 400 Bad Request\r\nconnection: close\r\ncontent-length: 0\r\n\r\n')
 /** Delay before the reset, which would drop the unsent response. */
 const NO_TLS_MS = 20
-const DEAF: ConnectionHandlers = { onData() {}, onDrain() {}, onClose() {} }
+const NOOP_HANDLERS: ConnectionHandlers = { onData() {}, onDrain() {}, onClose() {} }
 
 type PortState = {
   readonly world: World
@@ -52,10 +52,10 @@ type PortState = {
   readonly counters: Readonly<Record<Protocol, SessionCounters>>
   readonly sessions: Set<PortSession>
   /** Sessions of clients whose certificate was rejected. */
-  readonly outside: Set<PortSession>
-  readonly outsiders: ReturnType<typeof createOutsiders>
+  readonly untrustedSessions: Set<PortSession>
+  readonly untrustedClients: ReturnType<typeof createUntrustedClients>
   /** Connections whose protocol is not yet detected, oldest first. */
-  readonly strangers: Set<Connection>
+  readonly undetected: Set<Connection>
   readonly peers: Set<Connection>
   accepted: number
   refused: number
@@ -72,8 +72,8 @@ export function openPort(
   done: (result: Result<Port>) => void,
 ): void {
   const noCalls: SessionCounters = { openCalls: 0, calls: 0, receivedBytes: 0, sentBytes: 0 }
-  const tellRefusal = createRefusals(world)
-  const works: ClientWorks = { writes: new ClientWork(), reads: new ClientWork() }
+  const tellRefusal = createRejectionLog(world)
+  const callStats: CallStatsByKind = { writes: new CallStats(), reads: new CallStats() }
   const port: PortState = {
     world,
     options,
@@ -84,13 +84,13 @@ export function openPort(
       limits: options.grpc,
       times: {
         keepAliveMs: options.keepAliveMs ?? DEFAULT_KEEP_ALIVE_MS,
-        patienceMs: options.patienceMs ?? DEFAULT_PATIENCE_MS,
+        patienceMs: options.patienceMs ?? DEFAULT_CLIENT_TIMEOUT_MS,
       },
       // The DNS rebinding check applies only to plaintext loopback. Other listeners are exposed deliberately, and with
       // TLS the browser rejects the certificate for a foreign name.
       checksHost: options.tls === undefined && isLoopback(options.listen),
       demandsCertificates: options.tls?.requestClientCert === true,
-      methods: methodsOf(services, works),
+      methods: methodsOf(services, callStats),
       flusher: createFlusher(world),
       compressed: new WeakMap(),
       backlog: new Backlog(world.clock, options.maxUnreadBytes),
@@ -98,9 +98,9 @@ export function openPort(
     },
     counters: { http1: { ...noCalls }, http2: { ...noCalls } },
     sessions: new Set(),
-    outside: new Set(),
-    outsiders: createOutsiders(services, tellRefusal),
-    strangers: new Set(),
+    untrustedSessions: new Set(),
+    untrustedClients: createUntrustedClients(services, tellRefusal),
+    undetected: new Set(),
     peers: new Set(),
     accepted: 0,
     refused: 0,
@@ -112,23 +112,23 @@ export function openPort(
     options.listen,
     tls,
     (connection) => accept(port, connection),
-    (result) => done(result.ok ? ok(faceOf(port, works, result.value)) : err(result.error)),
+    (result) => done(result.ok ? ok(createPortHandle(port, callStats, result.value)) : err(result.error)),
   )
 }
 
 function accept(port: PortState, connection: Connection): ConnectionHandlers {
-  const { world, options, strangers } = port
+  const { world, options, undetected } = port
   port.accepted++
   if (port.isDraining) {
-    world.endOfTurn(() => refuse(port, connection, 'the server is stopping'))
-    return DEAF
+    world.endOfTurn(() => reject(port, connection, 'the server is stopping'))
+    return NOOP_HANDLERS
   }
   let handlers: ConnectionHandlers | undefined
   let prefix: Uint8Array = EMPTY
-  makeRoom(port)
-  strangers.add(connection)
+  evictOldestUndetected(port)
+  undetected.add(connection)
   const timer = world.clock.setTimer(options.recogniseTimeoutMs, () => {
-    if (strangers.delete(connection)) handlers = refuse(port, connection, 'it did not say in time what it speaks')
+    if (undetected.delete(connection)) handlers = reject(port, connection, 'it did not say in time what it speaks')
   })
   return {
     onData(bytes) {
@@ -137,97 +137,102 @@ function accept(port: PortState, connection: Connection): ConnectionHandlers {
         return
       }
       // The connection was evicted.
-      if (!strangers.has(connection)) return
+      if (!undetected.has(connection)) return
       prefix = prefix.length === 0 ? bytes : concatBytes([prefix, bytes])
-      handlers = ownerOf(port, connection, prefix)
+      handlers = dispatchByProtocol(port, connection, prefix)
       if (handlers === undefined) return
       prefix = EMPTY
       timer.cancel()
-      strangers.delete(connection)
+      undetected.delete(connection)
     },
     onDrain() {
       handlers?.onDrain()
     },
     onClose(reason) {
       timer.cancel()
-      strangers.delete(connection)
+      undetected.delete(connection)
       handlers?.onClose(reason)
     },
   }
 }
 
 /** At the limit of undetected connections, evicts the oldest, so that peers can always connect. */
-function makeRoom(port: PortState): void {
-  const { strangers, options } = port
-  if (strangers.size < options.maxConnections) return
-  const [oldest] = strangers
+function evictOldestUndetected(port: PortState): void {
+  const { undetected, options } = port
+  if (undetected.size < options.maxConnections) return
+  const [oldest] = undetected
   if (oldest === undefined) return
-  strangers.delete(oldest)
-  refuse(port, oldest, 'it has not said what it speaks, and others wait')
+  undetected.delete(oldest)
+  reject(port, oldest, 'it has not said what it speaks, and others wait')
 }
 
-function refuse(port: PortState, connection: Connection, reason: string): ConnectionHandlers {
+function reject(port: PortState, connection: Connection, reason: string): ConnectionHandlers {
   port.refused++
   port.world.diagnostics.log('info', 'client-refused', { client: connection.remoteAddress, reason })
   connection.reset()
-  return DEAF
+  return NOOP_HANDLERS
 }
 
 /** Answers in plaintext, so that a TLS client can tell that this port has no TLS. A bare reset would be ambiguous. */
-function refuseTls(port: PortState, connection: Connection): ConnectionHandlers {
+function rejectTls(port: PortState, connection: Connection): ConnectionHandlers {
   port.refused++
   const reason = 'it speaks TLS, and this port does not'
   port.world.diagnostics.log('info', 'client-refused', { client: connection.remoteAddress, reason })
   connection.write(NO_TLS)
   port.world.clock.setTimer(NO_TLS_MS, () => connection.reset())
-  return DEAF
+  return NOOP_HANDLERS
 }
 
 /** Returns the handlers of a connection that begins with `bytes`, or undefined if more bytes are needed. */
-function ownerOf(port: PortState, connection: Connection, bytes: Uint8Array): ConnectionHandlers | undefined {
-  const { options, services, sessions, outside, outsiders } = port
+function dispatchByProtocol(
+  port: PortState,
+  connection: Connection,
+  bytes: Uint8Array,
+): ConnectionHandlers | undefined {
+  const { options, services, sessions, untrustedSessions, untrustedClients } = port
   const peer = services.peer === undefined ? 'no' : port.recognisePeer(bytes)
   if (peer === 'yes' && services.peer !== undefined) return servePeer(port, connection, bytes, services.peer)
-  const summed = recogniseSums(bytes)
-  if (summed === 'yes') return beginInsideSums(port, connection, bytes)
-  const protocol = recognise(bytes)
+  const summed = detectChecksumPreamble(bytes)
+  if (summed === 'yes') return beginChecksummed(port, connection, bytes)
+  const protocol = detectProtocol(bytes)
   if (peer === 'need-more' || summed === 'need-more' || protocol === 'need-more') {
-    return bytes.length < MAX_PREFIX_BYTES ? undefined : refuse(port, connection, 'it speaks no protocol of this port')
+    return bytes.length < MAX_PREFIX_BYTES ? undefined : reject(port, connection, 'it speaks no protocol of this port')
   }
-  if (protocol === 'tls') return refuseTls(port, connection)
-  if (protocol === 'unknown') return refuse(port, connection, 'it speaks no protocol of this port')
+  if (protocol === 'tls') return rejectTls(port, connection)
+  if (protocol === 'unknown') return reject(port, connection, 'it speaks no protocol of this port')
   const problem = options.tls === undefined ? undefined : connection.certificateProblem(options.tls)
   if (problem !== undefined) {
-    const [oldest] = outside
-    if (outside.size >= MAX_OUTSIDERS) oldest?.end()
-    const served = outsiders.servicesFor(connection.remoteAddress, problem)
-    return begin(port, connection, protocol, bytes, { served, among: outside })
+    const [oldest] = untrustedSessions
+    if (untrustedSessions.size >= MAX_UNTRUSTED) oldest?.end()
+    const served = untrustedClients.servicesFor(connection.remoteAddress, problem)
+    return begin(port, connection, protocol, bytes, { served, among: untrustedSessions })
   }
-  if (sessions.size >= options.maxConnections) return refuse(port, connection, 'there are too many connections')
+  if (sessions.size >= options.maxConnections) return reject(port, connection, 'there are too many connections')
   return begin(port, connection, protocol, bytes, { served: services, among: sessions })
 }
 
 /** Starts an HTTP/2 session inside the checksummed stream that servers use without TLS. */
-function beginInsideSums(port: PortState, connection: Connection, bytes: Uint8Array): ConnectionHandlers {
+function beginChecksummed(port: PortState, connection: Connection, bytes: Uint8Array): ConnectionHandlers {
   const { world, options, services, sessions } = port
-  if (options.tls !== undefined) return refuse(port, connection, 'it sends checksums, and this port speaks TLS')
-  if (sessions.size >= options.maxConnections) return refuse(port, connection, 'there are too many connections')
+  if (options.tls !== undefined) return reject(port, connection, 'it sends checksums, and this port speaks TLS')
+  if (sessions.size >= options.maxConnections) return reject(port, connection, 'there are too many connections')
   const kind = { served: services, among: sessions }
-  const handlers = insideSums(world, connection, (inner) => begin(port, inner, 'http2', EMPTY, kind)) ?? DEAF
-  const rest = bytes.subarray(SUMS_BEGINNING.length)
+  const handlers =
+    wrapChecksummed(world, connection, (inner) => begin(port, inner, 'http2', EMPTY, kind)) ?? NOOP_HANDLERS
+  const rest = bytes.subarray(CHECKSUM_PREAMBLE.length)
   if (rest.length > 0) handlers.onData(rest)
   return handlers
 }
 
 /** The services that a session offers, and the session set it joins. */
-type Kind = { readonly served: Services; readonly among: Set<PortSession> }
+type SessionKind = { readonly served: Services; readonly among: Set<PortSession> }
 
 function begin(
   port: PortState,
   connection: Connection,
   protocol: Protocol,
   bytes: Uint8Array,
-  kind: Kind,
+  kind: SessionKind,
 ): ConnectionHandlers {
   const { world, shared, counters } = port
   const namesUser = shared.demandsCertificates && port.options.ignoresCommonNames !== true
@@ -238,14 +243,14 @@ function begin(
     commonName: namesUser ? connection.tlsIdentity?.commonName : undefined,
     services: kind.served,
     counters: counters[protocol],
-    openSocket(rest) {
-      const handlers = insideSocket(world, connection, (inner) => begin(port, inner, 'http2', EMPTY, kind))
+    openWebSocket(rest) {
+      const handlers = tunnelOverWebSocket(world, connection, (inner) => begin(port, inner, 'http2', EMPTY, kind))
       if (rest.length > 0) handlers.onData(rest)
       return handlers
     },
     onEnd() {
       port.sessions.delete(session)
-      port.outside.delete(session)
+      port.untrustedSessions.delete(session)
       if (isIdle(port)) port.onIdle?.()
     },
   })
@@ -272,19 +277,19 @@ function servePeer(
   }
 }
 
-function isIdle({ sessions, outside }: PortState): boolean {
-  return sessions.size + outside.size === 0
+function isIdle({ sessions, untrustedSessions }: PortState): boolean {
+  return sessions.size + untrustedSessions.size === 0
 }
 
 function stopListening(port: PortState, listener: Listener): void {
   port.isDraining = true
   listener.close(() => {})
-  for (const stranger of port.strangers) stranger.reset()
-  port.strangers.clear()
+  for (const connection of port.undetected) connection.reset()
+  port.undetected.clear()
 }
 
-function faceOf(port: PortState, { writes, reads }: ClientWorks, listener: Listener): Port {
-  const { world, sessions, outside, peers, counters, shared } = port
+function createPortHandle(port: PortState, { writes, reads }: CallStatsByKind, listener: Listener): Port {
+  const { world, sessions, untrustedSessions, peers, counters, shared } = port
   return {
     address: listener.address,
     stats: () => ({
@@ -310,13 +315,13 @@ function faceOf(port: PortState, { writes, reads }: ClientWorks, listener: Liste
         timer.cancel()
         drained()
       }
-      for (const session of [...sessions, ...outside]) session.drain()
+      for (const session of [...sessions, ...untrustedSessions]) session.drain()
       // Never call back synchronously.
       if (isIdle(port)) world.endOfTurn(() => port.onIdle?.())
     },
     close(closed) {
       stopListening(port, listener)
-      for (const session of [...sessions, ...outside]) session.end()
+      for (const session of [...sessions, ...untrustedSessions]) session.end()
       for (const peer of peers) peer.reset()
       world.endOfTurn(closed)
     },

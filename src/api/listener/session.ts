@@ -4,7 +4,7 @@ import type { Connection, ConnectionHandlers, World } from '../../platform/world
 import type { Backlog } from './backlog.ts'
 import type { Flusher } from './flusher.ts'
 import type { Method } from './methods.ts'
-import type { TellRefusal } from './refusals.ts'
+import type { LogRejection } from './refusals.ts'
 import type { Services } from './types.ts'
 
 export interface PortSession {
@@ -36,11 +36,11 @@ export type SessionContext = {
   readonly compressed: WeakMap<Uint8Array, Uint8Array>
   readonly backlog: Backlog
   readonly counters: SessionCounters
-  readonly tellRefusal: TellRefusal
+  readonly tellRefusal: LogRejection
   /**
    * Starts a session over an upgraded WebSocket. `bytes` followed the upgrade request. Returns the handlers for all
    * further connection events.
    */
-  readonly openSocket: (bytes: Uint8Array) => ConnectionHandlers
+  readonly openWebSocket: (bytes: Uint8Array) => ConnectionHandlers
   readonly onEnd: () => void
 }

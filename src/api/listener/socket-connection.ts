@@ -3,7 +3,7 @@
  * as any other client.
  */
 import { concatBytes } from '../../platform/base/index.ts'
-import { CLOSE, closeFrame, messageHeader, pongFrame, SocketReader } from '../../protocol/http/index.ts'
+import { CLOSE, closeFrame, messageHeader, pongFrame, WebSocketReader } from '../../protocol/http/index.ts'
 import type { Connection, ConnectionHandlers, World } from '../../platform/world/index.ts'
 
 /**
@@ -12,7 +12,7 @@ import type { Connection, ConnectionHandlers, World } from '../../platform/world
 const SMALL_BYTES = 16_384
 
 /** Passes the tunnelled connection to `open`, and returns the handlers for `outer`, which it takes over. */
-export function insideSocket(
+export function tunnelOverWebSocket(
   { diagnostics }: Pick<World, 'diagnostics'>,
   outer: Connection,
   open: (inner: Connection) => ConnectionHandlers,
@@ -20,7 +20,7 @@ export function insideSocket(
   let hasEnded = false
   let isFull = false
   /** The payload of a PING whose PONG waits for the socket to drain. */
-  let asked: Uint8Array | undefined
+  let pendingPing: Uint8Array | undefined
 
   const write = (bytes: Uint8Array): boolean => {
     isFull = !outer.write(bytes)
@@ -35,9 +35,9 @@ export function insideSocket(
   }
 
   const answer = (): void => {
-    if (asked === undefined || isFull || hasEnded) return
-    const question = asked
-    asked = undefined
+    if (pendingPing === undefined || isFull || hasEnded) return
+    const question = pendingPing
+    pendingPing = undefined
     write(pongFrame(question))
   }
 
@@ -63,11 +63,11 @@ export function insideSocket(
     },
   }
   const handlers = open(inner)
-  const reader = new SocketReader({
+  const reader = new WebSocketReader({
     onBytes(bytes) {
       if (!hasEnded) handlers.onData(bytes)
     },
-    onPing: (bytes) => void (asked = bytes),
+    onPing: (bytes) => void (pendingPing = bytes),
     onEnd(problem) {
       if (problem !== undefined)
         diagnostics.log('info', 'client-ended', { client: outer.remoteAddress, reason: `WebSocket: ${problem.why}` })

@@ -6,7 +6,7 @@ import { clientFrame, serverFrames, upgradeFields, upgradeRequest } from '../../
 import type { Address, Connection, ConnectionHandlers, World } from '../../platform/world/index.ts'
 
 /** The same world, but its connections are WebSockets. */
-export function throughSockets(world: World): World {
+export function throughWebSockets(world: World): World {
   const { network } = world
   return {
     ...world,

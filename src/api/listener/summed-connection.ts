@@ -3,22 +3,22 @@
  * verified before delivery.
  */
 import { concatBytes, ok } from '../../platform/base/index.ts'
-import { createSummer, createSumReader, SUMS_BEGINNING } from '../../protocol/wire/index.ts'
+import { createChecksumWriter, createChecksumReader, CHECKSUM_PREAMBLE } from '../../protocol/wire/index.ts'
 import type { Connection, ConnectionHandlers, World } from '../../platform/world/index.ts'
 
-type Doors = Pick<World, 'checksum' | 'diagnostics'>
+type WorldDeps = Pick<World, 'checksum' | 'diagnostics'>
 
 /**
  * Passes the checksummed connection to `open`, and returns the handlers for `outer`, which it takes over. `beginning`
  * is sent first.
  */
-export function insideSums(
-  { checksum, diagnostics }: Doors,
+export function wrapChecksummed(
+  { checksum, diagnostics }: WorldDeps,
   outer: Connection,
   open: (inner: Connection) => ConnectionHandlers | undefined,
   beginning?: Uint8Array,
 ): ConnectionHandlers | undefined {
-  const recordsOf = createSummer(checksum)
+  const recordsOf = createChecksumWriter(checksum)
   let first = beginning
   let isBroken = false
   const inner: Connection = {
@@ -43,7 +43,7 @@ export function insideSums(
   }
   const handlers = open(inner)
   if (handlers === undefined) return undefined
-  const read = createSumReader(checksum, (bytes) => handlers.onData(bytes))
+  const read = createChecksumReader(checksum, (bytes) => handlers.onData(bytes))
   return {
     onData(bytes) {
       if (isBroken || read(bytes)) return
@@ -57,7 +57,7 @@ export function insideSums(
 }
 
 /** Returns a World whose outgoing connections carry checksums, for dialling other servers' client ports. */
-export function withSums(world: World): World {
+export function withChecksummedDials(world: World): World {
   const { network } = world
   return {
     ...world,
@@ -65,7 +65,9 @@ export function withSums(world: World): World {
       ...network,
       dial: (address, options, opened) =>
         network.dial(address, options, (result) =>
-          result.ok ? insideSums(world, result.value, (inner) => opened(ok(inner)), SUMS_BEGINNING) : opened(result),
+          result.ok
+            ? wrapChecksummed(world, result.value, (inner) => opened(ok(inner)), CHECKSUM_PREAMBLE)
+            : opened(result),
         ),
     },
   }

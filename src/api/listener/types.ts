@@ -10,7 +10,7 @@ import type {
   Metadata,
 } from '../../protocol/http/index.ts'
 import type { JsonWriter } from '../../protocol/etcd/index.ts'
-import type { WorkDone, WorkKind } from './client-work.ts'
+import type { CallStatsSample, CallKind } from './client-work.ts'
 
 /** What a service knows of a call and its client. */
 interface CallContext {
@@ -76,16 +76,16 @@ export interface StreamHandlers {
  */
 export type StreamHandler = (call: StreamCall) => StreamHandlers
 
-export type HttpAnswer = HttpReply
+export type HttpResponse = HttpReply
 
 /** Maps a JSON gateway path to a gRPC method. */
 export type GatewayRoute = {
   /** The method, `/package.Service/Method`. */
   readonly path: string
   /** Whether the client may send any number of messages. */
-  readonly takesMany: boolean
+  readonly isClientStreaming: boolean
   /** Whether the answer is a stream of messages. */
-  readonly answersMany: boolean
+  readonly isServerStreaming: boolean
   /** gRPC metadata implied by the URL path. */
   readonly metadata?: Metadata
   /** Allow any CORS origin. Safe because the call needs a token, which browsers never add automatically. */
@@ -98,7 +98,7 @@ export type GatewayRoute = {
 /** The web console, an ordinary client that connects by WebSocket. Its requests always get the Host check. */
 export type ConsolePage = {
   /** Answers requests for `/` and for what is below `/console/`. Undefined if nothing is there. */
-  readonly answer: (method: string, path: string, fields: HttpRequest['fields']) => HttpAnswer | undefined
+  readonly answer: (method: string, path: string, fields: HttpRequest['fields']) => HttpResponse | undefined
   /** Why the console may not connect now, if so. Evaluated per request, because auth can be enabled at any time. */
   readonly refusal: () => string | undefined
   /** Member addresses, which are allowed as WebSocket origins. */
@@ -111,7 +111,7 @@ export type ConsolePage = {
 export type HttpOutput = {
   reply(reply: HttpReply): void
   /** Sends `100 Continue`, for exchanges that set `asksForBody`. */
-  askForBody(): void
+  sendContinue(): void
   /** Starts a streamed response. `lengthBytes`, if given, sets Content-Length. */
   begin(head: Omit<HttpReply, 'body'>): void
   /** Returns false if the client reads too slowly. `onWritable` of the exchange follows then. */
@@ -143,7 +143,7 @@ export type Services = {
    * Answers plain HTTP, which is version 1.1, or 2 without gRPC. `path` has no query. If it returns undefined, the port
    * answers 404, or 405 to other methods.
    */
-  readonly http: (method: string, path: string, query: string) => HttpAnswer | undefined
+  readonly http: (method: string, path: string, query: string) => HttpResponse | undefined
   /** Allowed CORS origins, or `*`. If undefined, no CORS headers are sent. */
   readonly cors?: readonly string[]
   /**
@@ -157,7 +157,10 @@ export type Services = {
    * Routes a JSON gateway path: returns its method, `unknown`, or a response that rejects this common name. Returns
    * undefined for paths outside the gateway.
    */
-  readonly gateway?: (path: string, commonName: string | undefined) => GatewayRoute | HttpAnswer | 'unknown' | undefined
+  readonly gateway?: (
+    path: string,
+    commonName: string | undefined,
+  ) => GatewayRoute | HttpResponse | 'unknown' | undefined
   /** The web console, if this listener serves it. */
   readonly console?: ConsolePage | undefined
   /** The S3 API. Consulted first, because a bucket name can collide with any path. */
@@ -230,7 +233,7 @@ export interface Port {
   readonly address: Address
   stats(): PortStats
   /** Returns and resets the read and write statistics. For a single consumer. */
-  takeWork(): Readonly<Record<WorkKind, WorkDone>>
+  takeWork(): Readonly<Record<CallKind, CallStatsSample>>
   /**
    * Stops accepting connections and tells clients to leave (GOAWAY). Calls `done` when all calls are answered, or after
    * `graceMs`.

@@ -7,14 +7,14 @@ import { join } from 'node:path'
 import type { TestContext } from 'node:test'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { freeRow, skein, startCluster, temporaryDirectory } from '../cli.testkit.ts'
+import { freePortRange, skein, startCluster, temporaryDirectory } from '../cli.testkit.ts'
 import { LARGE, s3Client, withClient } from './backup-files.testkit.ts'
 
 type Key = { readonly id: string; readonly secret: string }
 
 /** Starts a cluster with one server and a bucket. */
 async function begin(t: TestContext, directory: string, bucket: string): Promise<{ address: string; key: Key }> {
-  const port = await freeRow(1)
+  const port = await freePortRange(1)
   const running = await startCluster(['--servers', '1', '--port', String(port), '--data', directory])
   t.after(() => running.child.kill('SIGKILL'))
   const address = `127.0.0.1:${port}`
@@ -108,7 +108,7 @@ test('a cluster is saved into the bucket of a server that ignores conditions', {
   const directory = temporaryDirectory()
   t.after(() => directory.remove())
   const own = await begin(t, join(directory.path, 'one'), 'photos')
-  const port = await freeRow(1)
+  const port = await freePortRange(1)
   const words = ['-d', directory.path, '-a', '127.0.0.1', '-p', String(port), '--configure-bucket', 'backups']
   const peer = spawn(process.execPath, [PEER ?? '', ...words], { stdio: ['ignore', 'pipe', 'inherit'] })
   t.after(() => peer.kill('SIGKILL'))

@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import type { Client, SnapshotPart } from '../../client/index.ts'
-import { freeRow, startCluster, temporaryDirectory } from '../cli.testkit.ts'
+import { freePortRange, startCluster, temporaryDirectory } from '../cli.testkit.ts'
 import { withWorld } from '../client-session.ts'
 import { parseOptions } from '../options.ts'
 import type { Output } from '../output.ts'
@@ -35,7 +35,7 @@ function behind(client: Client, old: readonly SnapshotPart[], late: readonly str
 test('a backup without the latest writes is asked of another server, and refused if all lack them', async (t) => {
   const directory = temporaryDirectory()
   t.after(() => directory.remove())
-  const port = await freeRow(1)
+  const port = await freePortRange(1)
   const cluster = await startCluster(['--servers', '1', '--port', String(port), '--data', join(directory.path, 'one')])
   t.after(() => cluster.child.kill('SIGKILL'))
   const address = `127.0.0.1:${port}`

@@ -4,7 +4,7 @@ import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { filesBelow } from '../data/folder-files.ts'
-import { freeRow, skein, startCluster, temporaryDirectory } from '../cli.testkit.ts'
+import { freePortRange, skein, startCluster, temporaryDirectory } from '../cli.testkit.ts'
 import { fill, LARGE, ROOT, s3Client, seen, withClient } from './backup-files.testkit.ts'
 
 /** Changes the first chunk that was saved, and returns its path. */
@@ -20,7 +20,7 @@ function spoil(target: string, change: (path: string, bytes: Buffer) => void): s
 test('what is damaged in a backup is found, never restored, and sent again by the next backup', async (t) => {
   const directory = temporaryDirectory()
   t.after(() => directory.remove())
-  const port = await freeRow(1)
+  const port = await freePortRange(1)
   const running = await startCluster(['--servers', '1', '--port', String(port), '--data', join(directory.path, 'one')])
   t.after(() => running.child.kill('SIGKILL'))
   const at = ['--endpoints', `127.0.0.1:${port}`]
@@ -95,7 +95,7 @@ const AS_ROOT = ['--user', `${ROOT.username}:${ROOT.password}`]
 test('a cluster is made again with its files, rights and access keys, and programs go on with the keys that they have', async (t) => {
   const directory = temporaryDirectory()
   t.after(() => directory.remove())
-  const port = await freeRow(3)
+  const port = await freePortRange(3)
   const one = join(directory.path, 'one')
   const running = await startCluster(['--servers', '3', '--port', String(port), '--data', one])
   t.after(() => running.child.kill('SIGKILL'))
@@ -149,7 +149,7 @@ test('a cluster is made again with its files, rights and access keys, and progra
   await running.ended()
 
   const two = join(directory.path, 'two')
-  const next = await freeRow(3)
+  const next = await freePortRange(3)
   const made = await skein([
     'restore',
     target,

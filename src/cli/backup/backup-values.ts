@@ -12,10 +12,10 @@ import {
   decodeSpaceUsersResponse,
   encodeSpaceSettings,
   encodeSpaceUsersResponse,
-  numberOfRight,
-  rightOfNumber,
+  permissionToNumber,
+  permissionFromNumber,
 } from '../../protocol/wire/index.ts'
-import { nodeSums } from '../../platform/world/node/index.ts'
+import { nodeChecksums } from '../../platform/world/node/index.ts'
 import type { MissingValues } from './missing-values.ts'
 
 /** This number in the header marks a backup of an available space, because no strong space can have it. */
@@ -39,7 +39,7 @@ export const isOfValues = ({ space, group }: { readonly space: number; readonly 
 
 export async function* saveValues(client: Client, space: SpaceInfo): AsyncGenerator<Uint8Array> {
   const { name, clusterId } = space
-  const encoder = createBackupEncoder(nodeSums)
+  const encoder = createBackupEncoder(nodeChecksums)
   const users = await usersOf(client, name)
   // A version that does not know such users would restore the space without them. The higher level makes it refuse the file.
   const level = users.length === 0 ? LEVELS.available : LEVELS.rights
@@ -59,7 +59,7 @@ export async function* saveValues(client: Client, space: SpaceInfo): AsyncGenera
 export async function usersOf(client: Client, name: string): Promise<readonly SpaceUserView[]> {
   try {
     const users = await client.spaces.users(name, { serializable: true })
-    return users.map((user) => ({ name: user.name, right: numberOfRight(user.right) }))
+    return users.map((user) => ({ name: user.name, right: permissionToNumber(user.right) }))
   } catch (error) {
     // A server of an older version does not know such users.
     if (error instanceof SkeinError && error.code === 'unimplemented') return []
@@ -96,7 +96,7 @@ export async function letIn(client: Client, name: string, record: Uint8Array): P
   const strangers: string[] = []
   const known = new Set((await usersOf(client, name)).map((user) => user.name))
   for (const { name: user, right: number } of decoded.value.users) {
-    const right = rightOfNumber(number)
+    const right = permissionFromNumber(number)
     if (right === undefined || right === 'unknown' || known.has(user)) continue
     await client.spaces.allow(name, user, right).catch((error: unknown) => {
       if (!(error instanceof SkeinError) || !error.message.includes('there is no user')) throw error

@@ -12,15 +12,15 @@ import { codecs } from '../../client/index.ts'
 import type { BackupPair, SpaceSettings } from '../../protocol/wire/index.ts'
 import {
   createBackupEncoder,
-  decodeCreateWideRequest,
+  decodeCreateShardedRequest,
   decodeSpaceSettings,
-  encodeCreateWideRequest,
+  encodeCreateShardedRequest,
   encodeSpaceSettings,
   encodeSpaceUsersResponse,
-  folderOf,
-  MOST_FIRST_PARTS,
+  partitionKeyOf,
+  MAX_INITIAL_SHARDS,
 } from '../../protocol/wire/index.ts'
-import { nodeSums } from '../../platform/world/node/index.ts'
+import { nodeChecksums } from '../../platform/world/node/index.ts'
 import { letIn, settingsOfInfo, usersOf } from './backup-values.ts'
 import { putMissing } from './missing-keys.ts'
 
@@ -46,7 +46,7 @@ export function settingsInWide({ key, value }: BackupPair): Result<readonly Spac
 }
 
 export async function* saveWide(client: Client, name: string, parts: readonly SpaceInfo[]): AsyncGenerator<Uint8Array> {
-  const encoder = createBackupEncoder(nodeSums)
+  const encoder = createBackupEncoder(nodeChecksums)
   const record = (kind: number, key: Uint8Array, value: Uint8Array): BackupPair => ({
     key: concatBytes([Uint8Array.of(kind), key]),
     value,
@@ -54,7 +54,7 @@ export async function* saveWide(client: Client, name: string, parts: readonly Sp
   const position = { index: 0, term: 0, revision: 0, compactedRevision: -1, level: LEVELS.wide }
   yield encoder.header({ clusterId: parts[0]?.clusterId ?? 0n, memberId: 0n, group: GROUP, space: SPACE, ...position })
   const cuts = parts.flatMap(({ part }) => part?.from ?? [])
-  const made = encodeCreateWideRequest({ name, copies: parts[0]?.wanted ?? 0, cuts })
+  const made = encodeCreateShardedRequest({ name, copies: parts[0]?.wanted ?? 0, cuts })
   yield encoder.block([record(RECORD.parts, EMPTY, made)])
   let block: BackupPair[] = []
   let sizeBytes = 0
@@ -97,7 +97,7 @@ export function restoreWide(
   let keys = 0
 
   const make = async (record: Uint8Array): Promise<void> => {
-    const made = decodeCreateWideRequest(record)
+    const made = decodeCreateShardedRequest(record)
     if (!made.ok) throw new SkeinError(made.error)
     const options = { copies: copies ?? made.value.copies, cuts: firstCuts(made.value.cuts) }
     await client.spaces.createWide(name, options).catch((error: unknown) => {
@@ -143,7 +143,7 @@ export function restoreWide(
  * may have been more of them than a new space can begin with. Then some neighbours become one part.
  */
 export function firstCuts(cuts: readonly Uint8Array[]): readonly Uint8Array[] {
-  const most = Math.min(cuts.length, MOST_FIRST_PARTS - 1)
+  const most = Math.min(cuts.length, MAX_INITIAL_SHARDS - 1)
   const place = (at: number): number => Math.floor((at * most) / cuts.length)
   return cuts.toSorted(compareBytes).filter((_, at) => place(at + 1) > place(at))
 }
@@ -155,7 +155,7 @@ function together(pairs: readonly BackupPair[]): BackupPair[][] {
   for (const pair of pairs) {
     const last = groups.at(-1)
     const first = last?.[0]
-    const isSame = first !== undefined && equalBytes(folderOf(first.key), folderOf(pair.key))
+    const isSame = first !== undefined && equalBytes(partitionKeyOf(first.key), partitionKeyOf(pair.key))
     sizeBytes += pair.key.length + pair.value.length
     if (last !== undefined && isSame && last.length < MOST_PUTS && sizeBytes < MOST_BYTES) last.push(pair)
     else {

@@ -6,7 +6,7 @@ import { test } from 'node:test'
 import { text, utf8 } from '../../platform/base/index.ts'
 import { connectClient } from '../../client/index.ts'
 import { openNodeWorld } from '../../platform/world/node/index.ts'
-import { freeRow, skein, startCluster, temporaryDirectory } from '../cli.testkit.ts'
+import { freePortRange, skein, startCluster, temporaryDirectory } from '../cli.testkit.ts'
 
 const KEYS = 700
 const LEASE = 77n
@@ -56,7 +56,7 @@ async function dump(endpoints: readonly string[]): Promise<Dump> {
 test('a cluster is backed up while it works, and made again with every key, revision and lease', async (t) => {
   const directory = temporaryDirectory()
   t.after(() => directory.remove())
-  const firstPort = await freeRow(3)
+  const firstPort = await freePortRange(3)
   const file = join(directory.path, 'backup.skein')
   const running = await startCluster([
     '--servers',
@@ -93,7 +93,7 @@ test('a cluster is backed up while it works, and made again with every key, revi
   assert.deepEqual(JSON.parse(status.stdout), { ...JSON.parse(ran.stdout), file })
 
   const data = join(directory.path, 'two')
-  const secondPort = await freeRow(3)
+  const secondPort = await freePortRange(3)
   const made = await skein(['restore', file, '--up-data', data, '--servers', '3', '--port', String(secondPort)])
   assert.equal(made.code, 0, made.stderr)
   assert.match(made.stdout, /start it with: .*\n.*\n--bump-revision 1000000000/)
@@ -118,7 +118,7 @@ test('a cluster is backed up while it works, and made again with every key, revi
 test('one server, with the revision bumped: what was before is compacted', async (t) => {
   const directory = temporaryDirectory()
   t.after(() => directory.remove())
-  const port = await freeRow(2)
+  const port = await freePortRange(2)
   const file = join(directory.path, 'b')
   const one = await startCluster(['--servers', '1', '--port', String(port), '--data', join(directory.path, 'one')])
   const endpoint = [`127.0.0.1:${port}`]
@@ -159,7 +159,7 @@ test('one server, with the revision bumped: what was before is compacted', async
 test('a server that is cut off gives what it has only where that is wanted', async (t) => {
   const directory = temporaryDirectory()
   t.after(() => directory.remove())
-  const port = await freeRow(2)
+  const port = await freePortRange(2)
   const cluster = await startCluster(['--servers', '2', '--port', String(port), '--data', join(directory.path, 'two')])
   t.after(() => cluster.child.kill('SIGKILL'))
   const [one, other] = cluster.ready.servers as [(typeof cluster.ready.servers)[0], (typeof cluster.ready.servers)[0]]
@@ -201,7 +201,7 @@ test('a server that is cut off gives what it has only where that is wanted', asy
 test('what is no whole backup is refused, with the place', async (t) => {
   const directory = temporaryDirectory()
   t.after(() => directory.remove())
-  const port = await freeRow(1)
+  const port = await freePortRange(1)
   const file = join(directory.path, 'b')
   const one = await startCluster(['--servers', '1', '--port', String(port), '--data', join(directory.path, 'one')])
   await withClient([`127.0.0.1:${port}`], (client) => client.put('key1', 'v'.repeat(1_000)))

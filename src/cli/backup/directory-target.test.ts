@@ -6,7 +6,7 @@ import type { link } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import type { Target } from '../../ops/backup/index.ts'
-import { withLimits } from '../../ops/backup/index.ts'
+import { withDeadlines } from '../../ops/backup/index.ts'
 import { temporaryDirectory } from '../cli.testkit.ts'
 import { withDisk } from './backup-file.ts'
 import { openDirectory } from './directory-target.ts'
@@ -24,7 +24,7 @@ async function withDirectory(
   const { path } = directory
   const isMounted = sizeKb !== undefined && run('mount', ['-t', 'tmpfs', '-o', `size=${sizeKb}k`, 'tmpfs', path])
   try {
-    await withDisk(async (world) => use(withLimits(world, openDirectory(path, withoutLinks)), path))
+    await withDisk(async (world) => use(withDeadlines(world, openDirectory(path, withoutLinks)), path))
   } finally {
     if (isMounted) run('umount', [path])
     await directory.remove()

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto'
 import type { Dirent } from 'node:fs'
 import { link, mkdir, open, readdir, readFile, rename, rm, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import type { Place, Stored } from '../../ops/backup/index.ts'
+import type { Backend, Stored } from '../../ops/backup/index.ts'
 import { refuse } from '../exit.ts'
 import { temporaryAt } from '../temporary.ts'
 import { unwritable } from '../unwritable.ts'
@@ -13,7 +13,7 @@ import { processesAt } from './local-processes.ts'
 const UNFINISHED = /\.[0-9a-f]{16}\.new$/
 
 /** `give` is how a file gets a second name, which tests replace. */
-export function openDirectory(root: string, give: typeof link = link): Place {
+export function openDirectory(root: string, give: typeof link = link): Backend {
   const pathOf = (name: string): string => join(root, ...name.split('/'))
   return {
     processes: processesAt(root),

@@ -12,7 +12,7 @@ import type { EtcdSummary } from '../../replication/replica/index.ts'
 import { backupOfEtcd } from '../../replication/replica/index.ts'
 import type { BoltSource } from '../../protocol/wire/index.ts'
 import { decodeEtcdLease, etcdNumber, isBolt, openBolt } from '../../protocol/wire/index.ts'
-import { nodeSums } from '../../platform/world/node/index.ts'
+import { nodeChecksums } from '../../platform/world/node/index.ts'
 import { refuse } from '../exit.ts'
 import { withTemporaryDirectory } from '../temporary.ts'
 import { unwritable } from '../unwritable.ts'
@@ -86,7 +86,7 @@ async function convert(file: number, dataDirectory: string | undefined, target: 
   const sorters = { versions: createDiskSorter(directory), attached: createDiskSorter(directory) }
   const output = openSync(target, 'wx', 0o600)
   try {
-    const parts = backupOfEtcd(db, sorters, nodeSums)
+    const parts = backupOfEtcd(db, sorters, nodeChecksums)
     let lookedAt = performance.now()
     for (let part = parts.next(); ; part = parts.next()) {
       if (part.done === true) {

@@ -1,9 +1,9 @@
 /**
- * `skein backup list`, `check` and `forget`: looks after a place that has many backups with files. They ask no server.
+ * `skein backup list`, `check` and `prune`: looks after a place that has many backups with files. They ask no server.
  */
 import { hostname } from 'node:os'
 import type { BackupContext } from '../../ops/backup/index.ts'
-import { checkTarget, forget, readMoments, requireTarget } from '../../ops/backup/index.ts'
+import { checkTarget, prune, readManifests, requireTarget } from '../../ops/backup/index.ts'
 import { EXIT, usage } from '../exit.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
@@ -41,7 +41,7 @@ type Shown = {
 }
 
 async function list(context: BackupContext, output: Output): Promise<number> {
-  const shown = (await readMoments(context)).map(({ name, moment, problem }): Shown => ({
+  const shown = (await readManifests(context)).map(({ name, moment, problem }): Shown => ({
     moment: name,
     spaces: moment?.spaces.map((space) => space.name) ?? [],
     files: moment?.files?.count,
@@ -95,7 +95,7 @@ async function forgetSome(context: BackupContext, parsed: Parsed, output: Output
   const moment = parsed.text('at')
   if ((days === undefined) === (moment === undefined)) usage('skein backup forget needs --keep-days N or --at MOMENT')
   if (parsed.text('space') !== undefined) usage('skein backup forget deletes whole backups, so it takes no --space')
-  const report = await forget(context, {
+  const report = await prune(context, {
     owner: `${hostname()} (process ${process.pid})`,
     onWait: () => output.progress('another command may be writing there: looking for three minutes'),
     ...(days !== undefined && { beforeMs: Date.now() - days * DAY_MS }),

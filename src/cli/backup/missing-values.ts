@@ -3,7 +3,7 @@ import { EMPTY, SkeinError, toHex } from '../../platform/base/index.ts'
 import type { AvailableSpace } from '../../client/index.ts'
 import { codecs } from '../../client/index.ts'
 import type { AvailableChange } from '../../protocol/wire/index.ts'
-import { decodeAvailableNews, encodeAvailableNews, VALUE_TYPE } from '../../protocol/wire/index.ts'
+import { decodeAvailableWatchResponse, encodeAvailableWatchResponse, VALUE_TYPE } from '../../protocol/wire/index.ts'
 
 /** Returns the record without values that the space has, or undefined if nothing is left. */
 export type MissingValues = (record: Uint8Array) => Promise<Uint8Array | undefined>
@@ -12,7 +12,7 @@ export function missingValuesOf(space: AvailableSpace): MissingValues {
   /** A value that changed during the backup is in several records, and the last one counts. So what came from one gives way to the next. */
   const restored = new Set<string>()
   return async (record) => {
-    const decoded = decodeAvailableNews(record)
+    const decoded = decodeAvailableWatchResponse(record)
     if (!decoded.ok) throw new SkeinError(decoded.error)
     const { changes } = decoded.value
     const isWanted = await Promise.all(
@@ -20,7 +20,9 @@ export function missingValuesOf(space: AvailableSpace): MissingValues {
     )
     const wanted = changes.filter((_, at) => isWanted[at])
     for (const change of wanted) restored.add(nameOf(change))
-    return wanted.length === 0 ? undefined : encodeAvailableNews({ changes: wanted, token: EMPTY, reset: false })
+    return wanted.length === 0
+      ? undefined
+      : encodeAvailableWatchResponse({ changes: wanted, token: EMPTY, reset: false })
   }
 }
 

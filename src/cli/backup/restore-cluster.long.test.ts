@@ -10,7 +10,7 @@ import { toHex } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
 import { codecs } from '../../client/index.ts'
 import type { RunOptions } from '../cli.testkit.ts'
-import { freeRow, skein, startSkein, temporaryDirectory, untilTrue } from '../cli.testkit.ts'
+import { freePortRange, skein, startSkein, temporaryDirectory, untilTrue } from '../cli.testkit.ts'
 import { ROOT, s3Client, seen, withClient } from './backup-files.testkit.ts'
 
 async function run(args: readonly string[], options?: RunOptions): Promise<string> {
@@ -171,7 +171,7 @@ test('a cluster that is restored server by server has all replicated state of th
   const env = { SKEIN_USER: `${ROOT.username}:${ROOT.password}` }
   await run(['backup', saved, '--all-spaces', '--files', '--endpoints', endpoint, '--user', env.SKEIN_USER])
 
-  const address = `127.0.0.1:${await freeRow(1)}`
+  const address = `127.0.0.1:${await freePortRange(1)}`
   const server = ['--data', data, '--name', 'S1', '--cluster', `S1=${address}`, '--cluster-token', 'a token']
   const printed = await run(['restore', saved, ...server], { env })
   const keyFile = join(root, 'cluster-key')
@@ -198,7 +198,7 @@ test('a directory of --all-spaces restores a cluster, and the advice raises an o
   await run(['backup', saved, '--all-spaces', '--endpoints', old.endpoints.join(',')])
   assert.equal((await run(['backup', 'status', saved])).match(/is whole/g)?.length, 2)
 
-  const port = await freeRow(1)
+  const port = await freePortRange(1)
   const printed = await run([
     'restore',
     saved,

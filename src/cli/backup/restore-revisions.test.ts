@@ -4,8 +4,8 @@ import { concatBytes, EMPTY, spaceId, text, utf8 } from '../../platform/base/ind
 import type { Client } from '../../client/index.ts'
 import { codecs, connectClient } from '../../client/index.ts'
 import { recordToRestore } from '../../replication/replica/index.ts'
-import type { Story } from '../../cluster/member/scenario.testkit.ts'
-import { SMALL, story } from '../../cluster/member/scenario.testkit.ts'
+import type { ClusterTest } from '../../cluster/member/scenario.testkit.ts'
+import { SMALL, clusterTest } from '../../cluster/member/scenario.testkit.ts'
 import { clientOf } from '../../cluster/spaces/available.testkit.ts'
 import type { BackupPair, RestoreEntry, RestoreProgress } from '../../protocol/wire/index.ts'
 import type { Output } from '../output.ts'
@@ -14,9 +14,9 @@ import { restoreSpace } from './restore-space.ts'
 import type { SpaceBackup } from './space-backup.ts'
 import { describeBackup, readPairs } from './space-backup.ts'
 
-const worldOf = (it: Story) => it.simulation.process('operator').world
+const worldOf = (it: ClusterTest) => it.simulation.process('operator').world
 
-async function backUp(it: Story, space: Client, path = 'backup'): Promise<SpaceBackup> {
+async function backUp(it: ClusterTest, space: Client, path = 'backup'): Promise<SpaceBackup> {
   const parts: Uint8Array[] = []
   for await (const { bytes } of space.maintenance.snapshot()) parts.push(bytes)
   await new Promise((done) => worldOf(it).disk.replace(path, [concatBytes(parts)], done))
@@ -27,7 +27,7 @@ type Step = (entry: RestoreEntry, send: (entry: RestoreEntry) => Promise<Restore
 type How = { readonly step?: Step; readonly bumpRevision?: number; readonly client?: Client }
 
 /** Restores into the space `copy`, and resolves with the warnings. `step` wraps each call of the restore. */
-async function restore(it: Story, file: SpaceBackup, how: How = {}): Promise<string> {
+async function restore(it: ClusterTest, file: SpaceBackup, how: How = {}): Promise<string> {
   const { step = async (entry, send) => send(entry), bumpRevision = 0, client: real = clientOf(it) } = how
   const space = real.space('copy')
   const maintenance = {
@@ -42,7 +42,7 @@ async function restore(it: Story, file: SpaceBackup, how: How = {}): Promise<str
   return warnings.join('\n')
 }
 
-async function createShop(it: Story): Promise<Client> {
+async function createShop(it: ClusterTest): Promise<Client> {
   await it.leader()
   const client = clientOf(it)
   await client.spaces.create('shop')
@@ -64,7 +64,7 @@ async function fillShop(shop: Client): Promise<void> {
 }
 
 /** Everything that clients can observe, and each replica's checksum over all versions. */
-async function stateOf(it: Story, space: Client, { summary }: SpaceBackup): Promise<unknown> {
+async function stateOf(it: ClusterTest, space: Client, { summary }: SpaceBackup): Promise<unknown> {
   const { kvs, count, header } = await space.range({ prefix: '' })
   const changes: string[] = []
   for await (const change of space.history({ prefix: '' })) changes.push(`${change.kv.modRevision} ${change.timeMs}`)
@@ -89,7 +89,7 @@ class Interrupted extends Error {}
 
 const SERVER = { tuning: { ...SMALL.tuning, keepEntries: 1, maxHeldLogBytes: 65_536 } }
 
-story('a restored space equals its backup despite faults', { server: SERVER }, async (it) => {
+clusterTest('a restored space equals its backup despite faults', { server: SERVER }, async (it) => {
   const { simulation, cluster } = it
   const shop = await createShop(it)
   await fillShop(shop)
@@ -160,7 +160,7 @@ story('a restored space equals its backup despite faults', { server: SERVER }, a
 
 const FAST_LOGINS = { server: { bcryptCost: 4 } }
 
-story('a space rejects clients from its creation until its users are in place', FAST_LOGINS, async (it) => {
+clusterTest('a space rejects clients from its creation until its users are in place', FAST_LOGINS, async (it) => {
   const shop = await createShop(it)
   await shop.put('secret', '1')
   await shop.users.add('root', 'secret')
@@ -189,7 +189,7 @@ story('a space rejects clients from its creation until its users are in place', 
   assert.equal(text((await asRoot.space('copy').get('secret'))?.value ?? EMPTY), '1')
 })
 
-story('leases wait for the end of a restore, and then expire with their keys', {}, async (it) => {
+clusterTest('leases wait for the end of a restore, and then expire with their keys', {}, async (it) => {
   const shop = await createShop(it)
   await shop.put('held', '', { lease: await shop.grantLease(5, { keepAlive: false }) })
   const file = await backUp(it, shop)
@@ -208,7 +208,7 @@ story('leases wait for the end of a restore, and then expire with their keys', {
   assert.deepEqual(await copy.leases(), [])
 })
 
-story('a bumped revision compacts the history, and a used space is never bumped or mixed', {}, async (it) => {
+clusterTest('a bumped revision compacts the history, and a used space is never bumped or mixed', {}, async (it) => {
   const shop = await createShop(it)
   await shop.put('a', '1')
   await shop.put('a', '2')
@@ -227,7 +227,7 @@ story('a bumped revision compacts the history, and a used space is never bumped 
   assert.equal((await copy.get('a'))?.version, 1)
 })
 
-story(
+clusterTest(
   'below its feature level a restore is by value, warns, and does not raise the level to it',
   { server: { beginsAsOlder: true } },
   async (it) => {
@@ -243,7 +243,7 @@ story(
   },
 )
 
-story('malformed records, gaps and other backups are rejected without effect', {}, async (it) => {
+clusterTest('malformed records, gaps and other backups are rejected without effect', {}, async (it) => {
   const shop = await createShop(it)
   const lease = await shop.grantLease(600, { keepAlive: false })
   await shop.put('a', '1')

@@ -3,12 +3,19 @@ import { createWriteStream, openSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
-import type { Moment, RestoreReport, RestoreWish, SavedFiles } from '../../ops/backup/index.ts'
-import { isDamage, readMoments, readSpace, restoreFiles, storedName, takesAccessKeys } from '../../ops/backup/index.ts'
-import { connectSaving } from '../../client/index.ts'
+import type { Manifest, RestoreReport, RestoreOptions, SavedObjects } from '../../ops/backup/index.ts'
+import {
+  isDamage,
+  readManifests,
+  readSpace,
+  restoreObjects,
+  storedName,
+  mayRestoreAccessKeys,
+} from '../../ops/backup/index.ts'
+import { connectObjectBackup } from '../../client/index.ts'
 import type { SpaceSettings } from '../../protocol/wire/index.ts'
 import { withClient } from '../client-session.ts'
-import { demandBucket } from '../data/known-bucket.ts'
+import { requireBucket } from '../data/known-bucket.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
 import { commandLine } from '../name.ts'
 import type { Parsed } from '../options.ts'
@@ -21,7 +28,7 @@ import { claimScratchPrefix } from './scratch-directory.ts'
 import { withMetadataSettings } from './restore-settings.ts'
 import type { OpenTarget } from './targets.ts'
 
-export type Chosen = { readonly name: string; readonly moment: Moment }
+export type Chosen = { readonly name: string; readonly moment: Manifest }
 type From = { readonly open: OpenTarget; readonly chosen: Chosen; readonly output: Output }
 
 /**
@@ -31,7 +38,7 @@ type From = { readonly open: OpenTarget; readonly chosen: Chosen; readonly outpu
 export function chooseMoment(parsed: Parsed, output: Output, open: OpenTarget): Promise<Chosen> {
   return withDisk(async (world) => {
     const context = { world, target: open(world) }
-    const all = await readMoments(context)
+    const all = await readManifests(context)
     const wanted = parsed.text('at')
     const found = all.findLast(({ name }) => name.startsWith(wanted ?? ''))
     if (found === undefined) {
@@ -121,13 +128,13 @@ export async function restoreSavedFiles(
       return EXIT.withoutFiles
     }
     // An empty bucket has no object whose restore would notice the wrong name.
-    if (wish.to !== undefined) await demandBucket(client, wish.to)
+    if (wish.to !== undefined) await requireBucket(client, wish.to)
     const isWhole = wish.start === ''
-    const withKeys = isWhole && (await takesAccessKeys(context, files, client))
-    const calls = connectSaving(world, { ...options, endpoints: endpoints.addresses })
+    const withKeys = isWhole && (await mayRestoreAccessKeys(context, files, client))
+    const calls = connectObjectBackup(world, { ...options, endpoints: endpoints.addresses })
     try {
       const report = await withMetadataSettings(client, metadata, output, async () =>
-        restoreFiles(context, calls, files, { ...wish, withKeys }),
+        restoreObjects(context, calls, files, { ...wish, withKeys }),
       )
       tellRestored(output, report, { files, isWhole, withKeys })
       return report.damaged.length === 0 && !report.wasDeleted ? EXIT.ok : EXIT.refused
@@ -137,7 +144,7 @@ export async function restoreSavedFiles(
   })
 }
 
-function wishOf(parsed: Parsed): RestoreWish {
+function wishOf(parsed: Parsed): RestoreOptions {
   const [bucket, prefix, file, to] = ['bucket', 'prefix', 'file', 'to'].map((name) => parsed.text(name))
   if (bucket === undefined) return { start: '', replaces: parsed.flag('force') }
   if (prefix !== undefined && file !== undefined) usage('give either --prefix or --file, not both')
@@ -152,7 +159,7 @@ function wishOf(parsed: Parsed): RestoreWish {
 /** The latest time that a Date can hold. A rule may count more days than that. */
 const LAST_DATE_MS = 8.64e15
 
-type About = { readonly files: SavedFiles; readonly isWhole: boolean; readonly withKeys: boolean }
+type About = { readonly files: SavedObjects; readonly isWhole: boolean; readonly withKeys: boolean }
 
 function tellRestored(output: Output, report: RestoreReport, { files: saved, isWhole, withKeys }: About): void {
   const { files, bytes, kept, lackOldVersions, damaged, buckets, staysClosed, missingUsers, accessKeys } = report

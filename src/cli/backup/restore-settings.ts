@@ -1,8 +1,8 @@
 /** Restores what the catalogue knew of a space and its shards: replication factors and leader zones. */
-import { compareBytes, DEFAULT_COPIES, EMPTY, quote, SkeinError } from '../../platform/base/index.ts'
+import { compareBytes, DEFAULT_REPLICAS, EMPTY, quote, SkeinError } from '../../platform/base/index.ts'
 import type { Client, SpaceInfo } from '../../client/index.ts'
 import type { SpaceSettings } from '../../protocol/wire/index.ts'
-import { FILES_SPACE } from '../../protocol/wire/index.ts'
+import { OBJECT_METADATA_SPACE } from '../../protocol/wire/index.ts'
 import { commandLine } from '../name.ts'
 import type { Output } from '../output.ts'
 
@@ -43,15 +43,16 @@ export async function withMetadataSettings<T>(
   output: Output,
   restoreObjects: () => Promise<T>,
 ): Promise<T> {
-  if (saved === undefined || (saved.copies === DEFAULT_COPIES && saved.leadZone === '')) return restoreObjects()
+  if (saved === undefined || (saved.copies === DEFAULT_REPLICAS && saved.leadZone === '')) return restoreObjects()
   const find = async (): Promise<SpaceInfo | undefined> =>
-    (await client.spaces.drain()).spaces.find(({ name }) => name === FILES_SPACE)
+    (await client.spaces.drain()).spaces.find(({ name }) => name === OBJECT_METADATA_SPACE)
   const before = await find()
   const restored = await restoreObjects()
   const group = await find()
   if (group === undefined) return restored
-  if (saved.copies !== DEFAULT_COPIES && saved.copies !== group.wanted) {
-    if (before === undefined || saved.copies > group.wanted) await client.spaces.resize(FILES_SPACE, saved.copies)
+  if (saved.copies !== DEFAULT_REPLICAS && saved.copies !== group.wanted) {
+    if (before === undefined || saved.copies > group.wanted)
+      await client.spaces.resize(OBJECT_METADATA_SPACE, saved.copies)
     else
       output.progress(
         `warning: object metadata keeps its replication factor of ${group.wanted}; in the backup it is ${saved.copies}`,

@@ -9,9 +9,9 @@ import { EMPTY, SkeinError, toHex } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
 import { codecs } from '../../client/index.ts'
 import type { Lease } from '../../storage/mvcc/index.ts'
-import { newestOf } from '../../storage/mvcc/index.ts'
+import { liveRecordOf } from '../../storage/mvcc/index.ts'
 import type { RestoreProgress, SpaceSettings } from '../../protocol/wire/index.ts'
-import { MAX_SPACE_COPIES } from '../../protocol/wire/index.ts'
+import { MAX_REPLICATION_FACTOR } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { SpaceFile } from './space-files.ts'
 import { fileOfSpace, spaceFilesIn } from './space-files.ts'
@@ -55,7 +55,7 @@ export async function restoreSpaces(
   const name = parsed.text('space')
   const isAll = parsed.flag('all-spaces')
   if (isAll && name !== undefined) usage('give either --space or --all-spaces, not both')
-  const copies = parsed.number('copies', 1, MAX_SPACE_COPIES)
+  const copies = parsed.number('copies', 1, MAX_REPLICATION_FACTOR)
   const sources = isAll ? spaceFilesIn(path, output) : [{ name: name ?? '', file: fileOfSpace(path, name ?? '') }]
   return withDisk((world) =>
     withClient(parsed, async (client) => {
@@ -266,14 +266,14 @@ async function restoreByValue(restore: SpaceRestore, space: Client, obstacle: Ob
   // The file is read twice, because keys come before the leases that they need.
   await readPairs(world, file.path, async (pairs) => {
     for (const { key, value } of pairs) {
-      const found = newestOf(key, value)
+      const found = liveRecordOf(key, value)
       if (found?.type === 'lease') await grant(space, found.lease)
     }
   })
   const view = space.with({ codec: codecs.bytes })
   await readPairs(world, file.path, async (pairs) => {
     const saved = pairs.flatMap(({ key, value }) => {
-      const found = newestOf(key, value)
+      const found = liveRecordOf(key, value)
       return found?.type === 'pair' ? found.pair : []
     })
     await putMissing(view, saved, async (operations) => space.writeMany(operations))

@@ -6,7 +6,7 @@ import { readdirSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import type { BackupSummary } from '../../cluster/member/index.ts'
 import { SkeinError } from '../../platform/base/index.ts'
-import { FILES_SPACE } from '../../protocol/wire/index.ts'
+import { OBJECT_METADATA_SPACE } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { allSpaceFilesIn, fileOfSpace } from './space-files.ts'
 import { count, refuseMissing, summaryOf, tell, tellEtcd, withDisk } from './backup-file.ts'
@@ -114,7 +114,7 @@ export async function restore(parsed: Parsed, output: Output): Promise<number> {
     },
   )
   // A damaged space does not keep the objects from being restored.
-  const files = await restoreSavedFiles(parsed, output, from, catalogue.get(FILES_SPACE)?.[0])
+  const files = await restoreSavedFiles(parsed, output, from, catalogue.get(OBJECT_METADATA_SPACE)?.[0])
   return spaces === EXIT.ok ? files : spaces
 }
 

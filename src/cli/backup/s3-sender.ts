@@ -1,7 +1,7 @@
 /** Sends requests to an S3 server from this machine. Connections stay open between requests. */
 import { Agent as PlainAgent, request as askPlainly } from 'node:http'
 import { Agent as SecureAgent, request as askSecurely } from 'node:https'
-import type { S3Answer, S3Bucket } from '../../ops/backup/index.ts'
+import type { S3Response, S3Bucket } from '../../ops/backup/index.ts'
 import { failure, SkeinError } from '../../platform/base/index.ts'
 
 /** A server that is silent for so long does not answer any more. */
@@ -14,7 +14,7 @@ export function s3Sender(url: URL, ca: string | undefined): S3Bucket['send'] {
     ? new SecureAgent({ keepAlive: true, ...(ca !== undefined && { ca }) })
     : new PlainAgent({ keepAlive: true })
   return ({ method, path, fields, body }, signal) =>
-    new Promise<S3Answer>((resolve, reject) => {
+    new Promise<S3Response>((resolve, reject) => {
       const fail = (error: Error): void =>
         reject(new SkeinError(failure('unreachable', `${url.host} does not answer: ${error.message}`)))
       const options = { method, path, headers: Object.fromEntries(fields), agent, timeout: SILENCE_MS, signal }

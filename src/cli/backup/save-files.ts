@@ -2,7 +2,7 @@
 import { hostname } from 'node:os'
 import type { SaveReport } from '../../ops/backup/index.ts'
 import { saveCluster, storedName } from '../../ops/backup/index.ts'
-import { connectSaving } from '../../client/index.ts'
+import { connectObjectBackup } from '../../client/index.ts'
 import { withClient } from '../client-session.ts'
 import { EXIT } from '../exit.ts'
 import type { Parsed } from '../options.ts'
@@ -21,7 +21,7 @@ export async function saveWithFiles(parsed: Parsed, output: Output, place: strin
     const target = open(world)
     const found = await client.spaces.list()
     const cluster = (found.find(({ name }) => name === 'default')?.clusterId ?? 0n).toString(16)
-    const files = connectSaving(world, { ...options, endpoints: endpoints.addresses })
+    const files = connectObjectBackup(world, { ...options, endpoints: endpoints.addresses })
     try {
       const spaces = sourcesOf(client, found, parsed)
       const owner = `${hostname()} (process ${process.pid})`

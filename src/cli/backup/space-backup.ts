@@ -4,7 +4,7 @@ import { resolve } from 'node:path'
 import type { Result } from '../../platform/base/index.ts'
 import { SkeinError } from '../../platform/base/index.ts'
 import type { SpaceInfo } from '../../client/index.ts'
-import { newestOf } from '../../storage/mvcc/index.ts'
+import { liveRecordOf } from '../../storage/mvcc/index.ts'
 import type { UserOrRole } from '../../replication/replica/index.ts'
 import {
   catalogueRecordIn,
@@ -53,7 +53,7 @@ export async function describeBackup(world: World, path: string): Promise<SpaceB
     for (const pair of pairs) {
       settings = unwrap(SETTINGS_IN[kind](pair)) ?? settings
       if (kind !== 'strong') continue
-      if (newestOf(pair.key, pair.value)?.type === 'pair') keys++
+      if (liveRecordOf(pair.key, pair.value)?.type === 'pair') keys++
       const user = userOrRoleOf(pair.key, pair.value)
       if (user !== undefined) users.push(user)
       const space = unwrap(catalogueRecordIn(pair))

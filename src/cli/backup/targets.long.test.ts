@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import type { Moment } from '../../ops/backup/index.ts'
+import type { Manifest } from '../../ops/backup/index.ts'
 import { skein } from '../cli.testkit.ts'
 import { withClient } from './backup-files.testkit.ts'
 import { EVERYTHING, lacks, roundTrip, startMinio, startSource, variablesOf } from './targets.testkit.ts'
@@ -47,7 +47,7 @@ test('backup targets', async (t) => {
     const target = join(directory, 'everything')
     assert.equal((await skein(['backup', target, ...EVERYTHING, ...at])).code, 0)
     const [manifest = ''] = readdirSync(join(target, 'moments'))
-    const { spaces } = JSON.parse(readFileSync(join(target, 'moments', manifest), 'utf8')) as Moment
+    const { spaces } = JSON.parse(readFileSync(join(target, 'moments', manifest), 'utf8')) as Manifest
     const [id = ''] = spaces.find(({ name }) => name === 'carts')?.pieces ?? []
     rmSync(join(target, 'pieces', id.slice(0, 2), id))
     rmSync(join(target, 'cluster'))

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import type { TestContext } from 'node:test'
 import { promisify } from 'node:util'
 import type { S3Client } from '../../../test/support/s3.testkit.ts'
-import { freeRow, skein, startCluster, temporaryDirectory, untilTrue } from '../cli.testkit.ts'
+import { freePortRange, skein, startCluster, temporaryDirectory, untilTrue } from '../cli.testkit.ts'
 import { LARGE, s3Client, withClient } from './backup-files.testkit.ts'
 
 type Source = {
@@ -22,7 +22,7 @@ type Source = {
 export async function startSource(t: TestContext): Promise<Source> {
   const directory = temporaryDirectory()
   t.after(() => directory.remove())
-  const port = await freeRow(1)
+  const port = await freePortRange(1)
   await startCluster(['--servers', '1', '--port', String(port), '--data', join(directory.path, 'data')])
   const address = `127.0.0.1:${port}`
   const key = await withClient([address], async (client) => {
@@ -57,7 +57,7 @@ function start(t: TestContext, program: string, words: readonly string[], env: R
 }
 
 export async function startMinio(t: TestContext, directory: string): Promise<string> {
-  const port = await freeRow(1)
+  const port = await freePortRange(1)
   const address = `127.0.0.1:${port}`
   start(t, 'minio', ['server', '--address', address, join(directory, 'minio')], {
     HOME: directory,
@@ -79,7 +79,7 @@ export async function startMinio(t: TestContext, directory: string): Promise<str
 }
 
 export async function startGarage(t: TestContext, directory: string): Promise<string> {
-  const port = await freeRow(2)
+  const port = await freePortRange(2)
   const file = join(directory, 'garage.toml')
   const settings = [
     `metadata_dir = "${directory}/garage-meta"`,

@@ -1,6 +1,6 @@
 /** Opens the place that a person names for backups with files: a directory, or a bucket of an S3 server. */
 import type { Target } from '../../ops/backup/index.ts'
-import { openBucket, withLimits } from '../../ops/backup/index.ts'
+import { openBucket, withDeadlines } from '../../ops/backup/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
@@ -12,7 +12,7 @@ export type OpenTarget = (world: World) => Target
 
 /** Refuses a bucket that the command line does not describe whole. */
 export function targetAt(place: string, parsed: Parsed, output: Output): OpenTarget {
-  if (!isBucket(place)) return (world) => withLimits(world, openDirectory(place))
+  if (!isBucket(place)) return (world) => withDeadlines(world, openDirectory(place))
   const { url, ca, ...settings } = settingsOf(place, parsed)
   const onWeak = (): void =>
     output.progress(
@@ -27,7 +27,7 @@ export function targetAt(place: string, parsed: Parsed, output: Output): OpenTar
     )
   }
   return (world) =>
-    withLimits(
+    withDeadlines(
       world,
       openBucket({ ...settings, world, host: url.host, send: s3Sender(url, ca), onWeak, onDeleteMarker }),
     )

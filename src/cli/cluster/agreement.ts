@@ -3,13 +3,18 @@ import type { Client } from '../../client/index.ts'
 import type { StatusResponse } from '../../protocol/etcd/index.ts'
 import { leaderAmong, majorityOf } from '../../ops/health/index.ts'
 
-const ASK_MS = 1_000
+const STATUS_TIMEOUT_MS = 1_000
 const POLL_MS = 15
 
 /** Returns one status per address, or undefined for a server that did not answer. */
-export async function askAll(client: Client, addresses: readonly string[]): Promise<(StatusResponse | undefined)[]> {
+export async function fetchStatuses(
+  client: Client,
+  addresses: readonly string[],
+): Promise<(StatusResponse | undefined)[]> {
   return Promise.all(
-    addresses.map((address) => client.status(address, { timeoutMs: ASK_MS }).catch((): undefined => undefined)),
+    addresses.map((address) =>
+      client.status(address, { timeoutMs: STATUS_TIMEOUT_MS }).catch((): undefined => undefined),
+    ),
   )
 }
 
@@ -21,7 +26,7 @@ export async function waitForLeader(
   majority: number = majorityOf(addresses.length),
 ): Promise<number | undefined> {
   while (!givenUp()) {
-    const statuses = await askAll(client, addresses)
+    const statuses = await fetchStatuses(client, addresses)
     const at = leaderAmong(statuses)
     const leader = at === undefined ? undefined : statuses[at]?.leader
     const known = statuses.filter((status) => leader !== undefined && status?.leader === leader).length
@@ -32,13 +37,13 @@ export async function waitForLeader(
 }
 
 /** Counts the servers that have persisted the highest applied index. Waits up to `limitMs` for lagging ones. */
-export async function countAgreed(client: Client, addresses: readonly string[], limitMs: number): Promise<number> {
+export async function countCaughtUp(client: Client, addresses: readonly string[], limitMs: number): Promise<number> {
   const end = performance.now() + limitMs
-  const effective = (await askAll(client, addresses)).map((status) => status?.raftAppliedIndex ?? 0)
+  const effective = (await fetchStatuses(client, addresses)).map((status) => status?.raftAppliedIndex ?? 0)
   const target = Math.max(...effective)
   for (;;) {
     // A Skein server's `raftIndex` is its last durable log index.
-    const statuses = await askAll(client, addresses)
+    const statuses = await fetchStatuses(client, addresses)
     const agreed = statuses.filter((status) => status !== undefined && status.raftIndex >= target).length
     if (agreed === addresses.length || performance.now() >= end) return agreed
     await pause(POLL_MS)

@@ -6,34 +6,34 @@ import type { TlsOptions } from '../../platform/world/index.ts'
 import { addressOfUrl } from '../../platform/world/index.ts'
 import { pause } from './agreement.ts'
 import type { Connect, CommandSession } from '../client-session.ts'
-import { inFewWords } from '../client-session.ts'
+import { shortReason } from '../client-session.ts'
 import { serverName } from '../up/cluster-directory.ts'
-import { askControl } from '../up/control.ts'
-import type { Asked, ServerState, Standing } from '../../ops/health/index.ts'
+import { sendControlRequest } from '../up/control.ts'
+import type { ServerProbe, ServerState, ClusterState } from '../../ops/health/index.ts'
 import { scrape } from '../doctor/scrape.ts'
 import {
   aboutMember,
   isInDoubt,
   majorityOf,
   votersIn,
-  isSlowness,
+  isTimeout,
   isSettled,
-  standingOf,
-  withWitnesses,
+  clusterStateOf,
+  withPeerConnections,
 } from '../../ops/health/index.ts'
 
-const ASK_MS = 1_000
+const STATUS_TIMEOUT_MS = 1_000
 /** The longer timeout if too few servers respond: they may be overloaded. A closed port still fails at once. */
-const PATIENT_MS = 5_000
+const SLOW_TIMEOUT_MS = 5_000
 /** How long to wait for the end of an election or a restart, so that `kill leader ; status` shows the new leader. */
 const SETTLE_MS = 1_500
-const ASK_AGAIN_MS = 50
+const RETRY_MS = 50
 
 /** The state of a cluster as seen from a command's endpoints. */
 export type Survey = {
-  readonly standing: Standing
+  readonly standing: ClusterState
   /** Endpoints that are unreachable or belong to another cluster. */
-  readonly strangers: readonly Asked[]
+  readonly strangers: readonly ServerProbe[]
 }
 
 /**
@@ -48,29 +48,29 @@ export async function surveyCluster(session: Omit<CommandSession, 'world'>): Pro
   ])
   const addresses = [...new Set([...endpoints.addresses, ...members.flatMap(addressesOf)])]
   const client = connect({ ...options, endpoints: addresses })
-  const survey = async (timeoutMs = ASK_MS): Promise<Survey> => {
+  const survey = async (timeoutMs = STATUS_TIMEOUT_MS): Promise<Survey> => {
     const answers = await Promise.all(
-      addresses.map(async (address) => ask(client, '?', address, processes.get(address)?.state, timeoutMs)),
+      addresses.map(async (address) => probeServer(client, '?', address, processes.get(address)?.state, timeoutMs)),
     )
-    if (members.length > 0) return judge(members, answers, endpoints.addresses, options.tls)
+    if (members.length > 0) return matchMembers(members, answers, endpoints.addresses, options.tls)
     const named = answers.map((answer, i) => {
       const name = processes.get(answer.address)?.name ?? knownName(endpoints, i)
       return Object.assign(answer, { name })
     })
-    return { standing: standingOf(named), strangers: [] }
+    return { standing: clusterStateOf(named), strangers: [] }
   }
   const end = performance.now() + SETTLE_MS
   let found = await survey()
-  if (isUnclear(found.standing)) found = await survey(PATIENT_MS)
+  if (isUnclear(found.standing)) found = await survey(SLOW_TIMEOUT_MS)
   while (!isSettled(found.standing) && !isUnclear(found.standing) && performance.now() < end) {
-    await pause(ASK_AGAIN_MS)
+    await pause(RETRY_MS)
     found = await survey()
   }
   return found
 }
 
 /** True if fewer than a quorum responded and some of the others may only be slow. */
-function isUnclear(standing: Standing): boolean {
+function isUnclear(standing: ClusterState): boolean {
   const answered = standing.asked.filter(({ status }) => status !== undefined).length
   return (
     answered < majorityOf(votersIn(standing)) &&
@@ -82,7 +82,7 @@ function isUnclear(standing: Standing): boolean {
 export async function addressesFromHere(client: Client, given: readonly string[]): Promise<readonly string[]> {
   const [{ members }, answers] = await Promise.all([
     client.memberList(),
-    Promise.all(given.map(async (address) => ask(client, '?', address, undefined))),
+    Promise.all(given.map(async (address) => probeServer(client, '?', address, undefined))),
   ])
   return members
     .filter(({ name }) => name !== '')
@@ -93,18 +93,18 @@ export async function addressesFromHere(client: Client, given: readonly string[]
 }
 
 /** Matches responses to members by id, because through a tunnel the endpoint differs from the advertised address. */
-async function judge(
+async function matchMembers(
   members: readonly Member[],
-  answers: readonly Asked[],
+  answers: readonly ServerProbe[],
   given: readonly string[],
   tls: TlsOptions | undefined,
 ): Promise<Survey> {
   const cluster = answers.find(({ status }) => members.some(({ id }) => id === status?.header?.memberId))
   const clusterId = cluster?.status?.header?.clusterId
-  const isFrom = ({ status }: Asked, { id }: Member): boolean =>
+  const isFrom = ({ status }: ServerProbe, { id }: Member): boolean =>
     status?.header?.memberId === id && status.header.clusterId === clusterId
-  const asked = members.map((member): Asked => {
-    const answer = answers.find((one) => isFrom(one, member)) ?? silenceOf(member, answers)
+  const asked = members.map((member): ServerProbe => {
+    const answer = answers.find((one) => isFrom(one, member)) ?? failedProbeOf(member, answers)
     return { ...answer, ...aboutMember(member) }
   })
   const own = new Set(members.flatMap(addressesOf))
@@ -114,11 +114,11 @@ async function judge(
       !members.some((member) => isFrom(answer, member)) &&
       (answer.status !== undefined || !own.has(answer.address)),
   )
-  return { standing: standingOf(await withConnections(asked, tls)), strangers }
+  return { standing: clusterStateOf(await withConnections(asked, tls)), strangers }
 }
 
 /** Builds the probe result of a member that did not respond, with the reason. */
-function silenceOf(member: Member, answers: readonly Asked[]): Asked {
+function failedProbeOf(member: Member, answers: readonly ServerProbe[]): ServerProbe {
   const address = addressesOf(member)[0] ?? ''
   const found = answers.find((one) => one.address === address)
   const silence = {
@@ -133,12 +133,15 @@ function silenceOf(member: Member, answers: readonly Asked[]): Asked {
 }
 
 /** For unreachable members, checks whether their peers are still connected to them, in which case they are running. */
-async function withConnections(asked: readonly Asked[], tls: TlsOptions | undefined): Promise<readonly Asked[]> {
+async function withConnections(
+  asked: readonly ServerProbe[],
+  tls: TlsOptions | undefined,
+): Promise<readonly ServerProbe[]> {
   if (!asked.some(isInDoubt)) return asked
   const scrapes = asked.map(async ({ status, address }) =>
-    status === undefined ? undefined : scrape(address, tls, PATIENT_MS),
+    status === undefined ? undefined : scrape(address, tls, SLOW_TIMEOUT_MS),
   )
-  return withWitnesses(asked, await Promise.all(scrapes))
+  return withPeerConnections(asked, await Promise.all(scrapes))
 }
 
 /** The server name for an endpoint. In a local cluster it follows from the endpoint's index. */
@@ -153,7 +156,7 @@ async function membersFrom(
   addresses: readonly string[],
 ): Promise<readonly Member[]> {
   const answers = addresses.map(async (address) => {
-    const response = await connect({ ...options, endpoints: [address] }).memberList({ timeoutMs: PATIENT_MS })
+    const response = await connect({ ...options, endpoints: [address] }).memberList({ timeoutMs: SLOW_TIMEOUT_MS })
     return response.members
   })
   return Promise.any(answers).catch(() => [])
@@ -164,20 +167,20 @@ async function processesOf(
   directory: string | undefined,
 ): Promise<ReadonlyMap<string, { readonly name: string; readonly state: ServerState }>> {
   if (directory === undefined) return new Map()
-  const answer = await askControl(directory, { command: 'list' }).catch(() => undefined)
+  const answer = await sendControlRequest(directory, { command: 'list' }).catch(() => undefined)
   return new Map((answer?.servers ?? []).map((server) => [server.address, server]))
 }
 
 /** Returns one server's status, or the reason why the request failed. */
-export async function ask(
+export async function probeServer(
   client: Client,
   name: string,
   address: string,
   process: ServerState | undefined,
-  timeoutMs: number = ASK_MS,
-): Promise<Asked> {
+  timeoutMs: number = STATUS_TIMEOUT_MS,
+): Promise<ServerProbe> {
   const began = performance.now()
-  const told = (status: StatusResponse | undefined, problem: string | undefined, isSilent = false): Asked => ({
+  const toProbe = (status: StatusResponse | undefined, problem: string | undefined, isSilent = false): ServerProbe => ({
     name,
     address,
     status,
@@ -187,17 +190,17 @@ export async function ask(
     ...(isSilent && { isSilent }),
   })
   try {
-    return told(await client.status(address, { timeoutMs }), undefined)
+    return toProbe(await client.status(address, { timeoutMs }), undefined)
   } catch (error) {
     // The server is up, but the command has no valid credentials.
     if (error instanceof SkeinError && error.code === 'authentication-failed') throw error
-    return told(undefined, problemOf(error, timeoutMs), isSlowness(error))
+    return toProbe(undefined, problemOf(error, timeoutMs), isTimeout(error))
   }
 }
 
 function problemOf(error: unknown, timeoutMs: number): string {
   if (!(error instanceof SkeinError)) return error instanceof Error ? error.message : String(error)
-  return isSlowness(error) ? `no answer within ${timeoutMs / 1000} s` : inFewWords(error)
+  return isTimeout(error) ? `no answer within ${timeoutMs / 1000} s` : shortReason(error)
 }
 
 /** Returns a member's client addresses, or its peer addresses if it has not started yet. */

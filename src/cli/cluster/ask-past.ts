@@ -1,39 +1,39 @@
 /** Fetches the servers' event history and metrics, for `skein status` and `skein doctor`. */
-import { askForText } from '../../client/index.ts'
-import type { Asked, Past } from '../../ops/health/index.ts'
-import { joinPast } from '../../ops/health/index.ts'
-import { HISTORY_OF_SERVER, type HistoryAnswer, type PastFigure } from '../../protocol/wire/index.ts'
+import { httpGetText } from '../../client/index.ts'
+import type { ServerProbe, ClusterHistory } from '../../ops/health/index.ts'
+import { mergeHistories } from '../../ops/health/index.ts'
+import { EVENT_HISTORY_PATH, type EventHistoryResponse, type HistoryMetric } from '../../protocol/wire/index.ts'
 import type { CommandSession } from '../client-session.ts'
 
-const ASK_MS = 2_000
-const MOST_BYTES = 4 * 1024 * 1024
+const REQUEST_TIMEOUT_MS = 2_000
+const MAX_RESPONSE_BYTES = 4 * 1024 * 1024
 
-export type AskedPast = {
-  readonly past: Past
+export type FetchedHistory = {
+  readonly past: ClusterHistory
   /** Each server's response, with the requested metrics. */
-  readonly answers: readonly HistoryAnswer[]
+  readonly answers: readonly EventHistoryResponse[]
 }
 
-type WantedPast = {
+type HistoryQuery = {
   readonly lengthMs: number
-  readonly figures?: { readonly stepMs: number; readonly names: readonly PastFigure[] }
+  readonly figures?: { readonly stepMs: number; readonly names: readonly HistoryMetric[] }
 }
 
-export async function askPast(
+export async function fetchHistory(
   { world, options }: CommandSession,
-  asked: readonly Asked[],
-  { lengthMs, figures }: WantedPast,
-): Promise<AskedPast> {
+  asked: readonly ServerProbe[],
+  { lengthMs, figures }: HistoryQuery,
+): Promise<FetchedHistory> {
   const fromMs = Math.max(0, Math.floor(Date.now() - lengthMs))
   const query = figures === undefined ? '' : `?step=${figures.stepMs}&from=${fromMs}&figures=${figures.names.join()}`
-  const ask = async (address: string): Promise<HistoryAnswer | undefined> => {
-    const about = { tls: options.tls, timeoutMs: ASK_MS, maxBytes: MOST_BYTES }
-    const text = await askForText(world, { address, path: `${HISTORY_OF_SERVER}${query}`, ...about })
-    return text === undefined ? undefined : (JSON.parse(text) as HistoryAnswer)
+  const ask = async (address: string): Promise<EventHistoryResponse | undefined> => {
+    const about = { tls: options.tls, timeoutMs: REQUEST_TIMEOUT_MS, maxBytes: MAX_RESPONSE_BYTES }
+    const text = await httpGetText(world, { address, path: `${EVENT_HISTORY_PATH}${query}`, ...about })
+    return text === undefined ? undefined : (JSON.parse(text) as EventHistoryResponse)
   }
-  const told = await Promise.all(asked.map(async ({ name, address }) => [name, await ask(address)] as const))
+  const responses = await Promise.all(asked.map(async ({ name, address }) => [name, await ask(address)] as const))
   return {
-    past: joinPast(new Map(told), lengthMs),
-    answers: told.flatMap(([, answer]) => answer ?? []),
+    past: mergeHistories(new Map(responses), lengthMs),
+    answers: responses.flatMap(([, answer]) => answer ?? []),
   }
 }

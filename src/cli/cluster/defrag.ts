@@ -2,7 +2,7 @@
 import { SkeinError } from '../../platform/base/index.ts'
 import { addressesFromHere } from './ask-members.ts'
 import type { CommandSession } from '../client-session.ts'
-import { CLIENT_OPTIONS, inFewWords } from '../client-session.ts'
+import { CLIENT_OPTIONS, shortReason } from '../client-session.ts'
 import { EXIT, usage } from '../exit.ts'
 import { commandName } from '../name.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
@@ -15,7 +15,7 @@ export const DEFRAG_OPTIONS: OptionSpecs = {
 }
 
 /** A long timeout, because the server copies its whole database file before it responds. */
-const PATIENCE_MS = 600_000
+const DEFRAG_TIMEOUT_MS = 600_000
 
 /** If one server fails, continues with the others and exits with `EXIT.refused`. */
 export async function defrag(session: CommandSession, parsed: Parsed, output: Output): Promise<number> {
@@ -24,7 +24,7 @@ export async function defrag(session: CommandSession, parsed: Parsed, output: Ou
   const { connect, endpoints, options } = session
   const client = connect({ ...options, endpoints: endpoints.addresses })
   const addresses = parsed.flag('cluster') ? await addressesFromHere(client, endpoints.addresses) : endpoints.addresses
-  const timeoutMs = options.timeoutMs ?? PATIENCE_MS
+  const timeoutMs = options.timeoutMs ?? DEFRAG_TIMEOUT_MS
   let code: number = EXIT.ok
   for (const address of addresses) {
     try {
@@ -39,7 +39,7 @@ export async function defrag(session: CommandSession, parsed: Parsed, output: Ou
       if (output.json)
         output.object({ event: 'not-defragmented', endpoint: address, code: error.code, message: error.message })
       else {
-        const why = error.code === 'unreachable' ? inFewWords(error) : error.message
+        const why = error.code === 'unreachable' ? shortReason(error) : error.message
         output.progress(`Failed to defragment ${address}: ${why} (${error.code}; see: ${commandName()} status)`)
       }
     }

@@ -6,16 +6,16 @@ import { test } from 'node:test'
 import { SkeinError, text } from '../../platform/base/index.ts'
 import { connectClient } from '../../client/index.ts'
 import { openNodeWorld } from '../../platform/world/node/index.ts'
-import { freeRow, skein, startSkein, temporaryDirectory, untilTrue } from '../cli.testkit.ts'
+import { freePortRange, skein, startSkein, temporaryDirectory, untilTrue } from '../cli.testkit.ts'
 
 const SETTLED_BYTES = 4_000_000
 /** Delays from the call to the kill, spread so that some fall before, during and after the copy on any machine. */
-const MOMENTS_MS = [0, 4, 10, 20, 40, 80] as const
+const KILL_DELAYS_MS = [0, 4, 10, 20, 40, 80] as const
 
 test('a server killed during defragmentation loses nothing and restarts with one database file', async (t) => {
   const directory = temporaryDirectory()
   t.after(() => directory.remove())
-  const address = `127.0.0.1:${await freeRow(1)}`
+  const address = `127.0.0.1:${await freePortRange(1)}`
   const key = join(directory.path, 'cluster-key')
   assert.equal((await skein(['keygen', key])).code, 0)
   const data = join(directory.path, 'S1')
@@ -62,7 +62,7 @@ test('a server killed during defragmentation loses nothing and restarts with one
   assert.ok(Number(inUse) < SETTLED_BYTES, `the metric says ${inUse}`)
   acknowledged.set('fill0', 'x'.repeat(40_000))
 
-  for (const [round, ms] of MOMENTS_MS.entries()) {
+  for (const [round, ms] of KILL_DELAYS_MS.entries()) {
     const defragmenting = client.maintenance.defragment(address).catch((error: unknown) => {
       if (!(error instanceof SkeinError)) throw error
     })

@@ -8,7 +8,7 @@ import { commandName } from '../name.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
 import { flag } from '../options.ts'
 import type { Output } from '../output.ts'
-import { aboutFewerCopies, whyNothingMoves } from './stuck-drain.ts'
+import { underReplicationWarning, explainStall } from './stuck-drain.ts'
 
 export const DRAIN_OPTIONS: OptionSpecs = {
   undo: flag('let the server get copies again'),
@@ -16,9 +16,9 @@ export const DRAIN_OPTIONS: OptionSpecs = {
 }
 
 /** Poll interval for the remaining replicas. */
-const LOOK_MS = 500
+const POLL_MS = 500
 /** After this long without progress, print the reason, and again whenever it changes. */
-const QUIET_MS = 15_000
+const STALL_MS = 15_000
 
 export async function drain(parsed: Parsed, output: Output): Promise<number> {
   const [word, ...more] = parsed.positionals
@@ -39,20 +39,20 @@ export async function drain(parsed: Parsed, output: Output): Promise<number> {
       return EXIT.ok
     }
     const { isAway, isMember, spaces } = await waitUntilEmpty(client, { id, name }, output)
-    const warning = await aboutFewerCopies(client, spaces)
+    const warning = await underReplicationWarning(client, spaces)
     if (warning !== undefined) output.progress(warning)
     if (output.json) output.object({ event: 'drained', server: name, isAway })
-    else output.print(isAway ? withoutIt(name) : withoutCopies(parsed, name, isMember))
+    else output.print(isAway ? drainedWhileDownMessage(name) : drainedMessage(parsed, name, isMember))
     return EXIT.ok
   })
 }
 
-const withoutCopies = (parsed: Parsed, name: string, isMember: boolean): string =>
+const drainedMessage = (parsed: Parsed, name: string, isMember: boolean): string =>
   isMember
     ? `${name} has no copies of spaces, and gets none until you run ${followUp(parsed, ['drain', name, '--undo'])} ; it is still a member.`
     : `${name} has no copies of spaces, and is no longer a member.`
 
-const withoutIt = (name: string): string =>
+const drainedWhileDownMessage = (name: string): string =>
   `All copies are on other servers, but ${name} is away. If it took writes of available spaces alone, only it has them: let it reach the others before you delete its data.`
 
 type Emptied = { readonly isAway: boolean; readonly isMember: boolean; readonly spaces: readonly SpaceInfo[] }
@@ -69,13 +69,13 @@ async function waitUntilEmpty(
   const isThere = (space: SpaceInfo): boolean =>
     space.name !== 'default' && space.copies.some(({ memberId }) => memberId === id)
   let { spaces, drained } = await client.spaces.drain(id)
-  let [told, reason] = [-1, '']
-  for (let quietMs = 0; ; quietMs += LOOK_MS) {
+  let [reportedCount, reason] = [-1, '']
+  for (let quietMs = 0; ; quietMs += POLL_MS) {
     const left = spaces.filter(isThere)
     const self = spaces.find((space) => space.name === 'default')?.copies.find(({ memberId }) => memberId === id)
     // A down server keeps its replicas of available spaces until it returns, because it may have unreplicated writes.
     // Do not wait for those.
-    const isOnlyAway = self?.isAway === true && quietMs >= QUIET_MS && left.every((space) => isHeldElsewhere(space, id))
+    const isOnlyAway = self?.isAway === true && quietMs >= STALL_MS && left.every((space) => isHeldElsewhere(space, id))
     if (left.length === 0 || isOnlyAway) return { isAway: self?.isAway === true, isMember: self !== undefined, spaces }
     const which = `${left
       .slice(0, 5)
@@ -85,16 +85,16 @@ async function waitUntilEmpty(
     // The drain was undone, so the remaining replicas will never move.
     if (self !== undefined && !drained.some(({ memberId }) => memberId === id))
       refuse('drain-undone', `somebody has let ${name} have copies again, and ${still}`)
-    if (left.length !== told) output.progress(still)
-    if (left.length !== told) quietMs = 0
-    told = left.length
-    if (quietMs >= QUIET_MS) {
+    if (left.length !== reportedCount) output.progress(still)
+    if (left.length !== reportedCount) quietMs = 0
+    reportedCount = left.length
+    if (quietMs >= STALL_MS) {
       quietMs = 0
-      const why = await whyNothingMoves(client, name, { spaces, left })
+      const why = await explainStall(client, name, { spaces, left })
       if (why !== reason) output.progress(why)
       reason = why
     }
-    await new Promise((resolve) => setTimeout(resolve, LOOK_MS))
+    await new Promise((resolve) => setTimeout(resolve, POLL_MS))
     // Unlike `spaces.list`, this response includes the object metadata space.
     ;({ spaces, drained } = await client.spaces.drain())
   }

@@ -8,7 +8,7 @@ import type { Client } from '../../client/index.ts'
 import { connectClient } from '../../client/index.ts'
 import { openNodeWorld } from '../../platform/world/node/index.ts'
 import type { Running } from '../cli.testkit.ts'
-import { freeRow, skein, startSkein, temporaryDirectory, untilTrue } from '../cli.testkit.ts'
+import { freePortRange, skein, startSkein, temporaryDirectory, untilTrue } from '../cli.testkit.ts'
 
 type Listed = { readonly id: string; readonly name: string; readonly isLearner: boolean; readonly joining: boolean }
 
@@ -78,7 +78,7 @@ describe('membership changes with real processes', () => {
   }
 
   test('a fourth server joins a cluster of three', async () => {
-    const port = await freeRow(6)
+    const port = await freePortRange(6)
     addresses = Array.from({ length: 6 }, (_, i) => `127.0.0.1:${port + i}`)
     assert.equal((await skein(['keygen', key])).code, 0)
     const cluster = [1, 2, 3].map((i) => `S${i}=${addresses[i - 1]}`).join(',')

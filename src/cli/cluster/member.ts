@@ -6,7 +6,7 @@ import { resolve } from 'node:path'
 import { quote, SkeinError } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
 import { addressOfUrl, isLoopback } from '../../platform/world/index.ts'
-import { copiesOn } from '../../ops/health/index.ts'
+import { countReplicasOn } from '../../ops/health/index.ts'
 import type { Member } from '../../protocol/etcd/index.ts'
 import type { CommandSession } from '../client-session.ts'
 import { CLIENT_OPTIONS, withClient } from '../client-session.ts'
@@ -37,7 +37,7 @@ type MemberForm = keyof typeof FORMS
 /** How long `member remove` waits for replicas to move. */
 const REMOVAL_MS = 240_000
 
-type Asked = {
+type MemberContext = {
   readonly client: Client
   readonly session: CommandSession
   readonly output: Output
@@ -54,8 +54,8 @@ export async function member(parsed: Parsed, output: Output): Promise<number> {
   return withClient(parsed, async (client, session) => run(form, words, { client, session, output, parsed }))
 }
 
-async function run(form: MemberForm, words: readonly string[], asked: Asked): Promise<number> {
-  const { client, output, parsed } = asked
+async function run(form: MemberForm, words: readonly string[], context: MemberContext): Promise<number> {
+  const { client, output, parsed } = context
   const wrong = (): never => usage(`usage: ${commandName()} member ${form} ${FORMS[form]}`)
   const [first = '', second = '', third, ...rest] = words
   switch (form) {
@@ -66,7 +66,7 @@ async function run(form: MemberForm, words: readonly string[], asked: Asked): Pr
     case 'add': {
       if (words.length < 1 || words.length > 2) wrong()
       const [name, address] = words.length === 2 ? [first, second] : [undefined, first]
-      await add(asked, name, address, undefined, parsed.flag('learner'))
+      await add(context, name, address, undefined, parsed.flag('learner'))
       return EXIT.ok
     }
     case 'replace': {
@@ -75,7 +75,7 @@ async function run(form: MemberForm, words: readonly string[], asked: Asked): Pr
       const [name, address] = third === undefined ? [old.name, second] : [second, third]
       // Runs first because it is rejected if the server still responds, and then nothing must have changed.
       if (parsed.flag('disk-lost')) await client.spaces.drain(old.id, { diskLost: true })
-      await add(asked, name, address, old, false)
+      await add(context, name, address, old, false)
       return EXIT.ok
     }
     case 'remove': {
@@ -101,7 +101,7 @@ async function run(form: MemberForm, words: readonly string[], asked: Asked): Pr
     case 'update': {
       if (words.length !== 2) wrong()
       const moved = await findMember(client, first)
-      const { members } = await client.memberUpdate({ id: moved.id, peerUrls: [urlOf(asked, second)] })
+      const { members } = await client.memberUpdate({ id: moved.id, peerUrls: [urlOf(context, second)] })
       if (output.json) output.object({ event: 'updated', member: plain(moved), members: members.map(plain) })
       else output.print(`The other servers now expect ${called(moved)} at ${second}: start it with --listen ${second}`)
       return EXIT.ok
@@ -131,15 +131,15 @@ async function removeMember(client: Client, { id }: Member, output: Output): Ret
 }
 
 async function add(
-  asked: Asked,
+  context: MemberContext,
   name: string | undefined,
   address: string,
   replaces: Member | undefined,
   isLearner: boolean,
 ): Promise<void> {
-  const { client, output } = asked
+  const { client, output } = context
   const response = await client.memberAdd({
-    peerUrls: [urlOf(asked, address)],
+    peerUrls: [urlOf(context, address)],
     isLearner,
     ...(replaces !== undefined && { replaces: replaces.id }),
   })
@@ -148,7 +148,7 @@ async function add(
   const called = name === undefined || name === '' ? 'NAME' : name
   // Use a new directory name: a server started on the old directory would come up as the old member.
   const folder = replaces?.name === called ? `${called}-${added.id.toString(16)}` : called
-  const command = commandFor(asked, called, address, folder, response.members)
+  const command = commandFor(context, called, address, folder, response.members)
   if (output.json) {
     output.object({ event: 'added', member: plain(added), members: response.members.map(plain), command })
     return
@@ -167,7 +167,7 @@ function whatFollows(isLearner: boolean, replaces: Member | undefined): string {
 
 /** Returns the command that starts the server on its machine. */
 function commandFor(
-  { session, parsed }: Asked,
+  { session, parsed }: MemberContext,
   name: string,
   address: string,
   /** The name of the new server's data directory. */
@@ -189,7 +189,7 @@ function commandFor(
   return `${commandName()} server ${words.map((pair) => pair.join(' ')).join(' ')}`
 }
 
-function urlOf({ session }: Pick<Asked, 'session'>, address: string): string {
+function urlOf({ session }: Pick<MemberContext, 'session'>, address: string): string {
   if (/^https?:\/\//.test(address)) return address
   if (!/^(?:\[[0-9a-fA-F:.]+\]|[^:[\]/]+):\d{1,5}$/.test(address))
     usage(`${JSON.stringify(address)} is not an address; write HOST:PORT, for instance 10.0.0.4:7701`)
@@ -237,7 +237,7 @@ const COLUMNS: readonly Column[] = [
 /** Describes a leaving member, with its count of remaining replicas if the user may list spaces. */
 async function leavingText(client: Client, { id }: Member): Promise<string> {
   const left = await client.spaces.drain().then(
-    ({ spaces }) => copiesOn(id, spaces),
+    ({ spaces }) => countReplicasOn(id, spaces),
     () => undefined,
   )
   return left === undefined ? 'leaves' : `leaves: ${left} ${left === 1 ? 'copy' : 'copies'} to go`

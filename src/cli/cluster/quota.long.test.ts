@@ -9,7 +9,7 @@ import { test } from 'node:test'
 import { SkeinError } from '../../platform/base/index.ts'
 import { connectClient } from '../../client/index.ts'
 import { openNodeWorld } from '../../platform/world/node/index.ts'
-import { freeRow, skein, startCluster, temporaryDirectory, untilTrue } from '../cli.testkit.ts'
+import { freePortRange, skein, startCluster, temporaryDirectory, untilTrue } from '../cli.testkit.ts'
 
 const QUOTA_BYTES = 4_000_000
 const VALUE = 'x'.repeat(50_000)
@@ -22,7 +22,7 @@ test('writes are rejected at the quota, and delete, compact, defrag and disarm r
     '--servers',
     '3',
     '--port',
-    String(await freeRow(3)),
+    String(await freePortRange(3)),
     ...at,
     '--quota-bytes',
     String(QUOTA_BYTES),
@@ -89,7 +89,7 @@ test('writes are rejected at the quota, and delete, compact, defrag and disarm r
 test('skein defrag reports a failed server, continues with the others, and validates arguments first', async (t) => {
   const directory = temporaryDirectory()
   t.after(() => directory.remove())
-  const port = await freeRow(2)
+  const port = await freePortRange(2)
   const cluster = await startCluster(['--servers', '1', '--port', String(port), '--data', join(directory.path, 'one')])
   t.after(async () => {
     cluster.child.kill('SIGTERM')

@@ -2,29 +2,29 @@
 import type { Client, CopyDistance, SpaceInfo } from '../../client/index.ts'
 import { spanText } from '../duration.ts'
 
-export type Distances = ReadonlyMap<string, readonly CopyDistance[]>
+export type LagBySpace = ReadonlyMap<string, readonly CopyDistance[]>
 
-const ASK_MS = 2_000
+const REQUEST_TIMEOUT_MS = 2_000
 /** The number of spaces queried concurrently. */
-const AT_ONCE = 16
+const CONCURRENCY = 16
 
 /** Omits spaces with no reachable replica. */
-export async function distancesOf(client: Client, spaces: readonly SpaceInfo[]): Promise<Distances> {
+export async function fetchLag(client: Client, spaces: readonly SpaceInfo[]): Promise<LagBySpace> {
   const found = new Map<string, readonly CopyDistance[]>()
   const left = spaces.flatMap(({ name, kind }) => (kind === 'available' ? [name] : []))
   const ask = async (): Promise<void> => {
     for (let name = left.shift(); name !== undefined; name = left.shift()) {
       const space = client.space(name, { kind: 'available' })
-      const copies = await space.distance({ timeoutMs: ASK_MS }).catch((): undefined => undefined)
+      const copies = await space.distance({ timeoutMs: REQUEST_TIMEOUT_MS }).catch((): undefined => undefined)
       if (copies !== undefined) found.set(name, copies)
     }
   }
-  await Promise.all(Array.from({ length: AT_ONCE }, ask))
+  await Promise.all(Array.from({ length: CONCURRENCY }, ask))
   return found
 }
 
 /** Formats lag, as in `S3 lacks 12 changes, the oldest for 340 ms`. Empty if all replicas have converged. */
-export function apart(copies: readonly CopyDistance[]): string {
+export function describeLag(copies: readonly CopyDistance[]): string {
   return copies.flatMap((copy) => behind(copy) ?? []).join('; ')
 }
 

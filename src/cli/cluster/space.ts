@@ -2,7 +2,7 @@
 import { createInterface } from 'node:readline/promises'
 import { text } from '../../platform/base/index.ts'
 import type { Client, SpaceInfo } from '../../client/index.ts'
-import { MAX_SPACE_COPIES } from '../../protocol/wire/index.ts'
+import { MAX_REPLICATION_FACTOR } from '../../protocol/wire/index.ts'
 import { CLIENT_OPTIONS, withClient } from '../client-session.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
 import { findMember } from './member.ts'
@@ -14,17 +14,17 @@ import { inOneLine } from '../printable.ts'
 import type { Output } from '../output.ts'
 import { movesOf } from '../../ops/health/index.ts'
 import { sizeText } from '../size.ts'
-import { showOrChangeRights } from '../shared-rights.ts'
-import { RIGHTS } from './users.ts'
-import type { Distances } from './space-distance.ts'
-import { apart, distancesOf } from './space-distance.ts'
+import { managePermissions } from '../shared-rights.ts'
+import { PERMISSION_TYPES } from './users.ts'
+import type { LagBySpace } from './space-distance.ts'
+import { describeLag, fetchLag } from './space-distance.ts'
 import type { Column, Row } from '../table.ts'
 import { table } from '../table.ts'
 
 export const SPACE_OPTIONS: OptionSpecs = {
   copies: option(
     'N',
-    `create, resize: number of copies, each on another server (default 3, at most ${MAX_SPACE_COPIES})`,
+    `create, resize: number of copies, each on another server (default 3, at most ${MAX_REPLICATION_FACTOR})`,
   ),
   zone: option('NAME', 'lead: the zone from which the space is to be led, or any'),
   available: flag('create: let every copy take writes, also while it is cut off from the others'),
@@ -65,7 +65,7 @@ export async function space(parsed: Parsed, output: Output): Promise<number> {
   const [word, ...names] = parsed.positionals
   const form = Object.keys(FORMS).find((one): one is SpaceForm => one === word)
   if (form === undefined) usage(`usage: ${commandName()} space ${Object.keys(FORMS).join(' | ')}`)
-  const copies = parsed.number('copies', 1, MAX_SPACE_COPIES)
+  const copies = parsed.number('copies', 1, MAX_REPLICATION_FACTOR)
   const zone = parsed.text('zone')
   const isIncomplete = (form === 'resize' && copies === undefined) || (form === 'lead' && !zone)
   if (names.length !== WORDS[form] || isIncomplete) usage(`usage: ${commandName()} space ${form} ${FORMS[form]}`)
@@ -80,19 +80,20 @@ export async function space(parsed: Parsed, output: Output): Promise<number> {
   if (zone !== undefined && form !== 'lead') usage('--zone can only be used with skein space lead')
   if (form === 'delete' && !parsed.flag('yes')) await confirm(name)
   return withClient(parsed, async (client) => {
-    if (parsed.flag('wide')) await createWide(client, name, { cuts, ...(copies !== undefined && { copies }) }, output)
+    if (parsed.flag('wide'))
+      await createSharded(client, name, { cuts, ...(copies !== undefined && { copies }) }, output)
     else if (form === 'create') await create(client, name, { copies, parsed }, output)
-    else if (form === 'resize') tellMoves(await client.spaces.resize(name, copies ?? 1), 'resized', output)
+    else if (form === 'resize') printMoves(await client.spaces.resize(name, copies ?? 1), 'resized', output)
     else if (form === 'move') await move(client, name, [from, to], output)
-    else if (form === 'cut') await cut(client, name, from, output)
+    else if (form === 'cut') await split(client, name, from, output)
     else if (form === 'lead') await lead(client, name, zone === 'any' ? undefined : zone, output)
     else if (form === 'delete') await remove(client, name, output)
     else if (form === 'users' || form === 'allow' || form === 'disallow') {
-      const shared = { what: 'space', name, rights: RIGHTS, calls: client.spaces } as const
-      await showOrChangeRights(form, shared, [from, to], output)
+      const shared = { what: 'space', name, rights: PERMISSION_TYPES, calls: client.spaces } as const
+      await managePermissions(form, shared, [from, to], output)
     } else {
       const spaces = await client.spaces.list({ serializable: parsed.flag('serializable') })
-      list(spaces, await distancesOf(client, spaces), output)
+      list(spaces, await fetchLag(client, spaces), output)
     }
     return EXIT.ok
   })
@@ -100,10 +101,10 @@ export async function space(parsed: Parsed, output: Output): Promise<number> {
 
 async function move(client: Client, name: string, words: readonly [string, string], output: Output): Promise<void> {
   const [from, to] = [await findMember(client, words[0]), await findMember(client, words[1])]
-  tellMoves(await client.spaces.move(name, from.id, to.id), 'moving', output)
+  printMoves(await client.spaces.move(name, from.id, to.id), 'moving', output)
 }
 
-async function cut(client: Client, name: string, key: string, output: Output): Promise<void> {
+async function split(client: Client, name: string, key: string, output: Output): Promise<void> {
   const space = await client.spaces.cut(name, key)
   if (output.json) return output.object({ event: 'cut', space })
   const from = space.part?.cutFrom ?? name
@@ -119,7 +120,7 @@ async function lead(client: Client, name: string, zone: string | undefined, outp
   else output.print(`${name} is led from ${zone} whenever a server there can do so.`)
 }
 
-function tellMoves(space: SpaceInfo, event: string, output: Output): void {
+function printMoves(space: SpaceInfo, event: string, output: Output): void {
   if (output.json) output.object({ event, space })
   else output.print(`Copies of ${space.name} move while it works: ${commandName()} space list shows them.`)
 }
@@ -152,7 +153,7 @@ async function create(
   return output.print(`Use it with --space ${name}, for instance: ${example}`)
 }
 
-async function createWide(
+async function createSharded(
   client: Client,
   name: string,
   options: NonNullable<Parameters<Client['spaces']['createWide']>[1]>,
@@ -187,16 +188,16 @@ function keysOf({ name, part }: SpaceInfo, spaces: readonly SpaceInfo[]): string
   return [from && `from ${from}`, to && `to ${to}`].filter(Boolean).join(' ') || (isAlone ? 'all' : '')
 }
 
-const CUT_REASONS: Readonly<Record<string, string>> = {
+const SPLIT_REASONS: Readonly<Record<string, string>> = {
   size: ', which was too large',
   end: ', where most new keys come',
   load: ', which had too many writes',
 }
 
 /** Describes a split in progress (parent shard and reason), or why a large shard cannot be split. */
-function cutOf({ part }: SpaceInfo): string {
+function describeSplit({ part }: SpaceInfo): string {
   if (part?.cutWhy === 'folder-full') return '(folder-full: one folder has nearly everything)'
-  return part?.cutFrom === undefined ? '' : `(comes out of ${part.cutFrom}${CUT_REASONS[part.cutWhy ?? ''] ?? ''})`
+  return part?.cutFrom === undefined ? '' : `(comes out of ${part.cutFrom}${SPLIT_REASONS[part.cutWhy ?? ''] ?? ''})`
 }
 
 /** Formats the write rate. A non-zero rate shows as at least `0.1/s`. */
@@ -220,17 +221,17 @@ const COLUMNS: readonly Column[] = [
   { title: 'MOVES', leaveOut: 3 },
 ]
 
-function list(spaces: readonly SpaceInfo[], distances: Distances, output: Output): void {
+function list(spaces: readonly SpaceInfo[], distances: LagBySpace, output: Output): void {
   if (output.json)
     return output.object({ spaces: spaces.map((space) => ({ ...space, distance: distances.get(space.name) })) })
-  const hasParts = spaces.some(({ part }) => part !== undefined)
+  const hasShards = spaces.some(({ part }) => part !== undefined)
   const rows = spaces.map((one): Row => {
     const leads = one.copies.find(({ memberId }) => memberId === one.leader)?.name ?? ''
     const leader = one.leadZone === undefined ? leads : `${leads} (asked: ${one.leadZone})`.trimStart()
     const count = one.copies.filter(({ state, isFull }) => state === undefined && isFull !== true).length
     const copies = count === one.wanted ? `${one.wanted}` : `${count} of ${one.wanted}`
     const distance = distances.get(one.name)
-    const between = distance === undefined ? '' : apart(distance) || 'equal'
+    const between = distance === undefined ? '' : describeLag(distance) || 'equal'
     const size = one.sizeBytes === undefined ? '' : sizeText(one.sizeBytes)
     const cells = [
       one.name,
@@ -240,12 +241,12 @@ function list(spaces: readonly SpaceInfo[], distances: Distances, output: Output
       size,
       rateOf(one),
       serversOf(one),
-      ...(hasParts ? [[keysOf(one, spaces), cutOf(one)].filter(Boolean).join(' ')] : []),
+      ...(hasShards ? [[keysOf(one, spaces), describeSplit(one)].filter(Boolean).join(' ')] : []),
       between,
       movesOf(one),
     ]
     return { cells: cells.map((text) => ({ text })) }
   })
-  for (const line of table(output, hasParts ? COLUMNS : COLUMNS.filter((column) => column !== KEYS), rows))
+  for (const line of table(output, hasShards ? COLUMNS : COLUMNS.filter((column) => column !== KEYS), rows))
     output.print(line)
 }

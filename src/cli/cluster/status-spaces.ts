@@ -2,20 +2,20 @@
 import type { SpaceInfo } from '../../client/index.ts'
 import { SkeinError } from '../../platform/base/index.ts'
 import type { CommandSession } from '../client-session.ts'
-import { inFewWords } from '../client-session.ts'
-import type { Distances } from './space-distance.ts'
-import { apart, distancesOf } from './space-distance.ts'
+import { shortReason } from '../client-session.ts'
+import type { LagBySpace } from './space-distance.ts'
+import { describeLag, fetchLag } from './space-distance.ts'
 import { canStore } from '../../ops/health/index.ts'
 import type { Output } from '../output.ts'
 import { paint } from '../output.ts'
 
-const ASK_MS = 1_000
+const REQUEST_TIMEOUT_MS = 1_000
 /** If more spaces than this have converged, only their count is printed. */
-const MOST_NAMED = 5
+const MAX_LISTED_SPACES = 5
 
-export type Surveyed = {
+export type SpaceSurvey = {
   readonly spaces: readonly SpaceInfo[]
-  readonly distances: Distances
+  readonly distances: LagBySpace
   /** Server names by zone. Servers without `--zone` are omitted. */
   readonly zones: Zones
   /** The error, if the spaces could not be listed. */
@@ -23,21 +23,21 @@ export type Surveyed = {
 }
 export type Zones = ReadonlyMap<string, readonly string[]>
 
-export async function surveySpaces({ connect, options, endpoints }: CommandSession): Promise<Surveyed> {
+export async function surveySpaces({ connect, options, endpoints }: CommandSession): Promise<SpaceSurvey> {
   const client = connect({ ...options, endpoints: endpoints.addresses })
   let problem: string | undefined
   const spaces = await client.spaces
-    .list({ timeoutMs: ASK_MS, serializable: true })
+    .list({ timeoutMs: REQUEST_TIMEOUT_MS, serializable: true })
     .catch((error: unknown): readonly SpaceInfo[] => {
       // etcd has no spaces.
       if (!(error instanceof SkeinError)) problem = String(error)
-      else if (error.code !== 'unimplemented') problem = inFewWords(error)
+      else if (error.code !== 'unimplemented') problem = shortReason(error)
       return []
     })
   return {
     ...(problem !== undefined && { problem }),
     spaces: spaces.filter(({ name }) => name !== 'default'),
-    distances: await distancesOf(client, spaces),
+    distances: await fetchLag(client, spaces),
     zones: zonesIn(spaces),
   }
 }
@@ -52,7 +52,7 @@ export function zonesIn(spaces: readonly SpaceInfo[]): Zones {
 
 export function plainSpace(
   { name, kind, wanted, copies, leader }: SpaceInfo,
-  distances: Distances,
+  distances: LagBySpace,
 ): Record<string, unknown> {
   const nameOf = copies.find(({ memberId }) => memberId === leader)?.name
   const distance = distances.get(name)
@@ -67,7 +67,7 @@ export function plainSpace(
 }
 
 /** Returns one summary line, plus a line for each unhealthy space. */
-export function spaceLines(surveyed: Surveyed, output: Output): readonly string[] {
+export function spaceLines(surveyed: SpaceSurvey, output: Output): readonly string[] {
   const { spaces, zones, problem } = surveyed
   const silent = spaces.filter(({ leader, kind }) => leader === undefined && kind !== 'available')
   const count = spaces.length === 1 ? '1 space' : `${spaces.length} spaces`
@@ -89,16 +89,16 @@ export function spaceLines(surveyed: Surveyed, output: Output): readonly string[
       const why = servers === '' ? 'its copies are away' : `the disks of ${servers} are full`
       return paint(output, 'red', `${name} cannot be written, because ${why}.`)
     }),
-    ...distanceLines(surveyed, output),
+    ...lagLines(surveyed, output),
   ]
 }
 
 /** Returns one line for all converged available spaces, and one for each that lags or is unreachable. */
-function distanceLines({ spaces, distances }: Surveyed, output: Output): readonly string[] {
+function lagLines({ spaces, distances }: SpaceSurvey, output: Output): readonly string[] {
   const silent = spaces.filter(({ name, kind }) => kind === 'available' && !distances.has(name))
-  const found = Array.from(distances, ([name, copies]) => ({ name, distance: apart(copies) }))
+  const found = Array.from(distances, ([name, copies]) => ({ name, distance: describeLag(copies) }))
   const equal = found.filter(({ distance }) => distance === '').map(({ name }) => name)
-  const names = equal.length > MOST_NAMED ? `${equal.length} available spaces` : equal.join(', ')
+  const names = equal.length > MAX_LISTED_SPACES ? `${equal.length} available spaces` : equal.join(', ')
   return [
     ...(equal.length === 0 ? [] : [`All copies of ${names} are equal.`]),
     ...found.flatMap(({ name, distance }) =>

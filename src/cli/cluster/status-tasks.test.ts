@@ -1,13 +1,15 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { BackgroundTask } from '../../protocol/etcd/index.ts'
-import type { Standing } from '../../ops/health/index.ts'
+import type { ClusterState } from '../../ops/health/index.ts'
 import type { Output } from '../output.ts'
 import { taskLines } from './status-tasks.ts'
 
 const OUTPUT = { columns: 200, color: false } as unknown as Output
-const standing = (tasks: readonly BackgroundTask[]): Standing =>
-  ({ asked: [{ name: 'S1', status: { tasks } }, { name: 'S2' }, { name: 'S3', status: {} }] }) as unknown as Standing
+const standing = (tasks: readonly BackgroundTask[]): ClusterState =>
+  ({
+    asked: [{ name: 'S1', status: { tasks } }, { name: 'S2' }, { name: 'S3', status: {} }],
+  }) as unknown as ClusterState
 
 test('status shows long-running and failing background tasks', () => {
   assert.deepEqual(taskLines(standing([]), OUTPUT), [])

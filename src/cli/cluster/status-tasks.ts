@@ -1,5 +1,5 @@
 /** The section of `skein status` on long-running and failing background tasks. */
-import type { Standing } from '../../ops/health/index.ts'
+import type { ClusterState } from '../../ops/health/index.ts'
 import { spanText } from '../duration.ts'
 import type { Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
@@ -12,7 +12,7 @@ const COLUMNS: readonly Column[] = [
 ]
 
 /** Empty if all servers are idle or run only short tasks. */
-export function taskLines({ asked }: Standing, output: Output): readonly string[] {
+export function taskLines({ asked }: ClusterState, output: Output): readonly string[] {
   const rows = asked.flatMap(({ name, status }) =>
     (status?.tasks ?? []).map(({ name: task, runningMs, failingMs, problem }): Row => {
       const cells = [{ text: name }, { text: inOneLine(task) }]

@@ -1,14 +1,14 @@
 /** `skein status`: shows which servers are up, the leader, and each server's log position. */
 import {
   aboutFollowing,
-  busyIn,
+  slowServersIn,
   describeGroup,
   followingIn,
   fullVoters,
   isFull,
   isUp,
   isWritable,
-  LET_THEM_WORK,
+  SLOW_SERVER_ADVICE,
   levelIn,
   majorityOf,
   marginOf,
@@ -20,7 +20,7 @@ import {
 } from '../../ops/health/index.ts'
 import { tlsHintFor } from '../../platform/base/index.ts'
 import { surveyCluster } from './ask-members.ts'
-import { howToBringBack } from '../up/bring-back.ts'
+import { restartHint } from '../up/bring-back.ts'
 import type { CommandSession } from '../client-session.ts'
 import { howToReach, tlsHint } from '../client-session.ts'
 import { scrape } from '../doctor/scrape.ts'
@@ -30,8 +30,8 @@ import { commandLine, commandName } from '../name.ts'
 import type { Output, Style } from '../output.ts'
 import { paint } from '../output.ts'
 import { sizeText } from '../size.ts'
-import type { Asked, Margin, ServerState, Standing } from '../../ops/health/index.ts'
-import { lastingIn, plainTold, toldLine } from './status-past.ts'
+import type { ServerProbe, Margin, ServerState, ClusterState } from '../../ops/health/index.ts'
+import { ongoingIncidents, incidentJson, incidentLine } from './status-past.ts'
 import { plainSpace, spaceLines, surveySpaces } from './status-spaces.ts'
 import { taskLines } from './status-tasks.ts'
 import type { Cell, Column, Row } from '../table.ts'
@@ -49,20 +49,20 @@ export async function showStatus(session: CommandSession, output: Output): Promi
   )
   const margin = marginOf({ standing, spaces: surveyed.problem === undefined ? spaces : undefined, scrapes })
   const isWhole = isWritable(standing) && storing(standing) === votersIn(standing)
-  const lasting = isWhole ? [] : await lastingIn(session, standing)
+  const lasting = isWhole ? [] : await ongoingIncidents(session, standing)
   if (output.json)
     output.object({
       ...plain(standing),
       failureMargin: { servers: margin.servers, group: margin.group, complete: margin.isComplete },
       ...(strangers.length > 0 && { others: strangers.map(plainOther) }),
-      ...(lasting.length > 0 && { lasting: lasting.map(plainTold) }),
+      ...(lasting.length > 0 && { lasting: lasting.map(incidentJson) }),
       ...(zones.size > 0 && { zones: Object.fromEntries(zones) }),
       ...(spaces.length > 0 && { spaces: spaces.map((space) => plainSpace(space, distances)) }),
     })
   else {
     for (const line of render(standing, output, endpoints, { speaksTls: options.tls !== undefined, margin }))
       output.print(line)
-    for (const told of lasting) output.print(toldLine(told, output))
+    for (const told of lasting) output.print(incidentLine(told, output))
     for (const stranger of strangers) output.print(`${stranger.address}: ${whatIsThere(stranger)}.`)
     // If no server responded, the summary above already gives the reason.
     const { problem, ...known } = surveyed
@@ -74,20 +74,20 @@ export async function showStatus(session: CommandSession, output: Output): Promi
 }
 
 /** Describes an endpoint at which no member of the cluster answers. */
-function whatIsThere({ status, problem }: Asked): string {
+function whatIsThere({ status, problem }: ServerProbe): string {
   return status === undefined ? (problem ?? 'no answer') : 'a server answers there that is no member of this cluster'
 }
 
-function plainOther(stranger: Asked): Record<string, unknown> {
+function plainOther(stranger: ServerProbe): Record<string, unknown> {
   return { address: stranger.address, up: stranger.status !== undefined, problem: whatIsThere(stranger) }
 }
 
 type Role = { readonly leads: boolean; readonly takesPart: boolean; readonly isBusy: boolean }
 
-function plain(standing: Standing): Record<string, unknown> {
+function plain(standing: ClusterState): Record<string, unknown> {
   const { asked, leader, takesPart } = standing
   const versions = versionsIn(standing)
-  const busy = busyIn(standing)
+  const busy = slowServersIn(standing)
   const following = followingIn(standing)
   return {
     leader: leader === undefined ? undefined : asked[leader]?.name,
@@ -112,7 +112,7 @@ function plain(standing: Standing): Record<string, unknown> {
 }
 
 function plainMember(
-  server: Asked,
+  server: ServerProbe,
   { leads, takesPart, isBusy }: Role,
   version: string | undefined,
 ): Record<string, unknown> {
@@ -157,11 +157,16 @@ const COLUMNS: readonly Column[] = [
 /** Without `margin`, `default` is taken to be the only group. */
 type SummaryOptions = { readonly speaksTls?: boolean; readonly margin?: Margin }
 
-export function render(standing: Standing, output: Output, endpoints: Endpoints, known: SummaryOptions = {}): string[] {
+export function render(
+  standing: ClusterState,
+  output: Output,
+  endpoints: Endpoints,
+  known: SummaryOptions = {},
+): string[] {
   const { asked, leader, takesPart } = standing
   const writable = isWritable(standing) && (known.margin?.servers ?? 0) >= 0
   const style: Style = !writable ? 'red' : storing(standing) === votersIn(standing) ? 'green' : 'yellow'
-  const busy = busyIn(standing)
+  const busy = slowServersIn(standing)
   const rows = asked.map((server, i) => {
     const role = { leads: i === leader, takesPart: takesPart[i] === true, isBusy: busy.includes(server) }
     return rowOf(server, role, endpoints.directory)
@@ -171,7 +176,7 @@ export function render(standing: Standing, output: Output, endpoints: Endpoints,
   return [...lines, ...aboutFollowing(standing, line), ...aboutVersions(standing)]
 }
 
-function rowOf(server: Asked, { leads, takesPart, isBusy }: Role, directory: string | undefined): Row {
+function rowOf(server: ServerProbe, { leads, takesPart, isBusy }: Role, directory: string | undefined): Row {
   const { name, address, status, process, problem, seenBy } = server
   const who: Cell[] = [leads ? { text: name, style: 'bold' } : { text: name }, { text: address }]
   if (isBusy) {
@@ -232,7 +237,7 @@ function absence(
 }
 
 export function summary(
-  standing: Standing,
+  standing: ClusterState,
   endpoints: Endpoints,
   { speaksTls = false, margin }: SummaryOptions = {},
 ): string {
@@ -245,10 +250,10 @@ export function summary(
   const starting = standing.asked.filter(({ process }) => process === 'starting').length
   if (starting > 0 && count < majority && count + starting >= majority)
     return `${count} of ${servers} servers ${are} and ${starting} ${starting === 1 ? 'is' : 'are'} starting: nothing can be written yet. Ask again in a moment.`
-  const busy = busyIn(standing)
+  const busy = slowServersIn(standing)
   const unseen = busy.filter(({ seenBy }) => seenBy === undefined).length
   if (busy.length > 0 && (up === 0 || (count < majority && count + unseen >= majority))) return busyText(busy, leader)
-  if (up === 0) return `No server answers. ${wayOut(standing.asked, endpoints, speaksTls)}`
+  if (up === 0) return `No server answers. ${recoveryHint(standing.asked, endpoints, speaksTls)}`
   if (count < majority)
     return `${count} of ${servers} servers ${are} and ${majority} are needed: nothing can be written. Bring back ${majority - count} more.`
   if (leader === undefined)
@@ -279,18 +284,18 @@ function aboutMargin(ofDefault: number, margin: Margin | undefined): string {
 }
 
 /** Reports the servers that timed out, and the leader if another server named it. */
-function busyText(busy: readonly Asked[], leader: string | undefined): string {
+function busyText(busy: readonly ServerProbe[], leader: string | undefined): string {
   const names = busy.map(({ name, address }) => (name === '?' ? address : name)).join(', ')
   const late = [...new Set(busy.map(({ problem }) => problem ?? 'no answer in time'))].join(', ')
   const known = leader === undefined ? '' : ` ${leader} leads.`
-  return `No answer in time from ${names} (${late}).${known} ${LET_THEM_WORK}`
+  return `No answer in time from ${names} (${late}).${known} ${SLOW_SERVER_ADVICE}`
 }
 
 /** The hint for when no server responds. */
-function wayOut(asked: readonly Asked[], endpoints: Endpoints, speaksTls: boolean): string {
+function recoveryHint(asked: readonly ServerProbe[], endpoints: Endpoints, speaksTls: boolean): string {
   const processes = asked.map(({ name, process }) => ({ name, state: process }))
   const hints = asked.map(({ problem }) => (problem === undefined ? undefined : tlsHint(problem, speaksTls)))
   return (
-    howToBringBack(processes, endpoints.directory) ?? hints.find((hint) => hint !== undefined) ?? howToReach(endpoints)
+    restartHint(processes, endpoints.directory) ?? hints.find((hint) => hint !== undefined) ?? howToReach(endpoints)
   )
 }

@@ -1,17 +1,17 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Client, SpaceInfo } from '../../client/index.ts'
-import { FILES_SPACE } from '../../protocol/wire/index.ts'
-import { whyNothingMoves } from './stuck-drain.ts'
+import { OBJECT_METADATA_SPACE } from '../../protocol/wire/index.ts'
+import { explainStall } from './stuck-drain.ts'
 
 const spaceOf = (name: string): SpaceInfo =>
   ({ name, copies: [1n, 2n].map((memberId) => ({ memberId, name: `S${memberId}` })) }) as unknown as SpaceInfo
 
 test('a stalled drain reports that objects wait for disk capacity', async () => {
-  const spaces = ['default', FILES_SPACE].map(spaceOf)
+  const spaces = ['default', OBJECT_METADATA_SPACE].map(spaceOf)
   const why = async (isFull: boolean, left: readonly SpaceInfo[]): Promise<string> => {
     const check = async () => ({ servers: [{ memberId: 2n, isFull }] })
-    return whyNothingMoves({ buckets: { check } } as unknown as Client, 'S1', { spaces, left })
+    return explainStall({ buckets: { check } } as unknown as Client, 'S1', { spaces, left })
   }
   const files = spaces.slice(1)
   assert.match(await why(true, files), /^Nothing has left S1 for a while: the disk of S2 takes no more files \(free/)

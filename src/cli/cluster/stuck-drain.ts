@@ -1,14 +1,14 @@
 /** Diagnoses a stalled `skein drain`. */
 import type { Client, SpaceInfo } from '../../client/index.ts'
-import { FILES_SPACE } from '../../protocol/wire/index.ts'
-import { whatIsFull } from '../data/check-files.ts'
+import { OBJECT_METADATA_SPACE } from '../../protocol/wire/index.ts'
+import { describeFullDisks } from '../data/check-files.ts'
 import { commandName } from '../name.ts'
 
 /** True for the object metadata space, as named in the drain response. */
-const isForFiles = ({ name }: SpaceInfo): boolean => name === FILES_SPACE
+const isObjectMetadataSpace = ({ name }: SpaceInfo): boolean => name === OBJECT_METADATA_SPACE
 
 /** Explains the stall in one sentence. `left` are the spaces that still have a replica on the server. */
-export async function whyNothingMoves(
+export async function explainStall(
   client: Client,
   server: string,
   { spaces, left }: { readonly spaces: readonly SpaceInfo[]; readonly left: readonly SpaceInfo[] },
@@ -18,29 +18,32 @@ export async function whyNothingMoves(
   const reasons = [
     ...(away.length > 0 ? [`${away.join(', ')} ${away.length === 1 ? 'is' : 'are'} away`] : []),
     ...members.flatMap(({ name, isFull }) => (isFull === true ? [`the disk of ${name} is full`] : [])),
-    ...(left.some(isForFiles) ? await filesWithoutRoom(client, members) : []),
+    ...(left.some(isObjectMetadataSpace) ? await fullDiskReasons(client, members) : []),
   ]
-  const unknown = left.some(isForFiles)
+  const unknown = left.some(isObjectMetadataSpace)
     ? 'files are still being copied, or no other server has room for them'
     : `see ${commandName()} doctor`
   return `Nothing has left ${server} for a while: ${reasons.length === 0 ? unknown : reasons.join('; ')}.`
 }
 
 /** Returns a warning if objects are now under-replicated because the other servers lack capacity. */
-export async function aboutFewerCopies(client: Client, spaces: readonly SpaceInfo[]): Promise<string | undefined> {
+export async function underReplicationWarning(
+  client: Client,
+  spaces: readonly SpaceInfo[],
+): Promise<string | undefined> {
   const members = spaces.find(({ name }) => name === 'default')?.copies ?? []
-  if (!spaces.some(isForFiles)) return undefined
+  if (!spaces.some(isObjectMetadataSpace)) return undefined
   const check = await client.buckets.check().catch(() => undefined)
   if (check === undefined)
     return `Nobody could say whether all files still have all their copies. See ${commandName()} bucket check.`
   if (check.missing === 0) return undefined
-  const [why] = await filesWithoutRoom(client, members)
+  const [why] = await fullDiskReasons(client, members)
   return `Some files have fewer copies now${why === undefined ? '' : `: ${why}`}. See ${commandName()} bucket check.`
 }
 
-async function filesWithoutRoom(client: Client, members: SpaceInfo['copies']): Promise<readonly string[]> {
+async function fullDiskReasons(client: Client, members: SpaceInfo['copies']): Promise<readonly string[]> {
   const check = await client.buckets.check().catch(() => undefined)
   const full = check?.servers.filter(({ isFull }) => isFull).map(({ memberId }) => memberId) ?? []
   const names = members.filter(({ memberId }) => full.includes(memberId)).map(({ name }) => name)
-  return names.length === 0 ? [] : [whatIsFull(names)]
+  return names.length === 0 ? [] : [describeFullDisks(names)]
 }

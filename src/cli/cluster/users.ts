@@ -7,7 +7,7 @@ import { commandName } from '../name.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
 import { flag } from '../options.ts'
 import type { Output } from '../output.ts'
-import { inWords } from '../right-text.ts'
+import { permissionText } from '../right-text.ts'
 import { newPassword } from '../password.ts'
 
 export const USER_OPTIONS: OptionSpecs = {
@@ -68,10 +68,10 @@ export async function auth(client: Client, space: Client, parsed: Parsed, output
     }
   } else if (form === 'disable') {
     await space.users.disable()
-    tell(output, { enabled: false }, 'From now on everybody may read and write everything.')
+    report(output, { enabled: false }, 'From now on everybody may read and write everything.')
   } else {
     const { enabled, revision } = await space.users.status()
-    tell(output, { enabled, revision }, `${enabled ? 'enabled' : 'disabled'}, revision ${revision}`)
+    report(output, { enabled, revision }, `${enabled ? 'enabled' : 'disabled'}, revision ${revision}`)
   }
   return EXIT.ok
 }
@@ -110,7 +110,7 @@ export async function user({ users }: Client, parsed: Parsed, output: Output): P
       break
     case 'add':
       await users.add(name, isWithout ? undefined : await newPassword(name))
-      tell(
+      report(
         output,
         { user: name },
         `${name} is a user, but has no role yet: ${followUp(parsed, ['user', 'grant', name, 'ROLE'])}`,
@@ -118,19 +118,19 @@ export async function user({ users }: Client, parsed: Parsed, output: Output): P
       break
     case 'password':
       await users.changePassword(name, await newPassword(name))
-      tell(output, { user: name }, `${name} has a new password, and must log in again.`)
+      report(output, { user: name }, `${name} has a new password, and must log in again.`)
       break
     case 'delete':
       await users.delete(name)
-      tell(output, { user: name }, `${name} is no longer a user.`)
+      report(output, { user: name }, `${name} is no longer a user.`)
       break
     case 'grant':
       await users.grant(name, role)
-      tell(output, { user: name, role }, `${name} has the role ${role}.`)
+      report(output, { user: name, role }, `${name} has the role ${role}.`)
       break
     case 'revoke':
       await users.revoke(name, role)
-      tell(output, { user: name, role }, `${name} no longer has the role ${role}.`)
+      report(output, { user: name, role }, `${name} no longer has the role ${role}.`)
       break
     default:
       form satisfies never
@@ -138,7 +138,7 @@ export async function user({ users }: Client, parsed: Parsed, output: Output): P
   return EXIT.ok
 }
 
-export const RIGHTS: readonly Right[] = ['read', 'write', 'readwrite']
+export const PERMISSION_TYPES: readonly Right[] = ['read', 'write', 'readwrite']
 
 export async function role({ users: { roles } }: Client, parsed: Parsed, output: Output): Promise<number> {
   const { form, words } = formOf('role', ROLE_FORMS, parsed.positionals)
@@ -152,7 +152,7 @@ export async function role({ users: { roles } }: Client, parsed: Parsed, output:
       break
     case 'add':
       await roles.add(name)
-      tell(
+      report(
         output,
         { role: name },
         `${name} is a role, but allows nothing yet: ${followUp(parsed, ['role', 'allow', name, 'read', 'KEY'])}`,
@@ -160,19 +160,24 @@ export async function role({ users: { roles } }: Client, parsed: Parsed, output:
       break
     case 'delete':
       await roles.delete(name)
-      tell(output, { role: name }, `${name} is no longer a role.`)
+      report(output, { role: name }, `${name} is no longer a role.`)
       break
     case 'allow': {
       const [word, ...keys] = rest
-      const right = RIGHTS.find((one) => one === word)
-      if (right === undefined) return usage(`a right must be one of ${RIGHTS.join(', ')}, not ${JSON.stringify(word)}`)
+      const right = PERMISSION_TYPES.find((one) => one === word)
+      if (right === undefined)
+        return usage(`a right must be one of ${PERMISSION_TYPES.join(', ')}, not ${JSON.stringify(word)}`)
       await roles.allow(name, right, keysIn(keys, parsed))
-      tell(output, { role: name, right }, `${name} may ${inWords(right)} ${inFull(keys, parsed.flag('prefix'))}.`)
+      report(
+        output,
+        { role: name, right },
+        `${name} may ${permissionText(right)} ${inFull(keys, parsed.flag('prefix'))}.`,
+      )
       break
     }
     case 'disallow':
       await roles.disallow(name, keysIn(rest, parsed))
-      tell(output, { role: name }, `${name} no longer has a right to exactly these keys.`)
+      report(output, { role: name }, `${name} no longer has a right to exactly these keys.`)
       break
     default:
       form satisfies never
@@ -217,7 +222,7 @@ function list(output: Output, what: string, names: readonly string[]): void {
   for (const name of names) output.print(name)
 }
 
-function tell(output: Output, event: Readonly<Record<string, unknown>>, line: string): void {
+function report(output: Output, event: Readonly<Record<string, unknown>>, line: string): void {
   if (output.json) output.object(event)
   else output.print(line)
 }

@@ -1,11 +1,11 @@
 /** The section of `skein status` on server versions. */
-import { compareVersions, describeLevel, firstWith, LEVELS } from '../../platform/base/index.ts'
+import { compareVersions, describeLevel, firstVersionWith, LEVELS } from '../../platform/base/index.ts'
 import { commandName } from '../name.ts'
 import { canFinishUpgrade, levelIn, versionsIn } from '../../ops/health/index.ts'
-import type { Standing } from '../../ops/health/index.ts'
+import type { ClusterState } from '../../ops/health/index.ts'
 
 /** During an upgrade, lists the servers on an older version and says whether a rollback is still possible. */
-export function aboutVersions(standing: Standing): readonly string[] {
+export function aboutVersions(standing: ClusterState): readonly string[] {
   const versions = versionsIn(standing)
   const newest = versions.reduce((a = '', b = '') => (compareVersions(a, b) < 0 ? b : a), '') ?? ''
   const older = standing.asked.flatMap(({ name }, i) => {
@@ -22,7 +22,9 @@ export function aboutVersions(standing: Standing): readonly string[] {
       : []),
     // The feature level is not worth showing after a finished upgrade or in a new cluster.
     ...(level > 0 && (level < LEVELS.commands || older.length > 0)
-      ? [`The cluster uses ${describeLevel(level)}, so it no longer accepts servers older than ${firstWith(level)}.`]
+      ? [
+          `The cluster uses ${describeLevel(level)}, so it no longer accepts servers older than ${firstVersionWith(level)}.`,
+        ]
       : []),
   ]
 }

@@ -10,7 +10,7 @@ import type { TlsOptions } from '../../platform/world/index.ts'
 export const ATTEMPTS = 10
 export const PAUSE_MS = 500
 /** Socket timeout, because a paused or partitioned server never responds. */
-const PATIENCE_MS = 60_000
+const SOCKET_TIMEOUT_MS = 60_000
 
 export type Servers = {
   readonly addresses: readonly string[]
@@ -30,10 +30,10 @@ export type BucketRequest = {
 }
 
 /** A transient failure, after which the request is retried. */
-export class Passing extends Error {}
+export class TransientError extends Error {}
 
-/** Retries across the servers until `take` has consumed a whole response. `take` may throw `Passing` to retry. */
-export async function askBucket<T>(
+/** Retries across the servers until `take` has consumed a whole response. `take` may throw `TransientError` to retry. */
+export async function requestWithRetry<T>(
   servers: Servers,
   request: () => BucketRequest,
   take: (answer: IncomingMessage) => Promise<T>,
@@ -44,7 +44,7 @@ export async function askBucket<T>(
     try {
       return await take(await sendOnce(servers, address, request()))
     } catch (error) {
-      if (!(error instanceof Passing)) throw error
+      if (!(error instanceof TransientError)) throw error
       if (attempt >= Math.max(ATTEMPTS, addresses.length)) throw new SkeinError(failure('unreachable', error.message))
       await new Promise((resolve) => setTimeout(resolve, PAUSE_MS))
     }
@@ -59,7 +59,7 @@ type SignedRequest = {
 
 /** Opens a signed request to one server. The caller sends the body, and listens for errors. */
 export function openRequest(
-  { tls, signer, patienceMs = PATIENCE_MS }: Servers,
+  { tls, signer, patienceMs = SOCKET_TIMEOUT_MS }: Servers,
   address: string,
   { method, path, fields }: SignedRequest,
   onAnswer: (answer: IncomingMessage) => void,
@@ -95,9 +95,9 @@ function sendOnce(
       const { statusCode = 0 } = answer
       if (statusCode < 500 || statusCode === 501) return resolve(answer)
       answer.resume()
-      return reject(new Passing(`${address} has answered ${statusCode}`))
+      return reject(new TransientError(`${address} has answered ${statusCode}`))
     })
-    request.on('error', (error) => reject(new Passing(`${address} cannot be asked: ${error.message}`)))
+    request.on('error', (error) => reject(new TransientError(`${address} cannot be asked: ${error.message}`)))
     request.end(body)
   })
 }
@@ -108,7 +108,7 @@ export async function bytesOf(answer: IncomingMessage): Promise<Uint8Array> {
   try {
     for await (const part of answer) parts.push(part as Buffer)
   } catch (error) {
-    throw new Passing(`the answer was broken off: ${(error as Error).message}`)
+    throw new TransientError(`the answer was broken off: ${(error as Error).message}`)
   }
   return Buffer.concat(parts)
 }
@@ -116,7 +116,7 @@ export async function bytesOf(answer: IncomingMessage): Promise<Uint8Array> {
 const KINDS = { 403: 'permission-denied', 404: 'not-found' } as const
 
 /** Converts an S3 error response to a `SkeinError`. */
-export async function refusalOf(answer: IncomingMessage): Promise<SkeinError> {
+export async function errorOfResponse(answer: IncomingMessage): Promise<SkeinError> {
   const status = answer.statusCode ?? 0
   const read = readXml(await bytesOf(answer))
   const message = read.ok ? read.value.children.find((one) => one.name === 'Message')?.text : undefined

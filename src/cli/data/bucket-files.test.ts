@@ -10,7 +10,7 @@ import { join } from 'node:path'
 import type { TestContext } from 'node:test'
 import { test } from 'node:test'
 import { createOutput } from '../output.ts'
-import { getFile } from './bucket-files.ts'
+import { getObject } from './bucket-files.ts'
 
 const CONTENT = randomBytes(300_000)
 const ETAG = `"${createHash('md5').update(CONTENT).digest('hex')}"`
@@ -52,7 +52,7 @@ test('an interrupted download resumes on the next server with the same ETag', as
   })
   const path = join(folderFor(t), 'cat.jpg')
   const servers = { addresses: [failing, other], tls: undefined, signer }
-  assert.equal(await getFile(servers, 'photos/cat.jpg', path, OUTPUT), 0)
+  assert.equal(await getObject(servers, 'photos/cat.jpg', path, OUTPUT), 0)
   assert.ok(readFileSync(path).equals(CONTENT))
   assert.deepEqual(ranges, [ETAG])
 })
@@ -71,9 +71,9 @@ test('an object that is replaced or corrupted mid-download overwrites nothing an
     [[failing, changed], /was changed while it was read/],
     [[wrong], /has changed on its way/],
   ] as const)
-    await assert.rejects(getFile({ addresses, tls: undefined, signer }, 'photos/cat.jpg', path, OUTPUT), reason)
+    await assert.rejects(getObject({ addresses, tls: undefined, signer }, 'photos/cat.jpg', path, OUTPUT), reason)
   const missing = await serving(t, (_request, response) => void response.writeHead(404).end())
-  assert.equal(await getFile({ addresses: [missing], tls: undefined, signer }, 'photos/cat.jpg', path, OUTPUT), 2)
+  assert.equal(await getObject({ addresses: [missing], tls: undefined, signer }, 'photos/cat.jpg', path, OUTPUT), 2)
   assert.deepEqual(readdirSync(folder), ['cat.jpg'])
   assert.equal(readFileSync(path, 'utf8'), 'before')
 })

@@ -17,31 +17,31 @@ import { sizeText } from '../size.ts'
 import type { Temporary } from '../temporary.ts'
 import { temporaryAt, temporaryDirectory } from '../temporary.ts'
 import type { Servers } from './ask-bucket.ts'
-import { askBucket, bytesOf, Passing, refusalOf } from './ask-bucket.ts'
+import { requestWithRetry, bytesOf, TransientError, errorOfResponse } from './ask-bucket.ts'
 import { putFile } from './copy-files.ts'
 
 const SIZE_WIDTH = 10
 const DATE_WIDTH = 20
-const DELETED_AT_ONCE = 8
+const DELETE_CONCURRENCY = 8
 const STANDARD = '-'
 
-type Place = { readonly bucket: string; readonly key: string }
+type ObjectPath = { readonly bucket: string; readonly key: string }
 
 /** Splits `BUCKET/KEY`. The key is empty if only a bucket is named. */
-export function placeOf(text: string): Place {
+export function parseObjectPath(text: string): ObjectPath {
   const slash = text.indexOf('/')
   return slash === -1 ? { bucket: text, key: '' } : { bucket: text.slice(0, slash), key: text.slice(slash + 1) }
 }
 
 /** Parses `BUCKET/KEY`, and throws a usage error if it names a bucket or a folder. */
-function fileIn(text: string): Place {
-  const place = placeOf(text)
+function fileIn(text: string): ObjectPath {
+  const place = parseObjectPath(text)
   if (place.key === '' || place.key.endsWith('/')) usage(`${JSON.stringify(text)} names no file: write BUCKET/KEY`)
   return place
 }
 
 /** Yields the ListObjectsV2 pages for a prefix. `byFolder` sets the delimiter `/`. */
-async function* pagesOf(servers: Servers, { bucket, key }: Place, byFolder: boolean): AsyncGenerator<ListPage> {
+async function* pagesOf(servers: Servers, { bucket, key }: ObjectPath, byFolder: boolean): AsyncGenerator<ListPage> {
   let next: string | undefined
   do {
     const query = new Map([
@@ -51,7 +51,7 @@ async function* pagesOf(servers: Servers, { bucket, key }: Place, byFolder: bool
       ['list-type', '2'],
       ['prefix', key],
     ])
-    const body = await askBucket(servers, () => ({ method: 'GET', place: bucket, query }), whole)
+    const body = await requestWithRetry(servers, () => ({ method: 'GET', place: bucket, query }), whole)
     const page = readListPage(body)
     if (!page.ok) throw new SkeinError(page.error)
     yield page.value
@@ -60,15 +60,15 @@ async function* pagesOf(servers: Servers, { bucket, key }: Place, byFolder: bool
 }
 
 async function whole(answer: IncomingMessage): Promise<Uint8Array> {
-  if (answer.statusCode !== 200) throw await refusalOf(answer)
+  if (answer.statusCode !== 200) throw await errorOfResponse(answer)
   return bytesOf(answer)
 }
 
 /** Lists one folder, or recursively with `isDeep`. Names are printed as `get` and `rm` accept them. */
-export async function listFiles(servers: Servers, text: string, isDeep: boolean, output: Output): Promise<number> {
-  const place = placeOf(text)
+export async function listObjects(servers: Servers, text: string, isDeep: boolean, output: Output): Promise<number> {
+  const place = parseObjectPath(text)
   let found = 0
-  const show = async (from: Place): Promise<void> => {
+  const show = async (from: ObjectPath): Promise<void> => {
     for await (const { files, folders, next } of pagesOf(servers, from, !isDeep)) {
       // Accept a folder name without its trailing slash.
       const inner = `${from.key}/`
@@ -96,22 +96,22 @@ export async function listFiles(servers: Servers, text: string, isDeep: boolean,
 const lineOf = (date: string, size: string, name: string): string =>
   `${date.padEnd(DATE_WIDTH)}  ${size.padStart(SIZE_WIDTH)}  ${name}`
 const dateOf = (ms: number): string => new Date(ms).toISOString().replace(/\.\d+Z$/, 'Z')
-const seeAll = ({ bucket }: Place): string => `See what is there: ${commandName()} bucket ls ${inOneLine(bucket)}`
+const seeAll = ({ bucket }: ObjectPath): string => `See what is there: ${commandName()} bucket ls ${inOneLine(bucket)}`
 
 /** The object does not exist. This has its own exit code, for scripts. */
-class Missing extends SkeinError {}
+class ObjectNotFound extends SkeinError {}
 
 /** Maps a missing object to `EXIT.notFound`, as `skein get` does for a missing key. */
 function unlessMissing(work: Promise<number>, output: Output): Promise<number> {
   return work.catch((error: unknown) => {
-    if (!(error instanceof Missing)) throw error
+    if (!(error instanceof ObjectNotFound)) throw error
     output.progress(`skein: ${error.message}`)
     return EXIT.notFound
   })
 }
 
 /** Downloads an object. `to` is a path, a directory, `-` for stdout, or empty for the object's base name. */
-export const getFile = (servers: Servers, text: string, to: string, output: Output): Promise<number> =>
+export const getObject = (servers: Servers, text: string, to: string, output: Output): Promise<number> =>
   unlessMissing(saveFile(servers, text, to, output), output)
 
 async function saveFile(servers: Servers, text: string, to: string, output: Output): Promise<number> {
@@ -170,14 +170,14 @@ async function receive(servers: Servers, place: string, write: (part: Uint8Array
     const { statusCode, headers } = answer
     if (statusCode === 412)
       refuse('invalid-request', `${inOneLine(place)} was changed while it was read`, 'Read it again.')
-    if (statusCode === 404) throw new Missing(failure('not-found', `there is no ${inOneLine(place)}`))
-    if (statusCode !== (at === 0 ? 200 : 206)) throw await refusalOf(answer)
+    if (statusCode === 404) throw new ObjectNotFound(failure('not-found', `there is no ${inOneLine(place)}`))
+    if (statusCode !== (at === 0 ? 200 : 206)) throw await errorOfResponse(answer)
     etag = headers.etag ?? ''
     const end = at + Number(headers['content-length'])
     const parts = answer[Symbol.asyncIterator]()
     for (;;) {
       const next = await parts.next().catch((error: Error) => {
-        throw new Passing(`the file was broken off: ${error.message}`)
+        throw new TransientError(`the file was broken off: ${error.message}`)
       })
       if (next.done === true) break
       const part = next.value as Buffer
@@ -185,9 +185,9 @@ async function receive(servers: Servers, place: string, write: (part: Uint8Array
       await write(part)
       at += part.length
     }
-    if (at < end) throw new Passing('the file was broken off')
+    if (at < end) throw new TransientError('the file was broken off')
   }
-  await askBucket(servers, () => ({ method: 'GET', place, fields: rest() }), take)
+  await requestWithRetry(servers, () => ({ method: 'GET', place, fields: rest() }), take)
   // The ETag of a multipart upload is not the content's MD5, so it cannot be verified.
   if (/^"[0-9a-f]{32}"$/.test(etag) && etag !== `"${md5.digest('hex')}"`)
     throw new SkeinError(failure('connection-lost', `${inOneLine(place)} has changed on its way`))
@@ -195,8 +195,8 @@ async function receive(servers: Servers, place: string, write: (part: Uint8Array
 }
 
 /** Uploads a local file, or stdin for `-`. */
-export async function storeFile(servers: Servers, from: string, text: string, output: Output): Promise<number> {
-  const { bucket, key } = placeOf(text)
+export async function putObject(servers: Servers, from: string, text: string, output: Output): Promise<number> {
+  const { bucket, key } = parseObjectPath(text)
   const isFolder = key === '' || key.endsWith('/')
   if (isFolder && from === STANDARD) usage(`${JSON.stringify(text)} names no file: write BUCKET/KEY`)
   const place = isFolder ? `${bucket}/${key}${basename(from)}` : text
@@ -227,18 +227,18 @@ async function savedInput(): Promise<Temporary> {
 }
 
 /** Deletes one object, or with `isDeep` everything in a folder or bucket. */
-export async function removeFiles(servers: Servers, text: string, isDeep: boolean, output: Output): Promise<number> {
-  const place = isDeep ? placeOf(text) : fileIn(text)
+export async function removeObjects(servers: Servers, text: string, isDeep: boolean, output: Output): Promise<number> {
+  const place = isDeep ? parseObjectPath(text) : fileIn(text)
   const { bucket, key } = place
   // Append a slash, or the prefix would also match sibling keys that start with the folder's name.
   const start = key === '' || key.endsWith('/') || !isDeep ? key : `${key}/`
   let removed = 0
   const removeOne = async (name: string): Promise<void> => {
-    await askBucket(
+    await requestWithRetry(
       servers,
       () => ({ method: 'DELETE', place: `${bucket}/${name}` }),
       async (answer) => {
-        if (answer.statusCode !== 204) throw await refusalOf(answer)
+        if (answer.statusCode !== 204) throw await errorOfResponse(answer)
         answer.resume()
       },
     )
@@ -249,7 +249,7 @@ export async function removeFiles(servers: Servers, text: string, isDeep: boolea
     const work = async (): Promise<void> => {
       for (let name = names.pop(); name !== undefined; name = names.pop()) await removeOne(name)
     }
-    await Promise.all(Array.from({ length: DELETED_AT_ONCE }, work))
+    await Promise.all(Array.from({ length: DELETE_CONCURRENCY }, work))
     if (!isDeep) break
   }
   if (removed === 0) refuse('not-found', `there is no ${inOneLine(text)}`, seeAll(place))

@@ -8,24 +8,24 @@ import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
 import { sizeText } from '../size.ts'
-import { demandBucket } from './known-bucket.ts'
+import { requireBucket } from './known-bucket.ts'
 
 /** Maps a member id to its server name. */
 type Names = (id: bigint) => string
 
-export function checkFiles(parsed: Parsed, output: Output): Promise<number> {
+export function checkBucket(parsed: Parsed, output: Output): Promise<number> {
   const [, bucket, ...more] = parsed.positionals
   const asked = parsed.text('without')
   const words = asked?.split(',').map((word) => word.trim()) ?? []
   if (more.length > 0 || bucket === '' || words.includes(''))
     usage(`usage: ${commandName()} bucket check [BUCKET] [--without S1,S2]`)
   return withClient(parsed, async (client) => {
-    if (bucket !== undefined) await demandBucket(client, bucket)
+    if (bucket !== undefined) await requireBucket(client, bucket)
     const without = await idsOf(client, words)
     const { members } = await client.memberList()
     const nameOf: Names = (id) => members.find((one) => one.id === id)?.name || id.toString(16)
     const check = await client.buckets.check({ ...(bucket !== undefined && { bucket }), without })
-    const isWell = without.length > 0 ? !wouldLose(check) : hasAllCopies(check)
+    const isWell = without.length > 0 ? !wouldLose(check) : isFullyReplicated(check)
     if (output.json) output.object({ isWell, ...check })
     else for (const line of describeCheck(check, without, nameOf)) output.print(line)
     return isWell ? EXIT.ok : EXIT.refused
@@ -38,16 +38,16 @@ async function idsOf(client: Client, words: readonly string[]): Promise<readonly
   return ids
 }
 
-const hasAllCopies = ({ files, servers, missing }: FilesCheck): boolean =>
+const isFullyReplicated = ({ files, servers, missing }: FilesCheck): boolean =>
   files.length === 0 &&
   missing === 0 &&
   servers.every(({ isAway, late, unchecked }) => !isAway && late + unchecked === 0)
 
 /** True if the object metadata space has lost its quorum, so that no object can be read. */
-const isStopped = ({ nameCopies, nameCopiesLeft }: FilesCheck): boolean =>
+const lacksMetadataQuorum = ({ nameCopies, nameCopiesLeft }: FilesCheck): boolean =>
   nameCopies > 0 && nameCopiesLeft * 2 <= nameCopies
 
-const wouldLose = (check: FilesCheck): boolean => check.files.length > 0 || isStopped(check)
+const wouldLose = (check: FilesCheck): boolean => check.files.length > 0 || lacksMetadataQuorum(check)
 
 /** Formats the result: a one-sentence summary, then the affected objects. */
 export function describeCheck(check: FilesCheck, without: readonly bigint[], nameOf: Names): readonly string[] {
@@ -55,7 +55,7 @@ export function describeCheck(check: FilesCheck, without: readonly bigint[], nam
     const unchecked = check.servers.filter((one) => !one.isAway && one.unchecked > 0 && !without.includes(one.memberId))
     const away = check.servers.filter((one) => one.isAway && !without.includes(one.memberId))
     return [
-      imagined(check, {
+      describeWhatIf(check, {
         servers: listed(without.map(nameOf)),
         unchecked: names(unchecked, nameOf),
         away: names(away, nameOf),
@@ -68,14 +68,14 @@ export function describeCheck(check: FilesCheck, without: readonly bigint[], nam
 }
 
 /** Server names for `--without`: those assumed lost, those with unfinished anti-entropy, and those that are down. */
-type Imagined = { readonly servers: string; readonly unchecked: string; readonly away: string }
+type WhatIfServers = { readonly servers: string; readonly unchecked: string; readonly away: string }
 
-function imagined(check: FilesCheck, { servers, unchecked, away }: Imagined): string {
+function describeWhatIf(check: FilesCheck, { servers, unchecked, away }: WhatIfServers): string {
   const { files, nameCopies, nameCopiesLeft } = check
   if (nameCopies > 0 && nameCopiesLeft === 0 && away === '')
     return `Without ${servers} every file would be lost, because no other server knows their names.`
   const where = away === '' ? 'there' : `there or away with ${away}`
-  const stops = isStopped(check)
+  const stops = lacksMetadataQuorum(check)
     ? `Without ${servers} no file could be read, because most copies of their names are ${where}`
     : undefined
   if (files.length === 0) return stops === undefined ? `Without ${servers} no file would be lost.` : `${stops}.`
@@ -116,11 +116,11 @@ function lacking({ servers, missing }: FilesCheck, nameOf: Names): readonly stri
   if (copies === 0) return []
   const what = `${copies} ${copies === 1 ? 'copy is' : 'copies are'} missing`
   if (full.length === 0) return [what]
-  return [`${what} because ${whatIsFull(full.map(({ memberId }) => nameOf(memberId)))}`]
+  return [`${what} because ${describeFullDisks(full.map(({ memberId }) => nameOf(memberId)))}`]
 }
 
 /** Reports that these servers' disks are too full for more objects, and the fix. */
-export const whatIsFull = (servers: readonly string[]): string =>
+export const describeFullDisks = (servers: readonly string[]): string =>
   `the ${servers.length === 1 ? 'disk' : 'disks'} of ${listed(servers)} ${
     servers.length === 1 ? 'takes' : 'take'
   } no more files (free space there, or add a server)`

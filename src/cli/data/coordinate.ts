@@ -9,7 +9,7 @@ import { commandName } from '../name.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
 import { flag, option } from '../options.ts'
 import type { Output } from '../output.ts'
-import { whenUnread } from '../output.ts'
+import { onStdoutClosed } from '../output.ts'
 import { listenForStop, type StopSignals } from '../until-stopped.ts'
 
 const HOLD_OPTIONS: OptionSpecs = {
@@ -37,14 +37,14 @@ export async function lock(client: Client, parsed: Parsed, output: Output): Prom
   if (name === undefined) usage(`usage: ${commandName()} lock NAME [-- COMMAND ARGUMENT…] | lock list [NAME]`)
   // `lock list -- COMMAND` and `lock -- list` still hold a lock that is called "list".
   if (name === 'list' && parsed.literals === 0) return listLocks(client, command, output)
-  refuseEmptyName(name, 'lock')
+  rejectEmptyName(name, 'lock')
   return holding(
     parsed,
     output,
     (options) => client.lock(name, options),
     async (held, signals) => {
       if (command.length > 0) return runHolding(held, command, signals)
-      tellHeld(held, output)
+      printHeld(held, output)
       return untilOver(held, signals)
     },
   )
@@ -56,7 +56,7 @@ export async function elect(client: Client, parsed: Parsed, output: Output): Pro
   const isListening = parsed.flag('listen')
   if (name === undefined || rest.length > 0 || (proposal === undefined) !== isListening)
     usage(`usage: ${commandName()} elect NAME PROPOSAL | elect NAME --listen`)
-  refuseEmptyName(name, 'election')
+  rejectEmptyName(name, 'election')
   const election = client.election(name)
   if (isListening) return listen(election, output)
   return holding(
@@ -64,14 +64,14 @@ export async function elect(client: Client, parsed: Parsed, output: Output): Pro
     output,
     (options) => election.campaign(proposal ?? '', options),
     (held, signals) => {
-      tellHeld(held, output, proposal)
+      printHeld(held, output, proposal)
       return untilOver(held, signals)
     },
   )
 }
 
 /** Rejects an empty name, which usually comes from an unset shell variable. */
-function refuseEmptyName(name: string, what: string): void {
+function rejectEmptyName(name: string, what: string): void {
   if (name === '')
     refuse('invalid-request', `the name of the ${what} is empty`, 'Give it a name that all participants use.')
 }
@@ -113,7 +113,7 @@ async function holding(
   }
 }
 
-function tellHeld(held: Held, output: Output, proposal?: string): void {
+function printHeld(held: Held, output: Output, proposal?: string): void {
   if (output.json) output.object({ key: held.key, token: held.token, ...(proposal !== undefined && { proposal }) })
   else {
     output.print(held.key)
@@ -174,7 +174,7 @@ async function listen(election: ReturnType<Client['election']>, output: Output):
   const signals = listenForStop()
   const stopped = new AbortController()
   void signals.asked.then(() => stopped.abort())
-  whenUnread(() => stopped.abort())
+  onStdoutClosed(() => stopped.abort())
   try {
     for await (const leader of election.observe({ signal: stopped.signal })) {
       if (output.json) output.object({ key: leader?.key, leader: leader?.text, token: leader?.token })

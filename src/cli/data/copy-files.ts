@@ -11,7 +11,7 @@ import type { Failed, FolderFile } from './folder-files.ts'
 import { filesBelow, readable, reasonOf } from './folder-files.ts'
 import { mediaTypeOf } from './media-types.ts'
 
-const AT_ONCE = 4
+const CONCURRENCY = 4
 
 /** `place` is `BUCKET/PREFIX`. */
 export type Target = Servers & { readonly place: string }
@@ -42,7 +42,7 @@ export async function copyFiles(folder: string, target: Target): Promise<Copied>
       else failed.push({ name: readable(file.name), reason: copied.reason })
     }
   }
-  await Promise.all(Array.from({ length: AT_ONCE }, work))
+  await Promise.all(Array.from({ length: CONCURRENCY }, work))
   return {
     files: sizes.length,
     bytes: sizes.reduce((sum, size) => sum + size, 0),
@@ -71,7 +71,7 @@ export async function putFile(
     const address = target.addresses[attempt % target.addresses.length] ?? ''
     const sent = await sendOnce(file, { path, type: mediaTypeOf(name), address }, target)
     if (typeof sent === 'number') return sent
-    if (!sent.passes || attempt >= ATTEMPTS) {
+    if (!sent.isTransient || attempt >= ATTEMPTS) {
       if (sent.of === 'file') return { reason: sent.message }
       refuse('invalid-request', `${name} was not copied: ${sent.message}`)
     }
@@ -81,7 +81,7 @@ export async function putFile(
 
 type Destination = { readonly path: string; readonly type: string | undefined; readonly address: string }
 /** An upload error: `passes` if it is transient, and `of` for whether it affects this file or all. */
-type SendProblem = { readonly message: string; readonly passes: boolean; readonly of: 'file' | 'all' }
+type SendProblem = { readonly message: string; readonly isTransient: boolean; readonly of: 'file' | 'all' }
 
 /** Returns the number of bytes sent. The file is held open, so deleting it meanwhile is harmless. */
 async function sendOnce(
@@ -95,7 +95,7 @@ async function sendOnce(
     const { size } = await content.stat()
     return (await send(content, size, way, target)) ?? size
   } catch (error) {
-    return { message: reasonOf(error), passes: false, of: 'file' }
+    return { message: reasonOf(error), isTransient: false, of: 'file' }
   } finally {
     await content?.close()
   }
@@ -121,12 +121,12 @@ function send(
       response.on('error', fail)
       response.on('end', () => {
         const { statusCode = 500, headers: answered } = response
-        if (statusCode !== 200) return resolve(refusalOf(statusCode, String(Buffer.concat(parts))))
+        if (statusCode !== 200) return resolve(classifyError(statusCode, String(Buffer.concat(parts))))
         const isSame = answered.etag === `"${md5.digest('hex')}"`
-        return resolve(isSame ? undefined : { message: 'it has changed on its way', passes: true, of: 'file' })
+        return resolve(isSame ? undefined : { message: 'it has changed on its way', isTransient: true, of: 'file' })
       })
     })
-    const fail = (error: Error): void => resolve({ message: error.message, passes: true, of: 'all' })
+    const fail = (error: Error): void => resolve({ message: error.message, isTransient: true, of: 'all' })
     request.on('error', fail)
     request.flushHeaders()
     request.on('continue', () => {
@@ -140,7 +140,7 @@ function send(
       content.on('end', () => {
         if (content.bytesRead === size) return
         // The file shrank: abort, or the server would wait for the rest of `Content-Length`.
-        resolve({ message: 'it became shorter while it was copied', passes: true, of: 'file' })
+        resolve({ message: 'it became shorter while it was copied', isTransient: true, of: 'file' })
         request.destroy()
       })
       request.on('close', () => content.destroy())
@@ -150,8 +150,8 @@ function send(
 }
 
 /** Classifies an error response: 403, 404 and transient 5xx affect all files, anything else only this one. */
-function refusalOf(status: number, body: string): SendProblem {
+function classifyError(status: number, body: string): SendProblem {
   const [, message = `the server answered ${status}`] = /<Message>([^<]*)/.exec(body) ?? []
   const passes = status >= 500 && status !== 501
-  return { message, passes, of: passes || status === 403 || status === 404 ? 'all' : 'file' }
+  return { message, isTransient: passes, of: passes || status === 403 || status === 404 ? 'all' : 'file' }
 }

@@ -1,8 +1,8 @@
 /** The entries of `skein bucket` and `skein access-key` in the table of commands. */
 import type { Command } from '../command.ts'
-import { accessKey, bucket, BUCKET_OPTIONS, FILES_OPTIONS } from './files.ts'
+import { accessKey, bucket, BUCKET_OPTIONS, ACCESS_KEY_OPTIONS } from './files.ts'
 
-export const FILES_COMMANDS: readonly Command[] = [
+export const BUCKET_COMMANDS: readonly Command[] = [
   {
     name: 'bucket',
     group: 'data',
@@ -39,7 +39,7 @@ export const FILES_COMMANDS: readonly Command[] = [
     group: 'data',
     summary: 'list, create or revoke the keys that programs for S3 need',
     usage: 'list | create [USER] | revoke ID',
-    options: FILES_OPTIONS,
+    options: ACCESS_KEY_OPTIONS,
     details: [
       'Without users an access key is valid for all buckets. In a cluster with users it belongs to who makes it, may do what this user may do, and ends with the user. Root can make keys for others. Keys that were made before there were users open nothing any more.',
     ],

@@ -1,10 +1,10 @@
 /** `skein bucket` and `skein access-key`: manage buckets and S3 credentials. */
 import type { Client } from '../../client/index.ts'
-import { connectSaving } from '../../client/index.ts'
+import { connectObjectBackup } from '../../client/index.ts'
 import type { CommandSession } from '../client-session.ts'
 import { CLIENT_OPTIONS, withClient } from '../client-session.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
-import { checkFiles } from './check-files.ts'
+import { checkBucket } from './check-files.ts'
 import type { Servers } from './ask-bucket.ts'
 import type { Copied } from './copy-files.ts'
 import { commandName } from '../name.ts'
@@ -14,12 +14,12 @@ import type { Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
 import { sizeText } from '../size.ts'
 import { table } from '../table.ts'
-import { showOrChangeRights } from '../shared-rights.ts'
+import { managePermissions } from '../shared-rights.ts'
 import { SINCE_HELP } from '../since.ts'
 import { changeVersions, undelete } from './bucket-undo.ts'
-import { demandBucket } from './known-bucket.ts'
+import { requireBucket } from './known-bucket.ts'
 
-export const FILES_OPTIONS: OptionSpecs = CLIENT_OPTIONS
+export const ACCESS_KEY_OPTIONS: OptionSpecs = CLIENT_OPTIONS
 export const BUCKET_OPTIONS: OptionSpecs = {
   ...CLIENT_OPTIONS,
   since: option('TIME', `undelete: put back what was deleted ${SINCE_HELP}`),
@@ -68,7 +68,7 @@ function formOf<Form extends string>(
 }
 
 export function bucket(parsed: Parsed, output: Output): Promise<number> {
-  if (parsed.positionals[0] === 'check') return checkFiles(parsed, output)
+  if (parsed.positionals[0] === 'check') return checkBucket(parsed, output)
   if (parsed.text('without') !== undefined) usage('--without can only be used with skein bucket check')
   const [form, name, place = '', right = ''] = formOf('bucket', BUCKET_FORMS, parsed)
   const isDeep = parsed.flag('recursive')
@@ -81,17 +81,17 @@ export function bucket(parsed: Parsed, output: Output): Promise<number> {
     if (form === 'list') await listBuckets(client, output)
     else if (form === 'copy') return copyTo(client, session, { folder: name, place }, output)
     else if (form === 'ls' || form === 'get' || form === 'put' || form === 'rm') {
-      const { getFile, listFiles, removeFiles, storeFile } = await import('./bucket-files.ts')
-      await demandBucket(client, (form === 'put' ? place : name).split('/', 1)[0] ?? '')
+      const { getObject, listObjects, removeObjects, putObject } = await import('./bucket-files.ts')
+      await requireBucket(client, (form === 'put' ? place : name).split('/', 1)[0] ?? '')
       return withKey(client, session, (servers) => {
-        if (form === 'ls') return listFiles(servers, name, isDeep, output)
-        if (form === 'get') return getFile(servers, name, place, output)
-        if (form === 'put') return storeFile(servers, name, place, output)
-        return removeFiles(servers, name, isDeep, output)
+        if (form === 'ls') return listObjects(servers, name, isDeep, output)
+        if (form === 'get') return getObject(servers, name, place, output)
+        if (form === 'put') return putObject(servers, name, place, output)
+        return removeObjects(servers, name, isDeep, output)
       })
     } else if (form === 'users' || form === 'allow' || form === 'disallow') {
       const shared = { what: 'bucket', name, rights: ['read', 'readwrite'], calls: client.buckets } as const
-      await showOrChangeRights(form, shared, [place, right], output)
+      await managePermissions(form, shared, [place, right], output)
     } else if (form === 'open') return openRestored(name, session, output)
     else if (form === 'versions') await changeVersions(client, name, place, output)
     else if (form === 'undelete') return undelete(client, name, parsed, output)
@@ -101,7 +101,7 @@ export function bucket(parsed: Parsed, output: Output): Promise<number> {
       else
         output.print(`${name} is there. Programs for S3 use it with an access key: ${commandName()} access-key create`)
     } else {
-      await demandBucket(client, name)
+      await requireBucket(client, name)
       await client.buckets.delete(name)
       if (output.json) output.object({ event: 'deleted', name })
       else output.print(`${name} is deleted.`)
@@ -116,7 +116,7 @@ async function openRestored(
   { world, endpoints, options }: CommandSession,
   output: Output,
 ): Promise<number> {
-  const calls = connectSaving(world, { ...options, endpoints: endpoints.addresses })
+  const calls = connectObjectBackup(world, { ...options, endpoints: endpoints.addresses })
   try {
     const nobody = { record: new Uint8Array(0), readers: [], writers: [] }
     const { isNew } = await calls.restoreBucket({ bucket: name, ...nobody, opens: true })
@@ -152,7 +152,7 @@ async function copyTo(
   output: Output,
 ): Promise<number> {
   const [name = ''] = place.split('/', 1)
-  await demandBucket(client, name)
+  await requireBucket(client, name)
   // Imported lazily: SigV4 signing pulls in server code, which other commands should not load.
   const { copyFiles } = await import('./copy-files.ts')
   return withKey(client, session, async (servers) => {

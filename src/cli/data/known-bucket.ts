@@ -4,7 +4,7 @@ import { refuse } from '../exit.ts'
 import { commandName } from '../name.ts'
 
 /** Throws `not-found` if the bucket does not exist. */
-export async function demandBucket(client: Client, name: string): Promise<void> {
+export async function requireBucket(client: Client, name: string): Promise<void> {
   const buckets = await client.buckets.list()
   if (buckets.some((one) => one.name === name)) return
   refuse('not-found', `there is no bucket ${JSON.stringify(name)}`, `See all buckets: ${commandName()} bucket list`)

@@ -71,11 +71,11 @@ async function revoke(client: Client, id: bigint, output: Output): Promise<numbe
 }
 
 async function keepAlive(client: Client, id: bigint, isOnce: boolean, output: Output): Promise<number> {
-  const tell = (ttlSeconds: number): void => {
+  const report = (ttlSeconds: number): void => {
     if (output.json) output.object({ id: shown(id), ttlSeconds })
     else output.print(`lease ${shown(id)} keepalived with TTL(${ttlSeconds})`)
   }
-  tell(await client.renewLease(id))
+  report(await client.renewLease(id))
   if (isOnce) return EXIT.ok
   const held = await client.adoptLease(id)
   const signals = listenForStop()

@@ -12,7 +12,7 @@ import { inOneLine } from '../printable.ts'
 
 /** Maximum number of holders or waiters to name per lock. The rest are counted. */
 const NAMED = 5
-const LONGEST_NAME = 100
+const MAX_NAME_LENGTH = 100
 
 export async function listLocks(client: Client, words: readonly string[], output: Output): Promise<number> {
   const [prefix = '', ...more] = words
@@ -53,7 +53,7 @@ function listed(places: readonly Contender[], say: (place: Contender) => string)
 
 function whoIs({ by, sinceMs, holder, lease }: Contender): string {
   if (by === undefined) return holder ?? `lease ${BigInt.asUintN(64, lease).toString(16)}`
-  const said = by.length > LONGEST_NAME ? `${by.slice(0, LONGEST_NAME)}…` : by
+  const said = by.length > MAX_NAME_LENGTH ? `${by.slice(0, MAX_NAME_LENGTH)}…` : by
   // An election candidate's value is its proposal, which need not identify the candidate.
   return sinceMs === undefined && holder !== undefined ? `${said} from ${holder}` : said
 }

@@ -6,7 +6,7 @@ import { plain, RANGE_OPTIONS, rangeOf } from './kv.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
 import { option } from '../options.ts'
 import type { Output } from '../output.ts'
-import { whenUnread } from '../output.ts'
+import { onStdoutClosed } from '../output.ts'
 import { inOneLine } from '../printable.ts'
 import { SINCE_HELP, sinceOf } from '../since.ts'
 
@@ -16,28 +16,28 @@ export const LOG_OPTIONS: OptionSpecs = {
 }
 
 /** Longer values are truncated to keep each change on one line. `--json` prints them in full. */
-const LONGEST_VALUE = 200
+const MAX_VALUE_LENGTH = 200
 
 export async function log(client: Client, parsed: Parsed, output: Output): Promise<number> {
   const since = parsed.text('since')
   const keys = parsed.positionals.length === 0 ? { prefix: '' } : rangeOf('log', parsed)
   const history = client.history({ ...keys, ...(since !== undefined && sinceOf(since)) })
   let isOver = false
-  whenUnread(() => (isOver = true))
+  onStdoutClosed(() => (isOver = true))
   let count = 0
   for await (const change of history) {
     if (isOver) break
-    if (count++ === 0) tellIfCut(history.isCut, output)
+    if (count++ === 0) warnIfCompacted(history.isCut, output)
     print(change, output)
   }
   if (count === 0) {
-    tellIfCut(history.isCut, output)
+    warnIfCompacted(history.isCut, output)
     output.progress('skein: nothing has changed')
   }
   return EXIT.ok
 }
 
-function tellIfCut(isCut: boolean | undefined, output: Output): void {
+function warnIfCompacted(isCut: boolean | undefined, output: Output): void {
   if (isCut === true) output.progress('skein: older changes are missing, because they were compacted')
 }
 
@@ -47,7 +47,7 @@ function print({ type, kv, timeMs, user }: PastChange, output: Output): void {
   const when = time === undefined ? 'earlier'.padEnd(20) : `${time.slice(0, 19)}Z`
   // Keys and values come last in the line, so that they cannot spoof the user name.
   const what = `${type === 'put' ? 'PUT' : 'DELETE'}${user === undefined ? '' : ` by ${user}`}`
-  const value = type === 'put' ? ` = ${cut(shown(kv.value))}` : ''
+  const value = type === 'put' ? ` = ${truncate(shown(kv.value))}` : ''
   return output.print(inOneLine(`${when}  ${kv.modRevision}  ${what}  ${shown(kv.key)}${value}`))
 }
 
@@ -55,6 +55,6 @@ function shown(bytes: Uint8Array): string {
   return strictText(bytes) ?? `0x${toHex(bytes)}`
 }
 
-function cut(value: string): string {
-  return value.length > LONGEST_VALUE ? `${value.slice(0, LONGEST_VALUE)}…` : value
+function truncate(value: string): string {
+  return value.length > MAX_VALUE_LENGTH ? `${value.slice(0, MAX_VALUE_LENGTH)}…` : value
 }

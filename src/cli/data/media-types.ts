@@ -4,7 +4,7 @@
  */
 
 /** IANA media types and their file extensions. */
-const ENDS: Readonly<Record<string, string>> = {
+const EXTENSIONS: Readonly<Record<string, string>> = {
   'application/epub+zip': 'epub',
   'application/gzip': 'gz tgz',
   'application/json': 'json map',
@@ -77,7 +77,7 @@ const ENDS: Readonly<Record<string, string>> = {
 }
 
 const TYPES: ReadonlyMap<string, string> = new Map(
-  Object.entries(ENDS).flatMap(([type, ends]) => ends.split(' ').map((end) => [end, type] as const)),
+  Object.entries(EXTENSIONS).flatMap(([type, ends]) => ends.split(' ').map((end) => [end, type] as const)),
 )
 
 /** Looks the extension up case-insensitively. Undefined if it is unknown. */

@@ -2,7 +2,7 @@
  * Splits a line of a transaction into words as etcdctl does. Single quotes enclose text literally, and double quotes
  * take Go's escapes. What etcdctl would silently drop, such as an unmatched quote, is an error here.
  */
-import { concatBytes, isWholeText, utf8 } from '../../platform/base/index.ts'
+import { concatBytes, isWellFormedText, utf8 } from '../../platform/base/index.ts'
 import { usage } from '../exit.ts'
 
 export const QUOTED: string = String.raw`"(?:[^"\\]|\\.)*"|'[^']*'`
@@ -53,5 +53,5 @@ function unescape(piece: string): Uint8Array | undefined {
   const codes = digits.split('\\u').map((hex) => Number.parseInt(hex, 16))
   if (codes.some((code) => code > 0x10ffff)) return undefined
   const text = codes.map((code) => String.fromCodePoint(code)).join('')
-  return isWholeText(text) ? utf8(text) : undefined
+  return isWellFormedText(text) ? utf8(text) : undefined
 }

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { startCluster } from '../../../test/support/cluster.testkit.ts'
-import type { Ran } from '../cli.testkit.ts'
+import type { CommandResult } from '../cli.testkit.ts'
 import { skein, startSkein } from '../cli.testkit.ts'
 
 test('registers, counters, sets and maps of an available space at the command line', async (t) => {
@@ -51,7 +51,7 @@ test('with authentication, an available space admits root and users with permiss
   const cluster = await startCluster(1, { bcryptCost: 4 })
   t.after(async () => cluster.close())
   const at = ['--endpoints', cluster.endpoints.join(',')]
-  const run = (line: string): Promise<Ran> => skein([...line.split(' '), ...at], { input: 'secret\n' })
+  const run = (line: string): Promise<CommandResult> => skein([...line.split(' '), ...at], { input: 'secret\n' })
   const succeed = async (line: string): Promise<string> => {
     const { code, stdout, stderr } = await run(line)
     assert.equal(code, 0, `${line}: ${stderr}`)

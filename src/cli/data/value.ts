@@ -10,7 +10,7 @@ import type {
   Written,
 } from '../../client/index.ts'
 import { codecs } from '../../client/index.ts'
-import { MAX_SPACE_COPIES } from '../../protocol/wire/index.ts'
+import { MAX_REPLICATION_FACTOR } from '../../protocol/wire/index.ts'
 import { EXIT, usage } from '../exit.ts'
 import { readInput } from '../input.ts'
 import { show, STALE_OPTION, WRITTEN_OPTIONS } from './kv.ts'
@@ -27,7 +27,7 @@ function staleness(parsed: Parsed): AvailableReadOptions {
 
 function writing(parsed: Parsed): AvailableWriteOptions {
   const ttlSeconds = parsed.number('ttl', 1, 999_999_999)
-  const copies = parsed.number('copies', 1, MAX_SPACE_COPIES)
+  const copies = parsed.number('copies', 1, MAX_REPLICATION_FACTOR)
   return { ...(ttlSeconds !== undefined && { ttlSeconds }), ...(copies !== undefined && { copies }) }
 }
 
@@ -76,12 +76,12 @@ export async function putRegister(space: AvailableSpace, parsed: Parsed, output:
   const given = parsed.positionals[1]
   const value = given === undefined ? await readInput(`the value of ${key}, from standard input`) : utf8(given)
   const written = await space.register(key, codecs.bytes).put(value, writing(parsed))
-  return tellDone(written, parsed, output)
+  return printWritten(written, parsed, output)
 }
 
 export async function deleteRegister(space: AvailableSpace, parsed: Parsed, output: Output): Promise<number> {
   const written = await space.register(keyOf('del', parsed)).delete()
-  return tellDone(written, parsed, output)
+  return printWritten(written, parsed, output)
 }
 
 /** If the bytes are not UTF-8, the text has replacement characters, so the exact bytes are added. */
@@ -103,14 +103,14 @@ export async function value(space: AvailableSpace, parsed: Parsed, output: Outpu
   })
   if (name === '' || rest.length > 0 || change === undefined) usage(`usage: ${commandName()} value ${FORMS}`)
   const found = await change()
-  if (typeof found === 'object' && 'copies' in found) return tellDone(found, parsed, output)
+  if (typeof found === 'object' && 'copies' in found) return printWritten(found, parsed, output)
   if (output.json) output.object({ type, name, ...(map !== undefined && { map }), value: found })
   else
     for (const line of [found].flat()) output.print(typeof line === 'string' ? show(utf8(line), output) : String(line))
   return EXIT.ok
 }
 
-type Wish = {
+type ValueRequest = {
   readonly what: string
   readonly word: string | undefined
   readonly reading: AvailableReadOptions
@@ -121,7 +121,7 @@ type ValueAnswer = number | readonly string[] | Written
 function changeOf(
   values: AvailableValues,
   name: string,
-  { what, word, reading, writing: options }: Wish,
+  { what, word, reading, writing: options }: ValueRequest,
 ): (() => Promise<ValueAnswer>) | undefined {
   if (word === undefined) {
     if (what === 'counter') return async () => values.counter(name).get(reading)
@@ -136,7 +136,7 @@ function changeOf(
   return what === 'register put' ? async () => values.register(name).put(word, options) : undefined
 }
 
-function tellDone({ copies }: Written, parsed: Parsed, output: Output): number {
+function printWritten({ copies }: Written, parsed: Parsed, output: Output): number {
   if (output.json) output.object({ ok: true, copies })
   else if (parsed.text('copies') === undefined) output.print('OK')
   else output.print(`OK on ${copies === 1 ? '1 copy' : `${copies} copies`}`)

@@ -7,7 +7,7 @@ import { show } from './kv.ts'
 import { commandName } from '../name.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
-import { whenUnread } from '../output.ts'
+import { onStdoutClosed } from '../output.ts'
 import { listenForStop } from '../until-stopped.ts'
 
 const ONLY_STRONG = { flags: ['from-key', 'hex', 'prev', 'no-put', 'no-delete'], texts: ['rev'] } as const
@@ -30,7 +30,7 @@ export async function watchValues(space: AvailableSpace, parsed: Parsed, output:
   })
   const signals = listenForStop()
   void signals.asked.then(() => watched.close())
-  whenUnread(() => watched.close())
+  onStdoutClosed(() => watched.close())
   try {
     watched.started.then(() => output.progress('skein: watching; Ctrl-C ends it')).catch(() => undefined)
     for await (const change of watched) {

@@ -7,7 +7,7 @@ import type { Client } from '../../client/index.ts'
 import { connectClient } from '../../client/index.ts'
 import type { NodeWorld } from '../../platform/world/node/index.ts'
 import { openNodeWorld } from '../../platform/world/node/index.ts'
-import { freeRow, skein, startSkein, untilTrue } from '../cli.testkit.ts'
+import { freePortRange, skein, startSkein, untilTrue } from '../cli.testkit.ts'
 
 describe('skein watch', () => {
   let cluster: TestCluster
@@ -56,7 +56,7 @@ describe('skein watch', () => {
   })
 
   test('warns and waits if no server is reachable', async () => {
-    const running = startSkein(['watch', 'a', '--endpoints', `127.0.0.1:${await freeRow(1)}`])
+    const running = startSkein(['watch', 'a', '--endpoints', `127.0.0.1:${await freePortRange(1)}`])
     await untilTrue('it says so', () => /no server has answered yet; the watch begins/.test(running.stderr()))
     running.child.kill('SIGINT')
     assert.equal((await running.ended()).code, 0)

@@ -6,7 +6,7 @@ import { commandName } from '../name.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
 import { flag, option } from '../options.ts'
 import type { Output } from '../output.ts'
-import { whenUnread } from '../output.ts'
+import { onStdoutClosed } from '../output.ts'
 import { listenForStop } from '../until-stopped.ts'
 
 export const WATCH_OPTIONS: OptionSpecs = {
@@ -20,7 +20,7 @@ export const WATCH_OPTIONS: OptionSpecs = {
 }
 
 /** Warn if the watch is not established within this time, which is enough even on a busy machine. */
-const TELL_AFTER_MS = 3_000
+const WARN_AFTER_MS = 3_000
 
 export async function watch(client: Client, parsed: Parsed, output: Output): Promise<number> {
   if (parsed.flag('existing') || parsed.text('after') !== undefined)
@@ -35,10 +35,10 @@ export async function watch(client: Client, parsed: Parsed, output: Output): Pro
   })
   const silence = setTimeout(() => {
     output.progress(`skein: no server has answered yet; the watch begins once one does. See: ${commandName()} status`)
-  }, TELL_AFTER_MS)
+  }, WARN_AFTER_MS)
   const signals = listenForStop()
   void signals.asked.then(() => watched.close())
-  whenUnread(() => watched.close())
+  onStdoutClosed(() => watched.close())
   try {
     // An error is ignored here, because the loop below throws it as well.
     watched.started

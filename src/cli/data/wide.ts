@@ -16,15 +16,15 @@ const ONLY_STRONG = {
   texts: ['rev', 'order', 'sort-by', 'lease', 'ttl', 'copies', 'at-most-stale-ms'],
 } as const
 
-function refuseOthers(parsed: Parsed): void {
+function rejectUnsupportedOptions(parsed: Parsed): void {
   const strange =
     ONLY_STRONG.flags.find((name) => parsed.flag(name)) ??
     ONLY_STRONG.texts.find((name) => parsed.text(name) !== undefined)
   if (strange !== undefined) usage(`--${strange} is for spaces of other kinds, and ${parsed.text('space')} is wide`)
 }
 
-export async function getWide(space: Space, parsed: Parsed, output: Output): Promise<number> {
-  refuseOthers(parsed)
+export async function getSharded(space: Space, parsed: Parsed, output: Output): Promise<number> {
+  rejectUnsupportedOptions(parsed)
   if (parsed.flag('keys-only') && parsed.flag('value-only'))
     usage('--keys-only and --value-only cannot be used together')
   const { key, rangeEnd } = rangeOf('get', parsed)
@@ -56,8 +56,8 @@ function viewRange(from: Uint8Array, rangeEnd: Uint8Array): ViewRange {
   return isEndless(rangeEnd) ? { from } : { from, to: rangeEnd }
 }
 
-export async function putWide(space: Space, parsed: Parsed, output: Output): Promise<number> {
-  refuseOthers(parsed)
+export async function putSharded(space: Space, parsed: Parsed, output: Output): Promise<number> {
+  rejectUnsupportedOptions(parsed)
   const [key = '', given, ...rest] = parsed.positionals
   if (key === '' || rest.length > 0) usage(`usage: ${commandName()} put KEY VALUE (or the value on standard input)`)
   const value = given === undefined ? await readInput(`the value of ${key}, from standard input`) : utf8(given)
@@ -67,8 +67,8 @@ export async function putWide(space: Space, parsed: Parsed, output: Output): Pro
   return EXIT.ok
 }
 
-export async function delWide(space: Space, parsed: Parsed, output: Output): Promise<number> {
-  refuseOthers(parsed)
+export async function delSharded(space: Space, parsed: Parsed, output: Output): Promise<number> {
+  rejectUnsupportedOptions(parsed)
   const { key, rangeEnd } = rangeOf('del', parsed)
   const deleted =
     rangeEnd.length === 0 ? Number(await space.delete(key)) : await space.deleteRange(viewRange(key, rangeEnd))

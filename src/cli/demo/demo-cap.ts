@@ -8,7 +8,7 @@ import type { Deployment } from '../../lab/real/index.ts'
 import { deploy } from '../../lab/real/index.ts'
 import { pause } from '../cluster/agreement.ts'
 import type { Connect } from '../client-session.ts'
-import type { Teller } from './demo-story.ts'
+import type { Narrator } from './demo-story.ts'
 import { expect } from './demo-story.ts'
 import { until } from './demo-until.ts'
 import type { Cell } from '../table.ts'
@@ -17,7 +17,7 @@ const COUNT = 5
 const FEW = [0, 1] as const
 const MANY = [2, 3, 4] as const
 const LIMIT_MS = 30_000
-const LOOK_MS = 50
+const POLL_MS = 50
 
 type DemoServer = {
   readonly name: string
@@ -28,10 +28,10 @@ type DemoServer = {
 type CapServers = readonly [DemoServer, DemoServer, DemoServer, DemoServer, DemoServer]
 
 /** Passes the deployment to `opened`. The caller must close it, even if the demo is interrupted. */
-export async function tellPartition(
+export async function runPartitionDemo(
   directory: string,
   connect: Connect,
-  teller: Teller,
+  narrator: Narrator,
   opened: (deployment: Deployment) => void,
 ): Promise<void> {
   const cluster = await deploy('skein', COUNT, 0, directory)
@@ -45,20 +45,20 @@ export async function tellPartition(
   }) as unknown as CapServers
   const client = connect({ endpoints: places.map(({ address }) => address), timeoutMs: LIMIT_MS })
 
-  teller.chapter('Five servers keep two spaces, each with a copy on every server.')
-  await begin(client, places, teller)
+  narrator.chapter('Five servers keep two spaces, each with a copy on every server.')
+  await begin(client, places, narrator)
 
-  teller.chapter('The network breaks in two.')
+  narrator.chapter('The network breaks in two.')
   const cut = FEW.flatMap((few) => MANY.flatMap((many) => cluster.link(few, many)))
   for (const { proxy } of cut) proxy.set({ type: 'cut' })
-  await writeOnBothSides(places, teller)
+  await writeOnBothSides(places, narrator)
 
-  teller.chapter('The network heals.')
+  narrator.chapter('The network heals.')
   for (const { proxy } of cut) proxy.set(undefined)
-  await compareAll(places, teller)
+  await compareAll(places, narrator)
 }
 
-async function begin(client: Client, places: CapServers, { tell }: Teller): Promise<void> {
+async function begin(client: Client, places: CapServers, { say: tell }: Narrator): Promise<void> {
   const copies = COUNT
   await until('both spaces are made', async () => {
     const known = (await client.spaces.list()).map(({ name }) => name)
@@ -83,7 +83,7 @@ async function begin(client: Client, places: CapServers, { tell }: Teller): Prom
   tell('Written through S1 and read through S5: 7 books in stock, and a book in Ann’s cart.', {})
 }
 
-async function writeOnBothSides(places: CapServers, { tell, show }: Teller): Promise<void> {
+async function writeOnBothSides(places: CapServers, { say: tell, show }: Narrator): Promise<void> {
   const [s1, , s3] = places
   await until('two servers alone have no leader', async () => (await s1.stock.status(s1.address)).leader === 0n)
   await until('three servers have one', async () => (await s3.stock.status(s3.address)).leader !== 0n)
@@ -98,7 +98,7 @@ async function writeOnBothSides(places: CapServers, { tell, show }: Teller): Pro
     await place.carts.register('note').put(`ring at ${place.name}`)
     await place.carts.counter('views').add(1)
     // Give the two sides' writes different timestamps, so that the order of concurrent values is predictable.
-    await pause(LOOK_MS)
+    await pause(POLL_MS)
   }
   await s3.carts.set('ann').delete('book')
   const [here, there] = await Promise.all([s1, s3].map(async ({ carts }) => carts.set('ann').values()))
@@ -120,7 +120,7 @@ async function writeOnBothSides(places: CapServers, { tell, show }: Teller): Pro
   tell('carts stays available. So for now S1 shows a book and a pen in Ann’s cart, and S3 shows a lamp.', {})
 }
 
-async function compareAll(places: CapServers, { tell }: Teller): Promise<void> {
+async function compareAll(places: CapServers, { say: tell }: Narrator): Promise<void> {
   const began = performance.now()
   const all = async ({ carts }: DemoServer): Promise<string> => {
     const [items, notes] = [await carts.set('ann').values(), await carts.register('note').all()]

@@ -5,119 +5,124 @@ import type { Connect } from '../client-session.ts'
 import type { Load } from './demo-load.ts'
 import { startLoad } from './demo-load.ts'
 import type { DemoServers } from './demo-servers.ts'
-import type { Teller } from './demo-story.ts'
+import type { Narrator } from './demo-story.ts'
 import { expect } from './demo-story.ts'
 import type { ServerView } from '../up/supervisor.ts'
 
 const SPACES = ['carts', 'mail', 'orders', 'prices', 'stock', 'users'] as const
-const COPIES = 3
+const REPLICATION_FACTOR = 3
 /** Timeout for rebalancing replicas and leaders. */
 const LIMIT_MS = 60_000
-const LOOK_MS = 100
+const POLL_MS = 100
 
 type Scene = {
   readonly client: Client
   readonly load: Load
-  readonly teller: Teller
+  readonly teller: Narrator
 }
 
-export async function tellGrowth(servers: DemoServers, connect: Connect, teller: Teller): Promise<void> {
+export async function runGrowthDemo(servers: DemoServers, connect: Connect, narrator: Narrator): Promise<void> {
   const first = await servers.begin(3)
   const client = connect({ endpoints: first.servers.map(({ address }) => address), timeoutMs: LIMIT_MS })
 
-  teller.chapter('Three servers keep six spaces.')
-  await makeSpaces(client, first.servers, teller)
+  narrator.chapter('Three servers keep six spaces.')
+  await makeSpaces(client, first.servers, narrator)
   const load = startLoad(client, SPACES)
-  teller.tell('From now on an application writes to all of them, without a pause.', {})
+  narrator.say('From now on an application writes to all of them, without a pause.', {})
   try {
-    const scene = { client, load, teller }
-    teller.chapter('Three more servers join.')
+    const scene = { client, load, teller: narrator }
+    narrator.chapter('Three more servers join.')
     const more = await servers.join(3)
     const all = [...first.servers, ...more.servers]
     await untilSpread(scene, all, more.servers)
 
-    teller.chapter('One server is killed, and never comes back.')
+    narrator.chapter('One server is killed, and never comes back.')
     const lost = first.servers[1] as ServerView
     const before = await listSpaces(client)
     await first.kill(lost.name)
     const left = all.filter(({ name }) => name !== lost.name)
     await untilHealed(scene, lost, left, before)
 
-    teller.chapter('Every write is there.')
+    narrator.chapter('Every write is there.')
     await load.stop()
-    await compareAll(connect, left, load, teller)
+    await compareAll(connect, left, load, narrator)
   } finally {
     await load.stop()
   }
 }
 
-async function makeSpaces(client: Client, servers: readonly ServerView[], teller: Teller): Promise<void> {
-  for (const name of SPACES) await client.spaces.create(name, { copies: COPIES })
+async function makeSpaces(client: Client, servers: readonly ServerView[], narrator: Narrator): Promise<void> {
+  for (const name of SPACES) await client.spaces.create(name, { copies: REPLICATION_FACTOR })
   const each = SPACES.length / servers.length
   const spaces = await untilTrue(client, `each of ${namesOf(servers)} leads ${each} spaces`, (now) =>
     servers.every(({ name }) => ledBy(now, name).length === each),
   )
-  teller.tell(`Each space has a copy on ${namesOf(servers)}, and each server leads ${each} of them:`, {
+  narrator.say(`Each space has a copy on ${namesOf(servers)}, and each server leads ${each} of them:`, {
     leads: leadsOf(spaces, servers),
   })
-  showPlaces(spaces, servers, teller)
+  showPlaces(spaces, servers, narrator)
 }
 
 async function untilSpread(
-  { client, load, teller }: Scene,
+  { client, load, teller: narrator }: Scene,
   servers: readonly ServerView[],
   joined: readonly ServerView[],
 ): Promise<void> {
   const began = performance.now()
   load.longestMs()
-  const fair = (SPACES.length * COPIES) / servers.length
+  const fair = (SPACES.length * REPLICATION_FACTOR) / servers.length
   const spaces = await untilTrue(client, 'copies and leaders are spread over six servers', (now) =>
-    servers.every(({ name }) => ledBy(now, name).length === 1 && Math.abs(copiesOn(now, name).length - fair) <= 1),
+    servers.every(({ name }) => ledBy(now, name).length === 1 && Math.abs(replicasOn(now, name).length - fair) <= 1),
   )
   const seconds = secondsSince(began)
-  teller.tell(
+  narrator.say(
     `${namesOf(joined)} were only given the addresses of the first three. After ${seconds} s copies have moved to them, and each of the six servers leads one space:`,
     { joined: joined.map(({ name }) => name), seconds: Number(seconds), leads: leadsOf(spaces, servers) },
   )
-  showPlaces(spaces, servers, teller)
-  tellLoad(load, teller)
+  showPlaces(spaces, servers, narrator)
+  reportLoad(load, narrator)
 }
 
 async function untilHealed(
-  { client, load, teller }: Scene,
+  { client, load, teller: narrator }: Scene,
   lost: ServerView,
   left: readonly ServerView[],
   before: readonly SpaceInfo[],
 ): Promise<void> {
   const began = performance.now()
   load.longestMs()
-  const had = copiesOn(before, lost.name)
+  const had = replicasOn(before, lost.name)
   const spaces = await untilTrue(client, `the copies on ${lost.name} are made again`, (now) =>
-    now.every(({ copies }) => copies.length === COPIES && copies.every(({ name }) => name !== lost.name)),
+    now.every(({ copies }) => copies.length === REPLICATION_FACTOR && copies.every(({ name }) => name !== lost.name)),
   )
   const seconds = secondsSince(began)
-  teller.tell(
-    `SIGKILL ends ${lost.name}, which led ${ledBy(before, lost.name).join(' and ')} and had copies of ${list(had)}. Another server leads at once. The copies are made again on other servers after 3 s; without --replace-after it would be 10 minutes. After ${seconds} s each space has its ${COPIES} copies:`,
+  narrator.say(
+    `SIGKILL ends ${lost.name}, which led ${ledBy(before, lost.name).join(' and ')} and had copies of ${list(had)}. Another server leads at once. The copies are made again on other servers after 3 s; without --replace-after it would be 10 minutes. After ${seconds} s each space has its ${REPLICATION_FACTOR} copies:`,
     { killed: lost.name, copies: had, seconds: Number(seconds) },
   )
-  showPlaces(spaces, left, teller)
-  tellLoad(load, teller)
+  showPlaces(spaces, left, narrator)
+  reportLoad(load, narrator)
 }
 
-async function compareAll(connect: Connect, servers: readonly ServerView[], load: Load, teller: Teller): Promise<void> {
+async function compareAll(
+  connect: Connect,
+  servers: readonly ServerView[],
+  load: Load,
+  narrator: Narrator,
+): Promise<void> {
   for (const { name, address } of servers) {
     const missing = await load.missing(connect({ endpoints: [address], timeoutMs: LIMIT_MS }))
     expect(missing.length === 0, `${name} lacks ${missing.length} acknowledged writes, for instance ${missing[0]}`)
   }
-  teller.tell(
+  narrator.say(
     `Asked one by one, ${namesOf(servers)} answer with all ${load.acknowledged} writes that were acknowledged, whether they have a copy of the space or not.`,
     { acknowledged: load.acknowledged, failed: load.failed },
   )
 }
 
-function tellLoad(load: Load, teller: Teller): void {
+function reportLoad(load: Load, narrator: Narrator): void {
   const slowestMs = Math.round(load.longestMs())
-  teller.tell(
+  narrator.say(
     `The application has made ${load.acknowledged} writes by now. The slowest one of this step took ${slowestMs} ms.`,
     {
       writes: load.acknowledged,
@@ -138,26 +143,26 @@ async function untilTrue(
     const isAtRest = spaces.every(({ copies }) => copies.every(({ state }) => state === undefined))
     if (isAtRest && isTrue(spaces)) return spaces
     expect(performance.now() < end, `after ${LIMIT_MS / 1000} s it is still not true that ${what}`)
-    await pause(LOOK_MS)
+    await pause(POLL_MS)
   }
 }
 
 const listSpaces = async (client: Client): Promise<readonly SpaceInfo[]> =>
   (await client.spaces.list()).filter(({ name }) => name !== 'default')
 
-function showPlaces(spaces: readonly SpaceInfo[], servers: readonly ServerView[], teller: Teller): void {
+function showPlaces(spaces: readonly SpaceInfo[], servers: readonly ServerView[], narrator: Narrator): void {
   const columns = ['', ...spaces.map(({ name }) => name)].map((title) => ({ title, leaveOut: 0 }))
   const rows = servers.map(({ name }) => {
     const cells = spaces.map((space) => {
       if (ledBy([space], name).length > 0) return { text: 'leads', style: 'green' } as const
-      return { text: copiesOn([space], name).length > 0 ? 'copy' : '' }
+      return { text: replicasOn([space], name).length > 0 ? 'copy' : '' }
     })
     return { cells: [{ text: name }, ...cells] }
   })
-  teller.show(columns, rows)
+  narrator.show(columns, rows)
 }
 
-const copiesOn = (spaces: readonly SpaceInfo[], server: string): readonly string[] =>
+const replicasOn = (spaces: readonly SpaceInfo[], server: string): readonly string[] =>
   spaces.filter(({ copies }) => copies.some(({ name }) => name === server)).map(({ name }) => name)
 
 const ledBy = (spaces: readonly SpaceInfo[], server: string): readonly string[] =>

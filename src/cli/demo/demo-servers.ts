@@ -9,7 +9,7 @@ import { createSupervisor } from '../up/supervisor.ts'
 import { SCRIPT } from '../up/up.ts'
 
 /** Retries, because another process may take a free port before a server binds it. */
-const MOST_ATTEMPTS = 3
+const MAX_ATTEMPTS = 3
 
 export interface DemoServers {
   /** Bootstraps the cluster. */
@@ -57,8 +57,7 @@ export function createDemoServers(
           return await start(await freePorts(count), [])
         } catch (error) {
           await supervisors.pop()?.stop()
-          if (!(error instanceof SkeinError) || error.code !== 'address-in-use' || attempt === MOST_ATTEMPTS)
-            throw error
+          if (!(error instanceof SkeinError) || error.code !== 'address-in-use' || attempt === MAX_ATTEMPTS) throw error
         }
       }
     },

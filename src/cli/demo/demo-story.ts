@@ -1,16 +1,16 @@
 /** The default `skein demo`: kills three of five servers and restarts them. Each step is verified before printing. */
 import { FAILURES, SkeinError, text, utf8 } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
-import { askAll, countAgreed, pause, waitForLeader } from '../cluster/agreement.ts'
+import { fetchStatuses, countCaughtUp, pause, waitForLeader } from '../cluster/agreement.ts'
 import { majorityOf } from '../../ops/health/index.ts'
 import type { Connect } from '../client-session.ts'
 import { prefixEnd } from '../data/prefix.ts'
 import type { ServerView, Supervisor } from '../up/supervisor.ts'
 import type { Column, Row } from '../table.ts'
 
-export type Teller = {
+export type Narrator = {
   readonly chapter: (title: string) => void
-  readonly tell: (sentence: string, facts: Readonly<Record<string, unknown>>) => void
+  readonly say: (sentence: string, facts: Readonly<Record<string, unknown>>) => void
   readonly show: (columns: readonly Column[], rows: readonly Row[]) => void
 }
 
@@ -20,7 +20,11 @@ const PAYMENTS = 20
 /** Timeout for elections and for a write to be rejected. */
 const LIMIT_MS = 15_000
 
-export async function tellStory(supervisor: Supervisor, connect: Connect, { chapter, tell }: Teller): Promise<void> {
+export async function runFailoverDemo(
+  supervisor: Supervisor,
+  connect: Connect,
+  { chapter, say: tell }: Narrator,
+): Promise<void> {
   const servers = supervisor.servers
   const addresses = servers.map((server) => server.address)
   const all = connect({ endpoints: addresses })
@@ -53,7 +57,7 @@ export async function tellStory(supervisor: Supervisor, connect: Connect, { chap
   await through.status(writer.address)
   const tookMs = await save(through, KEY, '100')
   await expectBalance(to(reader), '100', false)
-  const agreedBy = await countAgreed(all, addresses, LIMIT_MS)
+  const agreedBy = await countCaughtUp(all, addresses, LIMIT_MS)
   expect(agreedBy === servers.length, `only ${agreedBy} of ${servers.length} servers have the write on disk`)
   tell(
     `User_Balance=100 saved through ${writer.name}, read through ${reader.name}: agreed by ${agreedBy} of ${servers.length}, quorum ${quorum}, ${tookMs.toFixed(1)} ms.`,
@@ -79,7 +83,7 @@ export async function tellStory(supervisor: Supervisor, connect: Connect, { chap
   const left = servers.filter((one) => dead.every((other) => other.name !== one.name))
   await untilLeaderless(all, left)
   const survivor = to(left[0] as ServerView)
-  const refusedMs = await expectRefusal(survivor, tell)
+  const refusedMs = await expectRejection(survivor, tell)
   await expectBalance(survivor, '80', true)
   tell(`A serializable read still answers, from what ${left[0]?.name} knows: User_Balance=80.`, {
     serializable: '80',
@@ -121,7 +125,7 @@ async function untilLeaderless(client: Client, left: readonly ServerView[]): Pro
   const end = performance.now() + LIMIT_MS
   const addresses = left.map((server) => server.address)
   for (;;) {
-    const statuses = await askAll(client, addresses)
+    const statuses = await fetchStatuses(client, addresses)
     if (statuses.every((status) => status?.leader === 0n)) return
     expect(
       performance.now() < end,
@@ -132,7 +136,7 @@ async function untilLeaderless(client: Client, left: readonly ServerView[]): Pro
 }
 
 /** Checks that a write is rejected with `no-leader`, and returns how long that took. */
-async function expectRefusal(client: Client, tell: Teller['tell']): Promise<number> {
+async function expectRejection(client: Client, tell: Narrator['say']): Promise<number> {
   const began = performance.now()
   const refusal = await client.put(KEY, utf8('60')).then(
     () => undefined,

@@ -8,7 +8,7 @@ import { openEdge } from '../../edge.ts'
 import type { AvailableSpace } from '../../client/index.ts'
 import type { Connect } from '../client-session.ts'
 import type { Supervisor } from '../up/supervisor.ts'
-import type { Teller } from './demo-story.ts'
+import type { Narrator } from './demo-story.ts'
 import { expect } from './demo-story.ts'
 import { until } from './demo-until.ts'
 import type { PhoneName, TrainPage } from './train-page.ts'
@@ -32,10 +32,10 @@ export type TrainStage = {
 }
 type Phones = readonly [Edge, Edge]
 
-export async function tellTrain(
+export async function runTrainDemo(
   { servers }: Supervisor,
   connect: Connect,
-  teller: Teller,
+  narrator: Narrator,
   stage: TrainStage,
 ): Promise<void> {
   const endpoints = servers.map(({ address }) => address)
@@ -53,9 +53,9 @@ export async function tellTrain(
   stage.ends.push(async () => page.close())
 
   if (stage.isWatched) {
-    teller.chapter('Two phones have the same notes, and each can go into a tunnel.')
-    teller.tell(`Open this page in a browser: ${page.url}`, { page: page.url })
-    teller.tell('Ctrl-C ends it.', {})
+    narrator.chapter('Two phones have the same notes, and each can go into a tunnel.')
+    narrator.say(`Open this page in a browser: ${page.url}`, { page: page.url })
+    narrator.say('Ctrl-C ends it.', {})
     stage.isOpen = true
     await new Promise<never>(() => undefined)
   }
@@ -65,20 +65,20 @@ export async function tellTrain(
     stage.ends.push(async () => edge.close())
     return edge
   }
-  await play([await open('phone-1'), await open('phone-2')], page, space, teller)
+  await play([await open('phone-1'), await open('phone-2')], page, space, narrator)
 }
 
-async function play(phones: Phones, page: TrainPage, space: AvailableSpace, teller: Teller): Promise<void> {
+async function play(phones: Phones, page: TrainPage, space: AvailableSpace, narrator: Narrator): Promise<void> {
   const [first, second] = phones
   const both = async (what: string, isTrue: (phone: Edge) => boolean): Promise<boolean> =>
     until(what, async () => phones.every(isTrue))
   const dinners = (): readonly (readonly string[])[] => phones.map((phone) => phone.register(DINNER).values)
 
-  teller.chapter('Two phones have the same notes.')
+  narrator.chapter('Two phones have the same notes.')
   await both('both phones have the notes', (phone) => phone.register(DINNER).value === FIRST_NOTES.dinner)
-  teller.tell(`Both show “${FIRST_NOTES.dinner}”, from their own memory.`, { notes: dinners() })
+  narrator.say(`Both show “${FIRST_NOTES.dinner}”, from their own memory.`, { notes: dinners() })
 
-  teller.chapter('Both go into a tunnel.')
+  narrator.chapter('Both go into a tunnel.')
   for (const phone of ['phone-1', 'phone-2'] as const) page.setTunnel(phone, true)
   await both('both phones have no connection', ({ state }) => !state.online)
   const writes = [
@@ -91,7 +91,7 @@ async function play(phones: Phones, page: TrainPage, space: AvailableSpace, tell
   expect(dinners().join('|') === 'Soup at eight|Pizza at nine', `the phones show ${dinners().join(' and ')}`)
   const unsent = phones.map(({ state }) => state.unsent)
   expect(unsent.join() === '2,2', `${unsent.join(' and ')} changes wait, and not 2 on each phone`)
-  teller.tell('Both change the same note, and count coffees. Each shows its own changes at once, and keeps them:', {
+  narrator.say('Both change the same note, and count coffees. Each shows its own changes at once, and keeps them:', {
     inTunnel: dinners(),
     unsent,
   })
@@ -105,9 +105,9 @@ async function play(phones: Phones, page: TrainPage, space: AvailableSpace, tell
     ]
     return { cells: cells.map((text) => ({ text })) }
   })
-  teller.show(titles, rows)
+  narrator.show(titles, rows)
 
-  teller.chapter('Both come out again.')
+  narrator.chapter('Both come out again.')
   for (const phone of ['phone-1', 'phone-2'] as const) page.setTunnel(phone, false)
   for (const phone of phones) phone.connect()
   await both('everything has arrived on both phones', (phone) => {
@@ -116,7 +116,7 @@ async function play(phones: Phones, page: TrainPage, space: AvailableSpace, tell
   })
   const [here, there] = dinners().map((texts) => texts.toSorted().join(' and '))
   expect(here === 'Pizza at nine and Soup at eight' && here === there, `the phones show ${here}, and ${there}`)
-  teller.tell(
+  narrator.say(
     'Neither had seen what the other one wrote, so both phones now show both texts. There were 2 + 1 coffees.',
     {
       outside: dinners(),
@@ -124,12 +124,12 @@ async function play(phones: Phones, page: TrainPage, space: AvailableSpace, tell
     },
   )
 
-  teller.chapter('One of them decides.')
+  narrator.chapter('One of them decides.')
   await first.register(DINNER).put('Soup at nine').sent
   await both('both phones show one text', (phone) => phone.register(DINNER).values.join() === 'Soup at nine')
   const { length } = await space.register(DINNER).all({ atMostStaleMs: 0 })
   expect(length === 1, `the servers have ${length} texts of the note`)
-  teller.tell('It had seen both texts, so its next one replaces them everywhere: “Soup at nine”.', {
+  narrator.say('It had seen both texts, so its next one replaces them everywhere: “Soup at nine”.', {
     decided: dinners(),
   })
 }

@@ -4,7 +4,7 @@ import { pause } from '../cluster/agreement.ts'
 import { expect } from './demo-story.ts'
 
 const LIMIT_MS = 30_000
-const LOOK_MS = 50
+const POLL_MS = 50
 
 /** Polls `look` until it returns a value, and retries on any `SkeinError`. */
 export async function until<T>(what: string, look: () => Promise<T | false | undefined>): Promise<T> {
@@ -19,6 +19,6 @@ export async function until<T>(what: string, look: () => Promise<T | false | und
       why = ` (${error.message})`
     }
     expect(performance.now() < end, `after ${LIMIT_MS / 1000} s it is still not true that ${what}${why}`)
-    await pause(LOOK_MS)
+    await pause(POLL_MS)
   }
 }

@@ -4,7 +4,7 @@ import type { Client, SpaceInfo, WideSpace } from '../../client/index.ts'
 import { pause, waitForLeader } from '../cluster/agreement.ts'
 import type { Connect } from '../client-session.ts'
 import type { DemoServers } from './demo-servers.ts'
-import type { Teller } from './demo-story.ts'
+import type { Narrator } from './demo-story.ts'
 import { expect } from './demo-story.ts'
 import { sizeText } from '../size.ts'
 import type { ServerView } from '../up/supervisor.ts'
@@ -14,14 +14,18 @@ export const QUOTA_BYTES = 4_000_000
 /** The final size of the space, as a multiple of the quota. */
 const QUOTAS = 4
 const SERVERS = 6
-const CUTS = Array.from('cegikmoqsuwy', (letter) => `${letter}/`)
+const SPLIT_KEYS = Array.from('cegikmoqsuwy', (letter) => `${letter}/`)
 const VALUE_BYTES = 100_000
 /** The number of concurrent writers. */
 const WRITERS = 8
 const LIMIT_MS = 60_000
-const LOOK_MS = 100
+const POLL_MS = 100
 
-export async function tellWide(servers: DemoServers, connect: Connect, { chapter, tell }: Teller): Promise<void> {
+export async function runShardedDemo(
+  servers: DemoServers,
+  connect: Connect,
+  { chapter, say: tell }: Narrator,
+): Promise<void> {
   const cluster = await servers.begin(SERVERS)
   const addresses = cluster.servers.map(({ address }) => address)
   const client = connect({ endpoints: addresses, timeoutMs: LIMIT_MS })
@@ -30,13 +34,13 @@ export async function tellWide(servers: DemoServers, connect: Connect, { chapter
   expect(leader !== undefined, 'the servers have found no leader')
   const users = client.space('users', { kind: 'wide' })
 
-  chapter(`Six servers make one space of ${CUTS.length + 1} parts.`)
-  await client.spaces.createWide('users', { cuts: CUTS })
-  const parts = await untilLed(client)
-  const most = Math.max(...cluster.servers.map(({ name }) => copiesOn(parts, name).length))
-  expect(most < parts.length, `one server has a copy of each of the ${parts.length} parts`)
+  chapter(`Six servers make one space of ${SPLIT_KEYS.length + 1} parts.`)
+  await client.spaces.createWide('users', { cuts: SPLIT_KEYS })
+  const shards = await untilLed(client)
+  const most = Math.max(...cluster.servers.map(({ name }) => replicasOn(shards, name).length))
+  expect(most < shards.length, `one server has a copy of each of the ${shards.length} parts`)
   tell(`Each part has its own keys, and copies on three servers. No server has more than ${most} of them.`, {
-    parts: parts.length,
+    parts: shards.length,
     most,
   })
 
@@ -71,7 +75,7 @@ export async function tellWide(servers: DemoServers, connect: Connect, { chapter
 }
 
 /** Retries during a failover, which takes seconds on a busy machine. */
-async function surely(act: () => Promise<unknown>): Promise<void> {
+async function withRetries(act: () => Promise<unknown>): Promise<void> {
   const end = performance.now() + LIMIT_MS
   for (;;) {
     try {
@@ -80,7 +84,7 @@ async function surely(act: () => Promise<unknown>): Promise<void> {
     } catch (error) {
       if (!(error instanceof SkeinError) || !error.retryable || performance.now() > end) throw error
     }
-    await pause(LOOK_MS)
+    await pause(POLL_MS)
   }
 }
 
@@ -98,7 +102,7 @@ async function together(keys: readonly string[], act: (key: string) => Promise<u
   const work = async (): Promise<void> => {
     for (let key = left.shift(); key !== undefined; key = left.shift()) {
       const one = key
-      await surely(async () => act(one))
+      await withRetries(async () => act(one))
     }
   }
   await Promise.all(Array.from({ length: WRITERS }, work))
@@ -107,12 +111,12 @@ async function together(keys: readonly string[], act: (key: string) => Promise<u
 async function untilLed(client: Client): Promise<readonly SpaceInfo[]> {
   const end = performance.now() + LIMIT_MS
   for (;;) {
-    const parts = (await client.spaces.list()).filter(({ part }) => part?.of === 'users')
-    if (parts.every(({ leader }) => leader !== undefined)) return parts
+    const shards = (await client.spaces.list()).filter(({ part }) => part?.of === 'users')
+    if (shards.every(({ leader }) => leader !== undefined)) return shards
     expect(performance.now() < end, 'a part of the space has no leader')
-    await pause(LOOK_MS)
+    await pause(POLL_MS)
   }
 }
 
-const copiesOn = (parts: readonly SpaceInfo[], server: string): readonly SpaceInfo[] =>
-  parts.filter(({ copies }) => copies.some(({ name }) => name === server))
+const replicasOn = (shards: readonly SpaceInfo[], server: string): readonly SpaceInfo[] =>
+  shards.filter(({ copies }) => copies.some(({ name }) => name === server))

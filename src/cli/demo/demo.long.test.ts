@@ -11,8 +11,8 @@ const env = { TMPDIR: temporary.path }
 after(() => temporary.remove())
 
 test('the default demo kills three of five servers, loses no write and leaves no files', async () => {
-  const told = await tell()
-  const fact = (name: string): unknown => told.find((step) => name in step)?.[name]
+  const steps = await runDemo()
+  const fact = (name: string): unknown => steps.find((step) => name in step)?.[name]
   assert.equal(fact('agreedBy'), 5)
   assert.equal(fact('quorum'), 3)
   assert.equal((fact('killed') as string[]).length, 2)
@@ -22,62 +22,62 @@ test('the default demo kills three of five servers, loses no write and leaves no
 })
 
 /** Runs a demo to completion, and returns its JSON output for each step. */
-async function tell(...story: readonly string[]): Promise<readonly Record<string, unknown>[]> {
+async function runDemo(...story: readonly string[]): Promise<readonly Record<string, unknown>[]> {
   const running = startSkein(['demo', ...story, '--json'], { env })
   // Each step of the demo has a limit of its own. Together they may take longer than any other command.
   await once(running.child, 'close')
   assert.equal(running.child.exitCode, 0, running.stderr())
-  const told = running
+  const steps = running
     .stdout()
     .trimEnd()
     .split('\n')
     .map((line) => JSON.parse(line) as Record<string, unknown>)
-  assert.equal(told.at(-1)?.['event'], 'done')
+  assert.equal(steps.at(-1)?.['event'], 'done')
   assert.deepEqual(readdirSync(temporary.path), [])
-  return told
+  return steps
 }
 
 test('a cluster grows from three to six servers and loses one, without losing a write', async () => {
-  const told = await tell('grow')
-  const spread = told.find((step) => 'joined' in step)
+  const steps = await runDemo('grow')
+  const spread = steps.find((step) => 'joined' in step)
   assert.deepEqual(spread?.['joined'], ['S4', 'S5', 'S6'])
   const leads = Object.values(spread['leads'] as Readonly<Record<string, readonly string[]>>)
   assert.deepEqual(
     leads.map(({ length }) => length),
     [1, 1, 1, 1, 1, 1],
   )
-  const healed = told.find((step) => 'killed' in step)
+  const healed = steps.find((step) => 'killed' in step)
   assert.ok(healed)
   assert.ok((healed['copies'] as readonly string[]).length >= 2)
-  const last = told.find((step) => 'acknowledged' in step)
+  const last = steps.find((step) => 'acknowledged' in step)
   assert.ok(Number(last?.['acknowledged']) > 0)
 })
 
 test('during a partition both sides write to an available space, and one side to a strong space', async () => {
-  const told = await tell('cap')
-  const cut = told.find((step) => 'refused' in step)
+  const steps = await runDemo('cap')
+  const cut = steps.find((step) => 'refused' in step)
   assert.equal(cut?.['refused'], 'no-leader')
   assert.deepEqual(cut['carts'], [['book', 'pen'], ['lamp']])
-  const healed = told.find((step) => 'agreed' in step)
+  const healed = steps.find((step) => 'agreed' in step)
   assert.deepEqual(healed?.['agreed'], [['lamp', 'pen'], ['ring at S3', 'ring at S1'], 12])
 })
 
 test('a sharded space exceeds the per-server quota and survives the loss of a server', async () => {
-  const told = await tell('wide')
-  const made = told.find((step) => 'parts' in step)
+  const steps = await runDemo('wide')
+  const made = steps.find((step) => 'parts' in step)
   assert.ok(Number(made?.['most']) < Number(made?.['parts']))
-  const filled = told.find((step) => 'quotaBytes' in step)
+  const filled = steps.find((step) => 'quotaBytes' in step)
   assert.ok(Number(filled?.['sizeBytes']) >= 4 * Number(filled?.['quotaBytes']))
-  assert.equal(told.find((step) => 'found' in step)?.['found'], filled?.['keys'])
+  assert.equal(steps.find((step) => 'found' in step)?.['found'], filled?.['keys'])
 })
 
 test('two offline phones edit a note, and show both values after syncing', async () => {
-  const told = await tell('train')
-  const inside = told.find((step) => 'inTunnel' in step)
+  const steps = await runDemo('train')
+  const inside = steps.find((step) => 'inTunnel' in step)
   assert.deepEqual(inside?.['inTunnel'], [['Soup at eight'], ['Pizza at nine']])
   assert.deepEqual(inside['unsent'], [2, 2])
-  assert.equal(told.find((step) => 'outside' in step)?.['coffees'], 3)
-  assert.deepEqual(told.find((step) => 'decided' in step)?.['decided'], [['Soup at nine'], ['Soup at nine']])
+  assert.equal(steps.find((step) => 'outside' in step)?.['coffees'], 3)
+  assert.deepEqual(steps.find((step) => 'decided' in step)?.['decided'], [['Soup at nine'], ['Soup at nine']])
 })
 
 test('Ctrl-C stops the demo and leaves no files', async () => {

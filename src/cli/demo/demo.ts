@@ -9,12 +9,12 @@ import type { Connect } from '../client-session.ts'
 import { withWorld } from '../client-session.ts'
 import type { ClusterDirectory } from '../up/cluster-directory.ts'
 import { openClusterDirectory } from '../up/cluster-directory.ts'
-import { tellGrowth } from './demo-grow.ts'
+import { runGrowthDemo } from './demo-grow.ts'
 import type { DemoServers } from './demo-servers.ts'
 import { createDemoServers } from './demo-servers.ts'
-import type { Teller } from './demo-story.ts'
-import { tellStory } from './demo-story.ts'
-import { QUOTA_BYTES, tellWide } from './demo-wide.ts'
+import type { Narrator } from './demo-story.ts'
+import { runFailoverDemo } from './demo-story.ts'
+import { QUOTA_BYTES, runShardedDemo } from './demo-wide.ts'
 import { EXIT, usage } from '../exit.ts'
 import { commandName } from '../name.ts'
 import type { Parsed } from '../options.ts'
@@ -24,12 +24,12 @@ import { temporaryDirectory } from '../temporary.ts'
 import { listenForStop } from '../until-stopped.ts'
 import { wrap } from '../wrap.ts'
 
-type Story = {
+type Demo = {
   /** The initial number of servers. */
   readonly servers: number
   /** Extra command-line flags for each server. */
   readonly more: readonly string[]
-  readonly tell: (servers: DemoServers, connect: Connect, teller: Teller, stage: Stage) => Promise<void>
+  readonly run: (servers: DemoServers, connect: Connect, narrator: Narrator, stage: Stage) => Promise<void>
 }
 type Stage = {
   readonly directory: string
@@ -41,36 +41,41 @@ type Stage = {
   isOpen: boolean
 }
 
-const LOSSES: Story = {
+const FAILOVER: Demo = {
   servers: 5,
   more: [],
-  tell: async (servers, connect, teller) => tellStory(await servers.begin(5), connect, teller),
+  run: async (servers, connect, narrator) => runFailoverDemo(await servers.begin(5), connect, narrator),
 }
-const GROWTH: Story = { servers: 3, more: ['--replace-after=3s'], tell: tellGrowth }
-const PARTITION: Story = {
+const GROWTH: Demo = { servers: 3, more: ['--replace-after=3s'], run: runGrowthDemo }
+const PARTITION: Demo = {
   servers: 5,
   more: [],
-  async tell(_servers, connect, teller, { directory, ends }) {
+  async run(_servers, connect, narrator, { directory, ends }) {
     // Imported lazily: only this demo needs the lab's partition proxies, and loading them would slow other commands.
-    const { tellPartition } = await import('./demo-cap.ts')
-    await tellPartition(join(directory, 'servers'), connect, teller, (story) => void ends.push(() => story.close()))
+    const { runPartitionDemo } = await import('./demo-cap.ts')
+    await runPartitionDemo(
+      join(directory, 'servers'),
+      connect,
+      narrator,
+      (selected) => void ends.push(() => selected.close()),
+    )
   },
 }
-const WIDE: Story = { servers: 6, more: [`--quota-bytes=${QUOTA_BYTES}`], tell: tellWide }
-const TRAIN: Story = {
+const SHARDED: Demo = { servers: 6, more: [`--quota-bytes=${QUOTA_BYTES}`], run: runShardedDemo }
+const TRAIN: Demo = {
   servers: 3,
   more: [],
-  async tell(servers, connect, teller, stage) {
+  async run(servers, connect, narrator, stage) {
     // Imported lazily: no other command needs the offline client.
-    const { tellTrain } = await import('./demo-train.ts')
-    await tellTrain(await servers.begin(3), connect, teller, stage)
+    const { runTrainDemo } = await import('./demo-train.ts')
+    await runTrainDemo(await servers.begin(3), connect, narrator, stage)
   },
 }
-const STORIES: ReadonlyMap<string, Story> = new Map([
-  ['', LOSSES],
+const DEMOS: ReadonlyMap<string, Demo> = new Map([
+  ['', FAILOVER],
   ['grow', GROWTH],
   ['cap', PARTITION],
-  ['wide', WIDE],
+  ['wide', SHARDED],
   ['train', TRAIN],
 ])
 const INTERRUPTED = 130
@@ -78,8 +83,8 @@ const INTERRUPTED = 130
 const WIDTH = 80
 
 export async function demo(parsed: Parsed, output: Output): Promise<number> {
-  const story =
-    STORIES.get(parsed.positionals.join(' ')) ?? usage(`usage: ${commandName()} demo [grow | cap | wide | train]`)
+  const selected =
+    DEMOS.get(parsed.positionals.join(' ')) ?? usage(`usage: ${commandName()} demo [grow | cap | wide | train]`)
   const signals = listenForStop()
   const { path: directory, remove } = temporaryDirectory('skein-demo-')
   const world = openNodeWorld({
@@ -90,13 +95,13 @@ export async function demo(parsed: Parsed, output: Output): Promise<number> {
   const stage: Stage = { directory, ends: [], isWatched: output.terminal && !output.json, isOpen: false }
   const running: { servers?: DemoServers; cluster?: ClusterDirectory } = {}
   try {
-    const cluster = await openClusterDirectory(world, directory, { servers: story.servers, port: undefined })
+    const cluster = await openClusterDirectory(world, directory, { servers: selected.servers, port: undefined })
     running.cluster = cluster
     await cluster.save()
-    const servers = createDemoServers(cluster, directory, story.more, output)
+    const servers = createDemoServers(cluster, directory, selected.more, output)
     running.servers = servers
-    const told = withWorld(async (connect) => {
-      await perform(async (teller) => story.tell(servers, connect, teller, stage), output)
+    const finished = withWorld(async (connect) => {
+      await perform(async (narrator) => selected.run(servers, connect, narrator, stage), output)
       return EXIT.ok
     })
     const interrupted = signals.asked.then((why) => {
@@ -105,7 +110,7 @@ export async function demo(parsed: Parsed, output: Output): Promise<number> {
     })
     // Ctrl-C also kills the servers, so the demo may fail before this process sees the signal. Stopping the servers
     // first lets the signal win the race.
-    const failed = told.catch(async (error: unknown) => {
+    const failed = finished.catch(async (error: unknown) => {
       await running.servers?.stop()
       throw error
     })
@@ -121,7 +126,7 @@ export async function demo(parsed: Parsed, output: Output): Promise<number> {
   }
 }
 
-async function perform(tell: (teller: Teller) => Promise<void>, output: Output): Promise<void> {
+async function perform(tell: (narrator: Narrator) => Promise<void>, output: Output): Promise<void> {
   const began = performance.now()
   const indent = '   '
   const width = Math.min(WIDTH, output.columns ?? WIDTH) - indent.length
@@ -131,7 +136,7 @@ async function perform(tell: (teller: Teller) => Promise<void>, output: Output):
       step++
       if (!output.json) output.print(`${step}. ${title}`)
     },
-    tell(sentence, facts) {
+    say(sentence, facts) {
       if (output.json) output.object({ step, ...facts, told: sentence })
       else for (const line of wrap(sentence, width)) output.print(indent + line)
     },

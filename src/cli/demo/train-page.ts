@@ -62,7 +62,7 @@ export async function openTrainPage({ server, token }: TrainPageOptions): Promis
     phone.open.add(response)
     response.once('close', () => phone.open.delete(response))
     if (rest === '/token') return end(200, await token())
-    if (rest.startsWith('/skein/notes/')) return passOn(request, response, `http://${server}${rest}`)
+    if (rest.startsWith('/skein/notes/')) return proxyRequest(request, response, `http://${server}${rest}`)
     return end(404, 'There is nothing at this address.\n')
   }
   const sendFile = (path: string, response: ServerResponse, end: (status: number, text: string) => void): void => {
@@ -93,7 +93,7 @@ export async function openTrainPage({ server, token }: TrainPageOptions): Promis
   }
 }
 
-function passOn(request: IncomingMessage, response: ServerResponse, to: string): void {
+function proxyRequest(request: IncomingMessage, response: ServerResponse, to: string): void {
   const { method, headers } = request
   const passed = ask(to, { method, headers: { ...headers, host: new URL(to).host } }, (answered) => {
     response.writeHead(answered.statusCode ?? 502, answered.headers)

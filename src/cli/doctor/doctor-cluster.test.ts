@@ -2,16 +2,16 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { StatusResponse } from '../../protocol/etcd/index.ts'
-import type { Live } from '../../ops/health/cluster.ts'
+import type { LiveState } from '../../ops/health/cluster.ts'
 import { examineCluster } from '../../ops/health/cluster.ts'
 import type { Finding } from '../../ops/health/findings.ts'
-import { together } from '../../ops/health/findings.ts'
+import { mergeFindings } from '../../ops/health/findings.ts'
 import { commandsFor } from './doctor-commands.ts'
 import type { Endpoints } from '../endpoints.ts'
 import { quantileOf } from '../../ops/health/figures.ts'
-import { readScrape } from '../../ops/health/figures.ts'
-import type { Asked } from '../../ops/health/standing.ts'
-import { standingOf } from '../../ops/health/standing.ts'
+import { parseMetrics } from '../../ops/health/figures.ts'
+import type { ServerProbe } from '../../ops/health/standing.ts'
+import { clusterStateOf } from '../../ops/health/standing.ts'
 
 const NOW_MS = 1_800_000_000_000
 
@@ -32,7 +32,7 @@ function statusOf(i: number, more: Partial<StatusResponse> & { readonly cluster?
   }
 }
 
-const asked = (i: number, status: StatusResponse | undefined, more: Partial<Asked> = {}): Asked => ({
+const asked = (i: number, status: StatusResponse | undefined, more: Partial<ServerProbe> = {}): ServerProbe => ({
   name: `S${i}`,
   address: `127.0.0.1:770${i}`,
   status,
@@ -42,23 +42,23 @@ const asked = (i: number, status: StatusResponse | undefined, more: Partial<Aske
   ...more,
 })
 
-const healthy = (): Asked[] => [1, 2, 3].map((i) => asked(i, statusOf(i)))
+const healthy = (): ServerProbe[] => [1, 2, 3].map((i) => asked(i, statusOf(i)))
 
 const NOWHERE: Endpoints = { addresses: ['127.0.0.1:7701', '127.0.0.1:7702'], from: 'default', directory: undefined }
 
-function examine(servers: readonly Asked[], more: Partial<Live> = {}): readonly Finding[] {
-  const live = { standing: standingOf(servers), scrapes: [], strangers: [], commands: commandsFor(NOWHERE, false) }
+function examine(servers: readonly ServerProbe[], more: Partial<LiveState> = {}): readonly Finding[] {
+  const live = { standing: clusterStateOf(servers), scrapes: [], strangers: [], commands: commandsFor(NOWHERE, false) }
   return examineCluster({ ...live, ...more }, NOW_MS)
 }
 
-function codesOf(servers: readonly Asked[], more: Partial<Live> = {}): string[] {
+function codesOf(servers: readonly ServerProbe[], more: Partial<LiveState> = {}): string[] {
   return examine(servers, more).map(({ code, server }) => (server === undefined ? code : `${code} ${server}`))
 }
 
-const withFigures = (text: string): string[] => codesOf(healthy(), { scrapes: [readScrape(text)] })
+const withMetrics = (text: string): string[] => codesOf(healthy(), { scrapes: [parseMetrics(text)] })
 
 test('reports servers that are down or do not follow the leader', () => {
-  const [one, two, three] = healthy() as [Asked, Asked, Asked]
+  const [one, two, three] = healthy() as [ServerProbe, ServerProbe, ServerProbe]
   assert.deepEqual(codesOf([one, two, three]), [])
   assert.deepEqual(codesOf([one, two, asked(3, undefined)]), ['server-down S3'])
   assert.deepEqual(codesOf([one, two, asked(3, undefined, { process: 'paused' })]), ['server-paused S3'])
@@ -98,7 +98,7 @@ test('an unreachable cluster is one finding, with how to start or select one', (
 
 test('slow servers are not reported as down, and no restart is advised', () => {
   const late = { isSilent: true, problem: 'no answer within 5 s' }
-  const [one, two] = healthy() as [Asked, Asked, Asked]
+  const [one, two] = healthy() as [ServerProbe, ServerProbe, ServerProbe]
   assert.deepEqual(codesOf([asked(1, undefined, late), asked(2, undefined, late)]), ['servers-busy'])
   assert.deepEqual(codesOf([one, two, asked(3, undefined, { ...late, seenBy: 'S1' })]), ['server-busy S3'])
   assert.deepEqual(codesOf([one, two, asked(3, undefined, late)]), ['server-down S3'])
@@ -109,13 +109,13 @@ test('slow servers are not reported as down, and no restart is advised', () => {
 test('certificates are reported days before they expire', () => {
   const leftS = (days: number): string =>
     `skein_tls_left_seconds{of="certificate"} ${days * 86_400}\nskein_tls_lifetime_seconds{of="certificate"} ${365 * 86_400}\n`
-  assert.deepEqual(withFigures(leftS(30)), [])
-  assert.deepEqual(withFigures(leftS(5.5)), ['certificate-ends S1'])
-  assert.deepEqual(withFigures(leftS(-1)), ['certificate-ends S1'])
+  assert.deepEqual(withMetrics(leftS(30)), [])
+  assert.deepEqual(withMetrics(leftS(5.5)), ['certificate-ends S1'])
+  assert.deepEqual(withMetrics(leftS(-1)), ['certificate-ends S1'])
 })
 
 test('reports mismatched clusters, mixed versions and alarms', () => {
-  const [one, two, three] = healthy() as [Asked, Asked, Asked]
+  const [one, two, three] = healthy() as [ServerProbe, ServerProbe, ServerProbe]
   assert.deepEqual(codesOf([one, two, three], { strangers: [asked(9, statusOf(9, { cluster: 8n }))] }), [
     'cluster-mismatch',
   ])
@@ -128,49 +128,49 @@ test('reports mismatched clusters, mixed versions and alarms', () => {
 })
 
 test('reports problems in one server’s metrics', () => {
-  assert.deepEqual(withFigures('skein_disk_free_bytes 50\nskein_disk_size_bytes 100\n'), [])
-  assert.deepEqual(withFigures('skein_disk_free_bytes 5\nskein_disk_size_bytes 100\n'), ['disk-nearly-full S1'])
-  assert.deepEqual(withFigures('skein_log_full 1\nskein_disk_free_bytes 0\nskein_disk_size_bytes 100\n'), [
+  assert.deepEqual(withMetrics('skein_disk_free_bytes 50\nskein_disk_size_bytes 100\n'), [])
+  assert.deepEqual(withMetrics('skein_disk_free_bytes 5\nskein_disk_size_bytes 100\n'), ['disk-nearly-full S1'])
+  assert.deepEqual(withMetrics('skein_log_full 1\nskein_disk_free_bytes 0\nskein_disk_size_bytes 100\n'), [
     'disk-full S1',
   ])
-  assert.deepEqual(withFigures('skein_files_parts 3\nskein_files_room_bytes 0\n'), ['no-room-for-files S1'])
-  assert.deepEqual(withFigures('skein_files_parts 3\nskein_files_room_bytes 9\n'), [])
-  assert.deepEqual(withFigures('skein_files_parts 0\nskein_files_room_bytes 0\n'), [])
-  assert.deepEqual(withFigures('process_open_fds 900\nprocess_max_fds 1024\n'), ['few-files S1'])
-  assert.deepEqual(withFigures('process_open_fds 30\nprocess_max_fds 1024\n'), ['few-files S1'])
-  assert.deepEqual(withFigures('process_open_fds 30\nprocess_max_fds 65536\n'), [])
-  assert.deepEqual(withFigures('skein_clock_jumps_total 2\n'), ['clock-jumps S1'])
-  assert.deepEqual(withFigures('skein_clock_jumps_total 2\nskein_wall_clock_seconds 1\n'), [])
-  assert.deepEqual(withFigures('skein_peer_refused{peer="S2",code="wrong-instance"} 1\n'), ['lost-disk S1'])
+  assert.deepEqual(withMetrics('skein_files_parts 3\nskein_files_room_bytes 0\n'), ['no-room-for-files S1'])
+  assert.deepEqual(withMetrics('skein_files_parts 3\nskein_files_room_bytes 9\n'), [])
+  assert.deepEqual(withMetrics('skein_files_parts 0\nskein_files_room_bytes 0\n'), [])
+  assert.deepEqual(withMetrics('process_open_fds 900\nprocess_max_fds 1024\n'), ['few-files S1'])
+  assert.deepEqual(withMetrics('process_open_fds 30\nprocess_max_fds 1024\n'), ['few-files S1'])
+  assert.deepEqual(withMetrics('process_open_fds 30\nprocess_max_fds 65536\n'), [])
+  assert.deepEqual(withMetrics('skein_clock_jumps_total 2\n'), ['clock-jumps S1'])
+  assert.deepEqual(withMetrics('skein_clock_jumps_total 2\nskein_wall_clock_seconds 1\n'), [])
+  assert.deepEqual(withMetrics('skein_peer_refused{peer="S2",code="wrong-instance"} 1\n'), ['lost-disk S1'])
   const sync = (slow: number): string =>
     ['0.064', '0.128', '+Inf']
       .map((le, i) => `etcd_disk_wal_fsync_duration_seconds_bucket{le="${le}"} ${i === 0 ? 1_000 - slow : 1_000}`)
       .join('\n')
-  assert.deepEqual(withFigures(sync(9)), [])
-  assert.deepEqual(withFigures(sync(11)), ['slow-disk S1'])
+  assert.deepEqual(withMetrics(sync(9)), [])
+  assert.deepEqual(withMetrics(sync(11)), ['slow-disk S1'])
   const changes = (count: number, hours: number): string =>
     `etcd_server_leader_changes_seen_total ${count}\nprocess_start_time_seconds ${NOW_MS / 1000 - hours * 3600}\n`
-  assert.deepEqual(withFigures(changes(30, 10)), [])
-  assert.deepEqual(withFigures(changes(30, 1)), ['leader-changes S1'])
-  assert.deepEqual(withFigures('skein_link_up{peer="S2",lane="control"} 0\n'), ['peer-unreachable S1'])
+  assert.deepEqual(withMetrics(changes(30, 10)), [])
+  assert.deepEqual(withMetrics(changes(30, 1)), ['leader-changes S1'])
+  assert.deepEqual(withMetrics('skein_link_up{peer="S2",lane="control"} 0\n'), ['peer-unreachable S1'])
   // A server that is down already has a finding, so its missing connections are not reported as well.
-  assert.deepEqual(withFigures('skein_link_up{peer="S9",lane="control"} 0\n'), [])
+  assert.deepEqual(withMetrics('skein_link_up{peer="S9",lane="control"} 0\n'), [])
 })
 
 test('the same problem on several servers is merged into one finding', () => {
   const slow = (count: number): string =>
     `etcd_disk_wal_fsync_duration_seconds_bucket{le="0.1"} 0\netcd_disk_wal_fsync_duration_seconds_bucket{le="+Inf"} ${count}`
-  const scrapes = [500, 600, 700].map((count, i) => readScrape(`${slow(count)}\nskein_log_full ${i === 1 ? 1 : 0}\n`))
+  const scrapes = [500, 600, 700].map((count, i) => parseMetrics(`${slow(count)}\nskein_log_full ${i === 1 ? 1 : 0}\n`))
   const findings = examine(healthy(), { scrapes })
   assert.equal(findings.length, 4)
-  const [disks, full] = together(findings)
+  const [disks, full] = mergeFindings(findings)
   assert.equal(disks?.what, 'The disk of each of S1, S2 and S3 is slow: every write waits for it.')
   assert.deepEqual(
     disks?.evidence.map((seen) => seen.replace(/one of.*of /, '')),
     ['S1: 500 since its start)', 'S2: 600 since its start)', 'S3: 700 since its start)'],
   )
   assert.equal(full?.what, 'The disk of S2 is full: it writes nothing.')
-  assert.equal(together(findings).length, 2)
+  assert.equal(mergeFindings(findings).length, 2)
 })
 
 test('every finding has evidence and one fix', () => {
@@ -179,8 +179,8 @@ test('every finding has evidence and one fix', () => {
     asked(2, undefined),
     asked(3, statusOf(3, { leader: 0n, raftTerm: 1 })),
   ]
-  const figures = 'skein_log_full 1\nprocess_open_fds 9\nprocess_max_fds 9\nskein_clock_jumps_total 1\n'
-  const findings = examine(servers, { scrapes: [readScrape(figures)] })
+  const metrics = 'skein_log_full 1\nprocess_open_fds 9\nprocess_max_fds 9\nskein_clock_jumps_total 1\n'
+  const findings = examine(servers, { scrapes: [parseMetrics(metrics)] })
   assert.ok(findings.length >= 5)
   for (const { what, evidence, fix } of findings) {
     assert.match(what, /[.]$/)
@@ -192,7 +192,7 @@ test('every finding has evidence and one fix', () => {
 test('the metrics parser handles escaped labels, and sums histograms over labels', () => {
   const text =
     '# HELP x y\nx{a="q\\"}\\\\,\\n"} 1\nh_bucket{m="a",le="1"} 1\nh_bucket{m="a",le="+Inf"} 2\nh_bucket{m="b",le="1"} 8\nh_bucket{m="b",le="+Inf"} 8\ngarbage\n'
-  const samples = readScrape(text)
+  const samples = parseMetrics(text)
   assert.deepEqual(samples.get('x'), [{ labels: { a: 'q"}\\,\n' }, value: 1 }])
   assert.deepEqual(quantileOf(samples, 'h', 0.9), { bound: 1, count: 10 })
   assert.deepEqual(quantileOf(samples, 'h', 0.95), { bound: Number.POSITIVE_INFINITY, count: 10 })

@@ -1,7 +1,7 @@
 /** Gives the health checks what they need to phrase fixes: the command's name and the endpoints that were probed. */
 import { quote } from '../../platform/base/index.ts'
 import type { Commands } from '../../ops/health/index.ts'
-import { howToReach, placeOf, tlsHint } from '../client-session.ts'
+import { howToReach, describeEndpoints, tlsHint } from '../client-session.ts'
 import type { Endpoints } from '../endpoints.ts'
 import { commandLine, commandName } from '../name.ts'
 
@@ -13,7 +13,7 @@ export function commandsFor(endpoints: Endpoints, speaksTls: boolean): Commands 
       endpoints.from === 'option' && endpoints.directory === undefined
         ? commandLine(`${words} --endpoints ${quote(endpoints.addresses.join(','))}`)
         : commandLine(words, endpoints.directory),
-    place: placeOf(endpoints),
+    place: describeEndpoints(endpoints),
     howToReach: (problems) =>
       problems.map((problem) => tlsHint(problem, speaksTls)).find((hint) => hint !== undefined) ??
       howToReach(endpoints),

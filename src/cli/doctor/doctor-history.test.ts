@@ -3,9 +3,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FAILURES } from '../../platform/base/index.ts'
 import type { Finding } from '../../ops/health/findings.ts'
-import { examineLog, isTold } from './doctor-history.ts'
+import { examineLog, isSupersededByMetrics } from './doctor-history.ts'
 import { readLog } from './doctor-logs.ts'
-import { readScrape } from '../../ops/health/figures.ts'
+import { parseMetrics } from '../../ops/health/figures.ts'
 
 const line = (time: string, level: string, event: string, fields: Readonly<Record<string, unknown>> = {}): string =>
   JSON.stringify({ time: `2026-11-25T${time}Z`, level, event, server: 'S1', ...fields })
@@ -78,7 +78,7 @@ test('a nameless rejection is reported until any peer connects, and slowness for
 
 test('a running server’s metrics supersede findings from its log', () => {
   const finding = (code: string): Finding => ({ code, severity: 'error', peer: 'S2', what: '', evidence: [], fix: '' })
-  const isOver = (code: string, metrics: string): boolean => isTold(finding(code), readScrape(metrics))
+  const isOver = (code: string, metrics: string): boolean => isSupersededByMetrics(finding(code), parseMetrics(metrics))
   assert.deepEqual([isOver('disk-full', ''), isOver('failed', ''), isOver('lost-disk', '')], [true, false, false])
   assert.equal(isOver('lost-disk', 'skein_wall_clock_seconds 1\n'), true)
   const link = (value: number): string => `skein_link_up{peer="S2",lane="control"} ${value}\n`

@@ -1,7 +1,7 @@
 /** Pure functions that diagnose server logs: failed starts, rejected peers, slow disks and more. */
 import type { FailureCode } from '../../platform/base/index.ts'
 import { FAILURES } from '../../platform/base/index.ts'
-import { CLOCK, isRefusal, refusal, seconds } from '../../ops/health/index.ts'
+import { WALL_CLOCK_METRIC, isPeerRejection, peerRejection, seconds } from '../../ops/health/index.ts'
 import type { Finding, Scrape } from '../../ops/health/index.ts'
 import type { LogLine, ServerLog } from './doctor-logs.ts'
 
@@ -13,16 +13,16 @@ const HOUR_MS = 3_600_000
 /** For a stopped server `nowMs` defaults to the end of its log. Slowness and elections count only in the last hour. */
 export function examineLog(log: ServerLog, nowMs: number = log.lines.at(-1)?.timeMs ?? 0): readonly Finding[] {
   const recent = { ...log, lines: log.lines.filter(({ timeMs }) => timeMs > nowMs - HOUR_MS) }
-  return [...lifeOf(log), ...refusalsOf(log), ...fullDiskOf(log), ...slownessOf(recent), ...electionsOf(recent)]
+  return [...crashesOf(log), ...rejectedPeersOf(log), ...fullDiskOf(log), ...slownessOf(recent), ...electionsOf(recent)]
 }
 
 /** True if a running server's live metrics supersede this finding from its log. */
-export function isTold({ code, peer }: Finding, figures: Scrape): boolean {
+export function isSupersededByMetrics({ code, peer }: Finding, metrics: Scrape): boolean {
   if (code === 'disk-full' || code === 'clock-jumps') return true
-  if (!isRefusal(code)) return false
+  if (!isPeerRejection(code)) return false
   // Servers new enough to export clock metrics also export metrics on rejected peers.
-  if (figures.has(CLOCK)) return true
-  const links = figures.get('skein_link_up') ?? []
+  if (metrics.has(WALL_CLOCK_METRIC)) return true
+  const links = metrics.get('skein_link_up') ?? []
   return links.some(({ labels, value }) => labels['peer'] === peer && labels['lane'] === 'control' && value === 1)
 }
 
@@ -39,7 +39,7 @@ const largest = (lines: readonly LogLine[], field: string): number =>
   lines.reduce((most, line) => Math.max(most, Math.abs(numberOf(line, field))), 0)
 
 /** Finds failed starts, crashes and kills. */
-function lifeOf(log: ServerLog): Finding[] {
+function crashesOf(log: ServerLog): Finding[] {
   const { server } = log
   const findings: Finding[] = []
   const last = log.lines.findLast(({ event }) => ['serving', 'not-started', 'failed', 'stopped'].includes(event))
@@ -69,7 +69,7 @@ function lifeOf(log: ServerLog): Finding[] {
       ...(!isUp && { endsServer: true }),
     })
   }
-  const kills = unexpectedEnds(log)
+  const kills = uncleanRestarts(log)
   const killed = kills.at(-1)
   if (killed !== undefined && kills.length >= OFTEN) {
     findings.push({
@@ -85,7 +85,7 @@ function lifeOf(log: ServerLog): Finding[] {
 }
 
 /** Returns the `serving` lines that follow an unclean shutdown: one with no stop or failure logged. */
-function unexpectedEnds({ lines }: ServerLog): LogLine[] {
+function uncleanRestarts({ lines }: ServerLog): LogLine[] {
   let isUp = false
   return lines.filter(({ event }) => {
     const isUnexpected = event === 'serving' && isUp
@@ -108,7 +108,7 @@ function hintOf(code: string): string | undefined {
 }
 
 /** Finds peers that were rejected and have not connected since. */
-function refusalsOf(log: ServerLog): Finding[] {
+function rejectedPeersOf(log: ServerLog): Finding[] {
   const newest = new Map<string, LogLine>()
   for (const line of log.lines) {
     const peer = textOf(line, 'peer')
@@ -122,7 +122,7 @@ function refusalsOf(log: ServerLog): Finding[] {
     const code = textOf(line, 'code')
     const peer = textOf(line, 'peer')
     const evidence = [at(line, textOf(line, 'message'))]
-    return refusal({ server: log.server, peer: peer === '' ? undefined : peer, code, evidence })
+    return peerRejection({ server: log.server, peer: peer === '' ? undefined : peer, code, evidence })
   })
 }
 

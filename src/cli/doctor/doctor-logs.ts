@@ -13,7 +13,7 @@ export type ServerLog = { readonly server: string; readonly path: string; readon
 
 const NAME = 'server.log'
 /** Maximum bytes read from the end of each log file. Servers keep no more than this either. */
-const MOST_BYTES = 8 * 1024 * 1024
+const MAX_BYTES = 8 * 1024 * 1024
 /** Lines that are this much older than the newest one are left out. */
 const SPAN_MS = 24 * 60 * 60 * 1000
 
@@ -40,7 +40,7 @@ function readEnd(path: string): string {
   const fd = openSync(path, 'r')
   try {
     const { size } = fstatSync(fd)
-    const bytes = Buffer.alloc(Math.min(size, MOST_BYTES))
+    const bytes = Buffer.alloc(Math.min(size, MAX_BYTES))
     const length = readSync(fd, bytes, 0, bytes.length, size - bytes.length)
     return bytes.toString('utf8', 0, length)
   } finally {

@@ -4,40 +4,41 @@ import { rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
-import { freeRow, skein, startCluster, startSkein, temporaryDirectory, untilTrue } from '../cli.testkit.ts'
+import { freePortRange, skein, startCluster, startSkein, temporaryDirectory, untilTrue } from '../cli.testkit.ts'
 
-type Told = {
+type DoctorReport = {
   readonly healthy: boolean
   readonly servers: number
   readonly logs: readonly string[]
   readonly findings: readonly { code: string; severity: string; server?: string; evidence: string[]; fix: string }[]
 }
 
-async function doctor(args: readonly string[]): Promise<Told> {
+async function doctor(args: readonly string[]): Promise<DoctorReport> {
   const { code, stdout, stderr } = await skein(['doctor', '--json', ...args])
   assert.ok(code === 0 || code === 1, `${code}: ${stderr}`)
-  const told = JSON.parse(stdout) as Told
+  const told = JSON.parse(stdout) as DoctorReport
   assert.equal(code, told.healthy ? 0 : 1)
   return told
 }
 
-const codes = ({ findings }: Told): string[] => findings.map(({ code, server }) => `${code} ${server ?? ''}`.trim())
+const codes = ({ findings }: DoctorReport): string[] =>
+  findings.map(({ code, server }) => `${code} ${server ?? ''}`.trim())
 /**
  * Findings that the tests ignore: a small, busy machine may cause them, and a new cluster whose servers connect late
  * may start below its highest feature level.
  */
 const OFTEN_TRUE = /^(?:upgrade-unfinished|few-files|slow-disk|slow-loop|leader-changes|disk-nearly-full)\b/
-const telling = (told: Told): string[] => codes(told).filter((code) => !OFTEN_TRUE.test(code))
+const telling = (told: DoctorReport): string[] => codes(told).filter((code) => !OFTEN_TRUE.test(code))
 
 describe('skein doctor', () => {
   test('diagnoses a cluster that is healthy, paused, without a quorum, or has a lost disk', async () => {
     const directory = temporaryDirectory()
     const data = join(directory.path, 'data')
-    const cluster = await startCluster(['--servers', '3', '--port', String(await freeRow(3)), '--data', data])
+    const cluster = await startCluster(['--servers', '3', '--port', String(await freePortRange(3)), '--data', data])
     try {
       // Retries, because a single run may hit a stalled server or an election.
-      const finds = async (expected: readonly string[]): Promise<Told> => {
-        let told: Told | undefined
+      const finds = async (expected: readonly string[]): Promise<DoctorReport> => {
+        let told: DoctorReport | undefined
         await untilTrue(`it finds ${expected.join()}`, async () => {
           told = await doctor([data])
           return telling(told).toSorted().join() === expected.join()
@@ -79,7 +80,7 @@ describe('skein doctor', () => {
 
   test('reports mismatched cluster keys, and another cluster among the endpoints', async () => {
     const directory = temporaryDirectory()
-    const first = await freeRow(3)
+    const first = await freePortRange(3)
     const address = (i: number): string => `127.0.0.1:${first + i}`
     const keys = ['a', 'b'].map((name) => join(directory.path, name))
     for (const key of keys) assert.equal((await skein(['keygen', key])).code, 0)
@@ -122,7 +123,7 @@ describe('skein doctor', () => {
 
   test('a wrong cluster key is a single finding, also remotely, and clears once it is fixed', async () => {
     const directory = temporaryDirectory()
-    const first = await freeRow(3)
+    const first = await freePortRange(3)
     const address = (i: number): string => `127.0.0.1:${first + i}`
     const [right, wrong] = ['right', 'wrong'].map((name) => join(directory.path, name)) as [string, string]
     for (const key of [right, wrong]) assert.equal((await skein(['keygen', key])).code, 0)
@@ -162,7 +163,7 @@ describe('skein doctor', () => {
 
   test('finds a port conflict in a stopped server’s log', async () => {
     const directory = temporaryDirectory()
-    const port = await freeRow(1)
+    const port = await freePortRange(1)
     const other = createServer()
     await new Promise<void>((listening) => other.listen(port, '127.0.0.1', listening))
     try {
@@ -192,7 +193,7 @@ describe('skein doctor', () => {
 
   test('handles no reachable server, an empty directory and a missing directory', async () => {
     const directory = temporaryDirectory()
-    const first = await freeRow(3)
+    const first = await freePortRange(3)
     const endpoints = [0, 1, 2].map((i) => `127.0.0.1:${first + i}`).join(',')
     const told = await doctor(['--endpoints', endpoints])
     assert.deepEqual([codes(told), told.servers], [['unreachable'], 0])

@@ -5,34 +5,34 @@
 import { statfs } from 'node:fs/promises'
 import { SkeinError } from '../../platform/base/index.ts'
 import { surveyCluster } from '../cluster/ask-members.ts'
-import { askPast } from '../cluster/ask-past.ts'
+import { fetchHistory } from '../cluster/ask-past.ts'
 import { secondOf } from '../cluster/status-past.ts'
 import type { CommandSession } from '../client-session.ts'
 import { CLIENT_OPTIONS, withSession } from '../client-session.ts'
 import { readClusterFile } from '../up/cluster-directory.ts'
 import {
-  causesOf,
+  rootCausesOf,
   examineCluster,
   examineGrowth,
   examineLeaving,
   examineObjectGroups,
   examineSlowWrites,
   examineSpaces,
-  FIGURES_OF_SLOWNESS,
-  isNobodyThere,
-  ordered,
+  SLOW_WRITE_METRICS,
+  isClusterUnreachable,
+  errorsFirst,
   readClock,
-  storyOf,
-  together,
+  incidentReportOf,
+  mergeFindings,
   unreadMetrics,
   unreadSpaces,
   withSince,
 } from '../../ops/health/index.ts'
 import { commandsFor } from './doctor-commands.ts'
-import type { Finding, KnownPast, Live } from '../../ops/health/index.ts'
+import type { Finding, KnownHistory, LiveState } from '../../ops/health/index.ts'
 import { diskSpaceOf } from '../../platform/world/node/index.ts'
 import { examineFileSystem, examineSpace } from './doctor-disk.ts'
-import { examineLog, isTold } from './doctor-history.ts'
+import { examineLog, isSupersededByMetrics } from './doctor-history.ts'
 import { examineLifecycle } from './doctor-lifecycle.ts'
 import type { ServerLog } from './doctor-logs.ts'
 import { isDirectory, readLogs } from './doctor-logs.ts'
@@ -49,7 +49,7 @@ const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS
 const DAY_MS = 24 * HOUR_MS
 /** Only slow writes within this window are reported. */
-const LATELY_MS = 15 * MINUTE_MS
+const RECENT_MS = 15 * MINUTE_MS
 
 export async function doctor(parsed: Parsed, output: Output): Promise<number> {
   const [directory, ...rest] = parsed.positionals
@@ -60,7 +60,7 @@ export async function doctor(parsed: Parsed, output: Output): Promise<number> {
     const logs = readLogs(directory)
     if (logs.length === 0) usage('there is nothing to examine: no server to ask, and no server.log in that directory')
     const findings = [...(await examineDisk(directory, true)), ...logs.flatMap((log) => examineLog(log))]
-    return tell(output, { servers: 0, logs, findings })
+    return report(output, { servers: 0, logs, findings })
   }
   const named: Parsed = {
     ...parsed,
@@ -71,7 +71,7 @@ export async function doctor(parsed: Parsed, output: Output): Promise<number> {
     const where = directory ?? session.endpoints.directory
     const logs = where === undefined ? [] : readLogs(where)
     const areSilent = live.scrapes.every((one) => one === undefined)
-    const remembered = await rememberedBy(session, live)
+    const remembered = await examineHistory(session, live)
     const findings = [
       ...examineCluster(live, Date.now()),
       ...remembered.findings,
@@ -81,63 +81,63 @@ export async function doctor(parsed: Parsed, output: Output): Promise<number> {
       ...(where === undefined ? [] : await examineDisk(where, areSilent)),
       ...logs.flatMap((log) => examineLogOf(log, live)),
     ]
-    const servers = isNobodyThere(live.standing) ? 0 : live.standing.asked.length
-    return tell(output, { servers, logs, findings: withSince(findings, remembered) })
+    const servers = isClusterUnreachable(live.standing) ? 0 : live.standing.asked.length
+    return report(output, { servers, logs, findings: withSince(findings, remembered) })
   })
 }
 
 /** Fetches the servers' history, and finds trends: slow writes and disk growth. */
-async function rememberedBy(
+async function examineHistory(
   session: CommandSession,
-  { standing: { asked }, scrapes }: Live,
-): Promise<KnownPast & { readonly findings: readonly Finding[] }> {
+  { standing: { asked }, scrapes }: LiveState,
+): Promise<KnownHistory & { readonly findings: readonly Finding[] }> {
   const [day, week] = await Promise.all([
-    askPast(session, asked, {
+    fetchHistory(session, asked, {
       lengthMs: DAY_MS,
-      figures: { stepMs: MINUTE_MS, names: [...FIGURES_OF_SLOWNESS, 'freeBytes'] },
+      figures: { stepMs: MINUTE_MS, names: [...SLOW_WRITE_METRICS, 'freeBytes'] },
     }),
-    askPast(session, asked, { lengthMs: 7 * DAY_MS, figures: { stepMs: HOUR_MS, names: ['freeBytes'] } }),
+    fetchHistory(session, asked, { lengthMs: 7 * DAY_MS, figures: { stepMs: HOUR_MS, names: ['freeBytes'] } }),
   ])
   const { past, answers } = day
-  const story = storyOf(past)
-  const lately = { fromMs: past.toMs - LATELY_MS, toMs: past.toMs + MINUTE_MS, stepMs: MINUTE_MS }
+  const story = incidentReportOf(past)
+  const lately = { fromMs: past.toMs - RECENT_MS, toMs: past.toMs + MINUTE_MS, stepMs: MINUTE_MS }
   return {
     past,
     story,
     answers,
     diskBytesOf(server) {
-      const figures = scrapes[asked.findIndex(({ name }) => name === server)]
-      return figures?.get('skein_disk_size_bytes')?.[0]?.value
+      const metrics = scrapes[asked.findIndex(({ name }) => name === server)]
+      return metrics?.get('skein_disk_size_bytes')?.[0]?.value
     },
     findings: [...examineSlowWrites(answers, lately, story.outages), ...examineGrowth(week.answers)],
   }
 }
 
-async function liveOf(session: CommandSession): Promise<Live> {
+async function liveOf(session: CommandSession): Promise<LiveState> {
   const { options, endpoints } = session
   const { standing, strangers } = await surveyCluster(session)
   const answers = await Promise.all(
     standing.asked.map(async ({ address, status }) => {
       const beganMs = Date.now()
-      const figures = status === undefined ? undefined : await scrape(address, options.tls, SCRAPE_MS)
-      return { figures, clock: readClock(figures, beganMs, Date.now()) }
+      const metrics = status === undefined ? undefined : await scrape(address, options.tls, SCRAPE_MS)
+      return { figures: metrics, clock: readClock(metrics, beganMs, Date.now()) }
     }),
   )
-  const scrapes = answers.map(({ figures }) => figures)
+  const scrapes = answers.map(({ figures: metrics }) => metrics)
   const clocks = answers.map(({ clock }) => clock)
   return { standing, scrapes, strangers, clocks, commands: commandsFor(endpoints, options.tls !== undefined) }
 }
 
 /** Diagnoses a server's log, without the findings that its live metrics supersede. */
-function examineLogOf(log: ServerLog, { standing, scrapes }: Live): readonly Finding[] {
-  const figures = scrapes[standing.asked.findIndex(({ name }) => name === log.server)]
-  if (figures === undefined) return examineLog(log)
-  return examineLog(log, Date.now()).filter((finding) => !isTold(finding, figures))
+function examineLogOf(log: ServerLog, { standing, scrapes }: LiveState): readonly Finding[] {
+  const metrics = scrapes[standing.asked.findIndex(({ name }) => name === log.server)]
+  if (metrics === undefined) return examineLog(log)
+  return examineLog(log, Date.now()).filter((finding) => !isSupersededByMetrics(finding, metrics))
 }
 
 async function examineSpacesOf(
   { connect, options }: CommandSession,
-  { standing, commands }: Live,
+  { standing, commands }: LiveState,
 ): Promise<readonly Finding[]> {
   const endpoints = standing.asked.flatMap(({ address, status }) => (status === undefined ? [] : [address]))
   // With no reachable server, other findings already report the problem.
@@ -173,8 +173,8 @@ type Examined = {
   readonly findings: readonly Finding[]
 }
 
-function tell(output: Output, { servers, logs, findings }: Examined): number {
-  const all = ordered(causesOf(findings))
+function report(output: Output, { servers, logs, findings }: Examined): number {
+  const all = errorsFirst(rootCausesOf(findings))
   if (output.json) {
     output.object({ healthy: all.length === 0, servers, logs: logs.map(({ path }) => path), findings: all })
   } else for (const line of render(all, servers, logs, output)) output.print(line)
@@ -186,15 +186,15 @@ function render(findings: readonly Finding[], servers: number, logs: readonly Se
     ...(servers > 0 ? [`${servers} ${servers === 1 ? 'server' : 'servers'}`] : []),
     ...(logs.length > 0 ? [`the last day of ${logs.length} ${logs.length === 1 ? 'log' : 'logs'}`] : []),
   ].join(' and ')
-  const told = together(findings)
-  const lines = told.flatMap(({ severity, what, evidence, fix, sinceMs }) => [
+  const merged = mergeFindings(findings)
+  const lines = merged.flatMap(({ severity, what, evidence, fix, sinceMs }) => [
     `${paint(output, severity === 'error' ? 'red' : 'yellow', severity === 'error' ? 'error' : 'warning')}  ${what}`,
     ...evidence.map((line) => `    seen: ${line}`),
     ...(sinceMs === undefined ? [] : [`    since: ${secondOf(sinceMs)}`]),
     `    do:   ${fix}`,
     '',
   ])
-  const count = told.length === 1 ? '1 finding' : `${told.length} findings`
+  const count = merged.length === 1 ? '1 finding' : `${merged.length} findings`
   const end =
     findings.length === 0
       ? paint(output, 'green', `Healthy: looked at ${looked}.`)

@@ -3,9 +3,9 @@ import http from 'node:http'
 import https from 'node:https'
 import type { TlsOptions } from '../../platform/world/index.ts'
 import type { Scrape } from '../../ops/health/index.ts'
-import { readScrape } from '../../ops/health/index.ts'
+import { parseMetrics } from '../../ops/health/index.ts'
 
-const MOST_BYTES = 16 * 1024 * 1024
+const MAX_BYTES = 16 * 1024 * 1024
 
 export async function scrape(
   address: string,
@@ -13,7 +13,7 @@ export async function scrape(
   timeoutMs: number,
 ): Promise<Scrape | undefined> {
   const text = await fetchText(`${address}/metrics`, tls, timeoutMs)
-  return text === undefined ? undefined : readScrape(text)
+  return text === undefined ? undefined : parseMetrics(text)
 }
 
 function fetchText(where: string, tls: TlsOptions | undefined, timeoutMs: number): Promise<string | undefined> {
@@ -24,7 +24,7 @@ function fetchText(where: string, tls: TlsOptions | undefined, timeoutMs: number
         .setEncoding('utf8')
         .on('data', (part: string) => {
           text += part
-          if (text.length > MOST_BYTES) response.destroy()
+          if (text.length > MAX_BYTES) response.destroy()
         })
         .on('end', () => resolve(response.statusCode === 200 ? text : undefined))
         .on('error', () => resolve(undefined))

@@ -4,12 +4,12 @@ import type { Simulation } from '../../lab/index.ts'
 import { codeOf, makePair } from './follow.testkit.ts'
 import type { Pair } from './follow.testkit.ts'
 import { beginToFollow, follow } from './follower.ts'
-import { guard } from './guard.ts'
+import { runWatchdog } from './guard.ts'
 import type { Sides } from './steps.ts'
-import { insist, MOST_STOPPED_MS } from './steps.ts'
-import { takeOver } from './take-over.ts'
-import type { Guard } from './while-stopped.ts'
-import { whileStopped } from './while-stopped.ts'
+import { retry, MAX_WRITE_BLOCK_MS } from './steps.ts'
+import { cutOver } from './take-over.ts'
+import type { Watchdog } from './while-stopped.ts'
+import { withWritesBlocked } from './while-stopped.ts'
 
 export type Victim = 'finish' | 'guard' | 'etcd' | 'skein'
 const DOWN_MS = 700
@@ -91,7 +91,7 @@ export async function endAt(
   let tellKilled: () => void = () => undefined
   const killed = new Promise<'killed'>((resolve) => (tellKilled = () => resolve('killed')))
   const before = async (): Promise<void> => {
-    if (stands && steps === at) await simulation.sleep(MOST_STOPPED_MS + STANDS_MS)
+    if (stands && steps === at) await simulation.sleep(MAX_WRITE_BLOCK_MS + STANDS_MS)
   }
   const sides = watched(pair.sides(finisher), before, async () => {
     if (steps++ === at) {
@@ -103,10 +103,10 @@ export async function endAt(
     // A killed process never continues.
     return new Promise<void>(() => undefined)
   })
-  const startGuard = async (): Promise<Guard> => {
-    const endMs = simulation.nowMs + MOST_STOPPED_MS
+  const startGuard = async (): Promise<Watchdog> => {
+    const endMs = simulation.nowMs + MAX_WRITE_BLOCK_MS
     const process = simulation.process(watcher)
-    guarding.push(guard(pair.sides(watcher), gone))
+    guarding.push(runWatchdog(pair.sides(watcher), gone))
     return {
       whyOver: () => (!process.running ? 'the guard has ended' : simulation.nowMs > endMs ? 'too late' : undefined),
       async end() {
@@ -119,8 +119,8 @@ export async function endAt(
     const known = await beginToFollow(sides)
     await follow(sides, ({ revision, etcd }) => revision >= etcd)
     const [there, here] = [pair.old.endpoints[0] as string, pair.endpoints[0] as string]
-    await whileStopped(sides, startGuard, known, async (of, from) =>
-      takeOver(of, { client: of.etcd, endpoint: there }, { client: of.skein, endpoint: here }, from),
+    await withWritesBlocked(sides, startGuard, known, async (of, from) =>
+      cutOver(of, { client: of.etcd, endpoint: there }, { client: of.skein, endpoint: here }, from),
     )
     return 'ended'
   }
@@ -129,10 +129,10 @@ export async function endAt(
   if (simulation.process(watcher).running) await Promise.all(guarding)
   const healer = pair.sides(`healer${number}`)
   // A restarted follower cleans up after a dead `finish` and watchdog.
-  const state = await insist(healer, async () => healer.skein.maintenance.follow({ type: 'look' }))
-  if (state.phase !== 'open') await insist(healer, async () => beginToFollow(healer))
+  const state = await retry(healer, async () => healer.skein.maintenance.follow({ type: 'look' }))
+  if (state.phase !== 'open') await retry(healer, async () => beginToFollow(healer))
   // Wait until the etcd is up again, or it would seem to reject writes.
-  const there = await insist(healer, async () => client.get('last'))
+  const there = await retry(healer, async () => client.get('last'))
 
   const isOpen = (await codeOf(healer.skein.put('mine', 'x', { timeoutMs: 5_000 }))) === 'done'
   const takesWrites = (await codeOf(client.put('theirs', 'x', { timeoutMs: 5_000 }))) === 'done'

@@ -12,12 +12,12 @@ import { commandLine } from '../name.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { beginToFollow, follow } from './follower.ts'
-import type { GuardSettings } from './start-guard.ts'
-import { startGuard } from './start-guard.ts'
+import type { WatchdogSettings } from './start-guard.ts'
+import { startWatchdog } from './start-guard.ts'
 import type { Sides } from './steps.ts'
 import type { Compared } from './take-over.ts'
-import { takeOver } from './take-over.ts'
-import { whileStopped } from './while-stopped.ts'
+import { cutOver } from './take-over.ts'
+import { withWritesBlocked } from './while-stopped.ts'
 
 const PROBE_MS = 2_000
 
@@ -28,30 +28,25 @@ export function withoutToken({ auth, ...options }: CommandSession['options']): C
 
 export async function finish(
   sides: Sides,
-  settings: GuardSettings,
+  settings: WatchdogSettings,
   session: CommandSession,
   { parsed, output }: { readonly parsed: Parsed; readonly output: Output },
 ): Promise<number> {
   const stopsWrites = parsed.flag('stop-writes')
   const known = await beginToFollow(sides)
   await follow(sides, ({ revision, etcd }) => revision >= etcd)
-  if (!stopsWrites && !parsed.flag('while-etcd-answers')) await refuseReachable(sides.etcd, session)
+  if (!stopsWrites && !parsed.flag('while-etcd-answers')) await requireEtcdUnreachable(sides.etcd, session)
   await confirm(parsed, output)
   const [etcd] = settings.etcd.endpoints as readonly [string]
   const [skein] = settings.skein.endpoints as readonly [string]
-  const takeIts = async (of: Sides, from: typeof known): Promise<Compared & { readonly tookMs: number }> => {
+  const timedCutover = async (of: Sides, from: typeof known): Promise<Compared & { readonly tookMs: number }> => {
     const beganMs = performance.now()
-    const compared = await takeOver(
-      of,
-      { client: of.etcd, endpoint: etcd },
-      { client: of.skein, endpoint: skein },
-      from,
-    )
+    const compared = await cutOver(of, { client: of.etcd, endpoint: etcd }, { client: of.skein, endpoint: skein }, from)
     return { ...compared, tookMs: Math.round(performance.now() - beganMs) }
   }
   const compared = stopsWrites
-    ? await whileStopped(sides, async () => startGuard(settings), known, takeIts)
-    : await takeIts(sides, known)
+    ? await withWritesBlocked(sides, async () => startWatchdog(settings), known, timedCutover)
+    : await timedCutover(sides, known)
   if (output.json) {
     output.object(compared)
     return EXIT.ok
@@ -65,7 +60,7 @@ export async function finish(
 }
 
 /** Fails if the etcd is still reachable at its advertised URLs, where clients would write or read stale data. */
-async function refuseReachable(etcd: Client, session: CommandSession): Promise<void> {
+async function requireEtcdUnreachable(etcd: Client, session: CommandSession): Promise<void> {
   const { header } = await etcd.range({ key: 'x', countOnly: true })
   const { members } = await etcd.memberList()
   const addresses = new Set(members.flatMap(({ clientUrls }) => clientUrls.map(addressOfUrl)))

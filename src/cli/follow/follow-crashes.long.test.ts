@@ -9,8 +9,8 @@ import { createSimulation } from '../../lab/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import { codeOf, makePair } from './follow.testkit.ts'
 import { beginToFollow, follow } from './follower.ts'
-import { step } from './steps.ts'
-import { takeOver } from './take-over.ts'
+import { transition } from './steps.ts'
+import { cutOver } from './take-over.ts'
 
 const SEED = Number(process.env['SKEIN_SEED'] ?? 1)
 const SEEDS = Number(process.env['SKEIN_SEEDS'] ?? 1)
@@ -61,21 +61,16 @@ for (let seed = SEED; seed < SEED + SEEDS; seed++)
       const known = await beginToFollow(sides)
       const { revision } = await follow(sides, (at) => at.revision >= at.etcd)
       assert.equal(
-        await codeOf(step(sides, { ...known, revision }, { phase: 'open' })),
+        await codeOf(transition(sides, { ...known, revision }, { phase: 'open' })),
         'invalid-request',
         'nothing was compared',
       )
       const [there, here] = [pair.old.endpoints[0] as string, pair.endpoints[0] as string]
-      const compared = await takeOver(
-        sides,
-        { client: etcd, endpoint: there },
-        { client: skein, endpoint: here },
-        known,
-      )
+      const compared = await cutOver(sides, { client: etcd, endpoint: there }, { client: skein, endpoint: here }, known)
       assert.ok(compared.leases >= 1)
       const now = await skein.maintenance.follow({ type: 'look' })
       assert.equal(
-        await codeOf(step(sides, now, { phase: 'cancelled' })),
+        await codeOf(transition(sides, now, { phase: 'cancelled' })),
         'invalid-request',
         'clients may have written',
       )

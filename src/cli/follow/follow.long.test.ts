@@ -12,7 +12,7 @@ import { after, test } from 'node:test'
 import { missing, startEtcd } from '../../../test/compatibility/etcd/etcd.testkit.ts'
 import { etcdctl } from '../../../test/compatibility/etcd/etcdctl.testkit.ts'
 import { Skein } from '../../index.ts'
-import { freeRow, skein, startSkein, temporaryDirectory, untilTrue } from '../cli.testkit.ts'
+import { freePortRange, skein, startSkein, temporaryDirectory, untilTrue } from '../cli.testkit.ts'
 import { checkLoad, startLoad, WATCHED } from './load.testkit.ts'
 
 const PATIENCE_MS = 120_000
@@ -57,7 +57,7 @@ test('skein follow migrates from a live etcd', { skip }, async (t) => {
   const etcd = await startEtcd(1)
   t.after(() => etcd.close())
   const [old] = etcd.endpoints as readonly [string]
-  const own = `127.0.0.1:${await freeRow(1)}`
+  const own = `127.0.0.1:${await freePortRange(1)}`
   await ctl(old, 'put settings one')
   const serve = await makeFollower(old, 'new', own)
   // The etcd still has its address. The server listens there as soon as it has stopped.
@@ -125,7 +125,7 @@ test('skein follow finish re-enables the etcd’s writes if the users differ', {
   let etcd = await startEtcd(1, data)
   t.after(() => etcd.close())
   let [old] = etcd.endpoints as readonly [string]
-  const own = `127.0.0.1:${await freeRow(1)}`
+  const own = `127.0.0.1:${await freePortRange(1)}`
   for (const user of ['root:secret', 'ann:one']) await ctl(old, `user add ${user}`)
   await ctl(old, 'user grant-role root root')
   await ctl(old, 'auth enable')

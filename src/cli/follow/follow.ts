@@ -12,9 +12,9 @@ import type { Progress } from './follower.ts'
 import { beginToFollow, follow } from './follower.ts'
 import { sidesOf } from './sides.ts'
 import type { Sides } from './steps.ts'
-import { giveBack, insist, step } from './steps.ts'
+import { unblockWrites, retry, transition } from './steps.ts'
 
-const TELL_MS = 5_000
+const PROGRESS_INTERVAL_MS = 5_000
 
 export async function followEtcd(parsed: Parsed, output: Output): Promise<number> {
   const [first, second, ...more] = parsed.positionals
@@ -48,10 +48,10 @@ function tlsOf(parsed: Parsed): Pick<ClientOptions, 'tls'> {
 }
 
 async function run(sides: Sides, output: Output): Promise<number> {
-  let toldMs = 0
+  let reportedMs = 0
   const onProgress = (at: Progress): void => {
-    if (Date.now() - toldMs < TELL_MS) return
-    toldMs = Date.now()
+    if (Date.now() - reportedMs < PROGRESS_INTERVAL_MS) return
+    reportedMs = Date.now()
     if (output.json) output.object(at)
     else if (at.revision >= at.etcd) output.print(`at revision ${at.revision}, nothing behind`)
     else output.print(`at revision ${at.revision}, ${at.etcd - at.revision} behind`)
@@ -60,7 +60,7 @@ async function run(sides: Sides, output: Output): Promise<number> {
   for (;;) {
     const { revision } = await begin()
     // An unreachable address is fatal only on the first attempt. Later ones retry.
-    begin = async () => insist(sides, async () => beginToFollow(sides))
+    begin = async () => retry(sides, async () => beginToFollow(sides))
     output.progress(`follows the etcd from revision ${revision} on; stop with Ctrl-C, and go on with the same command`)
     try {
       await follow({ ...sides, onProgress }, () => false)
@@ -91,7 +91,7 @@ async function cancel(sides: Sides, knowsEtcd: boolean, parsed: Parsed, output: 
       'skein follow finish was broken off, and the etcd may take no writes',
       `Name an address of the etcd, so that it gets them back: ${followUp(parsed, ['follow', 'cancel', 'ADDRESS'])}`,
     )
-  await step(sides, known.alarm === 0n ? known : await giveBack(sides), { phase: 'cancelled' })
+  await transition(sides, known.alarm === 0n ? known : await unblockWrites(sides), { phase: 'cancelled' })
   output.print('given up: the cluster refuses clients. The etcd goes on as it is.')
   return EXIT.ok
 }

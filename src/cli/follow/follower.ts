@@ -12,7 +12,7 @@ import type {
   FollowState,
 } from '../../protocol/wire/index.ts'
 import type { Sides } from './steps.ts'
-import { giveBack, insist, MOST_STOPPED_MS, step } from './steps.ts'
+import { unblockWrites, retry, MAX_WRITE_BLOCK_MS, transition } from './steps.ts'
 
 export type Follower = Sides & {
   /** Called with the replication position after each poll of the etcd. */
@@ -24,14 +24,14 @@ export type Progress = { readonly revision: number; readonly etcd: number }
 
 /** Batch size, below the 2 MiB request limit. A revision is never split across batches. */
 const ENTRY_BYTES = 1_000_000
-const MOST_REVISIONS = 2_000
-const MOST_WAITING_BYTES = 8_000_000
+const MAX_BATCH_REVISIONS = 2_000
+const MAX_BUFFERED_BYTES = 8_000_000
 /** Maximum number of entries sent between two polls of the etcd's revision and leases. */
-const ENTRIES_PER_LOOK = 20
+const ENTRIES_PER_POLL = 20
 const LEASES_AT_ONCE = 50
-const LOOK_MS = 200
+const POLL_MS = 200
 /** After this many idle polls, the follower sends the cluster a heartbeat. */
-const QUIET_LOOKS = 10
+const HEARTBEAT_POLLS = 10
 const BUSY_MS = 1_000
 const IDLE_MS = 5
 /** After this many waits for expected watch events, the follower checks whether they were compacted. */
@@ -59,9 +59,9 @@ export async function beginToFollow(sides: Sides): Promise<FollowState> {
     const isFinishing = state.phase === 'equal' || state.alarm !== 0n
     if (!isFinishing) {
       const isGoing = state.phase === 'following' && state.etcd === clusterId
-      return isGoing ? state : step(sides, state, { phase: 'following', etcd: clusterId })
+      return isGoing ? state : transition(sides, state, { phase: 'following', etcd: clusterId })
     }
-    if (state.nowMs - state.heardMs > MOST_STOPPED_MS) await giveBack(sides)
+    if (state.nowMs - state.heardMs > MAX_WRITE_BLOCK_MS) await unblockWrites(sides)
     else {
       onTrouble?.('skein follow finish is under way, or was broken off a moment ago')
       await pause(BUSY_MS)
@@ -72,14 +72,14 @@ export async function beginToFollow(sides: Sides): Promise<FollowState> {
 /** Replicates until `isEnough` returns true. It is called after each poll of the etcd. */
 export async function follow(follower: Follower, isEnough: (at: Progress) => boolean): Promise<Progress> {
   const { etcd, skein, pause, onProgress } = follower
-  const again = <T>(ask: () => Promise<T>): Promise<T> => insist(follower, ask)
+  const again = <T>(ask: () => Promise<T>): Promise<T> => retry(follower, ask)
   let quietLooks = 0
   const state = await again(async () => skein.maintenance.follow({ type: 'look' }))
   const leases = new Set(state.leases.map(({ id }) => id))
   let { revision } = state
   const watch = etcd.watch({ prefix: '', startRevision: revision + 1 })
-  const news = readNews(watch, pause)
-  const tell = async (entry: Omit<Extract<FollowEntry, { type: 'news' }>, 'type'>): Promise<void> => {
+  const news = bufferWatch(watch, pause)
+  const propose = async (entry: Omit<Extract<FollowEntry, { type: 'news' }>, 'type'>): Promise<void> => {
     ;({ revision } = await again(async () => skein.maintenance.follow({ type: 'news', ...entry })))
     quietLooks = 0
   }
@@ -89,36 +89,36 @@ export async function follow(follower: Follower, isEnough: (at: Progress) => boo
       if (header?.clusterId !== state.etcd) refuse('another etcd answers than before')
       const at = header.revision
       const isBehind = (): boolean => revision < at
-      for (let entries = 0, idle = 0; isBehind() && entries < ENTRIES_PER_LOOK;) {
+      for (let entries = 0, idle = 0; isBehind() && entries < ENTRIES_PER_POLL;) {
         if (news.problem !== undefined) throw explained(news.problem)
         const revisions = news.take()
         const [first] = revisions
         // etcd 3.4 accepts a watch from its compacted revision, but skips the deletions of that revision.
         const mayHaveSkipped = first === undefined ? ++idle % STALLED_PAUSES === 0 : first.main > revision + 1
-        if (mayHaveSkipped) await refuseCompacted(follower, revision)
+        if (mayHaveSkipped) await throwIfCompacted(follower, revision)
         if (first === undefined) await pause(IDLE_MS)
         else {
           idle = 0
-          await tell({ seen: at, revisions, granted: [], gone: [] })
+          await propose({ seen: at, revisions, granted: [], gone: [] })
           entries++
         }
       }
       const changed = await again(async () => changedLeases(etcd, leases))
-      if (changed.granted.length + changed.gone.length > 0 || ++quietLooks >= QUIET_LOOKS) {
-        await tell({ seen: at, revisions: [], ...changed })
+      if (changed.granted.length + changed.gone.length > 0 || ++quietLooks >= HEARTBEAT_POLLS) {
+        await propose({ seen: at, revisions: [], ...changed })
         for (const { id } of changed.granted) leases.add(id)
         for (const id of changed.gone) leases.delete(id)
       }
       onProgress?.({ revision, etcd: at })
       if (isEnough({ revision, etcd: at })) return { revision, etcd: at }
-      if (revision >= at) await pause(LOOK_MS)
+      if (revision >= at) await pause(POLL_MS)
     }
   } finally {
     watch.close()
   }
 }
 
-type News = {
+type WatchBuffer = {
   /** The error that closed the watch, if any. */
   readonly problem: unknown
   /** Takes the next revisions that fit into one entry. */
@@ -126,11 +126,11 @@ type News = {
 }
 
 /** Buffers the watch's events, so that revisions can be sent in batches. */
-function readNews(watch: Watch, pause: Follower['pause']): News {
+function bufferWatch(watch: Watch, pause: Follower['pause']): WatchBuffer {
   let waiting: Waiting[] = []
   let waitingBytes = 0
   let problem: unknown
-  const isFull = (): boolean => waitingBytes > MOST_WAITING_BYTES
+  const isFull = (): boolean => waitingBytes > MAX_BUFFERED_BYTES
   const read = async (): Promise<void> => {
     for await (const { events } of watch) {
       for (const { type, kv } of events) {
@@ -156,7 +156,7 @@ function readNews(watch: Watch, pause: Follower['pause']): News {
     take() {
       let [count, sizeBytes] = [0, 0]
       for (const one of waiting) {
-        if (count > 0 && (count >= MOST_REVISIONS || sizeBytes + one.sizeBytes > ENTRY_BYTES)) break
+        if (count > 0 && (count >= MAX_BATCH_REVISIONS || sizeBytes + one.sizeBytes > ENTRY_BYTES)) break
         count++
         sizeBytes += one.sizeBytes
       }
@@ -198,8 +198,8 @@ export async function leaseTimes(etcd: Client, ids: readonly bigint[]): Promise<
 }
 
 /** Throws if the etcd has compacted changes that came after `revision`. */
-async function refuseCompacted(sides: Sides, revision: number): Promise<void> {
-  await insist(sides, async () => sides.etcd.range({ key: 'x', countOnly: true, revision })).catch((error: unknown) => {
+async function throwIfCompacted(sides: Sides, revision: number): Promise<void> {
+  await retry(sides, async () => sides.etcd.range({ key: 'x', countOnly: true, revision })).catch((error: unknown) => {
     throw explained(error)
   })
 }

@@ -3,20 +3,20 @@
  * channel means that `finish` has exited.
  */
 import { withWorld } from '../client-session.ts'
-import type { GuardSettings } from './start-guard.ts'
-import { guard } from './guard.ts'
+import type { WatchdogSettings } from './start-guard.ts'
+import { runWatchdog } from './guard.ts'
 import { sidesOf } from './sides.ts'
 
 const gone = new Promise<void>((resolve) => process.once('disconnect', resolve))
 
-async function watch({ etcd, skein }: GuardSettings): Promise<void> {
+async function watch({ etcd, skein }: WatchdogSettings): Promise<void> {
   await withWorld(async (connect, world) => {
     const sides = sidesOf(world, connect(etcd), connect(skein))
     // Check connectivity to both clusters now: a watchdog that cannot reach them is useless.
     await sides.skein.maintenance.follow({ type: 'look' })
     await sides.etcd.maintenance.alarms()
     process.send?.('watching')
-    await guard(sides, gone)
+    await runWatchdog(sides, gone)
   })
 }
 
@@ -24,7 +24,7 @@ async function watch({ etcd, skein }: GuardSettings): Promise<void> {
 const end = (): never => process.exit()
 
 process.once('message', (settings) => {
-  watch(settings as GuardSettings).then(end, (error: unknown) => {
+  watch(settings as WatchdogSettings).then(end, (error: unknown) => {
     process.exitCode = 1
     if (!process.connected) end()
     process.send?.({ problem: error instanceof Error ? error.message : String(error) }, end)

@@ -4,14 +4,14 @@
  */
 import type { FollowPhase } from '../../protocol/wire/index.ts'
 import type { Sides } from './steps.ts'
-import { giveBack, MOST_STOPPED_MS } from './steps.ts'
+import { unblockWrites, MAX_WRITE_BLOCK_MS } from './steps.ts'
 
 /** Returns the final phase. Unless it is `open`, the etcd accepts writes again. `gone` resolves when `finish` exits. */
-export async function guard(sides: Sides, gone: Promise<void>): Promise<FollowPhase> {
-  await Promise.race([gone, sides.pause(MOST_STOPPED_MS)])
-  const { phase, disarmed } = await giveBack(sides)
+export async function runWatchdog(sides: Sides, gone: Promise<void>): Promise<FollowPhase> {
+  await Promise.race([gone, sides.pause(MAX_WRITE_BLOCK_MS)])
+  const { phase, disarmed } = await unblockWrites(sides)
   if (phase === 'open') return phase
   await gone
   // A stalled `finish` may have raised its alarm after the first disarm, so disarm it again.
-  return disarmed === 0n ? phase : (await giveBack(sides, disarmed)).phase
+  return disarmed === 0n ? phase : (await unblockWrites(sides, disarmed)).phase
 }

@@ -3,16 +3,16 @@ import { fork } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import type { ClientOptions } from '../../client/index.ts'
 import { refuse } from '../exit.ts'
-import { MOST_STOPPED_MS } from './steps.ts'
-import type { Guard } from './while-stopped.ts'
+import { MAX_WRITE_BLOCK_MS } from './steps.ts'
+import type { Watchdog } from './while-stopped.ts'
 
 /** Client options for both clusters. */
-export type GuardSettings = { readonly etcd: ClientOptions; readonly skein: ClientOptions }
+export type WatchdogSettings = { readonly etcd: ClientOptions; readonly skein: ClientOptions }
 
 const SCRIPT = fileURLToPath(new URL('guard-process.js', import.meta.url))
 
 /** Resolves once the watchdog has reached both clusters. */
-export async function startGuard(settings: GuardSettings): Promise<Guard> {
+export async function startWatchdog(settings: WatchdogSettings): Promise<Watchdog> {
   // Detached, so that neither Ctrl-C nor a terminal hangup reaches the watchdog.
   const child = fork(SCRIPT, [], {
     detached: true,
@@ -36,11 +36,11 @@ export async function startGuard(settings: GuardSettings): Promise<Guard> {
     const why = typeof said === 'object' && said !== null && 'problem' in said ? `: ${String(said.problem)}` : ''
     return refuse('internal', `the process that would watch over this one did not start${why}`)
   }
-  const endMs = performance.now() + MOST_STOPPED_MS
+  const endMs = performance.now() + MAX_WRITE_BLOCK_MS
   return {
     whyOver() {
       if (hasEnded) return 'the process that watches over this one has ended'
-      return performance.now() > endMs ? `it took longer than ${MOST_STOPPED_MS / 1_000} s` : undefined
+      return performance.now() > endMs ? `it took longer than ${MAX_WRITE_BLOCK_MS / 1_000} s` : undefined
     },
     async end() {
       if (child.connected) child.disconnect()

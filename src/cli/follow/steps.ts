@@ -21,16 +21,16 @@ export type Sides = {
 }
 
 const RETRY_MS = 500
-const ATTEMPTS_UNTOLD = 6
+const ATTEMPTS_PER_REPORT = 6
 const UNCERTAIN: ReadonlySet<string> = new Set(['outcome-unknown', 'timed-out'])
 /** If the process that blocked the etcd's writes makes no transition for this long, they are re-enabled. */
-export const MOST_STOPPED_MS = 30_000
+export const MAX_WRITE_BLOCK_MS = 30_000
 /** The alarms' member ids start with ASCII `skein`, to distinguish them from real corruption alarms. */
 const ALARMS = 0x73_6b_65_69_6e_00_00_00n
 const DRAWN_BITS = 24
 
 /** Retries on transient errors and unknown outcomes. `ask` must be idempotent. */
-export async function insist<T>(
+export async function retry<T>(
   { pause, onTrouble, whyOver }: Pick<Sides, 'pause' | 'onTrouble' | 'whyOver'>,
   ask: () => Promise<T>,
 ): Promise<T> {
@@ -41,21 +41,21 @@ export async function insist<T>(
       return await ask()
     } catch (error) {
       if (!(error instanceof SkeinError) || !(error.retryable || UNCERTAIN.has(error.code))) throw error
-      if (attempt % ATTEMPTS_UNTOLD === 0) onTrouble?.(error.message)
+      if (attempt % ATTEMPTS_PER_REPORT === 0) onTrouble?.(error.message)
     }
     await pause(RETRY_MS)
   }
 }
 
 /** Proposes a transition, conditional on the state `known`, and returns the new state. */
-export async function step(
+export async function transition(
   sides: Sides,
   known: FollowState,
   to: Partial<Pick<FollowStep, 'phase' | 'etcd' | 'alarm'>>,
 ): Promise<FollowState> {
   const { phase, etcd, alarm, revision, turn: after } = known
   const entry = { type: 'phase', phase, etcd, alarm, ...to, revision, after, turn: sides.draw() } as const
-  return insist(sides, async () => sides.skein.maintenance.follow(entry))
+  return retry(sides, async () => sides.skein.maintenance.follow(entry))
 }
 
 /** Draws a fake member id for the write-blocking alarm. It is unique, so one attempt never disarms another's. */
@@ -64,15 +64,15 @@ export const drawAlarm = ({ draw }: Pick<Sides, 'draw'>): bigint => ALARMS | Big
 /**
  * Blocks the etcd's writes with a CORRUPT alarm. Its id is first stored in the cluster, so it can always be disarmed.
  */
-export async function stopWrites(sides: Sides, known: FollowState, memberId: bigint): Promise<FollowState> {
+export async function blockWrites(sides: Sides, known: FollowState, memberId: bigint): Promise<FollowState> {
   const { etcd } = sides
-  const standing = await insist(sides, async () => etcd.maintenance.alarms())
+  const standing = await retry(sides, async () => etcd.maintenance.alarms())
   if (standing.length > 0) {
     const hint = 'See what is wrong there: etcdctl alarm list. If nothing is: etcdctl alarm disarm'
     throw new SkeinError({ ...failure('invalid-request', 'the etcd has an alarm already'), hint })
   }
-  const next = await step(sides, known, { alarm: memberId })
-  await insist(sides, async () => etcd.maintenance.raise({ memberId, alarm: ALARM_TYPE.corrupt }))
+  const next = await transition(sides, known, { alarm: memberId })
+  await retry(sides, async () => etcd.maintenance.raise({ memberId, alarm: ALARM_TYPE.corrupt }))
   return next
 }
 
@@ -81,25 +81,25 @@ export async function stopWrites(sides: Sides, known: FollowState, memberId: big
  * interrupt. `own` is an alarm that the cluster may have forgotten, because it was disarmed before it was raised.
  * `disarmed` is the alarm that was found, or 0.
  */
-export async function giveBack(sides: Sides, own = 0n): Promise<FollowState & { readonly disarmed: bigint }> {
+export async function unblockWrites(sides: Sides, own = 0n): Promise<FollowState & { readonly disarmed: bigint }> {
   const { etcd, skein } = sides
   const disarm = async (memberId: bigint): Promise<void> => {
     if (memberId === 0n) return
-    await insist(sides, async () => etcd.maintenance.disarm([{ memberId, alarm: ALARM_TYPE.corrupt }]))
+    await retry(sides, async () => etcd.maintenance.disarm([{ memberId, alarm: ALARM_TYPE.corrupt }]))
   }
   let disarmed = 0n
   for (;;) {
-    const known = await insist(sides, async () => skein.maintenance.follow({ type: 'look' }))
+    const known = await retry(sides, async () => skein.maintenance.follow({ type: 'look' }))
     if (known.phase === 'open') return { ...known, disarmed }
     // This transition fences the process that blocked the writes: it can no longer open the cluster.
     const phase = known.phase === 'cancelled' ? 'cancelled' : 'following'
-    const stopped = await unlessOvertaken(step(sides, known, { phase }))
+    const stopped = await unlessOvertaken(transition(sides, known, { phase }))
     if (stopped === undefined) continue
     if (stopped.alarm !== own) await disarm(own)
     await disarm(stopped.alarm)
     if (stopped.alarm === 0n) return { ...stopped, disarmed }
     disarmed = stopped.alarm
-    const done = await unlessOvertaken(step(sides, stopped, { alarm: 0n }))
+    const done = await unlessOvertaken(transition(sides, stopped, { alarm: 0n }))
     if (done !== undefined) return { ...done, disarmed }
   }
 }

@@ -6,7 +6,7 @@ import { createSimulation } from '../../lab/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import { codeOf, makePair } from './follow.testkit.ts'
 import { beginToFollow, follow } from './follower.ts'
-import { takeOver } from './take-over.ts'
+import { cutOver } from './take-over.ts'
 
 type Work = (etcd: Client) => Promise<unknown>
 
@@ -23,7 +23,7 @@ async function takeOverAfter(beforeSnapshot: Work, whileFollowed: Work): Promise
       { client: sides.etcd, endpoint: pair.old.endpoints[0] as string },
       { client: sides.skein, endpoint: pair.endpoints[0] as string },
     ]
-    const codes = [await codeOf(takeOver(sides, etcd, skein, known)), await codeOf(sides.skein.put('after', 'x'))]
+    const codes = [await codeOf(cutOver(sides, etcd, skein, known)), await codeOf(sides.skein.put('after', 'x'))]
     for (const { client } of [etcd, skein]) client.close()
     return codes
   })

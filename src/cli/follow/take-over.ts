@@ -8,7 +8,7 @@ import { follow } from './follower.ts'
 import { refuse } from '../exit.ts'
 import type { FollowState } from '../../protocol/wire/index.ts'
 import type { Sides } from './steps.ts'
-import { insist, step } from './steps.ts'
+import { retry, transition } from './steps.ts'
 
 export type Compared = {
   readonly revision: number
@@ -24,12 +24,12 @@ const PAUSE_MS = 500
  * Resolves once the cluster is open. Until then it is safe to interrupt and rerun. `known` is the cluster's state when
  * the etcd's writes were blocked.
  */
-export async function takeOver(sides: Sides, etcd: Side, skein: Side, known: FollowState): Promise<Compared> {
+export async function cutOver(sides: Sides, etcd: Side, skein: Side, known: FollowState): Promise<Compared> {
   const { pause } = sides
   let last = known
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
     const { revision } = await follow(sides, (at) => at.revision >= at.etcd)
-    const now = await insist(sides, async () => sides.skein.maintenance.follow({ type: 'look' }))
+    const now = await retry(sides, async () => sides.skein.maintenance.follow({ type: 'look' }))
     // Compare in parallel, because clients cannot write meanwhile.
     const [hash, users, leases] = await Promise.all([
       compareKeys(etcd, skein, revision, now),
@@ -37,13 +37,13 @@ export async function takeOver(sides: Sides, etcd: Side, skein: Side, known: Fol
       compareLeases(sides.etcd, now),
     ])
     // Stop accepting replicated changes. The cluster opens only if the etcd's revision has not advanced since.
-    last = await step(sides, { ...last, revision }, { phase: 'equal' })
-    const { header } = await insist(sides, async () => sides.etcd.range({ key: 'x', countOnly: true }))
+    last = await transition(sides, { ...last, revision }, { phase: 'equal' })
+    const { header } = await retry(sides, async () => sides.etcd.range({ key: 'x', countOnly: true }))
     if (hash !== undefined && leases !== undefined && header?.revision === revision) {
-      await step(sides, last, { phase: 'open' })
+      await transition(sides, last, { phase: 'open' })
       return { revision, hash, leases, users }
     }
-    last = await step(sides, last, { phase: 'following' })
+    last = await transition(sides, last, { phase: 'following' })
     await pause(PAUSE_MS)
   }
   return refuse(

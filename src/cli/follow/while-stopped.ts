@@ -6,10 +6,10 @@ import { failure, SkeinError } from '../../platform/base/index.ts'
 import type { FollowState } from '../../protocol/wire/index.ts'
 import { follow } from './follower.ts'
 import type { Sides } from './steps.ts'
-import { drawAlarm, giveBack, stopWrites } from './steps.ts'
+import { drawAlarm, unblockWrites, blockWrites } from './steps.ts'
 
 /** A handle to the watchdog process (`guard.ts`). */
-export type Guard = {
+export type Watchdog = {
   /** Why the watchdog no longer protects the cutover. Undefined while it is alive and within its deadline. */
   whyOver(): string | undefined
   /** Signals the watchdog that `finish` is done, and waits for it to exit. */
@@ -17,9 +17,9 @@ export type Guard = {
 }
 
 /** Calls `act`, which must open the cluster, while the etcd's writes are blocked. If it throws, they are re-enabled. */
-export async function whileStopped<T>(
+export async function withWritesBlocked<T>(
   sides: Sides,
-  startGuard: () => Promise<Guard>,
+  startGuard: () => Promise<Watchdog>,
   known: FollowState,
   act: (sides: Sides, known: FollowState) => Promise<T>,
 ): Promise<T> {
@@ -29,10 +29,10 @@ export async function whileStopped<T>(
   try {
     // Catch up on the changes made while the watchdog started.
     await follow(watched, ({ revision, etcd }) => revision >= etcd)
-    return await act(watched, await stopWrites(watched, known, alarm))
+    return await act(watched, await blockWrites(watched, known, alarm))
   } catch (error) {
     // The watchdog would re-enable writes too, but it may have been killed.
-    const { phase } = await giveBack(sides, alarm)
+    const { phase } = await unblockWrites(sides, alarm)
     if (phase === 'open') throw error
     const cause = error instanceof SkeinError ? error : failure('internal', String(error))
     const { code, message, retryable, hint } = cause

@@ -1,26 +1,26 @@
 /** Reruns a recorded simulation in a worker thread, so that an infinite loop can be terminated. */
 import type { Reproducer } from '../../lab/index.ts'
 import { limitOf } from './lab-limit.ts'
-import type { Shape } from './lab-picture.ts'
+import type { TraceFormat } from './lab-picture.ts'
 import { openLabThread, type Result, RUN_LIMIT_MS } from './lab-thread.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 
 /** After this long, print a notice with the time limit. */
-const TELL_AFTER_MS = 10_000
+const NOTICE_AFTER_MS = 10_000
 
-export type Again = {
+export type RerunOptions = {
   /** Runs the case twice and reports where the runs diverge. */
   readonly verify?: boolean
-  readonly shown?: Shape
+  readonly shown?: TraceFormat
   /** The recorded violation. Violations of the same invariant are listed first. */
   readonly about?: string
 }
 
 /** If the run exceeds `--minutes`, the result contains only the problem `hangs`. */
-export async function runAgain(
+export async function rerun(
   { scenario, given }: Pick<Reproducer, 'scenario' | 'given'>,
-  { verify = false, shown, about }: Again,
+  { verify = false, shown, about }: RerunOptions,
   parsed: Parsed,
   output: Output,
 ): Promise<Result> {
@@ -28,7 +28,7 @@ export async function runAgain(
   const thread = openLabThread()
   const timer = setTimeout(() => {
     output.progress(`still running; the run is ended after ${limitMs / 60_000} minutes, or after --minutes M`)
-  }, TELL_AFTER_MS)
+  }, NOTICE_AFTER_MS)
   try {
     const more = { ...(shown && { shown }), ...(about !== undefined && { about }) }
     return await thread.run({ id: 0, scenario, seed: given.seed, verify, given, ...more }, limitMs)

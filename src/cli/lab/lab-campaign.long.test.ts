@@ -7,8 +7,8 @@ import { type CampaignPicture, type Case, runScenario, type Scenario, scenarioOf
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import { runCommandLine } from '../dispatch.ts'
 import { type FailedSeed, startCampaign, traceHashOf } from './lab-campaign.ts'
-import { createDrawer } from './lab-drawer.ts'
-import { createKeeper } from './lab-keeper.ts'
+import { createReportWriter } from './lab-drawer.ts'
+import { createReproducerWriter } from './lab-keeper.ts'
 import { appendResults, readResults, resultsSoFar } from './lab-results.ts'
 import type { Output } from '../output.ts'
 
@@ -228,7 +228,7 @@ test('a full disk stops the campaign, with the results so far and how to resume'
 
 test('a failure whose reproducer cannot be saved is reported with its seed and the reason', () => {
   const told: string[] = []
-  const keep = createKeeper({ progress: (line) => void told.push(line) }, '/dev/null/failures')
+  const keep = createReproducerWriter({ progress: (line) => void told.push(line) }, '/dev/null/failures')
   const failed = { scenario: 'kv', seed: 7, problems: ['equal: not'] }
   for (const again of [keep(failed), keep(failed)]) assert.match(again, /lab run --scenario kv --seed 7 --seeds 1$/)
   assert.equal(told.length, 1)
@@ -302,7 +302,7 @@ test('thousands of runs are one small page, with failures of each kind', () => {
   }))
   const failures = outcomes.filter(({ problems }) => problems.length > 0)
   const told: string[] = []
-  const drawer = createDrawer({ progress: (line) => void told.push(line) }, directory, 'b')
+  const drawer = createReportWriter({ progress: (line) => void told.push(line) }, directory, 'b')
   assert.equal(failures.filter(drawer.wants).length, 3, 'two of one kind, and one of the other')
   drawer.finish({ outcomes, failures, wallSeconds: 100 }, ({ seed }) => `replay ${seed}`)
   assert.match(told.join(), /campaign\.html shows all runs on one page$/)

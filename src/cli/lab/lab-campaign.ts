@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto'
 import { checkOf, SCENARIOS } from '../../lab/index.ts'
 import { type LabThread, openLabThread, type Result } from './lab-thread.ts'
-import type { AskedRun, Outcome } from './lab-worker.ts'
+import type { SimulationJob, Outcome } from './lab-worker.ts'
 
 export type CampaignOptions = {
   /** The scenarios, in the order in which seeds are assigned. */
@@ -52,7 +52,7 @@ const OVERTIME = 1.1
 /** The seed offset between scenarios, because one seed gives much the same faults in every scenario. */
 const SEEDS_APART = 1_000_000
 
-export type Campaigning = {
+export type RunningCampaign = {
   /** Lets the runs in progress finish, and begins no other. */
   readonly stop: () => void
   /** The results so far. They can be read at any time. */
@@ -61,7 +61,7 @@ export type Campaigning = {
   readonly done: Promise<Campaign>
 }
 
-export function startCampaign(options: CampaignOptions): Campaigning {
+export function startCampaign(options: CampaignOptions): RunningCampaign {
   const { scenarios, firstSeed, from, to, runLimitMs, limitMs, workers, verifyAll } = options
   const began = performance.now()
   const outcomes: Outcome[] = []
@@ -93,7 +93,7 @@ export function startCampaign(options: CampaignOptions): Campaigning {
     return tookMs + roundMs > limitMs
   }
   const isOver = (): boolean => (stopped ||= next >= to || isLate(next))
-  const deal = (): AskedRun | undefined => {
+  const deal = (): SimulationJob | undefined => {
     while (!isOver()) {
       const id = next++
       // Rotate by the first seed, so that a partial last round does not always favour the same scenarios.

@@ -58,7 +58,7 @@ export function labCheck(parsed: Parsed, output: Output): number {
 type Act = (parsed: Parsed, output: Output) => Promise<number> | number
 
 /** Maps errors to exit code 3, because `skein lab check` uses 1 and 2 for verdicts. */
-export function judging(name: string, act: Act): Act {
+export function withCheckerExitCodes(name: string, act: Act): Act {
   return async (parsed, output) => {
     try {
       return await act(parsed, output)

@@ -18,7 +18,7 @@ import {
 import { buildOf } from './build.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
 import { rereadable } from './history-file.ts'
-import { runAgain } from './lab-again.ts'
+import { rerun } from './lab-again.ts'
 import { LAB_CHECK_OPTIONS, modelAsked, oneOf } from './lab-check.ts'
 import { commandName } from '../name.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
@@ -92,7 +92,7 @@ async function historyOf(file: string, parsed: Parsed, output: Output): Promise<
     return { pieces, from, model: modelAsked(parsed) ?? guessModel(beginning, from) }
   }
   const recorded = readRun(file, buildOf(), parsed.flag('anyway'))
-  const { run, problems } = await runAgain(recorded, {}, parsed, output)
+  const { run, problems } = await rerun(recorded, {}, parsed, output)
   if (run === undefined) refuse('timed-out', `${file}: the run did not finish: ${problems.join()}`)
   const lines = run.lines ?? (run.history && historyLines(run.history))
   if (lines === undefined)

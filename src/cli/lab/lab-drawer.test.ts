@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import type { CampaignPicture } from '../../lab/index.ts'
-import { createDrawer } from './lab-drawer.ts'
+import { createReportWriter } from './lab-drawer.ts'
 
 test('the campaign report shows a failure of each invariant, however many others there are', (t) => {
   const directory = mkdtempSync(join(tmpdir(), 'skein-drawer-'))
@@ -17,7 +17,7 @@ test('the campaign report shows a failure of each invariant, however many others
     seed,
     problems: [`${seed < 800 ? `often ${seed % 8}` : `rare ${seed}`}: no`],
   }))
-  const drawer = createDrawer({ progress: () => {} }, directory, 'b')
+  const drawer = createReportWriter({ progress: () => {} }, directory, 'b')
   drawer.finish({ outcomes, failures: outcomes, wallSeconds: 100 }, () => 'replay')
   const page = readFileSync(join(directory, 'campaign.html'), 'utf8')
   const [, data = ''] = /id="run">(.*?)<\/script>/s.exec(page) ?? []

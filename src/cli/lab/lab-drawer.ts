@@ -9,15 +9,15 @@ import { buildOf } from './build.ts'
 import { type Campaign, type FailedSeed, isOutcome } from './lab-campaign.ts'
 import { DEFAULT_OUT } from './lab-keeper.ts'
 import { campaignPageOf } from './lab-picture.ts'
-import { writePicture } from './lab-show.ts'
+import { writeTrace } from './lab-show.ts'
 import type { Result } from './lab-thread.ts'
 import type { Outcome } from './lab-worker.ts'
 
 /** A trace page needs a rerun and has megabytes, so only the first failures per invariant and scenario get one. */
-const MOST_DRAWN = 12
+const MAX_TRACE_PAGES = 12
 const DRAWN_ALIKE = 2
 /** Maximum number of failures shown in detail. The rest are only marked in the overview. */
-const MOST_SHOWN = 300
+const MAX_SHOWN_FAILURES = 300
 const SHOWN_OF_CHECK = 50
 const SHOWN_PROBLEMS = 3
 const PROBLEM_CHARS = 300
@@ -26,7 +26,7 @@ const PAGE = 'campaign.html'
 
 type DrawnFailure = Pick<ShownFailure, 'page'> & { readonly whole: WholeRun }
 
-export type Drawer = {
+export type ReportWriter = {
   /** Whether the failed run should be repeated to record a trace page. */
   readonly wants: (failed: FailedSeed) => boolean
   /** Writes the trace page of a repeated run. */
@@ -36,13 +36,17 @@ export type Drawer = {
 }
 
 /** `ran` is the id of the build that produced the runs. Defaults to this build. */
-export function createDrawer(output: Pick<Output, 'progress'>, directory: string = DEFAULT_OUT, ran?: string): Drawer {
+export function createReportWriter(
+  output: Pick<Output, 'progress'>,
+  directory: string = DEFAULT_OUT,
+  ran?: string,
+): ReportWriter {
   const drawn = new Map<FailedSeed, DrawnFailure | undefined>()
   const write = (text: string, file: string): string | undefined => {
     const path = join(directory, file)
     try {
       makeDirectoryFor(directory)
-      writePicture(text, path)
+      writeTrace(text, path)
       return path
     } catch (error) {
       if (!(error instanceof SkeinError)) throw error
@@ -56,7 +60,7 @@ export function createDrawer(output: Pick<Output, 'progress'>, directory: string
         (one) => one.scenario === failed.scenario && checkIn(one) === checkIn(failed),
       ).length
       // A run that hung would hang again.
-      const isWanted = failed.traceHash !== undefined && drawn.size < MOST_DRAWN && alike < DRAWN_ALIKE
+      const isWanted = failed.traceHash !== undefined && drawn.size < MAX_TRACE_PAGES && alike < DRAWN_ALIKE
       if (isWanted) drawn.set(failed, undefined)
       return isWanted
     },
@@ -95,7 +99,7 @@ function shownOf(
       .slice(0, SHOWN_OF_CHECK),
   )
   const inTurn = Array.from({ length: SHOWN_OF_CHECK }, (_, i) => alike.flatMap((found) => found[i] ?? []))
-  const shown = new Set(inTurn.flat().slice(0, MOST_SHOWN))
+  const shown = new Set(inTurn.flat().slice(0, MAX_SHOWN_FAILURES))
   return alike.flat().filter((failed) => shown.has(failed))
 }
 

@@ -5,7 +5,7 @@ import { buildOf } from './build.ts'
 import type { FailedSeed } from './lab-campaign.ts'
 import { commandName } from '../name.ts'
 import type { Output } from '../output.ts'
-import { keepRun } from './run-file.ts'
+import { saveReproducer } from './run-file.ts'
 
 export const DEFAULT_OUT = './skein-failures'
 
@@ -13,7 +13,7 @@ export const DEFAULT_OUT = './skein-failures'
  * Returns a function that saves a failure's reproducer once and returns its replay command. If the write fails, it
  * prints the error and returns a command with the seed instead.
  */
-export function createKeeper(
+export function createReproducerWriter(
   output: Pick<Output, 'progress'>,
   directory: string = DEFAULT_OUT,
   /** The id of the build that produced the runs. Defaults to this build. */
@@ -27,7 +27,7 @@ export function createKeeper(
     if (given === undefined) return bySeed
     build ??= buildOf()
     try {
-      const path = keepRun({ build, scenario, given, problem: problems[0] ?? '', traceHash }, directory)
+      const path = saveReproducer({ build, scenario, given, problem: problems[0] ?? '', traceHash }, directory)
       return `${commandName()} lab replay ${quote(path)}`
     } catch (error) {
       if (!(error instanceof SkeinError)) throw error

@@ -8,11 +8,11 @@ export function limitOptions(help: string): OptionSpecs {
 }
 
 /** About three weeks, because a timer of Node.js takes no more than 2^31 ms. */
-const MOST_MINUTES = 30_000
+const MAX_MINUTES = 30_000
 
 /** Returns the wall-clock limit in milliseconds, or undefined if neither option is given. */
 export function limitOf(parsed: Parsed): number | undefined {
-  const minutes = parsed.number('minutes', 1, MOST_MINUTES)
-  const seconds = parsed.number('seconds', 1, MOST_MINUTES * 60)
+  const minutes = parsed.number('minutes', 1, MAX_MINUTES)
+  const seconds = parsed.number('seconds', 1, MAX_MINUTES * 60)
   return minutes === undefined ? seconds && seconds * 1_000 : minutes * 60_000
 }

@@ -1,7 +1,7 @@
 /** `skein lab merge`: summarises a campaign from the result files of several machines. */
 import { EXIT, usage } from '../exit.ts'
-import { createDrawer } from './lab-drawer.ts'
-import { createKeeper } from './lab-keeper.ts'
+import { createReportWriter } from './lab-drawer.ts'
+import { createReproducerWriter } from './lab-keeper.ts'
 import { readResults } from './lab-results.ts'
 import { printSummary, summaryOf } from './lab-summary.ts'
 import { commandName } from '../name.ts'
@@ -15,10 +15,10 @@ export function labMerge(parsed: Parsed, output: Output): number {
     usage(`usage: ${commandName()} lab merge FILE…, with files that lab run --results has written`)
   const campaign = readResults(files)
   const out = parsed.text('out')
-  const keep = createKeeper(output, out, campaign.build)
+  const keep = createReproducerWriter(output, out, campaign.build)
   const summary = summaryOf(campaign, keep)
   if (output.json) output.object(summary)
   else printSummary(summary, output)
-  createDrawer(output, out, campaign.build).finish(campaign, keep)
+  createReportWriter(output, out, campaign.build).finish(campaign, keep)
   return campaign.failures.length > 0 ? EXIT.refused : EXIT.ok
 }

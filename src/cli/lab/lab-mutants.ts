@@ -4,8 +4,8 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
 import { checkOf } from '../../lab/index.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
 import { openLabThread } from './lab-thread.ts'
-import type { Mutant, SoughtBySeeds, Workshop } from './mutants.ts'
-import { openWorkshop, WORKER } from './mutants.ts'
+import type { Mutant, CaughtBySeeds, MutantBuilder } from './mutants.ts'
+import { openMutantBuilder, WORKER } from './mutants.ts'
 import { type NamedTest, runNamedTest, type Verdict } from './mutant-tests.ts'
 import { mutantsTable } from './mutants-table.ts'
 import { commandName } from '../name.ts'
@@ -24,7 +24,7 @@ export const LAB_MUTANTS_OPTIONS: OptionSpecs = {
 const ROOT = fileURLToPath(new URL('../../../../', import.meta.url))
 const LIST = `${ROOT}dist/test/mutation/mutants.js`
 /** A run that takes longer counts as a hang, which is a failure. */
-const LONGEST_RUN_MS = 180_000
+const MAX_RUN_MS = 180_000
 
 /** `seeds` is the number of seeds that were run. `check` is the check that failed, or undefined if none did. */
 export type Hunted = { readonly seeds: number; readonly check: string | undefined; readonly problem: string }
@@ -50,7 +50,7 @@ export async function labMutants(parsed: Parsed, output: Output): Promise<number
   const mutants = MUTANTS.filter(({ name }) => parts.some((part) => name.includes(part)))
   if (mutants.length === 0) usage(`no mutant has ${JSON.stringify(only)} in its name`)
   const most = parsed.number('seeds', 1, 1_000_000)
-  const workshop = openWorkshop(ROOT, mutants, true)
+  const workshop = openMutantBuilder(ROOT, mutants, true)
   const stop = (): never => {
     workshop.remove()
     return process.exit(130)
@@ -90,7 +90,7 @@ const UNSOUND: Readonly<Record<Exclude<Verdict, 'passed'>, string>> = {
 }
 
 /** Runs a test twice: it must pass without the mutant and fail with it. */
-function tested(workshop: Workshop, mutant: Mutant, test: NamedTest): Hunted {
+function tested(workshop: MutantBuilder, mutant: Mutant, test: NamedTest): Hunted {
   const sound = runNamedTest(workshop.install(undefined), test)
   const verdict = sound === 'passed' ? runNamedTest(workshop.install(mutant), test) : undefined
   const isFound = verdict === 'failed'
@@ -112,14 +112,14 @@ function report(mutant: Mutant, { seeds, check, problem }: Hunted, output: Outpu
 }
 
 /** Runs seeds until the expected invariant catches the mutant. Otherwise returns the first other one that failed. */
-export async function hunt(build: string, mutant: SoughtBySeeds, most: number): Promise<Hunted> {
+export async function hunt(build: string, mutant: CaughtBySeeds, most: number): Promise<Hunted> {
   const { scenario, check } = mutant
   // Each mutant gets a new thread, because a thread caches its loaded modules.
   const thread = openLabThread(build)
   let other: Hunted | undefined
   try {
     for (let seed = 1; seed <= most; seed++) {
-      const { problems } = await thread.run({ id: seed, scenario, seed, verify: false }, LONGEST_RUN_MS)
+      const { problems } = await thread.run({ id: seed, scenario, seed, verify: false }, MAX_RUN_MS)
       const found = problems.find((problem) => checkOf(problem) === check)
       if (found !== undefined) return { seeds: seed, check, problem: found }
       const [problem] = problems

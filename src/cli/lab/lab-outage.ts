@@ -1,7 +1,7 @@
 /** `skein lab outage`: simulates the fault pattern of a well-known outage, and prints what Skein's clients saw. */
 import { type Outage, OUTAGES } from '../../lab/index.ts'
 import { EXIT, usage } from '../exit.ts'
-import { runAgain } from './lab-again.ts'
+import { rerun } from './lab-again.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
 import { option } from '../options.ts'
 import type { Output } from '../output.ts'
@@ -24,20 +24,20 @@ export async function labOutage(parsed: Parsed, output: Output): Promise<number>
   if (outage === undefined || rest.length > 0) return usage(`name one outage: ${OUTAGE_NAMES}`)
   const seed = parsed.number('seed', 0, Number.MAX_SAFE_INTEGER) ?? 1
   const { plan, workload, ...told } = outage
-  if (!output.json) tell(outage, output)
-  const { run, problems } = await runAgain({ scenario: 'outages', given: { seed, plan, workload } }, {}, parsed, output)
+  if (!output.json) printOutage(outage, output)
+  const { run, problems } = await rerun({ scenario: 'outages', given: { seed, plan, workload } }, {}, parsed, output)
   const seen = run?.tally
   if (output.json) output.object({ ...told, seed, seen, problems })
   else {
     output.print('')
     output.print(paint(output, 'bold', `What clients of Skein saw in this run, with seed ${seed}`))
-    if (seen !== undefined) for (const line of sight(seen)) output.print(`  ${line}`)
+    if (seen !== undefined) for (const line of observationLines(seen)) output.print(`  ${line}`)
     for (const problem of problems.slice(0, SHOWN_PROBLEMS)) output.print(paint(output, 'red', `  ${problem}`))
   }
   return problems.length > 0 ? EXIT.refused : EXIT.ok
 }
 
-function tell({ title, happened, source, played, notPlayed }: Outage, output: Output): void {
+function printOutage({ title, happened, source, played, notPlayed }: Outage, output: Output): void {
   output.print(paint(output, 'bold', title))
   const parts = { 'What happened': happened, 'What is played': played, 'What is not played': notPlayed }
   for (const [heading, text] of Object.entries(parts)) {
@@ -48,7 +48,7 @@ function tell({ title, happened, source, played, notPlayed }: Outage, output: Ou
   }
 }
 
-function sight(seen: Readonly<Record<string, number>>): readonly string[] {
+function observationLines(seen: Readonly<Record<string, number>>): readonly string[] {
   const { usualMs = 0, longestMs = 0, refused = 0, unknown = 0, acknowledged = 0, lost = 0, leaderChanges = 0 } = seen
   const rows: readonly (readonly [string, string])[] = [
     ['longest wait for a write', `${longestMs} ms; before the fault ${usualMs} ms`],

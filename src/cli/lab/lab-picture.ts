@@ -14,20 +14,20 @@ import {
 import { buildOf } from './build.ts'
 
 /** The output format: an HTML page, or the time span to export for ShiViz. */
-export type Shape = 'page' | Span
+export type TraceFormat = 'page' | Span
 
-export type Developed = {
+export type RenderedTrace = {
   readonly picture: string
   /** A summary of the run, for the campaign report. */
   readonly whole: WholeRun
 }
 
-export function shapeOf(
-  shape: Shape,
+export function renderTrace(
+  shape: TraceFormat,
   film: Film,
   recorded: { readonly scenario: string; readonly given: Case },
   run: ScenarioRun,
-): Developed {
+): RenderedTrace {
   const picture = film.develop({ build: buildOf(), ...recorded }, run)
   const whole = wholeOf(picture)
   if (shape !== 'page') return { picture: `${[...shivizLines(picture, shape)].join('\n')}\n`, whole }

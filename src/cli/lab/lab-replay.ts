@@ -2,7 +2,7 @@
 import { checkOf, type Reproducer } from '../../lab/index.ts'
 import { buildOf } from './build.ts'
 import { EXIT, usage } from '../exit.ts'
-import { runAgain } from './lab-again.ts'
+import { rerun } from './lab-again.ts'
 import type { Result } from './lab-thread.ts'
 import { commandName } from '../name.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
@@ -29,7 +29,7 @@ export async function labReplay(parsed: Parsed, output: Output): Promise<number>
   const recorded = readRun(path, build, parsed.flag('anyway'))
   const check = checkOf(recorded.problem)
   // Reproducing nondeterminism takes two runs.
-  const result = await runAgain(recorded, { verify: check === 'deterministic' }, parsed, output)
+  const result = await rerun(recorded, { verify: check === 'deterministic' }, parsed, output)
   const { problems } = result
   const passed = recorded.problem === ''
   const failsAlike = !passed && problems.some((problem) => checkOf(problem) === check)

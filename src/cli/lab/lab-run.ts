@@ -5,8 +5,8 @@ import { buildOf } from './build.ts'
 import { EXIT, usage } from '../exit.ts'
 import type { Campaign, FailedSeed } from './lab-campaign.ts'
 import { startCampaign } from './lab-campaign.ts'
-import { createDrawer } from './lab-drawer.ts'
-import { createKeeper } from './lab-keeper.ts'
+import { createReportWriter } from './lab-drawer.ts'
+import { createReproducerWriter } from './lab-keeper.ts'
 import { limitOf } from './lab-limit.ts'
 import { appendResults, resultsSoFar } from './lab-results.ts'
 import { printSummary, progressOf, summaryOf } from './lab-summary.ts'
@@ -38,14 +38,14 @@ export const LAB_RUN_OPTIONS: OptionSpecs = {
   verify: flag('run every seed twice and compare the traces, not only every tenth seed'),
 }
 
-const LEAST_DEFAULT_RUNS = 20
+const MIN_DEFAULT_RUNS = 20
 const MAX_NUMBER = Number.MAX_SAFE_INTEGER
 /** Keeps all later seeds within the safe integer range. */
 const MAX_FIRST_SEED = 2 ** 52
 const MAX_WORKERS = 256
 /** Progress intervals when stderr is a file, and when it is a terminal. */
-const TELL_EVERY_S = 30
-const TELL_WATCHED_EVERY_S = 0.2
+const PROGRESS_INTERVAL_S = 30
+const TTY_PROGRESS_INTERVAL_S = 0.2
 const SHOWN_PROBLEMS = 5
 /** Shells report death by a signal as 128 plus the signal number. */
 const SIGNALLED = 128
@@ -75,11 +75,11 @@ export async function labRun(parsed: Parsed, output: Output): Promise<number> {
   const before = results === undefined ? [] : resultsSoFar(results, build)
   if (before.length > 0) output.progress(`${before.length} runs are already in ${results}, and are not repeated`)
   const note = results === undefined ? () => {} : appendResults(results, build)
-  const tell = teller(output)
+  const reportProgress = createProgressReporter(output)
   const out = parsed.text('out')
   if (out !== undefined) makeDirectoryFor(out)
-  const keep = createKeeper(output, out)
-  const drawer = createDrawer(output, out)
+  const keep = createReproducerWriter(output, out)
+  const reportWriter = createReportWriter(output, out)
   const { stop, campaign, done } = startCampaign({
     scenarios,
     firstSeed: parsed.number('seed', 0, MAX_FIRST_SEED) ?? 1,
@@ -92,15 +92,15 @@ export async function labRun(parsed: Parsed, output: Output): Promise<number> {
     onOutcome(outcome) {
       note(outcome)
       if (parsed.flag('keep')) keep(outcome)
-      tell(campaign, false)
+      reportProgress(campaign, false)
     },
     onFailure(failed) {
       // `onOutcome` has already written the runs that have finished.
       if (failed.traceHash === undefined) note(failed)
       for (const line of failureLines(failed, keep(failed))) output.progress(line)
     },
-    isDrawn: drawer.wants,
-    onDrawn: drawer.add,
+    isDrawn: reportWriter.wants,
+    onDrawn: reportWriter.add,
   })
   let signal: NodeJS.Signals | undefined
   let isCutShort = false
@@ -116,7 +116,7 @@ export async function labRun(parsed: Parsed, output: Output): Promise<number> {
   } finally {
     process.off('SIGINT', end)
     process.off('SIGTERM', end)
-    tell(campaign, true)
+    reportProgress(campaign, true)
     // Print the results so far even if the campaign failed.
     const summary = summaryOf(campaign, keep)
     const asked = shard.to - shard.from
@@ -124,7 +124,7 @@ export async function labRun(parsed: Parsed, output: Output): Promise<number> {
     isCutShort = signal !== undefined && summary.runs < asked
     if (output.json) output.object({ ...summary, ...(isCutShort && { interrupted: true }) })
     else printSummary(summary, output, isCutShort ? asked : undefined)
-    drawer.finish(campaign, keep)
+    reportWriter.finish(campaign, keep)
   }
   if (campaign.failures.length > 0 || campaign.outcomes.length === 0) return EXIT.refused
   return isCutShort && signal !== undefined ? SIGNALLED + constants.signals[signal] : EXIT.ok
@@ -132,7 +132,7 @@ export async function labRun(parsed: Parsed, output: Output): Promise<number> {
 
 /** Returns a number of runs that gives each scenario the same number of seeds. */
 function defaultRuns(scenarios: number): number {
-  return Math.ceil(LEAST_DEFAULT_RUNS / scenarios) * scenarios
+  return Math.ceil(MIN_DEFAULT_RUNS / scenarios) * scenarios
 }
 
 /** Parses `--shard I/N` into this machine's range of runs. */
@@ -158,14 +158,14 @@ function failureLines(failed: FailedSeed, again: string): string[] {
 }
 
 /** Returns a progress reporter: one updating line on a terminal, otherwise a periodic log line. */
-function teller(output: Output): (campaign: Campaign, isEnd: boolean) => void {
+function createProgressReporter(output: Output): (campaign: Campaign, isEnd: boolean) => void {
   const isWatched = process.stderr.isTTY as boolean | undefined
-  let toldAt = 0
+  let reportedAt = 0
   return (campaign, isEnd) => {
     const { wallSeconds } = campaign
-    const isDue = wallSeconds - toldAt >= (isWatched === true ? TELL_WATCHED_EVERY_S : TELL_EVERY_S)
+    const isDue = wallSeconds - reportedAt >= (isWatched === true ? TTY_PROGRESS_INTERVAL_S : PROGRESS_INTERVAL_S)
     if (!isEnd && !isDue) return
-    toldAt = wallSeconds
+    reportedAt = wallSeconds
     const line = isEnd ? '' : inOneLine(progressOf(campaign))
     if (isWatched === true) process.stderr.write(`\r\u001B[K${line.slice(0, process.stderr.columns - 1)}`)
     else if (!isEnd) output.progress(`${line}; ${wallSeconds.toFixed(0)} s`)

@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs'
 import type { Span } from '../../lab/index.ts'
 import { buildOf } from './build.ts'
 import { EXIT, usage } from '../exit.ts'
-import { runAgain } from './lab-again.ts'
+import { rerun } from './lab-again.ts'
 import { commandName } from '../name.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
@@ -18,7 +18,7 @@ export async function labShow(parsed: Parsed, output: Output): Promise<number> {
   const isLog = parsed.flag('shiviz')
   const out = parsed.text('out') ?? (isLog ? path.replace(/(?:\.json)?$/, '.shiviz.log') : pagePath(path))
   const span = spanOf(parsed)
-  const { problems, traceHash, picture } = await runAgain(
+  const { problems, traceHash, picture } = await rerun(
     recorded,
     { shown: isLog ? span : 'page', about: recorded.problem },
     parsed,
@@ -30,12 +30,12 @@ export async function labShow(parsed: Parsed, output: Output): Promise<number> {
     else output.print(`nothing to show: the run did not finish\n  ${why}`)
     return EXIT.refused
   }
-  writePicture(picture, out)
-  if (isLog) tellLength(picture, output)
+  writeTrace(picture, out)
+  if (isLog) warnIfTooLong(picture, output)
   if (output.json) output.object({ file: out, problems, traceHash, sameTrace: traceHash === recorded.traceHash })
   else {
-    const isMended = problems.length === 0 && recorded.problem !== ''
-    if (isMended) output.progress('the run no longer fails')
+    const isFixed = problems.length === 0 && recorded.problem !== ''
+    if (isFixed) output.progress('the run no longer fails')
     else if (problems.length > 0 && traceHash !== recorded.traceHash)
       output.progress('the run fails, but not in the way that was recorded')
     output.print(out)
@@ -53,7 +53,7 @@ function spanOf(parsed: Parsed): Span {
 /** ShiViz draws 6,000 events within seconds, but 60,000 not even within minutes. */
 const MANY_EVENTS = 10_000
 
-function tellLength(log: string, output: Output): void {
+function warnIfTooLong(log: string, output: Output): void {
   const events = log.split('\n').length >> 1
   if (events <= MANY_EVENTS) return
   output.progress(`${events} events are too many for ShiViz: choose a part of the run with --from MS and --to MS`)
@@ -65,7 +65,7 @@ export function pagePath(path: string): string {
 }
 
 /** Throws disk-full or permission-denied if the file cannot be written. */
-export function writePicture(picture: string, path: string): void {
+export function writeTrace(picture: string, path: string): void {
   try {
     writeFileSync(path, picture)
   } catch (error) {

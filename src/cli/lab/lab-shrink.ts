@@ -18,7 +18,7 @@ import { limitOf } from './lab-limit.ts'
 import { type LabThread, openLabThread } from './lab-thread.ts'
 import { createTrial } from './lab-trial.ts'
 import { commandName } from '../name.ts'
-import { pagePath, writePicture } from './lab-show.ts'
+import { pagePath, writeTrace } from './lab-show.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
 import { option } from '../options.ts'
 import type { Output } from '../output.ts'
@@ -32,7 +32,7 @@ export const LAB_SHRINK_OPTIONS: OptionSpecs = {
 const DEFAULT_MS = 300_000
 /** A candidate that takes this many times as long as the original run counts as hanging. */
 const SLOWER = 5
-const LEAST_LIMIT_MS = 10_000
+const MIN_LIMIT_MS = 10_000
 /** When shrinking a hang, each attempt gets this fraction of the time budget. */
 const SHARE_TO_HANG = 1 / 10
 const BAR_WIDTH = 24
@@ -50,7 +50,7 @@ export async function labShrink(parsed: Parsed, output: Output): Promise<number>
   if (wanted === undefined && recorded.problem === '') {
     const said =
       'the run was recorded as passing; if it fails since you edited it, name the check that fails with --check'
-    return tellNothing(output, { file: path }, said)
+    return reportNothingToShrink(output, { file: path }, said)
   }
   const check = wanted ?? checkOf(recorded.problem)
   const totalMs = limitOf(parsed) ?? DEFAULT_MS
@@ -68,7 +68,7 @@ export async function labShrink(parsed: Parsed, output: Output): Promise<number>
   process.once('SIGTERM', stop)
   try {
     const trial = createTrial(thread, recorded, check, totalMs)
-    const hangMs = check === 'hangs' ? Math.max(LEAST_LIMIT_MS, totalMs * SHARE_TO_HANG) : undefined
+    const hangMs = check === 'hangs' ? Math.max(MIN_LIMIT_MS, totalMs * SHARE_TO_HANG) : undefined
     trial.runs = earlier?.search?.runs ?? 0
     const first = await trial.run(larger, hangMs ?? totalMs)
     if (first === undefined) {
@@ -77,19 +77,19 @@ export async function labShrink(parsed: Parsed, output: Output): Promise<number>
         : trial.isOver()
           ? `the first run takes longer than ${totalMs / 1_000} s: allow more with --minutes`
           : `the run does not fail by ${check}`
-      return tellNothing(output, { file: path, check }, said)
+      return reportNothingToShrink(output, { file: path, check }, said)
     }
-    const limitMs = hangMs ?? Math.max(LEAST_LIMIT_MS, SLOWER * trial.lastMs)
-    const tell = teller()
+    const limitMs = hangMs ?? Math.max(MIN_LIMIT_MS, SLOWER * trial.lastMs)
+    const reportProgress = createProgressReporter()
     const tried = new Set(earlier?.search?.tried)
     const given = await shrink(larger, first, {
       tried,
       leastServers: scenarioOf(recorded.scenario)?.leastServers ?? 1,
       attempt: async (smaller) => trial.run(smaller, limitMs),
       isOver: () => isStopped || trial.isOver(),
-      onProgress: (step, share, best) => tell(barOf(step, share, best, trial.runs)),
+      onProgress: (step, share, best) => reportProgress(barOf(step, share, best, trial.runs)),
     })
-    tell('')
+    reportProgress('')
     const isWhole = !isStopped && !trial.isOver()
     const { problem, traceHash, operations } = trial.best
     const all = earlier?.search?.operations ?? first.length
@@ -103,7 +103,7 @@ export async function labShrink(parsed: Parsed, output: Output): Promise<number>
       throw error
     }
     const page = traceHash === undefined ? undefined : await pageOf(thread, smallest, limitMs)
-    if (page !== undefined) writePicture(page, pagePath(out))
+    if (page !== undefined) writeTrace(page, pagePath(out))
     const sizes = { before: sizeOf(recorded.given, all), after: sizeOf(given, operations.length) }
     report({ file: out, page: page && pagePath(out), check, problem, runs: trial.runs, isWhole, ...sizes }, output)
     return EXIT.ok
@@ -115,7 +115,11 @@ export async function labShrink(parsed: Parsed, output: Output): Promise<number>
 }
 
 /** Reports why there is nothing to shrink, and returns the exit code. */
-function tellNothing(output: Output, about: { readonly file: string; readonly check?: string }, why: string): number {
+function reportNothingToShrink(
+  output: Output,
+  about: { readonly file: string; readonly check?: string },
+  why: string,
+): number {
   if (output.json) output.object({ ...about, failed: false, why })
   else output.print(`nothing to shrink: ${why}`)
   return EXIT.refused
@@ -187,7 +191,7 @@ function barOf(step: ShrinkStep, share: number, { plan, workload }: Case, runs: 
 }
 
 /** Returns a progress reporter that updates one line on a terminal, and is silent otherwise. */
-function teller(): (line: string) => void {
+function createProgressReporter(): (line: string) => void {
   if ((process.stderr.isTTY as boolean | undefined) !== true) return () => {}
   return (line) => process.stderr.write(`\r\u001B[K${line.slice(0, process.stderr.columns - 1)}`)
 }

@@ -2,7 +2,7 @@
 import { Worker } from 'node:worker_threads'
 import { type Started, starvedMs } from './lab-starving.ts'
 import { THREAD_LIMITS, tuneForSimulations } from './lab-tuning.ts'
-import type { AskedRun, Outcome } from './lab-worker.ts'
+import type { SimulationJob, Outcome } from './lab-worker.ts'
 
 /**
  * Wall-clock limit for one run, excluding CPU starvation. It catches infinite loops between two events, which the
@@ -18,7 +18,7 @@ export interface LabThread {
    * Runs one job at a time. A timeout is reported as the problem `hangs`, and a thread crash as `thread`. The next job
    * then gets a new thread.
    */
-  run(job: AskedRun, limitMs: number): Promise<Result>
+  run(job: SimulationJob, limitMs: number): Promise<Result>
   /** Aborts the current run, which resolves with no problems. */
   close(): void
 }
@@ -39,11 +39,11 @@ export function openLabThread(build: string = new URL('./lab-worker.js', import.
     const started = new Worker(new URL(build), { resourceLimits: THREAD_LIMITS })
     let died = 'it ended by itself'
     schedule = undefined
-    started.on('message', (told: Outcome | Started) => {
+    started.on('message', (message: Outcome | Started) => {
       // An aborted run may still send its result.
       if (worker !== started) return
-      if ('schedule' in told) schedule = told.schedule
-      else end(told)
+      if ('schedule' in message) schedule = message.schedule
+      else end(message)
     })
     started.on('error', (error) => (died = error.stack ?? error.message))
     started.on('exit', () => {

@@ -12,10 +12,10 @@ import {
 import { guarded } from '../../lab/sandbox/index.ts'
 import type { ProbeName } from '../../platform/world/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
-import { type Developed, type Shape, shapeOf } from './lab-picture.ts'
+import { type RenderedTrace, type TraceFormat, renderTrace } from './lab-picture.ts'
 import { ownSchedule, type Started } from './lab-starving.ts'
 
-export type AskedRun = {
+export type SimulationJob = {
   readonly id: number
   readonly scenario: string
   readonly seed: number
@@ -23,11 +23,11 @@ export type AskedRun = {
   /** The case to run instead of the seed's own. The outcome then has the whole run. */
   readonly given?: Case
   /** If set, the outcome includes the run's trace in this format. */
-  readonly shown?: Shape
+  readonly shown?: TraceFormat
   readonly about?: string
 }
 
-export type Outcome = AskedRun & {
+export type Outcome = SimulationJob & {
   readonly traceHash: string
   readonly problems: readonly string[]
   /** Fault counts by kind. */
@@ -41,13 +41,13 @@ export type Outcome = AskedRun & {
   /** The coverage probes that the run reached. */
   readonly probes: readonly ProbeName[]
   readonly run?: ScenarioRun
-} & Partial<Developed>
+} & Partial<RenderedTrace>
 
 /**
  * Runs a case and checks that it does I/O only through its World. The determinism rerun skips that check, and must
  * produce the same trace.
  */
-async function run(job: AskedRun): Promise<Outcome> {
+async function run(job: SimulationJob): Promise<Outcome> {
   const { scenario: name, seed } = job
   const began = performance.now()
   const reached = new Set<ProbeName>()
@@ -86,11 +86,11 @@ async function run(job: AskedRun): Promise<Outcome> {
   return {
     ...outcome,
     ...(job.given && { run: done }),
-    ...(film && job.shown && shapeOf(job.shown, film, { scenario: name, given }, { ...done, problems })),
+    ...(film && job.shown && renderTrace(job.shown, film, { scenario: name, given }, { ...done, problems })),
   }
 }
 
 parentPort?.postMessage({ schedule: ownSchedule() } satisfies Started, [])
-parentPort?.on('message', (job: AskedRun) => {
+parentPort?.on('message', (job: SimulationJob) => {
   void run(job).then((outcome) => parentPort?.postMessage(outcome, []))
 })

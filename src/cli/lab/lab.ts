@@ -3,7 +3,7 @@ import { SCENARIOS } from '../../lab/index.ts'
 import type { Subcommand } from '../command.ts'
 import { EXIT } from '../exit.ts'
 import { LAB_CHAOS_OPTIONS, labChaos } from './lab-chaos.ts'
-import { judging, LAB_CHECK_OPTIONS, labCheck } from './lab-check.ts'
+import { withCheckerExitCodes, LAB_CHECK_OPTIONS, labCheck } from './lab-check.ts'
 import { LAB_CONVERT_OPTIONS, labConvert } from './lab-convert.ts'
 import { limitOptions } from './lab-limit.ts'
 import { labMerge } from './lab-merge.ts'
@@ -31,7 +31,7 @@ const COMMANDS: readonly Subcommand[] = [
       'Each failure is saved as a file in --out, and printed with the command that repeats it. Exits with 1 if a run failed. Ctrl-C ends the campaign, and prints the results so far.',
     ],
     examples: ['run --seeds 50', 'run --scenario kv --seed 17 --seeds 1 --keep'],
-    run: judging('run', labRun),
+    run: withCheckerExitCodes('run', labRun),
   },
   {
     name: 'replay',
@@ -43,7 +43,7 @@ const COMMANDS: readonly Subcommand[] = [
       'FILE is JSON, so you can change or remove faults before you repeat the run.',
     ],
     examples: ['replay skein-failures/kv-17.json'],
-    run: judging('replay', labReplay),
+    run: withCheckerExitCodes('replay', labReplay),
   },
   {
     name: 'shrink',
@@ -59,7 +59,7 @@ const COMMANDS: readonly Subcommand[] = [
       'Makes the run shorter, and leaves out servers, faults and operations, as long as it still fails. Ctrl-C ends the search, and keeps the smallest run so far. The same command goes on from there.',
     ],
     examples: ['shrink skein-failures/kv-17.json --minutes 10'],
-    run: judging('shrink', labShrink),
+    run: withCheckerExitCodes('shrink', labShrink),
   },
   {
     name: 'show',
@@ -77,7 +77,7 @@ const COMMANDS: readonly Subcommand[] = [
       'Repeats the run, and writes one file that a browser shows without a network. It has the messages between the servers, the faults, the operations that show the problem, and the state of each server at every moment.',
     ],
     examples: ['show skein-failures/kv-17.min.json --out kv-17.html'],
-    run: judging('show', labShow),
+    run: withCheckerExitCodes('show', labShow),
   },
   {
     name: 'merge',
@@ -88,7 +88,7 @@ const COMMANDS: readonly Subcommand[] = [
       'Each FILE was written by skein lab run --results, or is a log that contains such lines. Exits with 1 if a run failed.',
     ],
     examples: ['merge first.jsonl second.jsonl'],
-    run: judging('merge', labMerge),
+    run: withCheckerExitCodes('merge', labMerge),
   },
   {
     name: 'check',
@@ -101,7 +101,7 @@ const COMMANDS: readonly Subcommand[] = [
       'For transactions (append, rw-register), it names the anomalies and the weakest isolation level that they rule out.',
     ],
     examples: ['check history.edn', 'check lock.jsonl --model lock'],
-    run: judging('check', labCheck),
+    run: withCheckerExitCodes('check', labCheck),
   },
   {
     name: 'convert',
@@ -121,7 +121,7 @@ const COMMANDS: readonly Subcommand[] = [
       'convert history.jsonl --to edn --out history.edn',
       'convert skein-failures/kv-17.json --to edn --key k1 --absent :none --weaker',
     ],
-    run: judging('convert', labConvert),
+    run: withCheckerExitCodes('convert', labConvert),
   },
   {
     name: 'chaos',
@@ -137,7 +137,7 @@ const COMMANDS: readonly Subcommand[] = [
       'Starts Skein, etcd or a naive lock on Redis on this machine. Has the exit codes of skein lab check. Ctrl-C ends the run early, and checks what was recorded so far.',
     ],
     examples: ['chaos --target etcd --minutes 5'],
-    run: judging('chaos', labChaos),
+    run: withCheckerExitCodes('chaos', labChaos),
   },
   {
     name: 'mutants',
@@ -149,7 +149,7 @@ const COMMANDS: readonly Subcommand[] = [
       'Exits with 1 if a mistake was not found.',
     ],
     examples: ['mutants --only stale'],
-    run: judging('mutants', labMutants),
+    run: withCheckerExitCodes('mutants', labMutants),
   },
   {
     name: 'outage',
@@ -162,7 +162,7 @@ const COMMANDS: readonly Subcommand[] = [
       'Exits with 1 if the run shows a mistake of Skein, such as a lost write.',
     ],
     examples: ['outage cloudflare-2020'],
-    run: judging('outage', labOutage),
+    run: withCheckerExitCodes('outage', labOutage),
   },
   {
     name: 'list',

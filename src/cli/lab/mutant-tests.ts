@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url'
 /** `file` is relative to the repository root, and `name` is the test's title. */
 export type NamedTest = { readonly file: string; readonly name: string }
 
-const LONGEST_TEST_MS = 120_000
+const MAX_TEST_MS = 120_000
 
 /** `late` means that the test file timed out before this test had a result. */
 export type Verdict = 'passed' | 'failed' | 'late' | 'missing'
@@ -16,7 +16,7 @@ export function runNamedTest(build: URL, { file, name }: NamedTest): Verdict {
   const path = fileURLToPath(new URL(file.replace(/\.ts$/, '.js'), build))
   const { stdout, error } = spawnSync(process.execPath, ['--test-reporter=tap', path], {
     encoding: 'utf8',
-    timeout: LONGEST_TEST_MS,
+    timeout: MAX_TEST_MS,
     maxBuffer: 2 ** 28,
   })
   const lines = stdout.split('\n').map((line) => line.trim())

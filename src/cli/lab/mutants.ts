@@ -21,9 +21,9 @@ export type Changed = { readonly name: string; readonly edits: readonly Edit[] }
 export type Mutant = Changed & {
   /** A description of the bug. */
   readonly mistake: string
-} & (SoughtBySeeds | SoughtByTest)
+} & (CaughtBySeeds | CaughtByTest)
 
-export type SoughtBySeeds = {
+export type CaughtBySeeds = {
   readonly scenario: string
   /** The invariant that must catch the bug. */
   readonly check: string
@@ -33,7 +33,7 @@ export type SoughtBySeeds = {
 }
 
 /** A mutant that a test must catch, because a campaign would find it too rarely. */
-export type SoughtByTest = { readonly test: NamedTest }
+export type CaughtByTest = { readonly test: NamedTest }
 
 /** Applies the edits. Throws if an edit's text does not occur exactly once. */
 export function mutated(source: string, edits: readonly Edit[]): string {
@@ -53,7 +53,7 @@ export function byFile(edits: readonly Edit[]): ReadonlyMap<string, readonly Edi
   return files
 }
 
-export type Workshop = {
+export type MutantBuilder = {
   /** Compiler errors. Empty if all mutants compile. */
   readonly complaints: readonly string[]
   /** Activates one mutant, or none, in the build, and returns the build directory's URL. */
@@ -88,7 +88,7 @@ export function openCopy(root: string, withBuild: boolean): Copy {
 }
 
 /** Adds all mutants to a copy, and compiles them. If `emits` is false, it only checks their types. */
-export function openWorkshop(root: string, mutants: readonly Changed[], emits: boolean): Workshop {
+export function openMutantBuilder(root: string, mutants: readonly Changed[], emits: boolean): MutantBuilder {
   const { folder, remove } = openCopy(root, emits)
   try {
     for (const { name, edits } of mutants) {

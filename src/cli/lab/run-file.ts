@@ -12,7 +12,7 @@ import { unwritable } from '../unwritable.ts'
 const MAX_FILE_BYTES = 64 * 1024 * 1024
 
 /** Writes the run to a file in `directory`, which is created if it does not exist, and returns the path. */
-export function keepRun(run: Reproducer, directory: string): string {
+export function saveReproducer(run: Reproducer, directory: string): string {
   const path = join(directory, `${run.scenario}-${run.given.seed}.json`)
   writeRun(run, path)
   return path
@@ -48,14 +48,14 @@ export function readRun(path: string, build: string, anyway: boolean): Reproduce
   )
 }
 
-/** Throws not-found, permission-denied, or request-too-large if the file has more than `mostBytes`. */
-export function textOf(path: string, mostBytes: number = Number.POSITIVE_INFINITY): string {
+/** Throws not-found, permission-denied, or request-too-large if the file has more than `maxBytes`. */
+export function textOf(path: string, maxBytes: number = Number.POSITIVE_INFINITY): string {
   try {
-    if (statSync(path).size <= mostBytes) return fileText(readFileSync(path))
+    if (statSync(path).size <= maxBytes) return fileText(readFileSync(path))
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException
     if (code === 'ENOENT') refuse('not-found', `there is no file ${path}`)
     refuse('permission-denied', `${path} cannot be read: ${message}`)
   }
-  return refuse('request-too-large', `${path} has more than ${mostBytes} bytes, and no recorded run is that large`)
+  return refuse('request-too-large', `${path} has more than ${maxBytes} bytes, and no recorded run is that large`)
 }

@@ -9,22 +9,22 @@ import type { Journal } from '../../ops/notary/index.ts'
 
 /** How long a proof request waits for its revision to be signed, since it often follows right after the write. */
 const WAIT_MS = 10_000
-const MOST_WAITING = 1_000
+const MAX_WAITING = 1_000
 
 type Answer = readonly [status: number, text: string]
 
-export interface Answers {
+export interface NotaryApi {
   readonly server: Server
   /** Wakes the requests that wait for newly signed revisions. */
   onSigned(): void
 }
 
-export function createAnswers(journal: Journal, key: string): Answers {
+export function createNotaryApi(journal: Journal, key: string): NotaryApi {
   const waiting = new Set<() => void>()
 
   /** Resolves once the revision is signed, the tree is closed, or the wait times out. */
   const untilSigned = async (revision: number): Promise<void> => {
-    if (journal.revision >= revision || journal.note.ended !== undefined || waiting.size >= MOST_WAITING) return
+    if (journal.revision >= revision || journal.note.ended !== undefined || waiting.size >= MAX_WAITING) return
     await new Promise<void>((resolve) => {
       const look = (isLate: boolean): void => {
         if (!isLate && journal.revision < revision && journal.note.ended === undefined) return

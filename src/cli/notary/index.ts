@@ -1,6 +1,6 @@
 /** `skein notary`: signs a space's history into a transparency log, and audits, proves and verifies its entries. */
 import { text, utf8 } from '../../platform/base/index.ts'
-import { audit, openJournal, readTreeNote } from '../../ops/notary/index.ts'
+import { audit, openJournal, readTreeMetadata } from '../../ops/notary/index.ts'
 import type { Change } from '../../ops/proof/index.ts'
 import { openNotary, verifyProof } from '../../ops/proof/index.ts'
 import { openNodeWorld } from '../../platform/world/node/index.ts'
@@ -71,7 +71,7 @@ async function check(parsed: Parsed, output: Output): Promise<number> {
     },
   })
   try {
-    const note = await readTreeNote(world.disk, directory)
+    const note = await readTreeMetadata(world.disk, directory)
     if (note === undefined) return refuse('not-found', `${directory} has no tree of a notary`)
     const space = spaceName(parsed) ?? 'default'
     if (note.space !== space)

@@ -2,13 +2,13 @@
 import type { KeyObject } from 'node:crypto'
 import { createPrivateKey, createPublicKey, generateKeyPairSync, sign } from 'node:crypto'
 import { SkeinError, utf8 } from '../../platform/base/index.ts'
-import type { Signature } from '../../ops/notary/index.ts'
+import type { Signer } from '../../ops/notary/index.ts'
 import { promised } from '../../ops/notary/index.ts'
 import { noteKey } from '../../ops/proof/index.ts'
 import type { Disk } from '../../platform/world/index.ts'
 import { refuse } from '../exit.ts'
 
-const MOST_BYTES = 10_000
+const MAX_PEM_BYTES = 10_000
 /** The raw public key is the last 32 bytes of its SPKI encoding (RFC 8410). */
 const KEY_BYTES = 32
 
@@ -19,9 +19,9 @@ export async function makeKey(disk: Disk, directory: string): Promise<void> {
   await promised<void>((done) => disk.replace(`${directory}/key.pem`, [pem], done))
 }
 
-export async function readSignature(disk: Disk, directory: string, origin: string): Promise<Signature> {
+export async function readSignature(disk: Disk, directory: string, origin: string): Promise<Signer> {
   const path = `${directory}/key.pem`
-  const pem = await promised<Uint8Array>((done) => disk.readWhole(path, MOST_BYTES, done)).catch((error: unknown) =>
+  const pem = await promised<Uint8Array>((done) => disk.readWhole(path, MAX_PEM_BYTES, done)).catch((error: unknown) =>
     error instanceof SkeinError && error.code === 'not-found'
       ? refuse('not-found', `the key of the tree is lost: there is no ${path}`, LOST)
       : Promise.reject(error),

@@ -7,8 +7,8 @@ import type { AddressInfo } from 'node:net'
 import { hostname } from 'node:os'
 import { setTimeout } from 'node:timers/promises'
 import { SkeinError } from '../../platform/base/index.ts'
-import type { Journal, TreeNote } from '../../ops/notary/index.ts'
-import { beginTree, follow, oldestRevision, openJournal, promised, readTreeNote } from '../../ops/notary/index.ts'
+import type { Journal, TreeMetadata } from '../../ops/notary/index.ts'
+import { beginTree, follow, oldestRevision, openJournal, promised, readTreeMetadata } from '../../ops/notary/index.ts'
 import { keyText } from '../../ops/proof/index.ts'
 import type { DirectoryLock, World } from '../../platform/world/index.ts'
 import { formatAddress, parseAddress } from '../../platform/world/index.ts'
@@ -18,8 +18,8 @@ import { EXIT, refuse, usage } from '../exit.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { listenForStop } from '../until-stopped.ts'
-import type { Answers } from './answers.ts'
-import { createAnswers } from './answers.ts'
+import type { NotaryApi } from './answers.ts'
+import { createNotaryApi } from './answers.ts'
 import { makeKey, readSignature } from './key.ts'
 
 const LISTEN = '127.0.0.1:7790'
@@ -44,13 +44,13 @@ export async function runNotary(parsed: Parsed, output: Output): Promise<number>
       : Promise.reject(error),
   )
   try {
-    const note = (await readTreeNote(disk, directory)) ?? (await begin(world, directory, parsed))
+    const note = (await readTreeMetadata(disk, directory)) ?? (await begin(world, directory, parsed))
     const space = spaceName(parsed) ?? 'default'
     if (note.space !== space)
       refuse('data-mismatch', `${directory} has the tree of the space ${note.space}, and not of ${space}`, OTHER_SPACE)
     const by = await readSignature(disk, directory, note.origin)
     const journal = await openJournal(disk, directory, note, by)
-    const answers = createAnswers(journal, keyText(by.key))
+    const answers = createNotaryApi(journal, keyText(by.key))
     const address = await listening(answers, listen)
     if (output.json) output.object({ event: 'ready', url: `http://${address}`, key: keyText(by.key) })
     else {
@@ -67,7 +67,7 @@ export async function runNotary(parsed: Parsed, output: Output): Promise<number>
 const OTHER_SPACE = 'Give --space its name, or choose another directory.'
 
 /** Starts a new tree at `--rev`, or at the oldest uncompacted revision. */
-async function begin({ disk }: World, directory: string, parsed: Parsed): Promise<TreeNote> {
+async function begin({ disk }: World, directory: string, parsed: Parsed): Promise<TreeMetadata> {
   const name = parsed.text('name') ?? hostname()
   if (!/^[^\s+\p{Cc}]{1,200}$/u.test(name)) usage('--name must have 1 to 200 characters, without spaces and plus signs')
   const space = spaceName(parsed) ?? 'default'
@@ -89,13 +89,13 @@ async function begin({ disk }: World, directory: string, parsed: Parsed): Promis
     },
   )
   const place = `${encodeURIComponent(space)}/${first}-${randomBytes(8).toString('hex')}`
-  const note: TreeNote = { format: 1, origin: `${name}/${place}`, space, first: first ?? 1 }
+  const note: TreeMetadata = { format: 1, origin: `${name}/${place}`, space, first: first ?? 1 }
   await makeKey(disk, directory)
   await beginTree(disk, directory, note, await readSignature(disk, directory, note.origin))
   return note
 }
 
-async function listening({ server }: Answers, listen: string): Promise<string> {
+async function listening({ server }: NotaryApi, listen: string): Promise<string> {
   const { host, port } = parseAddress(listen) as { host: string; port: number }
   return new Promise((resolve, reject) => {
     server.once('error', (error: NodeJS.ErrnoException) => {
@@ -127,7 +127,7 @@ type Running = {
   readonly output: Output
   readonly world: World
   readonly journal: Journal
-  readonly answers: Answers
+  readonly answers: NotaryApi
 }
 
 /** Follows the space until a stop signal. Exits with 1 if the tree was closed. */
@@ -150,19 +150,19 @@ async function untilStopped(running: Running): Promise<number> {
 
 /** Signs the space's changes, with retries, until `signal` aborts or the tree is closed. */
 async function followOn({ parsed, output, world, journal, answers }: Running, signal: AbortSignal): Promise<void> {
-  let told = ''
-  const tell = (why: string): void => {
-    if (why === told) return
-    told = why
+  let lastReported = ''
+  const report = (why: string): void => {
+    if (why === lastReported) return
+    lastReported = why
     if (output.json) output.object({ event: 'trouble', why })
     else output.progress(`skein notary: ${why}`)
   }
   const onSigned = (): void => {
-    told = ''
+    lastReported = ''
     answers.onSigned()
   }
   const onDiskFull = (isFull: boolean): void =>
-    tell(isFull ? 'the disk is full: new changes wait to be signed until there is space' : 'the disk has space again')
+    report(isFull ? 'the disk is full: new changes wait to be signed until there is space' : 'the disk has space again')
   while (!signal.aborted) {
     try {
       await withSpace(parsed, async (client) => {
@@ -171,7 +171,7 @@ async function followOn({ parsed, output, world, journal, answers }: Running, si
       })
     } catch (error) {
       if (journal.failed || !(error instanceof SkeinError) || error.code === 'usage') throw error
-      tell(error.message)
+      report(error.message)
       if (error.code === 'history-changed') return answers.onSigned()
       const isNews = error.retryable || error.code === 'wrong-cluster'
       await setTimeout(isNews ? RETRY_MS : LONG_RETRY_MS, undefined, { signal }).catch(() => undefined)

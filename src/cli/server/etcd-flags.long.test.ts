@@ -11,10 +11,10 @@ import { join } from 'node:path'
 import type { TestContext } from 'node:test'
 import { after, test } from 'node:test'
 import type { ConnectionOptions } from 'node:tls'
-import { createAuthority, textsOf } from '../../../test/support/certificates.testkit.ts'
+import { createTestCa, textsOf } from '../../../test/support/certificates.testkit.ts'
 import { missing } from '../../../test/compatibility/etcd/etcd.testkit.ts'
 import { Skein } from '../../index.ts'
-import { freeRow, MAIN, temporaryDirectory, within } from '../cli.testkit.ts'
+import { freePortRange, MAIN, temporaryDirectory, within } from '../cli.testkit.ts'
 import { codeOf } from '../follow/follow.testkit.ts'
 
 const skip = missing('etcd') || missing('openssl')
@@ -35,7 +35,7 @@ type Row = {
 let runs = 0
 
 async function outcome(program: readonly string[], { flags = [], variables, probe }: Row): Promise<string> {
-  const port = await freeRow(2)
+  const port = await freePortRange(2)
   const url = `${flags.some((one) => one.startsWith('--cert-file')) ? 'https' : 'http'}://127.0.0.1:${port}`
   const [command = '', ...words] = [
     ...program,
@@ -96,7 +96,7 @@ function http(address: string, path: string, headers = {}): Promise<{ status?: n
 }
 
 function tlsRows(t: TestContext): Readonly<Record<string, Row>> {
-  const [authority, other] = [createAuthority(t), createAuthority(t, 'other')]
+  const [authority, other] = [createTestCa(t), createTestCa(t, 'other')]
   const server = authority.issue('server')
   const ca = readFileSync(authority.ca, 'utf8')
   const clients = {

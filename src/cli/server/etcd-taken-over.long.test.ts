@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { promisify } from 'node:util'
 import { missing } from '../../../test/compatibility/etcd/etcd.testkit.ts'
-import { freeRow, skein, startSkein, temporaryDirectory, untilTrue } from '../cli.testkit.ts'
+import { freePortRange, skein, startSkein, temporaryDirectory, untilTrue } from '../cli.testkit.ts'
 
 const skip = missing('etcd') || missing('etcdctl')
 const temporary = temporaryDirectory()
@@ -19,7 +19,7 @@ const wordsOf = async (line: string): Promise<string[]> =>
 
 for (const hasWalDirectory of [false, true])
   test(`skein etcd takes over the data of an etcd${hasWalDirectory ? ' with --wal-dir' : ''}`, { skip }, async () => {
-    const [port, data] = [await freeRow(2), join(temporary.path, `etcd's $data ${hasWalDirectory}`)]
+    const [port, data] = [await freePortRange(2), join(temporary.path, `etcd's $data ${hasWalDirectory}`)]
     const url = `http://127.0.0.1:${port}`
     const flags = [`-advertise-client-urls=${url}`, '-listen-client-urls', url, '--snapshot-count', '50000']
     if (hasWalDirectory) flags.push(`--wal-dir=${join(temporary.path, 'wal')}`)

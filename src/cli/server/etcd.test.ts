@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { freeRow, skein, startSkein, temporaryDirectory } from '../cli.testkit.ts'
+import { freePortRange, skein, startSkein, temporaryDirectory } from '../cli.testkit.ts'
 import { translate } from './etcd-flags.ts'
 
 const temporary = temporaryDirectory()
@@ -145,7 +145,7 @@ test('no spelling of the flags weakens client authentication', () => {
 })
 
 test('serves, persists its data, and leaves an etcd’s data directory untouched', async () => {
-  const port = await freeRow(1)
+  const port = await freePortRange(1)
   const url = `http://127.0.0.1:${port}`
   const data = join(temporary.path, 'own')
   const words = [

@@ -18,7 +18,7 @@ import { storedIdentity } from './stored-identity.ts'
 export async function runEtcd(parsed: Parsed, output: Output): Promise<number> {
   const translated = translate(parsed.positionals, process.env)
   const { dataDirectory, words, access, warnings } = translated
-  if (existsSync(join(dataDirectory, 'member'))) await refuseEtcdsData(translated)
+  if (existsSync(join(dataDirectory, 'member'))) await rejectEtcdDataDirectory(translated)
   const identity = await storedIdentity(dataDirectory)
   if (identity === undefined) refuseNewCluster(translated)
   for (const warning of warnings) output.progress(`skein etcd: ${warning}`)
@@ -28,7 +28,7 @@ export async function runEtcd(parsed: Parsed, output: Output): Promise<number> {
 }
 
 /** Rejects an etcd data directory, with a migration hint. Converting it in place would prevent a rollback. */
-async function refuseEtcdsData({ name, dataDirectory, address, settings }: Translated): Promise<never> {
+async function rejectEtcdDataDirectory({ name, dataDirectory, address, settings }: Translated): Promise<never> {
   const { values, fromVariables } = settings
   // A path that begins with a dash would be taken for an option.
   const source = dataDirectory.startsWith('-') ? resolve(dataDirectory) : dataDirectory

@@ -4,13 +4,13 @@ import { spawn, spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
-import { freeRow, MAIN, skein, temporaryDirectory } from '../cli.testkit.ts'
+import { freePortRange, MAIN, skein, temporaryDirectory } from '../cli.testkit.ts'
 
 const temporary = temporaryDirectory()
 const file = (name: string): string => join(temporary.path, name)
 let port = 0
 before(async () => {
-  port = await freeRow(1)
+  port = await freePortRange(1)
   assert.equal((await skein(['keygen', file('key')])).code, 0)
 })
 after(() => temporary.remove())

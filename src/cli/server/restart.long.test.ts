@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import type { Running } from '../cli.testkit.ts'
-import { freeRow, skein, startSkein, statusWith, temporaryDirectory } from '../cli.testkit.ts'
+import { freePortRange, skein, startSkein, statusWith, temporaryDirectory } from '../cli.testkit.ts'
 
 const temporary = temporaryDirectory()
 after(() => temporary.remove())
@@ -20,7 +20,7 @@ async function stop(running: Running): Promise<void> {
 }
 
 test('a bootstrapped server and a joined server restart from their data directories alone', async () => {
-  const port = await freeRow(2)
+  const port = await freePortRange(2)
   const [first, second] = [`127.0.0.1:${port}`, `127.0.0.1:${port + 1}`]
   const key = ['--cluster-key-file', join(temporary.path, 'S1', 'cluster-key')]
   const at = ['--endpoints', second, '--timeout-ms', '120000']

@@ -3,14 +3,14 @@ import assert from 'node:assert/strict'
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
-import { freeRow, skein, startSkein, temporaryDirectory } from '../cli.testkit.ts'
+import { freePortRange, skein, startSkein, temporaryDirectory } from '../cli.testkit.ts'
 import { parseCluster } from './server.ts'
 
 const temporary = temporaryDirectory()
 const file = (name: string): string => join(temporary.path, name)
 let port = 0
 before(async () => {
-  port = await freeRow(2)
+  port = await freePortRange(2)
   assert.equal((await skein(['keygen', file('key')])).code, 0)
 })
 after(() => temporary.remove())

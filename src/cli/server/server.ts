@@ -78,16 +78,16 @@ export const SERVER_OPTIONS: OptionSpecs = {
 }
 
 /** Settings that `skein etcd` passes besides flags. */
-type Company = {
+type EtcdModeOptions = {
   /** A server that never gets peers generates its own cluster key, even on a public address. */
   readonly isAlone?: boolean
   readonly access?: AccessRules
 }
 
-export async function runServer(parsed: Parsed, output: Output, company: Company = {}): Promise<number> {
+export async function runServer(parsed: Parsed, output: Output, etcdMode: EtcdModeOptions = {}): Promise<number> {
   if (parsed.positionals.length > 0)
     usage(`skein server takes options only, not ${JSON.stringify(parsed.positionals[0])}`)
-  const options = serverOptions(await withStoredCluster(parsed), company)
+  const options = serverOptions(await withStoredCluster(parsed), etcdMode)
   const level = parsed.text('log-level') ?? 'info'
   if (!LOG_LEVELS.includes(level))
     usage(`--log-level must be one of ${LOG_LEVELS.join(', ')}, not ${JSON.stringify(level)}`)
@@ -163,7 +163,7 @@ function restartOptions(identity: Identity, name: string, listen?: string): Reco
 
 const isWildcard = (address: string): boolean => /^(?:0\.0\.0\.0|\[::\]):/.test(address)
 
-function serverOptions(parsed: Parsed, { isAlone = false, access }: Company): ServerOptions {
+function serverOptions(parsed: Parsed, { isAlone = false, access }: EtcdModeOptions): ServerOptions {
   const need = (name: string, example: string): string =>
     parsed.text(name) ?? usage(`skein server needs --${name}, for instance --${name} ${example}`)
   const name = need('name', 'S1')

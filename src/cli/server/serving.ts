@@ -6,7 +6,7 @@ import type { RunningServer, ServerEvent, ServerOptions } from '../../cluster/me
 import { afterLostDisk } from '../../cluster/member/index.ts'
 import type { Diagnostics } from '../../platform/world/index.ts'
 import { openNodeWorld, readPageFiles } from '../../platform/world/node/index.ts'
-import { inFewWords, tlsHint } from '../client-session.ts'
+import { shortReason, tlsHint } from '../client-session.ts'
 import { EXIT } from '../exit.ts'
 import type { Output } from '../output.ts'
 import { STOP_SIGNALS } from '../until-stopped.ts'
@@ -58,8 +58,8 @@ export function serve(
       options,
       (event) => {
         if (event.type === 'removed') return reject(new SkeinError(event.reason))
-        const told = tellable(event, options, supervised)
-        if (told !== undefined) output.progress(`skein server ${options.name}: ${told}`)
+        const message = eventMessage(event, options, supervised)
+        if (message !== undefined) output.progress(`skein server ${options.name}: ${message}`)
         return undefined
       },
       (result) => {
@@ -78,12 +78,12 @@ export function serve(
 /** If a server cannot join because only one side uses TLS, the error says so. */
 function notStarted(why: Failure, { join, tls }: ServerOptions): SkeinError {
   const error = new SkeinError(why)
-  const hint = join && why.code === 'unreachable' ? tlsHint(inFewWords(error), tls !== undefined) : undefined
+  const hint = join && why.code === 'unreachable' ? tlsHint(shortReason(error), tls !== undefined) : undefined
   return hint === undefined ? error : new SkeinError({ ...why, hint })
 }
 
 /** Returns the stderr message for a server event, if it needs one. */
-function tellable(event: ServerEvent, options: ServerOptions, supervised: boolean): string | undefined {
+function eventMessage(event: ServerEvent, options: ServerOptions, supervised: boolean): string | undefined {
   // The supervisor always passes the initial member list, so a warning that it is outdated would only confuse.
   if (event.type === 'warning') return supervised ? undefined : event.message
   if (event.type !== 'peer-refused') return undefined

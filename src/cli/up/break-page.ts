@@ -9,10 +9,10 @@ import type { AddressInfo } from 'node:net'
 import type { PageFiles } from '../../server/index.ts'
 import { pageFile } from '../../server/index.ts'
 import { refuse } from '../exit.ts'
-import type { BreakAnswer, BreakCommand, BreakState } from '../../protocol/wire/index.ts'
+import type { BreakResponse, BreakCommand, BreakState } from '../../protocol/wire/index.ts'
 import { BREAK_PATH } from '../../protocol/wire/index.ts'
 
-const MOST_BYTES = 65_536
+const MAX_BODY_BYTES = 65_536
 const TEXT = 'text/plain; charset=utf-8'
 
 export interface BreakPage {
@@ -27,10 +27,10 @@ export type BreakPageOptions = {
   /** The addresses of the servers, to which the page connects. */
   readonly servers: readonly string[]
   /** Executes a command, or rejects with the reason. */
-  readonly obey: (command: BreakCommand) => Promise<BreakState>
+  readonly execute: (command: BreakCommand) => Promise<BreakState>
 }
 
-export async function openBreakPage({ files, servers, obey }: BreakPageOptions): Promise<BreakPage> {
+export async function openBreakPage({ files, servers, execute: obey }: BreakPageOptions): Promise<BreakPage> {
   const secret = randomBytes(16).toString('hex')
   let hosts: readonly string[] = []
 
@@ -42,7 +42,7 @@ export async function openBreakPage({ files, servers, obey }: BreakPageOptions):
       return end(421, TEXT, `This page is at http://${hosts[0]}/ only.\n`)
     const path = request.url?.split('?', 1)[0] ?? ''
     if (request.method === 'POST' && path === BREAK_PATH)
-      return end(200, 'application/json', JSON.stringify(await carryOut(await bodyOf(request), secret, obey)))
+      return end(200, 'application/json', JSON.stringify(await handleCommand(await bodyOf(request), secret, obey)))
     const file = request.method === 'GET' ? pageFile(files, path.slice(1), servers, 'ws') : undefined
     if (file === undefined) return end(404, TEXT, 'There is nothing at this address.\n')
     response
@@ -77,16 +77,16 @@ async function bodyOf(request: IncomingMessage): Promise<string> {
   for await (const part of request as AsyncIterable<Buffer>) {
     parts.push(part)
     bytes += part.length
-    if (bytes > MOST_BYTES) throw new Error('the body is too long')
+    if (bytes > MAX_BODY_BYTES) throw new Error('the body is too long')
   }
   return Buffer.concat(parts).toString('utf8')
 }
 
-async function carryOut(
+async function handleCommand(
   json: string,
   secret: string,
   obey: (command: BreakCommand) => Promise<BreakState>,
-): Promise<BreakAnswer> {
+): Promise<BreakResponse> {
   try {
     const request = Object(JSON.parse(json)) as Readonly<Record<string, unknown>>
     if (!isSame(request['secret'], secret))

@@ -6,8 +6,8 @@ import { text } from '../../platform/base/index.ts'
 import type { AvailableSpace, Client } from '../../client/index.ts'
 import { connect } from '../../connect.ts'
 import type { Running } from '../cli.testkit.ts'
-import { freeRow, startCluster, temporaryDirectory, untilTrue } from '../cli.testkit.ts'
-import type { BreakAnswer, BreakCommand, BreakState } from '../../protocol/wire/index.ts'
+import { freePortRange, startCluster, temporaryDirectory, untilTrue } from '../cli.testkit.ts'
+import type { BreakResponse, BreakCommand, BreakState } from '../../protocol/wire/index.ts'
 import { BREAK_PATH, BREAK_SPACES } from '../../protocol/wire/index.ts'
 
 describe('skein up --breakable', { concurrency: false }, () => {
@@ -18,9 +18,9 @@ describe('skein up --breakable', { concurrency: false }, () => {
   const clients: Client[] = []
   const at = (place: number): Client => clients[place] as Client
 
-  const ask = async (command: BreakCommand, secret = page.hash.slice(1)): Promise<BreakAnswer> => {
+  const ask = async (command: BreakCommand, secret = page.hash.slice(1)): Promise<BreakResponse> => {
     const body = JSON.stringify({ secret, ...command })
-    return (await fetch(new URL(BREAK_PATH, page), { method: 'POST', body })).json() as Promise<BreakAnswer>
+    return (await fetch(new URL(BREAK_PATH, page), { method: 'POST', body })).json() as Promise<BreakResponse>
   }
   const obey = async (command: BreakCommand): Promise<BreakState> => {
     const answer = await ask(command)
@@ -30,7 +30,7 @@ describe('skein up --breakable', { concurrency: false }, () => {
   const statesIn = (state: BreakState): readonly string[] => state.servers.map((server) => server.state)
 
   before(async () => {
-    const port = await freeRow(3)
+    const port = await freePortRange(3)
     const running = await startCluster([
       '--breakable',
       '--servers',

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ServerState } from '../../ops/health/index.ts'
-import type { BreakAnswer, BreakState } from '../../protocol/wire/index.ts'
+import type { BreakResponse, BreakState } from '../../protocol/wire/index.ts'
 import { BREAK_PATH } from '../../protocol/wire/index.ts'
 import { openBreakable } from './break.ts'
 import type { Supervisor } from './supervisor.ts'
@@ -28,10 +28,10 @@ function createSupervisor(onResume: () => void = () => {}): Supervisor {
   }
 }
 
-const ask = async (url: string, command: object): Promise<BreakAnswer> => {
+const ask = async (url: string, command: object): Promise<BreakResponse> => {
   const { hash, origin } = new URL(url)
   const body = JSON.stringify({ secret: hash.slice(1), ...command })
-  return (await fetch(`${origin}${BREAK_PATH}`, { method: 'POST', body })).json() as Promise<BreakAnswer>
+  return (await fetch(`${origin}${BREAK_PATH}`, { method: 'POST', body })).json() as Promise<BreakResponse>
 }
 
 async function obeyed(url: string, command: object): Promise<string> {

@@ -51,7 +51,7 @@ export async function openBreakable(
   const renew = (running: Supervisor): void => {
     clearTimeout(timer)
     timer = setTimeout(() => {
-      mendLinks(links)
+      healLinks(links)
       wake(running).catch(() => undefined)
     }, faultMs)
     timer.unref()
@@ -59,10 +59,10 @@ export async function openBreakable(
   const page: BreakPage = await openBreakPage({
     files: readPageFiles(import.meta.url, 'break') ?? new Map(),
     servers: servers.map(({ address }) => address),
-    async obey(command) {
+    async execute(command) {
       const running = supervisor ?? refuse('unreachable', 'the servers are starting: try again in a moment')
       renew(running)
-      await carryOut(command, links, running)
+      await executeCommand(command, links, running)
       return stateOf(running)
     },
   }).catch(async (error: unknown) => {
@@ -77,8 +77,8 @@ export async function openBreakable(
       supervisor = running
     },
     async announce(directory, output) {
-      await withWorld(async (connectAsNobody) => {
-        const connect = await asOwner(connectAsNobody, directory)
+      await withWorld(async (connectAnonymously) => {
+        const connect = await asOwner(connectAnonymously, directory)
         await makeSpaces(connect({ endpoints: servers.map(({ address }) => address) }), servers.length)
       })
       isReady = true
@@ -93,7 +93,7 @@ export async function openBreakable(
   }
 }
 
-async function carryOut(command: BreakCommand, links: Links, running: Supervisor): Promise<void> {
+async function executeCommand(command: BreakCommand, links: Links, running: Supervisor): Promise<void> {
   switch (command.do) {
     case 'look':
       return
@@ -116,7 +116,7 @@ async function carryOut(command: BreakCommand, links: Links, running: Supervisor
       return
     }
     case 'mend-all':
-      mendLinks(links)
+      healLinks(links)
       await Promise.all(running.servers.map(async ({ name }) => start(running, name)))
       return
     default:
@@ -125,7 +125,7 @@ async function carryOut(command: BreakCommand, links: Links, running: Supervisor
   }
 }
 
-function mendLinks(links: Links): void {
+function healLinks(links: Links): void {
   for (const { between } of links.all) links.set(between, 'whole')
 }
 

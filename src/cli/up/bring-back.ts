@@ -5,7 +5,7 @@ import type { ServerState } from '../../ops/health/index.ts'
 export type Process = { readonly name: string; readonly state: ServerState | undefined }
 
 /** Returns undefined if no server is known to be paused or down. */
-export function howToBringBack(servers: readonly Process[], directory: string | undefined): string | undefined {
+export function restartHint(servers: readonly Process[], directory: string | undefined): string | undefined {
   const namesOf = (wanted: ServerState): string =>
     servers.flatMap(({ name, state }) => (state === wanted ? [name] : [])).join(' ')
   const [paused, down] = [namesOf('paused'), namesOf('down')]

@@ -7,7 +7,7 @@ import { SkeinError } from '../../platform/base/index.ts'
 import { isLockFile, openNodeWorld } from '../../platform/world/node/index.ts'
 import { temporaryDirectory } from '../cli.testkit.ts'
 import { openClusterDirectory, readClusterFile } from './cluster-directory.ts'
-import { askControl, openControl } from './control.ts'
+import { sendControlRequest, openControl } from './control.ts'
 import { brief } from '../endpoints.ts'
 import { refuse } from '../exit.ts'
 
@@ -145,7 +145,7 @@ test('an invalid cluster.json is rejected and the lock released', async () => {
 test('the control socket responds, passes errors through, and survives malformed input', async () => {
   const path = join(temporary.path, 'c'.repeat(120))
   mkdirSync(path)
-  await assert.rejects(askControl(path, { command: 'list' }), code('unreachable', /no cluster runs on/))
+  await assert.rejects(sendControlRequest(path, { command: 'list' }), code('unreachable', /no cluster runs on/))
   // A supervisor that was killed leaves its socket behind.
   writeFileSync(join(path, 'control.sock'), '')
   const control = await openControl(path, async (request) => {
@@ -153,17 +153,20 @@ test('the control socket responds, passes errors through, and survives malformed
     return { servers: [{ name: request.command, address: 'a', state: 'up', pid: 1 }] }
   })
   assert.equal(statSync(join(path, 'control.sock')).mode & 0o777, 0o600)
-  const answers = await Promise.all([askControl(path, { command: 'list' }), askControl(path, { command: 'restart' })])
+  const answers = await Promise.all([
+    sendControlRequest(path, { command: 'list' }),
+    sendControlRequest(path, { command: 'restart' }),
+  ])
   assert.deepEqual(
     answers.map((answer) => answer.servers[0]?.name),
     ['list', 'restart'],
   )
-  await assert.rejects(askControl(path, { command: 'kill', server: 'S1' }), (error) => {
+  await assert.rejects(sendControlRequest(path, { command: 'kill', server: 'S1' }), (error) => {
     assert.ok(error instanceof SkeinError && error.hint === 'Start it.')
     return code('invalid-request', /S1 does not run/)(error)
   })
   control.close()
-  await assert.rejects(askControl(path, { command: 'list' }), code('unreachable'))
+  await assert.rejects(sendControlRequest(path, { command: 'list' }), code('unreachable'))
 })
 
 test('a supervisor that dies mid-request is reported', async () => {
@@ -171,7 +174,7 @@ test('a supervisor that dies mid-request is reported', async () => {
   mkdirSync(path)
   const server = createServer((socket) => socket.destroy())
   await new Promise<void>((resolve) => void server.listen(join(path, 'control.sock'), resolve))
-  await assert.rejects(askControl(path, { command: 'list' }), code('connection-lost'))
+  await assert.rejects(sendControlRequest(path, { command: 'list' }), code('connection-lost'))
   await new Promise((resolve) => void server.close(resolve))
 })
 

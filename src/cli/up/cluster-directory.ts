@@ -119,7 +119,7 @@ export async function openClusterDirectory(
   const lock = await completed<{ release(): void }>((done) => disk.lock(directory, done))
   try {
     const before = readClusterFile(directory)
-    if (before === undefined) refuseStrangers(directory)
+    if (before === undefined) rejectForeignFiles(directory)
     else if (wanted.servers !== undefined && wanted.servers !== before.servers) {
       refuse(
         'data-mismatch',
@@ -193,7 +193,7 @@ export async function makeDataDirectory(world: World, path: string): Promise<voi
   )
 }
 
-function refuseStrangers(directory: string): void {
+function rejectForeignFiles(directory: string): void {
   const strangers = readdirSync(directory).filter(
     (name) => !OWN_NAMES.includes(name) && !isLockFile(name) && !name.includes('.unfinished'),
   )

@@ -1,9 +1,9 @@
 /** `skein kill | pause | resume | restart`, for servers that `skein up` runs on this machine. */
-import { askAll } from '../cluster/agreement.ts'
+import { fetchStatuses } from '../cluster/agreement.ts'
 import { leaderAmong } from '../../ops/health/index.ts'
 import { withWorld } from '../client-session.ts'
 import type { ControlAnswer, ControlCommand } from './control.ts'
-import { askControl } from './control.ts'
+import { sendControlRequest } from './control.ts'
 import { DATA_OPTION, dataDirectory } from '../endpoints.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
 import { commandLine, commandName } from '../name.ts'
@@ -22,28 +22,28 @@ export async function controlServers(
   const directory = dataDirectory(parsed)
   if (parsed.positionals.length === 0)
     usage(`usage: ${commandName()} ${command} SERVER…, for instance: ${commandName()} ${command} S3`)
-  let answer: ControlAnswer = await askControl(directory, { command: 'list' })
+  let answer: ControlAnswer = await sendControlRequest(directory, { command: 'list' })
   for (const word of parsed.positionals) {
     const name = word.toLowerCase() === 'leader' ? await nameOfLeader(answer.servers, directory) : word
-    answer = await askControl(directory, { command, server: name })
+    answer = await sendControlRequest(directory, { command, server: name })
     const server = answer.servers.find((one) => one.name.toLowerCase() === name.toLowerCase())
     if (server === undefined) continue
     if (output.json) output.object({ event: command, ...server })
-    else output.print(told(command, server, directory))
+    else output.print(resultMessage(command, server, directory))
   }
   return EXIT.ok
 }
 
 async function nameOfLeader(servers: readonly ServerView[], directory: string): Promise<string> {
   const addresses = servers.map((server) => server.address)
-  return withWorld(async (connectAsNobody) => {
-    const connect = await asOwner(connectAsNobody, directory)
-    const at = leaderAmong(await askAll(connect({ endpoints: addresses }), addresses))
+  return withWorld(async (connectAnonymously) => {
+    const connect = await asOwner(connectAnonymously, directory)
+    const at = leaderAmong(await fetchStatuses(connect({ endpoints: addresses }), addresses))
     return at === undefined ? refuse('no-leader', 'no server leads at the moment') : (servers[at] as ServerView).name
   })
 }
 
-function told(command: Exclude<ControlCommand, 'list'>, server: ServerView, directory: string): string {
+function resultMessage(command: Exclude<ControlCommand, 'list'>, server: ServerView, directory: string): string {
   const then = (next: string): string => commandLine(`${next} ${server.name}`, directory)
   switch (command) {
     case 'kill':

@@ -24,7 +24,7 @@ const MAX_PATH_BYTES = 100
 const MAX_LINE_BYTES = 65_536
 const MAX_CONNECTIONS = 64
 /** The answer to a restart comes when the server is ready again, and a server with a long log needs time for that. */
-const ANSWER_MS = 120_000
+const RESPONSE_TIMEOUT_MS = 120_000
 
 export interface Control {
   close(): void
@@ -82,7 +82,7 @@ async function answerTo(
 }
 
 /** Throws `unreachable` if no supervisor listens, and the supervisor's own error if it refused the request. */
-export async function askControl(directory: string, request: ControlRequest): Promise<ControlAnswer> {
+export async function sendControlRequest(directory: string, request: ControlRequest): Promise<ControlAnswer> {
   const line = await withShortPath(directory, (short) => exchange(short, `${JSON.stringify(request)}\n`)).catch(
     (error: NodeJS.ErrnoException) => {
       if (error.code === 'EACCES' || error.code === 'EPERM') {
@@ -111,7 +111,10 @@ export async function askControl(directory: string, request: ControlRequest): Pr
 function exchange(path: string, line: string): Promise<string> {
   return new Promise((answered, failed) => {
     const socket = createConnection(path)
-    const timer = setTimeout(() => socket.destroy(new Error(`none within ${ANSWER_MS} ms`)), ANSWER_MS)
+    const timer = setTimeout(
+      () => socket.destroy(new Error(`none within ${RESPONSE_TIMEOUT_MS} ms`)),
+      RESPONSE_TIMEOUT_MS,
+    )
     socket.on('error', failed)
     socket.on('close', () => {
       clearTimeout(timer)

@@ -4,23 +4,23 @@
 import type { Client } from '../../client/index.ts'
 import type { Endpoints } from '../endpoints.ts'
 import { addressesOf, otherPort, readClusterFile, serverName } from './cluster-directory.ts'
-import { askControl } from './control.ts'
+import { sendControlRequest } from './control.ts'
 import { refuse } from '../exit.ts'
 import { commandLine } from '../name.ts'
 
-const ASK_MS = 1_000
+const STATUS_TIMEOUT_MS = 1_000
 
 /**
  * Throws `wrong-cluster` if another cluster answers. If a supervisor runs the directory, the ports belong to
  * its cluster.
  */
-export async function refuseOtherCluster({ directory, addresses }: Endpoints, connect: () => Client): Promise<void> {
+export async function rejectOtherCluster({ directory, addresses }: Endpoints, connect: () => Client): Promise<void> {
   const cluster = directory === undefined ? undefined : readClusterFile(directory)
   if (directory === undefined || cluster === undefined || (await isSupervised(directory))) return
   const client = connect()
   const answer = await Promise.any(
     addresses.map(async (address) => {
-      const { header } = await client.status(address, { timeoutMs: ASK_MS })
+      const { header } = await client.status(address, { timeoutMs: STATUS_TIMEOUT_MS })
       return { address, id: header?.clusterId }
     }),
   ).catch(() => undefined)
@@ -37,7 +37,7 @@ export async function refuseOtherCluster({ directory, addresses }: Endpoints, co
 }
 
 async function isSupervised(directory: string): Promise<boolean> {
-  return askControl(directory, { command: 'list' }).then(
+  return sendControlRequest(directory, { command: 'list' }).then(
     () => true,
     () => false,
   )

@@ -66,7 +66,7 @@ export async function startServer(slot: Supervised, script: string, events: Supe
     slot.child = startChild(script, slot.args, {
       onServing() {
         if (slot.state === 'starting') slot.state = 'up'
-        for (const tell of slot.serving.splice(0)) tell(undefined)
+        for (const notify of slot.serving.splice(0)) notify(undefined)
       },
       onStopping(why) {
         if (slot.ordered) return
@@ -86,14 +86,14 @@ function ended(slot: Supervised, end: ChildEnd, events: SupervisedEvents): void 
   slot.child = undefined
   const { error, signal, code } = end
   const how = error?.message ?? (signal === null ? `it ended with exit code ${code}` : `it was ended by ${signal}`)
-  for (const tell of slot.serving.splice(0))
-    tell(error ?? new SkeinError(failure('internal', `${slot.name} did not come up: ${how}`)))
-  for (const tell of slot.gone.splice(0)) tell()
+  for (const notify of slot.serving.splice(0))
+    notify(error ?? new SkeinError(failure('internal', `${slot.name} did not come up: ${how}`)))
+  for (const notify of slot.gone.splice(0)) notify()
   if (!isExpected) events.onDown(how, end)
 }
 
 /** Signals the process and waits for it to exit. Sends SIGKILL after `limitMs`. */
-export async function endServer(slot: Supervised, signal: NodeJS.Signals, limitMs: number): Promise<void> {
+export async function stopServer(slot: Supervised, signal: NodeJS.Signals, limitMs: number): Promise<void> {
   const { child } = slot
   if (child === undefined) return
   const gone = new Promise<void>((resolve) => void slot.gone.push(resolve))

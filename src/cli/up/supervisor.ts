@@ -12,7 +12,7 @@ import { EXIT, refuse } from '../exit.ts'
 import { commandLine } from '../name.ts'
 import type { ServerState } from '../../ops/health/index.ts'
 import type { Supervised } from './supervised.ts'
-import { endServer, startServer, supervised } from './supervised.ts'
+import { stopServer, startServer, supervised } from './supervised.ts'
 
 export type ServerView = {
   readonly name: string
@@ -134,7 +134,7 @@ export function createSupervisor(options: SupervisorOptions): Supervisor {
     kill: async (name) =>
       inTurn(name, async (slot) => {
         needsProcess(slot)
-        await endServer(slot, 'SIGKILL', STOP_MS)
+        await stopServer(slot, 'SIGKILL', STOP_MS)
       }),
     pause: async (name) =>
       inTurn(name, async (slot) => {
@@ -152,11 +152,11 @@ export function createSupervisor(options: SupervisorOptions): Supervisor {
       }),
     restart: async (name) =>
       inTurn(name, async (slot) => {
-        await endServer(slot, 'SIGTERM', STOP_MS)
+        await stopServer(slot, 'SIGTERM', STOP_MS)
         await start(slot)
       }),
     stop() {
-      stopping ??= Promise.all(slots.map(async (slot) => endServer(slot, 'SIGTERM', STOP_MS))).then(() => undefined)
+      stopping ??= Promise.all(slots.map(async (slot) => stopServer(slot, 'SIGTERM', STOP_MS))).then(() => undefined)
       return stopping
     },
   }

@@ -8,7 +8,7 @@ import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import {
-  freeRow,
+  freePortRange,
   isAlive,
   skein,
   startCluster,
@@ -39,7 +39,7 @@ describe('skein up when something is wrong', { concurrency: false }, () => {
     cluster.ready.servers.find((server) => server.name !== cluster.ready.leader)?.name as string
 
   before(async () => {
-    port = await freeRow(3)
+    port = await freePortRange(3)
     cluster = await startCluster(['--servers', '3', '--port', String(port), ...at])
     assert.equal((await skein(['put', 'balance', '9', ...at])).code, 0)
   })

@@ -7,7 +7,7 @@ import { after, before, describe, test } from 'node:test'
 import { EMPTY, text } from '../../platform/base/index.ts'
 import type { ReadyEvent } from '../cli.testkit.ts'
 import {
-  freeRow,
+  freePortRange,
   isAlive,
   MAIN,
   skein,
@@ -37,7 +37,7 @@ describe('skein up', { concurrency: false }, () => {
     cluster.ready.servers.find((server) => server.name !== cluster.ready.leader)?.name as string
 
   before(async () => {
-    port = await freeRow(5)
+    port = await freePortRange(5)
     cluster = await startCluster(['--servers', '3', '--port', String(port), ...at, '--welcome'])
   })
   after(async () => {

@@ -9,7 +9,7 @@ import { SkeinError } from '../../platform/base/index.ts'
 import { waitForLeader } from '../cluster/agreement.ts'
 import { majorityOf } from '../../ops/health/index.ts'
 import { withWorld } from '../client-session.ts'
-import { MAX_SPACE_COPIES } from '../../protocol/wire/index.ts'
+import { MAX_REPLICATION_FACTOR } from '../../protocol/wire/index.ts'
 import type { Breakable } from './break.ts'
 import type { ClusterDirectory } from './cluster-directory.ts'
 import {
@@ -23,7 +23,7 @@ import {
   serverName,
 } from './cluster-directory.ts'
 import type { Control, ControlAnswer, ControlRequest } from './control.ts'
-import { askControl, openControl } from './control.ts'
+import { sendControlRequest, openControl } from './control.ts'
 import { brief, dataDirectory } from '../endpoints.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
 import { commandLine, commandName, DEFAULT_DATA } from '../name.ts'
@@ -59,7 +59,7 @@ export const UP_OPTIONS: OptionSpecs = {
   welcome: flag('write a value, read it back, and show what to try next'),
 }
 
-const PATIENCE_MS = 5_000
+const NO_LEADER_NOTICE_MS = 5_000
 
 /** The script of this process. The servers run the same one. */
 export const SCRIPT: string = fileURLToPath(new URL('../main.js', import.meta.url))
@@ -76,12 +76,12 @@ export async function up(parsed: Parsed, output: Output): Promise<number> {
   let supervisor: Supervisor | undefined
   let control: Control | undefined
   let breakable: Breakable | undefined
-  let isFutile = true
+  let shouldUndo = true
   try {
     cluster = await openClusterDirectory(world, directory, { servers, port }).catch(async (error: unknown) =>
       refuseToStartTwice(directory, error),
     )
-    await refuseTakenPorts(cluster, directory)
+    await requireFreePorts(cluster, directory)
     const { lostKey } = await cluster.save()
     if (lostKey) {
       output.progress(
@@ -116,7 +116,7 @@ export async function up(parsed: Parsed, output: Output): Promise<number> {
     })
     supervisor = running
     breakable?.control(running)
-    control = await openControl(directory, (request) => obey(running, request))
+    control = await openControl(directory, (request) => handleControlRequest(running, request))
     const verb = cluster.found ? 'starting again' : 'starting'
     output.progress(
       `skein: ${verb} ${cluster.servers === 1 ? '1 server' : `${cluster.servers} servers`} on ${directory}`,
@@ -125,13 +125,13 @@ export async function up(parsed: Parsed, output: Output): Promise<number> {
     const whyStop = signals.asked.then((why) => {
       stopping.isAsked = true
       // Servers that have started may have acknowledged writes, so the files of a new cluster must not be deleted.
-      isFutile = false
+      shouldUndo = false
       return why
     })
     const isReady = running.startAll().then(async (missing) => {
       if (stopping.isAsked) return
-      tellMissing(running, missing, directory, output)
-      isFutile = false
+      reportNotStarted(running, missing, directory, output)
+      shouldUndo = false
       await announce(
         running,
         missing,
@@ -150,7 +150,7 @@ export async function up(parsed: Parsed, output: Output): Promise<number> {
     control?.close()
     await supervisor?.stop()
     await breakable?.close()
-    if (isFutile) cluster?.undo()
+    if (shouldUndo) cluster?.undo()
     cluster?.release()
     world.stop()
     signals.release()
@@ -175,8 +175,8 @@ function settingsOf(parsed: Parsed): Settings {
   const count = servers ?? readClusterFile(directory)?.servers ?? DEFAULT_SERVERS
   if (port !== undefined && port + count - 1 > 65_535)
     usage(`--port ${port} is too high: ${count} servers need ports up to ${port + count - 1}, and 65535 is the last`)
-  if (isBreakable && count > MAX_SPACE_COPIES)
-    usage(`--breakable takes at most ${MAX_SPACE_COPIES} servers, because its spaces have a copy on each`)
+  if (isBreakable && count > MAX_REPLICATION_FACTOR)
+    usage(`--breakable takes at most ${MAX_REPLICATION_FACTOR} servers, because its spaces have a copy on each`)
   const logLevel = parsed.text('log-level') ?? 'info'
   if (!LOG_LEVELS.includes(logLevel))
     usage(`--log-level must be one of ${LOG_LEVELS.join(', ')}, not ${JSON.stringify(logLevel)}`)
@@ -197,7 +197,7 @@ function serversIn(cluster: ClusterDirectory): readonly { readonly name: string;
 /** Rethrows the error, with a better message if the directory's cluster is already running. */
 async function refuseToStartTwice(directory: string, error: unknown): Promise<never> {
   if (!(error instanceof SkeinError) || error.code !== 'data-in-use') throw error
-  const { servers } = await askControl(directory, { command: 'list' }).catch(() => {
+  const { servers } = await sendControlRequest(directory, { command: 'list' }).catch(() => {
     throw error
   })
   const port = Number(servers[0]?.address.split(':').at(-1))
@@ -209,7 +209,12 @@ async function refuseToStartTwice(directory: string, error: unknown): Promise<ne
 }
 
 /** Warns about each server that did not start. Throws if the rest are not a quorum. */
-function tellMissing(supervisor: Supervisor, missing: readonly NotStarted[], directory: string, output: Output): void {
+function reportNotStarted(
+  supervisor: Supervisor,
+  missing: readonly NotStarted[],
+  directory: string,
+  output: Output,
+): void {
   const servers = supervisor.servers.length
   const majority = majorityOf(servers)
   const started = servers - missing.length
@@ -244,12 +249,12 @@ async function announce(
   const all = supervisor.servers
   const servers = all.filter((server) => missing.every(({ name }) => name !== server.name))
   const addresses = servers.map((server) => server.address)
-  await withWorld(async (connectAsNobody) => {
-    const connect = await asOwner(connectAsNobody, directory)
+  await withWorld(async (connectAnonymously) => {
+    const connect = await asOwner(connectAnonymously, directory)
     const client = connect({ endpoints: addresses })
     const impatient = setInterval(() => {
       output.progress(`skein: no leader yet; see the logs of the servers, such as ${directory}/S1/server.log`)
-    }, PATIENCE_MS)
+    }, NO_LEADER_NOTICE_MS)
     const leader = await waitForLeader(client, addresses, isStopping, majorityOf(all.length)).finally(() =>
       clearInterval(impatient),
     )
@@ -282,7 +287,7 @@ async function announce(
 }
 
 /** Checks the ports before anything starts, because one clear error is better than those of five servers. */
-async function refuseTakenPorts(cluster: ClusterDirectory, directory: string): Promise<void> {
+async function requireFreePorts(cluster: ClusterDirectory, directory: string): Promise<void> {
   for (let i = 0; i < cluster.servers; i++) {
     const port = cluster.port + i
     const problem = await new Promise<NodeJS.ErrnoException | undefined>((told) => {
@@ -301,7 +306,7 @@ async function refuseTakenPorts(cluster: ClusterDirectory, directory: string): P
   }
 }
 
-async function obey(supervisor: Supervisor, request: ControlRequest): Promise<ControlAnswer> {
+async function handleControlRequest(supervisor: Supervisor, request: ControlRequest): Promise<ControlAnswer> {
   const name = typeof request.server === 'string' ? request.server : ''
   switch (request.command) {
     case 'kill':

@@ -1,7 +1,7 @@
 /** What `npm start` shows: a value that is saved through one server and read through another, and what to try next. */
 import { text, utf8 } from '../../platform/base/index.ts'
 import type { Client, ClientOptions } from '../../client/index.ts'
-import { countAgreed } from '../cluster/agreement.ts'
+import { countCaughtUp } from '../cluster/agreement.ts'
 import { majorityOf } from '../../ops/health/index.ts'
 import { refuse } from '../exit.ts'
 import { commandLine } from '../name.ts'
@@ -61,7 +61,7 @@ export async function prove(
   value = await other.get(utf8(KEY))
   if (value === undefined)
     return refuse('internal', `${KEY} was saved through ${writer.name}, but ${reader.name} does not have it`)
-  const agreedBy = await countAgreed(
+  const agreedBy = await countCaughtUp(
     other,
     servers.map((server) => server.address),
     AGREE_MS,

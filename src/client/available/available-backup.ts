@@ -11,13 +11,13 @@ import { EMPTY, failure, SkeinError } from '../../platform/base/index.ts'
 import type { AvailableOperation, AvailableChange as WireChange } from '../../protocol/wire/index.ts'
 import {
   AVAILABLE_PATHS,
-  decodeAvailableFound,
-  decodeAvailableNews,
-  decodeAvailableWritten,
-  encodeAvailableNews,
+  decodeAvailableReadResponse,
+  decodeAvailableWatchResponse,
+  decodeAvailableWriteResponse,
+  encodeAvailableWatchResponse,
   encodeAvailableRead,
   encodeAvailableWrite,
-  MAX_SPACE_COPIES,
+  MAX_REPLICATION_FACTOR,
   VALUE_TYPE,
   WRITE_ACTION,
 } from '../../protocol/wire/index.ts'
@@ -28,7 +28,7 @@ import type { Call } from '../calls/calls.ts'
 const RECORD_CHANGES = 60
 const RECORD_BYTES = 524_288
 /** How often a record is written, if outcomes are unknown, until it is verified to be applied exactly once. */
-const ATTEMPTS = 5
+const MAX_ATTEMPTS = 5
 
 export interface AvailableBackup {
   /** Reads the whole space. Rejects if the replica being read is lost; the backup must then be restarted. */
@@ -54,22 +54,22 @@ export function createAvailableBackup(call: Call, all: AvailableWatches['all']):
           )
         const moreBytes = change.values.reduce((sum, { value }) => sum + value.length, change.element.length)
         if (changes.length === RECORD_CHANGES || (changes.length > 0 && sizeBytes + moreBytes > RECORD_BYTES)) {
-          yield encodeAvailableNews({ changes, token: EMPTY, reset: false })
+          yield encodeAvailableWatchResponse({ changes, token: EMPTY, reset: false })
           changes = []
           sizeBytes = 0
         }
         changes.push(change)
         sizeBytes += moreBytes
       }
-      if (changes.length > 0) yield encodeAvailableNews({ changes, token: EMPTY, reset: false })
+      if (changes.length > 0) yield encodeAvailableWatchResponse({ changes, token: EMPTY, reset: false })
     },
     async load(record) {
-      const { changes } = known(decodeAvailableNews(record))
-      let isDoubtful = false
-      for (let attempt = 1; attempt <= ATTEMPTS; attempt++) {
+      const { changes } = unwrap(decodeAvailableWatchResponse(record))
+      let hadUnknownOutcome = false
+      for (let attempt = 1; attempt <= MAX_ATTEMPTS; attempt++) {
         const isWritten = await write(call, changes)
-        isDoubtful ||= !isWritten
-        if (isWritten && (!isDoubtful || (await countsOnce(call, changes)))) return
+        hadUnknownOutcome ||= !isWritten
+        if (isWritten && (!hadUnknownOutcome || (await isAppliedOnce(call, changes)))) return
       }
       throw new SkeinError(IN_DOUBT)
     },
@@ -83,9 +83,9 @@ const IN_DOUBT: Failure = {
 
 /** Resolves with true once all connected replicas have the changes, or false if the outcome is unknown. */
 async function write(call: Call, changes: readonly WireChange[]): Promise<boolean> {
-  const message = encodeAvailableWrite({ operations: changes.flatMap(operationsOf), copies: MAX_SPACE_COPIES })
+  const message = encodeAvailableWrite({ operations: changes.flatMap(operationsOf), copies: MAX_REPLICATION_FACTOR })
   try {
-    await call({ path: AVAILABLE_PATHS.write, message, writes: true, decode: decodeAvailableWritten }, undefined)
+    await call({ path: AVAILABLE_PATHS.write, message, writes: true, decode: decodeAvailableWriteResponse }, undefined)
     return true
   } catch (error) {
     if (error instanceof SkeinError && error.code === 'outcome-unknown') return false
@@ -97,12 +97,12 @@ async function write(call: Call, changes: readonly WireChange[]): Promise<boolea
  * Verifies on a fully caught-up replica that the changes were applied once. An earlier attempt that arrives later only
  * overwrites the same values, because every replica has them by then.
  */
-async function countsOnce(call: Call, changes: readonly WireChange[]): Promise<boolean> {
+async function isAppliedOnce(call: Call, changes: readonly WireChange[]): Promise<boolean> {
   // Skip values with a TTL, which may have expired by now.
   const lasting = changes.filter(({ leftMs }) => leftMs === 0)
   const asked = lasting.map(async ({ type, name, map, element, removed, sum, endingSum }) => {
     const message = encodeAvailableRead({ type, name, map, element, after: EMPTY, bounded: true, staleMs: 0 })
-    const rpc = { path: AVAILABLE_PATHS.read, message, writes: false, decode: decodeAvailableFound }
+    const rpc = { path: AVAILABLE_PATHS.read, message, writes: false, decode: decodeAvailableReadResponse }
     const found = await call(rpc, undefined)
     if (type === VALUE_TYPE.counter) return found.sum === (removed ? 0n : sum - endingSum)
     return found.values.length === (removed ? 0 : 1)
@@ -114,7 +114,7 @@ async function countsOnce(call: Call, changes: readonly WireChange[]): Promise<b
   }
 }
 
-function known<T>(result: Result<T>): T {
+function unwrap<T>(result: Result<T>): T {
   if (result.ok) return result.value
   throw new SkeinError(result.error)
 }

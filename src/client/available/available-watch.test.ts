@@ -8,7 +8,7 @@ import type {
   AvailableWatchResponse,
   AvailableChange as WireChange,
 } from '../../protocol/wire/index.ts'
-import { decodeAvailableWatch, encodeAvailableNews, VALUE_TYPE } from '../../protocol/wire/index.ts'
+import { decodeAvailableWatch, encodeAvailableWatchResponse, VALUE_TYPE } from '../../protocol/wire/index.ts'
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import type { AvailableChange } from './available-change.ts'
@@ -18,7 +18,7 @@ import { createOwnWrites } from './own-writes.ts'
 import { codecs } from '../codec.ts'
 import type { StreamHandlers } from '../calls/connection.ts'
 import { createSignals } from '../calls/signals.ts'
-import { createStreamRooms } from '../calls/stream-rooms.ts'
+import { createStreamPool } from '../calls/stream-rooms.ts'
 
 /** One stream, as its server sees it. */
 type Served = {
@@ -41,7 +41,7 @@ function story(name: string, tell: (play: Play) => Promise<void>): void {
     const stream = (_: unknown, opened: (stream: never) => void, handlers: StreamHandlers): (() => void) => {
       const served = {
         answer: (response: Partial<AvailableWatchResponse>) =>
-          handlers.onMessage(encodeAvailableNews({ changes: [], token: EMPTY, reset: false, ...response })),
+          handlers.onMessage(encodeAvailableWatchResponse({ changes: [], token: EMPTY, reset: false, ...response })),
         end: (code = GRPC_STATUS.unavailable) =>
           handlers.onEnd({ status: { code, message: 'gone' }, outcome: 'answered', message: undefined }),
       }
@@ -62,7 +62,7 @@ function story(name: string, tell: (play: Play) => Promise<void>): void {
       choose: () => 0,
       authorize: (done: (metadata: Map<string, string>) => void) => done(new Map()),
     }
-    const rooms = createStreamRooms(servers, () => [connection])
+    const rooms = createStreamPool(servers, () => [connection])
     const watches = createAvailableWatches({ rooms, signals: createSignals(), own: createOwnWrites() })
     const next = async (): Promise<Served> => {
       while (streams.length === 0) await simulation.sleep(1)

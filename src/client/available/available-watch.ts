@@ -9,7 +9,7 @@
 import type { Failure } from '../../platform/base/index.ts'
 import { EMPTY, failure, fromBase64, SkeinError, toBase64 } from '../../platform/base/index.ts'
 import type { AvailableWatchResponse, AvailableChange as WireChange } from '../../protocol/wire/index.ts'
-import { AVAILABLE_PATHS, decodeAvailableNews, encodeAvailableWatch } from '../../protocol/wire/index.ts'
+import { AVAILABLE_PATHS, decodeAvailableWatchResponse, encodeAvailableWatch } from '../../protocol/wire/index.ts'
 import type { AvailableChange } from './available-change.ts'
 import { changeOf } from './available-change.ts'
 import type { Bytes } from '../bytes.ts'
@@ -20,7 +20,7 @@ import { codecs } from '../codec.ts'
 import type { OwnWrites } from './own-writes.ts'
 import { createFailoverStream } from '../calls/failover-stream.ts'
 import type { Signals } from '../calls/signals.ts'
-import type { StreamRooms } from '../calls/stream-rooms.ts'
+import type { StreamPool } from '../calls/stream-rooms.ts'
 
 const READ_AHEAD_CHANGES = 1_000
 const READ_AHEAD_BYTES = 1024 * 1024
@@ -31,7 +31,7 @@ const TOO_MANY: Failure = {
   hint: 'Watch the prefix of many names instead of each name.',
 }
 /** Timeout for opening the stream, and for its first response. */
-const PATIENCE_MS = 4_000
+const OPEN_TIMEOUT_MS = 4_000
 
 export type AvailableWatchOptions<T = string> = {
   /** Watches only values with this name, of any type. At the top level this includes the map with this name. */
@@ -62,7 +62,7 @@ export interface AvailableWatch<T = string> extends AsyncIterable<AvailableChang
 }
 
 export type AvailableWatchHost = {
-  readonly rooms: StreamRooms
+  readonly rooms: StreamPool
   readonly signals: Signals
   /** The client's own writes, so that a lagging replica does not report them as new changes. */
   readonly own: Pick<OwnWrites, 'names'>
@@ -76,7 +76,7 @@ type Opener = AvailableWatchHost & {
 }
 
 /** A buffered change that the application has not consumed. An undefined `change` is a reset. */
-type KeptChange = { readonly change: WireChange | undefined; readonly bytes: number; token: Uint8Array | undefined }
+type BufferedChange = { readonly change: WireChange | undefined; readonly bytes: number; token: Uint8Array | undefined }
 
 /** Opens a watch. `show` maps each wire change (undefined for a reset) to the item to yield. */
 function openAvailableWatch<Shown>(
@@ -86,8 +86,8 @@ function openAvailableWatch<Shown>(
   show: (change: WireChange | undefined) => Shown,
 ): ShownWatch<Shown> {
   const wanted = { map, ...wantedOf(options), own: own.names() }
-  const kept: KeptChange[] = []
-  let keptBytes = 0
+  const buffered: BufferedChange[] = []
+  let bufferedBytes = 0
   /** The resume token for the next stream. */
   let after = tokenOf(options.after)
   let isExisting = options.existing ?? false
@@ -117,8 +117,8 @@ function openAvailableWatch<Shown>(
     isClosed = true
     failed = error
     stream.close()
-    room.release()
-    unheard()
+    slot.release()
+    unsubscribe()
     open.delete(close)
     start?.reject(error ?? new SkeinError(failure('connection-lost', 'the watch was closed before it stood')))
     start = undefined
@@ -126,13 +126,13 @@ function openAvailableWatch<Shown>(
   }
 
   const close = (): void => {
-    kept.length = 0
+    buffered.length = 0
     end(undefined)
   }
 
   const keep = (change: WireChange | undefined, bytes: number): void => {
-    kept.push({ change, bytes, token: undefined })
-    keptBytes += bytes
+    buffered.push({ change, bytes, token: undefined })
+    bufferedBytes += bytes
   }
   const take = ({ changes, token, reset }: AvailableWatchResponse): void => {
     if (reset && hasBegun) keep(undefined, 0)
@@ -142,33 +142,33 @@ function openAvailableWatch<Shown>(
     // stream must then resend all existing values.
     after = token
     if (token.length > 0) {
-      const last = kept.at(-1)
+      const last = buffered.at(-1)
       if (last === undefined) handedOut = token
       else last.token = token
     }
     isExisting = after.length === 0
     start?.resolve()
     start = undefined
-    if (!isPaused && (kept.length >= READ_AHEAD_CHANGES || keptBytes >= READ_AHEAD_BYTES)) {
+    if (!isPaused && (buffered.length >= READ_AHEAD_CHANGES || bufferedBytes >= READ_AHEAD_BYTES)) {
       isPaused = true
       stream.pause()
     }
     wake()
   }
 
-  const room = rooms.take()
-  const stream = createFailoverStream(room.servers, {
+  const slot = rooms.take()
+  const stream = createFailoverStream(slot.servers, {
     path: AVAILABLE_PATHS.watch,
-    openTimeoutMs: () => PATIENCE_MS,
+    openTimeoutMs: () => OPEN_TIMEOUT_MS,
     isWanted: () => !isClosed,
     onOpen() {
       stream.send(encodeAvailableWatch({ ...wanted, token: after, existing: isExisting }))
-      stream.expectAnswer(PATIENCE_MS)
+      stream.expectAnswer(OPEN_TIMEOUT_MS)
       if (isPaused) stream.pause()
     },
     onMessage(message) {
-      const response = decodeAvailableNews(message)
-      if (!response.ok) return stream.moveOn()
+      const response = decodeAvailableWatchResponse(message)
+      if (!response.ok) return stream.failOver()
       stream.expectAnswer(undefined)
       stream.succeeded()
       return take(response.value)
@@ -176,11 +176,11 @@ function openAvailableWatch<Shown>(
     // An established watch keeps retrying: after a failover all watches reconnect at once, and the remaining servers
     // may briefly reject some.
     givesUp: ({ code }) =>
-      start !== undefined && code === 'too-many-requests' && ++fullServers >= room.servers.connections.length,
+      start !== undefined && code === 'too-many-requests' && ++fullServers >= slot.servers.connections.length,
     onLost: (refusal) => (refusal === undefined ? undefined : end(new SkeinError(refusal))),
   })
-  const unheard = signals.on(options.signal, () => {
-    kept.length = 0
+  const unsubscribe = signals.on(options.signal, () => {
+    buffered.length = 0
     end(cancelled('the watch', options.signal))
   })
   const refused = refusal()
@@ -191,11 +191,11 @@ function openAvailableWatch<Shown>(
     stream.open()
   }
 
-  const handOut = ({ change, bytes, token }: KeptChange): Shown => {
-    keptBytes -= bytes
+  const handOut = ({ change, bytes, token }: BufferedChange): Shown => {
+    bufferedBytes -= bytes
     if (token !== undefined) handedOut = token
     else if (change === undefined) handedOut = EMPTY
-    if (isPaused && kept.length < READ_AHEAD_CHANGES / 2 && keptBytes < READ_AHEAD_BYTES / 2) {
+    if (isPaused && buffered.length < READ_AHEAD_CHANGES / 2 && bufferedBytes < READ_AHEAD_BYTES / 2) {
       isPaused = false
       stream.resume()
     }
@@ -204,7 +204,7 @@ function openAvailableWatch<Shown>(
   async function* read(): AsyncGenerator<Shown, void, void> {
     try {
       for (;;) {
-        const next = kept.shift()
+        const next = buffered.shift()
         if (next !== undefined) yield handOut(next)
         else if (failed !== undefined) throw failed
         else if (isClosed || (options.once === true && handedOut.length > 0)) return

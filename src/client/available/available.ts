@@ -3,13 +3,13 @@
  * call, and writes are replicated asynchronously.
  */
 import type { Warn } from '../../platform/base/index.ts'
-import { failure, refusePromise, SkeinError, text } from '../../platform/base/index.ts'
+import { failure, assertNotPromise, SkeinError, text } from '../../platform/base/index.ts'
 import type { AvailableOperation, AvailableReadRequest, AvailableReadResponse } from '../../protocol/wire/index.ts'
 import {
   AVAILABLE_PATHS,
-  decodeAvailableDistance,
-  decodeAvailableFound,
-  decodeAvailableWritten,
+  decodeAvailableLag,
+  decodeAvailableReadResponse,
+  decodeAvailableWriteResponse,
   decodeDeviceToken,
   DEVICE_PATHS,
   encodeAvailableRead,
@@ -27,11 +27,11 @@ import type { Bytes } from '../bytes.ts'
 import { toBytes } from '../bytes.ts'
 import type { Call } from '../calls/calls.ts'
 import type { Codec } from '../codec.ts'
-import { codecs, decodeValue, encodeValue, soundCodec } from '../codec.ts'
+import { codecs, decodeValue, encodeValue, checkedCodec } from '../codec.ts'
 import type { OwnWrites } from './own-writes.ts'
 import { checkTypes } from '../option-types.ts'
 import type { CallOptions } from '../types.ts'
-import { newName, writesRefused } from '../whole-names.ts'
+import { encodeWritableName, rejectWritesIfMalformed } from '../whole-names.ts'
 
 export type AvailableReadOptions = CallOptions & {
   /**
@@ -176,7 +176,7 @@ export function createAvailableSpace(
       if (!Number.isSafeInteger(copies) || copies < 1)
         throw new SkeinError(failure('invalid-request', `copies is a number of servers, not ${String(copies)}`))
       const message = encodeAvailableWrite({ operations: [operation], copies, own: own.names() })
-      const rpc = { path: AVAILABLE_PATHS.write, message, writes: true, decode: decodeAvailableWritten }
+      const rpc = { path: AVAILABLE_PATHS.write, message, writes: true, decode: decodeAvailableWriteResponse }
       const written = await call(rpc, options)
       own.heard(written)
       return { copies: written.copies }
@@ -184,14 +184,14 @@ export function createAvailableSpace(
     async read(asked, options) {
       const bound = boundOf(options)
       const message = encodeAvailableRead({ element: NONE, after: NONE, own: own.names(), ...bound, ...asked })
-      const rpc = { path: AVAILABLE_PATHS.read, message, writes: false, decode: decodeAvailableFound }
+      const rpc = { path: AVAILABLE_PATHS.read, message, writes: false, decode: decodeAvailableReadResponse }
       const found = await call(rpc, options)
       own.heard(found)
       return found
     },
   }
   const distance: AvailableSpace['distance'] = async (options) => {
-    const rpc = { path: AVAILABLE_PATHS.distance, message: NONE, writes: false, decode: decodeAvailableDistance }
+    const rpc = { path: AVAILABLE_PATHS.distance, message: NONE, writes: false, decode: decodeAvailableLag }
     const { copies } = await call(rpc, options)
     return copies.map(({ memberId, name, lacks, behindMs, awayMs, unknown }) => ({
       memberId,
@@ -210,10 +210,10 @@ export function createAvailableSpace(
   }) => {
     checkTypes({ ttlSeconds })
     const prefixes = (some: readonly Bytes[]): readonly Uint8Array[] => {
-      if (Array.isArray(some)) return some.map((one) => newName('a prefix', one))
+      if (Array.isArray(some)) return some.map((one) => encodeWritableName('a prefix', one))
       throw new SkeinError(failure('invalid-request', 'read and write are lists of prefixes, such as ["user/ann/"]'))
     }
-    newName('the person', person)
+    encodeWritableName('the person', person)
     const message = encodeDeviceTokenRequest({ person, read: prefixes(read), write: prefixes(write), ttlSeconds })
     const rpc = { path: DEVICE_PATHS.token, message, writes: false, decode: decodeDeviceToken }
     return (await call(rpc, options)).token
@@ -232,19 +232,21 @@ function valuesIn(ask: Ask, map: Uint8Array, maps: readonly Bytes[] = []): Avail
   })
   return {
     register: <T>(name: Bytes, codec: Codec<T> = codecs.text as Codec<unknown> as Codec<T>) =>
-      writesRefused(
+      rejectWritesIfMalformed(
         [...maps, name],
-        register(ask, place('register', name), soundCodec('a register', codec, ask.warn)),
+        register(ask, place('register', name), checkedCodec('a register', codec, ask.warn)),
         ['put'],
       ),
-    counter: (name) => writesRefused([...maps, name], counter(ask, place('counter', name)), ['add']),
+    counter: (name) => rejectWritesIfMalformed([...maps, name], counter(ask, place('counter', name)), ['add']),
     set: <T>(name: Bytes, codec: Codec<T> = codecs.text as Codec<unknown> as Codec<T>) =>
-      writesRefused([...maps, name], set(ask, place('set', name), soundCodec('a set', codec, ask.warn)), ['add']),
+      rejectWritesIfMalformed([...maps, name], set(ask, place('set', name), checkedCodec('a set', codec, ask.warn)), [
+        'add',
+      ]),
     watch: (options) => ask.watch(map, options ?? {}),
   }
 }
 
-function timeOf(options: AvailableWriteOptions | undefined): { readonly ttlMs: number } {
+function ttlOf(options: AvailableWriteOptions | undefined): { readonly ttlMs: number } {
   const { ttlSeconds } = options ?? {}
   if (ttlSeconds === undefined) return { ttlMs: 0 }
   if (ttlSeconds > 0 && ttlSeconds < 1e9) return { ttlMs: Math.ceil(ttlSeconds * 1_000) }
@@ -273,7 +275,7 @@ function register<T>(ask: Ask, place: ValueName, codec: Codec<T>): Register<T> {
   }
   return {
     put: async (value, options) =>
-      ask.write(operation(place, { value: encodeValue(codec, place.name, value), ...timeOf(options) }), options),
+      ask.write(operation(place, { value: encodeValue(codec, place.name, value), ...ttlOf(options) }), options),
     get: async (options) => (await all(options))[0],
     all,
     delete: async (options) => ask.write(operation(place, { action: WRITE_ACTION.remove }), options),
@@ -283,10 +285,10 @@ function register<T>(ask: Ask, place: ValueName, codec: Codec<T>): Register<T> {
 function counter(ask: Ask, place: ValueName): AvailableCounter {
   return {
     async add(by = 1, options) {
-      refusePromise('the number', by)
+      assertNotPromise('the number', by)
       if (!Number.isSafeInteger(by))
         throw new SkeinError(failure('invalid-request', `a counter counts whole numbers below 2^53, not ${String(by)}`))
-      return ask.write(operation(place, { amount: BigInt(by), ...timeOf(options) }), options)
+      return ask.write(operation(place, { amount: BigInt(by), ...ttlOf(options) }), options)
     },
     async get(options) {
       const { sum } = await ask.read(place, options)
@@ -306,8 +308,8 @@ function set<T>(ask: Ask, place: ValueName, codec: Codec<T>): AvailableSet<T> {
   }
   return {
     async add(element, options) {
-      if (typeof element === 'string') newName('the element', element)
-      return ask.write(operation(place, { value: elementOf(element), ...timeOf(options) }), options)
+      if (typeof element === 'string') encodeWritableName('the element', element)
+      return ask.write(operation(place, { value: elementOf(element), ...ttlOf(options) }), options)
     },
     delete: async (element, options) =>
       ask.write(operation(place, { action: WRITE_ACTION.remove, value: elementOf(element) }), options),

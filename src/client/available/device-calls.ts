@@ -10,12 +10,12 @@ import type { World } from '../../platform/world/index.ts'
 import type { Calls } from '../calls/calls.ts'
 import { CLOSED } from '../calls/cancellation.ts'
 import { createFailoverStream } from '../calls/failover-stream.ts'
-import type { StreamRooms } from '../calls/stream-rooms.ts'
+import type { StreamPool } from '../calls/stream-rooms.ts'
 
 /** Below the ten seconds after which a device retries. */
-const PATIENCE_MS = 8_000
+const TIMEOUT_MS = 8_000
 
-export type DeviceNews = {
+export type PullListener = {
   readonly heard: (message: Uint8Array) => void
   /** The stream has closed and the device must reconnect. `why` is the error, if any. */
   readonly ended: (why: Failure | undefined) => void
@@ -28,12 +28,12 @@ export interface DeviceCalls {
   /** Forwards a batch of writes and resolves with the response. Rejects with `SkeinError`. */
   push(token: string, message: Uint8Array, signal: AbortSignal): Promise<Uint8Array>
   /** Streams changes from the servers until either side closes. */
-  pull(token: string, message: Uint8Array, news: DeviceNews): DeviceStream
+  pull(token: string, message: Uint8Array, news: PullListener): DeviceStream
 }
 
 export function createDeviceCalls(
   { asker, credentials, deadlineOf, world }: Calls,
-  rooms: StreamRooms,
+  rooms: StreamPool,
 ): DeviceCalls & { close(): void } {
   const open = new Set<(why: Failure) => void>()
   let isClosed = false
@@ -44,12 +44,12 @@ export function createDeviceCalls(
   return {
     warn: world.warn,
     push(token, message, signal) {
-      const deadlineMs = deadlineOf({ timeoutMs: PATIENCE_MS })
+      const deadlineMs = deadlineOf({ timeoutMs: TIMEOUT_MS })
       // Servers deduplicate batches by number, so a push can be retried like a read.
       return asker.ask({ path: DEVICE_PATHS.push, message, writes: false, deadlineMs, signal, as: metadataOf(token) })
     },
     pull(token, message, { heard, ended }) {
-      const room = rooms.take()
+      const slot = rooms.take()
       let hasBegun = false
       let isOver = false
       let failures = 0
@@ -58,21 +58,21 @@ export function createDeviceCalls(
         isOver = true
         open.delete(end)
         stream.close()
-        room.release()
+        slot.release()
         ended(why)
       }
       const servers = {
-        ...room.servers,
+        ...slot.servers,
         authorize: (done: (metadata: Metadata) => void) => done(metadataOf(token)),
         renew: () => false,
       }
       const stream = createFailoverStream(servers, {
         path: DEVICE_PATHS.pull,
-        openTimeoutMs: () => PATIENCE_MS,
+        openTimeoutMs: () => TIMEOUT_MS,
         isWanted: () => !isOver,
         onOpen() {
           stream.send(message)
-          stream.expectAnswer(PATIENCE_MS)
+          stream.expectAnswer(TIMEOUT_MS)
         },
         onMessage(news) {
           hasBegun = true

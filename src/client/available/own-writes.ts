@@ -5,7 +5,7 @@
 import type { AvailableWriteResponse, Dot } from '../../protocol/wire/index.ts'
 
 /** A dot is (actor id, sequence number). The latest dot is kept for at most this many actors. */
-const MAX_RUNS = 16
+const MAX_ACTORS = 16
 
 export interface OwnWrites {
   /** Returns the latest dot per actor. A replica that has a dot also has that actor's earlier ones. */
@@ -27,7 +27,7 @@ export function createOwnWrites(): OwnWrites {
       numbers.delete(name.run)
       numbers.set(name.run, name.number)
       const [oldest] = numbers.keys()
-      if (numbers.size > MAX_RUNS && oldest !== undefined) numbers.delete(oldest)
+      if (numbers.size > MAX_ACTORS && oldest !== undefined) numbers.delete(oldest)
     },
   }
 }

@@ -9,10 +9,10 @@ import type { AvailableSpace, DeviceTokenOptions } from './available.ts'
 import type { DeviceStream } from './device-calls.ts'
 
 /** Fits the largest value, 1.5 MiB, which grows by a third in JSON. */
-const LARGEST_BODY = 4 * 1_048_576
+const MAX_BODY_BYTES = 4 * 1_048_576
 
 type HeaderFields = Readonly<Record<string, string | readonly string[] | undefined>>
-type Hear = (event: string, heard: (part: Uint8Array) => void) => unknown
+type AddListener = (event: string, heard: (part: Uint8Array) => void) => unknown
 
 /** The common shape of `node:http`, Express and Fastify requests. Fastify has the `node:http` request in `raw`. */
 export type DeviceRequest = {
@@ -22,14 +22,14 @@ export type DeviceRequest = {
   /** The body, if the framework has already read it. */
   readonly body?: unknown
   readonly raw?: DeviceRequest
-  readonly on?: Hear
+  readonly on?: AddListener
 }
 
 type Outgoing = {
   writeHead(status: number, fields: Record<string, string>): unknown
   write(text: string): boolean
   end(text?: string): unknown
-  on: Hear
+  on: AddListener
 }
 
 export type DeviceResponse = Partial<Outgoing> & { readonly raw?: Outgoing; readonly hijack?: () => unknown }
@@ -39,24 +39,24 @@ export type ServeDevicesOptions<Request> = {
    * Authorizes a request, usually by the application's session or cookie: returns the user and their permissions, or a
    * falsy value if not logged in.
    */
-  readonly allow: (request: Request) => DeviceAllowance | Nobody | Promise<DeviceAllowance | Nobody>
+  readonly allow: (request: Request) => DeviceAllowance | Anonymous | Promise<DeviceAllowance | Anonymous>
 }
 
 /** Falsy values that mean "not logged in", so that `person && { person, … }` type-checks. */
-type Nobody = undefined | null | false | ''
+type Anonymous = undefined | null | false | ''
 
 export type DeviceAllowance = Pick<DeviceTokenOptions, 'person' | 'read' | 'write' | 'ttlSeconds'>
 
 /** CORS: any origin is safe, because browsers never attach the bearer token automatically. */
-const FOR_PAGES = {
+const CORS_HEADERS = {
   'access-control-allow-origin': '*',
   'access-control-allow-methods': 'POST',
   'access-control-allow-headers': 'authorization, content-type',
 } as const
 /** Tells proxies not to cache, buffer or compress the response. */
-const AT_ONCE = { 'cache-control': 'no-store, no-transform', 'x-accel-buffering': 'no' } as const
-const JSON_TYPE = { 'content-type': 'application/json', ...AT_ONCE, ...FOR_PAGES } as const
-const TEXT_TYPE = { 'content-type': 'text/plain; charset=utf-8', ...AT_ONCE } as const
+const NO_BUFFERING_HEADERS = { 'cache-control': 'no-store, no-transform', 'x-accel-buffering': 'no' } as const
+const JSON_TYPE = { 'content-type': 'application/json', ...NO_BUFFERING_HEADERS, ...CORS_HEADERS } as const
+const TEXT_TYPE = { 'content-type': 'text/plain; charset=utf-8', ...NO_BUFFERING_HEADERS } as const
 
 /** HTTP and gRPC status by error code, the same that Skein servers send to devices. */
 const STATUS: { readonly [code in Failure['code']]?: readonly [http: number, grpc: number] } = {
@@ -69,7 +69,7 @@ const STATUS: { readonly [code in Failure['code']]?: readonly [http: number, grp
 const UNAVAILABLE = [503, 14] as const
 
 /** Sanitizes an error for untrusted callers: hides cluster errors and strips the server's address. */
-function told(why: Pick<Failure, 'code' | 'message' | 'details'> | undefined): {
+function publicError(why: Pick<Failure, 'code' | 'message' | 'details'> | undefined): {
   readonly http: number
   readonly grpc: number
   readonly text: string
@@ -111,14 +111,15 @@ export function serveDevices<Request extends DeviceRequest>(
     response.hijack?.()
     if (!isKnown) return answer(outgoing, 404, 'There is nothing at this address.')
     if (call === 'token') return void sign(space, async () => allow(request), outgoing)
-    if (incoming.method === 'OPTIONS') return end(outgoing, 204, FOR_PAGES)
+    if (incoming.method === 'OPTIONS') return end(outgoing, 204, CORS_HEADERS)
     if (!isPost) return answer(outgoing, 405, 'Devices ask with POST.')
     return readBody(request, incoming, (json) => {
-      if (json === undefined) return refuse(outgoing, failure('request-too-large', 'the request is too large'))
+      if (json === undefined) return sendError(outgoing, failure('request-too-large', 'the request is too large'))
       const value = parseJson(json)
       const type = call === 'push' ? 'DevicePushRequest' : 'DevicePullRequest'
       const message = value === undefined ? undefined : messageFromJson(type, value)
-      if (message?.ok !== true) return refuse(outgoing, message?.error ?? failure('invalid-request', 'this is no JSON'))
+      if (message?.ok !== true)
+        return sendError(outgoing, message?.error ?? failure('invalid-request', 'this is no JSON'))
       const token = String(incoming.headers['authorization'] ?? '').replace(/^bearer /i, '')
       return call === 'push'
         ? void push(space, token, message.value, outgoing)
@@ -129,7 +130,7 @@ export function serveDevices<Request extends DeviceRequest>(
 
 async function sign(
   space: AvailableSpace,
-  allow: () => Promise<DeviceAllowance | Nobody>,
+  allow: () => Promise<DeviceAllowance | Anonymous>,
   outgoing: Outgoing,
 ): Promise<void> {
   try {
@@ -151,11 +152,11 @@ async function push(space: AvailableSpace, token: string, message: Uint8Array, o
   try {
     const taken = new JsonWriter('DevicePushResponse', await space.devices.push(token, message, gone.signal))
     const json = taken.next(Number.POSITIVE_INFINITY)
-    if (!json.ok) return refuse(outgoing, json.error)
+    if (!json.ok) return sendError(outgoing, json.error)
     return end(outgoing, 200, JSON_TYPE, json.value)
   } catch (error) {
     if (gone.signal.aborted) return undefined
-    return refuse(outgoing, error instanceof SkeinError ? error : failure('internal', messageOf(error)))
+    return sendError(outgoing, error instanceof SkeinError ? error : failure('internal', messageOf(error)))
   }
 }
 
@@ -170,7 +171,7 @@ function pull(space: AvailableSpace, token: string, message: Uint8Array, outgoin
       if (!outgoing.write(`{"result":${json.value}}\n`)) stream.pause()
     },
     ended(why) {
-      const { http, grpc, text } = told(why)
+      const { http, grpc, text } = publicError(why)
       const line = `{"error":{"grpc_code":${grpc},"http_code":${http},"message":${text}}}`
       if (!hasBegun) end(outgoing, http, JSON_TYPE, line)
       else outgoing.end(why === undefined ? '' : line)
@@ -180,7 +181,7 @@ function pull(space: AvailableSpace, token: string, message: Uint8Array, outgoin
   outgoing.on('close', () => stream.close())
 }
 
-/** Reads the body unless the framework already has. `done` gets undefined if it exceeds `LARGEST_BODY`. */
+/** Reads the body unless the framework already has. `done` gets undefined if it exceeds `MAX_BODY_BYTES`. */
 function readBody(request: DeviceRequest, incoming: DeviceRequest, done: (json: string | undefined) => void): void {
   const { body } = request
   if (body !== undefined && body !== null)
@@ -189,9 +190,9 @@ function readBody(request: DeviceRequest, incoming: DeviceRequest, done: (json: 
   let size = 0
   incoming.on?.('data', (part: Uint8Array) => {
     size += part.length
-    if (size <= LARGEST_BODY) parts.push(part)
+    if (size <= MAX_BODY_BYTES) parts.push(part)
   })
-  incoming.on?.('end', () => done(size > LARGEST_BODY ? undefined : textOf(parts)))
+  incoming.on?.('end', () => done(size > MAX_BODY_BYTES ? undefined : textOf(parts)))
   return undefined
 }
 
@@ -200,8 +201,8 @@ function textOf(parts: readonly (Uint8Array | string)[]): string {
   return parts.map((part) => (typeof part === 'string' ? part : decoder.decode(part, { stream: true }))).join('')
 }
 
-function refuse(outgoing: Outgoing, why: Pick<Failure, 'code' | 'message' | 'details'>): void {
-  const { http, grpc, text } = told(why)
+function sendError(outgoing: Outgoing, why: Pick<Failure, 'code' | 'message' | 'details'>): void {
+  const { http, grpc, text } = publicError(why)
   end(outgoing, http, JSON_TYPE, `{"error":${text},"message":${text},"code":${grpc}}`)
 }
 

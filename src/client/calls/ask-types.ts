@@ -9,7 +9,7 @@ import type { Hedging } from './hedging.ts'
 import type { Signals } from './signals.ts'
 import type { FirstServer } from './staying.ts'
 
-export type Asking = {
+export type CallRequest = {
   readonly path: string
   readonly message: Uint8Array
   readonly writes: boolean
@@ -24,16 +24,16 @@ export type Asking = {
   readonly as?: Metadata
 }
 
-export type AttemptEnd =
+export type AttemptResult =
   | { readonly ok: true; readonly value: Uint8Array }
   | { readonly ok: false; readonly verdict: Verdict }
 
-export type AskerParts = {
+export type InvokerDependencies = {
   readonly credentials: Credentials
   readonly connections: readonly ServerConnection[]
   readonly balancer: Balancer
   /** Picks the preferred first server; undefined if there is no preference. */
-  readonly beginning?: FirstServer | undefined
+  readonly firstServer?: FirstServer | undefined
   readonly retries: Budget
   readonly hedging: Hedging
   readonly resendWrites: boolean

@@ -6,35 +6,35 @@ import { createSimulation } from '../../lab/index.ts'
 import type { Metadata } from '../../protocol/http/index.ts'
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
-import { createAsker } from './asking.ts'
+import { createInvoker } from './asking.ts'
 import { createSignals } from './signals.ts'
 import type { Balancer } from './balancer.ts'
 import { createBudget } from './budget.ts'
 import { createCredentials } from './credentials.ts'
 import { createHedging } from './hedging.ts'
-import type { Ended, Introduced, ServerConnection } from './connection.ts'
+import type { CallResult, ServerIdentity, ServerConnection } from './connection.ts'
 
 const SKEIN = { clusterId: 1n, memberId: 1n, appliedIndex: 5 }
 const OTHER = { clusterId: 2n, memberId: 1n, appliedIndex: 5 }
-const ETCD: Introduced = undefined
+const ETCD: ServerIdentity = undefined
 
 type Seen = { readonly server: string; readonly session: string | undefined; readonly sequence: string | undefined }
 /** Each answer takes `tookMs`, or a millisecond. */
-type Scripted = { readonly who: Introduced; readonly answers: readonly Ended[]; readonly tookMs?: number }
+type Scripted = { readonly who: ServerIdentity; readonly answers: readonly CallResult[]; readonly tookMs?: number }
 
-const ok: Ended = { status: { code: 0, message: '' }, outcome: 'answered', message: utf8('yes') }
-const lost: Ended = {
+const ok: CallResult = { status: { code: 0, message: '' }, outcome: 'answered', message: utf8('yes') }
+const lost: CallResult = {
   status: { code: GRPC_STATUS.unavailable, message: 'gone' },
   outcome: 'unknown',
   message: undefined,
 }
-const down: Ended = { ...lost, outcome: 'not-processed' }
-const skeinSays = (code: string): Ended => ({
+const down: CallResult = { ...lost, outcome: 'not-processed' }
+const skeinSays = (code: string): CallResult => ({
   outcome: 'answered',
   message: undefined,
   status: { code: GRPC_STATUS.unavailable, message: code, metadata: new Map([['skein-code', code]]) },
 })
-const etcdSays = (code: number, message: string): Ended => ({
+const etcdSays = (code: number, message: string): CallResult => ({
   outcome: 'answered',
   message: undefined,
   status: { code, message: `etcdserver: ${message}` },
@@ -48,7 +48,7 @@ function inOrder(count: number): Balancer {
       for (let i = 0; i < count; i++) if (!avoid.has((at + i) % count)) return (at + i) % count
       return undefined
     },
-    began: (place) => void (at = place),
+    began: (serverIndex) => void (at = serverIndex),
     isFit: () => true,
     ended() {},
     failed() {},
@@ -74,7 +74,7 @@ async function asked(
       address: server,
       call(call, done) {
         const metadata: Metadata | undefined = call.metadata(who)
-        const answer = metadata === undefined ? down : (answers[Math.min(count++, answers.length - 1)] as Ended)
+        const answer = metadata === undefined ? down : (answers[Math.min(count++, answers.length - 1)] as CallResult)
         if (metadata !== undefined)
           seen.push({ server, session: metadata.get('skein-session'), sequence: metadata.get('skein-seq') })
         world.clock.setTimer(tookMs, () => done(answer))
@@ -87,7 +87,7 @@ async function asked(
     }
   })
   return simulation.runAsync(async () => {
-    const asker = createAsker(world, {
+    const asker = createInvoker(world, {
       connections,
       resendWrites,
       balancer: inOrder(connections.length),
@@ -185,7 +185,7 @@ describe('retry policy', () => {
   })
 
   test('backs off from a server that resets calls with ENHANCE_YOUR_CALM', async () => {
-    const calm: Ended = { ...lost, status: { code: GRPC_STATUS.resourceExhausted, message: 'ENHANCE_YOUR_CALM' } }
+    const calm: CallResult = { ...lost, status: { code: GRPC_STATUS.resourceExhausted, message: 'ENHANCE_YOUR_CALM' } }
     const read = await asked(false, { a: { who: ETCD, answers: [calm, calm, ok] } })
     assert.deepEqual([read.result, servers(read.seen)], ['yes', 'aaa'])
     assert.equal((await asked(false, { a: { who: ETCD, answers: [calm] } })).result, 'too-many-requests')
@@ -241,7 +241,7 @@ describe('retry policy', () => {
 
   test('an answer that is too large to be sent does not undo the write', async () => {
     const text = 'grpc: trying to send message larger than max (3000000000 vs. 2147483647)'
-    const answer: Ended = {
+    const answer: CallResult = {
       ...lost,
       outcome: 'answered',
       status: { code: GRPC_STATUS.resourceExhausted, message: text },
@@ -355,7 +355,7 @@ test('calls abandoned in a retry storm leave no debt in the retry budget', async
     close() {},
   }
   await simulation.runAsync(async () => {
-    const asker = createAsker(world, {
+    const asker = createInvoker(world, {
       connections: [server],
       resendWrites: true,
       balancer: inOrder(1),
@@ -400,7 +400,7 @@ test('after a stall that delayed all calls, a lost one is retried at once', asyn
     close() {},
   })
   await simulation.runAsync(async () => {
-    const asker = createAsker(world, {
+    const asker = createInvoker(world, {
       connections: [server('a'), server('b')],
       resendWrites: true,
       balancer: inOrder(2),
@@ -421,7 +421,7 @@ test('waiting for a token respects the call’s deadline and signal', async () =
   const { world } = simulation.process('client')
   await simulation.runAsync(async () => {
     const never = (): Promise<never> => new Promise(() => {})
-    const asker = createAsker(world, {
+    const asker = createInvoker(world, {
       connections: [],
       resendWrites: true,
       balancer: inOrder(0),

@@ -28,10 +28,10 @@ import type { Failure } from '../../platform/base/index.ts'
 import type { Metadata } from '../../protocol/http/index.ts'
 import { alwaysWrites, CALL_EFFECTS } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import { askAround, ENDED, endOf } from './attempts.ts'
+import { runAttempts, ENDED, endOf } from './attempts.ts'
 import { cancelled } from './cancellation.ts'
-import { createClaim } from './claim.ts'
-import type { AskerParts, Asking, AttemptEnd } from './ask-types.ts'
+import { createWriteTracker } from './claim.ts'
+import type { InvokerDependencies, CallRequest, AttemptResult } from './ask-types.ts'
 import type { ServerConnection } from './connection.ts'
 import { MAX_NEW_TOKENS } from './failover-stream.ts'
 import { createSessions } from './sessions.ts'
@@ -43,30 +43,30 @@ import type { Signals } from './signals.ts'
  */
 const TOKEN_PAUSE_MS = 50
 
-export interface Asker {
+export interface Invoker {
   /** Sends a call with retries and failover. Rejects with `SkeinError`. */
-  ask(asking: Asking): Promise<Uint8Array>
+  ask(asking: CallRequest): Promise<Uint8Array>
   /** Fails in-flight calls (sent writes with `outcome-unknown`) and rejects later ones. */
   close(): void
   /** Calls one specific server, retrying only after a token refresh. */
-  askOne(connection: ServerConnection, asking: Asking): Promise<AttemptEnd>
+  askOne(connection: ServerConnection, asking: CallRequest): Promise<AttemptResult>
 }
 
-export function createAsker(world: World, parts: AskerParts): Asker {
+export function createInvoker(world: World, parts: InvokerDependencies): Invoker {
   const { credentials, connections, resendWrites, signals } = parts
   const sessions = createSessions(world)
   let isClosed = false
 
   /** Fetches an auth token, within the call's deadline and signal. */
-  const fetched = ({ deadlineMs, signal }: Asking): Promise<Metadata> =>
+  const fetched = ({ deadlineMs, signal }: CallRequest): Promise<Metadata> =>
     new Promise((resolve, reject) => {
       const late = failure('unreachable', 'no server has taken the user and the password in time')
       const leftMs = Math.max(0, deadlineMs - world.clock.monotonicMs())
       const timer = world.clock.setTimer(leftMs, () => reject(new SkeinError(late)))
-      const unheard = signals.on(signal, () => reject(cancelled('the call', signal)))
+      const unsubscribe = signals.on(signal, () => reject(cancelled('the call', signal)))
       const over = (): void => {
         timer.cancel()
-        unheard()
+        unsubscribe()
       }
       credentials.fetch().finally(over).then(resolve, reject)
     })
@@ -89,9 +89,9 @@ export function createAsker(world: World, parts: AskerParts): Asker {
         if (asking.signal?.aborted === true) throw cancelled('the call', asking.signal)
         const own = asking.isOpen === true ? credentials.open : credentials.metadata
         const metadata = asking.as ?? own ?? (await fetched(asking))
-        const claim = createClaim(sessions, metadata, mayResend)
+        const claim = createWriteTracker(sessions, metadata, mayResend)
         try {
-          return await askAround(world, parts, { asking, claim, metadata, isClosed: () => isClosed })
+          return await runAttempts(world, parts, { asking, claim, metadata, isClosed: () => isClosed })
         } catch (error) {
           // Servers reject a token before running the call, so even a write can be retried.
           const isRefused = error instanceof SkeinError && error.code !== 'outcome-unknown' && asking.as === undefined
@@ -120,9 +120,9 @@ export function createAsker(world: World, parts: AskerParts): Asker {
 function attemptOne(
   signals: Signals,
   connection: ServerConnection,
-  asking: Asking,
+  asking: CallRequest,
   metadata: Metadata,
-): Promise<AttemptEnd> {
+): Promise<AttemptResult> {
   return new Promise((resolve) => {
     const { signal, writes } = asking
     const onAbort = (): void => {
@@ -131,9 +131,9 @@ function attemptOne(
       const isNone = { isHopeless: false, isAnswer: false, isFinal: false }
       resolve({ ok: false, verdict: { error, mayHaveEffect, again: 'never', ...isNone } })
     }
-    const unheard = signals.on(signal, onAbort)
+    const unsubscribe = signals.on(signal, onAbort)
     const withdraw = connection.call({ ...asking, metadata: () => metadata }, (ended) => {
-      unheard()
+      unsubscribe()
       resolve(endOf(connection, asking, ended))
     })
   })

@@ -1,32 +1,32 @@
 /** The state machine of one in-flight call and its attempts. `asking.ts` has the retry policy that it implements. */
 import type { Failure } from '../../platform/base/index.ts'
-import { EMPTY, failure, growingPauseMs, SkeinError } from '../../platform/base/index.ts'
+import { EMPTY, failure, jitteredBackoffMs, SkeinError } from '../../platform/base/index.ts'
 import type { Metadata } from '../../protocol/http/index.ts'
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
 import { TRUST_CLOCKS_METADATA } from '../../protocol/wire/index.ts'
 import type { Timer, World } from '../../platform/world/index.ts'
-import type { AskerParts, Asking, AttemptEnd } from './ask-types.ts'
-import type { AttemptFate } from './balancer.ts'
+import type { InvokerDependencies, CallRequest, AttemptResult } from './ask-types.ts'
+import type { AttemptOutcome } from './balancer.ts'
 import { cancelled, CLOSED } from './cancellation.ts'
-import type { Claim } from './claim.ts'
-import type { Ended, Introduced, ServerConnection } from './connection.ts'
+import type { WriteTracker } from './claim.ts'
+import type { CallResult, ServerIdentity, ServerConnection } from './connection.ts'
 import type { Verdict } from '../errors.ts'
-import { judge } from '../errors.ts'
+import { classifyFailure } from '../errors.ts'
 
 /** Also try another server after this long without a response: the first may not know yet that it lost its leader. */
 const LATE_AFTER_MS = 1_000
 /** Longer than a space's election takes once its servers are connected. */
 const ELECTION_MS = 3_000
 /** After a write is rejected, how long to wait for an earlier attempt that is still in flight. */
-const LAST_WORD_MS = 500
-const PAUSES = { firstMs: 10, longestMs: 500 } as const
+const IN_FLIGHT_GRACE_MS = 500
+const BACKOFF = { firstMs: 10, longestMs: 500 } as const
 /** How often a call replaces a stale session before it fails. */
 const MAX_NEW_SESSIONS = 3
 export const ENDED = 'the call was ended by its AbortSignal'
 
-/** An event in a call's life cycle. `place` is the server's index in `AskerParts.connections`. */
+/** An event in a call's life cycle. `serverIndex` is the server's index in `InvokerDependencies.connections`. */
 type Event =
-  | { readonly type: 'ended'; readonly place: number; readonly end: AttemptEnd }
+  | { readonly type: 'ended'; readonly place: number; readonly end: AttemptResult }
   | { readonly type: 'silent'; readonly place: number }
   | { readonly type: 'slow'; readonly place: number }
   /** No response within `LATE_AFTER_MS` of the last attempt's start. */
@@ -41,7 +41,7 @@ type Attempt = {
   readonly withdraw: () => boolean
   readonly beganMs: number
   /** The server is silent or late. The attempt stays open, but others are started as if it were lost. */
-  isDoubted: boolean
+  isSuspect: boolean
 }
 
 type Failed = Pick<Verdict, 'error' | 'again' | 'isHopeless'>
@@ -49,11 +49,11 @@ type Failed = Pick<Verdict, 'error' | 'again' | 'isHopeless'>
 /** The state of one in-flight call. */
 type RunningCall = {
   readonly world: World
-  readonly parts: AskerParts
-  readonly asking: Asking
-  readonly claim: Claim
+  readonly parts: InvokerDependencies
+  readonly asking: CallRequest
+  readonly claim: WriteTracker
   /** The metadata for a server; undefined if the call must not be sent there. */
-  readonly choose: (server: Introduced) => Metadata | undefined
+  readonly choose: (server: ServerIdentity) => Metadata | undefined
   readonly isClosed: () => boolean
   readonly events: Queue<Event>
   readonly askedMs: number
@@ -78,9 +78,9 @@ type RunningCall = {
 }
 
 /** Runs a call's attempts until one is definitive. Rejects with `SkeinError`. */
-export async function askAround(
+export async function runAttempts(
   world: World,
-  parts: AskerParts,
+  parts: InvokerDependencies,
   request: Pick<RunningCall, 'asking' | 'claim' | 'isClosed'> & { readonly metadata: Metadata },
 ): Promise<Uint8Array> {
   const { asking, claim, metadata, isClosed } = request
@@ -109,12 +109,12 @@ export async function askAround(
     refused: undefined,
   }
   let hedgeTimer: Timer | undefined
-  const unheard = parts.signals.on(signal, () => call.events.push({ type: 'aborted' }))
+  const unsubscribe = parts.signals.on(signal, () => call.events.push({ type: 'aborted' }))
   try {
     if (isClosed()) return fail(call, CLOSED)
     // The signal may have been aborted while a token was fetched.
     if (signal?.aborted === true) throw cancelled('the call', signal)
-    const first = parts.beginning?.first(writes, trustsClocks)
+    const first = parts.firstServer?.first(writes, trustsClocks)
     if (first === undefined) startAnother(call)
     else start(call, first)
     const hedgeMs = writes ? undefined : parts.hedging.delayMs()
@@ -128,7 +128,7 @@ export async function askAround(
     call.leaveQueue?.()
     call.late?.cancel()
     hedgeTimer?.cancel()
-    unheard()
+    unsubscribe()
     withdrawAll(call, 'withdrawn')
   }
 }
@@ -142,11 +142,11 @@ function afterEvent(call: RunningCall, event: Event): Uint8Array | undefined {
       return afterEnd(call, event.place, event.end)
     case 'silent':
       parts.balancer.failed(event.place)
-      return doubt(call, event.place, 'is silent')
+      return suspect(call, event.place, 'is silent')
     case 'slow':
       return afterSlowness(call, event.place)
     case 'late':
-      for (const place of Array.from(running.keys())) doubt(call, place, 'has not answered yet')
+      for (const serverIndex of Array.from(running.keys())) suspect(call, serverIndex, 'has not answered yet')
       return undefined
     case 'hedge':
       if (running.size === 1 && tried.size < parts.connections.length && parts.hedging.may()) startAnother(call)
@@ -154,9 +154,9 @@ function afterEvent(call: RunningCall, event: Event): Uint8Array | undefined {
     case 'go':
       if (call.refused !== undefined) return fail(call, call.refused.verdict.error)
       // An attempt with no time left would only mask why the write was rejected.
-      if (call.asking.writes && running.size === 0 && call.last !== undefined && isOver(call))
+      if (call.asking.writes && running.size === 0 && call.last !== undefined && isPastDeadline(call))
         return fail(call, reasonOf(call, call.last))
-      if (!isLive(call) && !startAnother(call) && running.size === 0) goOn(call, 'later', false)
+      if (!isLive(call) && !startAnother(call) && running.size === 0) retry(call, 'later', false)
       return undefined
     case 'aborted':
       return afterAbort(call)
@@ -165,11 +165,11 @@ function afterEvent(call: RunningCall, event: Event): Uint8Array | undefined {
   }
 }
 
-function afterEnd(call: RunningCall, place: number, end: AttemptEnd): Uint8Array | undefined {
+function afterEnd(call: RunningCall, serverIndex: number, end: AttemptResult): Uint8Array | undefined {
   const { world, parts, asking, claim } = call
   if (end.ok) {
-    settle(call, place, 'answered')
-    if (!isLive(call)) parts.beginning?.answered?.(place)
+    settle(call, serverIndex, 'answered')
+    if (!isLive(call)) parts.firstServer?.answered?.(serverIndex)
     parts.retries.succeeded()
     withdrawAll(call, 'outrun')
     // Measure from the call's start, not the hedge's, or the percentile would sink and ever more reads be hedged.
@@ -177,22 +177,22 @@ function afterEnd(call: RunningCall, place: number, end: AttemptEnd): Uint8Array
     return end.value
   }
   const { verdict } = end
-  if (!verdict.isAnswer) settle(call, place, 'failed')
-  else settle(call, place, verdict.again === 'never' ? 'answered' : 'refused')
-  claim.ended(place)
+  if (!verdict.isAnswer) settle(call, serverIndex, 'failed')
+  else settle(call, serverIndex, verdict.again === 'never' ? 'answered' : 'refused')
+  claim.ended(serverIndex)
   if (verdict.mayHaveEffect) claim.mayHaveEffect(verdict.error)
   if (call.isClosed()) return fail(call, CLOSED)
-  return call.refused === undefined ? afterFailure(call, place, verdict) : afterLastWord(call)
+  return call.refused === undefined ? afterFailure(call, serverIndex, verdict) : afterGracePeriod(call)
 }
 
 /** Handles a failed attempt: retries, or throws if the call has failed. */
-function afterFailure(call: RunningCall, place: number, { error, again, isHopeless }: Failed): undefined {
+function afterFailure(call: RunningCall, serverIndex: number, { error, again, isHopeless }: Failed): undefined {
   const { world, parts, asking, claim } = call
   if (error.code === 'session-stale' && claim.open === undefined && call.newSessions++ < MAX_NEW_SESSIONS) {
     // The cluster has evicted the session. Nothing was written, so retrying in a new one is safe.
     claim.renew()
-    parts.connections[place]?.forgetIntroduction()
-    start(call, place)
+    parts.connections[serverIndex]?.forgetIntroduction()
+    start(call, serverIndex)
     return undefined
   }
   call.last = error
@@ -202,26 +202,26 @@ function afterFailure(call: RunningCall, place: number, { error, again, isHopele
   // Servers that have just reconnected need time to elect a leader.
   const mayElect = parts.connections.length > 1 && error.code === 'no-leader'
   const isPatient = mayElect && world.clock.monotonicMs() - call.askedMs < ELECTION_MS
-  const isNobodyThere =
+  const isClusterDown =
     claim.open === undefined && call.hopeless >= parts.connections.length && call.running.size === 0 && !isPatient
-  if (again === 'never' && asking.writes && call.running.size > 0 && !isOver(call)) {
-    call.refused = { place, verdict: { error, again, isHopeless } }
-    goIn(call, LAST_WORD_MS)
+  if (again === 'never' && asking.writes && call.running.size > 0 && !isPastDeadline(call)) {
+    call.refused = { place: serverIndex, verdict: { error, again, isHopeless } }
+    retryAfter(call, IN_FLIGHT_GRACE_MS)
     return undefined
   }
-  if (again === 'never' || isOver(call) || isLost || isNobodyThere) return fail(call, reasonOf(call, error))
-  if (!isLive(call)) goOn(call, again, !isHopeless)
+  if (again === 'never' || isPastDeadline(call) || isLost || isClusterDown) return fail(call, reasonOf(call, error))
+  if (!isLive(call)) retry(call, again, !isHopeless)
   return undefined
 }
 
-const isOver = ({ world, asking }: RunningCall): boolean => world.clock.monotonicMs() >= asking.deadlineMs
+const isPastDeadline = ({ world, asking }: RunningCall): boolean => world.clock.monotonicMs() >= asking.deadlineMs
 
 /** Prefers a reachable server's rejection to `unreachable`. */
 const reasonOf = ({ refusal }: RunningCall, error: Failure): Failure =>
   error.code === 'unreachable' ? (refusal ?? error) : error
 
 /** Applies a held-back rejection once all other attempts have failed too. */
-function afterLastWord(call: RunningCall): undefined {
+function afterGracePeriod(call: RunningCall): undefined {
   const { refused, running } = call
   if (refused === undefined || running.size > 0) return
   call.timer?.cancel()
@@ -230,24 +230,24 @@ function afterLastWord(call: RunningCall): undefined {
 }
 
 /** Marks an attempt as suspect and also tries another server, if the call is a read or a deduplicated write. */
-function doubt(call: RunningCall, place: number, why: string): undefined {
+function suspect(call: RunningCall, serverIndex: number, why: string): undefined {
   const { parts, asking, claim, running, tried } = call
-  const attempt = running.get(place)
-  if (attempt === undefined || attempt.isDoubted || call.refused !== undefined) return
+  const attempt = running.get(serverIndex)
+  if (attempt === undefined || attempt.isSuspect || call.refused !== undefined) return
   if (asking.writes && !claim.isRepeatable) return
-  attempt.isDoubted = true
-  const address = parts.connections[place]?.address ?? ''
-  if (asking.writes) claim.isUnderWay(place, failure('outcome-unknown', `${address} ${why}`))
-  if (!isLive(call) && tried.size < parts.connections.length) goOn(call, 'elsewhere', true)
+  attempt.isSuspect = true
+  const address = parts.connections[serverIndex]?.address ?? ''
+  if (asking.writes) claim.isUnderWay(serverIndex, failure('outcome-unknown', `${address} ${why}`))
+  if (!isLive(call) && tried.size < parts.connections.length) retry(call, 'elsewhere', true)
 }
 
 /** Moves an unsent attempt to another server, because connecting is slow or the connection is at its stream limit. */
-function afterSlowness(call: RunningCall, place: number): undefined {
+function afterSlowness(call: RunningCall, serverIndex: number): undefined {
   const { parts, asking, claim, running, tried } = call
-  const attempt = running.get(place)
-  if (attempt === undefined || attempt.isDoubted || call.refused !== undefined || parts.connections.length === 1) return
+  const attempt = running.get(serverIndex)
+  if (attempt === undefined || attempt.isSuspect || call.refused !== undefined || parts.connections.length === 1) return
   if (attempt.withdraw() && asking.writes) claim.mayHaveEffect(failure('outcome-unknown', 'it was withdrawn'))
-  settle(call, place, 'failed')
+  settle(call, serverIndex, 'failed')
   if (tried.size >= parts.connections.length) tried.clear()
   if (!isLive(call)) startAnother(call)
 }
@@ -259,24 +259,24 @@ function afterAbort(call: RunningCall): never {
   return fail(call, failure('cancelled', ENDED))
 }
 
-function start(call: RunningCall, place: number): void {
+function start(call: RunningCall, serverIndex: number): void {
   const { parts, asking, events } = call
-  const connection = parts.connections[place] as ServerConnection
+  const connection = parts.connections[serverIndex] as ServerConnection
   const beganMs = call.world.clock.monotonicMs()
-  call.tried.add(place)
-  parts.balancer.began(place)
+  call.tried.add(serverIndex)
+  parts.balancer.began(serverIndex)
   const withdraw = connection.call(
     {
       path: asking.path,
       metadata: call.choose,
       message: asking.message,
       deadlineMs: asking.deadlineMs,
-      onSilent: () => events.push({ type: 'silent', place }),
-      onSlow: () => events.push({ type: 'slow', place }),
+      onSilent: () => events.push({ type: 'silent', place: serverIndex }),
+      onSlow: () => events.push({ type: 'slow', place: serverIndex }),
     },
-    (ended) => events.push({ type: 'ended', place, end: endOf(connection, asking, ended) }),
+    (ended) => events.push({ type: 'ended', place: serverIndex, end: endOf(connection, asking, ended) }),
   )
-  call.running.set(place, { withdraw, beganMs, isDoubted: false })
+  call.running.set(serverIndex, { withdraw, beganMs, isSuspect: false })
   if (parts.connections.length === 1) return
   call.late?.cancel()
   call.late = call.world.clock.setTimer(LATE_AFTER_MS, () => events.push({ type: 'late' }))
@@ -285,33 +285,33 @@ function start(call: RunningCall, place: number): void {
 /** Starts an attempt on a server not yet tried in this round. Returns false if there is none. */
 function startAnother(call: RunningCall): boolean {
   const { running, tried } = call
-  const place = call.parts.balancer.pick(running.size === 0 ? tried : new Set([...tried, ...running.keys()]))
-  if (place === undefined) return false
-  start(call, place)
+  const serverIndex = call.parts.balancer.pick(running.size === 0 ? tried : new Set([...tried, ...running.keys()]))
+  if (serverIndex === undefined) return false
+  start(call, serverIndex)
   return true
 }
 
 /** Retries on the next server, or starts a new round after a backoff. If `costs`, this takes a retry token. */
-function goOn(call: RunningCall, again: 'elsewhere' | 'later', costs: boolean): void {
+function retry(call: RunningCall, again: 'elsewhere' | 'later', costs: boolean): void {
   const { world, parts, tried } = call
   let pauseMs = 0
   if (again === 'elsewhere' && tried.size < parts.connections.length) world.probe?.('call-asked-elsewhere')
   else {
     world.probe?.('call-asked-later')
     tried.clear()
-    pauseMs = growingPauseMs(PAUSES, call.pauses++, world.random.fraction())
+    pauseMs = jitteredBackoffMs(BACKOFF, call.pauses++, world.random.fraction())
   }
   const next = (): void => {
     if (pauseMs === 0) startAnother(call)
-    else goIn(call, pauseMs)
+    else retryAfter(call, pauseMs)
   }
-  if (!costs || parts.retries.takeIfThere()) return next()
+  if (!costs || parts.retries.tryTake()) return next()
   // If no retry token arrives, the call fails at its deadline.
-  goIn(call, Number.POSITIVE_INFINITY)
-  call.leaveQueue = parts.retries.whenThere(() => goIn(call, pauseMs))
+  retryAfter(call, Number.POSITIVE_INFINITY)
+  call.leaveQueue = parts.retries.whenAvailable(() => retryAfter(call, pauseMs))
 }
 
-function goIn(call: RunningCall, ms: number): void {
+function retryAfter(call: RunningCall, ms: number): void {
   const { clock } = call.world
   call.timer?.cancel()
   call.leaveQueue?.()
@@ -322,20 +322,20 @@ function goIn(call: RunningCall, ms: number): void {
 
 /** Whether an attempt is in flight on a server that is neither silent nor late. */
 function isLive({ running }: RunningCall): boolean {
-  for (const { isDoubted } of running.values()) if (!isDoubted) return true
+  for (const { isSuspect: isDoubted } of running.values()) if (!isDoubted) return true
   return false
 }
 
-function settle({ world, parts, running }: RunningCall, place: number, fate: AttemptFate): void {
-  const attempt = running.get(place)
-  running.delete(place)
-  if (attempt !== undefined) parts.balancer.ended(place, fate, world.clock.monotonicMs() - attempt.beganMs)
+function settle({ world, parts, running }: RunningCall, serverIndex: number, fate: AttemptOutcome): void {
+  const attempt = running.get(serverIndex)
+  running.delete(serverIndex)
+  if (attempt !== undefined) parts.balancer.ended(serverIndex, fate, world.clock.monotonicMs() - attempt.beganMs)
 }
 
-function withdrawAll(call: RunningCall, fate: AttemptFate): void {
-  for (const [place, { withdraw }] of Array.from(call.running)) {
+function withdrawAll(call: RunningCall, fate: AttemptOutcome): void {
+  for (const [serverIndex, { withdraw }] of Array.from(call.running)) {
     withdraw()
-    settle(call, place, fate)
+    settle(call, serverIndex, fate)
   }
 }
 
@@ -348,16 +348,16 @@ function fail({ asking: { signal }, claim }: RunningCall, error: Failure): never
  * The error to report: `outcome-unknown` if an earlier attempt may be applied. `part-moved` is definitive, though: a
  * shard deduplicates writes that it applied, and never applies new ones for moved keys.
  */
-function finalError(last: Failure, { open, isRepeatable }: Claim): Failure {
+function finalError(last: Failure, { open, isRepeatable }: WriteTracker): Failure {
   if (open === undefined || last.code === 'outcome-unknown') return last
   if (last.code === 'part-moved' && isRepeatable) return last
   return failure('outcome-unknown', `${open.message}; asked again: ${last.message}`, open.details)
 }
 
-export function endOf(connection: ServerConnection, { writes }: Asking, ended: Ended): AttemptEnd {
+export function endOf(connection: ServerConnection, { writes }: CallRequest, ended: CallResult): AttemptResult {
   if (ended.status.code === GRPC_STATUS.ok && ended.outcome === 'answered')
     return { ok: true, value: ended.message ?? EMPTY }
-  return { ok: false, verdict: judge(connection.address, ended, writes) }
+  return { ok: false, verdict: classifyFailure(connection.address, ended, writes) }
 }
 
 type Queue<T> = { push(item: T): void; next(): Promise<T> }

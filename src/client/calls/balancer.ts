@@ -6,7 +6,7 @@
  * `EJECTIONS` after recovering; (3) a slow server is retried, because latency samples decay.
  * Source: Mitzenmacher, "The Power of Two Choices in Randomized Load Balancing" (2001); Finagle's peak EWMA.
  */
-import { growingPauseMs } from '../../platform/base/index.ts'
+import { jitteredBackoffMs } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 
 /**
@@ -15,30 +15,30 @@ import type { World } from '../../platform/world/index.ts'
  * - `outrun`: a later attempt on another server responded first.
  * - `withdrawn`: the caller cancelled it.
  */
-export type AttemptFate = 'answered' | 'refused' | 'failed' | 'outrun' | 'withdrawn'
+export type AttemptOutcome = 'answered' | 'refused' | 'failed' | 'outrun' | 'withdrawn'
 
 export interface Balancer {
   /** Returns the index of a server not in `avoid`, or undefined if there is none. */
   pick(avoid: ReadonlySet<number>): number | undefined
   /** Whether the server may be preferred: not ejected, not slow, and without too many in-flight calls. */
-  isFit(place: number): boolean
-  began(place: number): void
-  ended(place: number, fate: AttemptFate, latencyMs: number): void
+  isFit(serverIndex: number): boolean
+  began(serverIndex: number): void
+  ended(serverIndex: number, fate: AttemptOutcome, latencyMs: number): void
   /** Ejects a server outside of an attempt's completion: it is silent, or a stream broke. */
-  failed(place: number): void
+  failed(serverIndex: number): void
   /** For each server, true unless it is ejected. */
   readonly healthy: readonly boolean[]
 }
 
 /** A health probe. It must call `done` within a bounded time. */
-export type Probe = (place: number, done: (isWell: boolean) => void) => void
+export type Probe = (serverIndex: number, done: (isHealthy: boolean) => void) => void
 
 /** The decay constant of latency samples; the half-life is about 7 s. */
-const FADE_MS = 10_000
+const DECAY_MS = 10_000
 /** The EWMA weight of a new sample. A slower sample replaces the average outright (peak EWMA). */
 const WEIGHT = 0.3
 /** Caps the latency estimate, which doubles each time the server is outrun. */
-const LONGEST_LATENCY_MS = 60_000
+const MAX_LATENCY_MS = 60_000
 const EJECTIONS = { firstMs: 500, longestMs: 15_000 } as const
 
 /** A server with a higher latency is not preferred. */
@@ -66,10 +66,10 @@ export function createBalancer(world: World, count: number, probe: Probe): Balan
     outUntilMs: undefined,
     isProbed: false,
   }))
-  const at = (place: number): Server => servers[place] as Server
+  const at = (serverIndex: number): Server => servers[serverIndex] as Server
 
   const faded = ({ latencyMs, measuredMs }: Server, nowMs: number): number =>
-    latencyMs * Math.exp((measuredMs - nowMs) / FADE_MS)
+    latencyMs * Math.exp((measuredMs - nowMs) / DECAY_MS)
 
   const cost = (server: Server, nowMs: number): number =>
     faded(server, nowMs) * (server.inFlight + 1) + server.inFlight / 1_000
@@ -77,7 +77,7 @@ export function createBalancer(world: World, count: number, probe: Probe): Balan
   const eject = (server: Server, nowMs: number): void => {
     // Concurrent calls that fail together count as one failure.
     if (server.outUntilMs !== undefined && server.outUntilMs > nowMs) return
-    server.outUntilMs = nowMs + growingPauseMs(EJECTIONS, server.failures++, world.random.fraction())
+    server.outUntilMs = nowMs + jitteredBackoffMs(EJECTIONS, server.failures++, world.random.fraction())
   }
 
   const readmit = (server: Server): void => {
@@ -92,13 +92,13 @@ export function createBalancer(world: World, count: number, probe: Probe): Balan
   }
 
   const probeEjected = (nowMs: number): void => {
-    for (const [place, server] of servers.entries()) {
+    for (const [serverIndex, server] of servers.entries()) {
       if (server.outUntilMs === undefined || server.outUntilMs > nowMs || server.isProbed) continue
       server.isProbed = true
-      probe(place, (isWell) => {
+      probe(serverIndex, (isHealthy) => {
         server.isProbed = false
         if (server.outUntilMs === undefined) return
-        if (isWell) readmit(server)
+        if (isHealthy) readmit(server)
         else eject(server, world.clock.monotonicMs())
       })
     }
@@ -107,11 +107,11 @@ export function createBalancer(world: World, count: number, probe: Probe): Balan
   const pick = (avoid: ReadonlySet<number>): number | undefined => {
     const nowMs = world.clock.monotonicMs()
     probeEjected(nowMs)
-    const free = servers.map((_, place) => place).filter((place) => !avoid.has(place))
-    const well = free.filter((place) => at(place).outUntilMs === undefined)
+    const free = servers.map((_, serverIndex) => serverIndex).filter((serverIndex) => !avoid.has(serverIndex))
+    const well = free.filter((serverIndex) => at(serverIndex).outUntilMs === undefined)
     if (well.length === 0) {
       // The server whose probe is due first is the most likely to have recovered.
-      const probedAtMs = (place: number): number => at(place).outUntilMs ?? 0
+      const probedAtMs = (serverIndex: number): number => at(serverIndex).outUntilMs ?? 0
       return free.sort((a, b) => probedAtMs(a) - probedAtMs(b))[0]
     }
     const first = Math.floor(world.random.fraction() * well.length)
@@ -124,14 +124,14 @@ export function createBalancer(world: World, count: number, probe: Probe): Balan
 
   return {
     pick,
-    isFit(place) {
-      const server = at(place)
+    isFit(serverIndex) {
+      const server = at(serverIndex)
       const isQuick = faded(server, world.clock.monotonicMs()) < SLOW_MS
       return server.outUntilMs === undefined && server.inFlight < MAX_PREFERRED && isQuick
     },
-    began: (place) => void at(place).inFlight++,
-    ended(place, fate, latencyMs) {
-      const server = at(place)
+    began: (serverIndex) => void at(serverIndex).inFlight++,
+    ended(serverIndex, fate, latencyMs) {
+      const server = at(serverIndex)
       const nowMs = world.clock.monotonicMs()
       server.inFlight--
       if (fate === 'answered') {
@@ -141,9 +141,9 @@ export function createBalancer(world: World, count: number, probe: Probe): Balan
       else if (fate === 'failed') eject(server, nowMs)
       // The true latency is unknown. Double the estimate, so that the server is avoided for a while.
       else if (fate === 'outrun')
-        measure(server, Math.min(LONGEST_LATENCY_MS, 2 * Math.max(latencyMs, server.latencyMs)), nowMs)
+        measure(server, Math.min(MAX_LATENCY_MS, 2 * Math.max(latencyMs, server.latencyMs)), nowMs)
     },
-    failed: (place) => eject(at(place), world.clock.monotonicMs()),
+    failed: (serverIndex) => eject(at(serverIndex), world.clock.monotonicMs()),
     get healthy() {
       return servers.map(({ outUntilMs }) => outUntilMs === undefined)
     },

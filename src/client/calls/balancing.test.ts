@@ -6,7 +6,7 @@ import { createSimCluster, createSimulation } from '../../lab/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import type { Balancer } from './balancer.ts'
 import { createBalancer } from './balancer.ts'
-import { followerOf, longest, tell } from './balancing.testkit.ts'
+import { followerOf, maxLatencyMs, withCluster } from './balancing.testkit.ts'
 import { createBudget } from './budget.ts'
 import { createHedging } from './hedging.ts'
 import { connectClient } from '../index.ts'
@@ -14,7 +14,7 @@ import { connectClient } from '../index.ts'
 describe('balancing', () => {
   for (const seed of [1, 2, 3]) {
     test(`a paused server costs nobody their timeout, and after a moment nothing at all (seed ${seed})`, async () => {
-      await tell(seed, { timeoutMs: 2_000 }, async (client, cluster, simulation) => {
+      await withCluster(seed, { timeoutMs: 2_000 }, async (client, cluster, simulation) => {
         const paused = followerOf(cluster)
         // Like SIGSTOP: the server receives but never responds.
         simulation.partition(paused, 'client', { oneWay: true })
@@ -22,7 +22,7 @@ describe('balancing', () => {
         // Only the first caller pays for detecting the pause; a probe detects the recovery.
         let slow = 0
         for (let i = 0; i < 440; i++) {
-          const tookMs = await longest(simulation, 1, async () => both(i))
+          const tookMs = await maxLatencyMs(simulation, 1, async () => both(i))
           assert.ok(tookMs < 1_600, `${tookMs} ms`)
           if (tookMs >= 100) slow++
           if (i === 240) await simulation.sleep(20_000)
@@ -50,14 +50,14 @@ describe('balancing', () => {
   })
 
   test('a recovered server is used again', async () => {
-    await tell(4, {}, async (client, cluster, simulation) => {
+    await withCluster(4, {}, async (client, cluster, simulation) => {
       const paused = followerOf(cluster)
       simulation.partition(paused, 'client', { mode: 'reset' })
-      await longest(simulation, 40, async () => client.get('warm1'))
+      await maxLatencyMs(simulation, 40, async () => client.get('warm1'))
       simulation.heal(paused, 'client')
       await simulation.sleep(20_000)
       // The other servers are down, so the recovered one must respond.
-      await longest(simulation, 5, async () => client.get('warm1'))
+      await maxLatencyMs(simulation, 5, async () => client.get('warm1'))
       await simulation.sleep(3_000)
       for (const { name } of cluster.servers)
         if (name !== paused) simulation.partition(name, 'client', { mode: 'reset' })
@@ -66,7 +66,7 @@ describe('balancing', () => {
   })
 
   test('a write without a session waits for a paused server, and is never sent twice', async () => {
-    await tell(6, { timeoutMs: 1_500, resendWrites: false }, async (client, cluster, simulation) => {
+    await withCluster(6, { timeoutMs: 1_500, resendWrites: false }, async (client, cluster, simulation) => {
       const paused = followerOf(cluster)
       simulation.partition(paused, 'client', { oneWay: true })
       const codes = await Promise.all(
@@ -95,23 +95,23 @@ function balancerOf(count: number): {
   const { world } = simulation.process('client')
   const probes: number[] = []
   const wellNow = new Set<number>()
-  const balancer = createBalancer(world, count, (place, done) => {
-    probes.push(place)
-    world.clock.setTimer(1, () => done(wellNow.has(place)))
+  const balancer = createBalancer(world, count, (serverIndex, done) => {
+    probes.push(serverIndex)
+    world.clock.setTimer(1, () => done(wellNow.has(serverIndex)))
   })
   return { balancer, probes, wellNow, move: (ms) => simulation.run({ untilMs: simulation.nowMs + ms }) }
 }
 
 const NONE: ReadonlySet<number> = new Set()
-const answer = ({ balancer }: { balancer: Balancer }, place: number, latencyMs: number): void => {
-  balancer.began(place)
-  balancer.ended(place, 'answered', latencyMs)
+const answer = ({ balancer }: { balancer: Balancer }, serverIndex: number, latencyMs: number): void => {
+  balancer.began(serverIndex)
+  balancer.ended(serverIndex, 'answered', latencyMs)
 }
 const picks = ({ balancer }: { balancer: Balancer }, count: number): number[] => {
   const of = balancer.healthy.map(() => 0)
   for (let i = 0; i < count; i++) {
-    const place = balancer.pick(NONE) ?? -1
-    of[place] = (of[place] ?? 0) + 1
+    const serverIndex = balancer.pick(NONE) ?? -1
+    of[serverIndex] = (of[serverIndex] ?? 0) + 1
   }
   return of
 }
@@ -119,7 +119,7 @@ const picks = ({ balancer }: { balancer: Balancer }, count: number): number[] =>
 describe('balancer', () => {
   test('picks the faster of two, and avoids the slowest of three until its latency decays', () => {
     const made = balancerOf(3)
-    for (const [place, latencyMs] of [1, 50, 5].entries()) answer(made, place, latencyMs)
+    for (const [serverIndex, latencyMs] of [1, 50, 5].entries()) answer(made, serverIndex, latencyMs)
     const [quick, slow, middle] = picks(made, 300) as [number, number, number]
     assert.ok(slow === 0 && quick > middle && middle > 0, `${quick} ${slow} ${middle}`)
     made.move(60_000)
@@ -130,7 +130,7 @@ describe('balancer', () => {
 
   test('in-flight calls raise a server’s cost', () => {
     const made = balancerOf(2)
-    for (const place of [0, 1]) answer(made, place, 10)
+    for (const serverIndex of [0, 1]) answer(made, serverIndex, 10)
     for (let i = 0; i < 5; i++) made.balancer.began(0)
     assert.deepEqual(picks(made, 10), [0, 10])
   })
@@ -175,18 +175,18 @@ test('budget: refills by time and success, and a cancelled waiter delays no one'
   const budget = createBudget(world, { capacity: 2, perSecond: 10, perSuccess: 0.5 })
   const served: string[] = []
   const queue = (name: string): (() => void) =>
-    budget.whenThere(() => served.push(`${name} ${Math.round(simulation.nowMs)}`))
+    budget.whenAvailable(() => served.push(`${name} ${Math.round(simulation.nowMs)}`))
   const [, , , leave] = ['a', 'b', 'c', 'd', 'e', 'f'].map(queue)
   assert.deepEqual(served, ['a 0', 'b 0'])
-  assert.equal(budget.takeIfThere(), false)
+  assert.equal(budget.tryTake(), false)
   leave?.()
   simulation.run({ untilMs: 250 })
   assert.deepEqual(served.slice(2), ['c 100', 'e 200'])
   budget.succeeded()
   assert.deepEqual(served.slice(4), ['f 250'])
   simulation.run({ untilMs: 350 })
-  assert.equal(budget.takeIfThere(), true)
-  assert.equal(budget.takeIfThere(), false)
+  assert.equal(budget.tryTake(), true)
+  assert.equal(budget.tryTake(), false)
 })
 
 test('hedging: waits for the p95 once known, and hedges one read in ten', () => {

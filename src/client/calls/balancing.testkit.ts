@@ -9,7 +9,7 @@ import { connectClient } from '../index.ts'
 type Story = (client: Client, cluster: SimCluster, simulation: Simulation) => Promise<void>
 
 /** Runs a test once the cluster has a leader and the client is connected to all three servers. */
-export async function tell(seed: number, options: Partial<ClientOptions>, story: Story): Promise<void> {
+export async function withCluster(seed: number, options: Partial<ClientOptions>, story: Story): Promise<void> {
   const simulation = createSimulation({ seed, yieldMacrotask })
   const cluster = createSimCluster(simulation, 3)
   await simulation.runAsync(
@@ -34,7 +34,7 @@ export function followerOf(cluster: SimCluster): string {
 }
 
 /** Makes sequential calls, which must succeed, and returns the maximum latency in simulated milliseconds. */
-export async function longest(
+export async function maxLatencyMs(
   simulation: Simulation,
   calls: number,
   call: (i: number) => Promise<unknown>,

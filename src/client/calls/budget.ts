@@ -14,9 +14,9 @@ export type BudgetOptions = {
 
 export interface Budget {
   /** Calls back once a token is taken, in FIFO order. Returns a function that cancels the wait. */
-  whenThere(callback: () => void): () => void
+  whenAvailable(callback: () => void): () => void
   /** Takes a token if there is one, and returns whether it did. */
-  takeIfThere(): boolean
+  tryTake(): boolean
   succeeded(): void
 }
 
@@ -48,7 +48,7 @@ export function createBudget(world: World, { capacity, perSecond, perSuccess }: 
   }
 
   return {
-    whenThere(callback) {
+    whenAvailable(callback) {
       const own = (): void => callback()
       queue.add(own)
       if (queue.size === 1) serve()
@@ -59,7 +59,7 @@ export function createBudget(world: World, { capacity, perSecond, perSuccess }: 
         timer = undefined
       }
     },
-    takeIfThere() {
+    tryTake() {
       fill()
       if (tokens < 1) return false
       tokens--

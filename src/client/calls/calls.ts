@@ -8,31 +8,31 @@ import type { Metadata } from '../../protocol/http/index.ts'
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
 import { SPACE_METADATA } from '../../protocol/wire/index.ts'
 import type { Address, World } from '../../platform/world/index.ts'
-import type { Asking } from './ask-types.ts'
-import type { Asker } from './asking.ts'
-import { createAsker } from './asking.ts'
+import type { CallRequest } from './ask-types.ts'
+import type { Invoker } from './asking.ts'
+import { createInvoker } from './asking.ts'
 import type { Balancer, Probe } from './balancer.ts'
 import { createBalancer } from './balancer.ts'
 import { createBudget } from './budget.ts'
 import type { ServerConnection } from './connection.ts'
 import { createServerConnection } from './connection.ts'
-import { createCopies } from './copies.ts'
+import { createReplicaRouting } from './copies.ts'
 import type { Credentials } from './credentials.ts'
 import { createCredentials } from './credentials.ts'
 import { checkedEndpoint } from './endpoints.ts'
-import { judge } from '../errors.ts'
+import { classifyFailure } from '../errors.ts'
 import type { StreamServers } from './failover-stream.ts'
 import { createHedging } from './hedging.ts'
 import type { KnownCluster } from './known-cluster.ts'
 import { createKnownCluster } from './known-cluster.ts'
-import { createLeaderFirst } from './leader-first.ts'
+import { createLeaderRouting } from './leader-first.ts'
 import { checkTypes } from '../option-types.ts'
-import type { RolesParts } from './roles.ts'
+import type { RolesDependencies } from './roles.ts'
 import { createRoles } from './roles.ts'
 import type { Signals } from './signals.ts'
 import { createSignals } from './signals.ts'
 import type { FirstServer } from './staying.ts'
-import { createStaying } from './staying.ts'
+import { createStickyRouting } from './staying.ts'
 import type { CallOptions, ClientOptions, ReadOptions } from '../types.ts'
 
 /** A unary RPC: its request and its response decoder. */
@@ -60,20 +60,20 @@ export interface Calls {
   readonly connections: readonly ServerConnection[]
   readonly balancer: Balancer
   /** Picks the preferred first server; undefined if there is no preference. */
-  readonly beginning: FirstServer | undefined
+  readonly firstServer: FirstServer | undefined
   readonly resendWrites: boolean
   readonly credentials: Credentials
-  readonly asker: Asker
+  readonly asker: Invoker
   readonly call: Call
   readonly callAt: CallAt
   /** Borrows the client's connection to this server, or opens a temporary one. */
   connectionTo(endpoint: Address): Borrowed
   /** Creates a separate set of lazy connections to the same endpoints, in order. The caller closes them. */
-  connectApart(): readonly ServerConnection[]
+  newConnections(): readonly ServerConnection[]
   /**
    * Derives an RPC layer over other connections, with its own sessions but the same token, retry budget and balancer.
    */
-  over(connections: readonly ServerConnection[], beginning: FirstServer | undefined): Calls
+  over(connections: readonly ServerConnection[], firstServer: FirstServer | undefined): Calls
   /** Calls `done` with a call's auth metadata, fetching a token if needed, or with the failure. */
   authorize(done: (metadata: Metadata | Failure) => void): void
   /** A call's deadline on the monotonic clock. */
@@ -104,9 +104,9 @@ export function createCalls(world: World, options: CallsOptions): Calls {
   const base = metadataOf(options)
   const connect = (address: Address): ServerConnection =>
     createServerConnection(world, address, options.tls, DIAL_TIMEOUT_MS, base.get(SPACE_METADATA))
-  const connectApart = (): readonly ServerConnection[] =>
+  const newConnections = (): readonly ServerConnection[] =>
     options.endpoints.map((endpoint) => connect(checkedEndpoint(endpoint)))
-  const connections = connectApart()
+  const connections = newConnections()
   const deadlineOf = (call: CallOptions | undefined): number =>
     world.clock.monotonicMs() + (call?.timeoutMs ?? options.timeoutMs ?? DEFAULT_TIMEOUT_MS)
 
@@ -115,7 +115,7 @@ export function createCalls(world: World, options: CallsOptions): Calls {
   )
   const balancer = createBalancer(world, connections.length, probeOf(world, connections))
   const { resendWrites = true } = options
-  const beginning = beginningOf(world, { connections, balancer, metadata: base, resendWrites }, options)
+  const firstServer = routingPolicyOf(world, { connections, balancer, metadata: base, resendWrites }, options)
   const shared = {
     credentials,
     balancer,
@@ -124,9 +124,9 @@ export function createCalls(world: World, options: CallsOptions): Calls {
     retries: createBudget(world, RETRIES),
     hedging: createHedging(options.hedgeReads ?? false, createBudget(world, HEDGES)),
   }
-  const asker = createAsker(world, { ...shared, connections, beginning })
+  const asker = createInvoker(world, { ...shared, connections, firstServer })
 
-  const askingOf = ({ path, message, writes }: Rpc<unknown>, callOptions: ReadOptions | undefined): Asking => {
+  const askingOf = ({ path, message, writes }: Rpc<unknown>, callOptions: ReadOptions | undefined): CallRequest => {
     checkTypes(callOptions)
     const trustsClocks = !writes && callOptions?.trustClocks === true
     return { path, message, writes, trustsClocks, deadlineMs: deadlineOf(callOptions), signal: callOptions?.signal }
@@ -140,10 +140,10 @@ export function createCalls(world: World, options: CallsOptions): Calls {
   }
 
   const callWith =
-    (asker: Asker, cluster: KnownCluster): Call =>
+    (asker: Invoker, cluster: KnownCluster): Call =>
     async (rpc, callOptions) => {
       const response = decoded(rpc.decode(await asker.ask(askingOf(rpc, callOptions))))
-      cluster.hear(response)
+      cluster.observe(response)
       return response
     }
 
@@ -153,20 +153,20 @@ export function createCalls(world: World, options: CallsOptions): Calls {
     cluster,
     connections,
     balancer,
-    beginning,
+    firstServer,
     resendWrites,
     credentials,
     asker,
     deadlineOf,
     connectionTo,
-    connectApart,
+    newConnections,
     call: callWith(asker, cluster),
     over(others, first) {
       const own = {
         cluster: createKnownCluster(world.clock),
-        asker: createAsker(world, { ...shared, connections: others, beginning: first }),
+        asker: createInvoker(world, { ...shared, connections: others, firstServer: first }),
       }
-      return { ...calls, ...own, connections: others, beginning: first, call: callWith(own.asker, own.cluster) }
+      return { ...calls, ...own, connections: others, firstServer: first, call: callWith(own.asker, own.cluster) }
     },
     async callAt(endpoint, rpc, callOptions) {
       const { to, release } = connectionTo(endpoint)
@@ -187,16 +187,16 @@ export function createCalls(world: World, options: CallsOptions): Calls {
 }
 
 /** Chooses the routing policy for a call's first attempt; undefined if any server will do. */
-function beginningOf(
+function routingPolicyOf(
   world: World,
-  parts: RolesParts & { readonly resendWrites: boolean },
+  parts: RolesDependencies & { readonly resendWrites: boolean },
   { staysAtServer }: CallsOptions,
 ): FirstServer | undefined {
   if (parts.connections.length < 2) return undefined
   const space = parts.metadata.get(SPACE_METADATA) ?? 'default'
-  if (space === 'default') return createLeaderFirst(world, parts)
-  const copies = createCopies(world, { ...parts, roles: createRoles(world, parts) })
-  return staysAtServer === true ? createStaying(world, parts.balancer, copies) : copies
+  if (space === 'default') return createLeaderRouting(world, parts)
+  const copies = createReplicaRouting(world, { ...parts, roles: createRoles(world, parts) })
+  return staysAtServer === true ? createStickyRouting(world, parts.balancer, copies) : copies
 }
 
 /** Lower-cases the names: HTTP/2 requires it, and servers reset other calls without explanation. */
@@ -205,10 +205,10 @@ function metadataOf({ metadata = {} }: ClientOptions): Metadata {
 }
 
 function probeOf(world: World, connections: readonly ServerConnection[]): Probe {
-  return (place, done) => {
+  return (serverIndex, done) => {
     const deadlineMs = world.clock.monotonicMs() + PROBE_TIMEOUT_MS
-    connections[place]?.call({ ...PROBE, metadata: () => PROBE.metadata, deadlineMs }, (ended) => {
-      const verdict = ended.status.code === GRPC_STATUS.ok ? undefined : judge('', ended, false)
+    connections[serverIndex]?.call({ ...PROBE, metadata: () => PROBE.metadata, deadlineMs }, (ended) => {
+      const verdict = ended.status.code === GRPC_STATUS.ok ? undefined : classifyFailure('', ended, false)
       done(ended.outcome === 'answered' && verdict?.isAnswer !== false)
     })
   }
@@ -218,14 +218,14 @@ function probeOf(world: World, connections: readonly ServerConnection[]): Probe 
  * The dependencies of a failover stream. `requireLeader`: leaderless servers reject it. `atLeader`: prefer the leader.
  */
 export function streamServersOf(calls: Calls, requireLeader: boolean, atLeader = false): StreamServers {
-  const { world, connections, balancer, beginning, credentials, authorize } = calls
+  const { world, connections, balancer, firstServer, credentials, authorize } = calls
   let used: Metadata = new Map()
   return {
     world,
     connections,
     choose(avoid) {
       if (avoid !== undefined) balancer.failed(avoid)
-      return beginning?.first(atLeader) ?? balancer.pick(new Set(avoid === undefined ? [] : [avoid])) ?? 0
+      return firstServer?.first(atLeader) ?? balancer.pick(new Set(avoid === undefined ? [] : [avoid])) ?? 0
     },
     authorize(done) {
       authorize((metadata) => {

@@ -4,32 +4,32 @@
  */
 import type { Failure } from '../../platform/base/index.ts'
 import type { Metadata } from '../../protocol/http/index.ts'
-import type { Introduced } from './connection.ts'
+import type { ServerIdentity } from './connection.ts'
 import type { Sessions, Slot } from './sessions.ts'
 
-export interface Claim {
+export interface WriteTracker {
   /** The error of an attempt that may have been applied, or still may be. */
   readonly open: Failure | undefined
   /** The write has a session, so servers can deduplicate a retry. */
   readonly isRepeatable: boolean
   /** Returns the metadata for this server, or undefined if the write must not be sent there. */
-  choose(server: Introduced): Metadata | undefined
+  choose(server: ServerIdentity): Metadata | undefined
   mayHaveEffect(error: Failure): void
   /** Records an attempt that stays in flight during retries. `error` is reported if its outcome stays unknown. */
-  isUnderWay(place: number, error: Failure): void
+  isUnderWay(serverIndex: number, error: Failure): void
   /** Records that the attempt on this server has completed. */
-  ended(place: number): void
+  ended(serverIndex: number): void
   /** Discards a stale session. The next attempt gets a new one. */
   renew(): void
   release(): void
 }
 
-export function createClaim(sessions: Sessions, metadata: Metadata, resendWrites: boolean): Claim {
-  return new WriteClaim(sessions, metadata, resendWrites)
+export function createWriteTracker(sessions: Sessions, metadata: Metadata, resendWrites: boolean): WriteTracker {
+  return new SessionWriteTracker(sessions, metadata, resendWrites)
 }
 
 /** A class for speed: each write allocates one, and an object literal with getters is several times slower. */
-class WriteClaim implements Claim {
+class SessionWriteTracker implements WriteTracker {
   readonly #sessions: Sessions
   readonly #metadata: Metadata
   readonly #resendWrites: boolean
@@ -51,7 +51,7 @@ class WriteClaim implements Claim {
     return this.#slot !== undefined
   }
 
-  choose(server: Introduced): Metadata | undefined {
+  choose(server: ServerIdentity): Metadata | undefined {
     const isOpen = this.open !== undefined
     if (server === undefined || !this.#resendWrites) {
       if (!isOpen) this.release()
@@ -74,13 +74,13 @@ class WriteClaim implements Claim {
     this.#lost ??= error
   }
 
-  isUnderWay(place: number, error: Failure): void {
+  isUnderWay(serverIndex: number, error: Failure): void {
     this.#underWay ??= new Map()
-    this.#underWay.set(place, error)
+    this.#underWay.set(serverIndex, error)
   }
 
-  ended(place: number): void {
-    this.#underWay?.delete(place)
+  ended(serverIndex: number): void {
+    this.#underWay?.delete(serverIndex)
   }
 
   renew(): void {

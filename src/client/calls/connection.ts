@@ -8,19 +8,19 @@ import type { GrpcStatus, Metadata } from '../../protocol/http/index.ts'
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
 import { SPACE_METADATA } from '../../protocol/wire/index.ts'
 import type { Address, Timer, TlsOptions, World } from '../../platform/world/index.ts'
-import type { Introduced } from './introduction.ts'
-import { isSkeins, notFound } from './introduction.ts'
+import type { ServerIdentity } from './introduction.ts'
+import { isFromSkein, notFound } from './introduction.ts'
 import type { Endpoint } from './dialling.ts'
-import { dial, failWaiting, introduceAgain, introduceOn, pump, withAge } from './dialling.ts'
-import type { Ended, OpenStream, StreamHandlers, Transport } from './transport.ts'
+import { dial, failWaiting, repeatHandshakeIfNeeded, startHandshake, pump, flagNewSpace } from './dialling.ts'
+import type { CallResult, OpenStream, StreamHandlers, Transport } from './transport.ts'
 
-export type { Introduced } from './introduction.ts'
-export type { Ended, OpenStream, StreamHandlers } from './transport.ts'
+export type { ServerIdentity } from './introduction.ts'
+export type { CallResult, OpenStream, StreamHandlers } from './transport.ts'
 
-export type Asked = {
+export type UnaryRequest = {
   readonly path: string
   /** Builds the metadata once the server is identified. Returns undefined if the call must not be sent there. */
-  readonly metadata: (server: Introduced) => Metadata | undefined
+  readonly metadata: (server: ServerIdentity) => Metadata | undefined
   readonly message: Uint8Array
   readonly deadlineMs: number
   /** Called at most once, if the call was sent and the server does not answer a PING. */
@@ -31,7 +31,7 @@ export type Asked = {
   readonly onSlow?: (() => void) | undefined
 }
 
-export type StreamAsked = { readonly path: string; readonly metadata: Metadata; readonly deadlineMs: number }
+export type StreamRequest = { readonly path: string; readonly metadata: Metadata; readonly deadlineMs: number }
 
 export interface ServerConnection {
   readonly address: Address
@@ -39,17 +39,17 @@ export interface ServerConnection {
    * Sends a unary call and calls `done` once, with `not-processed` if it was never sent. The returned function cancels
    * it without calling `done`, and returns whether the server may have received it.
    */
-  call(asked: Asked, done: (ended: Ended) => void): () => boolean
+  call(asked: UnaryRequest, done: (ended: CallResult) => void): () => boolean
   /**
    * Opens a stream, or fails at the deadline. `opened` precedes all handlers, and `onEnd` is called once unless the
    * stream is cancelled. Returns a cancel function, which also works before it is open.
    */
-  stream(asked: StreamAsked, opened: (stream: OpenStream) => void, handlers: StreamHandlers): () => void
+  stream(asked: StreamRequest, opened: (stream: OpenStream) => void, handlers: StreamHandlers): () => void
   /**
    * Connects if needed and reports the server's identity: undefined on a timeout or a non-Skein server. Not reported to
    * `onCall`.
    */
-  meet(deadlineMs: number, done: (server: Introduced) => void): void
+  meet(deadlineMs: number, done: (server: ServerIdentity) => void): void
   /** Repeats the handshake (identity and applied index) before the next call. */
   forgetIntroduction(): void
   close(): void
@@ -58,16 +58,16 @@ export interface ServerConnection {
 /** The limit on calls queued for a connection; further ones are rejected. */
 const MAX_WAITING = 16_384
 /** How often an unprocessed call is transparently resent, each time on a new connection. */
-const MAX_SENT_AGAIN = 5
+const MAX_RESENDS = 5
 /** Handshake timeout for a space. Servers search 7 s for its replicas, since it may be new. */
 const SPACE_MS = 8_000
 const SLOW_AFTER_MS = 500
 
 /** The result of a call or stream that was never sent. `instead` is the status that failed the handshake, if any. */
-function unsent({ message }: Failure, instead: GrpcStatus | undefined): Ended {
-  if (instead !== undefined && isSkeins(instead)) return { status: instead, outcome: 'answered', message: undefined }
+function unsent({ message }: Failure, instead: GrpcStatus | undefined): CallResult {
+  if (instead !== undefined && isFromSkein(instead)) return { status: instead, outcome: 'answered', message: undefined }
   const status = instead ?? { code: GRPC_STATUS.unavailable, message }
-  return { status, outcome: 'not-processed', message: undefined, isProxys: instead !== undefined }
+  return { status, outcome: 'not-processed', message: undefined, isFromProxy: instead !== undefined }
 }
 
 export function createServerConnection(
@@ -85,7 +85,7 @@ export function createServerConnection(
     tls,
     dialTimeoutMs,
     introduction: { address, timeoutMs: space === undefined ? dialTimeoutMs : SPACE_MS, metadata },
-    way: { type: 'idle' },
+    state: { type: 'idle' },
     waiting: [],
     transports: new Set(),
     turnedAwayInARow: 0,
@@ -95,19 +95,19 @@ export function createServerConnection(
     address,
     call: (asked, done) => call(endpoint, asked, done),
     stream: (asked, opened, handlers) => stream(endpoint, asked, opened, handlers),
-    meet: (deadlineMs, done) => meet(endpoint, deadlineMs, done),
+    meet: (deadlineMs, done) => identify(endpoint, deadlineMs, done),
     forgetIntroduction() {
-      if (endpoint.way.type === 'ready') introduceOn(endpoint, endpoint.way.transport, endpoint.way.server)
+      if (endpoint.state.type === 'ready') startHandshake(endpoint, endpoint.state.transport, endpoint.state.server)
     },
     close() {
-      endpoint.way = { type: 'closed' }
+      endpoint.state = { type: 'closed' }
       failWaiting(endpoint, failure('connection-lost', 'the client is closed'))
       for (const transport of endpoint.transports) transport.close(failure('connection-lost', 'the client was closed'))
     },
   }
 }
 
-function call(endpoint: Endpoint, asked: Asked, done: (ended: Ended) => void): () => boolean {
+function call(endpoint: Endpoint, asked: UnaryRequest, done: (ended: CallResult) => void): () => boolean {
   const { world, address } = endpoint
   let settled = false
   let cancel: (() => void) | undefined
@@ -115,7 +115,7 @@ function call(endpoint: Endpoint, asked: Asked, done: (ended: Ended) => void): (
   let sentAgain = 0
   const carried = new Map<string, string>()
   const span = world.tracing?.client(asked.path, address, (name, value) => void carried.set(name, value))
-  const settle = (ended: Ended): void => {
+  const settle = (ended: CallResult): void => {
     if (settled) return
     settled = true
     timer.cancel()
@@ -128,7 +128,7 @@ function call(endpoint: Endpoint, asked: Asked, done: (ended: Ended) => void): (
     const wasSent = cancel !== undefined
     cancel?.()
     endpoint.waiting = endpoint.waiting.filter((entry) => entry.fail !== fail)
-    const { way, introduction } = endpoint
+    const { state: way, introduction } = endpoint
     const isLooking = !wasSent && way.type === 'introducing' && !way.isSilent
     const refusal = isLooking ? notFound(address, introduction.metadata) : undefined
     if (refusal !== undefined) return fail(failure('no-leader', refusal.message), refusal)
@@ -140,7 +140,7 @@ function call(endpoint: Endpoint, asked: Asked, done: (ended: Ended) => void): (
   })
   const start = (transport: Transport): boolean => {
     if (settled) return true
-    const server = endpoint.way.type === 'ready' ? endpoint.way.server : undefined
+    const server = endpoint.state.type === 'ready' ? endpoint.state.server : undefined
     const metadata = asked.metadata(server)
     if (metadata === undefined) {
       fail(failure('unreachable', `${address} is not a server of the cluster that the write was first sent to`))
@@ -150,9 +150,9 @@ function call(endpoint: Endpoint, asked: Asked, done: (ended: Ended) => void): (
     const { path, message, onSilent } = asked
     const all = carried.size === 0 ? metadata : new Map([...metadata, ...carried])
     cancel = transport.open({ path, metadata: all, message, timeoutMs, onSilent }, (answer) => {
-      if (answer.outcome === 'not-processed' && !settled && sentAgain++ < MAX_SENT_AGAIN) return sendAgain(transport)
-      const ended = withAge(endpoint, server, answer)
-      introduceAgain(endpoint, transport, ended)
+      if (answer.outcome === 'not-processed' && !settled && sentAgain++ < MAX_RESENDS) return sendAgain(transport)
+      const ended = flagNewSpace(endpoint, server, answer)
+      repeatHandshakeIfNeeded(endpoint, transport, ended)
       settle(ended)
     })
     if (cancel !== undefined) slow?.cancel()
@@ -162,7 +162,7 @@ function call(endpoint: Endpoint, asked: Asked, done: (ended: Ended) => void): (
     endpoint.waiting.push({ start, fail })
     const { onSlow } = asked
     if (onSlow !== undefined) slow = world.clock.setTimer(SLOW_AFTER_MS, onSlow)
-    if (endpoint.way.type === 'idle') dial(endpoint)
+    if (endpoint.state.type === 'idle') dial(endpoint)
     else pump(endpoint)
   }
   /**
@@ -184,10 +184,10 @@ function call(endpoint: Endpoint, asked: Asked, done: (ended: Ended) => void): (
     cancel?.()
     return cancel !== undefined
   }
-  if (endpoint.way.type === 'closed') fail(failure('connection-lost', 'the client is closed'))
+  if (endpoint.state.type === 'closed') fail(failure('connection-lost', 'the client is closed'))
   else if (endpoint.waiting.length >= MAX_WAITING)
     fail(failure('too-many-requests', `${MAX_WAITING} calls wait for ${address}`))
-  else if (endpoint.way.type !== 'ready' || endpoint.waiting.length > 0 || !start(endpoint.way.transport)) wait()
+  else if (endpoint.state.type !== 'ready' || endpoint.waiting.length > 0 || !start(endpoint.state.transport)) wait()
   return withdraw
 }
 
@@ -214,7 +214,7 @@ function stream(endpoint: Endpoint, ...[asked, opened, handlers]: Parameters<Ser
       onMessage: handlers.onMessage,
       onWritable: handlers.onWritable,
       onEnd(ended) {
-        introduceAgain(endpoint, transport, ended)
+        repeatHandshakeIfNeeded(endpoint, transport, ended)
         handlers.onEnd(ended)
       },
     })
@@ -223,13 +223,14 @@ function stream(endpoint: Endpoint, ...[asked, opened, handlers]: Parameters<Ser
     opened(open)
     return true
   }
-  const isReady = endpoint.way.type === 'ready' && endpoint.waiting.length === 0 && start(endpoint.way.transport)
+  const isReady = endpoint.state.type === 'ready' && endpoint.waiting.length === 0 && start(endpoint.state.transport)
   if (!isReady) {
     // Handlers are never called before `stream` has returned.
-    if (endpoint.way.type === 'closed') world.endOfTurn(() => fail(failure('connection-lost', 'the client is closed')))
+    if (endpoint.state.type === 'closed')
+      world.endOfTurn(() => fail(failure('connection-lost', 'the client is closed')))
     else {
       endpoint.waiting.push({ start, fail })
-      if (endpoint.way.type === 'idle') dial(endpoint)
+      if (endpoint.state.type === 'idle') dial(endpoint)
     }
   }
   return () => {
@@ -238,11 +239,11 @@ function stream(endpoint: Endpoint, ...[asked, opened, handlers]: Parameters<Ser
   }
 }
 
-function meet(endpoint: Endpoint, deadlineMs: number, done: (server: Introduced) => void): void {
+function identify(endpoint: Endpoint, deadlineMs: number, done: (server: ServerIdentity) => void): void {
   const { world } = endpoint
-  const answering = (): Introduced => (endpoint.way.type === 'ready' ? endpoint.way.server : undefined)
-  if (endpoint.way.type === 'ready' || endpoint.way.type === 'closed') return done(answering())
-  const settle = (server: Introduced): void => {
+  const answering = (): ServerIdentity => (endpoint.state.type === 'ready' ? endpoint.state.server : undefined)
+  if (endpoint.state.type === 'ready' || endpoint.state.type === 'closed') return done(answering())
+  const settle = (server: ServerIdentity): void => {
     timer.cancel()
     endpoint.waiting = endpoint.waiting.filter((entry) => entry !== waits)
     done(server)
@@ -256,6 +257,6 @@ function meet(endpoint: Endpoint, deadlineMs: number, done: (server: Introduced)
   }
   const timer = world.clock.setTimer(Math.max(0, deadlineMs - world.clock.monotonicMs()), () => settle(undefined))
   endpoint.waiting.push(waits)
-  if (endpoint.way.type === 'idle') dial(endpoint)
+  if (endpoint.state.type === 'idle') dial(endpoint)
   return undefined
 }

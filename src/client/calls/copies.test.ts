@@ -8,10 +8,10 @@ import { encodeDescribeResponse, SPACE_METADATA } from '../../protocol/wire/inde
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import { createBalancer } from './balancer.ts'
 import type { ServerConnection } from './connection.ts'
-import { createCopies } from './copies.ts'
+import { createReplicaRouting } from './copies.ts'
 import type { Client, SpaceInfo } from '../index.ts'
 import { connectClient } from '../index.ts'
-import { createLeaderFirst } from './leader-first.ts'
+import { createLeaderRouting } from './leader-first.ts'
 import { createRoles } from './roles.ts'
 
 type Sent = { readonly path: string; readonly address: string }
@@ -209,8 +209,8 @@ function chosen(
 ): ReadonlySet<number | undefined> {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const { world } = simulation.process('client')
-  const connections = servers.map((server, place): ServerConnection => ({
-    address: `S${place + 1}`,
+  const connections = servers.map((server, serverIndex): ServerConnection => ({
+    address: `S${serverIndex + 1}`,
     call(asked, done) {
       const described = { clusterId: 1n, memberId: 1n, appliedIndex: 1, ...(server !== 'etcd' && server) }
       const metadata = asked.metadata(server === 'etcd' ? undefined : described)
@@ -230,8 +230,8 @@ function chosen(
   const parts = { connections, balancer, metadata, resendWrites: true }
   const beginning =
     space === 'default'
-      ? createLeaderFirst(world, parts)
-      : createCopies(world, { ...parts, roles: createRoles(world, parts) })
+      ? createLeaderRouting(world, parts)
+      : createReplicaRouting(world, { ...parts, roles: createRoles(world, parts) })
   beginning.first(true)
   return new Set(Array.from({ length: 50 }, (_, i) => beginning.first(i % 2 === 0)))
 }

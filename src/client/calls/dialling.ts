@@ -5,10 +5,10 @@ import type { GrpcStatus } from '../../protocol/http/index.ts'
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
 import { SPACE_METADATA } from '../../protocol/wire/index.ts'
 import type { Address, Connection, TlsOptions, World } from '../../platform/world/index.ts'
-import type { Introduced, IntroductionOptions } from './introduction.ts'
-import { introduce } from './introduction.ts'
-import { readRefusal } from './refusals.ts'
-import type { Ended, Transport } from './transport.ts'
+import type { ServerIdentity, HandshakeOptions } from './introduction.ts'
+import { handshake } from './introduction.ts'
+import { classifyStatus } from './refusals.ts'
+import type { CallResult, Transport } from './transport.ts'
 import { createTransport } from './transport.ts'
 
 /** The server counts as unreachable after this many consecutive connections close before any call. */
@@ -23,12 +23,12 @@ export type Waiting = {
   readonly fail: (why: Failure, instead?: GrpcStatus) => void
 }
 
-type Way =
+type ConnectionState =
   | { readonly type: 'idle' }
   | { readonly type: 'dialling' }
   /** `isSilent`: the server does not even answer a PING. */
   | { readonly type: 'introducing'; readonly transport: Transport; readonly isSilent: boolean }
-  | { readonly type: 'ready'; readonly transport: Transport; readonly server: Introduced }
+  | { readonly type: 'ready'; readonly transport: Transport; readonly server: ServerIdentity }
   | { readonly type: 'closed' }
 
 /** The client's state for one endpoint. */
@@ -38,9 +38,9 @@ export type Endpoint = {
   readonly tls: TlsOptions | undefined
   /** The connect timeout. The handshake's timeout is in `introduction`. */
   readonly dialTimeoutMs: number
-  readonly introduction: IntroductionOptions
+  readonly introduction: HandshakeOptions
   /** The state of the connection for new calls. */
-  way: Way
+  state: ConnectionState
   /** Unsent calls and streams, in FIFO order. */
   waiting: Waiting[]
   /** The current transport, and retired ones that are still draining. */
@@ -52,9 +52,9 @@ export type Endpoint = {
 
 /** Starts queued calls until the connection's stream limit is reached. */
 export function pump(endpoint: Endpoint): void {
-  while (endpoint.way.type === 'ready') {
+  while (endpoint.state.type === 'ready') {
     const [first] = endpoint.waiting
-    if (first === undefined || !first.start(endpoint.way.transport)) return
+    if (first === undefined || !first.start(endpoint.state.transport)) return
     // A stream that was opened has removed itself from the list.
     if (endpoint.waiting[0] === first) endpoint.waiting.shift()
   }
@@ -68,14 +68,14 @@ export function failWaiting(endpoint: Endpoint, why: Failure, instead?: GrpcStat
 
 export function dial(endpoint: Endpoint): void {
   const { world, address, tls, dialTimeoutMs } = endpoint
-  endpoint.way = { type: 'dialling' }
+  endpoint.state = { type: 'dialling' }
   world.network.dial(address, { timeoutMs: dialTimeoutMs, ...(tls && { tls }) }, (result: Result<Connection>) => {
-    if (endpoint.way.type === 'closed') {
+    if (endpoint.state.type === 'closed') {
       if (result.ok) result.value.reset()
       return undefined
     }
     if (!result.ok) {
-      endpoint.way = { type: 'idle' }
+      endpoint.state = { type: 'idle' }
       failWaiting(endpoint, result.error)
       return undefined
     }
@@ -90,34 +90,34 @@ function connected(endpoint: Endpoint, connection: Connection): Transport['handl
     onRoom: () => pump(endpoint),
     onOver: () => void endpoint.transports.delete(transport),
     onClosing(reason) {
-      const { way } = endpoint
+      const { state: way } = endpoint
       if (way.type === 'introducing' && way.transport === transport) {
         if (reason === undefined) return turnedAway(endpoint, transport)
-        endpoint.way = { type: 'idle' }
+        endpoint.state = { type: 'idle' }
         lose(endpoint, reason)
       } else if (way.type === 'ready' && way.transport === transport) {
-        endpoint.way = { type: 'idle' }
+        endpoint.state = { type: 'idle' }
         if (endpoint.waiting.length > 0) dial(endpoint)
       }
     },
   })
   endpoint.transports.add(transport)
-  introduceOn(endpoint, transport, undefined)
+  startHandshake(endpoint, transport, undefined)
   return transport.handlers
 }
 
 /** Runs the handshake. Falls back to the earlier result `known` if the connection has no free stream. */
-export function introduceOn(endpoint: Endpoint, transport: Transport, known: Introduced): void {
-  endpoint.way = { type: 'introducing', transport, isSilent: false }
-  const isCurrent = (): boolean => endpoint.way.type === 'introducing' && endpoint.way.transport === transport
+export function startHandshake(endpoint: Endpoint, transport: Transport, known: ServerIdentity): void {
+  endpoint.state = { type: 'introducing', transport, isSilent: false }
+  const isCurrent = (): boolean => endpoint.state.type === 'introducing' && endpoint.state.transport === transport
   const onSilent = (): void => {
-    if (isCurrent()) endpoint.way = { type: 'introducing', transport, isSilent: true }
+    if (isCurrent()) endpoint.state = { type: 'introducing', transport, isSilent: true }
   }
-  const isAsked = introduce(endpoint.world, transport, { ...endpoint.introduction, onSilent }, (introduction) => {
+  const isAsked = handshake(endpoint.world, transport, { ...endpoint.introduction, onSilent }, (introduction) => {
     if (!isCurrent()) return
     if (introduction.type === 'turned-away') return turnedAway(endpoint, transport)
     if (introduction.type === 'serves') return isReady(endpoint, transport, introduction.server)
-    endpoint.way = { type: 'idle' }
+    endpoint.state = { type: 'idle' }
     transport.retire()
     const { why, instead } = introduction
     lose(endpoint, why, instead)
@@ -125,9 +125,9 @@ export function introduceOn(endpoint: Endpoint, transport: Transport, known: Int
   if (!isAsked) isReady(endpoint, transport, known)
 }
 
-function isReady(endpoint: Endpoint, transport: Transport, server: Introduced): void {
+function isReady(endpoint: Endpoint, transport: Transport, server: ServerIdentity): void {
   if (server !== undefined) transport.isSkein()
-  endpoint.way = { type: 'ready', transport, server }
+  endpoint.state = { type: 'ready', transport, server }
   endpoint.turnedAwayInARow = 0
   endpoint.hasServed = true
   pump(endpoint)
@@ -135,7 +135,7 @@ function isReady(endpoint: Endpoint, transport: Transport, server: Introduced): 
 
 /** Redials after a connection refused calls, as happens when a proxy recycles it. */
 function turnedAway(endpoint: Endpoint, transport: Transport): void {
-  endpoint.way = { type: 'idle' }
+  endpoint.state = { type: 'idle' }
   transport.retire()
   if (++endpoint.turnedAwayInARow > MAX_TURNED_AWAY)
     giveUp(endpoint, failure('connection-lost', `${endpoint.address} ends each connection`))
@@ -155,11 +155,11 @@ function lose(endpoint: Endpoint, why: Failure, instead?: GrpcStatus): void {
 function giveUp(endpoint: Endpoint, why: Failure): void {
   const { world, address, tls, dialTimeoutMs: timeoutMs } = endpoint
   if (tls !== undefined) return failWaiting(endpoint, why)
-  endpoint.way = { type: 'dialling' }
+  endpoint.state = { type: 'dialling' }
   world.network.dial(address, { timeoutMs, tls: {} }, (result) => {
     if (result.ok) result.value.reset()
-    if (endpoint.way.type !== 'dialling') return undefined
-    endpoint.way = { type: 'idle' }
+    if (endpoint.state.type !== 'dialling') return undefined
+    endpoint.state = { type: 'idle' }
     // A certificate error also proves that the server speaks TLS.
     const speaksTls = result.ok || result.error.message.includes('TLS certificate')
     failWaiting(endpoint, speaksTls ? failure('unreachable', `${address}: ${TLS_CAUSES.speaksTls}`) : why)
@@ -174,18 +174,18 @@ const FIRST_ENTRY = 1
  * Flags a `no-leader` error from a new space, whose first election is worth waiting for. (Available spaces always
  * report index 0.) `server` is the handshake from when the call was sent, as another may have started since.
  */
-export function withAge({ introduction }: Endpoint, server: Introduced, ended: Ended): Ended {
+export function flagNewSpace({ introduction }: Endpoint, server: ServerIdentity, ended: CallResult): CallResult {
   const isNew = server?.appliedIndex === FIRST_ENTRY
   if (!isNew || !introduction.metadata.has(SPACE_METADATA)) return ended
   return ended.status.metadata?.get('skein-code') === 'no-leader' ? { ...ended, isNew } : ended
 }
 
 /** Repeats the handshake after a proxy's error, since a different server may be behind it afterwards. */
-export function introduceAgain(endpoint: Endpoint, transport: Transport, { status, isNew }: Ended): void {
+export function repeatHandshakeIfNeeded(endpoint: Endpoint, transport: Transport, { status, isNew }: CallResult): void {
   if (status.code === GRPC_STATUS.ok) return
-  const { isServers, code } = readRefusal(status)
+  const { isFromServer: isServers, code } = classifyStatus(status)
   // A missing space has no sessions, but may be created before the next call.
   const isDoubtful = !isServers || code === 'space-unknown' || isNew === true
-  if (isDoubtful && endpoint.way.type === 'ready' && endpoint.way.transport === transport)
-    introduceOn(endpoint, transport, endpoint.way.server)
+  if (isDoubtful && endpoint.state.type === 'ready' && endpoint.state.transport === transport)
+    startHandshake(endpoint, transport, endpoint.state.server)
 }

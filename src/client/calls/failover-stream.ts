@@ -7,15 +7,15 @@
  * `MAX_NEW_TOKENS` times.
  */
 import type { Failure } from '../../platform/base/index.ts'
-import { growingPauseMs } from '../../platform/base/index.ts'
+import { jitteredBackoffMs } from '../../platform/base/index.ts'
 import type { Metadata } from '../../protocol/http/index.ts'
 import type { Timer, World } from '../../platform/world/index.ts'
-import type { Ended, OpenStream, ServerConnection } from './connection.ts'
-import { endsStreams, judge } from '../errors.ts'
+import type { CallResult, OpenStream, ServerConnection } from './connection.ts'
+import { endsStreams, classifyFailure } from '../errors.ts'
 
 /** Token refreshes before a rejection is final. Several may be needed if users are changed repeatedly. */
 export const MAX_NEW_TOKENS = 5
-const PAUSES = { firstMs: 10, longestMs: 500 } as const
+const BACKOFF = { firstMs: 10, longestMs: 500 } as const
 
 type StreamConnection = Pick<ServerConnection, 'address' | 'stream'>
 
@@ -64,7 +64,7 @@ export interface FailoverStream {
   /** Resets the backoff after a successful response. */
   succeeded(): void
   /** Fails over to another server, because this one is silent or violates the protocol. */
-  moveOn(): void
+  failOver(): void
   /** Reopens the stream without marking its server as failed. */
   reopen(): void
   /** Closes the stream until `open` is called again. */
@@ -130,9 +130,9 @@ export function createFailoverStream(servers: StreamServers, handlers: FailoverH
   /** No backoff in the first round over the servers, so that a single failure costs no time. */
   const pauseMs = (): number => {
     const { failures } = state
-    return failures < connections.length ? 0 : growingPauseMs(PAUSES, failures, world.random.fraction())
+    return failures < connections.length ? 0 : jitteredBackoffMs(BACKOFF, failures, world.random.fraction())
   }
-  const moveOn = (): void => openAfterPause(state.place)
+  const failOver = (): void => openAfterPause(state.place)
   const reopen = (): void => openAfterPause(undefined)
 
   const refuse = (why: Failure): void => {
@@ -147,13 +147,13 @@ export function createFailoverStream(servers: StreamServers, handlers: FailoverH
       if (mine !== state.attempt) return
       if (metadata instanceof Map) return openAt(choose(state.avoid), metadata, mine)
       const why = metadata as Failure
-      return endsStreams(why) ? refuse(why) : moveOn()
+      return endsStreams(why) ? refuse(why) : failOver()
     })
   }
 
-  const openAt = (place: number, metadata: Metadata, mine: number): void => {
-    state.place = place
-    const connection = connections[place] as StreamConnection
+  const openAt = (serverIndex: number, metadata: Metadata, mine: number): void => {
+    state.place = serverIndex
+    const connection = connections[serverIndex] as StreamConnection
     const deadlineMs = world.clock.monotonicMs() + handlers.openTimeoutMs()
     const cancel = connection.stream(
       { path: handlers.path, metadata, deadlineMs },
@@ -177,15 +177,15 @@ export function createFailoverStream(servers: StreamServers, handlers: FailoverH
     else cancel()
   }
 
-  const afterEnd = (connection: StreamConnection, ended: Ended): void => {
+  const afterEnd = (connection: StreamConnection, ended: CallResult): void => {
     state.cancel = undefined
-    const { error, isFinal, isAnswer } = judge(connection.address, ended, false)
+    const { error, isFinal, isAnswer } = classifyFailure(connection.address, ended, false)
     if (isFinal && state.newTokens >= MAX_NEW_TOKENS) refuse(error)
     else if (renew(error)) {
       if (isFinal) state.newTokens++
       reopen()
     } else if (isFinal || (isAnswer && handlers.givesUp?.(error) === true)) refuse(error)
-    else moveOn()
+    else failOver()
   }
 
   return {
@@ -204,14 +204,14 @@ export function createFailoverStream(servers: StreamServers, handlers: FailoverH
     expectAnswer(ms) {
       if (state.stream === undefined) return
       state.timer?.cancel()
-      state.timer = ms === undefined ? undefined : world.clock.setTimer(ms, moveOn)
+      state.timer = ms === undefined ? undefined : world.clock.setTimer(ms, failOver)
     },
     succeeded() {
       state.failures = 0
       state.newTokens = 0
       state.avoid = undefined
     },
-    moveOn,
+    failOver,
     reopen,
     close() {
       drop()

@@ -1,22 +1,22 @@
 /** Measures the gain from hedged reads over many seeds. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { followerOf, longest, tell } from './balancing.testkit.ts'
+import { followerOf, maxLatencyMs, withCluster } from './balancing.testkit.ts'
 
 test('hedged reads seldom wait for a slow server', async () => {
   /** Returns how many of the reads took long. */
   const slowReads = async (seed: number, hedgeReads: boolean): Promise<number> => {
     let count = 0
-    await tell(seed, { hedgeReads }, async (client, cluster, simulation) => {
+    await withCluster(seed, { hedgeReads }, async (client, cluster, simulation) => {
       // Fill the percentile's window first; until then hedges can outpace the budget.
-      await longest(simulation, 300, async () => client.get('warm1'))
+      await maxLatencyMs(simulation, 300, async () => client.get('warm1'))
       const slow = followerOf(cluster)
       // For every tenth read the link is slow.
       const link = simulation.link(slow, 'client')
       const { profile } = link
       for (let i = 0; i < 60; i++) {
         link.profile = i % 10 === 0 ? { ...profile, minMs: 300, typicalMs: 350, tailMs: 350 } : profile
-        if ((await longest(simulation, 1, async () => client.get('warm1'))) > 100) count++
+        if ((await maxLatencyMs(simulation, 1, async () => client.get('warm1'))) > 100) count++
       }
     })
     return count

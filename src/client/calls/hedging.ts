@@ -20,7 +20,7 @@ const SAMPLES = 256
 /** The percentile is recomputed after this many reads. */
 const LEARN_EVERY = 32
 const PERCENTILE = 0.95
-const LEAST_MS = 1
+const MIN_DELAY_MS = 1
 
 export function createHedging(options: HedgeOptions, budget: Budget): Hedging {
   const samples: number[] = []
@@ -30,7 +30,7 @@ export function createHedging(options: HedgeOptions, budget: Budget): Hedging {
 
   const learn = (): void => {
     const sorted = samples.toSorted((a, b) => a - b)
-    learnedMs = Math.max(LEAST_MS, sorted[Math.floor(sorted.length * PERCENTILE)] ?? LEAST_MS)
+    learnedMs = Math.max(MIN_DELAY_MS, sorted[Math.floor(sorted.length * PERCENTILE)] ?? MIN_DELAY_MS)
   }
 
   return {
@@ -38,7 +38,7 @@ export function createHedging(options: HedgeOptions, budget: Budget): Hedging {
       if (options === false) return undefined
       return options === true ? learnedMs : options.afterMs
     },
-    may: () => budget.takeIfThere(),
+    may: () => budget.tryTake(),
     answered(latencyMs) {
       if (options === false) return
       budget.succeeded()

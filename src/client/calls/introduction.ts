@@ -10,14 +10,14 @@ import type { GrpcStatus, Metadata } from '../../protocol/http/index.ts'
 import { decodeDescribeResponse, DESCRIBE_PATH, SPACE_METADATA } from '../../protocol/wire/index.ts'
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
 import type { Address, World } from '../../platform/world/index.ts'
-import type { Ended, Transport } from './transport.ts'
-import { readRefusal } from './refusals.ts'
+import type { CallResult, Transport } from './transport.ts'
+import { classifyStatus } from './refusals.ts'
 
 /** The server's `Describe` response; undefined if it is not Skein. */
-export type Introduced = DescribeResponse | undefined
+export type ServerIdentity = DescribeResponse | undefined
 
-export type Introduction =
-  | { readonly type: 'serves'; readonly server: Introduced }
+export type HandshakeResult =
+  | { readonly type: 'serves'; readonly server: ServerIdentity }
   /** This connection refuses calls, but a new one may work. Proxies recycle connections. */
   | { readonly type: 'turned-away' }
   /** `instead` is the status from a proxy, or from a server that cannot serve the space. */
@@ -26,7 +26,7 @@ export type Introduction =
 /** Sent without a key, which every etcd server rejects without touching its store. */
 const RANGE_PATH = '/etcdserverpb.KV/Range'
 
-export type IntroductionOptions = {
+export type HandshakeOptions = {
   /** The server's address, for error messages. */
   readonly address: Address
   readonly timeoutMs: number
@@ -37,14 +37,14 @@ export type IntroductionOptions = {
 }
 
 /** Runs the handshake and calls `done` once. Returns false, without calling it, if there is no free stream. */
-export function introduce(
+export function handshake(
   world: World,
   transport: Transport,
-  { address, timeoutMs, metadata, onSilent }: IntroductionOptions,
-  done: (introduction: Introduction) => void,
+  { address, timeoutMs, metadata, onSilent }: HandshakeOptions,
+  done: (introduction: HandshakeResult) => void,
 ): boolean {
   const late = unreachable(`${address} accepts connections and does not answer`, notFound(address, metadata))
-  const ask = (path: string, answered: (ended: Ended) => void): boolean => {
+  const ask = (path: string, answered: (ended: CallResult) => void): boolean => {
     const timer = world.clock.setTimer(timeoutMs, () => {
       cancel?.()
       done(late)
@@ -58,7 +58,7 @@ export function introduce(
     if (cancel === undefined) timer.cancel()
     return cancel !== undefined
   }
-  const serves = (server: Introduced): void => done({ type: 'serves', server })
+  const serves = (server: ServerIdentity): void => done({ type: 'serves', server })
 
   return ask(DESCRIBE_PATH, ({ status, message }) => {
     if (status.code === GRPC_STATUS.ok) {
@@ -68,16 +68,16 @@ export function introduce(
     if (status.code === GRPC_STATUS.unimplemented && status.httpStatus === undefined) return serves(undefined)
     if (status.code === GRPC_STATUS.deadlineExceeded) return done(late)
     // Skein rejects every call if it rejects the client's certificate. Let the application's call report that.
-    if (readRefusal(status).code === 'certificate-refused') return serves(undefined)
+    if (classifyStatus(status).code === 'certificate-refused') return serves(undefined)
     // Let the application's call report the unknown space, which may exist by the next call.
-    if (readRefusal(status).code === 'space-unknown') return serves(undefined)
+    if (classifyStatus(status).code === 'space-unknown') return serves(undefined)
     // Skein cannot serve the space now (no leader, say). Fail the queued calls and retry the handshake later, rather
     // than misidentify it as etcd.
-    if (isSkeins(status)) return done(unreachable(status.message, status))
+    if (isFromSkein(status)) return done(unreachable(status.message, status))
     const isAsked = ask(RANGE_PATH, (second) => {
       // This is Skein, which was down during the first call. Mistaking it for etcd would disable write retries.
-      if (isSkeins(second.status)) done({ type: 'turned-away' })
-      else if (second.status.code === GRPC_STATUS.ok || readRefusal(second.status).isServers) serves(undefined)
+      if (isFromSkein(second.status)) done({ type: 'turned-away' })
+      else if (second.status.code === GRPC_STATUS.ok || classifyStatus(second.status).isFromServer) serves(undefined)
       else done(unreachable(second.status.message, second.status))
     })
     // No free stream for the second probe: let the application's call find out.
@@ -94,10 +94,10 @@ export function notFound(address: Address, metadata: Metadata): GrpcStatus | und
 }
 
 /** Whether this status came from a Skein server. */
-export function isSkeins({ metadata }: GrpcStatus): boolean {
+export function isFromSkein({ metadata }: GrpcStatus): boolean {
   return metadata?.has('skein-code') === true
 }
 
-function unreachable(message: string, instead?: GrpcStatus): Introduction {
+function unreachable(message: string, instead?: GrpcStatus): HandshakeResult {
   return { type: 'unreachable', why: failure('unreachable', message), instead }
 }

@@ -18,9 +18,9 @@ export interface KnownCluster {
   /** The time of the last answer, by the monotonic clock. */
   readonly lastMs: number
   /** Call with every etcd API response. */
-  hear(response: unknown): void
+  observe(response: unknown): void
   /** Lowers `reached` after a linearizable read has shown that the cluster was restored or recreated. */
-  beginAnew(revision: number): void
+  resetRevision(revision: number): void
 }
 
 type Answer = { readonly header?: ResponseHeader }
@@ -39,7 +39,7 @@ export function createKnownCluster(clock: Pick<Clock, 'monotonicMs'>): KnownClus
     get lastMs() {
       return lastMs
     },
-    hear(response) {
+    observe(response) {
       const { header } = response as Answer
       // Member and alarm responses have no revision.
       if (header === undefined || header.revision <= 0) return
@@ -47,7 +47,7 @@ export function createKnownCluster(clock: Pick<Clock, 'monotonicMs'>): KnownClus
       if (header.revision > reached.revision || isOtherCluster(reached.clusterId, header.clusterId)) reached = header
       lastMs = clock.monotonicMs()
     },
-    beginAnew(revision) {
+    resetRevision(revision) {
       reached = { clusterId: reached.clusterId, revision }
     },
   }

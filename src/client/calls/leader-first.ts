@@ -7,16 +7,16 @@
  */
 import { SPACE_METADATA } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import type { RolesParts } from './roles.ts'
+import type { RolesDependencies } from './roles.ts'
 import { createRoles } from './roles.ts'
 import type { FirstServer } from './staying.ts'
 
 /** Re-discover the leader only after this many writes, so that rare writers do not probe more than they write. */
 const ASK_AFTER_WRITES = 50
 
-export function createLeaderFirst(
+export function createLeaderRouting(
   world: World,
-  { connections, balancer, metadata, resendWrites }: RolesParts & { readonly resendWrites: boolean },
+  { connections, balancer, metadata, resendWrites }: RolesDependencies & { readonly resendWrites: boolean },
 ): FirstServer {
   // Servers report leadership only if the request names the space.
   const roles = createRoles(world, {

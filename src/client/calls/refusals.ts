@@ -102,39 +102,39 @@ const ALSO_OF_PROXIES: ReadonlySet<number> = new Set([
 ])
 
 /** Matches error texts that come from etcd or its gRPC library, never from a proxy. */
-const SERVERS_WORDS = /etcdserver: |^(?:auth|bcrypt|grpc|lease|mvcc|raft): |unknown (?:service|method)/
+const ETCD_ERROR_TEXT = /etcdserver: |^(?:auth|bcrypt|grpc|lease|mvcc|raft): |unknown (?:service|method)/
 
 /**
  * HTTP statuses with which a proxy rejects a request before forwarding it. After others (502, 504), a server may have
  * received it.
  */
-const NOT_PASSED_ON: ReadonlySet<number> = new Set([401, 403, 404, 405, 413, 421, 429, 431])
+const NOT_FORWARDED: ReadonlySet<number> = new Set([401, 403, 404, 405, 413, 421, 429, 431])
 
-export type Refusal = {
+export type Rejection = {
   readonly code: FailureCode
   /** A write rejected this way certainly had no effect. */
   readonly isCertain: boolean
   /** True if the status came from a server; false if it may be a proxy's. */
-  readonly isServers: boolean
+  readonly isFromServer: boolean
 }
 
-export function readRefusal(status: GrpcStatus): Refusal {
+export function classifyStatus(status: GrpcStatus): Rejection {
   const named = status.metadata?.get('skein-code')
   if (named !== undefined && Object.hasOwn(FAILURE_KINDS, named)) {
     const code = named as FailureCode
-    return { code, isCertain: !UNCERTAIN.has(code), isServers: true }
+    return { code, isCertain: !UNCERTAIN.has(code), isFromServer: true }
   }
-  if (status.httpStatus !== undefined) return readPage(status.httpStatus)
+  if (status.httpStatus !== undefined) return classifyHttpStatus(status.httpStatus)
   const { message } = status
   return {
     code: TEXTS.find(([text]) => message.includes(text))?.[1] ?? CODES[status.code] ?? 'internal',
     isCertain: (CERTAIN.has(status.code) && !PERHAPS_APPLIED.test(message)) || REFUSED.test(message),
-    isServers: !ALSO_OF_PROXIES.has(status.code) || SERVERS_WORDS.test(message),
+    isFromServer: !ALSO_OF_PROXIES.has(status.code) || ETCD_ERROR_TEXT.test(message),
   }
 }
 
 /** Classifies a plain HTTP error, which can only come from a proxy. */
-function readPage(httpStatus: number): Refusal {
-  const isCertain = NOT_PASSED_ON.has(httpStatus)
-  return { code: httpStatus === 413 ? 'request-too-large' : 'unreachable', isCertain, isServers: false }
+function classifyHttpStatus(httpStatus: number): Rejection {
+  const isCertain = NOT_FORWARDED.has(httpStatus)
+  return { code: httpStatus === 413 ? 'request-too-large' : 'unreachable', isCertain, isFromServer: false }
 }

@@ -8,12 +8,12 @@ import { GRPC_STATUS } from '../../protocol/http/index.ts'
 import type { Metadata } from '../../protocol/http/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { Balancer } from './balancer.ts'
-import type { Ended, ServerConnection } from './connection.ts'
+import type { CallResult, ServerConnection } from './connection.ts'
 
 /** A server's role in a space; undefined if it has not responded or is not Skein. */
 export type Role = 'leads' | 'follows' | 'none' | undefined
 
-export type RolesParts = {
+export type RolesDependencies = {
   readonly connections: readonly ServerConnection[]
   readonly balancer: Balancer
   /** Names the space. No token is needed. */
@@ -27,11 +27,11 @@ export interface Roles {
   ask(): boolean
 }
 
-const ASK_EVERY_MS = 3_000
-/** Shorter than `ASK_EVERY_MS`, so that polls of one server do not overlap. */
-const PATIENCE_MS = 2_000
+const POLL_INTERVAL_MS = 3_000
+/** Shorter than `POLL_INTERVAL_MS`, so that polls of one server do not overlap. */
+const TIMEOUT_MS = 2_000
 
-export function createRoles(world: World, { connections, balancer, metadata }: RolesParts): Roles {
+export function createRoles(world: World, { connections, balancer, metadata }: RolesDependencies): Roles {
   const known: Role[] = connections.map(() => undefined)
   let dueMs: number | undefined
 
@@ -43,10 +43,10 @@ export function createRoles(world: World, { connections, balancer, metadata }: R
       const isFirst = dueMs === undefined
       dueMs ??= nowMs
       if (isFirst || nowMs < dueMs) return false
-      dueMs = nowMs + ASK_EVERY_MS
+      dueMs = nowMs + POLL_INTERVAL_MS
       const { healthy } = balancer
-      for (const [place, connection] of connections.entries()) {
-        if (healthy[place] !== true) known[place] = undefined
+      for (const [serverIndex, connection] of connections.entries()) {
+        if (healthy[serverIndex] !== true) known[serverIndex] = undefined
         else
           connection.call(
             {
@@ -54,9 +54,9 @@ export function createRoles(world: World, { connections, balancer, metadata }: R
               message: EMPTY,
               // Skip etcd, which does not implement this call.
               metadata: (server) => (server === undefined ? undefined : metadata),
-              deadlineMs: nowMs + PATIENCE_MS,
+              deadlineMs: nowMs + TIMEOUT_MS,
             },
-            (ended) => void (known[place] = roleOf(ended)),
+            (ended) => void (known[serverIndex] = roleOf(ended)),
           )
       }
       return true
@@ -64,7 +64,7 @@ export function createRoles(world: World, { connections, balancer, metadata }: R
   }
 }
 
-function roleOf({ status, message }: Ended): Role {
+function roleOf({ status, message }: CallResult): Role {
   const answer = status.code === GRPC_STATUS.ok ? decodeDescribeResponse(message ?? EMPTY) : undefined
   if (answer?.ok !== true) return undefined
   if (answer.value.isHere !== true) return 'none'

@@ -4,7 +4,7 @@
  */
 import type { Timer, World } from '../../platform/world/index.ts'
 
-export interface SilenceWatch {
+export interface PingMonitor {
   /** A call or a stream was opened. */
   opened(isUnary: boolean): void
   ended(isUnary: boolean): void
@@ -17,27 +17,27 @@ export interface SilenceWatch {
   stop(): void
 }
 
-export type SilenceHandlers = {
+export type PingHandlers = {
   readonly ping: () => void
   /** The PING is unanswered after `SUSPECT_AFTER_MS`. Called once per period of silence. */
   readonly onSuspect: () => void
-  /** The PING is unanswered after `PATIENCE_MS`. Monitoring stops. */
+  /** The PING is unanswered after `PING_TIMEOUT_MS`. Monitoring stops. */
   readonly onGone: (silentMs: number) => void
 }
 
 /** Send a PING after this much silence while a unary call is open. */
-const ASK_AFTER_MS = 400
+const PING_AFTER_MS = 400
 /** The PING delay while only streams are open; longer, because healthy streams can be idle. */
-const ASK_STREAMS_AFTER_MS = 1_500
+const PING_STREAMS_AFTER_MS = 1_500
 /**
  * The PING interval for etcd: grpc-go's keepalive enforcement closes connections that ping more often than every 5 s
  * without other traffic.
  */
-const FOREIGN_GAP_MS = 5_100
+const ETCD_PING_INTERVAL_MS = 5_100
 const SUSPECT_AFTER_MS = 600
-const PATIENCE_MS = 2_000
+const PING_TIMEOUT_MS = 2_000
 
-export function createSilenceWatch({ clock }: Pick<World, 'clock'>, handlers: SilenceHandlers): SilenceWatch {
+export function createPingMonitor({ clock }: Pick<World, 'clock'>, handlers: PingHandlers): PingMonitor {
   let open = 0
   let unary = 0
   let heardMs = clock.monotonicMs()
@@ -57,9 +57,9 @@ export function createSilenceWatch({ clock }: Pick<World, 'clock'>, handlers: Si
   let timer: Timer | undefined
 
   const dueMs = (): number => {
-    if (askedMs !== undefined) return askedMs + (unary > 0 && !isSuspect ? SUSPECT_AFTER_MS : PATIENCE_MS)
-    const quietMs = unary > 0 ? ASK_AFTER_MS : isSkein ? ASK_STREAMS_AFTER_MS : FOREIGN_GAP_MS
-    const allowedMs = isSkein || hasSpoken ? 0 : pingedMs + FOREIGN_GAP_MS
+    if (askedMs !== undefined) return askedMs + (unary > 0 && !isSuspect ? SUSPECT_AFTER_MS : PING_TIMEOUT_MS)
+    const quietMs = unary > 0 ? PING_AFTER_MS : isSkein ? PING_STREAMS_AFTER_MS : ETCD_PING_INTERVAL_MS
+    const allowedMs = isSkein || hasSpoken ? 0 : pingedMs + ETCD_PING_INTERVAL_MS
     return Math.max(heardMs + quietMs, allowedMs)
   }
 
@@ -81,7 +81,7 @@ export function createSilenceWatch({ clock }: Pick<World, 'clock'>, handlers: Si
       pingedMs = nowMs
       hasSpoken = false
       handlers.ping()
-    } else if (nowMs >= askedMs + PATIENCE_MS) {
+    } else if (nowMs >= askedMs + PING_TIMEOUT_MS) {
       stop()
       handlers.onGone(nowMs - heardMs)
     } else {

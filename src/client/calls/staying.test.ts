@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Balancer } from './balancer.ts'
-import type { Copies } from './copies.ts'
+import type { ReplicaRouting } from './copies.ts'
 import type { FirstServer } from './staying.ts'
-import { createStaying } from './staying.ts'
+import { createStickyRouting } from './staying.ts'
 
 type Known = { healthy: boolean[]; holders: number[]; others: number[] }
 
@@ -16,8 +16,8 @@ function clientOf(known: Known, draw = 0): FirstServer {
       return known.healthy
     },
   }
-  const copies: Copies = { first: () => 0, look: () => known }
-  return createStaying(
+  const copies: ReplicaRouting = { first: () => 0, look: () => known }
+  return createStickyRouting(
     { random: { fraction: () => draw, bytes: () => new Uint8Array(0) } },
     balancer as Balancer,
     copies,

@@ -6,7 +6,7 @@
  */
 import type { World } from '../../platform/world/index.ts'
 import type { Balancer } from './balancer.ts'
-import type { Copies } from './copies.ts'
+import type { ReplicaRouting } from './copies.ts'
 
 /** A routing policy for a call's first attempt. */
 export interface FirstServer {
@@ -15,10 +15,14 @@ export interface FirstServer {
    */
   first(writes: boolean, trustsClocks?: boolean): number | undefined
   /** Records that this server responded while no other attempt was live. */
-  answered?(place: number): void
+  answered?(serverIndex: number): void
 }
 
-export function createStaying(world: Pick<World, 'random'>, balancer: Balancer, copies: Copies): FirstServer {
+export function createStickyRouting(
+  world: Pick<World, 'random'>,
+  balancer: Balancer,
+  copies: ReplicaRouting,
+): FirstServer {
   let last: number | undefined
 
   return {
@@ -27,15 +31,15 @@ export function createStaying(world: Pick<World, 'random'>, balancer: Balancer, 
       // Always call `pick`, which also drives the probing of ejected servers.
       const picked = balancer.pick(new Set())
       const { healthy } = balancer
-      const fit = holders.filter((place) => healthy[place] === true)
+      const fit = holders.filter((serverIndex) => healthy[serverIndex] === true)
       // Leave a server without a replica: it may forward each call to a different one.
       const isGood = last !== undefined && healthy[last] === true && (fit.length === 0 || !others.includes(last))
       if (isGood) return last
       // Pick uniformly, since each client sends all its calls to one server.
-      const from = fit.length > 0 ? fit : healthy.flatMap((isHealthy, place) => (isHealthy ? [place] : []))
+      const from = fit.length > 0 ? fit : healthy.flatMap((isHealthy, serverIndex) => (isHealthy ? [serverIndex] : []))
       last = from[Math.floor(world.random.fraction() * from.length)] ?? picked
       return last
     },
-    answered: (place) => void (last = place),
+    answered: (serverIndex) => void (last = serverIndex),
   }
 }

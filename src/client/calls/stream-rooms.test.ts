@@ -3,11 +3,11 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ServerConnection } from './connection.ts'
 import type { StreamServers } from './failover-stream.ts'
-import { createStreamRooms } from './stream-rooms.ts'
+import { createStreamPool } from './stream-rooms.ts'
 
 test('a hundred streams share a connection, which closes when the last is released', () => {
   const open = new Set<ServerConnection>()
-  const rooms = createStreamRooms({} as StreamServers, () => {
+  const rooms = createStreamPool({} as StreamServers, () => {
     const connection: Partial<ServerConnection> = { close: () => void open.delete(connection as ServerConnection) }
     open.add(connection as ServerConnection)
     return [connection as ServerConnection]

@@ -6,27 +6,27 @@ import type { ServerConnection } from './connection.ts'
 import type { StreamServers } from './failover-stream.ts'
 
 /** A common limit on concurrent streams per connection in proxies. */
-const STREAMS_OF_CONNECTION = 100
+const MAX_STREAMS_PER_CONNECTION = 100
 
 /** A slot for one stream on any server. Call `release` after use. */
-export type StreamRoom = { readonly servers: StreamServers; readonly release: () => void }
+export type StreamSlot = { readonly servers: StreamServers; readonly release: () => void }
 
-export interface StreamRooms {
-  take(): StreamRoom
+export interface StreamPool {
+  take(): StreamSlot
   close(): void
 }
 
 type Group = { readonly servers: StreamServers; readonly connections: readonly ServerConnection[]; taken: number }
 
 /** Creates the pool. `connect` returns a new set of connections to the same servers, in order. */
-export function createStreamRooms(servers: StreamServers, connect: () => readonly ServerConnection[]): StreamRooms {
+export function createStreamPool(servers: StreamServers, connect: () => readonly ServerConnection[]): StreamPool {
   const groups = new Set<Group>()
   const closeAll = (group: Group): void => {
     groups.delete(group)
     for (const connection of group.connections) connection.close()
   }
   const groupWithRoom = (): Group => {
-    for (const group of groups) if (group.taken < STREAMS_OF_CONNECTION) return group
+    for (const group of groups) if (group.taken < MAX_STREAMS_PER_CONNECTION) return group
     const connections = connect()
     const group = { servers: { ...servers, connections }, connections, taken: 0 }
     groups.add(group)

@@ -4,20 +4,20 @@ import { failure } from '../../platform/base/index.ts'
 import type { GrpcClientConnection, GrpcStatus, Metadata } from '../../protocol/http/index.ts'
 import { createGrpcClient, GRPC_STATUS } from '../../protocol/http/index.ts'
 import type { Address, Connection, ConnectionHandlers, World } from '../../platform/world/index.ts'
-import type { SilenceWatch } from './silence.ts'
-import { createSilenceWatch } from './silence.ts'
+import type { PingMonitor } from './silence.ts'
+import { createPingMonitor } from './silence.ts'
 
 /** `not-processed`: the server never read the call. `unknown`: it may have executed it. */
 export type CallOutcome = 'answered' | 'not-processed' | 'unknown'
 
 /** A call's final status and outcome. */
-export type Ended = {
+export type CallResult = {
   readonly status: GrpcStatus
   readonly outcome: CallOutcome
   /** A unary call's response, if the status is OK. */
   readonly message: Uint8Array | undefined
   /** The call was not sent, because the peer is a proxy with no backend. The status is the proxy's. */
-  readonly isProxys?: boolean
+  readonly isFromProxy?: boolean
   /** The call's space is new and has not elected its first leader yet. */
   readonly isNew?: boolean
 }
@@ -48,7 +48,7 @@ export type StreamHandlers = {
   readonly onMessage: (message: Uint8Array) => void
   /** The send buffer has drained after `send` returned false. */
   readonly onWritable?: (() => void) | undefined
-  readonly onEnd: (ended: Ended) => void
+  readonly onEnd: (ended: CallResult) => void
 }
 
 export interface Transport {
@@ -56,7 +56,7 @@ export interface Transport {
   /**
    * Starts a unary call. Returns a function that cancels it without calling `done`, or undefined at the stream limit.
    */
-  open(request: Request, done: (ended: Ended) => void): (() => void) | undefined
+  open(request: Request, done: (ended: CallResult) => void): (() => void) | undefined
   /** Opens a stream; undefined at the concurrent stream limit. */
   stream(path: string, metadata: Metadata, handlers: StreamHandlers): OpenStream | undefined
   /** Marks the server as Skein, which does not rate-limit PINGs. */
@@ -99,7 +99,7 @@ type Open = {
   readonly connection: Connection
   readonly on: TransportHandlers
   readonly machine: GrpcClientConnection
-  readonly silence: SilenceWatch
+  readonly silence: PingMonitor
   readonly calls: Map<number, SentCall>
   /** A flush is scheduled for the end of this turn. */
   isFlushing: boolean
@@ -138,7 +138,7 @@ export function createTransport(
       address,
       scheme,
     ),
-    silence: createSilenceWatch(world, {
+    silence: createPingMonitor(world, {
       ping() {
         open.machine.ping(() => {})
         flush(open)
@@ -274,7 +274,7 @@ function forget({ calls, silence }: Open, id: number, call: SentCall): void {
   silence.ended(call.isUnary)
 }
 
-function openCall(open: Open, request: Request, done: (ended: Ended) => void): (() => void) | undefined {
+function openCall(open: Open, request: Request, done: (ended: CallResult) => void): (() => void) | undefined {
   let message: Uint8Array | undefined
   const id = begin(open, request.path, request.metadata, request.timeoutMs, {
     isUnary: true,

@@ -6,7 +6,7 @@ import { createSimCluster, createSimulation } from '../../lab/index.ts'
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
 import { PUT_DEFAULTS } from '../../protocol/etcd/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
-import { judge } from '../errors.ts'
+import { classifyFailure } from '../errors.ts'
 import type { Client } from '../index.ts'
 import { connectClient } from '../index.ts'
 
@@ -61,12 +61,12 @@ test('a rejection says what is wrong and what to do', async () => {
 test('an oversized read response gets the hint to use scan, from any server', () => {
   const status = { code: GRPC_STATUS.invalidArgument, message: 'etcdserver: request is too large' }
   const ended = { status, outcome: 'answered', message: undefined } as const
-  assert.match(judge('db:1', ended, false).error.hint, /`scan` reads page by page/)
-  assert.equal(judge('db:1', ended, true).error.hint, FAILURES['request-too-large'].hint)
+  assert.match(classifyFailure('db:1', ended, false).error.hint, /`scan` reads page by page/)
+  assert.equal(classifyFailure('db:1', ended, true).error.hint, FAILURES['request-too-large'].hint)
 })
 
 test('an error names the server, without the "skein:" prefix', () => {
   const status = { code: GRPC_STATUS.notFound, message: 'skein: there is no space "order"' }
   const ended = { status, outcome: 'answered', message: undefined } as const
-  assert.equal(judge('db:1', ended, false).error.message, 'db:1: there is no space "order"')
+  assert.equal(classifyFailure('db:1', ended, false).error.message, 'db:1: there is no space "order"')
 })

@@ -4,13 +4,13 @@ import type { FailureCode } from '../../platform/base/index.ts'
 export const FEWER_KEYS = 'Ask for fewer keys at once: `scan` reads page by page.'
 
 /** Hints for authentication and permission errors. */
-const OF_USERS: readonly (readonly [said: RegExp, way: string])[] = [
+const AUTH_HINTS: readonly (readonly [said: RegExp, way: string])[] = [
   [/user name is empty/, 'Name a user and its password: --user NAME, or the option `auth`.'],
   [/may not \w+ the space/, 'Use another user, or let root allow this one: skein space allow.'],
   [/permission denied/, 'Use another user, or let root give this one a role that allows it: skein user grant.'],
 ]
 
-const WAYS: readonly (readonly [said: RegExp, way: string])[] = [
+const HINTS: readonly (readonly [said: RegExp, way: string])[] = [
   [/key is not provided/, 'Give a key of at least one byte; all keys are those with an empty prefix.'],
   [/duplicate key given in txn/, 'Let a transaction write each key once; a range that it deletes counts as well.'],
   [
@@ -32,19 +32,19 @@ const WAYS: readonly (readonly [said: RegExp, way: string])[] = [
 ]
 
 /** Matches the quota error of an available space. Strong spaces raise an alarm instead, which must be disarmed. */
-const FULL_COPY = /the copy at this server has \d+ bytes/
+const FULL_REPLICA = /the copy at this server has \d+ bytes/
 
 const USERS_OF_STRONG = /is strong, and has users/
 
 /** Returns a specific hint, or undefined to use the code's default. */
-export function wayOut(code: FailureCode, message: string, writes: boolean): string | undefined {
+export function hintFor(code: FailureCode, message: string, writes: boolean): string | undefined {
   if (code === 'request-too-large') return writes ? undefined : FEWER_KEYS
   if (code === 'quota-exceeded')
-    return FULL_COPY.test(message) ? 'Delete values that are not needed, or raise --quota-bytes.' : undefined
+    return FULL_REPLICA.test(message) ? 'Delete values that are not needed, or raise --quota-bytes.' : undefined
   if (code === 'authentication-failed' || code === 'permission-denied')
-    return OF_USERS.find(([said]) => said.test(message))?.[1]
+    return AUTH_HINTS.find(([said]) => said.test(message))?.[1]
   if (code === 'space-kind' && USERS_OF_STRONG.test(message))
     return 'Give its users roles: skein user and skein role, with --space.'
   if (code !== 'invalid-request') return undefined
-  return WAYS.find(([said]) => said.test(message))?.[1]
+  return HINTS.find(([said]) => said.test(message))?.[1]
 }

@@ -39,7 +39,7 @@ function shown(entry: Entry<unknown>, valueOf: (entry: Entry<unknown>) => unknow
  * Hooks for `JSON.stringify`, which would throw on the bigint, and `console.log`, which would print a getter.
  * Non-enumerable, so that spreading and deep equality ignore them.
  */
-const SHOWING: PropertyDescriptorMap = {
+const DISPLAY_METHODS: PropertyDescriptorMap = {
   toJSON: {
     value(this: Entry<unknown>) {
       const inJson = ({ value }: Entry<unknown>): unknown => (value instanceof Uint8Array ? btoa(latin1(value)) : value)
@@ -76,5 +76,5 @@ export function entryOf<T>(codec: Codec<T>, prefixBytes: number, kv: KeyValue): 
     version,
     lease,
   }
-  return Object.defineProperties(entry, SHOWING)
+  return Object.defineProperties(entry, DISPLAY_METHODS)
 }

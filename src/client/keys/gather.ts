@@ -1,9 +1,9 @@
 /** Request batching: calls made while a request is in flight share the next one. A lone call is not delayed. */
 
 /** `run` returns one result per item, in order. If it rejects, every call in the batch rejects. */
-export function createGatherer<Item, Answer>(
+export function createBatcher<Item, Answer>(
   run: (items: readonly Item[]) => Promise<readonly Answer[]>,
-  mostItems: number,
+  maxItems: number,
 ): (item: Item) => Promise<Answer> {
   type Call = {
     readonly item: Item
@@ -19,7 +19,7 @@ export function createGatherer<Item, Answer>(
     // Wait a microtask, so that calls from the same tick share a batch.
     await Promise.resolve()
     while (waiting.length > 0) {
-      const calls = waiting.splice(0, mostItems)
+      const calls = waiting.splice(0, maxItems)
       try {
         const answers = await run(calls.map(({ item }) => item))
         for (const [i, { resolve }] of calls.entries()) resolve(answers[i] as Answer)

@@ -13,7 +13,7 @@ import {
   encodeRangeRequest,
   encodeTxnRequest,
   RANGE_DEFAULTS,
-  readsOnly,
+  isReadOnlyTxn,
 } from '../../protocol/etcd/index.ts'
 import { DO_PATH } from '../../protocol/wire/index.ts'
 import { keysOf, toBytes, withBytes } from '../bytes.ts'
@@ -28,7 +28,7 @@ import { touch } from './touch.ts'
 import { createTransaction } from './transaction.ts'
 import type { KeyCalls } from './key-types.ts'
 import type { CallOptions, WriteAnswer } from '../types.ts'
-import { newName } from '../whole-names.ts'
+import { encodeWritableName } from '../whole-names.ts'
 
 export function createKeyCalls(call: Call, leases: KeyLeases, clientOf: () => KeyCalls): KeyCalls {
   const range: KeyCalls['range'] = async (request, options) => {
@@ -57,7 +57,7 @@ export function createKeyCalls(call: Call, leases: KeyLeases, clientOf: () => Ke
       if (ttlSeconds !== undefined)
         return leases.ttlLeases.withLease(ttlSeconds, async (lease) => clientOf().put(key, value, { ...others, lease }))
       const message = encodePutRequest({
-        key: newName('the key', key),
+        key: encodeWritableName('the key', key),
         value: toBytes('the value', value),
         lease: leaseId(options?.lease),
         prevKv: options?.prevKv ?? false,
@@ -88,7 +88,7 @@ function transactionsOf(call: Call): KeyCalls['txn'] {
     const isOwn = takesJobs(request)
     const message = isOwn ? encodeDoRequest(request) : encodeTxnRequest(request)
     const path = isOwn ? DO_PATH : '/etcdserverpb.KV/Txn'
-    return call({ path, message, writes: !readsOnly(request), decode: decodeTxnResponse }, options)
+    return call({ path, message, writes: !isReadOnlyTxn(request), decode: decodeTxnResponse }, options)
   }
   const commitGiven = async (
     request: TxnRequest,
@@ -104,7 +104,7 @@ function transactionsOf(call: Call): KeyCalls['txn'] {
 /** Validates the keys of puts, which callers may pass as strings although the type says bytes. */
 function checkNewKeys({ success = [], failure = [] }: Partial<TxnRequest>): void {
   for (const operation of [...success, ...failure]) {
-    if (operation.type === 'put') newName('the key', operation.put.key)
+    if (operation.type === 'put') encodeWritableName('the key', operation.put.key)
     if (operation.type === 'txn') checkNewKeys(operation.txn)
   }
 }

@@ -8,9 +8,9 @@ import type { KeyCalls } from './key-types.ts'
 import type { CallOptions } from '../types.ts'
 
 /** Operations per transaction; etcd's default limit is 128. */
-const MOST_OPERATIONS = 100
+const MAX_OPERATIONS = 100
 /** Batch size limit, with a margin below the 1.5 MiB request limit. */
-const MOST_BYTES = 1_000_000
+const MAX_BYTES = 1_000_000
 
 /** Reads all `keys` at one revision and returns the entries in the same order. `read` builds each get operation. */
 export async function getMany<T>(
@@ -21,8 +21,8 @@ export async function getMany<T>(
 ): Promise<readonly (Entry<T> | undefined)[]> {
   const found: (Entry<T> | undefined)[] = []
   let revision = 0
-  for (let at = 0; at < keys.length; at += MOST_OPERATIONS) {
-    const reads = keys.slice(at, at + MOST_OPERATIONS).map((key) => atRevision(read(key), revision))
+  for (let at = 0; at < keys.length; at += MAX_OPERATIONS) {
+    const reads = keys.slice(at, at + MAX_OPERATIONS).map((key) => atRevision(read(key), revision))
     const outcome = await client
       .txn()
       .do(...reads)
@@ -56,7 +56,7 @@ export async function writeMany(
         .do(...batch)
         .commit(options))
     } catch (error) {
-      throw explained(error, done, batch.length)
+      throw withProgress(error, done, batch.length)
     }
     done += batch.length
   }
@@ -68,7 +68,7 @@ function* batchesOf(operations: Iterable<Operation<unknown>>): Generator<readonl
   let bytes = 0
   for (const operation of operations) {
     const size = sizeOf(operation.request)
-    if (batch.length > 0 && (batch.length >= MOST_OPERATIONS || bytes + size > MOST_BYTES)) {
+    if (batch.length > 0 && (batch.length >= MAX_OPERATIONS || bytes + size > MAX_BYTES)) {
       yield batch
       batch = []
       bytes = 0
@@ -88,7 +88,7 @@ function sizeOf(request: RequestOp): number {
   return [...success, ...otherwise].reduce((sum, one) => sum + sizeOf(one), compared)
 }
 
-function explained(error: unknown, done: number, next: number): unknown {
+function withProgress(error: unknown, done: number, next: number): unknown {
   if (!(error instanceof SkeinError)) return error
   const isUnknown = error.code === 'outcome-unknown' || error.code === 'timed-out'
   const maybe = isUnknown ? done + next : done

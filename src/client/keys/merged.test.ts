@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { codeOf } from '../../platform/base/refusals.testkit.ts'
 import { codecs, connectClient } from '../index.ts'
 import type { Scene } from '../simulated.testkit.ts'
-import { story } from '../simulated.testkit.ts'
+import { clusterTest } from '../simulated.testkit.ts'
 import { merged } from './merged.ts'
 
 /** A client, and how many calls it has made. */
@@ -18,7 +18,7 @@ function counting({ simulation, cluster }: Scene) {
 
 const fifty = Array.from({ length: 50 }, (_, i) => i)
 
-story(
+clusterTest(
   'fifty concurrent pushes, rate limit checks and counter updates take a few calls, and all apply',
   async (scene) => {
     const { client, calls } = counting(scene)
@@ -49,7 +49,7 @@ story(
   },
 )
 
-story('a rejected call does not fail the others in its batch', async ({ clients: [client] }) => {
+clusterTest('a rejected call does not fail the others in its batch', async ({ clients: [client] }) => {
   const view = client.with({ codec: codecs.text })
   const { write } = merged(client)
   const put = async (key: string) => codeOf(write(view.op.put(key, 'x', { lease: key === 'bad' ? 99n : 0n })))
@@ -61,7 +61,7 @@ story('a rejected call does not fail the others in its batch', async ({ clients:
   )
 })
 
-story('writes to one key are serialized, and reads share a transaction', async (scene) => {
+clusterTest('writes to one key are serialized, and reads share a transaction', async (scene) => {
   const { client, calls } = counting(scene)
   const view = client.with({ codec: codecs.text })
   const { write, read } = merged(client)
@@ -74,7 +74,7 @@ story('writes to one key are serialized, and reads share a transaction', async (
   client.close()
 })
 
-story('a call is not blocked by earlier unanswered ones', async ({ simulation, cluster, clients: [client] }) => {
+clusterTest('a call is not blocked by earlier unanswered ones', async ({ simulation, cluster, clients: [client] }) => {
   const view = client.with({ codec: codecs.text })
   const { write } = merged(client)
   await write(view.op.put('first', 'x'))

@@ -26,19 +26,19 @@ type MergedCall = {
   readonly reject: (why: unknown) => void
 }
 
-const MOST_PARTS = 32
-const MOST_BYTES = 262_144
+const MAX_CALLS_PER_TXN = 32
+const MAX_TXN_BYTES = 262_144
 /**
  * Size charged per operation, which caps a transaction at about 1,000 operations. Servers reject more than 2,000, and
  * cache a response for retries only up to 16 KiB.
  */
 const OPERATION_BYTES = 256
 /** With this many transactions in flight, new calls wait until one completes or a batch is full. */
-const MOST_AT_ONCE = 2
+const MAX_IN_FLIGHT = 2
 /** A transaction slower than this (during an election, say) stops counting as in flight. */
-const PATIENCE_MS = 200
+const SLOW_TXN_MS = 200
 /** Error codes with which one operation can get the whole transaction rejected, with nothing written. */
-const REFUSALS: readonly string[] = [
+const REJECTION_CODES: readonly string[] = [
   'invalid-request',
   'permission-denied',
   'lease-not-found',
@@ -72,23 +72,23 @@ export function merged({ txn }: Pick<KeyCalls, 'txn'>): Merging {
 
 function createMerged(clock: World['clock'], txn: KeyCalls['txn']): Merged {
   let waiting: MergedCall[] = []
-  let underWay = 0
-  let isAwake = false
+  let inFlight = 0
+  let isFlushScheduled = false
 
   const begin = (): void => {
-    while (waiting.length >= MOST_PARTS || (waiting.length > 0 && underWay < MOST_AT_ONCE)) {
+    while (waiting.length >= MAX_CALLS_PER_TXN || (waiting.length > 0 && inFlight < MAX_IN_FLIGHT)) {
       const { chosen, left } = choose(waiting)
       waiting = left
-      underWay++
+      inFlight++
       let timer: Timer | undefined
       const end = (): void => {
         if (timer === undefined) return
         timer.cancel()
         timer = undefined
-        underWay--
+        inFlight--
         begin()
       }
-      timer = clock.setTimer(PATIENCE_MS, end)
+      timer = clock.setTimer(SLOW_TXN_MS, end)
       void commit(txn, chosen).then(end)
     }
   }
@@ -97,11 +97,11 @@ function createMerged(clock: World['clock'], txn: KeyCalls['txn']): Merged {
       const keys: string[] = []
       const sizeBytes = weigh(operation.request, keys)
       waiting.push({ operation, sizeBytes, keys, resolve: resolve as MergedCall['resolve'], reject })
-      if (isAwake) return
-      isAwake = true
+      if (isFlushScheduled) return
+      isFlushScheduled = true
       // Flush in a microtask, so that calls from the same tick are coalesced.
       void Promise.resolve().then(() => {
-        isAwake = false
+        isFlushScheduled = false
         begin()
       })
     })
@@ -117,7 +117,8 @@ function choose(waiting: readonly MergedCall[]): {
   const changed = new Set<string>()
   let sizeBytes = 0
   for (const part of waiting) {
-    const isFull = chosen.length === MOST_PARTS || (chosen.length > 0 && sizeBytes + part.sizeBytes > MOST_BYTES)
+    const isFull =
+      chosen.length === MAX_CALLS_PER_TXN || (chosen.length > 0 && sizeBytes + part.sizeBytes > MAX_TXN_BYTES)
     if (isFull || part.keys.some((key) => changed.has(key))) left.push(part)
     else {
       chosen.push(part)
@@ -182,13 +183,13 @@ async function commit(txn: KeyCalls['txn'], parts: readonly MergedCall[]): Promi
       }
     }
   } catch (error) {
-    await Promise.all(parts.map(async (part) => (isRefusal(error) ? commit(txn, [part]) : part.reject(error))))
+    await Promise.all(parts.map(async (part) => (isTxnRejection(error) ? commit(txn, [part]) : part.reject(error))))
   }
 }
 
 /** Whether a coalesced transaction was rejected without effect, so that its calls can be retried individually. */
-export function isRefusal(error: unknown): boolean {
-  return error instanceof SkeinError && REFUSALS.includes(error.code)
+export function isTxnRejection(error: unknown): boolean {
+  return error instanceof SkeinError && REJECTION_CODES.includes(error.code)
 }
 
 async function commitAlone<T>(

@@ -12,8 +12,8 @@ import { keyAfter } from '../bytes.ts'
 import { isOtherCluster, otherCluster } from '../calls/known-cluster.ts'
 import type { ReadOptions } from '../types.ts'
 
-const FIRST_PAGE = 100
-const LARGEST_PAGE = 10_000
+const FIRST_PAGE_ENTRIES = 100
+const MAX_PAGE_ENTRIES = 10_000
 const PAGE_BYTES = 1024 * 1024
 
 export type ScanOptions = ReadOptions & {
@@ -62,9 +62,9 @@ export function createScan<E>(
   async function* pages(): AsyncGenerator<readonly E[], void, undefined> {
     let { key } = interval
     let left = options.limit ?? Number.POSITIVE_INFINITY
-    let size = Math.max(1, options.pageSize ?? FIRST_PAGE)
+    let size = Math.max(1, options.pageSize ?? FIRST_PAGE_ENTRIES)
     while (left > 0) {
-      const limit = Math.min(size, left, LARGEST_PAGE)
+      const limit = Math.min(size, left, MAX_PAGE_ENTRIES)
       const request = { key, rangeEnd: interval.rangeEnd, limit, revision: revision ?? 0, withoutCount: true }
       let response: RangeResponse
       try {
@@ -112,5 +112,5 @@ function nextSize(kvs: readonly KeyValue[]): number {
   let bytes = 0
   for (const kv of kvs) bytes += kv.key.length + kv.value.length + 32
   const fitting = Math.floor((PAGE_BYTES * kvs.length) / Math.max(1, bytes))
-  return Math.max(1, Math.min(fitting, kvs.length * 4, LARGEST_PAGE))
+  return Math.max(1, Math.min(fitting, kvs.length * 4, MAX_PAGE_ENTRIES))
 }

@@ -4,7 +4,7 @@ import type { Operation, ResultsOf } from './transaction.ts'
 import type { KeyCalls } from './key-types.ts'
 import type { CallOptions } from '../types.ts'
 
-export async function together<const Operations extends readonly Operation<unknown>[]>(
+export async function commitUnconditionally<const Operations extends readonly Operation<unknown>[]>(
   client: KeyCalls,
   operations: Operations,
   options?: CallOptions,

@@ -2,7 +2,7 @@
 import { EMPTY, equalBytes } from '../../platform/base/index.ts'
 import type { KeyValue, RequestOp } from '../../protocol/etcd/index.ts'
 import { COMPARE_RESULT, COMPARE_TARGET, PUT_DEFAULTS, RANGE_DEFAULTS } from '../../protocol/etcd/index.ts'
-import type { OthersLeases } from '../leases/others-leases.ts'
+import type { ForeignLeases } from '../leases/others-leases.ts'
 import type { TtlLeases } from '../leases/ttl-leases.ts'
 import type { CallOptions } from '../types.ts'
 import type { KeyCalls, TouchOptions } from './key-types.ts'
@@ -11,7 +11,7 @@ import type { Operation } from './transaction.ts'
 import { expected } from './transaction.ts'
 
 /** The lease caches behind keys with a TTL. */
-export type KeyLeases = { readonly ttlLeases: TtlLeases; readonly othersLeases: OthersLeases }
+export type KeyLeases = { readonly ttlLeases: TtlLeases; readonly othersLeases: ForeignLeases }
 
 /** Attaches the key to the current lease for this TTL, unless its lease lasts as long. False if the key is missing. */
 export async function touch(
@@ -26,7 +26,7 @@ export async function touch(
   const found = isKnown ? known : await find(client, key, options)
   if (found === undefined) return false
   return ttlLeases.withLease(ttlSeconds, async (lease) => {
-    if (found.lease === lease.id || (await othersLeases.isAsGood(found.lease, lease, ttlSeconds))) return true
+    if (found.lease === lease.id || (await othersLeases.coversTtl(found.lease, lease, ttlSeconds))) return true
     const put = { ...PUT_DEFAULTS, key, ignoreValue: true, lease: lease.id }
     const isThere = { result: COMPARE_RESULT.greater, target: COMPARE_TARGET.version, key, rangeEnd: EMPTY }
     const operand = { type: 'version', revision: 0 } as const

@@ -6,13 +6,13 @@ import type { Failure } from '../../platform/base/index.ts'
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import type { Timer, World } from '../../platform/world/index.ts'
 import { cancelled } from '../calls/cancellation.ts'
-import type { KnownLease, LeaseStream } from './lease-stream.ts'
+import type { TrackedLease, LeaseStream } from './lease-stream.ts'
 import type { Signals } from '../calls/signals.ts'
 import type { CallOptions } from '../types.ts'
 
 const TIMEOUT_MS = 10_000
 /** The TTL assumed until the first response. A server that is silent for a third of it triggers a failover. */
-const PATIENCE_MS = 3_000
+const ASSUMED_TTL_MS = 3_000
 
 type Caller = { readonly sinceMs: number; readonly settle: (result: number | SkeinError) => void }
 
@@ -34,10 +34,10 @@ export function createLeaseRenewals(
   const open = new Map<bigint, Set<Caller>>()
 
   const ask = (id: bigint, clusterId: bigint, callers: Set<Caller>): void => {
-    const known: KnownLease = {
+    const known: TrackedLease = {
       id,
       clusterId,
-      ttlMs: PATIENCE_MS,
+      ttlMs: ASSUMED_TTL_MS,
       askedMs: undefined,
       isKept: true,
       // No deadline for the renewal itself: each caller has its own timeout.
@@ -48,7 +48,7 @@ export function createLeaseRenewals(
         onRenewed(id, why)
         for (const caller of callers) caller.settle(new SkeinError(why))
       },
-      onKept(askedMs) {
+      onRenewed(askedMs) {
         const { ttlMs } = known
         onRenewed(id, { askedMs, ttlMs })
         for (const caller of callers) if (caller.sinceMs <= askedMs) caller.settle(ttlMs / 1_000)
@@ -75,13 +75,13 @@ export function createLeaseRenewals(
           sinceMs: clock.monotonicMs(),
           settle(result) {
             timer?.cancel()
-            unheard()
+            unsubscribe()
             leave(id, callers, caller)
             if (typeof result === 'number') resolve(result)
             else reject(result)
           },
         }
-        const unheard = signals.on(options?.signal, () =>
+        const unsubscribe = signals.on(options?.signal, () =>
           caller.settle(cancelled('renewing the lease', options?.signal)),
         )
         timer = clock.setTimer(options?.timeoutMs ?? TIMEOUT_MS, () => caller.settle(new SkeinError(late)))

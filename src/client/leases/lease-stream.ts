@@ -17,15 +17,15 @@ import { createFailoverStream } from '../calls/failover-stream.ts'
 import { isOtherCluster, otherCluster } from '../calls/known-cluster.ts'
 
 /** The fraction of the TTL used both as keep-alive interval and as response timeout. */
-const RENEWAL_PART = 1 / 3
+const RENEWAL_FRACTION = 1 / 3
 /** Timer ticks per keep-alive interval of the shortest lease. */
 const CHECKS_PER_RENEWAL = 4
-const LONGEST_CHECK_MS = 500
-const SHORTEST_CHECK_MS = 20
-const SHORTEST_PATIENCE_MS = 200
-const LONGEST_PATIENCE_MS = 4_000
+const MAX_CHECK_INTERVAL_MS = 500
+const MIN_CHECK_INTERVAL_MS = 20
+const MIN_TIMEOUT_MS = 200
+const MAX_TIMEOUT_MS = 4_000
 
-export type KnownLease = {
+export type TrackedLease = {
   readonly id: bigint
   /** The granting cluster. A lease with the same id in another cluster is a different lease. */
   readonly clusterId: bigint
@@ -41,12 +41,12 @@ export type KnownLease = {
   /** Called once, when the lease is lost. */
   readonly lose: (why: Failure) => void
   /** Called after each renewal. */
-  readonly onKept?: (askedMs: number) => void
+  readonly onRenewed?: (askedMs: number) => void
 }
 
 export interface LeaseStream {
   has(id: bigint): boolean
-  add(lease: KnownLease): void
+  add(lease: TrackedLease): void
   /** Stops tracking the lease without reporting it as lost. */
   remove(id: bigint): void
   /** Extends the lease after a renewal that was sent outside this stream at `askedMs`. */
@@ -57,12 +57,12 @@ export interface LeaseStream {
   close(why: Failure): void
 }
 
-type KeptLeases = {
+type KeepAliveState = {
   readonly clock: Clock
   readonly stream: FailoverStream
-  readonly all: Map<bigint, KnownLease>
+  readonly all: Map<bigint, TrackedLease>
   /** Leases with an outstanding keep-alive, in send order, which is also response order. */
-  readonly unanswered: Set<KnownLease>
+  readonly unanswered: Set<TrackedLease>
   /** Outstanding responses for removed leases, by id. They must not renew a lease re-added under that id. */
   readonly ignored: Map<bigint, number>
   timer: { readonly atMs: number; readonly handle: Timer } | undefined
@@ -71,10 +71,10 @@ type KeptLeases = {
 
 export function createLeaseStream(servers: StreamServers): LeaseStream {
   const { clock } = servers.world
-  const all = new Map<bigint, KnownLease>()
+  const all = new Map<bigint, TrackedLease>()
   const stream = createFailoverStream(servers, {
     path: '/etcdserverpb.Lease/LeaseKeepAlive',
-    openTimeoutMs: () => Math.max(SHORTEST_PATIENCE_MS, Math.min(LONGEST_PATIENCE_MS, shortestMs(all) * RENEWAL_PART)),
+    openTimeoutMs: () => Math.max(MIN_TIMEOUT_MS, Math.min(MAX_TIMEOUT_MS, shortestMs(all) * RENEWAL_FRACTION)),
     isWanted: () => isAnyKept(all),
     onOpen() {
       const nowMs = clock.monotonicMs()
@@ -82,12 +82,12 @@ export function createLeaseStream(servers: StreamServers): LeaseStream {
     },
     onMessage(message) {
       const answer = decodeLeaseKeepAliveResponse(message)
-      if (answer.ok) take(kept, answer.value)
-      else stream.moveOn()
+      if (answer.ok) onResponse(kept, answer.value)
+      else stream.failOver()
     },
-    onLost: (refusal) => askAgain(kept, refusal),
+    onLost: (refusal) => onStreamLost(kept, refusal),
   })
-  const kept: KeptLeases = {
+  const kept: KeepAliveState = {
     clock,
     stream,
     all,
@@ -131,25 +131,25 @@ export function createLeaseStream(servers: StreamServers): LeaseStream {
   }
 }
 
-function isAnyKept(all: KeptLeases['all']): boolean {
+function isAnyKept(all: KeepAliveState['all']): boolean {
   for (const lease of all.values()) if (lease.isKept) return true
   return false
 }
 
-function shortestMs(all: KeptLeases['all']): number {
+function shortestMs(all: KeepAliveState['all']): number {
   let shortest = Number.POSITIVE_INFINITY
   for (const { ttlMs } of all.values()) shortest = Math.min(shortest, ttlMs)
   return shortest
 }
 
-function lose(all: KeptLeases['all'], lease: KnownLease, why: Failure): void {
+function lose(all: KeepAliveState['all'], lease: TrackedLease, why: Failure): void {
   if (all.get(lease.id) !== lease) return
   all.delete(lease.id)
   lease.lose(why)
 }
 
 /** Handles a lost stream: outstanding keep-alives become due at once on the next one. */
-function askAgain({ clock, stream, all, unanswered, ignored }: KeptLeases, refusal: Failure | undefined): void {
+function onStreamLost({ clock, stream, all, unanswered, ignored }: KeepAliveState, refusal: Failure | undefined): void {
   const [first] = unanswered
   unanswered.clear()
   ignored.clear()
@@ -166,14 +166,14 @@ function askAgain({ clock, stream, all, unanswered, ignored }: KeptLeases, refus
   } else for (const lease of Array.from(all.values())) if (lease.isKept) lose(all, lease, refusal)
 }
 
-function renewIfDue({ stream, unanswered }: KeptLeases, lease: KnownLease, nowMs: number): void {
+function renewIfDue({ stream, unanswered }: KeepAliveState, lease: TrackedLease, nowMs: number): void {
   if (!lease.isKept || lease.askedMs !== undefined || lease.dueMs > nowMs) return
   lease.askedMs = nowMs
   unanswered.add(lease)
   stream.send(encodeLeaseKeepAliveRequest({ id: lease.id }))
 }
 
-function take({ stream, all, unanswered, ignored }: KeptLeases, answer: LeaseKeepAliveResponse): void {
+function onResponse({ stream, all, unanswered, ignored }: KeepAliveState, answer: LeaseKeepAliveResponse): void {
   const { id, ttl: ttlSeconds, header } = answer
   const toIgnore = ignored.get(id) ?? 0
   if (toIgnore > 0) return void ignored.set(id, toIgnore - 1)
@@ -189,12 +189,12 @@ function take({ stream, all, unanswered, ignored }: KeptLeases, answer: LeaseKee
   if (ttlSeconds <= 0) return lose(all, lease, failure('lease-not-found', `lease ${id.toString(16)} is gone`))
   lease.ttlMs = ttlSeconds * 1_000
   lease.validUntilMs = askedMs + lease.ttlMs
-  lease.dueMs = askedMs + lease.ttlMs * RENEWAL_PART
-  lease.onKept?.(askedMs)
+  lease.dueMs = askedMs + lease.ttlMs * RENEWAL_FRACTION
+  lease.onRenewed?.(askedMs)
 }
 
 /** Timer tick: reports expired leases, sends due keep-alives, and fails over from a silent server. */
-function check(kept: KeptLeases): void {
+function check(kept: KeepAliveState): void {
   const { clock, stream, all } = kept
   const nowMs = clock.monotonicMs()
   let isSilent = false
@@ -203,24 +203,24 @@ function check(kept: KeptLeases): void {
       const why = `nobody has confirmed lease ${lease.id.toString(16)} within its time`
       lose(all, lease, failure('lease-not-found', why))
     } else if (stream.isOpen) {
-      const patienceMs = Math.max(SHORTEST_PATIENCE_MS, lease.ttlMs * RENEWAL_PART)
-      if (lease.isKept && lease.askedMs !== undefined && nowMs - lease.askedMs >= patienceMs) isSilent = true
+      const timeoutMs = Math.max(MIN_TIMEOUT_MS, lease.ttlMs * RENEWAL_FRACTION)
+      if (lease.isKept && lease.askedMs !== undefined && nowMs - lease.askedMs >= timeoutMs) isSilent = true
       renewIfDue(kept, lease, nowMs)
     }
   }
   if (kept.isClosed) return
   if (!isAnyKept(all)) stream.close()
-  else if (isSilent) stream.moveOn()
+  else if (isSilent) stream.failOver()
   schedule(kept)
 }
 
 /** Schedules the next tick, no later than the earliest lease expiry. */
-function schedule(kept: KeptLeases): void {
+function schedule(kept: KeepAliveState): void {
   const { clock, all, timer } = kept
   if (kept.isClosed || all.size === 0) return unschedule(kept)
   const nowMs = clock.monotonicMs()
-  const usualMs = (shortestMs(all) * RENEWAL_PART) / CHECKS_PER_RENEWAL
-  let atMs = nowMs + Math.min(LONGEST_CHECK_MS, Math.max(SHORTEST_CHECK_MS, usualMs))
+  const usualMs = (shortestMs(all) * RENEWAL_FRACTION) / CHECKS_PER_RENEWAL
+  let atMs = nowMs + Math.min(MAX_CHECK_INTERVAL_MS, Math.max(MIN_CHECK_INTERVAL_MS, usualMs))
   for (const { validUntilMs } of all.values()) atMs = Math.min(atMs, Math.max(nowMs, validUntilMs))
   if (timer !== undefined && timer.atMs <= atMs) return
   timer?.handle.cancel()
@@ -231,7 +231,7 @@ function schedule(kept: KeptLeases): void {
   kept.timer = { atMs, handle }
 }
 
-function unschedule(kept: KeptLeases): void {
+function unschedule(kept: KeepAliveState): void {
   kept.timer?.handle.cancel()
   kept.timer = undefined
 }

@@ -14,14 +14,14 @@ import {
 import type { Call } from '../calls/calls.ts'
 import type { StreamServers } from '../calls/failover-stream.ts'
 import { createLeaseRenewals } from './lease-renewals.ts'
-import type { KnownLease } from './lease-stream.ts'
+import type { TrackedLease } from './lease-stream.ts'
 import { createLeaseStream } from './lease-stream.ts'
 import type { Lease, LeaseCalls } from '../lease.ts'
 import type { Signals } from '../calls/signals.ts'
 import type { CallOptions } from '../types.ts'
 
 /** A one-off renewal that fails with one of these codes also aborts the holder's `Lease`. */
-const GONE: ReadonlySet<FailureCode> = new Set<FailureCode>(['lease-not-found', 'wrong-cluster'])
+const LEASE_LOST_CODES: ReadonlySet<FailureCode> = new Set<FailureCode>(['lease-not-found', 'wrong-cluster'])
 const SERVICE = '/etcdserverpb.Lease'
 
 export function createLeases(
@@ -35,17 +35,19 @@ export function createLeases(
   const renewing = createLeaseStream(servers)
   const renewals = createLeaseRenewals(world, signals, renewing, (id, renewed) => {
     if ('askedMs' in renewed) stream.confirm(id, renewed.askedMs, renewed.ttlMs)
-    else if (GONE.has(renewed.code)) stream.fail(id, renewed)
+    else if (LEASE_LOST_CODES.has(renewed.code)) stream.fail(id, renewed)
   })
 
   /** Creates the public `Lease` and registers it with the keep-alive stream. */
-  const held = (about: Pick<KnownLease, 'id' | 'clusterId' | 'ttlMs' | 'validUntilMs' | 'dueMs' | 'isKept'>): Lease => {
+  const held = (
+    about: Pick<TrackedLease, 'id' | 'clusterId' | 'ttlMs' | 'validUntilMs' | 'dueMs' | 'isKept'>,
+  ): Lease => {
     const { id } = about
     const controller = new AbortController()
     const lose = (why: Failure): void => {
       if (!controller.signal.aborted) controller.abort(new SkeinError(why))
     }
-    const known: KnownLease = { ...about, askedMs: undefined, lose }
+    const known: TrackedLease = { ...about, askedMs: undefined, lose }
     stream.add(known)
     return {
       id,

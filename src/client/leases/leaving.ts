@@ -5,26 +5,26 @@
  */
 import { latin1 } from '../../platform/base/index.ts'
 import type { Lease } from '../lease.ts'
-import type { Surroundings } from '../scope.ts'
+import type { ClientEnvironment } from '../scope.ts'
 import { createScope } from '../scope.ts'
 
-export interface Leaving {
+export interface KeyCleanup {
   /** Runs the deletion `giveUp`, retrying in the background. Resolves after the first attempt, even a failed one. */
   leave(key: Uint8Array, lease: Lease, giveUp: () => Promise<void>): Promise<void>
   /** Resolves once no deletion of this key is pending, or the signal aborts. */
-  left(key: Uint8Array, signal: AbortSignal): Promise<void>
+  awaitDeletion(key: Uint8Array, signal: AbortSignal): Promise<void>
 }
 
-export function createLeaving(world: Surroundings): Leaving {
+export function createKeyCleanup(world: ClientEnvironment): KeyCleanup {
   const open = new Map<string, Promise<void>>()
   return {
     async leave(key, lease, giveUp) {
       const name = latin1(key)
       const scope = createScope(world, 'giving up a place', {})
-      scope.standOn(lease)
+      scope.abortOnLeaseLoss(lease)
       await new Promise<void>((tried) => {
         const left = scope
-          .persist(async () => giveUp().finally(tried))
+          .retry(async () => giveUp().finally(tried))
           .catch(() => undefined)
           .finally(() => {
             scope.end()
@@ -33,7 +33,7 @@ export function createLeaving(world: Surroundings): Leaving {
         open.set(name, left)
       })
     },
-    async left(key, signal) {
+    async awaitDeletion(key, signal) {
       const leaving = open.get(latin1(key))
       if (leaving === undefined || signal.aborted) return
       await new Promise<void>((resolve) => {

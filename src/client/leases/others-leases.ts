@@ -5,35 +5,35 @@
 import type { Lease, LeaseCalls } from '../lease.ts'
 import type { Clock } from '../../platform/world/index.ts'
 
-export interface OthersLeases {
+export interface ForeignLeases {
   /**
    * Whether lease `id` has the same granted TTL as `own` and at least `ttlSeconds` left. A lease with another TTL may
    * belong to a process and be revoked when that exits.
    */
-  isAsGood(id: bigint, own: Lease, ttlSeconds: number): Promise<boolean>
+  coversTtl(id: bigint, own: Lease, ttlSeconds: number): Promise<boolean>
 }
 
 /** A lease's granted TTL and its expiry on the monotonic clock; undefined if unknown. */
-type TimesOfOther = { readonly grantedSeconds: number; readonly endMs: number } | undefined
+type ForeignLeaseTimes = { readonly grantedSeconds: number; readonly endMs: number } | undefined
 
 /** Cache size, in leases. The cache is cleared when full. */
-const MOST_KNOWN = 1_000
+const MAX_CACHED = 1_000
 
-export function createOthersLeases(
+export function createForeignLeases(
   { leaseTimeToLive }: Pick<LeaseCalls, 'leaseTimeToLive'>,
   clock: Pick<Clock, 'monotonicMs'>,
-): OthersLeases {
-  const known = new Map<bigint, Promise<TimesOfOther>>()
+): ForeignLeases {
+  const known = new Map<bigint, Promise<ForeignLeaseTimes>>()
 
-  const ask = async (id: bigint): Promise<TimesOfOther> => {
+  const ask = async (id: bigint): Promise<ForeignLeaseTimes> => {
     const askedMs = clock.monotonicMs()
     const times = await leaseTimeToLive(id)
     return times && { grantedSeconds: times.grantedSeconds, endMs: askedMs + times.ttlSeconds * 1_000 }
   }
-  const find = async (id: bigint): Promise<TimesOfOther> => {
+  const find = async (id: bigint): Promise<ForeignLeaseTimes> => {
     const before = known.get(id)
     if (before !== undefined) return before
-    if (known.size >= MOST_KNOWN) known.clear()
+    if (known.size >= MAX_CACHED) known.clear()
     const asking = ask(id).catch(() => undefined)
     known.set(id, asking)
     const found = await asking
@@ -41,7 +41,7 @@ export function createOthersLeases(
     return found
   }
   return {
-    async isAsGood(id, own, ttlSeconds) {
+    async coversTtl(id, own, ttlSeconds) {
       const other = id === 0n ? undefined : await find(id)
       if (other?.grantedSeconds !== own.ttlSeconds) return false
       return other.endMs >= clock.monotonicMs() + ttlSeconds * 1_000

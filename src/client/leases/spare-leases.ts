@@ -6,17 +6,17 @@
  */
 import type { Timer } from '../../platform/world/index.ts'
 import type { Lease } from '../lease.ts'
-import type { Surroundings } from '../scope.ts'
+import type { ClientEnvironment } from '../scope.ts'
 
-const KEPT_MS = 10_000
+const IDLE_TIMEOUT_MS = 10_000
 /** Pool size. Leases beyond it are revoked on release. */
-const MOST = 100
+const MAX_POOLED = 100
 /** Longer leases are not pooled: they would linger if the client exited before revoking them. */
-const LONGEST_SECONDS = 60
+const MAX_TTL_SECONDS = 60
 /** A pooled lease with less than this fraction of its TTL left is not reused. */
-const LEAST_LEFT = 0.5
+const MIN_REMAINING_FRACTION = 0.5
 
-export interface SpareLeases {
+export interface LeasePool {
   /** Removes and returns a pooled lease with this TTL, if any. */
   take(ttlSeconds: number): Lease | undefined
   /** Whether the pool would accept a lease with this TTL now. */
@@ -26,7 +26,7 @@ export interface SpareLeases {
 
 type Spare = { readonly ttlSeconds: number; readonly lease: Lease; readonly timer: Timer; readonly off: () => void }
 
-export function createSpareLeases({ clock, signals }: Pick<Surroundings, 'clock' | 'signals'>): SpareLeases {
+export function createLeasePool({ clock, signals }: Pick<ClientEnvironment, 'clock' | 'signals'>): LeasePool {
   const spares = new Set<Spare>()
 
   const remove = (spare: Spare): void => {
@@ -39,7 +39,7 @@ export function createSpareLeases({ clock, signals }: Pick<Surroundings, 'clock'
     // If the revocation fails, the lease simply expires.
     void lease.revoke().catch(() => undefined)
   }
-  const wants = (ttlSeconds: number): boolean => spares.size < MOST && ttlSeconds <= LONGEST_SECONDS
+  const wants = (ttlSeconds: number): boolean => spares.size < MAX_POOLED && ttlSeconds <= MAX_TTL_SECONDS
 
   return {
     take(ttlSeconds) {
@@ -47,7 +47,7 @@ export function createSpareLeases({ clock, signals }: Pick<Surroundings, 'clock'
         if (spare.ttlSeconds !== ttlSeconds) continue
         remove(spare)
         const { lease } = spare
-        if (lease.remainingMs() >= LEAST_LEFT * lease.ttlSeconds * 1_000) return lease
+        if (lease.remainingMs() >= MIN_REMAINING_FRACTION * lease.ttlSeconds * 1_000) return lease
         end(lease)
       }
       return undefined
@@ -59,7 +59,7 @@ export function createSpareLeases({ clock, signals }: Pick<Surroundings, 'clock'
       const spare: Spare = {
         ttlSeconds,
         lease,
-        timer: clock.setTimer(KEPT_MS, () => {
+        timer: clock.setTimer(IDLE_TIMEOUT_MS, () => {
           remove(spare)
           end(lease)
         }),

@@ -18,16 +18,16 @@ export interface TtlLeases {
   withLease<T>(ttlSeconds: number, put: (lease: Lease) => Promise<T>): Promise<T>
 }
 
-const SPARE = 1.1
-const MOST_KINDS = 100
+const TTL_MARGIN = 1.1
+const MAX_DISTINCT_TTLS = 100
 
 export function createTtlLeases(grantLease: LeaseCalls['grantLease']): TtlLeases {
   const leases = new Map<number, Promise<Lease>>()
   const isEnough = (lease: Lease, ttlSeconds: number): boolean => lease.remainingMs() >= ttlSeconds * 1_000
 
   const grant = (ttlSeconds: number): Promise<Lease> => {
-    const granting = grantLease(Math.ceil(ttlSeconds * SPARE) + 1, { keepAlive: false })
-    if (leases.size >= MOST_KINDS) leases.clear()
+    const granting = grantLease(Math.ceil(ttlSeconds * TTL_MARGIN) + 1, { keepAlive: false })
+    if (leases.size >= MAX_DISTINCT_TTLS) leases.clear()
     leases.set(ttlSeconds, granting)
     granting.catch(() => leases.delete(ttlSeconds))
     return granting

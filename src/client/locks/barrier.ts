@@ -4,16 +4,16 @@
  */
 import { concatBytes, EMPTY, failure, SkeinError, text, utf8 } from '../../platform/base/index.ts'
 import { COMPARE_RESULT, COMPARE_TARGET, PUT_DEFAULTS, RANGE_DEFAULTS } from '../../protocol/etcd/index.ts'
-import { lineInterval, placeKey } from '../../protocol/wire/index.ts'
+import { waitQueueRange, waiterKey } from '../../protocol/wire/index.ts'
 import type { Compare, RequestOp } from '../../protocol/etcd/index.ts'
 import type { Bytes } from '../bytes.ts'
 import { keyAfter, prefixInterval, toBytes } from '../bytes.ts'
 import type { LeaseName } from '../lease.ts'
 import { leaseId } from '../lease.ts'
 import type { CoordinationHost } from './line.ts'
-import type { Place } from './line.ts'
-import { enter, placesIn, readRanges, stillThere } from './line.ts'
-import type { HoldOptions, Surroundings, WaitOptions } from '../scope.ts'
+import type { WaiterKey } from './line.ts'
+import { enter, readWaiters, readRanges, stillExists } from './line.ts'
+import type { HoldOptions, ClientEnvironment, WaitOptions } from '../scope.ts'
 import { createScope, nextChange, startHold } from '../scope.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../types.ts'
@@ -36,7 +36,7 @@ export interface Barrier {
   wait(options?: WaitOptions): Promise<void>
 }
 
-export function createBarrier(world: Surroundings, client: StoreCalls, name: Bytes): Barrier {
+export function createBarrier(world: ClientEnvironment, client: StoreCalls, name: Bytes): Barrier {
   const key = toBytes('the name', name)
   return {
     async raise(options) {
@@ -51,7 +51,7 @@ export function createBarrier(world: Surroundings, client: StoreCalls, name: Byt
       const scope = createScope(world, `waiting at the barrier ${text(key)}`, options)
       try {
         for (;;) {
-          const { kvs, header } = await scope.persist(() =>
+          const { kvs, header } = await scope.retry(() =>
             client.range({ key, keysOnly: true }, { signal: scope.signal }),
           )
           if (kvs.length === 0) return
@@ -98,11 +98,11 @@ export function createDoubleBarrier(
   const waiters = concatBytes([all, utf8('waiters/')])
   const ready = concatBytes([all, utf8('ready')])
   const everything = prefixInterval(all)
-  const line = lineInterval(waiters)
+  const line = waitQueueRange(waiters)
 
   const countWaiters = async (signal: AbortSignal): Promise<{ count: number; isReady: boolean; revision: number }> => {
     let isReady = false
-    const { places, revision } = await placesIn([waiters], async (ranges) => {
+    const { places, revision } = await readWaiters([waiters], async (ranges) => {
       const asked = [...ranges, { ...RANGE_DEFAULTS, key: ready, countOnly: true }]
       const answer = await readRanges(client, asked, { signal })
       isReady = (answer.found.at(-1)?.count ?? 0) > 0
@@ -113,7 +113,7 @@ export function createDoubleBarrier(
 
   /** Whether any party that entered at or before revision `until` has not left yet. */
   const isAnyLeft = async (until: number, signal: AbortSignal): Promise<{ isAny: boolean; revision: number }> => {
-    const { places, revision } = await placesIn([waiters], async (ranges) => readRanges(client, ranges, { signal }))
+    const { places, revision } = await readWaiters([waiters], async (ranges) => readRanges(client, ranges, { signal }))
     return { isAny: places.some(({ createRevision }) => createRevision <= until), revision }
   }
 
@@ -129,9 +129,9 @@ export function createDoubleBarrier(
   }
 
   /** Creates `ready` only while this client's key exists, so that the last party to leave cleans it up. */
-  const begin = async (place: Place, signal: AbortSignal): Promise<void> => {
+  const begin = async (place: WaiterKey, signal: AbortSignal): Promise<void> => {
     const success: readonly RequestOp[] = [{ type: 'put', put: { ...PUT_DEFAULTS, key: ready } }]
-    const { succeeded } = await client.txn({ compare: [stillThere(place).compare], success, failure: [] }, { signal })
+    const { succeeded } = await client.txn({ compare: [stillExists(place).compare], success, failure: [] }, { signal })
     if (!succeeded)
       throw new SkeinError(failure('lease-lost', 'the place at the barrier is gone, and its lease with it'))
   }
@@ -146,18 +146,18 @@ export function createDoubleBarrier(
     async enter(options = {}) {
       const what = `entering the double barrier ${text(all)}`
       const { scope, ground } = await startHold(world, client, what, options)
-      const key = placeKey(waiters, ground.lease.id)
+      const key = waiterKey(waiters, ground.lease.id)
       const goAway = async (): Promise<void> => {
         // The key may exist even if the response to its creation was lost.
         await leaving.leave(key, ground.lease, async () => withdraw(key))
         await ground.giveBack()
       }
       try {
-        await leaving.left(key, scope.signal)
-        await scope.persist(async () => clean(scope.signal))
+        await leaving.awaitDeletion(key, scope.signal)
+        await scope.retry(async () => clean(scope.signal))
         const place = await enter(client, { key, value: EMPTY }, ground, scope.signal)
         for (;;) {
-          const { count, isReady, revision } = await scope.persist(() => countWaiters(scope.signal))
+          const { count, isReady, revision } = await scope.retry(() => countWaiters(scope.signal))
           if (isReady) break
           if (count >= parties) await begin(place, scope.signal)
           else await nextChange(client, everything, revision, scope.signal)
@@ -181,14 +181,14 @@ export function createDoubleBarrier(
           const leaving = createScope(world, `leaving the double barrier ${text(all)}`, waiting)
           try {
             try {
-              const { revision: now } = await leaving.persist(() => countWaiters(leaving.signal))
+              const { revision: now } = await leaving.retry(() => countWaiters(leaving.signal))
               lastOfRound ??= now
             } finally {
               await goAway()
             }
             for (;;) {
               const until = lastOfRound
-              const { isAny, revision } = await leaving.persist(() => isAnyLeft(until, leaving.signal))
+              const { isAny, revision } = await leaving.retry(() => isAnyLeft(until, leaving.signal))
               if (!isAny) return
               await nextChange(client, line, revision, leaving.signal, true)
             }

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { codeOf } from '../../platform/base/refusals.testkit.ts'
 import type { Client } from '../index.ts'
-import { type Scene, story } from '../simulated.testkit.ts'
+import { type Scene, clusterTest } from '../simulated.testkit.ts'
 
 const LONG = { ttlSeconds: 600 } as const
 /** Enough for a client to connect again. */
@@ -30,7 +30,7 @@ async function reconnect(scene: Scene, meanwhile?: () => Promise<unknown>): Prom
 
 const readsIn = (calls: readonly string[]): number => calls.filter((method) => method.endsWith('Txn')).length
 
-story('a waiter whose revision was compacted reads the queue once, and keeps waiting', async (scene) => {
+clusterTest('a waiter whose revision was compacted reads the queue once, and keeps waiting', async (scene) => {
   const [ann, bob] = scene.clients
   const held = await ann.lock('lock', LONG)
   const waiter = await wait(scene, bob)
@@ -43,7 +43,7 @@ story('a waiter whose revision was compacted reads the queue once, and keeps wai
   assert.equal(waiter.outcome, 'ok')
 })
 
-story('a waiter gets the lock although the release was compacted', async (scene) => {
+clusterTest('a waiter gets the lock although the release was compacted', async (scene) => {
   const [ann, bob] = scene.clients
   const held = await ann.lock('lock', LONG)
   const waiter = await wait(scene, bob)
@@ -51,7 +51,7 @@ story('a waiter gets the lock although the release was compacted', async (scene)
   assert.equal(waiter.outcome, 'ok')
 })
 
-story('a waiter whose own key was deleted in the compacted history does not get the lock', async (scene) => {
+clusterTest('a waiter whose own key was deleted in the compacted history does not get the lock', async (scene) => {
   const [ann, bob] = scene.clients
   await ann.lock('lock', LONG)
   const waiter = await wait(scene, bob)

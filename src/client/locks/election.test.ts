@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
-import { story } from '../simulated.testkit.ts'
+import { clusterTest } from '../simulated.testkit.ts'
 
-story('a proclaimed value is visible to others, and expires with the leader’s lease', async (scene) => {
+clusterTest('a proclaimed value is visible to others, and expires with the leader’s lease', async (scene) => {
   const [ann, bob] = scene.clients
   const lease = await ann.grantLease(60)
   const leadership = await ann.election('chair').campaign('ann', { lease })

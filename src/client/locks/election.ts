@@ -4,15 +4,15 @@
  */
 import { concatBytes, failure, SkeinError, text, utf8 } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
-import { isPlace, lineInterval } from '../../protocol/wire/index.ts'
+import { isWaiterKey, waitQueueRange } from '../../protocol/wire/index.ts'
 import { PUT_DEFAULTS, SORT_ORDER, SORT_TARGET } from '../../protocol/etcd/index.ts'
 import type { Bytes } from '../bytes.ts'
 import { toBytes } from '../bytes.ts'
 import type { CoordinationHost } from './line.ts'
-import { placesIn, readRanges, stillThere, type Place } from './line.ts'
+import { readWaiters, readRanges, stillExists, type WaiterKey } from './line.ts'
 import type { Held } from './held.ts'
 import type { LockOptions } from './lock.ts'
-import { hold } from './lock.ts'
+import { acquire } from './lock.ts'
 import type { WaitOptions } from '../scope.ts'
 import { createScope, nextChange } from '../scope.ts'
 import type { CallOptions } from '../types.ts'
@@ -54,7 +54,7 @@ export interface Election {
 export function createElection(host: CoordinationHost, name: Bytes): Election {
   const { world, client } = host
   const prefix = concatBytes([toBytes('the name', name), utf8('/')])
-  const interval = lineInterval(prefix)
+  const interval = waitQueueRange(prefix)
   const what = `the election ${text(prefix)}`
 
   /** Reads the oldest candidate key. Fast path: the oldest key under the prefix is a candidate's. */
@@ -62,9 +62,9 @@ export function createElection(host: CoordinationHost, name: Bytes): Election {
     const oldest = { limit: 1, sortOrder: SORT_ORDER.ascend, sortTarget: SORT_TARGET.create }
     const { kvs, header } = await client.range({ ...interval, ...oldest }, options)
     const [kv] = kvs
-    if (kv === undefined || isPlace(prefix, kv)) return { kv, revision: header?.revision ?? 0 }
+    if (kv === undefined || isWaiterKey(prefix, kv)) return { kv, revision: header?.revision ?? 0 }
     for (;;) {
-      const { places, revision } = await placesIn([prefix], async (ranges) => readRanges(client, ranges, options))
+      const { places, revision } = await readWaiters([prefix], async (ranges) => readRanges(client, ranges, options))
       const [first] = places.toSorted((a, b) => a.createRevision - b.createRevision)
       if (first === undefined) return { kv: undefined, revision }
       const answer = await client.range({ key: first.key }, options)
@@ -85,9 +85,9 @@ export function createElection(host: CoordinationHost, name: Bytes): Election {
     return { leader, revision }
   }
 
-  const proclaim = async (place: Place, lease: bigint, value: Uint8Array, options?: CallOptions): Promise<void> => {
+  const proclaim = async (place: WaiterKey, lease: bigint, value: Uint8Array, options?: CallOptions): Promise<void> => {
     const put = { ...PUT_DEFAULTS, key: place.key, value, lease }
-    const request = { compare: [stillThere(place).compare], success: [{ type: 'put', put }] as const, failure: [] }
+    const request = { compare: [stillExists(place).compare], success: [{ type: 'put', put }] as const, failure: [] }
     const { succeeded } = await client.txn(request, options)
     if (!succeeded) throw new SkeinError(failure('lease-lost', `${text(place.key)} does not lead any more`))
   }
@@ -95,7 +95,7 @@ export function createElection(host: CoordinationHost, name: Bytes): Election {
   return {
     async campaign(value, options = {}) {
       const bytes = toBytes('the value', value)
-      const held = await hold(host, {
+      const held = await acquire(host, {
         what,
         prefix,
         before: [prefix],
@@ -121,7 +121,7 @@ export function createElection(host: CoordinationHost, name: Bytes): Election {
       try {
         let last: Leader | undefined
         for (let isFirst = true; ; isFirst = false) {
-          const { leader, revision } = await scope.persist(() => readLeader({ signal: scope.signal }))
+          const { leader, revision } = await scope.retry(() => readLeader({ signal: scope.signal }))
           if (isFirst || leader?.key !== last?.key || leader?.revision !== last?.revision) yield leader
           last = leader
           await nextChange(client, interval, revision, scope.signal)

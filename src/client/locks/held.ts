@@ -2,11 +2,11 @@
 import { failure, SkeinError, text, DEFAULT_TTL_SECONDS } from '../../platform/base/index.ts'
 import type { Comparison, Operation, ResultsOf } from '../keys/transaction.ts'
 import { checkOperations } from '../keys/transaction.ts'
-import type { CoordinationHost, Place } from './line.ts'
-import type { Ground } from '../scope.ts'
-import { willPass } from '../scope.ts'
+import type { CoordinationHost, WaiterKey } from './line.ts'
+import type { HolderLease } from '../scope.ts'
+import { isTransient } from '../scope.ts'
 import type { CallOptions } from '../types.ts'
-import { deletionOf, leave, stillThere } from './line.ts'
+import { deletionOf, leave, stillExists } from './line.ts'
 
 /** A lock or leadership, held until it is released or its lease is lost. */
 export interface Held {
@@ -52,8 +52,8 @@ export interface Held {
  */
 export function heldOf(
   host: CoordinationHost,
-  place: Place,
-  { lease, isOwn }: Ground,
+  place: WaiterKey,
+  { lease, isOwn }: HolderLease,
   ttlSeconds: number = DEFAULT_TTL_SECONDS,
 ): Held {
   const { world, client, leaving, spares } = host
@@ -62,14 +62,14 @@ export function heldOf(
   const off = world.signals.on(lease.signal, onLost)
   if (lease.signal.aborted) onLost()
   /** Once the application has read the lease id it may have attached keys, so the lease must be revoked, not pooled. */
-  let isShown = false
+  let isLeaseExposed = false
 
   /** Deletes only the key, so that the next lock can use the lease. */
   const leaveLease = async (): Promise<void> => {
     try {
       await leave(client, place)
     } catch (error) {
-      if (willPass(error)) throw error
+      if (isTransient(error)) throw error
       return lease.revoke()
     }
     spares.keep(ttlSeconds, lease)
@@ -77,7 +77,8 @@ export function heldOf(
   /** `deleting` resolves with whether an in-flight `releaseWith` transaction deleted the key. */
   const leaveAll = async (deleting?: Promise<boolean>): Promise<void> => {
     off()
-    const isSpare = isOwn && !isShown && place.isDoubtful !== true && !lease.signal.aborted && spares.wants(ttlSeconds)
+    const isSpare =
+      isOwn && !isLeaseExposed && place.hadUnknownOutcome !== true && !lease.signal.aborted && spares.wants(ttlSeconds)
     if (!controller.signal.aborted) controller.abort(new SkeinError(failure('cancelled', 'it was released')))
     let attempts = 0
     // Await that transaction inside the cleanup, so that reacquiring the same key waits for it.
@@ -109,10 +110,10 @@ export function heldOf(
     token: place.token,
     signal: controller.signal,
     get lease() {
-      isShown = true
+      isLeaseExposed = true
       return lease.id
     },
-    held: stillThere(place),
+    held: stillExists(place),
     release,
     releaseWith: releaseWith as Held['releaseWith'],
     [Symbol.asyncDispose]: release,
@@ -123,7 +124,7 @@ type Committed = { readonly revision: number; readonly results: readonly unknown
 
 async function commitAndDelete(
   client: CoordinationHost['client'],
-  place: Place,
+  place: WaiterKey,
   operations: readonly Operation<unknown>[],
   options: CallOptions | undefined,
 ): Promise<Committed> {
@@ -131,13 +132,13 @@ async function commitAndDelete(
   const deletion = { request: deletionOf(place.key), read: () => undefined }
   const { succeeded, revision, results } = await client
     .txn()
-    .if(stillThere(place))
+    .if(stillExists(place))
     .do(...operations, deletion)
     .commit(options)
   if (!succeeded) throw notHeld(place)
   return { revision, results: results.slice(0, -1) }
 }
 
-function notHeld({ key }: Place): SkeinError {
+function notHeld({ key }: WaiterKey): SkeinError {
   return new SkeinError(failure('lease-lost', `${text(key)} is not held any more, so nothing was done`))
 }

@@ -11,10 +11,10 @@
 import { EMPTY, equalBytes, failure, SkeinError } from '../../platform/base/index.ts'
 import type { KeyValue, RangeRequest, RangeResponse, RequestOp, ResponseOp } from '../../protocol/etcd/index.ts'
 import { COMPARE_RESULT, COMPARE_TARGET, PUT_DEFAULTS, RANGE_DEFAULTS } from '../../protocol/etcd/index.ts'
-import { createdAt, firstPage, isPlace, lastBefore, nextPage } from '../../protocol/wire/index.ts'
-import type { Leaving } from '../leases/leaving.ts'
-import type { SpareLeases } from '../leases/spare-leases.ts'
-import type { Ground, Scope, Surroundings } from '../scope.ts'
+import { createdAt, firstPage, isWaiterKey, predecessorOf, nextPage } from '../../protocol/wire/index.ts'
+import type { KeyCleanup } from '../leases/leaving.ts'
+import type { LeasePool } from '../leases/spare-leases.ts'
+import type { HolderLease, Scope, ClientEnvironment } from '../scope.ts'
 import { nextChange } from '../scope.ts'
 import type { Comparison } from '../keys/transaction.ts'
 import type { StoreCalls } from '../store-calls.ts'
@@ -22,28 +22,28 @@ import type { CallOptions } from '../types.ts'
 
 /** The dependencies of locks, elections and barriers. */
 export type CoordinationHost = {
-  readonly world: Surroundings
+  readonly world: ClientEnvironment
   readonly client: StoreCalls
-  readonly leaving: Leaving
-  readonly spares: SpareLeases
+  readonly leaving: KeyCleanup
+  readonly spares: LeasePool
 }
 
 /** Maximum attempts to create the waiter's key when outcomes are unknown. */
 const MAX_CREATIONS = 5
 /** Keys read in the transaction that joins the wait queue; usually enough to see that the lock is uncontended. */
-const FEW = 8
+const PEEK_KEYS = 8
 
-export type Place = {
+export type WaiterKey = {
   readonly key: Uint8Array
   readonly token: number
   /** The creating transaction saw no older key, so there is no need to wait. */
   readonly isFirst?: boolean
   /** An attempt to create the key had an unknown outcome. On etcd it may still apply and recreate the key. */
-  readonly isDoubtful?: boolean
+  readonly hadUnknownOutcome?: boolean
 }
 
 /** A compare that holds while the key exists with create revision `token`. */
-export function stillThere({ key, token }: Place): Comparison {
+export function stillExists({ key, token }: WaiterKey): Comparison {
   return { compare: createdAt(key, token) }
 }
 
@@ -53,15 +53,19 @@ export function stillThere({ key, token }: Place): Comparison {
  */
 export async function enter(
   client: StoreCalls,
-  { key, value, before = [] }: { readonly key: Uint8Array; readonly value: Uint8Array; readonly before?: Before },
-  { lease, isOwn }: Ground,
+  {
+    key,
+    value,
+    before = [],
+  }: { readonly key: Uint8Array; readonly value: Uint8Array; readonly before?: BlockingPrefixes },
+  { lease, isOwn }: HolderLease,
   signal: AbortSignal,
-): Promise<Place> {
+): Promise<WaiterKey> {
   const options = isOwn ? { signal } : {}
   const put = { ...PUT_DEFAULTS, key, value, lease: lease.id }
   const request = {
-    compare: [stillThere({ key, token: 0 }).compare],
-    success: [{ type: 'put', put }, ...before.map((prefix) => asked({ ...firstPage(prefix), limit: FEW }))],
+    compare: [stillExists({ key, token: 0 }).compare],
+    success: [{ type: 'put', put }, ...before.map((prefix) => rangeOp({ ...firstPage(prefix), limit: PEEK_KEYS }))],
     failure: [{ type: 'range', range: { ...RANGE_DEFAULTS, key } }],
   } as const
   for (let attempt = 1; ; attempt++) {
@@ -71,13 +75,13 @@ export async function enter(
         return {
           key,
           token: header?.revision ?? 0,
-          isDoubtful: attempt > 1,
+          hadUnknownOutcome: attempt > 1,
           isFirst: before.length > 0 && isAlone(key, before, responses),
         }
       const [found] = responses
       const kv = found?.type === 'range' ? found.range.kvs[0] : undefined
       if (kv === undefined) throw new SkeinError(failure('protocol-error', 'a key is neither created nor there'))
-      return { key, token: kv.createRevision, isDoubtful: true }
+      return { key, token: kv.createRevision, hadUnknownOutcome: true }
     } catch (error) {
       const isUnknown = error instanceof SkeinError && error.code === 'outcome-unknown'
       if (!isUnknown || signal.aborted || attempt >= MAX_CREATIONS) throw error
@@ -85,16 +89,16 @@ export async function enter(
   }
 }
 
-function asked(range: RangeRequest): RequestOp {
+function rangeOp(range: RangeRequest): RequestOp {
   return { type: 'range', range }
 }
 
 /** Whether the range responses are complete and show no other waiter. Skips the first response, the put's. */
-function isAlone(key: Uint8Array, before: Before, [, ...responses]: readonly ResponseOp[]): boolean {
+function isAlone(key: Uint8Array, before: BlockingPrefixes, [, ...responses]: readonly ResponseOp[]): boolean {
   return before.every((prefix, i) => {
     const response = responses[i]
     const kvs = response?.type === 'range' ? response.range.kvs : []
-    return kvs.length < FEW && kvs.every((kv) => !isPlace(prefix, kv) || equalBytes(kv.key, key))
+    return kvs.length < PEEK_KEYS && kvs.every((kv) => !isWaiterKey(prefix, kv) || equalBytes(kv.key, key))
   })
 }
 
@@ -102,11 +106,11 @@ function isAlone(key: Uint8Array, before: Before, [, ...responses]: readonly Res
  * The prefixes of the wait queues whose older keys block a contender. Shared holders do not block each other. Keys
  * under a prefix that are not its waiter keys are ignored.
  */
-export type Before = readonly Uint8Array[]
+export type BlockingPrefixes = readonly Uint8Array[]
 
 /** Lists all waiter keys under these prefixes, unordered. No older waiter can appear after `revision`. */
-export async function placesIn(
-  prefixes: Before,
+export async function readWaiters(
+  prefixes: BlockingPrefixes,
   read: (ranges: readonly RangeRequest[]) => Promise<Read>,
 ): Promise<{ readonly places: readonly KeyValue[]; readonly revision: number }> {
   const places: KeyValue[] = []
@@ -117,7 +121,7 @@ export async function placesIn(
     revision ??= answer.revision
     open = open.flatMap(({ prefix, page }, i) => {
       const kvs = answer.found[i]?.kvs ?? []
-      places.push(...kvs.filter((kv) => isPlace(prefix, kv)))
+      places.push(...kvs.filter((kv) => isWaiterKey(prefix, kv)))
       const next = nextPage(prefix, page, kvs)
       return next === undefined ? [] : [{ prefix, page: next }]
     })
@@ -132,11 +136,11 @@ export async function readRanges(
   client: StoreCalls,
   ranges: readonly RangeRequest[],
   options: CallOptions | undefined,
-  place?: Place,
+  place?: WaiterKey,
 ): Promise<Read> {
-  const compare = place === undefined ? [] : [stillThere(place).compare]
+  const compare = place === undefined ? [] : [stillExists(place).compare]
   const { succeeded, header, responses } = await client.txn(
-    { compare, success: ranges.map(asked), failure: [] },
+    { compare, success: ranges.map(rangeOp), failure: [] },
     options,
   )
   if (!succeeded) throw new SkeinError(failure('lease-lost', 'the place in the line is gone, and its lease with it'))
@@ -145,27 +149,39 @@ export async function readRanges(
 }
 
 /** Waits until no older waiter is left. Rejects with `lease-lost` if this client's key is gone. */
-export async function awaitTurn(client: StoreCalls, place: Place, before: Before, scope: Scope): Promise<void> {
+export async function awaitTurn(
+  client: StoreCalls,
+  place: WaiterKey,
+  before: BlockingPrefixes,
+  scope: Scope,
+): Promise<void> {
   for (;;) {
-    const found = await scope.persist(() => readLastBefore(client, place, before, scope.signal))
+    const found = await scope.retry(() => readPredecessor(client, place, before, scope.signal))
     if (found.kv === undefined) return
     await nextChange(client, { key: found.kv.key }, found.revision, scope.signal, true)
   }
 }
 
 /** Whether no older waiter is left, without waiting. */
-export async function isTurn(client: StoreCalls, place: Place, before: Before, signal: AbortSignal): Promise<boolean> {
-  return (await readLastBefore(client, place, before, signal)).kv === undefined
+export async function isTurn(
+  client: StoreCalls,
+  place: WaiterKey,
+  before: BlockingPrefixes,
+  signal: AbortSignal,
+): Promise<boolean> {
+  return (await readPredecessor(client, place, before, signal)).kv === undefined
 }
 
-async function readLastBefore(
+async function readPredecessor(
   client: StoreCalls,
-  place: Place,
-  before: Before,
+  place: WaiterKey,
+  before: BlockingPrefixes,
   signal: AbortSignal,
 ): Promise<{ readonly kv: KeyValue | undefined; readonly revision: number }> {
-  const { places, revision } = await placesIn(before, async (ranges) => readRanges(client, ranges, { signal }, place))
-  return { kv: lastBefore(places, place.token), revision }
+  const { places, revision } = await readWaiters(before, async (ranges) =>
+    readRanges(client, ranges, { signal }, place),
+  )
+  return { kv: predecessorOf(places, place.token), revision }
 }
 
 /** Returns the store's current revision. Any key created later has a higher one. */
@@ -174,7 +190,7 @@ export async function revisionNow(client: StoreCalls, key: Uint8Array, signal: A
 }
 
 /** Deletes the key if it was created after `revision`. An older key belongs to another call with the same lease. */
-export async function leaveSince(client: StoreCalls, key: Uint8Array, revision: number): Promise<void> {
+export async function deleteIfCreatedAfter(client: StoreCalls, key: Uint8Array, revision: number): Promise<void> {
   const operand = { type: 'create', revision } as const
   await client.txn({
     compare: [{ key, rangeEnd: EMPTY, result: COMPARE_RESULT.greater, target: COMPARE_TARGET.create, operand }],
@@ -184,9 +200,9 @@ export async function leaveSince(client: StoreCalls, key: Uint8Array, revision: 
 }
 
 /** Deletes the waiter's key, unless it has been recreated since. */
-export async function leave(client: StoreCalls, place: Place): Promise<void> {
+export async function leave(client: StoreCalls, place: WaiterKey): Promise<void> {
   await client.txn({
-    compare: [stillThere(place).compare],
+    compare: [stillExists(place).compare],
     success: [deletionOf(place.key)],
     failure: [],
   })

@@ -1,13 +1,13 @@
 /** Tests the listing of lock holders and waiters behind `skein lock list` and the console. */
 import assert from 'node:assert/strict'
 import { text } from '../../platform/base/index.ts'
-import { type LockLine, lockLines } from '../index.ts'
-import { story } from '../simulated.testkit.ts'
+import { type LockQueue, lockLines } from '../index.ts'
+import { clusterTest } from '../simulated.testkit.ts'
 
-const told = ({ name, holders, waiting }: LockLine): string =>
+const told = ({ name, holders, waiting }: LockQueue): string =>
   `${text(name)}: ${holders.length} hold, ${waiting.length} wait`
 
-story('lists locks by lease and by name prefix', async ({ clients, simulation }) => {
+clusterTest('lists locks by lease and by name prefix', async ({ clients, simulation }) => {
   const [ann, bob] = clients
   const alone = await ann.lock('alone')
   const shared = [await ann.readLock('of/many'), await bob.readLock('of/many')]

@@ -5,10 +5,10 @@
 import { EMPTY, fromLatin1, latin1, SkeinError, text } from '../../platform/base/index.ts'
 import { RANGE_DEFAULTS } from '../../protocol/etcd/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
-import { isPlace } from '../../protocol/wire/index.ts'
+import { isWaiterKey } from '../../protocol/wire/index.ts'
 import type { Bytes } from '../bytes.ts'
 import { toBytes } from '../bytes.ts'
-import { together } from '../keys/together.ts'
+import { commitUnconditionally } from '../keys/together.ts'
 import type { Operation } from '../keys/transaction.ts'
 import { expected } from '../keys/transaction.ts'
 import type { StoreCalls } from '../store-calls.ts'
@@ -29,28 +29,28 @@ export type Contender = {
   readonly holder: string | undefined
 }
 
-export type LockLine = {
+export type LockQueue = {
   readonly name: Uint8Array
   readonly holders: readonly Contender[]
   readonly waiting: readonly Contender[]
 }
 
-export type LockLines = {
+export type LockListing = {
   /** Sorted by name. */
-  readonly lines: readonly LockLine[]
+  readonly lines: readonly LockQueue[]
   /** The number of leases whose keys this user may not read. */
   readonly hidden: number
   /** The listing was truncated at `most`. */
   readonly more: boolean
 }
 
-type ContenderKeys = Omit<LockLines, 'lines'> & { readonly keys: readonly Uint8Array[] }
+type ContenderKeys = Omit<LockListing, 'lines'> & { readonly keys: readonly Uint8Array[] }
 
 /** Shared holders' keys have this suffix after the lock's name. */
 const SHARED = '/read'
 const SLASH = 0x2f
-const AT_ONCE = 16
-const KEYS_AT_ONCE = 100
+const CONCURRENCY = 16
+const KEYS_PER_TXN = 100
 
 /**
  * Lists locks under `prefix`. With no prefix, walks the leases instead of the whole store. `most` limits the keys or
@@ -59,31 +59,31 @@ const KEYS_AT_ONCE = 100
 export async function lockLines(
   client: StoreCalls,
   given: CallOptions & { readonly prefix?: Bytes; readonly most?: number } = {},
-): Promise<LockLines> {
+): Promise<LockListing> {
   const { prefix = EMPTY, most = Number.POSITIVE_INFINITY, ...options } = given
   const begin = toBytes('the prefix', prefix)
-  const found = await (begin.length > 0 ? behind(client, begin, most, options) : onLeases(client, most, options))
+  const found = await (begin.length > 0 ? underPrefix(client, begin, most, options) : onLeases(client, most, options))
   const kvs: KeyValue[] = []
-  for (let i = 0; i < found.keys.length; i += KEYS_AT_ONCE) {
-    const reads = found.keys.slice(i, i + KEYS_AT_ONCE).map(readKey)
-    const { results } = await together(client, reads, options)
+  for (let i = 0; i < found.keys.length; i += KEYS_PER_TXN) {
+    const reads = found.keys.slice(i, i + KEYS_PER_TXN).map(readKey)
+    const { results } = await commitUnconditionally(client, reads, options)
     // Missing keys were released in the meantime.
     kvs.push(...results.flatMap((kv) => (kv === undefined ? [] : [kv])))
   }
   const lines = new Map<string, Contender[]>()
-  for (const { lock, contender } of await inParts(kvs, async (kv) => contenderOf(client, kv, options)))
+  for (const { lock, contender } of await mapInBatches(kvs, async (kv) => contenderOf(client, kv, options)))
     lines.set(lock, [...(lines.get(lock) ?? []), contender])
   const names = [...lines.keys()].toSorted()
-  return { lines: names.map((name) => lineOf(name, lines.get(name) ?? [])), hidden: found.hidden, more: found.more }
+  return { lines: names.map((name) => queueOf(name, lines.get(name) ?? [])), hidden: found.hidden, more: found.more }
 }
 
 /** Whether the key has the form of a lock or election key. */
 function isContender(kv: Pick<KeyValue, 'key' | 'lease'>): boolean {
   const { key } = kv
-  return isPlace(key.subarray(0, key.lastIndexOf(SLASH) + 1), kv) && key.lastIndexOf(SLASH) > 0
+  return isWaiterKey(key.subarray(0, key.lastIndexOf(SLASH) + 1), kv) && key.lastIndexOf(SLASH) > 0
 }
 
-async function behind(
+async function underPrefix(
   client: StoreCalls,
   prefix: Uint8Array,
   most: number,
@@ -103,7 +103,7 @@ async function onLeases(client: StoreCalls, most: number, options: CallOptions):
   const leases = await client.leases(options)
   const some = leases.slice(0, most)
   let hidden = 0
-  const keys = await inParts(some, async (lease) => {
+  const keys = await mapInBatches(some, async (lease) => {
     try {
       const times = await client.leaseTimeToLive(lease, { ...options, keys: true })
       return times?.keys.filter((key) => isContender({ key, lease })) ?? []
@@ -116,10 +116,10 @@ async function onLeases(client: StoreCalls, most: number, options: CallOptions):
   return { keys: keys.flat(), hidden, more: leases.length > some.length }
 }
 
-async function inParts<T, R>(items: readonly T[], ask: (item: T) => Promise<R>): Promise<readonly R[]> {
+async function mapInBatches<T, R>(items: readonly T[], ask: (item: T) => Promise<R>): Promise<readonly R[]> {
   const answers: R[] = []
-  for (let i = 0; i < items.length; i += AT_ONCE)
-    answers.push(...(await Promise.all(items.slice(i, i + AT_ONCE).map(ask))))
+  for (let i = 0; i < items.length; i += CONCURRENCY)
+    answers.push(...(await Promise.all(items.slice(i, i + CONCURRENCY).map(ask))))
   return answers
 }
 
@@ -159,7 +159,7 @@ function readValue(value: string): Pick<Contender, 'sinceMs' | 'by'> {
 }
 
 /** Splits contenders into holders and waiters. The holder is the first one, or the leading run of shared ones. */
-function lineOf(name: string, all: readonly Contender[]): LockLine {
+function queueOf(name: string, all: readonly Contender[]): LockQueue {
   const line = all.toSorted((a, b) => a.token - b.token)
   const alone = line.findIndex(({ isShared }) => !isShared)
   const holders = alone < 0 ? line.length : Math.max(1, alone)

@@ -8,8 +8,8 @@ import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import { createElection } from './election.ts'
 import type { Client } from '../index.ts'
 import { connectClient } from '../index.ts'
-import { createLeaving } from '../leases/leaving.ts'
-import { createSpareLeases } from '../leases/spare-leases.ts'
+import { createKeyCleanup } from '../leases/leaving.ts'
+import { createLeasePool } from '../leases/spare-leases.ts'
 import { createSignals } from '../calls/signals.ts'
 import type { CallOptions } from '../types.ts'
 
@@ -93,8 +93,8 @@ test('a candidate that cannot publish its value does not become leader', async (
     const host = {
       world: around,
       client: { ...client, txn },
-      leaving: createLeaving(around),
-      spares: createSpareLeases(around),
+      leaving: createKeyCleanup(around),
+      spares: createLeasePool(around),
     }
     const election = createElection(host, 'election')
     await assert.rejects(election.campaign('value', { lease }), { code: 'no-leader' })

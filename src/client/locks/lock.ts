@@ -7,12 +7,12 @@
 import { concatBytes, failure, SkeinError, text, utf8, DEFAULT_TTL_SECONDS } from '../../platform/base/index.ts'
 import { toBytes } from '../bytes.ts'
 import type { Bytes } from '../bytes.ts'
-import { placeKey } from '../../protocol/wire/index.ts'
+import { waiterKey } from '../../protocol/wire/index.ts'
 import type { Lease } from '../lease.ts'
-import type { CoordinationHost, Before, Place } from './line.ts'
+import type { CoordinationHost, BlockingPrefixes, WaiterKey } from './line.ts'
 import type { Held } from './held.ts'
 import { heldOf } from './held.ts'
-import { awaitTurn, enter, isTurn, leaveSince, revisionNow } from './line.ts'
+import { awaitTurn, enter, isTurn, deleteIfCreatedAfter, revisionNow } from './line.ts'
 import type { HoldOptions, WaitOptions } from '../scope.ts'
 import { startHold } from '../scope.ts'
 
@@ -25,7 +25,7 @@ export type LockName = { readonly name: Bytes; readonly isShared: boolean }
 
 /** Acquires the lock, waiting if necessary. */
 export async function lock(host: CoordinationHost, wanted: LockName, options: LockOptions = {}): Promise<Lock> {
-  const held = await hold(host, { ...contestOf(host, wanted), options, waits: true })
+  const held = await acquire(host, { ...contestOf(host, wanted), options, waits: true })
   if (held === undefined) throw new SkeinError(failure('internal', 'a lock that was waited for was not taken'))
   return held
 }
@@ -36,7 +36,7 @@ export async function tryLock(
   wanted: LockName,
   options: LockOptions = {},
 ): Promise<Lock | undefined> {
-  return hold(host, { ...contestOf(host, wanted), options, waits: false })
+  return acquire(host, { ...contestOf(host, wanted), options, waits: false })
 }
 
 const SHARED = 'read/'
@@ -45,7 +45,7 @@ const SHARED = 'read/'
 function contestOf(
   { world }: CoordinationHost,
   { name, isShared }: LockName,
-): Pick<Wanted, 'what' | 'prefix' | 'before' | 'value'> {
+): Pick<AcquireRequest, 'what' | 'prefix' | 'before' | 'value'> {
   const nameBytes = toBytes('the name', name)
   if (nameBytes.length === 0 && !isShared) throw new SkeinError(failure('invalid-request', 'a lock needs a name'))
   // The value (request time and client name) is only informational, for listing locks.
@@ -57,51 +57,56 @@ function contestOf(
   return isShared ? { ...contest, prefix: shared, before: [all] } : { ...contest, prefix: all, before: [all, shared] }
 }
 
-export type Wanted = {
+export type AcquireRequest = {
   /** Names what is waited for in error messages, for instance "waiting for the lock a". */
   readonly what: string
   /** The holder's key is created under this prefix. */
   readonly prefix: Uint8Array
   /** The wait queues whose older keys must be gone before the lock is acquired. */
-  readonly before: Before
+  readonly before: BlockingPrefixes
   /** The value of the holder's key. */
   readonly value: Uint8Array
   readonly options: LockOptions
-  /** If false, `hold` resolves with undefined instead of waiting. */
+  /** If false, `acquire` resolves with undefined instead of waiting. */
   readonly waits: boolean
-  /** Runs on acquisition if the caller gave the lease, whose key may predate this call. A rejection fails `hold`. */
-  readonly onTurn?: (place: Place, signal: AbortSignal) => Promise<void>
+  /** Runs on acquisition if the caller gave the lease, whose key may predate this call. A rejection fails `acquire`. */
+  readonly onTurn?: (place: WaiterKey, signal: AbortSignal) => Promise<void>
 }
 
 /** Joins the wait queue and waits until no older key is left. Deletes its key on failure. */
-export async function hold(host: CoordinationHost, wanted: Wanted): Promise<Held | undefined> {
+export async function acquire(host: CoordinationHost, wanted: AcquireRequest): Promise<Held | undefined> {
   const { lease, ttlSeconds = DEFAULT_TTL_SECONDS } = wanted.options
   const spare = lease === undefined ? host.spares.take(ttlSeconds) : undefined
   try {
-    return await holdWith(host, wanted, spare)
+    return await acquireWith(host, wanted, spare)
   } catch (error) {
     // The pooled lease was revoked or expired unnoticed: retry with a new one.
     const isGone = error instanceof SkeinError && error.code === 'lease-not-found'
     if (spare === undefined || !isGone) throw error
-    return holdWith(host, wanted, undefined)
+    return acquireWith(host, wanted, undefined)
   }
 }
 
-async function holdWith(host: CoordinationHost, wanted: Wanted, spare: Lease | undefined): Promise<Held | undefined> {
+async function acquireWith(
+  host: CoordinationHost,
+  wanted: AcquireRequest,
+  spare: Lease | undefined,
+): Promise<Held | undefined> {
   const { world, client, leaving } = host
   const { what, options } = wanted
   const { scope, ground } = await startHold(world, client, what, options, spare)
-  const key = placeKey(wanted.prefix, ground.lease.id)
+  const key = waiterKey(wanted.prefix, ground.lease.id)
   /** The revision when this call began, set only with a caller's lease. An older key belongs to another call. */
   let beganAt: number | undefined
   const giveUp = async (): Promise<void> => {
     const since = beganAt
-    if (since !== undefined) await leaving.leave(key, ground.lease, async () => leaveSince(client, key, since))
+    if (since !== undefined)
+      await leaving.leave(key, ground.lease, async () => deleteIfCreatedAfter(client, key, since))
     await ground.giveBack()
   }
   try {
-    await leaving.left(key, scope.signal)
-    if (options.lease !== undefined) beganAt = await scope.persist(() => revisionNow(client, key, scope.signal))
+    await leaving.awaitDeletion(key, scope.signal)
+    if (options.lease !== undefined) beganAt = await scope.retry(() => revisionNow(client, key, scope.signal))
     const place = await enter(client, { key, value: wanted.value, before: wanted.before }, ground, scope.signal)
     // The caller may have aborted while the key was being created.
     if (scope.signal.aborted) throw scope.signal.reason
@@ -116,7 +121,7 @@ async function holdWith(host: CoordinationHost, wanted: Wanted, spare: Lease | u
     return heldOf(host, place, ground, options.ttlSeconds)
   } catch (error) {
     // Capture the cause first: cleanup revokes the lease, which would mask it.
-    const why = aboutKey(scope.explain(error), key)
+    const why = withKeyInError(scope.explain(error), key)
     await giveUp()
     throw why
   } finally {
@@ -125,7 +130,7 @@ async function holdWith(host: CoordinationHost, wanted: Wanted, spare: Lease | u
 }
 
 /** Adds the lock's key to a `permission-denied` error. */
-function aboutKey(error: unknown, key: Uint8Array): unknown {
+function withKeyInError(error: unknown, key: Uint8Array): unknown {
   if (!(error instanceof SkeinError) || error.code !== 'permission-denied') return error
   const { code, message, hint, details } = error
   const named = { ...failure(code, `${message}: the key is ${text(key)}`, { ...details, key: text(key) }), hint }

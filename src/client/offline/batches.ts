@@ -1,17 +1,17 @@
 /** Groups pending writes into batches and builds their push requests. */
 import { localName, writeNameOf } from './mirror.ts'
 import type { Records } from './records.ts'
-import { note } from './records.ts'
+import { stage } from './records.ts'
 import type { DeviceState } from './state.ts'
 import { senderOf, setSender } from './senders.ts'
-import type { Batch, Name, OwnWrite, PullNews, PushRequest, PushWrite, WriteName } from './types.ts'
+import type { Batch, Name, LocalWrite, PullUpdate, PushRequest, PushWrite, WriteDot } from './types.ts'
 
-const MOST_WRITES = 64
+const MAX_BATCH_WRITES = 64
 /** Limit on the base64 values of one batch. Servers accept requests up to 1.5 MiB. */
-const MOST_CHARACTERS = 786_432
+const MAX_BATCH_CHARACTERS = 786_432
 
 /** The server that sent the latest pull response. */
-export type Target = Pick<PullNews, 'life' | 'server' | 'door'>
+export type Target = Pick<PullUpdate, 'life' | 'server' | 'door'>
 
 /** Returns undefined if nothing can be sent. While the store is failed, persisted writes are held back. */
 export function nextBatch(state: DeviceState, { life, server, door }: Target, records: Records): Batch | undefined {
@@ -20,7 +20,7 @@ export function nextBatch(state: DeviceState, { life, server, door }: Target, re
   for (const write of state.writes.values()) {
     if (write.name !== undefined || (state.hasFailed && !state.unstored.has(write.id))) continue
     size += write.value.length
-    if (ids.length === MOST_WRITES || (ids.length > 0 && size > MOST_CHARACTERS)) break
+    if (ids.length === MAX_BATCH_WRITES || (ids.length > 0 && size > MAX_BATCH_CHARACTERS)) break
     ids.push(write.id)
   }
   if (ids.length === 0) return undefined
@@ -28,21 +28,21 @@ export function nextBatch(state: DeviceState, { life, server, door }: Target, re
   const attempt = last + 1
   setSender(state, device, { attempt })
   const batch = { device, life, server, door, attempt, number: number + 1, ids }
-  note.identity(records, state.identity)
-  note.batch(records, batch)
+  stage.identity(records, state.identity)
+  stage.batch(records, batch)
   return batch
 }
 
 export function requestOf(state: DeviceState, { ids, ...batch }: Batch): PushRequest {
   const sent = ids.flatMap((id) => state.writes.get(id) ?? [])
-  return { ...batch, writes: sent.map((write) => asSent(state, write, ids)) }
+  return { ...batch, writes: sent.map((write) => toPushWrite(state, write, ids)) }
 }
 
-function asSent(state: DeviceState, write: OwnWrite, ids: readonly number[]): PushWrite {
+function toPushWrite(state: DeviceState, write: LocalWrite, ids: readonly number[]): PushWrite {
   const { cell, kind, value, amount, timeMs } = write
-  const names: WriteName[] = []
+  const names: WriteDot[] = []
   const own: number[] = []
-  for (const name of seenBy(state, write, ids).names) {
+  for (const name of causalContextOf(state, write, ids).names) {
     const known = writeNameOf(name)
     if (known === undefined) own.push(ids.findIndex((id) => localName(id) === name))
     else names.push(known)
@@ -51,20 +51,20 @@ function asSent(state: DeviceState, write: OwnWrite, ids: readonly number[]): Pu
 }
 
 /** A write's causal context, as dots and ids within its batch. A held-back write is replaced by its own context. */
-export function seenBy(
+export function causalContextOf(
   { writes }: Pick<DeviceState, 'writes'>,
-  write: OwnWrite,
+  write: LocalWrite,
   ids: readonly number[],
-): { readonly names: ReadonlySet<Name>; readonly waiting: readonly OwnWrite[] } {
+): { readonly names: ReadonlySet<Name>; readonly waiting: readonly LocalWrite[] } {
   const inBatch = new Set(ids.map(localName))
   const found = new Set<Name>()
-  const looked = new Set([write])
-  for (const { seen } of looked)
+  const visited = new Set([write])
+  for (const { seen } of visited)
     for (const name of seen) {
       const waiting = inBatch.has(name) ? undefined : writes.get(Number(name.slice(1)))
       if (writeNameOf(name) !== undefined || inBatch.has(name)) found.add(name)
-      else if (waiting !== undefined) looked.add(waiting)
+      else if (waiting !== undefined) visited.add(waiting)
     }
-  const [, ...waiting] = looked
+  const [, ...waiting] = visited
   return { names: found, waiting }
 }

@@ -3,16 +3,16 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createMachines } from '../../replication/crdt/machine.testkit.ts'
 import { drawsOf } from '../../replication/crdt/random.testkit.ts'
-import { askBriefly } from './briefly.ts'
-import type { PullNews, Remote, WriteName } from './types.ts'
+import { withPolling } from './briefly.ts'
+import type { PullUpdate, Remote, WriteDot } from './types.ts'
 
-const NEWS: PullNews = { life: '1', server: '7', door: '9', cells: [], seen: [], reset: false, whole: true }
+const NEWS: PullUpdate = { life: '1', server: '7', door: '9', cells: [], seen: [], reset: false, whole: true }
 
 test('each poll closes once complete, and the next resumes from its version vector', () => {
   const machines = createMachines(0, 0, drawsOf(1), () => undefined)
-  const asked: (readonly WriteName[])[] = []
+  const asked: (readonly WriteDot[])[] = []
   let open = 0
-  let tell = (_news: PullNews): void => undefined
+  let tell = (_news: PullUpdate): void => undefined
   let end = (_why: string): void => undefined
   const remote: Remote = {
     pull({ seen }, heard, ended) {
@@ -27,7 +27,7 @@ test('each poll closes once complete, and the next resumes from its version vect
   const told: boolean[] = []
   const troubles: string[] = []
   const clock = machines.clock(() => true)
-  const stop = askBriefly(remote, clock).pull(
+  const stop = withPolling(remote, clock).pull(
     { keep: ['a/'], seen: [{ run: '4', number: 1 }] },
     ({ whole }) => void told.push(whole),
     (why) => void troubles.push(why),

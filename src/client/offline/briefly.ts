@@ -5,9 +5,9 @@
 import type { World } from '../../platform/world/index.ts'
 import type { Remote } from './types.ts'
 
-const PAUSE_MS = 2_000
+const POLL_INTERVAL_MS = 2_000
 
-export function askBriefly(remote: Remote, clock: Pick<World['clock'], 'setTimer'>): Remote {
+export function withPolling(remote: Remote, clock: Pick<World['clock'], 'setTimer'>): Remote {
   return {
     push: (request, done) => remote.push(request, done),
     pull({ keep, seen }, heard, ended) {
@@ -22,7 +22,7 @@ export function askBriefly(remote: Remote, clock: Pick<World['clock'], 'setTimer
             for (const { run, number } of news.seen) known.set(run, number)
             if (news.whole) {
               stop()
-              const timer = clock.setTimer(PAUSE_MS, ask)
+              const timer = clock.setTimer(POLL_INTERVAL_MS, ask)
               stop = () => timer.cancel()
             }
             heard(news)

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import type { Machines } from '../../replication/crdt/machine.testkit.ts'
-import { createMachines, listing } from '../../replication/crdt/machine.testkit.ts'
+import { createMachines, trackTimers } from '../../replication/crdt/machine.testkit.ts'
 import type { Timer } from '../../platform/world/index.ts'
 import type { SharedDevice } from './device.ts'
 import type { Network } from './device.testkit.ts'
@@ -274,7 +274,7 @@ export function createBrowser(random: () => number): TestBrowser {
     let tab: Tab | undefined
     const changed = (): void => void (tab && (tab.told = visibleOf(tab.device)))
     openTabs(
-      { clock: listing(clock, timers), random: machines.random, remote: remoteFor(page), sharing },
+      { clock: trackTimers(clock, timers), random: machines.random, remote: remoteFor(page), sharing },
       { person: 'ann', keep: [''], changed },
       (device) => {
         assert.ok(typeof device !== 'string')

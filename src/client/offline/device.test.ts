@@ -16,7 +16,7 @@ import { createTestStore, heldAt, remoteOf, replacedIn } from './device.testkit.
 import { watched } from './invariants.testkit.ts'
 import { keyOf } from './keys.ts'
 import type { DeviceState } from './state.ts'
-import type { CellKey } from './types.ts'
+import type { EntryKey } from './types.ts'
 
 const SEEDS = Number(process.env['SKEIN_SEEDS'] ?? 140)
 const STEPS = 250
@@ -98,7 +98,7 @@ function openPerson(
  * `later`: stores accept up to two more commits before failing, so recovery can fail too. `isLate`: commits complete at
  * arbitrary times, possibly after a crash.
  */
-function tell(seed: number, storesFail: 'never' | 'at once' | 'later', isLate = false): void {
+function runHistory(seed: number, storesFail: 'never' | 'at once' | 'later', isLate = false): void {
   const random = drawsOf(seed)
   const pick = (count: number): number => Math.floor(random() * count)
   const machines = createMachines(3, 20 + pick(100), random, () => undefined)
@@ -113,13 +113,13 @@ function tell(seed: number, storesFail: 'never' | 'at once' | 'later', isLate = 
   /** All puts, deletes and increments, with the values that each had seen. */
   const written = new Map<
     string,
-    { readonly key: CellKey; readonly seen: readonly string[]; readonly isText: boolean }
+    { readonly key: EntryKey; readonly seen: readonly string[]; readonly isText: boolean }
   >()
   const added = new Set<string>()
   /** Unsent in-memory writes lost in a crash. */
   const lost = new Set<string>()
 
-  const textsIn = (device: Device, key: CellKey): readonly string[] =>
+  const textsIn = (device: Device, key: EntryKey): readonly string[] =>
     device.shown(key).values.map(({ value }) => decoded(value))
   const write = (): void => {
     const { device, keep } = at()
@@ -249,24 +249,24 @@ function tell(seed: number, storesFail: 'never' | 'at once' | 'later', isLate = 
 }
 
 test('writes apply exactly once despite message loss', () => {
-  for (let seed = SEED; seed < SEED + SEEDS; seed++) tell(seed, 'never')
+  for (let seed = SEED; seed < SEED + SEEDS; seed++) runHistory(seed, 'never')
 })
 
 test('store failures cause no duplicates and resurrect no old values', () => {
-  for (let seed = SEED; seed < SEED + SEEDS; seed++) tell(seed, 'at once')
+  for (let seed = SEED; seed < SEED + SEEDS; seed++) runHistory(seed, 'at once')
 })
 
 test('a second store failure during recovery causes no duplicates', () => {
-  for (let seed = SEED; seed < SEED + SEEDS; seed++) tell(seed, 'later')
+  for (let seed = SEED; seed < SEED + SEEDS; seed++) runHistory(seed, 'later')
 })
 
 test('slow commits cause no duplicates or lost writes', () => {
   const fails = ['never', 'at once', 'later'] as const
-  for (let seed = SEED; seed < SEED + SEEDS; seed++) tell(seed, fails[seed % 3] ?? 'never', true)
+  for (let seed = SEED; seed < SEED + SEEDS; seed++) runHistory(seed, fails[seed % 3] ?? 'never', true)
 })
 
 test('regression seeds for resurrected, phantom and duplicated writes', () => {
-  for (const seed of [1045, 1236, 20_045, 20_117]) tell(seed, 'at once')
-  for (const seed of [147, 223]) tell(seed, 'at once', true)
-  for (const seed of [215, 530, 542]) tell(seed, 'later', true)
+  for (const seed of [1045, 1236, 20_045, 20_117]) runHistory(seed, 'at once')
+  for (const seed of [147, 223]) runHistory(seed, 'at once', true)
+  for (const seed of [215, 530, 542]) runHistory(seed, 'later', true)
 })

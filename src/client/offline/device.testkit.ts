@@ -1,40 +1,40 @@
 /** Connects offline clients to simulated replicas over a network that drops, duplicates and delays. */
 import { fromBase64, toBase64 } from '../../platform/base/index.ts'
-import type { DeviceAnswer, Operation, ValueName } from '../../replication/crdt/index.ts'
-import { cellOf, placeOfCell, prefixesOf, shownFirst } from '../../replication/crdt/index.ts'
+import type { OfflineBatchResult, Operation, ValueName } from '../../replication/crdt/index.ts'
+import { encodeEntryKey, decodeEntryKey, prefixesOf, latestFirst } from '../../replication/crdt/index.ts'
 import type { Machines } from '../../replication/crdt/machine.testkit.ts'
-import type { Dot, Held } from '../../protocol/wire/index.ts'
+import type { Dot, DottedValue } from '../../protocol/wire/index.ts'
 import { sha256 } from '@noble/hashes/sha2.js'
 import { utf8 } from '../../platform/base/index.ts'
-import { joined, partsOf, TYPES } from './keys.ts'
+import { joinKey, splitKey, TYPES } from './keys.ts'
 import { nameOf } from './mirror.ts'
-import type { CellKey, HeldValue, PushAnswer, PushRequest, Remote, Store, WriteName } from './types.ts'
+import type { EntryKey, EntryValue, PushResponse, PushRequest, Remote, Store, WriteDot } from './types.ts'
 
 const LIFE = '1'
 const PATIENCE_MS = 6_000
 const bytesOf = (text: string): Uint8Array => fromBase64(text) ?? new Uint8Array(0)
-const dotOf = ({ run, number }: WriteName): Dot => ({ run: BigInt(run), number })
+const dotOf = ({ run, number }: WriteDot): Dot => ({ run: BigInt(run), number })
 const toName = ({ run, number }: Dot): string => nameOf({ run: String(run), number })
 
-export function cellAt(key: CellKey): Uint8Array {
-  const { type, name, map, element } = partsOf(key)
+export function cellAt(key: EntryKey): Uint8Array {
+  const { type, name, map, element } = splitKey(key)
   const place: ValueName = {
     type: (['register', 'counter', 'set'] as const)[TYPES.indexOf(type as 'SET')] ?? 'register',
     name: bytesOf(name),
     map: bytesOf(map),
   }
-  return cellOf(place, place.type === 'set' ? bytesOf(element) : undefined)
+  return encodeEntryKey(place, place.type === 'set' ? bytesOf(element) : undefined)
 }
 
-function keyAt(cell: Uint8Array): CellKey | undefined {
-  const place = placeOfCell(cell)
+function keyAt(cell: Uint8Array): EntryKey | undefined {
+  const place = decodeEntryKey(cell)
   if (place === undefined) return undefined
   const type = TYPES[['register', 'counter', 'set'].indexOf(place.type)] ?? ''
-  return joined({ type, name: toBase64(place.name), map: toBase64(place.map), element: toBase64(place.element) })
+  return joinKey({ type, name: toBase64(place.name), map: toBase64(place.map), element: toBase64(place.element) })
 }
 
-const valuesOf = (held: readonly Held[]): readonly HeldValue[] =>
-  shownFirst(held).map(({ dot, bytes, timeMs, shares }) => ({
+const valuesOf = (held: readonly DottedValue[]): readonly EntryValue[] =>
+  latestFirst(held).map(({ dot, bytes, timeMs, shares }) => ({
     name: toName(dot),
     value: toBase64(bytes),
     timeMs,
@@ -49,8 +49,8 @@ export function operationOf({ cell: key, kind, value, amount, timeMs }: PushRequ
 }
 
 /** The values that a replica holds for this key. */
-export function heldAt(machines: Machines, place: number, key: CellKey): readonly Held[] {
-  let found: readonly Held[] = []
+export function heldAt(machines: Machines, place: number, key: EntryKey): readonly DottedValue[] {
+  let found: readonly DottedValue[] = []
   machines.all[place]?.copy?.read(cellAt(key), (held) => (found = held.ok ? held.value : []))
   return found
 }
@@ -137,7 +137,7 @@ export function remoteOf(machines: Machines, network: Network): Remote & { cut()
     },
     push(request, done) {
       let isAnswered = false
-      const answer = (said: PushAnswer): void => {
+      const answer = (said: PushResponse): void => {
         if (isAnswered) return
         isAnswered = true
         done(said)
@@ -150,7 +150,7 @@ export function remoteOf(machines: Machines, network: Network): Remote & { cut()
         if (machine?.copy === undefined) return answer({ type: 'failed', why: 'away' })
         return machine.copy.devices.push(batchOf(request), machines.nowMs + 5_000, (result) => {
           if (network.draw() === 'lost') answer({ type: 'failed', why: 'the answer was lost' })
-          else answer(result.ok ? toldOf(result.value) : { type: 'failed', why: result.error.message })
+          else answer(result.ok ? toPushResponse(result.value) : { type: 'failed', why: result.error.message })
         })
       }
       const fate = network.at === undefined ? 'tunnel' : network.draw()
@@ -181,7 +181,7 @@ function batchOf({ device, number, door, attempt, writes }: PushRequest): Parame
 }
 type Pushes = NonNullable<Machines['all'][number]['copy']>['devices']['push']
 
-function toldOf(answer: DeviceAnswer): PushAnswer {
+function toPushResponse(answer: OfflineBatchResult): PushResponse {
   if (answer.type === 'behind') return { ...answer, lacking: answer.lacking.map(toName) }
   if (answer.type !== 'taken') return answer
   return {

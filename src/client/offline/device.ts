@@ -1,20 +1,20 @@
 /** The offline client's core: joins its state, the push loop and the pull stream. All reads are served from memory. */
-import { inOrder } from './in-order.ts'
+import { withCommitQueue } from './in-order.ts'
 import { openState } from './load.ts'
 import { localName } from './mirror.ts'
-import type { Mirror, Shown } from './mirror.ts'
-import { knownTo, onlyInMemory, presentNames } from './outcomes.ts'
-import type { Pulling } from './pulling.ts'
-import { createPulling } from './pulling.ts'
+import type { EntryCache, VisibleEntry } from './mirror.ts'
+import { knownTo, markUnstored, currentNames } from './outcomes.ts'
+import type { PullStream } from './pulling.ts'
+import { createPullStream } from './pulling.ts'
 import type { Records } from './records.ts'
-import { note } from './records.ts'
-import { createSending } from './sending.ts'
+import { stage } from './records.ts'
+import { createPushLoop } from './sending.ts'
 import type { DeviceSettings, DeviceState } from './state.ts'
 import { commit } from './storage.ts'
-import type { CellKey, Name, OwnWrite, RefusedWrite, Surroundings, WriteKind } from './types.ts'
+import type { EntryKey, Name, LocalWrite, RejectedWrite, DeviceEnvironment, WriteKind } from './types.ts'
 
-export type WriteAsked = {
-  readonly cell: CellKey
+export type WriteRequest = {
+  readonly cell: EntryKey
   readonly kind: WriteKind
   readonly value?: string
   readonly amount?: bigint
@@ -27,15 +27,15 @@ export type WriteAsked = {
 /** The client's interface, the same in leader and follower tabs. */
 export interface SharedDevice {
   readonly state: Pick<DeviceState, 'isOnline' | 'hasFailed' | 'refused'>
-  readonly trouble: Pulling['trouble']
+  readonly trouble: PullStream['trouble']
   /** The number of local writes that no server has accepted yet. */
   readonly unsent: number
-  shown(cell: CellKey): Shown
-  cellsOf(prefix: CellKey): readonly CellKey[]
+  shown(cell: EntryKey): VisibleEntry
+  cellsOf(prefix: EntryKey): readonly EntryKey[]
   /** Applies the write locally at once, and calls back when persisting it succeeds or fails. */
-  write(asked: WriteAsked, kept: (isStored: boolean) => void): number
+  write(asked: WriteRequest, kept: (isStored: boolean) => void): number
   /** Undefined while the write is pending, then true or the rejection. */
-  outcomeOf(id: number): true | RefusedWrite | undefined
+  outcomeOf(id: number): true | RejectedWrite | undefined
   /** Discards a rejected write that the application has handled. */
   dismiss(id: number): void
   /** `isOther`: the network changed, so requests in flight may never complete. */
@@ -51,25 +51,25 @@ export interface Device extends SharedDevice {
    * Unsent writes that exist only in memory, plus those in `ids`, whose commit is pending. Their causal contexts use
    * tab-scoped names, because the next leader tab assigns new ids.
    */
-  onlyHere(ids: readonly number[]): readonly OwnWrite[]
+  memoryOnlyWrites(ids: readonly number[]): readonly LocalWrite[]
 }
 
 export function openDevice(
-  surroundings: Surroundings,
+  surroundings: DeviceEnvironment,
   options: DeviceSettings,
   done: (device: Device | 'other-person' | 'unreadable') => void,
 ): void {
-  const ordered = { ...surroundings, store: inOrder(surroundings.store) }
+  const ordered = { ...surroundings, store: withCommitQueue(surroundings.store) }
   openState(ordered, options, (state) => done(typeof state === 'string' ? state : deviceOf(state)))
 }
 
 function deviceOf(state: DeviceState): Device {
   const { clock, watchNetwork } = state.surroundings
-  const sending = createSending(state, {
+  const sending = createPushLoop(state, {
     refresh: () => pulling.again(),
-    doubt: (sinceMs) => pulling.doubt(sinceMs),
+    doubt: (sinceMs) => pulling.onPushTimeout(sinceMs),
   })
-  const pulling = createPulling(state, (news, isBack) => sending.heard(news, isBack))
+  const pulling = createPullStream(state, (news, isBack) => sending.heard(news, isBack))
   const connect = (isOther = false): void => {
     pulling.now(isOther)
     if (isOther) sending.again()
@@ -87,30 +87,30 @@ function deviceOf(state: DeviceState): Device {
     },
     shown: (cell) => state.mirror.shown(cell),
     cellsOf: (prefix) => state.mirror.cellsOf(prefix),
-    onlyHere(ids) {
+    memoryOnlyWrites(ids) {
       const sent = new Set(state.batch?.ids)
       const left = [...Array.from(state.unstored).filter((id) => !sent.has(id)), ...ids]
       const own = left.flatMap((id) => state.writes.get(id) ?? [])
-      return own.filter(({ name }) => name === undefined).map((write) => forTabs(state, write))
+      return own.filter(({ name }) => name === undefined).map((write) => withTabNames(state, write))
     },
     write({ cell, kind, value = '', amount = 0n, from, seen: shown }, kept) {
       const id = state.identity.nextId
       state.identity = { ...state.identity, nextId: id + 1 }
-      const names = shown?.flatMap((name) => presentNames(state, name)) ?? seenIn(state.mirror, { cell, kind })
+      const names = shown?.flatMap((name) => currentNames(state, name)) ?? visibleContext(state.mirror, { cell, kind })
       const seen = knownTo(kind, names)
       const timeMs = Math.max(0, Math.floor(clock.wallMs()))
-      const own: OwnWrite = { id, cell, kind, value, amount: String(amount), timeMs, seen }
+      const own: LocalWrite = { id, cell, kind, value, amount: String(amount), timeMs, seen }
       const write = from === undefined ? own : { ...own, from }
       state.writes.set(id, write)
-      state.mirror.lay(write)
+      state.mirror.addPending(write)
       const records: Records = new Map()
-      note.identity(records, state.identity)
-      note.write(records, write)
-      if (from !== undefined) note.taken(records, from)
+      stage.identity(records, state.identity)
+      stage.write(records, write)
+      if (from !== undefined) stage.taken(records, from)
       commit(state, records, (isStored) => {
-        if (isStored !== true) onlyInMemory(state, id, isStored === undefined)
+        if (isStored !== true) markUnstored(state, id, isStored === undefined)
         kept(isStored === true)
-        sending.look()
+        sending.pump()
       })
       state.changed()
       return id
@@ -119,7 +119,7 @@ function deviceOf(state: DeviceState): Device {
     dismiss(id) {
       if (!state.refused.delete(id)) return
       const records: Records = new Map()
-      note.notRefused(records, id)
+      stage.notRefused(records, id)
       commit(state, records)
       state.changed()
     },
@@ -147,7 +147,7 @@ export function outcomeIn(
   return refused.get(id) ?? true
 }
 
-function forTabs({ writes }: DeviceState, write: OwnWrite): OwnWrite {
+function withTabNames({ writes }: DeviceState, write: LocalWrite): LocalWrite {
   const seen = write.seen.map((name) => {
     const from = name.startsWith('~') ? writes.get(Number(name.slice(1)))?.from : undefined
     return from === undefined ? name : `~${from}`
@@ -156,7 +156,10 @@ function forTabs({ writes }: DeviceState, write: OwnWrite): OwnWrite {
 }
 
 /** The causal context of a new write: all visible values of the entry. Increments do not replace each other. */
-export function seenIn(mirror: Mirror, { cell, kind }: Pick<WriteAsked, 'cell' | 'kind'>): readonly Name[] {
-  const added = Array.from(mirror.laid(cell)).filter((write) => write.kind === 'add' && kind !== 'add')
+export function visibleContext(
+  mirror: EntryCache,
+  { cell, kind }: Pick<WriteRequest, 'cell' | 'kind'>,
+): readonly Name[] {
+  const added = Array.from(mirror.pendingWrites(cell)).filter((write) => write.kind === 'add' && kind !== 'add')
   return [...mirror.shown(cell).values.map(({ name }) => name), ...added.map(({ id, name }) => name ?? localName(id))]
 }

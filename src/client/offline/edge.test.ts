@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { createTestStore } from './device.testkit.ts'
 import type { Edge } from './edge.ts'
 import { createEdge } from './edge.ts'
-import { inOrder } from './in-order.ts'
+import { withCommitQueue } from './in-order.ts'
 import { LIKES, play, put, shown, type Stage, TITLE } from './stage.testkit.ts'
 import type { Store } from './types.ts'
 
@@ -79,7 +79,7 @@ test('a value deleted on the servers stays deleted after a restart', () => {
 test('queued commits are flushed before close and clear', () => {
   for (const end of ['clear', 'close'] as const) {
     const asked: string[] = []
-    const store = inOrder({
+    const store = withCommitQueue({
       ...createTestStore(),
       commit: (changes) => void asked.push(Array.from(changes.keys()).join()),
       clear: () => void asked.push('clear'),

@@ -4,17 +4,17 @@ import {
   describeLoss,
   failure,
   fromBase64,
-  isWholeText,
+  isWellFormedText,
   jsonLossIn,
-  refusePromise,
+  assertNotPromise,
   SkeinError,
   text,
   toBase64,
   utf8,
 } from '../../platform/base/index.ts'
 import type { SharedDevice } from './device.ts'
-import { keyOf, partsOf, setKey } from './keys.ts'
-import type { CellKey, RefusedWrite, Store } from './types.ts'
+import { keyOf, splitKey, setKey } from './keys.ts'
+import type { EntryKey, RejectedWrite, Store } from './types.ts'
 
 /** Converts values to and from strings. `JSON` is a valid codec. */
 export type TextCodec<T> = { stringify(value: T): string; parse(text: string): T }
@@ -97,21 +97,21 @@ const TEXT: TextCodec<string> = { stringify: (value) => value, parse: (value) =>
 const decoded = (value: string): string => text(fromBase64(value) ?? new Uint8Array(0))
 
 /** UTF-8 turns lone surrogates into U+FFFD, so distinct names would collide. */
-function refuseHalf(name: string): void {
-  if (isWholeText(name)) return
+function rejectLoneSurrogate(name: string): void {
+  if (isWellFormedText(name)) return
   const why = `the name ${JSON.stringify(name)} has half a character, as after a cut in the middle of an emoji`
   throw new SkeinError(failure('invalid-request', why))
 }
 
 /** Encodes a value. Rejects promises and warns of lossy JSON, before the write is applied. */
-function textOf<T>(codec: TextCodec<T>, value: T, warn: Warn | undefined): string {
-  refusePromise('the value', value)
+function encodeValue<T>(codec: TextCodec<T>, value: T, warn: Warn | undefined): string {
+  assertNotPromise('the value', value)
   const written: unknown = codec.stringify(value)
   if (typeof written !== 'string')
     throw new SkeinError(failure('invalid-request', `the codec gives ${typeof written} for the value, and not a text`))
   const loss = codec.stringify === JSON.stringify || written === '{}' ? jsonLossIn(value) : undefined
   if (loss === undefined) return written
-  refusePromise(`the field ${loss.field} of the value`, loss.found)
+  assertNotPromise(`the field ${loss.field} of the value`, loss.found)
   warn?.('value-incomplete', describeLoss(loss))
   return written
 }
@@ -130,12 +130,12 @@ export function createEdge(
     })
   }
   const write = (
-    cell: CellKey,
+    cell: EntryKey,
     kind: 'put' | 'remove' | 'add',
     what: { value?: string; amount?: bigint },
     names: readonly string[] = [],
   ): EdgeWrite => {
-    if (kind !== 'remove') for (const name of names) refuseHalf(name)
+    if (kind !== 'remove') for (const name of names) rejectLoneSurrogate(name)
     // A write after close would be visible, but never stored or sent.
     if (isClosed) throw new SkeinError(failure('invalid-request', 'this device was closed'))
     let isKept: boolean | undefined
@@ -189,7 +189,7 @@ export function createEdge(
         get values() {
           return device.shown(cell).values.map(read)
         },
-        put: (value: T) => write(cell, 'put', { value: toBase64(utf8(textOf(codec, value, warn))) }, [name]),
+        put: (value: T) => write(cell, 'put', { value: toBase64(utf8(encodeValue(codec, value, warn))) }, [name]),
         delete: () => write(cell, 'remove', {}),
       }
     },
@@ -200,7 +200,7 @@ export function createEdge(
           return Number(device.shown(cell).sum)
         },
         add(by = 1) {
-          refusePromise('the number', by)
+          assertNotPromise('the number', by)
           if (Number.isSafeInteger(by)) return write(cell, 'add', { amount: BigInt(by) }, [name])
           throw new SkeinError(
             failure('invalid-request', `a counter counts whole numbers below 2^53, not ${String(by)}`),
@@ -210,14 +210,14 @@ export function createEdge(
       }
     },
     set(name) {
-      const cellAt = (element: string): CellKey => keyOf('SET', named(name), named(element))
-      const has = (cell: CellKey): boolean => device.shown(cell).values.length > 0
+      const cellAt = (element: string): EntryKey => keyOf('SET', named(name), named(element))
+      const has = (cell: EntryKey): boolean => device.shown(cell).values.length > 0
       return {
         get values() {
           return device
             .cellsOf(setKey(named(name)))
             .filter(has)
-            .map((cell) => decoded(partsOf(cell).element))
+            .map((cell) => decoded(splitKey(cell).element))
             .toSorted()
         },
         has: (element) => has(cellAt(element)),
@@ -250,8 +250,8 @@ export function createEdge(
   }
 }
 
-function refusalOf(device: SharedDevice, { id, write, why }: RefusedWrite): EdgeRefusal {
-  const { type, name, element } = partsOf(write.cell)
+function refusalOf(device: SharedDevice, { id, write, why }: RejectedWrite): EdgeRefusal {
+  const { type, name, element } = splitKey(write.cell)
   const value = type === 'COUNTER' ? write.amount : decoded(type === 'SET' ? element : write.value)
   return {
     type: type.toLowerCase() as EdgeRefusal['type'],

@@ -1,17 +1,17 @@
 /** Tests the HTTP wire format of push and pull, on which released servers rely. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { AskForLines, HttpRemoteOptions } from './http-remote.ts'
+import type { RequestLines, HttpRemoteOptions } from './http-remote.ts'
 import { createHttpRemote } from './http-remote.ts'
 import type { PushRequest, Remote } from './types.ts'
 
-type Call = Parameters<AskForLines>[0] & Parameters<AskForLines>[1] & { isEnded: boolean }
+type Call = Parameters<RequestLines>[0] & Parameters<RequestLines>[1] & { isEnded: boolean }
 type Scene = { readonly remote: Remote; readonly calls: Call[]; readonly last: () => Call }
 
 /** By default the token reveals whether the previous one was rejected. */
 function begin(token: HttpRemoteOptions['token'] = (isRefused, done) => done(isRefused ? 'new' : 'old')): Scene {
   const calls: Call[] = []
-  const ask: AskForLines = (request, heard) => {
+  const ask: RequestLines = (request, heard) => {
     const call = { ...request, ...heard, isEnded: false }
     calls.push(call)
     return () => void (call.isEnded = true)

@@ -3,12 +3,12 @@
  * integers are strings, and zero or empty fields are omitted.
  */
 import { toBase64, utf8 } from '../../platform/base/index.ts'
-import { joined, partsOf } from './keys.ts'
+import { joinKey, splitKey } from './keys.ts'
 import { nameOf } from './mirror.ts'
-import type { CellNews, PullNews, PushAnswer, PushRequest, Remote, WriteName } from './types.ts'
+import type { EntryUpdate, PullUpdate, PushResponse, PushRequest, Remote, WriteDot } from './types.ts'
 
 /** Sends a request and reports each line of the response. Returns a function that aborts it. */
-export type AskForLines = (
+export type RequestLines = (
   request: {
     readonly url: string
     readonly token: string
@@ -25,7 +25,7 @@ export type HttpRemoteOptions = {
   /** The space's URL, such as `https://example.org/skein/notes`. */
   readonly url: string
   readonly person: string
-  readonly ask: AskForLines
+  readonly ask: RequestLines
   /** Supplies a server-signed token. `isRefused`: the previous token was rejected. */
   readonly token: (isRefused: boolean, done: (token: string | undefined, why?: string) => void) => void
 }
@@ -81,7 +81,7 @@ export function createHttpRemote({ url, person, ask, token }: HttpRemoteOptions)
       }
       const hear = (line: string): void => {
         const said: PullLine | undefined = parse(line)
-        if (said?.result !== undefined) heard(newsOf(said.result))
+        if (said?.result !== undefined) heard(decodeUpdate(said.result))
         else {
           // Refresh the token: it may have expired, or grant less than a new one would.
           isRefused = true
@@ -95,11 +95,11 @@ export function createHttpRemote({ url, person, ask, token }: HttpRemoteOptions)
       }
     },
     push(request, done) {
-      let answer: PushAnswer | undefined
+      let answer: PushResponse | undefined
       const hear = (line: string): void => {
-        answer = answerOf(parse(line))
+        answer = decodePushResponse(parse(line))
       }
-      return open('push', bodyOf(request), hear, (why) => done(answer ?? { type: 'failed', why }))
+      return open('push', encodePush(request), hear, (why) => done(answer ?? { type: 'failed', why }))
     },
   }
 }
@@ -114,7 +114,7 @@ function parse(text: string): object | undefined {
 }
 
 type NameJson = { readonly run?: string; readonly number?: string }
-type CellJson = {
+type EntryJson = {
   readonly type?: string
   readonly name?: string
   readonly map?: string
@@ -129,7 +129,7 @@ type PullJson = {
   readonly life?: string
   readonly server?: string
   readonly door?: string
-  readonly cells?: readonly CellJson[]
+  readonly cells?: readonly EntryJson[]
   readonly seen?: readonly NameJson[]
   readonly reset?: boolean
   readonly whole?: boolean
@@ -146,16 +146,16 @@ type PushJson = {
   readonly code?: number
 }
 
-const writeName = ({ run = '0', number = '0' }: NameJson): WriteName => ({ run, number: Number(number) })
+const writeName = ({ run = '0', number = '0' }: NameJson): WriteDot => ({ run, number: Number(number) })
 
-function newsOf({ life = '0', server = '0', door = '0', cells = [], seen = [], ...flags }: PullJson): PullNews {
+function decodeUpdate({ life = '0', server = '0', door = '0', cells = [], seen = [], ...flags }: PullJson): PullUpdate {
   const { reset = false, whole = false } = flags
-  return { life, server, door, cells: cells.map(cellOf), seen: seen.map(writeName), reset, whole }
+  return { life, server, door, cells: cells.map(decodeEntry), seen: seen.map(writeName), reset, whole }
 }
 
-function cellOf({ type = 'REGISTER', name = '', map = '', element = '', values = [] }: CellJson): CellNews {
+function decodeEntry({ type = 'REGISTER', name = '', map = '', element = '', values = [] }: EntryJson): EntryUpdate {
   return {
-    cell: joined({ type, name, map, element }),
+    cell: joinKey({ type, name, map, element }),
     values: values.map((one) => ({
       name: nameOf(writeName(one)),
       value: one.value ?? '',
@@ -165,7 +165,7 @@ function cellOf({ type = 'REGISTER', name = '', map = '', element = '', values =
   }
 }
 
-function bodyOf({ life, server, door, attempt, device, number, writes }: PushRequest): object {
+function encodePush({ life, server, door, attempt, device, number, writes }: PushRequest): object {
   return {
     life,
     server,
@@ -174,14 +174,14 @@ function bodyOf({ life, server, door, attempt, device, number, writes }: PushReq
     device,
     number,
     writes: writes.map(({ cell, kind, value, amount, timeMs, seen, own }) => {
-      const { type, name, map, element } = partsOf(cell)
+      const { type, name, map, element } = splitKey(cell)
       const action = kind === 'remove' ? 'REMOVE' : 'PUT'
       return { type, name, map, action, value: element === '' ? value : element, amount, time_ms: timeMs, seen, own }
     }),
   }
 }
 
-function answerOf(said: PushJson | undefined): PushAnswer | undefined {
+function decodePushResponse(said: PushJson | undefined): PushResponse | undefined {
   if (said === undefined || said.code !== undefined) return undefined
   switch (said.outcome ?? 'TAKEN') {
     case 'TAKEN':

@@ -5,17 +5,17 @@
 import type { Records } from './records.ts'
 import type { Store } from './types.ts'
 
-type Waiting = { readonly changes: Parameters<Store['commit']>[0]; readonly done: Parameters<Store['commit']>[1] }
+type QueuedCommit = { readonly changes: Parameters<Store['commit']>[0]; readonly done: Parameters<Store['commit']>[1] }
 
-export function inOrder(store: Store): Store {
+export function withCommitQueue(store: Store): Store {
   /** The commits in flight. `waiting` has the queued ones. */
-  let sent: readonly Waiting[] = []
-  let waiting: Waiting[] = []
+  let sent: readonly QueuedCommit[] = []
+  let waiting: QueuedCommit[] = []
 
   const next = (): void => {
     sent = waiting
     waiting = []
-    if (sent.length > 0) store.commit(together(sent), answered)
+    if (sent.length > 0) store.commit(mergeCommits(sent), answered)
   }
   const answered = (isStored: boolean | undefined): void => {
     const given = sent
@@ -31,7 +31,7 @@ export function inOrder(store: Store): Store {
     const rest = waiting
     waiting = []
     if (rest.length === 0) return
-    store.commit(together([...sent, ...rest]), (isStored) => {
+    store.commit(mergeCommits([...sent, ...rest]), (isStored) => {
       for (const { done } of rest) done(isStored)
     })
   }
@@ -53,7 +53,7 @@ export function inOrder(store: Store): Store {
   }
 }
 
-function together(all: readonly Waiting[]): Waiting['changes'] {
+function mergeCommits(all: readonly QueuedCommit[]): QueuedCommit['changes'] {
   const records: Records = new Map()
   for (const { changes } of all) for (const [name, text] of changes) records.set(name, text)
   return records

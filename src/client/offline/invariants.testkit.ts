@@ -66,12 +66,15 @@ export function watched(store: Store, deviceOf: () => Device | undefined): Watch
 function assertCountedOnce({ writes, kept, mirror }: DeviceState): void {
   for (const { id, name, cell } of writes.values()) {
     assert.ok(name === undefined || !mirror.includes(name), `write ${id} is shown twice`)
-    assert.ok(!kept.has(id) && Array.from(mirror.laid(cell)).some((one) => one.id === id), `write ${id} is not shown`)
+    assert.ok(
+      !kept.has(id) && Array.from(mirror.pendingWrites(cell)).some((one) => one.id === id),
+      `write ${id} is not shown`,
+    )
   }
 }
 
 function assertStored(state: DeviceState, records: ReadonlyMap<string, string>): void {
-  const { identity, batch, mirror, doubt, formerNames } = state
+  const { identity, batch, mirror, recovery: doubt, formerNames } = state
   const stored = readRecords(records)
   const byId = <T extends { readonly id: number }>(all: Map<number, T>): T[] =>
     Array.from(all.values()).sort((a, b) => a.id - b.id)

@@ -5,15 +5,15 @@ import { createTestStore } from './device.testkit.ts'
 import { keyOf } from './keys.ts'
 import type { Stage } from './stage.testkit.ts'
 import { add, LIKES, play, put, refusals, shown, TITLE } from './stage.testkit.ts'
-import type { CellNews, PushAnswer } from './types.ts'
+import type { EntryUpdate, PushResponse } from './types.ts'
 
-const holding = (cell: string, ...names: readonly string[]): CellNews => ({
+const holding = (cell: string, ...names: readonly string[]): EntryUpdate => ({
   cell,
   values: names.map((name) => ({ name, value: 'b25l', timeMs: 1, sum: 1n })),
 })
 const upTo = (number: number, run = '5') => [{ run, number }] as const
-const taken = (name: string, isAlone = true): PushAnswer => ({ type: 'taken', results: [{ name }], isAlone })
-const behind = (known: number): PushAnswer => ({ type: 'behind', known, isWhole: true, lacking: [] })
+const taken = (name: string, isAlone = true): PushResponse => ({ type: 'taken', results: [{ name }], isAlone })
+const behind = (known: number): PushResponse => ({ type: 'behind', known, isWhole: true, lacking: [] })
 const lastWrites = ({ sent }: Stage): readonly string[] =>
   sent.at(-1)?.writes.map(({ kind, seen }) => [kind, ...seen.map(({ run, number }) => `${run}/${number}`)].join(' ')) ??
   []
@@ -177,7 +177,7 @@ test('the client retains at most 4,096 writes and 1,000 former names', () => {
 })
 
 test('the pull stream restarts if a replica restarted or has writes that the cache lacks', () => {
-  const answers: readonly (readonly [answer: PushAnswer, pulls: number])[] = [
+  const answers: readonly (readonly [answer: PushResponse, pulls: number])[] = [
     [behind(0), 2],
     [{ type: 'behind', known: 0, isWhole: false, lacking: [] }, 1],
     [{ type: 'behind', known: 0, isWhole: true, lacking: ['4/1'] }, 1],

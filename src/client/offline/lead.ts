@@ -13,9 +13,9 @@ import type { TabsOptions } from './sharing.ts'
 import type { Name, Store } from './types.ts'
 
 /** How many write names to remember for other tabs' causal contexts. */
-const MOST_NAMES = 1_000
+const MAX_NAMES = 1_000
 
-export type Lead = {
+export type Leadership = {
   /** Releases the lock. */
   readonly release: () => void
   /** Incremented by each new leader tab. */
@@ -32,21 +32,21 @@ export type Lead = {
   readonly records: Map<string, string>
 }
 
-export type LeadEvents = {
+export type LeaderEvents = {
   /** `device` is undefined if the browser could not open the storage. */
   readonly opened: (device: Device | undefined) => void
-  readonly told: (changes: ReadonlyMap<string, string | undefined>, isStored: boolean) => void
+  readonly onCommit: (changes: ReadonlyMap<string, string | undefined>, isStored: boolean) => void
   /** Another tab started a new term although this tab holds the lock. */
   readonly overtaken: () => void
 }
 
-export function openLead(
+export function startLeadership(
   { sharing, ...surroundings }: TabsOptions,
   settings: DeviceSettings,
   release: () => void,
-  events: LeadEvents,
-): Lead {
-  const lead: Lead = {
+  events: LeaderEvents,
+): Leadership {
+  const lead: Leadership = {
     release,
     term: 0,
     device: undefined,
@@ -61,12 +61,12 @@ export function openLead(
   const kept: Store = { ...store, close: (ended) => ended() }
   const told = (changes: ReadonlyMap<string, string | undefined>, isStored: boolean): void => {
     if (lead.isOver) return
-    note(lead, changes, isStored)
-    events.told(changes, isStored)
+    recordChanges(lead, changes, isStored)
+    events.onCommit(changes, isStored)
   }
   const opened = (device: Device | string): void => {
     if (typeof device !== 'string') lead.device = device
-    if (lead.isOver) endLead(lead)
+    if (lead.isOver) endLeadership(lead)
     else events.opened(lead.device)
   }
   const begun = (term: number): void => {
@@ -74,12 +74,12 @@ export function openLead(
     lead.term = term
     store.load((records) => {
       if (lead.isOver) return
-      note(lead, records ?? new Map(), true)
+      recordChanges(lead, records ?? new Map(), true)
       for (const [tab, number] of lead.stored) lead.taken.set(tab, number)
       const { writes, formerNames } = readRecords(lead.records)
       for (const [name, { from }] of formerNames) lead.names.set(`~${from}`, name)
       for (const { id, from } of writes) if (from !== undefined) lead.names.set(`~${from}`, localName(id))
-      openDevice({ ...surroundings, store: kept, told }, settings, opened)
+      openDevice({ ...surroundings, store: kept, onCommit: told }, settings, opened)
     })
   }
   store.begin(begun, () => {
@@ -88,7 +88,11 @@ export function openLead(
   return lead
 }
 
-function note({ records, stored }: Lead, changes: ReadonlyMap<string, string | undefined>, isStored: boolean): void {
+function recordChanges(
+  { records, stored }: Leadership,
+  changes: ReadonlyMap<string, string | undefined>,
+  isStored: boolean,
+): void {
   for (const [name, text] of changes) {
     if (text === undefined) records.delete(name)
     else records.set(name, text)
@@ -97,15 +101,15 @@ function note({ records, stored }: Lead, changes: ReadonlyMap<string, string | u
 }
 
 /** Steps down. The store rejects outstanding commits once another tab starts a term. */
-export function endLead(lead: Lead): void {
+export function endLeadership(lead: Leadership): void {
   lead.isOver = true
   lead.device?.close(() => undefined)
   lead.release()
 }
 
 /** Returns the new write's id, or undefined for a duplicate or an out-of-order write. */
-export function takeWrite(
-  { device, taken, names }: Lead,
+export function acceptWrite(
+  { device, taken, names }: Leadership,
   { type, tab, number, write }: SharedWrite,
   kept: (isStored: boolean) => void = () => undefined,
 ): number | undefined {
@@ -117,6 +121,6 @@ export function takeWrite(
   const id = device.write({ cell, kind, value, amount: BigInt(amount), from: `${tab}:${number}`, seen }, kept)
   names.set(sharedName(tab, number), localName(id))
   const [oldest] = names.keys()
-  if (names.size > MOST_NAMES && oldest !== undefined) names.delete(oldest)
+  if (names.size > MAX_NAMES && oldest !== undefined) names.delete(oldest)
   return id
 }

@@ -1,18 +1,18 @@
 /** Loads the offline client's state from its store. */
-import { createMirror } from './mirror.ts'
+import { createEntryCache } from './mirror.ts'
 import type { Records } from './records.ts'
-import { note, readRecords } from './records.ts'
-import { newSender, substituteOf } from './senders.ts'
+import { stage, readRecords } from './records.ts'
+import { newSender, fallbackSenderOf } from './senders.ts'
 import type { DeviceSettings, DeviceState } from './state.ts'
 import { commit } from './storage.ts'
-import type { Surroundings } from './types.ts'
+import type { DeviceEnvironment } from './types.ts'
 
 /** Retention limit for writes. Servers forget a client after a year, and can then no longer deduplicate its writes. */
-const LONGEST_KEPT_MS = 180 * 86_400_000
+const MAX_RETENTION_MS = 180 * 86_400_000
 
 /** Rejects a store that belongs to another user, because its pending writes are that user's. */
 export function openState(
-  surroundings: Surroundings,
+  surroundings: DeviceEnvironment,
   { person, keep, changed }: DeviceSettings,
   done: (state: DeviceState | 'other-person' | 'unreadable') => void,
 ): void {
@@ -23,7 +23,7 @@ export function openState(
     if (identity.person !== person) return done('other-person')
     const state: DeviceState = {
       surroundings,
-      mirror: createMirror(),
+      mirror: createEntryCache(),
       writes: new Map(stored.writes.map((write) => [write.id, write])),
       kept: new Map(stored.kept.map((write) => [write.id, write])),
       refused: new Map(stored.refused.map((one) => [one.id, one])),
@@ -35,29 +35,29 @@ export function openState(
       unstored: new Set(),
       substitute: undefined,
       lacking: new Map(),
-      doubt: stored.writes.some(({ name }) => name === undefined)
-        ? { before: identity.nextId, substitute: substituteOf(identity).device, about: 'run' }
+      recovery: stored.writes.some(({ name }) => name === undefined)
+        ? { before: identity.nextId, fallbackSender: fallbackSenderOf(identity).device, about: 'run' }
         : undefined,
       isClosed: false,
       changed,
     }
     const isSame = identity.keep.length === keep.length && keep.every((prefix) => identity.keep.includes(prefix))
-    if (isSame) state.mirror.take(stored.cells, stored.seen, false)
-    for (const write of stored.writes) state.mirror.lay(write)
+    if (isSame) state.mirror.applyUpdate(stored.cells, stored.seen, false)
+    for (const write of stored.writes) state.mirror.addPending(write)
     const fresh: Records = new Map()
-    const oldestMs = surroundings.clock.wallMs() - LONGEST_KEPT_MS
+    const oldestMs = surroundings.clock.wallMs() - MAX_RETENTION_MS
     for (const { id, timeMs } of stored.kept) {
       if (timeMs >= oldestMs) continue
       state.kept.delete(id)
-      note.notKept(fresh, id)
+      stage.notKept(fresh, id)
     }
     if (!isSame) {
       // The prefixes changed: drop the cache, and pull everything again.
-      for (const cell of stored.cells.keys()) note.cell(fresh, cell, [])
-      note.seen(fresh, new Map())
+      for (const cell of stored.cells.keys()) stage.cell(fresh, cell, [])
+      stage.seen(fresh, new Map())
     }
     state.identity = { ...identity, keep }
-    note.identity(fresh, state.identity)
+    stage.identity(fresh, state.identity)
     return commit(state, fresh, () => done(state))
   })
 }

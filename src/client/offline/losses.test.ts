@@ -12,13 +12,13 @@ import { createMachines } from '../../replication/crdt/machine.testkit.ts'
 import { drawsOf, SEED } from '../../replication/crdt/random.testkit.ts'
 import type { DeviceWrites } from '../../lab/scenarios/device-writes.ts'
 import { createDeviceWrites } from '../../lab/scenarios/device-writes.ts'
-import type { Held } from '../../protocol/wire/index.ts'
+import type { DottedValue } from '../../protocol/wire/index.ts'
 import type { Device } from './device.ts'
 import { openDevice } from './device.ts'
 import type { Network } from './device.testkit.ts'
 import { cellAt, createTestStore, remoteOf } from './device.testkit.ts'
 import { keyOf } from './keys.ts'
-import type { CellKey } from './types.ts'
+import type { EntryKey } from './types.ts'
 
 const SEEDS = Number(process.env['SKEIN_SEEDS'] ?? 60)
 const STEPS = 150
@@ -59,8 +59,8 @@ function openPerson({ machines, random, writes, mended }: Told, name: string): P
   return { name, network, device: opened, cut: () => remote.cut() }
 }
 
-function heldAt({ copy }: Machine, key: CellKey): readonly Held[] {
-  let found: readonly Held[] = []
+function heldAt({ copy }: Machine, key: EntryKey): readonly DottedValue[] {
+  let found: readonly DottedValue[] = []
   copy?.read(cellAt(key), (held) => (found = held.ok ? held.value : []))
   return found
 }
@@ -114,7 +114,7 @@ function problemsOf({ machines, writes }: Told, people: readonly Person[]): read
     for (const one of shown) {
       if (one.sum !== sum)
         problems.push(`${one.by} has counted ${one.sum} instead of ${amounts.join(' + ')} in ${name}`)
-      const mistake = writes.mistakeIn(name, one.values)
+      const mistake = writes.checkRegister(name, one.values)
       if (mistake !== undefined) problems.push(`${one.by} ${mistake} in ${name}`)
       const [has, first] = [one, shown[0]].map((some) => some?.values.toSorted().join())
       if (has !== first) problems.push(`${one.by} has ${has} in ${name}, and others have ${first}`)

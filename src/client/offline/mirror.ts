@@ -1,43 +1,43 @@
 /** The client's cache of server values, overlaid with its pending writes. It is in memory, so reads are synchronous. */
-import type { CellKey, CellNews, HeldValue, Name, OwnWrite, WriteName } from './types.ts'
+import type { EntryKey, EntryUpdate, EntryValue, Name, LocalWrite, WriteDot } from './types.ts'
 
 /** An entry's visible values, named by the writes that a replacement must cover. */
-export type Shown = { readonly values: readonly HeldValue[]; readonly sum: bigint }
+export type VisibleEntry = { readonly values: readonly EntryValue[]; readonly sum: bigint }
 
-export interface Mirror {
-  readonly cells: ReadonlyMap<CellKey, readonly HeldValue[]>
+export interface EntryCache {
+  readonly cells: ReadonlyMap<EntryKey, readonly EntryValue[]>
   readonly seen: ReadonlyMap<string, number>
   /** The keys under a prefix that have cached values or pending writes. */
-  cellsOf(prefix: CellKey): readonly CellKey[]
-  shown(cell: CellKey): Shown
+  cellsOf(prefix: EntryKey): readonly EntryKey[]
+  shown(cell: EntryKey): VisibleEntry
   /** An entry's pending writes, in order. */
-  laid(cell: CellKey): Iterable<OwnWrite>
+  pendingWrites(cell: EntryKey): Iterable<LocalWrite>
   includes(name: Name): boolean
   /** Applies a complete update. Returns the keys of deleted entries. */
-  take(
-    cells: ReadonlyMap<CellKey, CellNews['values']>,
-    seen: readonly WriteName[],
+  applyUpdate(
+    cells: ReadonlyMap<EntryKey, EntryUpdate['values']>,
+    seen: readonly WriteDot[],
     isReset: boolean,
-  ): readonly CellKey[]
-  lay(write: OwnWrite): void
-  lift(write: OwnWrite): void
+  ): readonly EntryKey[]
+  addPending(write: LocalWrite): void
+  removePending(write: LocalWrite): void
   clear(): void
 }
 
-export const nameOf = ({ run, number }: WriteName): Name => `${run}/${number}`
+export const nameOf = ({ run, number }: WriteDot): Name => `${run}/${number}`
 export const localName = (id: number): Name => `~${id}`
 
-export function writeNameOf(name: Name): WriteName | undefined {
+export function writeNameOf(name: Name): WriteDot | undefined {
   const [run = '', number] = name.split('/')
   return number === undefined ? undefined : { run, number: Number(number) }
 }
 
-export function createMirror(): Mirror {
-  const cells = new Map<CellKey, readonly HeldValue[]>()
+export function createEntryCache(): EntryCache {
+  const cells = new Map<EntryKey, readonly EntryValue[]>()
   const seen = new Map<string, number>()
   /** Pending writes by entry and id, in order, with each entry's highest id. */
-  const own = new Map<CellKey, { readonly writes: Map<number, OwnWrite>; readonly last: number }>()
-  const laid = (cell: CellKey): Iterable<OwnWrite> => own.get(cell)?.writes.values() ?? []
+  const own = new Map<EntryKey, { readonly writes: Map<number, LocalWrite>; readonly last: number }>()
+  const laid = (cell: EntryKey): Iterable<LocalWrite> => own.get(cell)?.writes.values() ?? []
 
   return {
     cells,
@@ -60,13 +60,13 @@ export function createMirror(): Mirror {
       }
       return { values, sum: values.reduce((sum, one) => sum + one.sum, added) }
     },
-    laid,
+    pendingWrites: laid,
     includes(name) {
       const write = writeNameOf(name)
       return write !== undefined && (seen.get(write.run) ?? 0) >= write.number
     },
-    take(changed, told, isReset) {
-      const gone: CellKey[] = []
+    applyUpdate(changed, told, isReset) {
+      const gone: EntryKey[] = []
       if (isReset) {
         seen.clear()
         for (const cell of Array.from(cells.keys())) if (!changed.has(cell) && cells.delete(cell)) gone.push(cell)
@@ -78,14 +78,14 @@ export function createMirror(): Mirror {
       }
       return gone
     },
-    lay(write) {
-      const { writes, last } = own.get(write.cell) ?? { writes: new Map<number, OwnWrite>(), last: 0 }
+    addPending(write) {
+      const { writes, last } = own.get(write.cell) ?? { writes: new Map<number, LocalWrite>(), last: 0 }
       const isLate = write.id < last && !writes.has(write.id)
       writes.set(write.id, write)
       const ordered = isLate ? new Map(Array.from(writes).sort(([a], [b]) => a - b)) : writes
       own.set(write.cell, { writes: ordered, last: Math.max(last, write.id) })
     },
-    lift({ cell, id }) {
+    removePending({ cell, id }) {
       const writes = own.get(cell)?.writes
       writes?.delete(id)
       if (writes?.size === 0) own.delete(cell)

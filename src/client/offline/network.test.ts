@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createTestStore } from './device.testkit.ts'
 import { play, put, type Stage } from './stage.testkit.ts'
-import type { PushAnswer } from './types.ts'
+import type { PushResponse } from './types.ts'
 
 test('a black-holed link is detected after 10 s with a pending write, which is sent on reconnect', () => {
   const stage = play()
@@ -38,7 +38,7 @@ test('a push timeout keeps a live pull stream open, and doubles the next timeout
 test('a network change cancels the backoff and reconnects at once', () => {
   const stage = play()
   put(stage, 'b25l')
-  const failed: PushAnswer = { type: 'failed', why: 'no server was reached' }
+  const failed: PushResponse = { type: 'failed', why: 'no server was reached' }
   stage.cut()
   stage.answer(failed)
   for (let tries = 0; tries < 12; tries++) {
@@ -88,7 +88,7 @@ function assertGrowing(pauses: readonly number[], firstMs: number, longestMs: nu
 }
 const untilPull = (stage: Stage, { pulls } = stage.counts): number => stage.until(() => stage.counts.pulls > pulls)
 const untilPush = (stage: Stage, { length } = stage.sent): number => stage.until(() => stage.sent.length > length)
-const FAILED: PushAnswer = { type: 'failed', why: 'no server was reached' }
+const FAILED: PushResponse = { type: 'failed', why: 'no server was reached' }
 
 test('reconnect backoff grows to 30 s, or 10 s with pending writes, and resets on success', () => {
   for (const waits of [false, true])
@@ -155,7 +155,7 @@ test('push backoff grows, and is cancelled when connectivity changes', () => {
       stage.hear({})
     },
   ]
-  const pause = (stage: Stage, answer: PushAnswer = FAILED): number => {
+  const pause = (stage: Stage, answer: PushResponse = FAILED): number => {
     const { length } = stage.sent
     stage.answer(answer)
     // A heartbeat from the same server does not cancel the backoff.
@@ -178,7 +178,7 @@ test('push backoff grows, and is cancelled when connectivity changes', () => {
   }
   const stage = play()
   put(stage, 'b25l')
-  const behind: PushAnswer = { type: 'behind', known: 0, isWhole: false, lacking: [] }
+  const behind: PushResponse = { type: 'behind', known: 0, isWhole: false, lacking: [] }
   assertGrowing(
     Array.from({ length: 5 }, () => pause(stage, behind)),
     200,

@@ -6,11 +6,11 @@ import { toBase64, utf8 } from '../../platform/base/index.ts'
 import { createMachines } from '../../replication/crdt/machine.testkit.ts'
 import { drawsOf } from '../../replication/crdt/random.testkit.ts'
 import { createTestStore } from './device.testkit.ts'
-import type { AskForLines, DeviceOptions, Edge } from './index.ts'
-import { checkDevice, openOn } from './index.ts'
+import type { RequestLines, DeviceOptions, Edge } from './index.ts'
+import { validateDeviceOptions, openOn } from './index.ts'
 import type { Platform } from './open.ts'
 
-type Call = Parameters<AskForLines>[0] & Parameters<AskForLines>[1] & { isEnded: boolean }
+type Call = Parameters<RequestLines>[0] & Parameters<RequestLines>[1] & { isEnded: boolean }
 type Opened = {
   readonly edge: Edge
   readonly calls: readonly Call[]
@@ -28,7 +28,7 @@ async function open(more: Partial<Platform> = {}, options: Partial<DeviceOptions
   const machines = createMachines(0, 0, drawsOf(1), () => undefined)
   const calls: Call[] = []
   const warnings: string[] = []
-  const ask: AskForLines = (request, heard) => {
+  const ask: RequestLines = (request, heard) => {
     const call = { ...request, ...heard, isEnded: false }
     calls.push(call)
     return () => void (call.isEnded = true)
@@ -57,9 +57,9 @@ async function open(more: Partial<Platform> = {}, options: Partial<DeviceOptions
 }
 
 test('options of the wrong type are rejected', () => {
-  checkDevice(OPTIONS)
+  validateDeviceOptions(OPTIONS)
   for (const wrong of [{ url: undefined }, { person: 7 }, { keep: [] }, { keep: 'a' }, { keep: ['a', 1] }])
-    assert.throws(() => checkDevice({ ...OPTIONS, ...wrong } as unknown as DeviceOptions), INVALID)
+    assert.throws(() => validateDeviceOptions({ ...OPTIONS, ...wrong } as unknown as DeviceOptions), INVALID)
 })
 
 test('another user’s store, or an unreadable one, is rejected, left unchanged and closed', async () => {

@@ -1,16 +1,16 @@
 /** Opens an offline client on a given platform and returns its public API. */
 import type { Warn } from '../../platform/base/index.ts'
-import { callback, failure, messageOf, SkeinError, sparing } from '../../platform/base/index.ts'
-import { askBriefly } from './briefly.ts'
+import { callback, failure, messageOf, SkeinError, throttleWarnings } from '../../platform/base/index.ts'
+import { withPolling } from './briefly.ts'
 import type { SharedDevice } from './device.ts'
 import { openDevice } from './device.ts'
 import type { Edge } from './edge.ts'
 import { createEdge } from './edge.ts'
-import type { AskForLines } from './http-remote.ts'
+import type { RequestLines } from './http-remote.ts'
 import { createHttpRemote } from './http-remote.ts'
 import type { Sharing } from './sharing.ts'
 import { openTabs } from './tabs.ts'
-import type { Surroundings } from './types.ts'
+import type { DeviceEnvironment } from './types.ts'
 
 export type DeviceOptions = {
   /** The space's URL: `http://HOST:PORT/skein/SPACE` on any server, or an application route that proxies to it. */
@@ -23,8 +23,8 @@ export type DeviceOptions = {
   readonly token: () => string | Promise<string>
 }
 
-export type Platform = Pick<Surroundings, 'clock' | 'random' | 'store' | 'watchNetwork'> & {
-  readonly ask: AskForLines
+export type Platform = Pick<DeviceEnvironment, 'clock' | 'random' | 'store' | 'watchNetwork'> & {
+  readonly ask: RequestLines
   /** Poll instead of streaming, because tabs cannot share one connection. */
   readonly isBrief?: boolean
   /** Resolves when the store's `kept` has changed. */
@@ -36,7 +36,7 @@ export type Platform = Pick<Surroundings, 'clock' | 'random' | 'store' | 'watchN
 }
 
 /** Throws `invalid-request`. Call it before opening the storage, which would otherwise leak. */
-export function checkDevice({ url, person, keep }: DeviceOptions): void {
+export function validateDeviceOptions({ url, person, keep }: DeviceOptions): void {
   const areTexts = [url, person, ...(Array.isArray(keep) ? keep : [undefined])].every((one) => typeof one === 'string')
   if (areTexts && keep.length > 0) return
   const why =
@@ -46,8 +46,8 @@ export function checkDevice({ url, person, keep }: DeviceOptions): void {
 
 export async function openOn(platform: Platform, { url, person, keep, token }: DeviceOptions): Promise<Edge> {
   const { clock, random, ask, store, sharing, watchNetwork, isBrief = false, keptLater } = platform
-  const calls = createHttpRemote({ url, person, ask, token: remembered(token) })
-  const remote = isBrief ? askBriefly(calls, clock) : calls
+  const calls = createHttpRemote({ url, person, ask, token: cachedToken(token) })
+  const remote = isBrief ? withPolling(calls, clock) : calls
   const listeners = new Set<() => void>()
   const changed = (): void => {
     for (const listener of Array.from(listeners)) tell(listener)
@@ -56,7 +56,8 @@ export async function openOn(platform: Platform, { url, person, keep, token }: D
   void keptLater?.then(changed)
   return new Promise((resolve, reject) => {
     const opened = (device: SharedDevice | 'other-person' | 'unreadable'): void => {
-      if (typeof device !== 'string') return resolve(createEdge(device, store, listeners, sparing(platform.warn)))
+      if (typeof device !== 'string')
+        return resolve(createEdge(device, store, listeners, throttleWarnings(platform.warn)))
       store.close(() => undefined)
       const isOther = device === 'other-person'
       const why = isOther ? 'what somebody else has written is kept here' : 'what is kept here cannot be read'
@@ -73,7 +74,7 @@ export async function openOn(platform: Platform, { url, person, keep, token }: D
 const nameOf = (value: unknown): string =>
   value === undefined || value === null ? String(value) : `another ${typeof value}`
 
-function remembered(ask: DeviceOptions['token']): Parameters<typeof createHttpRemote>[0]['token'] {
+function cachedToken(ask: DeviceOptions['token']): Parameters<typeof createHttpRemote>[0]['token'] {
   let last: string | undefined
   return (isRefused, done) => {
     if (last !== undefined && !isRefused) return done(last)

@@ -1,29 +1,29 @@
 /** Sends one push at a time, with a timeout. */
-import type { PushAnswer, PushRequest, Surroundings } from './types.ts'
+import type { PushResponse, PushRequest, DeviceEnvironment } from './types.ts'
 
 /** Initial push timeout, doubled on each expiry. Servers respond within 3 s, but the link may be slow. */
-const PATIENCE_MS = 10_000
-const LONGEST_PATIENCE_MS = 120_000
+const PUSH_TIMEOUT_MS = 10_000
+const MAX_PUSH_TIMEOUT_MS = 120_000
 
-export interface Patience {
-  readonly push: (request: PushRequest, done: (answer: PushAnswer) => void) => void
+export interface TimedPush {
+  readonly push: (request: PushRequest, done: (answer: PushResponse) => void) => void
   /** Aborts the push in flight and reports it as failed. */
   readonly giveUp: () => void
 }
 
-/** `doubt` is called on a timeout, with the time at which the request started. */
-export function createPatience(
-  { clock, remote }: Pick<Surroundings, 'clock' | 'remote'>,
-  doubt: (sinceMs: number) => void,
-): Patience {
-  let patienceMs = PATIENCE_MS
+/** `onTimeout` is called on a timeout, with the time at which the request started. */
+export function createTimedPush(
+  { clock, remote }: Pick<DeviceEnvironment, 'clock' | 'remote'>,
+  onTimeout: (sinceMs: number) => void,
+): TimedPush {
+  let timeoutMs = PUSH_TIMEOUT_MS
   let giveUp = (): void => undefined
   return {
     push(request, done) {
       const sinceMs = clock.monotonicMs()
       let stop = (): void => undefined
       let isOver = false
-      const end = (answer: PushAnswer): void => {
+      const end = (answer: PushResponse): void => {
         if (isOver) return
         isOver = true
         timer.cancel()
@@ -34,13 +34,13 @@ export function createPatience(
         stop()
         end({ type: 'failed', why: 'there was no answer' })
       }
-      const timer = clock.setTimer(patienceMs, () => {
-        patienceMs = Math.min(LONGEST_PATIENCE_MS, patienceMs * 2)
+      const timer = clock.setTimer(timeoutMs, () => {
+        timeoutMs = Math.min(MAX_PUSH_TIMEOUT_MS, timeoutMs * 2)
         giveUp()
-        doubt(sinceMs)
+        onTimeout(sinceMs)
       })
       stop = remote.push(request, (answer) => {
-        if (answer.type !== 'failed') patienceMs = PATIENCE_MS
+        if (answer.type !== 'failed') timeoutMs = PUSH_TIMEOUT_MS
         end(answer)
       })
     },

@@ -1,25 +1,25 @@
 /** Exponential backoff between retries. */
-import { growingPauseMs } from '../../platform/base/index.ts'
+import { jitteredBackoffMs } from '../../platform/base/index.ts'
 import type { Timer } from '../../platform/world/index.ts'
-import type { Surroundings } from './types.ts'
+import type { DeviceEnvironment } from './types.ts'
 
-const PAUSES = { firstMs: 200, longestMs: 30_000 } as const
+const BACKOFF = { firstMs: 200, longestMs: 30_000 } as const
 
-export interface Pause {
+export interface RetryBackoff {
   readonly isOn: () => boolean
   readonly begin: (over: () => void, longestMs?: number) => void
   readonly end: () => void
   /** Resets the backoff. */
-  readonly shorten: () => void
+  readonly reset: () => void
 }
 
-export function createPause({ clock, random }: Pick<Surroundings, 'clock' | 'random'>): Pause {
+export function createBackoff({ clock, random }: Pick<DeviceEnvironment, 'clock' | 'random'>): RetryBackoff {
   let timer: Timer | undefined
   let failures = 0
   return {
     isOn: () => timer !== undefined,
-    begin(over, longestMs = PAUSES.longestMs) {
-      timer = clock.setTimer(growingPauseMs({ ...PAUSES, longestMs }, failures++, random.fraction()), () => {
+    begin(over, longestMs = BACKOFF.longestMs) {
+      timer = clock.setTimer(jitteredBackoffMs({ ...BACKOFF, longestMs }, failures++, random.fraction()), () => {
         timer = undefined
         over()
       })
@@ -28,6 +28,6 @@ export function createPause({ clock, random }: Pick<Surroundings, 'clock' | 'ran
       timer?.cancel()
       timer = undefined
     },
-    shorten: () => void (failures = 0),
+    reset: () => void (failures = 0),
   }
 }

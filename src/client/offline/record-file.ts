@@ -8,10 +8,10 @@ import type { DirectoryLock, DiskFile, World } from '../../platform/world/index.
 import type { Store } from './types.ts'
 
 const FILE = 'records'
-const LARGEST_FILE = 536_870_912
+const MAX_FILE_BYTES = 536_870_912
 /** Compact once the file has this many bytes and is four times the size of the live data. */
-const SMALLEST_REWRITE = 262_144
-const WASTE = 4
+const MIN_COMPACTION_BYTES = 262_144
+const COMPACTION_RATIO = 4
 
 type Changes = ReadonlyMap<string, string | undefined>
 type Place = Pick<World, 'disk' | 'checksum'> & { readonly directory: string }
@@ -47,14 +47,14 @@ function storeIn(place: Place, lock: DirectoryLock): Store {
       steps.shift()
       run()
     })
-  const inTurn = (step: Step): void => {
+  const enqueue = (step: Step): void => {
     steps.push(step)
     if (steps.length === 1) run()
   }
   return {
     kept: 'kept',
     load: (done) =>
-      inTurn((next) =>
+      enqueue((next) =>
         load(state, (isReadable) => {
           done(isReadable ? new Map(state.records) : undefined)
           next()
@@ -62,7 +62,7 @@ function storeIn(place: Place, lock: DirectoryLock): Store {
       ),
     commit(changes, done) {
       const copy = new Map(changes)
-      inTurn((next) =>
+      enqueue((next) =>
         commit(state, copy, (isStored) => {
           done(isStored)
           next()
@@ -70,8 +70,8 @@ function storeIn(place: Place, lock: DirectoryLock): Store {
       )
     },
     clear: (done) =>
-      inTurn((next) =>
-        leave(state, () =>
+      enqueue((next) =>
+        closeFile(state, () =>
           state.disk.remove(path, () =>
             state.disk.syncDirectory(state.directory, () => {
               state.records.clear()
@@ -83,8 +83,8 @@ function storeIn(place: Place, lock: DirectoryLock): Store {
         ),
       ),
     close: (done) =>
-      inTurn((next) =>
-        leave(state, () => {
+      enqueue((next) =>
+        closeFile(state, () => {
           lock.release()
           done()
           next()
@@ -93,7 +93,7 @@ function storeIn(place: Place, lock: DirectoryLock): Store {
   }
 }
 
-function leave(state: RecordFile, done: () => void): void {
+function closeFile(state: RecordFile, done: () => void): void {
   const { file } = state
   state.file = undefined
   if (file === undefined) done()
@@ -101,7 +101,7 @@ function leave(state: RecordFile, done: () => void): void {
 }
 
 function load(state: RecordFile, done: (isReadable: boolean) => void): void {
-  state.disk.readWhole(state.path, LARGEST_FILE, (read) => {
+  state.disk.readWhole(state.path, MAX_FILE_BYTES, (read) => {
     if (!read.ok) return done(read.error.code === 'not-found')
     for (let start = 0; start < read.value.length;) {
       const end = read.value.indexOf(10, start) + 1
@@ -122,7 +122,7 @@ function commit(state: RecordFile, changes: Changes, done: (isStored: boolean | 
     apply(state.records, changes)
     done(true)
   }
-  const isWasteful = state.endBytes > SMALLEST_REWRITE && sizeOf(state.records) < state.endBytes / WASTE
+  const isWasteful = state.endBytes > MIN_COMPACTION_BYTES && sizeOf(state.records) < state.endBytes / COMPACTION_RATIO
   const ended = (error: Failure | undefined): void => (error === undefined ? stored() : fail(state, error, done))
   const addLine = (): void => append(state, lineOf(state, changes), ended)
   if (state.isUncertain) return rewrite(state, changes, ended)
@@ -170,7 +170,7 @@ function rewrite(state: RecordFile, changes: Changes, done: (error: Failure | un
     if (!replaced.ok) return done(replaced.error)
     state.isUncertain = false
     state.endBytes = line.length
-    return leave(state, () => done(undefined))
+    return closeFile(state, () => done(undefined))
   })
 }
 

@@ -1,14 +1,14 @@
 /** Encodes the client's stored records: identity, cache, local writes and the batch in flight. */
 import type {
   Batch,
-  CellKey,
+  EntryKey,
   FormerName,
-  HeldValue,
+  EntryValue,
   Identity,
   Name,
-  OwnWrite,
-  RefusedWrite,
-  WriteName,
+  LocalWrite,
+  RejectedWrite,
+  WriteDot,
 } from './types.ts'
 
 export type Records = Map<string, string | undefined>
@@ -16,26 +16,26 @@ export type Records = Map<string, string | undefined>
 export type Stored = {
   readonly identity: Identity | undefined
   readonly batch: Batch | undefined
-  readonly seen: readonly WriteName[]
-  readonly cells: ReadonlyMap<CellKey, readonly HeldValue[]>
-  readonly writes: readonly OwnWrite[]
-  readonly kept: readonly OwnWrite[]
-  readonly refused: readonly RefusedWrite[]
+  readonly seen: readonly WriteDot[]
+  readonly cells: ReadonlyMap<EntryKey, readonly EntryValue[]>
+  readonly writes: readonly LocalWrite[]
+  readonly kept: readonly LocalWrite[]
+  readonly refused: readonly RejectedWrite[]
   readonly formerNames: Map<Name, FormerName>
 }
 
 /** Stages changes for the next commit. `undefined` deletes a record. */
-export const note = {
+export const stage = {
   identity: (to: Records, identity: Identity): unknown => to.set('identity', JSON.stringify(identity)),
   batch: (to: Records, batch: Batch | undefined): unknown => to.set('batch', batch && JSON.stringify(batch)),
   seen: (to: Records, seen: ReadonlyMap<string, number>): unknown => to.set('seen', JSON.stringify(Array.from(seen))),
-  cell: (to: Records, cell: CellKey, values: readonly HeldValue[]): unknown =>
+  cell: (to: Records, cell: EntryKey, values: readonly EntryValue[]): unknown =>
     to.set(`cell ${cell}`, values.length === 0 ? undefined : JSON.stringify(values, withSums)),
-  write: (to: Records, write: OwnWrite): unknown => to.set(`write ${write.id}`, JSON.stringify(write)),
+  write: (to: Records, write: LocalWrite): unknown => to.set(`write ${write.id}`, JSON.stringify(write)),
   noWrite: (to: Records, id: number): unknown => to.set(`write ${id}`, undefined),
-  kept: (to: Records, write: OwnWrite): unknown => to.set(`kept ${write.id}`, JSON.stringify(write)),
+  kept: (to: Records, write: LocalWrite): unknown => to.set(`kept ${write.id}`, JSON.stringify(write)),
   notKept: (to: Records, id: number): unknown => to.set(`kept ${id}`, undefined),
-  refused: (to: Records, refused: RefusedWrite): unknown => to.set(`refused ${refused.id}`, JSON.stringify(refused)),
+  refused: (to: Records, refused: RejectedWrite): unknown => to.set(`refused ${refused.id}`, JSON.stringify(refused)),
   /** Records a tab's last accepted write (`TAB:NUMBER`), for deduplication. */
   taken: (to: Records, from: string): unknown => to.set(`tab ${from.split(':')[0]}`, from.split(':')[1]),
   renamed: (to: Records, before: Name, now: FormerName | undefined): unknown =>
@@ -52,18 +52,18 @@ export function readRecords(records: ReadonlyMap<string, string>): Stored {
     const text = records.get(name)
     return text === undefined ? undefined : JSON.parse(text)
   }
-  const cells = new Map<CellKey, readonly HeldValue[]>()
-  const writes: OwnWrite[] = []
-  const kept: OwnWrite[] = []
-  const refused: RefusedWrite[] = []
+  const cells = new Map<EntryKey, readonly EntryValue[]>()
+  const writes: LocalWrite[] = []
+  const kept: LocalWrite[] = []
+  const refused: RejectedWrite[] = []
   const formerNames = new Map<Name, FormerName>()
   for (const [name, text] of records) {
-    if (name.startsWith('write ')) writes.push(JSON.parse(text) as OwnWrite)
-    else if (name.startsWith('kept ')) kept.push(JSON.parse(text) as OwnWrite)
-    else if (name.startsWith('refused ')) refused.push(JSON.parse(text) as RefusedWrite)
+    if (name.startsWith('write ')) writes.push(JSON.parse(text) as LocalWrite)
+    else if (name.startsWith('kept ')) kept.push(JSON.parse(text) as LocalWrite)
+    else if (name.startsWith('refused ')) refused.push(JSON.parse(text) as RejectedWrite)
     else if (name.startsWith('renamed ')) formerNames.set(name.slice('renamed '.length), JSON.parse(text) as FormerName)
     else if (name.startsWith('cell ')) {
-      const values = JSON.parse(text) as readonly (Omit<HeldValue, 'sum'> & { readonly sum: string })[]
+      const values = JSON.parse(text) as readonly (Omit<EntryValue, 'sum'> & { readonly sum: string })[]
       cells.set(
         name.slice('cell '.length),
         values.map(({ name: write, value, timeMs, sum }) => ({ name: write, value, timeMs, sum: BigInt(sum) })),

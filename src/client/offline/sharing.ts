@@ -1,5 +1,5 @@
 /** What the tabs of one origin share: a store, a lock and a broadcast channel. */
-import type { Store, Surroundings } from './types.ts'
+import type { Store, DeviceEnvironment } from './types.ts'
 
 export type Sharing = {
   /**
@@ -14,4 +14,4 @@ export type Sharing = {
   readonly watchSleep: (asleep: () => void, awake: () => void) => () => void
 }
 
-export type TabsOptions = Omit<Surroundings, 'store' | 'told'> & { readonly sharing: Sharing }
+export type TabsOptions = Omit<DeviceEnvironment, 'store' | 'told'> & { readonly sharing: Sharing }

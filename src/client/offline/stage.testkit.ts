@@ -1,7 +1,7 @@
 /** An offline client whose transport the test scripts. */
 import assert from 'node:assert/strict'
 import { crc32, utf8 } from '../../platform/base/index.ts'
-import { createMachines, listing } from '../../replication/crdt/machine.testkit.ts'
+import { createMachines, trackTimers } from '../../replication/crdt/machine.testkit.ts'
 import { drawsOf } from '../../replication/crdt/random.testkit.ts'
 import type { Timer } from '../../platform/world/index.ts'
 import type { Device } from './device.ts'
@@ -9,19 +9,19 @@ import { openDevice } from './device.ts'
 import { createTestStore } from './device.testkit.ts'
 import { watched } from './invariants.testkit.ts'
 import { keyOf } from './keys.ts'
-import type { CellKey, PullNews, PushAnswer, PushRequest, Remote, Store, Surroundings } from './types.ts'
+import type { EntryKey, PullUpdate, PushResponse, PushRequest, Remote, Store, DeviceEnvironment } from './types.ts'
 
-export const TITLE: CellKey = keyOf('REGISTER', 'title')
-export const LIKES: CellKey = keyOf('COUNTER', 'likes')
+export const TITLE: EntryKey = keyOf('REGISTER', 'title')
+export const LIKES: EntryKey = keyOf('COUNTER', 'likes')
 const HELLO = { life: '1', server: '7', door: '9', cells: [], seen: [], reset: false, whole: true }
 
 export type Stage = {
   readonly device: Device
   readonly sent: PushRequest[]
-  hear(news: Partial<PullNews>): void
+  hear(news: Partial<PullUpdate>): void
   /** Closes the pull stream. */
   cut(): void
-  answer(answer: PushAnswer): void
+  answer(answer: PushResponse): void
   run(forMs: number): void
   /** Signals a network change. */
   changeNetwork(): void
@@ -44,9 +44,9 @@ export function play(store: Store = createTestStore(), isOnline = true, keep: re
   store.load((records) => (seed += crc32(utf8(records?.get('identity') ?? ''))))
   const machines = createMachines(0, 0, drawsOf(seed), () => undefined)
   const sent: PushRequest[] = []
-  let heard = (_news: PullNews): void => undefined
+  let heard = (_news: PullUpdate): void => undefined
   let end = (_why: string): void => undefined
-  let done = (_answer: PushAnswer): void => undefined
+  let done = (_answer: PushResponse): void => undefined
   let isSending = false
   let device: Device | undefined
   let changeNetwork = (): void => undefined
@@ -87,7 +87,7 @@ export function play(store: Store = createTestStore(), isOnline = true, keep: re
   const timers = new Set<Timer>()
   let stillMs = 0
   const clock = {
-    ...listing(
+    ...trackTimers(
       machines.clock(() => true),
       timers,
     ),
@@ -103,7 +103,7 @@ export function play(store: Store = createTestStore(), isOnline = true, keep: re
     act()
     watch.check()
   }
-  const surroundings: Surroundings = { clock, random: machines.random, store: watch.store, remote, watchNetwork }
+  const surroundings: DeviceEnvironment = { clock, random: machines.random, store: watch.store, remote, watchNetwork }
   openDevice(surroundings, { person: 'ann', keep, changed }, (opened) => {
     assert.ok(typeof opened !== 'string')
     device = opened

@@ -1,14 +1,23 @@
 /** The offline client's state. Changes apply in memory first, and are then persisted. */
-import type { Mirror } from './mirror.ts'
+import type { EntryCache } from './mirror.ts'
 import type { Records } from './records.ts'
-import type { Batch, FormerName, Identity, Name, OwnWrite, RefusedWrite, Sender, Surroundings } from './types.ts'
+import type {
+  Batch,
+  FormerName,
+  Identity,
+  Name,
+  LocalWrite,
+  RejectedWrite,
+  Sender,
+  DeviceEnvironment,
+} from './types.ts'
 
 /** Recovery state: an earlier session may have continued after the store failed, and overwritten stored writes. */
-export type Doubt = {
+export type SessionRecovery = {
   /** The id of this session's first write. */
   readonly before: number
   /** The fallback id that the earlier session would have used. */
-  readonly substitute: string
+  readonly fallbackSender: string
   /** The next query: whether such a session existed, whether the stored batch was accepted, then the current values. */
   readonly about: 'run' | 'batch' | 'news'
   /** The replica that reported the earlier session; `isWhole` if it has all of its writes. Other replicas may not. */
@@ -17,13 +26,13 @@ export type Doubt = {
 }
 
 export type DeviceState = {
-  readonly surroundings: Surroundings
-  readonly mirror: Mirror
+  readonly surroundings: DeviceEnvironment
+  readonly mirror: EntryCache
   /** Local writes not yet in the cache, in order. Those with a `name` were accepted. */
-  readonly writes: Map<number, OwnWrite>
+  readonly writes: Map<number, LocalWrite>
   /** Acknowledged writes known to be on one replica only. They are resent if its disk is lost. */
-  readonly kept: Map<number, OwnWrite>
-  readonly refused: Map<number, RefusedWrite>
+  readonly kept: Map<number, LocalWrite>
+  readonly refused: Map<number, RejectedWrite>
   /** Maps the local names of tabs' writes to their names after acceptance. */
   readonly formerNames: Map<Name, FormerName>
   identity: Identity
@@ -38,7 +47,7 @@ export type DeviceState = {
   /** The changes not persisted since the store failed. Undefined if the store's contents are unknown. */
   lacking: Records | undefined
   /** Undefined once it is certain that no earlier session continued without the store. */
-  doubt: Doubt | undefined
+  recovery: SessionRecovery | undefined
   isClosed: boolean
   /** Notifies the application's subscribers. */
   readonly changed: () => void

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { TestStore } from './device.testkit.ts'
 import { createTestStore } from './device.testkit.ts'
-import { inOrder } from './in-order.ts'
+import { withCommitQueue } from './in-order.ts'
 import { keyOf } from './keys.ts'
 import { add, LIKES, play, put, refusals, shown, TITLE } from './stage.testkit.ts'
 import type { Store } from './types.ts'
@@ -11,7 +11,7 @@ import type { Store } from './types.ts'
 test('queued commits are merged, and fail after a failed commit', () => {
   for (const health of ['well', 'full', 'broken'] as const) {
     const slow = createTestStore(() => false, true)
-    const store = inOrder(slow)
+    const store = withCommitQueue(slow)
     const told: unknown[] = []
     const commit = (name: string): void => store.commit(new Map([[name, '1']]), (isStored) => told.push(isStored))
     for (const name of ['a', 'b', 'c']) commit(name)

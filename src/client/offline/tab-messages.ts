@@ -2,12 +2,12 @@
  * Messages between tabs that share a store. Tabs may run different releases, so never change a field's meaning, and
  * treat new fields as optional.
  */
-import type { WriteAsked } from './device.ts'
-import type { Name, OwnWrite } from './types.ts'
+import type { WriteRequest } from './device.ts'
+import type { Name, LocalWrite } from './types.ts'
 
 /** A tab's write that is not yet confirmed as stored. */
-export type WaitingWrite = {
-  readonly asked: WriteAsked
+export type PendingWrite = {
+  readonly asked: WriteRequest
   readonly number: number
   readonly seen: readonly Name[]
   readonly kept: (isStored: boolean) => void
@@ -21,22 +21,22 @@ export type SharedWrite = {
   readonly type: 'write' | 'later'
   readonly tab: string
   readonly number: number
-  readonly write: Pick<OwnWrite, 'cell' | 'kind' | 'value' | 'amount' | 'seen'>
+  readonly write: Pick<LocalWrite, 'cell' | 'kind' | 'value' | 'amount' | 'seen'>
 }
 
-export type ToldChanges = readonly (readonly [string, string | undefined])[]
+export type BroadcastChanges = readonly (readonly [string, string | undefined])[]
 
 /** The leader tab's term. It exposes stale messages from a tab that was frozen, possibly for hours. */
 type Term = { readonly term?: number }
 
 export type Changed = Term & {
   readonly type: 'changed'
-  readonly changes: ToldChanges
+  readonly changes: BroadcastChanges
   /** False if the store has failed, so the changes exist only in the leader tab's memory. */
   readonly isStored: boolean
 }
 
-export type Leads = Term & {
+export type LeaderStatus = Term & {
   readonly type: 'leads'
   readonly isOnline: boolean
   readonly hasFailed: boolean
@@ -52,15 +52,15 @@ export type TabMessage =
   | { readonly type: 'who-leads' }
   | { readonly type: 'forgotten' }
   | Changed
-  | Leads
+  | LeaderStatus
 
 /** A write's tab-scoped name, used until the leader tab assigns an id. */
 export const sharedName = (tab: string, number: number): Name => `~${tab}:${number}`
 
 export function messageOf(
   tab: string,
-  { asked, number, seen }: WaitingWrite,
-  waiting: ReadonlyMap<number, WaitingWrite>,
+  { asked, number, seen }: PendingWrite,
+  waiting: ReadonlyMap<number, PendingWrite>,
 ): SharedWrite {
   const { cell, kind, value = '', amount = 0n } = asked
   const type = waiting.has(number - 1) ? 'later' : 'write'

@@ -12,7 +12,7 @@ import { createBrowser } from './browser.testkit.ts'
 import { heldAt, replacedIn } from './device.testkit.ts'
 import { visibleOf } from './invariants.testkit.ts'
 import { keyOf } from './keys.ts'
-import type { CellKey } from './types.ts'
+import type { EntryKey } from './types.ts'
 
 const SEEDS = Number(process.env['SKEIN_SEEDS'] ?? 100)
 const STEPS = 150
@@ -22,7 +22,7 @@ const encoded = (value: string): string => toBase64(utf8(value))
 
 type Written = {
   readonly tab: Tab
-  readonly cell: CellKey
+  readonly cell: EntryKey
   readonly isText: boolean
   /** The values that the tab showed before this write. */
   readonly seen: readonly string[]
@@ -40,7 +40,7 @@ function tell(seed: number): readonly string[] {
   /** Closed tabs, with whether their close has completed. */
   const closed = new Map<Tab, boolean>()
   const at = (): Tab | undefined => tabs[pick(tabs.length)]
-  const textsIn = ({ device }: Tab, cell: CellKey): readonly string[] =>
+  const textsIn = ({ device }: Tab, cell: EntryKey): readonly string[] =>
     device.shown(cell).values.map(({ value }) => value)
 
   const write = (): void => {
@@ -48,7 +48,7 @@ function tell(seed: number): readonly string[] {
     if (tab === undefined || tab.isFrozen || closed.has(tab)) return
     const isText = random() < 0.5
     const value = encoded(`v${written.size}`)
-    const cell = isText ? (TITLES[pick(TITLES.length)] as CellKey) : keyOf('COUNTER', value)
+    const cell = isText ? (TITLES[pick(TITLES.length)] as EntryKey) : keyOf('COUNTER', value)
     const one: Written = { tab, cell, isText, seen: isText ? textsIn(tab, cell) : [], isStored: undefined, id: 0 }
     written.set(value, one)
     one.id = tab.device.write(

@@ -2,10 +2,10 @@
 import { toHex } from '../../platform/base/index.ts'
 import type { Timer } from '../../platform/world/index.ts'
 import type { Follower, Status } from './follower.ts'
-import type { Lead } from './lead.ts'
+import type { Leadership } from './lead.ts'
 import type { DeviceSettings } from './state.ts'
 import type { TabsOptions } from './sharing.ts'
-import type { Changed, WaitingWrite } from './tab-messages.ts'
+import type { Changed, PendingWrite } from './tab-messages.ts'
 
 export type Tabs = {
   readonly context: TabsOptions
@@ -13,12 +13,12 @@ export type Tabs = {
   /** This tab's random id. */
   readonly tab: string
   /** This tab's writes that are not yet confirmed as stored. They survive leader changes. */
-  readonly waiting: Map<number, WaitingWrite>
+  readonly waiting: Map<number, PendingWrite>
   /** Maps this tab's sequence numbers to stored write ids. */
   readonly ids: Map<number, number>
   lastNumber: number
   /** Set once this tab holds the lock. Reads use `follower` until the leader's client is open. */
-  lead: Lead | undefined
+  lead: Leadership | undefined
   follower: Follower | undefined
   /** The leader tab's last reported status. */
   readonly status: Status

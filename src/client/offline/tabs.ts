@@ -9,22 +9,22 @@
  * closes only after its writes are stored.
  */
 import type { Device, SharedDevice } from './device.ts'
-import { outcomeIn, seenIn } from './device.ts'
+import { outcomeIn, visibleContext } from './device.ts'
 import type { Follower } from './follower.ts'
 import { createFollower } from './follower.ts'
-import type { Lead } from './lead.ts'
-import { endLead, openLead, takeWrite } from './lead.ts'
+import type { Leadership } from './lead.ts'
+import { endLeadership, startLeadership, acceptWrite } from './lead.ts'
 import type { TabsOptions } from './sharing.ts'
 import type { DeviceSettings } from './state.ts'
-import type { Changed, Leads, TabMessage, WaitingWrite } from './tab-messages.ts'
+import type { Changed, LeaderStatus, TabMessage, PendingWrite } from './tab-messages.ts'
 import { messageOf, sharedName } from './tab-messages.ts'
 import type { Tabs } from './tabs-state.ts'
 import { newTabs } from './tabs-state.ts'
-import type { Name, OwnWrite } from './types.ts'
+import type { Name, LocalWrite } from './types.ts'
 
 /** How often a visible tab checks that the leader tab is alive. */
-const LOOK_MS = 5_000
-const PATIENCE_MS = 2_000
+const LEADER_CHECK_INTERVAL_MS = 5_000
+const LEADER_TIMEOUT_MS = 2_000
 
 export function openTabs(
   context: TabsOptions,
@@ -33,17 +33,17 @@ export function openTabs(
 ): void {
   const { sharing } = context
   const tabs = newTabs(context, options)
-  sharing.channel.listen((message) => hear(tabs, message as TabMessage))
+  sharing.channel.listen((message) => onMessage(tabs, message as TabMessage))
   read(tabs, (isReadable) => {
     if (!isReadable) return done('unreadable')
     post(tabs, { type: 'who-leads' })
-    askForLock(tabs)
-    look(tabs)
+    requestLeaderLock(tabs)
+    monitorLeader(tabs)
     tabs.unwatch = sharing.watchSleep(
-      () => rest(tabs),
-      () => wake(tabs),
+      () => onFreeze(tabs),
+      () => onResume(tabs),
     )
-    return done(faceOf(tabs))
+    return done(sharedDeviceOf(tabs))
   })
 }
 
@@ -54,7 +54,7 @@ const roleOf = ({ lead, follower }: Tabs): Omit<Follower, 'take' | 'add'> => lea
 function follow(tabs: Tabs, records: ReadonlyMap<string, string>): void {
   const { tab, status, waiting, context } = tabs
   const stored = Number(records.get(`tab ${tab}`) ?? 0)
-  for (const number of Array.from(waiting.keys())) if (number <= stored) answered(tabs, number, true)
+  for (const number of Array.from(waiting.keys())) if (number <= stored) completeWrite(tabs, number, true)
   tabs.follower = createFollower({
     tab,
     records,
@@ -62,9 +62,9 @@ function follow(tabs: Tabs, records: ReadonlyMap<string, string>): void {
     waiting,
     nowMs: () => Math.floor(context.clock.wallMs()),
     send: (message) => post(tabs, message),
-    had(number, id, isStored) {
+    onAccepted(number, id, isStored) {
       tabs.ids.set(number, id)
-      answered(tabs, number, isStored)
+      completeWrite(tabs, number, isStored)
     },
   })
 }
@@ -85,34 +85,34 @@ function read(tabs: Tabs, done: (isReadable: boolean) => void = () => tabs.optio
 }
 
 /** Completes a pending write of this tab. */
-function answered(tabs: Tabs, number: number, isStored: boolean): void {
+function completeWrite(tabs: Tabs, number: number, isStored: boolean): void {
   const write = tabs.waiting.get(number)
   tabs.waiting.delete(number)
   write?.kept(isStored)
   if (tabs.waiting.size === 0 && tabs.closing.length > 0) end(tabs, false)
 }
 
-function lead(tabs: Tabs, release: () => void): Lead | undefined {
+function lead(tabs: Tabs, release: () => void): Leadership | undefined {
   // The lock may be granted after this tab was closed or frozen.
   if (tabs.isClosed || tabs.isAsleep || tabs.lead !== undefined) {
     release()
     return undefined
   }
   const { context, options } = tabs
-  const now = openLead(context, { ...options, changed: () => changed(tabs) }, release, {
+  const now = startLeadership(context, { ...options, changed: () => changed(tabs) }, release, {
     opened(device) {
       if (device === undefined) return unreadable(tabs, now)
       tabs.follower = undefined
       tabs.missed = undefined
-      for (const one of Array.from(tabs.waiting.values())) give(tabs, now, one)
+      for (const one of Array.from(tabs.waiting.values())) acceptOwnWrite(tabs, now, one)
       return changed(tabs)
     },
-    told: (changes, isStored) =>
+    onCommit: (changes, isStored) =>
       post(tabs, { type: 'changed', term: now.term, changes: Array.from(changes), isStored }),
     overtaken() {
-      leave(tabs)
-      // Wait first: a `forgotten` message from a tab that cleared the store may be in flight.
-      context.clock.setTimer(PATIENCE_MS, () => askForLock(tabs))
+      stepDown(tabs)
+      // Wait first: a `onStoreCleared` message from a tab that cleared the store may be in flight.
+      context.clock.setTimer(LEADER_TIMEOUT_MS, () => requestLeaderLock(tabs))
     },
   })
   tabs.lead = now
@@ -120,21 +120,21 @@ function lead(tabs: Tabs, release: () => void): Lead | undefined {
 }
 
 /** Accepts one of the leader tab's own writes. */
-function give(tabs: Tabs, to: Lead, one: WaitingWrite): void {
+function acceptOwnWrite(tabs: Tabs, to: Leadership, one: PendingWrite): void {
   const { number } = one
-  const id = takeWrite(to, messageOf(tabs.tab, one, tabs.waiting), (isStored) => {
-    if (!to.isOver) answered(tabs, number, isStored)
+  const id = acceptWrite(to, messageOf(tabs.tab, one, tabs.waiting), (isStored) => {
+    if (!to.isOver) completeWrite(tabs, number, isStored)
   })
-  if (id === undefined) answered(tabs, number, true)
+  if (id === undefined) completeWrite(tabs, number, true)
   else tabs.ids.set(number, id)
 }
 
 function changed(tabs: Tabs): void {
-  if (tabs.lead !== undefined) tellStatus(tabs, tabs.lead)
+  if (tabs.lead !== undefined) broadcastStatus(tabs, tabs.lead)
   tabs.options.changed()
 }
 
-function tellStatus(tabs: Tabs, { term, stored, device }: Lead): void {
+function broadcastStatus(tabs: Tabs, { term, stored, device }: Leadership): void {
   if (device === undefined) return
   const { state, trouble } = device
   const { isOnline, hasFailed } = state
@@ -142,30 +142,31 @@ function tellStatus(tabs: Tabs, { term, stored, device }: Lead): void {
 }
 
 /** The lock holder cannot open the storage: release the lock and retry later. */
-function unreadable(tabs: Tabs, now: Lead): void {
+function unreadable(tabs: Tabs, now: Leadership): void {
   tabs.lead = undefined
-  endLead(now)
+  endLeadership(now)
   const trouble = 'the browser does not open the storage of this page. Load the page anew if that stays so'
   Object.assign(tabs.status, { isOnline: false, trouble })
-  tabs.context.clock.setTimer(LOOK_MS, () => askForLock(tabs))
+  tabs.context.clock.setTimer(LEADER_CHECK_INTERVAL_MS, () => requestLeaderLock(tabs))
   // A closing tab cannot wait for the retry.
-  if (tabs.closing.length > 0) for (const number of Array.from(tabs.waiting.keys())) answered(tabs, number, false)
+  if (tabs.closing.length > 0) for (const number of Array.from(tabs.waiting.keys())) completeWrite(tabs, number, false)
   tabs.options.changed()
 }
 
-function hear(tabs: Tabs, message: TabMessage): void {
+function onMessage(tabs: Tabs, message: TabMessage): void {
   const { lead: own, follower, isClosed } = tabs
   if (isClosed) return undefined
-  if (message.type === 'forgotten') return own === undefined && follower === undefined ? undefined : forgotten(tabs)
+  if (message.type === 'forgotten')
+    return own === undefined && follower === undefined ? undefined : onStoreCleared(tabs)
   if (message.type === 'changed' || message.type === 'leads')
-    return own?.device === undefined ? hearLeader(tabs, message) : undefined
+    return own?.device === undefined ? onLeaderMessage(tabs, message) : undefined
   if (own === undefined) return undefined
   switch (message.type) {
     case 'who-leads':
-      return tellStatus(tabs, own)
+      return broadcastStatus(tabs, own)
     case 'write':
     case 'later':
-      return void takeWrite(own, message)
+      return void acceptWrite(own, message)
     case 'dismiss':
       return own.device?.dismiss(message.id)
     case 'connect':
@@ -175,7 +176,7 @@ function hear(tabs: Tabs, message: TabMessage): void {
   }
 }
 
-function hearLeader(tabs: Tabs, message: Changed | Leads): void {
+function onLeaderMessage(tabs: Tabs, message: Changed | LeaderStatus): void {
   if (tabs.follower === undefined) {
     // The initial load is still running. The tab sends `who-leads` afterwards.
     if (message.type === 'changed') tabs.missed?.push(message)
@@ -187,13 +188,13 @@ function hearLeader(tabs: Tabs, message: Changed | Leads): void {
   if (term > tabs.term) read(tabs)
   tabs.term = term
   tabs.heardMs = tabs.context.clock.monotonicMs()
-  if (message.type === 'leads') return hearStatus(tabs, message)
+  if (message.type === 'leads') return onLeaderStatus(tabs, message)
   tabs.missed?.push(message)
   tabs.follower?.take(message.changes, message.isStored)
   tabs.options.changed()
 }
 
-function hearStatus(tabs: Tabs, { isOnline, hasFailed, trouble, taken }: Leads): void {
+function onLeaderStatus(tabs: Tabs, { isOnline, hasFailed, trouble, taken }: LeaderStatus): void {
   const { tab, status, waiting } = tabs
   Object.assign(status, { isOnline, hasFailed, trouble })
   const last = new Map(taken).get(tab) ?? 0
@@ -206,8 +207,8 @@ function hearStatus(tabs: Tabs, { isOnline, hasFailed, trouble, taken }: Leads):
 }
 
 /** Another tab cleared the store: drop all data and stop syncing. */
-function forgotten(tabs: Tabs): void {
-  for (const number of Array.from(tabs.waiting.keys())) answered(tabs, number, false)
+function onStoreCleared(tabs: Tabs): void {
+  for (const number of Array.from(tabs.waiting.keys())) completeWrite(tabs, number, false)
   if (!tabs.isClosed) end(tabs, false)
   tabs.lead = undefined
   Object.assign(tabs.status, {
@@ -219,26 +220,26 @@ function forgotten(tabs: Tabs): void {
 }
 
 /** `isTaken`: steal the lock from its holder. */
-function askForLock(tabs: Tabs, isTaken = false): void {
+function requestLeaderLock(tabs: Tabs, isTaken = false): void {
   if (tabs.isClosed || tabs.isAsleep || tabs.lead !== undefined) return
   tabs.cancelLock()
-  let own: Lead | undefined
+  let own: Leadership | undefined
   const lost = (): void => {
-    if (tabs.lead === own) leave(tabs)
-    askForLock(tabs)
+    if (tabs.lead === own) stepDown(tabs)
+    requestLeaderLock(tabs)
   }
   tabs.cancelLock = tabs.context.sharing.lock(isTaken, (release) => (own = lead(tabs, release)), lost)
 }
 
 /** Steps down to follower. Unstored writes are forwarded to the next leader tab. */
-function leave(tabs: Tabs): void {
+function stepDown(tabs: Tabs): void {
   const { lead: own, status } = tabs
   if (own === undefined) return undefined
   tabs.lead = undefined
   const { device, records } = own
-  if (device === undefined) return endLead(own)
-  takeBack(tabs, device, records)
-  endLead(own)
+  if (device === undefined) return endLeadership(own)
+  reclaimWrites(tabs, device, records)
+  endLeadership(own)
   status.isOnline = false
   follow(tabs, records)
   return catchUp(tabs)
@@ -251,11 +252,11 @@ function catchUp(tabs: Tabs): void {
 }
 
 /** Turns writes that only this tab has back into pending writes for the next leader tab. */
-function takeBack(tabs: Tabs, device: Device, records: Lead['records']): void {
+function reclaimWrites(tabs: Tabs, device: Device, records: Leadership['records']): void {
   const { tab, waiting, ids } = tabs
   const names = new Map<Name, Name>()
   const own = Array.from(waiting.keys())
-  for (const write of device.onlyHere(own.flatMap((number) => ids.get(number) ?? []))) {
+  for (const write of device.memoryOnlyWrites(own.flatMap((number) => ids.get(number) ?? []))) {
     const { id, amount, from } = write
     const number = own.find((one) => ids.get(one) === id) ?? ++tabs.lastNumber
     names.set(`~${from}`, sharedName(tab, number))
@@ -269,41 +270,41 @@ function takeBack(tabs: Tabs, device: Device, records: Lead['records']): void {
 }
 
 /** Steps down before the browser freezes this tab, unless its store has failed and data is only in its memory. */
-function rest(tabs: Tabs): void {
+function onFreeze(tabs: Tabs): void {
   if (tabs.isClosed || tabs.lead?.device?.state.hasFailed === true) return
   tabs.isAsleep = true
   tabs.cancelLock()
-  leave(tabs)
+  stepDown(tabs)
 }
 
 /** Resumes after a freeze, during which broadcasts may have been missed. */
-function wake(tabs: Tabs): void {
+function onResume(tabs: Tabs): void {
   if (tabs.isClosed) return
   if (tabs.lead?.device === undefined) catchUp(tabs)
   if (!tabs.isAsleep) return
   tabs.isAsleep = false
-  askForLock(tabs)
+  requestLeaderLock(tabs)
 }
 
 /**
  * Periodically checks that the leader tab responds and stores this tab's writes. A 0.3.0 tab claims to lead even when
  * it can no longer store anything.
  */
-function look(tabs: Tabs): void {
+function monitorLeader(tabs: Tabs): void {
   const { clock, sharing } = tabs.context
   const isNeeded = (): boolean =>
     !tabs.isClosed && tabs.lead === undefined && (sharing.isVisible() || tabs.closing.length > 0)
   const [oldest = 0] = tabs.waiting.keys()
-  tabs.timer = clock.setTimer(LOOK_MS, () => {
+  tabs.timer = clock.setTimer(LEADER_CHECK_INTERVAL_MS, () => {
     const askedMs = clock.monotonicMs()
     const isStuck = (): boolean => tabs.waiting.has(oldest)
-    if (isNeeded() && (isStuck() || askedMs - tabs.heardMs > LOOK_MS)) {
+    if (isNeeded() && (isStuck() || askedMs - tabs.heardMs > LEADER_CHECK_INTERVAL_MS)) {
       post(tabs, { type: 'who-leads' })
-      clock.setTimer(PATIENCE_MS, () => {
-        if (isNeeded() && (isStuck() || tabs.heardMs < askedMs)) askForLock(tabs, true)
+      clock.setTimer(LEADER_TIMEOUT_MS, () => {
+        if (isNeeded() && (isStuck() || tabs.heardMs < askedMs)) requestLeaderLock(tabs, true)
       })
     }
-    if (!tabs.isClosed) look(tabs)
+    if (!tabs.isClosed) monitorLeader(tabs)
   })
 }
 
@@ -316,7 +317,7 @@ function end(tabs: Tabs, isForgotten: boolean): void {
   tabs.unwatch()
   tabs.cancelLock()
   const close = (): void => {
-    if (own !== undefined) endLead(own)
+    if (own !== undefined) endLeadership(own)
     channel.close()
     store.close(() => {
       for (const ended of closing.splice(0)) ended()
@@ -327,7 +328,7 @@ function end(tabs: Tabs, isForgotten: boolean): void {
 }
 
 /** The client's interface, delegating to this tab's current role. */
-function faceOf(tabs: Tabs): SharedDevice {
+function sharedDeviceOf(tabs: Tabs): SharedDevice {
   const { tab, waiting, ids } = tabs
   return {
     get state() {
@@ -347,9 +348,9 @@ function faceOf(tabs: Tabs): SharedDevice {
         kept(false)
         return number
       }
-      const one = { asked, number, seen: seenIn(roleOf(tabs).state.mirror, asked), kept }
+      const one = { asked, number, seen: visibleContext(roleOf(tabs).state.mirror, asked), kept }
       waiting.set(number, one)
-      if (tabs.lead?.device !== undefined) give(tabs, tabs.lead, one)
+      if (tabs.lead?.device !== undefined) acceptOwnWrite(tabs, tabs.lead, one)
       else {
         tabs.follower?.add(one)
         tabs.options.changed()
@@ -360,7 +361,7 @@ function faceOf(tabs: Tabs): SharedDevice {
       if (waiting.has(number)) return undefined
       const { state } = roleOf(tabs)
       // A leader tab may have stored the write and closed before broadcasting its id.
-      const all = (): OwnWrite[] => [
+      const all = (): LocalWrite[] => [
         ...state.writes.values(),
         ...Array.from(state.refused.values(), ({ write }) => write),
       ]

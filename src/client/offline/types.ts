@@ -5,10 +5,10 @@ import type { World } from '../../platform/world/index.ts'
 export type Name = string
 
 /** A CRDT entry's key: type, name, map and element in one string. */
-export type CellKey = string
+export type EntryKey = string
 
 /** One value of a CRDT entry, in base64 as on the wire. */
-export type HeldValue = {
+export type EntryValue = {
   readonly name: Name
   readonly value: string
   readonly timeMs: number
@@ -19,9 +19,9 @@ export type HeldValue = {
 export type WriteKind = 'put' | 'remove' | 'add'
 
 /** A local write that is not yet in the cache. */
-export type OwnWrite = {
+export type LocalWrite = {
   readonly id: number
-  readonly cell: CellKey
+  readonly cell: EntryKey
   readonly kind: WriteKind
   readonly value: string
   readonly amount: string
@@ -51,7 +51,7 @@ export type Batch = {
 }
 
 /** A permanently rejected write. */
-export type RefusedWrite = { readonly id: number; readonly write: OwnWrite; readonly why: string }
+export type RejectedWrite = { readonly id: number; readonly write: LocalWrite; readonly why: string }
 
 /** A client id with its sequence numbers, as servers track it. */
 export type Sender = {
@@ -90,23 +90,23 @@ export interface Store {
   close(done: () => void): void
 }
 
-export type WriteName = { readonly run: string; readonly number: number }
+export type WriteDot = { readonly run: string; readonly number: number }
 
-export type CellNews = { readonly cell: CellKey; readonly values: readonly HeldValue[] }
+export type EntryUpdate = { readonly cell: EntryKey; readonly values: readonly EntryValue[] }
 
-export type PullNews = {
+export type PullUpdate = {
   readonly life: string
   readonly server: string
   readonly door: string
-  readonly cells: readonly CellNews[]
-  readonly seen: readonly WriteName[]
+  readonly cells: readonly EntryUpdate[]
+  readonly seen: readonly WriteDot[]
   readonly reset: boolean
   /** Marks the end of an update: the entries received so far are consistent with `seen`. */
   readonly whole: boolean
 }
 
-export type PushWrite = Pick<OwnWrite, 'cell' | 'kind' | 'value' | 'amount' | 'timeMs'> & {
-  readonly seen: readonly WriteName[]
+export type PushWrite = Pick<LocalWrite, 'cell' | 'kind' | 'value' | 'amount' | 'timeMs'> & {
+  readonly seen: readonly WriteDot[]
   readonly own: readonly number[]
 }
 
@@ -115,7 +115,7 @@ export type PushRequest = Omit<Batch, 'ids'> & { readonly writes: readonly PushW
 /** One write's result. Neither field is set if there was nothing to remove, or the counter was deleted. */
 export type PushResult = { readonly name?: Name | undefined; readonly refusal?: string | undefined }
 
-export type PushAnswer =
+export type PushResponse =
   /** `isAlone`: no second replica is known to have all batches up to this one. */
   | { readonly type: 'taken'; readonly results: readonly PushResult[]; readonly isAlone?: boolean }
   | { readonly type: 'behind'; readonly known: number; readonly isWhole: boolean; readonly lacking: readonly Name[] }
@@ -127,19 +127,19 @@ export type PushAnswer =
 export interface Remote {
   /** Returns a function that cancels the stream. `ended` is not called after that. */
   pull(
-    ask: { readonly keep: readonly string[]; readonly seen: readonly WriteName[] },
-    heard: (news: PullNews) => void,
+    ask: { readonly keep: readonly string[]; readonly seen: readonly WriteDot[] },
+    heard: (news: PullUpdate) => void,
     ended: (why: string) => void,
   ): () => void
   /** Returns a function that cancels the request. `done` may still be called. */
-  push(request: PushRequest, done: (answer: PushAnswer) => void): () => void
+  push(request: PushRequest, done: (answer: PushResponse) => void): () => void
 }
 
-export type Surroundings = Pick<World, 'clock' | 'random'> & {
+export type DeviceEnvironment = Pick<World, 'clock' | 'random'> & {
   readonly store: Store
   readonly remote: Remote
   /** Calls back when the machine's network may have changed. Returns a function that unsubscribes. */
   readonly watchNetwork?: ((changed: () => void) => () => void) | undefined
   /** Called after each commit, whether or not it succeeded. */
-  readonly told?: (changes: ReadonlyMap<string, string | undefined>, isStored: boolean) => void
+  readonly onCommit?: (changes: ReadonlyMap<string, string | undefined>, isStored: boolean) => void
 }

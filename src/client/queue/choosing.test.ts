@@ -4,11 +4,11 @@ import { codeOf } from '../../platform/base/refusals.testkit.ts'
 import type { Client } from '../index.ts'
 import { codecs } from '../index.ts'
 import type { Scene } from '../simulated.testkit.ts'
-import { story } from '../simulated.testkit.ts'
+import { clusterTest } from '../simulated.testkit.ts'
 
 const queueOf = (client: Client) => client.queue('q', codecs.text)
 const choosing = (name: string, tell: (scene: Scene) => Promise<void>): void =>
-  story(name, tell, { beginsAsOlder: true })
+  clusterTest(name, tell, { beginsAsOlder: true })
 
 choosing('each job is begun once, however many workers take jobs at the same time', async ({ simulation, clients }) => {
   const begun: string[] = []
@@ -52,7 +52,7 @@ choosing('large delayed jobs become free in several steps', async ({ simulation,
 })
 
 for (const beginsAsOlder of [true, false])
-  story(
+  clusterTest(
     `a worker waits on although the history was compacted while it was cut off, ${beginsAsOlder ? 'by itself' : 'at servers'}`,
     async ({ simulation, cluster, clients: [ann, bob] }) => {
       const waiting = queueOf(ann).take()

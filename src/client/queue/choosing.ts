@@ -4,7 +4,7 @@
  */
 
 /** Client state for server-side job dispatch. */
-export type Served = {
+export type ServerDispatchState = {
   /** Whether the last response showed that the servers can dispatch jobs. */
   isOn: boolean
   /** Use client-side dispatch until this monotonic time. */
@@ -21,7 +21,7 @@ export type Served = {
   readonly lost: Map<string, number>
 }
 
-export function createServed(): Served {
+export function createServerDispatchState(): ServerDispatchState {
   return { isOn: false, notBeforeMs: 0, isEmpty: false, waiting: 0, aloneUntilMs: 0, asked: 0, lost: new Map() }
 }
 
@@ -44,11 +44,11 @@ export type FreeList = {
   readonly whole: { againMs: number; first: string }
   /** The number of claims, and of other active clients, seen at the last read. */
   claims: number
-  rivals: number
+  competitors: number
   /** Wall-clock time at which the next delayed job is due. */
   nextDueMs: number | undefined
   /** Maximum jitter before re-reading a changed queue. It grows with the number of waiting clients. */
-  crowdMs: number
+  jitterMs: number
 }
 
 export function createFreeList(): FreeList {
@@ -62,8 +62,8 @@ export function createFreeList(): FreeList {
     setAt: 0,
     whole: { againMs: 0, first: '' },
     claims: 0,
-    rivals: 0,
+    competitors: 0,
     nextDueMs: undefined,
-    crowdMs: 0,
+    jitterMs: 0,
   }
 }

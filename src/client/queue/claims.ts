@@ -10,16 +10,16 @@ import type { Entry } from '../keys/entry.ts'
 import type { Lease } from '../lease.ts'
 import type { Operation } from '../keys/transaction.ts'
 import { expected } from '../keys/transaction.ts'
-import type { About, Records } from './records.ts'
-import { keyIn, SETTINGS, USUAL } from './records.ts'
+import type { JobMetadata, Records } from './records.ts'
+import { keyIn, SETTINGS, DEFAULT_METADATA } from './records.ts'
 
-const USUAL_BYTES = codecs.json<About>().encode(USUAL)
+const DEFAULT_METADATA_BYTES = codecs.json<JobMetadata>().encode(DEFAULT_METADATA)
 
 /** A claimed job, as read by the claiming transaction. */
 export type Taken = {
   readonly job: Entry<Uint8Array>
   /** The job's metadata, if it has any. */
-  readonly about: Entry<About> | undefined
+  readonly about: Entry<JobMetadata> | undefined
 }
 
 export type Claimant = {
@@ -32,7 +32,7 @@ export type Claimant = {
 }
 
 /** The operations that claim jobs in a transaction. Call either `settle` or `giveUp` afterwards. */
-export type Taking = {
+export type ClaimAttempt = {
   readonly lease: Lease
   readonly operations: readonly Operation<unknown>[]
   /** Returns the claimed jobs, given the operations' results. */
@@ -80,7 +80,7 @@ function claiming(
     success: [
       { type: 'put', put: claimed },
       { type: 'range', range: { ...RANGE_DEFAULTS, key: job } },
-      { type: 'txn', txn: counting(about) },
+      { type: 'txn', txn: countAttempt(about) },
     ],
     failure: next === undefined ? [] : [next],
   }
@@ -90,7 +90,7 @@ function claiming(
  * Rewrites the job's metadata key (or creates the default), whose version counts attempts. An attempt thus counts even
  * if it crashes the worker.
  */
-function counting(key: Uint8Array): TxnRequest {
+function countAttempt(key: Uint8Array): TxnRequest {
   return {
     compare: [versionOf(key, COMPARE_RESULT.greater)],
     success: [
@@ -98,7 +98,7 @@ function counting(key: Uint8Array): TxnRequest {
       { type: 'range', range: { ...RANGE_DEFAULTS, key } },
     ],
     failure: [
-      { type: 'put', put: { ...PUT_DEFAULTS, key, value: USUAL_BYTES } },
+      { type: 'put', put: { ...PUT_DEFAULTS, key, value: DEFAULT_METADATA_BYTES } },
       { type: 'range', range: { ...RANGE_DEFAULTS, key } },
     ],
   }
@@ -120,13 +120,13 @@ function versionOf(key: Uint8Array, result: number): Compare {
 }
 
 /** Servers reject claim markers longer than 256 characters. */
-const LONGEST_NAME = 64
+const MAX_NAME_LENGTH = 64
 
 /** Builds a worker's unique claim marker. It includes the worker's name and has no spaces. */
 export function markOf(name: string | undefined, random: string): string {
   if (name === undefined) return random
   // `slice` can split a surrogate pair, which UTF-8 turns into U+FFFD. Round-trip so the marker reads back equal.
-  const short = text(utf8(name.slice(0, LONGEST_NAME)))
+  const short = text(utf8(name.slice(0, MAX_NAME_LENGTH)))
   return `${short.replaceAll('%', '%25').replaceAll(' ', '%20')}/${random}`
 }
 

@@ -4,10 +4,10 @@ import { getEventListeners } from 'node:events'
 import { codeOf } from '../../platform/base/refusals.testkit.ts'
 import type { Job, Operation } from '../index.ts'
 import { codecs } from '../index.ts'
-import { type Scene, story } from '../simulated.testkit.ts'
-import { look } from './look.ts'
+import { type Scene, clusterTest } from '../simulated.testkit.ts'
+import { readQueue } from './look.ts'
 import { recordsOf } from './records.ts'
-import { bothWays, queueOf, watched } from './workers.testkit.ts'
+import { inBothDispatchModes, queueOf, watched } from './workers.testkit.ts'
 
 const pushMany = async ({ clients }: Scene, count: number, value = 'a'): Promise<unknown> =>
   Promise.all(Array.from({ length: count }, async () => queueOf(clients[1]).push(value)))
@@ -16,7 +16,7 @@ async function untilEmpty({ simulation, clients }: Scene): Promise<void> {
   while ((await queueOf(clients[1]).size()) > 0) await simulation.sleep(250)
 }
 
-bothWays('idle workers make no calls, and stopped ones leave no lease, listener or timer', async (scene) => {
+inBothDispatchModes('idle workers make no calls, and stopped ones leave no lease, listener or timer', async (scene) => {
   const { simulation, clients } = scene
   const eve = watched(scene)
   const { signal } = new AbortController()
@@ -44,68 +44,81 @@ bothWays('idle workers make no calls, and stopped ones leave no lease, listener 
   await eve.close()
 })
 
-bothWays('a client that is closed at work leaves no timer, and its workers stop without an error', async (scene) => {
-  const eve = watched(scene)
-  await eve.queue.push('a', { timeLimitMs: 60_000 })
-  await eve.queue.push('later', { delayMs: 600_000 })
-  eve.queue.repeat('daily', '@daily', 'a')
-  const work = async ({ signal }: Job<string>): Promise<unknown> =>
-    new Promise((resolve) => signal.addEventListener('abort', resolve))
-  const errors: unknown[] = []
-  const worker = eve.queue.work(work, { concurrency: 2, onError: (error) => errors.push(error) })
-  await scene.simulation.sleep(2_000)
-  await eve.close()
-  await worker.stopped
-  assert.deepEqual(errors, [])
-})
+inBothDispatchModes(
+  'a client that is closed at work leaves no timer, and its workers stop without an error',
+  async (scene) => {
+    const eve = watched(scene)
+    await eve.queue.push('a', { timeLimitMs: 60_000 })
+    await eve.queue.push('later', { delayMs: 600_000 })
+    eve.queue.repeat('daily', '@daily', 'a')
+    const work = async ({ signal }: Job<string>): Promise<unknown> =>
+      new Promise((resolve) => signal.addEventListener('abort', resolve))
+    const errors: unknown[] = []
+    const worker = eve.queue.work(work, { concurrency: 2, onError: (error) => errors.push(error) })
+    await scene.simulation.sleep(2_000)
+    await eve.close()
+    await worker.stopped
+    assert.deepEqual(errors, [])
+  },
+)
 
-bothWays('a busy worker needs about one call for each job, and many that wait get theirs together', async (scene) => {
-  const eve = watched(scene)
-  await pushMany(scene, 90)
-  await (await eve.queue.take()).complete()
-  let jobs: readonly Job<string>[] = []
-  const taking = await eve.callsIn(async () => {
-    jobs = await Promise.all(Array.from({ length: 30 }, async () => eve.queue.take()))
-  })
-  assert.ok(taking <= 6, `${taking} calls for 30 jobs`)
-  await Promise.all(jobs.map(async (job) => job.complete()))
-  const worker = eve.queue.work(async () => scene.simulation.sleep(70))
-  const working = await eve.callsIn(async () => untilEmpty(scene))
-  assert.ok(working <= 75, `${working} calls for 59 jobs`)
-  await worker.stop()
-  await eve.close()
-})
-
-story('completions are batched as far as they fit, and a failed batch is not retried repeatedly', async (scene) => {
-  const eve = watched(scene)
-  await eve.queue.tryTake()
-  const notes = eve.client.with({ codec: codecs.text, prefix: 'notes/' })
-  const errors: unknown[] = []
-  const callsFor = async (count: number, writes: (id: string) => readonly Operation<unknown>[]): Promise<number> => {
-    await pushMany(scene, count)
-    const worker = eve.queue.work(async ({ id }) => writes(id), { onError: (error) => errors.push(error) })
-    const calls = await eve.callsIn(async () => untilEmpty(scene))
+inBothDispatchModes(
+  'a busy worker needs about one call for each job, and many that wait get theirs together',
+  async (scene) => {
+    const eve = watched(scene)
+    await pushMany(scene, 90)
+    await (await eve.queue.take()).complete()
+    let jobs: readonly Job<string>[] = []
+    const taking = await eve.callsIn(async () => {
+      jobs = await Promise.all(Array.from({ length: 30 }, async () => eve.queue.take()))
+    })
+    assert.ok(taking <= 6, `${taking} calls for 30 jobs`)
+    await Promise.all(jobs.map(async (job) => job.complete()))
+    const worker = eve.queue.work(async () => scene.simulation.sleep(70))
+    const working = await eve.callsIn(async () => untilEmpty(scene))
+    assert.ok(working <= 75, `${working} calls for 59 jobs`)
     await worker.stop()
-    return calls
-  }
-  const many = (count: number) => (id: string) => Array.from({ length: count }, (_, i) => notes.op.delete(`${id}${i}`))
-  const [much, most] = [await callsFor(80, many(12)), await callsFor(2, many(120))]
-  // A transaction cannot write one key twice.
-  const same = await callsFor(80, () => [notes.op.put('last', '')])
-  assert.ok(much <= 45 && most <= 8 && same <= 86 && errors.length === 0, `${much}, ${most} and ${same} calls`)
-  await eve.close()
-})
+    await eve.close()
+  },
+)
 
-bothWays('large jobs that do not fit into one answer are all found by those who ask at once', async (scene) => {
-  const queue = queueOf(scene.clients[0])
-  await queue.tryTake()
-  await scene.simulation.sleep(1_000)
-  for (let i = 0; i < 6; i++) await pushMany(scene, 1, 'x'.repeat(400_000))
-  const jobs = await Promise.all(Array.from({ length: 7 }, async () => queue.tryTake()))
-  assert.equal(jobs.filter((job) => job !== undefined).length, 6)
-})
+clusterTest(
+  'completions are batched as far as they fit, and a failed batch is not retried repeatedly',
+  async (scene) => {
+    const eve = watched(scene)
+    await eve.queue.tryTake()
+    const notes = eve.client.with({ codec: codecs.text, prefix: 'notes/' })
+    const errors: unknown[] = []
+    const callsFor = async (count: number, writes: (id: string) => readonly Operation<unknown>[]): Promise<number> => {
+      await pushMany(scene, count)
+      const worker = eve.queue.work(async ({ id }) => writes(id), { onError: (error) => errors.push(error) })
+      const calls = await eve.callsIn(async () => untilEmpty(scene))
+      await worker.stop()
+      return calls
+    }
+    const many = (count: number) => (id: string) =>
+      Array.from({ length: count }, (_, i) => notes.op.delete(`${id}${i}`))
+    const [much, most] = [await callsFor(80, many(12)), await callsFor(2, many(120))]
+    // A transaction cannot write one key twice.
+    const same = await callsFor(80, () => [notes.op.put('last', '')])
+    assert.ok(much <= 45 && most <= 8 && same <= 86 && errors.length === 0, `${much}, ${most} and ${same} calls`)
+    await eve.close()
+  },
+)
 
-bothWays('a worker that is refused asks seldom, and goes on within seconds once it may', async (scene) => {
+inBothDispatchModes(
+  'large jobs that do not fit into one answer are all found by those who ask at once',
+  async (scene) => {
+    const queue = queueOf(scene.clients[0])
+    await queue.tryTake()
+    await scene.simulation.sleep(1_000)
+    for (let i = 0; i < 6; i++) await pushMany(scene, 1, 'x'.repeat(400_000))
+    const jobs = await Promise.all(Array.from({ length: 7 }, async () => queue.tryTake()))
+    assert.equal(jobs.filter((job) => job !== undefined).length, 6)
+  },
+)
+
+inBothDispatchModes('a worker that is refused asks seldom, and goes on within seconds once it may', async (scene) => {
   const { simulation, clients } = scene
   const { users } = clients[0]
   for (const name of ['root', 'eve']) await users.add(name, 'password')
@@ -127,12 +140,12 @@ bothWays('a worker that is refused asks seldom, and goes on within seconds once 
   for (const one of [root, eve]) await one.close()
 })
 
-story('reading a queue fetches no job values and requests no counts', async (scene) => {
+clusterTest('reading a queue fetches no job values and requests no counts', async (scene) => {
   const [client] = scene.clients
   await pushMany(scene, 20)
   const asked: Operation<unknown>[] = []
   const txn = () => ({ do: (...all: Operation<unknown>[]) => (asked.push(...all), client.txn().do(...all)) })
-  const seen = await look({ txn } as never, recordsOf(client, 'q'), 5, '')
+  const seen = await readQueue({ txn } as never, recordsOf(client, 'q'), 5, '')
   const limited = asked.flatMap(({ request }) =>
     request.type === 'range' && request.range.limit > 0 ? [request.range] : [],
   )
@@ -142,7 +155,7 @@ story('reading a queue fetches no job values and requests no counts', async (sce
   )
 })
 
-story('a push takes one call, and keeps its order among another client’s pushes', async (scene) => {
+clusterTest('a push takes one call, and keeps its order among another client’s pushes', async (scene) => {
   const eve = watched(scene)
   const ids = [await eve.queue.push('a')]
   const push = async (between: () => Promise<unknown>): Promise<number> =>
@@ -161,7 +174,7 @@ story('a push takes one call, and keeps its order among another client’s pushe
   await eve.close()
 })
 
-story('a worker eventually stops looking for claims from a lost response', async (scene) => {
+clusterTest('a worker eventually stops looking for claims from a lost response', async (scene) => {
   const { simulation, cluster } = scene
   const eve = watched(scene)
   await eve.queue.tryTake()

@@ -28,7 +28,7 @@ const BOUNDS = [
   // As in cron, both 0 and 7 are Sunday.
   { name: 'day of the week', first: 0, last: 7, names: 'sun mon tue wed thu fri sat' },
 ] as const
-const SHORT: ReadonlyMap<string, string> = new Map([
+const ALIASES: ReadonlyMap<string, string> = new Map([
   ['@hourly', '0 * * * *'],
   ['@daily', '0 0 * * *'],
   ['@midnight', '0 0 * * *'],
@@ -42,7 +42,7 @@ const MINUTE_MS = 60_000
 const HOUR_MS = 3_600_000
 const DAY_MS = 86_400_000
 /** Bounds the search for the next tick: 29 February on a given weekday recurs within 40 years. */
-const LONGEST_MS = 41 * 366 * DAY_MS
+const MAX_SEARCH_MS = 41 * 366 * DAY_MS
 
 /** Throws `invalid-request` if the expression is malformed. */
 export function parseCron(expression: string): Cron {
@@ -50,7 +50,7 @@ export function parseCron(expression: string): Cron {
     const form = 'an expression has five fields, for instance "0 9 * * mon-fri", or six with seconds first'
     throw new SkeinError(failure('invalid-request', `the cron expression "${expression}" ${why}: ${form}`))
   }
-  const written = (SHORT.get(expression.trim().toLowerCase()) ?? expression).trim().toLowerCase().split(/\s+/)
+  const written = (ALIASES.get(expression.trim().toLowerCase()) ?? expression).trim().toLowerCase().split(/\s+/)
   const parts = written.length === 5 ? ['0', ...written] : written
   if (parts.length !== 6) return bad(`has ${written.length} fields`)
   const fields = BOUNDS.map((bounds, i) => {
@@ -86,7 +86,7 @@ function numbersOf(field: string, { first, last, names }: (typeof BOUNDS)[number
 export function nextTick({ fields, isEitherDay }: Cron, afterMs: number): number | undefined {
   const [seconds, minutes, hours, days, months, weekdays] = fields
   let atMs = Math.floor(afterMs / SECOND_MS) * SECOND_MS + SECOND_MS
-  const endMs = atMs + LONGEST_MS
+  const endMs = atMs + MAX_SEARCH_MS
   while (atMs < endMs) {
     const dayNumber = Math.floor(atMs / DAY_MS)
     const { month, day } = dateOf(dayNumber)

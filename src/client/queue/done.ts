@@ -8,9 +8,9 @@ import type { Entry } from '../keys/entry.ts'
 import { entryOf } from '../keys/entry.ts'
 import type { Operation } from '../keys/transaction.ts'
 import type { CallOptions } from '../types.ts'
-import type { Hold, Session } from './session.ts'
+import type { ClaimedJob, Session } from './session.ts'
 import type { Records } from './records.ts'
-import { triesOf } from './records.ts'
+import { attemptsOf } from './records.ts'
 import { secondsOf } from './settings.ts'
 
 export type DoneJob<T> = {
@@ -23,7 +23,7 @@ export type DoneJob<T> = {
 }
 
 /** The retained value shares a size-limited request with the application's own writes. */
-const MOST_KEPT_BYTES = 262_144
+const MAX_RETAINED_BYTES = 262_144
 const LINE_END = 0x0a
 /** On these errors, complete the job without retaining it. Completing jobs frees space in a full store. */
 const CANNOT_KEEP: readonly string[] = ['quota-exceeded', 'request-too-large', 'lease-not-found', 'permission-denied']
@@ -31,7 +31,7 @@ const CANNOT_KEEP: readonly string[] = ['quota-exceeded', 'request-too-large', '
 /** Completes jobs through `commit`, which gets one operation per job that removes (and maybe retains) it. */
 export async function removeWith<T>(
   session: Session,
-  holds: readonly Hold[],
+  holds: readonly ClaimedJob[],
   commit: (removals: readonly Operation<unknown>[]) => Promise<T>,
 ): Promise<T> {
   const { records, client, ttlLeases, world } = session
@@ -44,7 +44,7 @@ export async function removeWith<T>(
     return await ttlLeases.withLease(seconds, async (lease) => {
       isSent = true
       // Nest removal and retention in one operation, to leave the rest of the per-transaction limit to the application.
-      const keepOne = (hold: Hold, removal: Operation<unknown>): Operation<unknown> =>
+      const keepOne = (hold: ClaimedJob, removal: Operation<unknown>): Operation<unknown> =>
         client
           .txn()
           .do(removal, records.done.op.put(hold.job.key, recordOf(hold, doneMs), { lease }))
@@ -57,9 +57,9 @@ export async function removeWith<T>(
   }
 }
 
-function recordOf({ job: { bytes }, about }: Hold, doneMs: number): Uint8Array {
-  const attempts = about === undefined ? 1 : triesOf(about)
-  const isKept = bytes.length <= MOST_KEPT_BYTES
+function recordOf({ job: { bytes }, about }: ClaimedJob, doneMs: number): Uint8Array {
+  const attempts = about === undefined ? 1 : attemptsOf(about)
+  const isKept = bytes.length <= MAX_RETAINED_BYTES
   const line = JSON.stringify({ doneMs, attempts, ...(!isKept && { cut: true }) })
   return concatBytes([utf8(`${line}\n`), ...(isKept ? [bytes] : [])])
 }

@@ -1,21 +1,26 @@
 /** Delayed jobs. Once a job is due, the next client that reads the queue promotes it from `later/` to `jobs/`. */
 import type { Operation } from '../keys/transaction.ts'
-import { together } from '../keys/together.ts'
+import { commitUnconditionally } from '../keys/together.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { Due } from './look.ts'
 import type { Records } from './records.ts'
 import { dueKey } from './records.ts'
 
 /** Value bytes moved per transaction, well below the request limit. */
-const MOST_BYTES = 524_288
+const MAX_MOVE_BYTES = 524_288
 /** Retry delay for promoting a delayed job whose id is in use by another job. */
-const TAKEN_MS = 1_000
+const ID_CONFLICT_RETRY_MS = 1_000
 
 /** Promotes the jobs that are due. Safe to run from several clients at once. */
-export async function moveDue(client: StoreCalls, records: Records, due: readonly Due[], nowMs: number): Promise<void> {
+export async function promoteDueJobs(
+  client: StoreCalls,
+  records: Records,
+  due: readonly Due[],
+  nowMs: number,
+): Promise<void> {
   const { later } = records
   const ready = due.filter(({ atMs }) => atMs <= nowMs)
-  const { results } = await together(
+  const { results } = await commitUnconditionally(
     client,
     ready.map(({ id }) => later.op.get(id)),
   )
@@ -25,8 +30,8 @@ export async function moveDue(client: StoreCalls, records: Records, due: readonl
     const value = results[i]?.bytes
     moves.push(moveOne(client, records, { atMs, id }, value, nowMs))
     bytes += value?.length ?? 0
-    if (bytes < MOST_BYTES && i < ready.length - 1) continue
-    await together(client, moves)
+    if (bytes < MAX_MOVE_BYTES && i < ready.length - 1) continue
+    await commitUnconditionally(client, moves)
     moves = []
     bytes = 0
   }
@@ -45,7 +50,7 @@ function moveOne(
   const again = client
     .txn()
     .if(due.when(key).exists())
-    .do(due.op.delete(key), due.op.put(dueKey(nowMs + TAKEN_MS, id), ''))
+    .do(due.op.delete(key), due.op.put(dueKey(nowMs + ID_CONFLICT_RETRY_MS, id), ''))
   return client
     .txn()
     .if(due.when(key).exists(), later.when(id).exists(), jobs.when(id).missing())
@@ -55,7 +60,7 @@ function moveOne(
 }
 
 /** Returns the operations that delay a job until `atMs`. */
-export function wait(
+export function delayOperations(
   { later, due }: Records,
   id: string,
   value: Uint8Array,

@@ -1,9 +1,9 @@
 /** Tests `findJob` through a job's life cycle. */
 import assert from 'node:assert/strict'
 import { codecs, findJob, waitingJobs } from '../index.ts'
-import { story } from '../simulated.testkit.ts'
+import { clusterTest } from '../simulated.testkit.ts'
 
-story('a job is found in each of its states', async ({ clients: [ann, bob], simulation }) => {
+clusterTest('a job is found in each of its states', async ({ clients: [ann, bob], simulation }) => {
   const queue = ann.queue('q', codecs.text)
   const ids = [await queue.push('first', { attempts: 1 }), await queue.push('second'), await queue.push('third')]
   const [first = '', second = '', third = ''] = ids

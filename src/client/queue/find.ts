@@ -1,7 +1,7 @@
 /** Looks up one job's state and lists waiting jobs, for operators. Reads values only for completed jobs. */
 import type { Bytes } from '../bytes.ts'
 import { codecs } from '../codec.ts'
-import { together } from '../keys/together.ts'
+import { commitUnconditionally } from '../keys/together.ts'
 import type { Operation } from '../keys/transaction.ts'
 import { expected } from '../keys/transaction.ts'
 import type { StoreCalls } from '../store-calls.ts'
@@ -9,7 +9,7 @@ import type { CallOptions } from '../types.ts'
 import type { View } from '../watches/view.ts'
 import { readClaim } from './claims.ts'
 import { doneJob } from './done.ts'
-import { pushedMs, recordsOf, SETTINGS, triesOf, USUAL } from './records.ts'
+import { pushedMs, recordsOf, SETTINGS, attemptsOf, DEFAULT_METADATA } from './records.ts'
 import { settingsOf } from './settings.ts'
 
 export type FoundJob = {
@@ -49,13 +49,13 @@ export async function findJob(client: StoreCalls, queue: Bytes, id: string, opti
     ...([counted(jobs.op.get(id)), counted(later.op.get(id)), counted(dead.op.get(id))] as const),
     ...([countBefore(jobs, id), countBefore(claims, id), counted(claims.op.list())] as const),
   ] as const
-  const { results } = await together(client, reads, options)
+  const { results } = await commitUnconditionally(client, reads, options)
   const [set, claim, known, reason, isReady, isLater, isDead, before, takenBefore, atWork] = results
   const isPaused = settingsOf(set?.bytes).paused
   if (isReady > 0 && claim !== undefined) {
-    const attempt = known === undefined ? 1 : triesOf(known)
+    const attempt = known === undefined ? 1 : attemptsOf(known)
     const { worker } = readClaim(claim.value)
-    const attempts = known?.value.attempts ?? USUAL.attempts
+    const attempts = known?.value.attempts ?? DEFAULT_METADATA.attempts
     return { state: 'active', isPaused, worker, lease: claim.lease, attempt, attempts }
   }
   if (isReady > 0) {

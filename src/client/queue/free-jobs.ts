@@ -3,39 +3,39 @@
  * they rarely collide and jobs still start roughly in order.
  */
 import { text } from '../../platform/base/index.ts'
-import type { Taking, Taken } from './claims.ts'
+import type { ClaimAttempt, Taken } from './claims.ts'
 import { claimFirst, readClaim } from './claims.ts'
-import { moveDue } from './due.ts'
-import { letGo } from './hold.ts'
-import type { SeenClaim, Look } from './look.ts'
-import { look } from './look.ts'
-import { isOwnPart } from './parts.ts'
+import { promoteDueJobs } from './due.ts'
+import { releaseClaim } from './hold.ts'
+import type { SeenClaim, QueueSnapshot } from './look.ts'
+import { readQueue } from './look.ts'
+import { isAssignedTo } from './parts.ts'
 import type { Session } from './session.ts'
-import { standing } from './session-lease.ts'
+import { acquireSessionLease } from './session-lease.ts'
 
 /** Re-read the free-job list after this time, since higher-priority jobs may have arrived. */
-const OLD_MS = 1_000
+const STALE_MS = 1_000
 /** The minimum interval between full reads of the queue, as a multiple of one read's duration. */
-const WHOLE_PAUSE = 20
+const FULL_READ_PAUSE_FACTOR = 20
 /** Jobs to read beyond the claimed ones: a base number, plus some for each competing client. */
 const FIRST_JOBS = 64
-const JOBS_PER_RIVAL = 16
-const MOST_JOBS = 1_024
+const JOBS_PER_COMPETITOR = 16
+const MAX_JOBS = 1_024
 /** Refresh the free-job list when it is shorter than this. */
-const FEW_JOBS = 4
+const REFILL_THRESHOLD = 4
 /** Candidate jobs per claim in one transaction. */
 const TRIES = 2
-const TRIES_WITH_RIVALS = 3
+const TRIES_WITH_COMPETITORS = 3
 
-export function isOld({ list, world }: Session): boolean {
-  return list.free.size === 0 || world.clock.monotonicMs() - list.readMs > OLD_MS
+export function isListStale({ list, world }: Session): boolean {
+  return list.free.size === 0 || world.clock.monotonicMs() - list.readMs > STALE_MS
 }
 
 /** Whether the list has a job to try. Refreshes a stale or short list in the background. */
 export function hasFreeJobs(session: Session): boolean {
   const { list } = session
   const { free, asked } = list
-  if (list.reading === undefined && (isOld(session) || free.size - asked.size < FEW_JOBS)) {
+  if (list.reading === undefined && (isListStale(session) || free.size - asked.size < REFILL_THRESHOLD)) {
     list.reading = readFreeJobs(session)
       // Ignore errors: a worker that finds the list empty reads it itself and sees them then.
       .catch(() => undefined)
@@ -48,13 +48,13 @@ export async function readFreeJobs(session: Session): Promise<void> {
   const { client, records, world, inHand, list } = session
   list.recent.clear()
   const known = new Set([...inHand.keys(), ...list.asked])
-  const want = Math.min(MOST_JOBS, FIRST_JOBS + list.claims + JOBS_PER_RIVAL * list.rivals)
-  let seen = await lookOn(session, want)
+  const want = Math.min(MAX_JOBS, FIRST_JOBS + list.claims + JOBS_PER_COMPETITOR * list.competitors)
+  let seen = await readFromCursor(session, want)
   if (seen.due.some(({ atMs }) => atMs <= world.clock.wallMs())) {
-    await moveDue(client, records, seen.due, world.clock.wallMs())
-    seen = await lookAtAll(session, want)
+    await promoteDueJobs(client, records, seen.due, world.clock.wallMs())
+    seen = await readWholeQueue(session, want)
   }
-  await dropStrays(
+  await releaseOrphanedClaims(
     session,
     seen.claims.filter(({ id }) => !known.has(id) && !list.recent.has(id)),
   )
@@ -71,34 +71,34 @@ export async function readFreeJobs(session: Session): Promise<void> {
  * Reads from the first job seen last time, to skip the tombstones of completed jobs. A full read runs periodically and
  * before concluding that nothing is free, since higher-priority or retried jobs may sort earlier.
  */
-async function lookOn(session: Session, want: number): Promise<Look> {
+async function readFromCursor(session: Session, want: number): Promise<QueueSnapshot> {
   const { client, records, world, list } = session
-  if (world.clock.monotonicMs() >= list.whole.againMs) return lookAtAll(session, want)
-  const seen = await look(client, records, want, list.whole.first)
-  if (seen.free.length === 0) return lookAtAll(session, want)
+  if (world.clock.monotonicMs() >= list.whole.againMs) return readWholeQueue(session, want)
+  const seen = await readQueue(client, records, want, list.whole.first)
+  if (seen.free.length === 0) return readWholeQueue(session, want)
   list.whole.first = seen.first ?? list.whole.first
   return seen
 }
 
-async function lookAtAll(session: Session, want: number): Promise<Look> {
+async function readWholeQueue(session: Session, want: number): Promise<QueueSnapshot> {
   const { client, records, world, list } = session
   const beganMs = world.clock.monotonicMs()
-  const seen = await look(client, records, want, '')
+  const seen = await readQueue(client, records, want, '')
   const endMs = world.clock.monotonicMs()
   list.whole.first = seen.first ?? ''
-  list.whole.againMs = endMs + Math.max(OLD_MS, WHOLE_PAUSE * (endMs - beganMs))
+  list.whole.againMs = endMs + Math.max(STALE_MS, FULL_READ_PAUSE_FACTOR * (endMs - beganMs))
   return seen
 }
 
 /** Returns this client's share of the free jobs, or all of them if its share is empty. */
-function shareOf({ ground, list, world }: Session, { free: all, claims }: Look): Set<string> {
+function shareOf({ ground, list, world }: Session, { free: all, claims }: QueueSnapshot): Set<string> {
   const own = ground?.lease.id ?? 0n
   const others = new Set<bigint>()
   // A client with no new claim since the last read is busy. Give it no share, or those jobs would wait.
   for (const { lease, createRevision } of claims) if (createRevision > list.revision && lease !== own) others.add(lease)
-  list.rivals = others.size
+  list.competitors = others.size
   const free = all.filter((id) => !list.recent.has(id))
-  const part = free.filter(isOwnPart(own, [...others]))
+  const part = free.filter(isAssignedTo(own, [...others]))
   if (part.length > 0) return new Set(part)
   // Start at a random job, or all clients without a share would contend for the first.
   const first = Math.floor(world.random.fraction() * free.length)
@@ -106,7 +106,7 @@ function shareOf({ ground, list, world }: Session, { free: all, claims }: Look):
 }
 
 /** Releases this client's orphaned claims: their transaction applied, but the response was lost. */
-async function dropStrays(session: Session, claims: readonly SeenClaim[]): Promise<void> {
+async function releaseOrphanedClaims(session: Session, claims: readonly SeenClaim[]): Promise<void> {
   const { client, records, ground, mark, list } = session
   for (const { id, lease, createRevision, value } of claims) {
     if (lease !== ground?.lease.id || list.asked.has(id) || readClaim(text(value)).mark !== mark) continue
@@ -115,17 +115,17 @@ async function dropStrays(session: Session, claims: readonly SeenClaim[]): Promi
     await client
       .txn()
       .if(isSame)
-      .do(...letGo(records, id, about?.value))
+      .do(...releaseClaim(records, id, about?.value))
       .commit()
   }
 }
 
 /** Builds the operations that claim up to `count` jobs from the list, which must not be empty. */
-export async function attempt(session: Session, count: number): Promise<Taking> {
+export async function attempt(session: Session, count: number): Promise<ClaimAttempt> {
   const { records, list, mark, world } = session
   const { asked } = list
-  const { lease } = await standing(session)
-  const tries = list.rivals === 0 ? TRIES : TRIES_WITH_RIVALS
+  const { lease } = await acquireSessionLease(session)
+  const tries = list.competitors === 0 ? TRIES : TRIES_WITH_COMPETITORS
   const ids: string[] = []
   for (const id of list.free) {
     if (ids.length === count * tries) break

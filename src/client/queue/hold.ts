@@ -5,21 +5,21 @@
 import { failure, messageOf, SkeinError } from '../../platform/base/index.ts'
 import type { Entry } from '../keys/entry.ts'
 import type { Lease } from '../lease.ts'
-import { stillThere } from '../locks/line.ts'
+import { stillExists } from '../locks/line.ts'
 import type { Operation } from '../keys/transaction.ts'
-import type { Taking, Taken } from './claims.ts'
+import type { ClaimAttempt, Taken } from './claims.ts'
 import { claimText } from './claims.ts'
 import { removeWith } from './done.ts'
-import { wait } from './due.ts'
-import type { About, Records } from './records.ts'
-import { keyIn, triesOf, USUAL } from './records.ts'
-import type { Hold, Session } from './session.ts'
-import { restLater } from './session-lease.ts'
+import { delayOperations } from './due.ts'
+import type { JobMetadata, Records } from './records.ts'
+import { keyIn, attemptsOf, DEFAULT_METADATA } from './records.ts'
+import type { ClaimedJob, Session } from './session.ts'
+import { scheduleLeaseRelease } from './session-lease.ts'
 
-const LONGEST_BACKOFF_MS = 86_400_000
-const LONGEST_ERROR = 1_000
+const MAX_BACKOFF_MS = 86_400_000
+const MAX_ERROR_LENGTH = 1_000
 
-export function holdOf(session: Session, { job, about }: Taken, revision: number, lease: Lease): Hold {
+export function claimedJobOf(session: Session, { job, about }: Taken, revision: number, lease: Lease): ClaimedJob {
   const { world, records, inHand, endings } = session
   const place = { key: keyIn(records.claims, job.key), token: revision }
   /** Created lazily, because most handlers never read the signal. */
@@ -31,15 +31,15 @@ export function holdOf(session: Session, { job, about }: Taken, revision: number
     ended = reason
     controller?.abort(reason)
     if (inHand.get(job.key) === hold) inHand.delete(job.key)
-    restLater(session)
+    scheduleLeaseRelease(session)
   }
   const off = world.signals.on(lease.signal, () => end(lease.signal.reason))
-  const hold: Hold = {
+  const hold: ClaimedJob = {
     job,
     about,
     place,
     lease,
-    held: stillThere(place),
+    held: stillExists(place),
     sinceMs: world.clock.wallMs(),
     get signal() {
       controller ??= new AbortController()
@@ -65,18 +65,22 @@ export function holdOf(session: Session, { job, about }: Taken, revision: number
 }
 
 /** The number of this attempt, starting at 1. */
-export function attemptOf({ about }: Hold): number {
-  return about === undefined ? 1 : triesOf(about)
+export function attemptOf({ about }: ClaimedJob): number {
+  return about === undefined ? 1 : attemptsOf(about)
 }
 
 /** A job whose handler has finished, with the operations to commit on its completion. */
-export type FinishedJob = { readonly hold: Hold; readonly operations: readonly Operation<unknown>[] }
+export type FinishedJob = { readonly hold: ClaimedJob; readonly operations: readonly Operation<unknown>[] }
 
 /**
  * Completes jobs in one transaction, which also claims the next ones if `next` is given. Rejects with `lease-lost`,
  * writing nothing, if any claim was lost.
  */
-export async function complete(session: Session, all: readonly FinishedJob[], next?: Taking): Promise<readonly Hold[]> {
+export async function complete(
+  session: Session,
+  all: readonly FinishedJob[],
+  next?: ClaimAttempt,
+): Promise<readonly ClaimedJob[]> {
   const writes = all.flatMap((done) => endOf(session.records, done))
   const holds = all.map(({ hold }) => hold)
   const commit = async (removals: readonly Operation<unknown>[]) =>
@@ -92,7 +96,7 @@ export async function complete(session: Session, all: readonly FinishedJob[], ne
     if (!succeeded) throw lost(all.map(({ hold }) => hold.job.key).join(', '))
     if (next === undefined) return []
     const taken = next.settle(results.slice(writes.length + all.length))
-    return taken.map((one) => holdOf(session, one, revision, next.lease))
+    return taken.map((one) => claimedJobOf(session, one, revision, next.lease))
   } catch (error) {
     next?.giveUp()
     throw error
@@ -110,27 +114,31 @@ function endOf({ claims, about }: Records, { hold, operations }: FinishedJob): r
  * Operations that release a claim without counting an attempt. Claiming and this write each bump the metadata's
  * version, hence `writes + 2`.
  */
-export function letGo({ claims, about }: Records, id: string, known: About | undefined): readonly Operation<unknown>[] {
+export function releaseClaim(
+  { claims, about }: Records,
+  id: string,
+  known: JobMetadata | undefined,
+): readonly Operation<unknown>[] {
   const uncounted = known && about.op.put(id, { ...known, writes: known.writes + 2 })
   return [claims.op.delete(id), ...(uncounted === undefined ? [] : [uncounted])]
 }
 
 /** Options for requeuing a job. `interruptions` is set if its worker was stopped. */
-export type Return = { readonly delayMs?: number | undefined; readonly interruptions?: number }
+export type RequeueOptions = { readonly delayMs?: number | undefined; readonly interruptions?: number }
 
 /** Requeues a job. With `delayMs` it waits that long and then goes to the back of the queue. */
-export async function giveBack(session: Session, hold: Hold, how: Return = {}): Promise<void> {
+export async function requeue(session: Session, hold: ClaimedJob, how: RequeueOptions = {}): Promise<void> {
   const { client, leaving, records, world } = session
   const { delayMs, interruptions } = how
   // Without metadata the claim bumped no version, so start `writes` at -1 to offset the 2 added below.
   const known =
     interruptions === undefined
       ? hold.about?.value
-      : { ...(hold.about?.value ?? { ...USUAL, writes: -1 }), interruptions }
+      : { ...(hold.about?.value ?? { ...DEFAULT_METADATA, writes: -1 }), interruptions }
   const operations =
     delayMs === undefined
-      ? letGo(records, hold.job.key, known)
-      : putBehind(records, hold.job, known, world.clock.wallMs() + delayMs)
+      ? releaseClaim(records, hold.job.key, known)
+      : requeueWithDelay(records, hold.job, known, world.clock.wallMs() + delayMs)
   const end = async (writes: readonly Operation<unknown>[]): Promise<unknown> =>
     client
       .txn()
@@ -152,35 +160,36 @@ export async function giveBack(session: Session, hold: Hold, how: Return = {}): 
 }
 
 /** Operations that delay a job without counting an attempt. Its key is recreated, so it goes to the back. */
-function putBehind(
+function requeueWithDelay(
   records: Records,
   { key: id, bytes }: Entry<Uint8Array>,
-  known: About | undefined,
+  known: JobMetadata | undefined,
   atMs: number,
 ): readonly Operation<unknown>[] {
   // Without metadata the claim bumped no version, so only this first write is discounted.
-  const about = known === undefined ? { ...USUAL, writes: 1, atMs } : { ...known, writes: known.writes + 2, atMs }
+  const about =
+    known === undefined ? { ...DEFAULT_METADATA, writes: 1, atMs } : { ...known, writes: known.writes + 2, atMs }
   const removal = [records.jobs.op.delete(id), records.claims.op.delete(id)]
-  return [...removal, records.about.op.put(id, about), ...wait(records, id, bytes, atMs)]
+  return [...removal, records.about.op.put(id, about), ...delayOperations(records, id, bytes, atMs)]
 }
 
 /** Fails the current attempt: schedules a retry with backoff, or dead-letters the job and resolves with true. */
-export async function fail(session: Session, hold: Hold, error: unknown): Promise<boolean> {
+export async function fail(session: Session, hold: ClaimedJob, error: unknown): Promise<boolean> {
   const { client, world, records } = session
   const { jobs, claims, about, dead, why } = records
   const { key: id, bytes } = hold.job
-  const known = hold.about?.value ?? USUAL
+  const known = hold.about?.value ?? DEFAULT_METADATA
   // A claim made after all attempts are used up only serves to dead-letter the job, and does not count.
   const tries = Math.min(attemptOf(hold), known.attempts)
   const isDead = tries >= known.attempts
   const failedMs = world.clock.wallMs()
-  const told = { ...known, error: messageOf(error).slice(0, LONGEST_ERROR), failedMs }
-  const atMs = failedMs + Math.min(LONGEST_BACKOFF_MS, known.backoffMs * known.backoffFactor ** (tries - 1))
+  const withError = { ...known, error: messageOf(error).slice(0, MAX_ERROR_LENGTH), failedMs }
+  const atMs = failedMs + Math.min(MAX_BACKOFF_MS, known.backoffMs * known.backoffFactor ** (tries - 1))
   // This write bumps the metadata's version, but is not an attempt.
-  const again = { ...told, atMs, writes: hold.about === undefined ? 0 : known.writes + 1 }
+  const again = { ...withError, atMs, writes: hold.about === undefined ? 0 : known.writes + 1 }
   const next = isDead
-    ? [about.op.delete(id), dead.op.put(id, bytes), why.op.put(id, { ...told, tries })]
-    : [about.op.put(id, again), ...wait(records, id, bytes, atMs)]
+    ? [about.op.delete(id), dead.op.put(id, bytes), why.op.put(id, { ...withError, tries })]
+    : [about.op.put(id, again), ...delayOperations(records, id, bytes, atMs)]
   const { succeeded } = await client
     .txn()
     .if(hold.held)
@@ -192,20 +201,24 @@ export async function fail(session: Session, hold: Hold, error: unknown): Promis
 }
 
 /** Re-delays a job that a client with a fast clock promoted too early. Does not count as an attempt. */
-export async function postpone(session: Session, hold: Hold, about: About, atMs: number): Promise<void> {
+export async function postpone(session: Session, hold: ClaimedJob, about: JobMetadata, atMs: number): Promise<void> {
   const { client, records } = session
   const { key: id, bytes } = hold.job
   const { jobs } = records
   await client
     .txn()
     .if(hold.held)
-    .do(jobs.op.delete(id), ...letGo(records, id, about), ...wait(records, id, bytes, atMs))
+    .do(jobs.op.delete(id), ...releaseClaim(records, id, about), ...delayOperations(records, id, bytes, atMs))
     .commit()
   hold.end('the time of the job has not come')
 }
 
 /** Writes the job's progress into its claim, where job listings show it. */
-export async function tellProgress(session: Session, hold: Hold, progressJson: string | undefined): Promise<void> {
+export async function reportProgress(
+  session: Session,
+  hold: ClaimedJob,
+  progressJson: string | undefined,
+): Promise<void> {
   const { client, mark, records } = session
   const said = claimText(mark, hold.sinceMs, progressJson)
   const put = records.claims.op.put(hold.job.key, said, { lease: hold.lease })

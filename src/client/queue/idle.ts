@@ -2,13 +2,13 @@
  * Makes idle workers visible to operators, since an empty queue has no keys. A client with waiting workers writes a
  * `workers/` key under its session lease, so the key expires with them.
  */
-import { together } from '../keys/together.ts'
+import { commitUnconditionally } from '../keys/together.ts'
 import { createScope } from '../scope.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../types.ts'
 import type { Records } from './records.ts'
 import type { Session } from './session.ts'
-import { restLater, standing } from './session-lease.ts'
+import { scheduleLeaseRelease, acquireSessionLease } from './session-lease.ts'
 
 const ID_DIGITS = 16
 
@@ -19,29 +19,29 @@ export type IdleWorker = {
 }
 
 /** Writes the `workers/` key once, in the background, on a best-effort basis. */
-export function showIdle(session: Session): void {
+export function registerIdleWorker(session: Session): void {
   const { records, world, options } = session
   if (session.isIdleShown || options.lease !== undefined) return
   session.isIdleShown = true
   const note = async (): Promise<void> => {
     // The workers may have stopped while this was being retried.
     if (session.waiters.size === 0) return void (session.isIdleShown = false)
-    const { lease } = await standing(session)
+    const { lease } = await acquireSessionLease(session)
     world.signals.on(lease.signal, () => {
       session.isIdleShown = false
       // The lease expired during an outage, but workers are still waiting: register again.
-      if (session.waiters.size > 0) showIdle(session)
+      if (session.waiters.size > 0) registerIdleWorker(session)
     })
     await records.workers.put(lease.id.toString(16).padStart(ID_DIGITS, '0'), world.name ?? '', { lease })
   }
   const scope = createScope(world, `showing that workers wait for jobs of ${records.name}`, {})
   // Permanent errors, such as a missing permission, are ignored and not retried.
   void scope
-    .persist(note)
+    .retry(note)
     .catch(() => undefined)
     .finally(() => {
       scope.end()
-      restLater(session)
+      scheduleLeaseRelease(session)
     })
 }
 
@@ -50,7 +50,7 @@ export async function idleWorkers(
   { workers, claims }: Records,
   options?: CallOptions,
 ): Promise<readonly IdleWorker[]> {
-  const { results } = await together(client, [workers.op.list(), claims.op.list()], options)
+  const { results } = await commitUnconditionally(client, [workers.op.list(), claims.op.list()], options)
   const busy = new Set(results[1].entries.map(({ lease }) => lease))
   return results[0].entries
     .filter(({ lease }) => !busy.has(lease))

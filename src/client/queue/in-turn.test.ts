@@ -4,7 +4,7 @@ import type { Client } from '../index.ts'
 import type { PushOptions } from '../index.ts'
 import { codecs, connectClient } from '../index.ts'
 import type { Scene } from '../simulated.testkit.ts'
-import { story } from '../simulated.testkit.ts'
+import { clusterTest } from '../simulated.testkit.ts'
 
 /** A client, and its number of `take` requests. */
 function counting(
@@ -37,7 +37,7 @@ async function untilEmpty({ simulation, clients: [client] }: Scene): Promise<voi
   }
 }
 
-story('short jobs are claimed and completed in batches, and start in order', async (scene) => {
+clusterTest('short jobs are claimed and completed in batches, and start in order', async (scene) => {
   await push(scene, 100)
   const { client, asked } = counting(scene, 'worker')
   const begun: number[] = []
@@ -53,7 +53,7 @@ story('short jobs are claimed and completed in batches, and start in order', asy
   client.close()
 })
 
-story('a job with few attempts is never prefetched, since a crash would cost it one', async (scene) => {
+clusterTest('a job with few attempts is never prefetched, since a crash would cost it one', async (scene) => {
   await push(scene, 40, 1)
   const { client, asked } = counting(scene, 'worker')
   const worker = client.queue('q', codecs.json<number>()).work(async () => undefined)
@@ -63,7 +63,7 @@ story('a job with few attempts is never prefetched, since a crash would cost it 
   client.close()
 })
 
-story('jobs prefetched behind a long one are requeued without losing an attempt', async (scene) => {
+clusterTest('jobs prefetched behind a long one are requeued without losing an attempt', async (scene) => {
   const { simulation, clients } = scene
   await push(scene, 60)
   const begun = new Map<number, number>()
@@ -119,7 +119,7 @@ async function compute({ simulation }: Scene, name: string, ms: number): Promise
   await new Promise<void>((resolve) => void process.world.clock.setTimer(1, resolve))
 }
 
-story('idle workers start all jobs at once, even if the first job blocks its process', async (scene) => {
+clusterTest('idle workers start all jobs at once, even if the first job blocks its process', async (scene) => {
   const tookMs = await beginIdle(scene, {}, async (value, name) => {
     if (value === 0) await compute(scene, name, 4_000)
   })
@@ -127,12 +127,12 @@ story('idle workers start all jobs at once, even if the first job blocks its pro
 })
 
 for (const options of [{}, { attempts: 5 }])
-  story(`idle workers begin slow jobs at once, pushed with ${JSON.stringify(options)}`, async (scene) => {
+  clusterTest(`idle workers begin slow jobs at once, pushed with ${JSON.stringify(options)}`, async (scene) => {
     const tookMs = await beginIdle(scene, options, async () => scene.simulation.sleep(20_000))
     assert.ok(Math.max(...tookMs) < 50, tookMs.join(' '))
   })
 
-story('jobs prefetched behind a blocking job are requeued as soon as it returns', async (scene) => {
+clusterTest('jobs prefetched behind a blocking job are requeued as soon as it returns', async (scene) => {
   const { simulation, cluster } = scene
   await push(scene, 60)
   const begunMs = new Map<number, number>()
@@ -155,7 +155,7 @@ story('jobs prefetched behind a blocking job are requeued as soon as it returns'
   for (const worker of workers) await worker.stop()
 })
 
-story('a retried job runs alone, since it may have crashed its worker', async (scene) => {
+clusterTest('a retried job runs alone, since it may have crashed its worker', async (scene) => {
   const { simulation, clients } = scene
   await push(scene, 0)
   const queue = clients[0].queue('q', codecs.json<number>())
@@ -178,7 +178,7 @@ story('a retried job runs alone, since it may have crashed its worker', async (s
   await worker.stop()
 })
 
-story('jobs that write the same key all complete, one at a time', async (scene) => {
+clusterTest('jobs that write the same key all complete, one at a time', async (scene) => {
   await push(scene, 60)
   const [client] = scene.clients
   const last = client.with({ codec: codecs.text })
@@ -192,7 +192,7 @@ story('jobs that write the same key all complete, one at a time', async (scene) 
   await worker.stop()
 })
 
-story('a stopped worker requeues its unstarted jobs', async (scene) => {
+clusterTest('a stopped worker requeues its unstarted jobs', async (scene) => {
   const [client, other] = scene.clients
   await push(scene, 60)
   let done = 0

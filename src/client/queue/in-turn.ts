@@ -3,40 +3,40 @@
  * finished jobs are completed at once and unstarted ones are requeued.
  */
 import type { FinishedJob } from './hold.ts'
-import type { Hold, Session } from './session.ts'
-import { attemptOf, giveBack } from './hold.ts'
+import type { ClaimedJob, Session } from './session.ts'
+import { attemptOf, requeue } from './hold.ts'
 
-export type Ways = {
+export type BatchHandlers = {
   /** Runs a job's handler. Resolves with undefined if the job is already settled. */
-  readonly work: (hold: Hold) => Promise<FinishedJob | undefined>
+  readonly work: (hold: ClaimedJob) => Promise<FinishedJob | undefined>
   /** Completes one job. Must not reject. */
   readonly end: (done: FinishedJob) => Promise<void>
 }
 
 /** Once a batch has run this long, the worker requeues its unstarted jobs. */
-const LONG_MS = 100
+const BATCH_TIME_LIMIT_MS = 100
 
 /** Runs the jobs, and resolves with those that succeeded and still need completing. */
-export async function inTurn(
+export async function runBatch(
   session: Session,
-  holds: readonly Hold[],
+  holds: readonly ClaimedJob[],
   stopping: AbortSignal,
-  { work, end }: Ways,
+  { work, end }: BatchHandlers,
 ): Promise<readonly FinishedJob[]> {
   const left = [...holds]
   const done: FinishedJob[] = []
   const parting: Promise<void>[] = []
-  const giveBackLeft = (): void => void parting.push(...left.splice(0).map(async (hold) => giveBack(session, hold)))
+  const giveBackLeft = (): void => void parting.push(...left.splice(0).map(async (hold) => requeue(session, hold)))
   // A retried job may have crashed its last worker. Run it alone, or a new crash would strand the others until the
   // lease expires.
   const [first] = left
   if (first !== undefined && attemptOf(first) > 1)
-    await Promise.all(left.splice(1).map(async (hold) => giveBack(session, hold)))
+    await Promise.all(left.splice(1).map(async (hold) => requeue(session, hold)))
   const { clock } = session.world
-  const untilMs = clock.monotonicMs() + LONG_MS
+  const untilMs = clock.monotonicMs() + BATCH_TIME_LIMIT_MS
   const timer =
     left.length > 1 &&
-    clock.setTimer(LONG_MS, () => {
+    clock.setTimer(BATCH_TIME_LIMIT_MS, () => {
       giveBackLeft()
       parting.push(...done.splice(0).map(end))
     })

@@ -6,9 +6,9 @@
  */
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import type { Signals } from '../calls/signals.ts'
-import { giveBack } from './hold.ts'
-import { USUAL } from './records.ts'
-import type { Hold, Session } from './session.ts'
+import { requeue } from './hold.ts'
+import { DEFAULT_METADATA } from './records.ts'
+import type { ClaimedJob, Session } from './session.ts'
 
 /** Returned by `orLate` when the signal aborted before the work settled. */
 export const LATE: unique symbol = Symbol('late')
@@ -26,10 +26,10 @@ export async function orLate<T>(work: Promise<T>, signals: Signals, late: AbortS
 }
 
 /** Requeues an interrupted job, or resolves with an error if it must count as failed instead. */
-export async function interrupt(session: Session, hold: Hold): Promise<SkeinError | undefined> {
-  const { attempts, interruptions = 0 } = hold.about?.value ?? USUAL
+export async function interrupt(session: Session, hold: ClaimedJob): Promise<SkeinError | undefined> {
+  const { attempts, interruptions = 0 } = hold.about?.value ?? DEFAULT_METADATA
   if (interruptions + 1 < attempts) {
-    await giveBack(session, hold, { interruptions: interruptions + 1 })
+    await requeue(session, hold, { interruptions: interruptions + 1 })
     return undefined
   }
   const times = interruptions === 0 ? '' : `, as ${interruptions} before it`

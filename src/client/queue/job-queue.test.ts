@@ -4,7 +4,7 @@ import type { Client, DeadJob, JobQueue } from '../index.ts'
 import { codecs } from '../index.ts'
 import { oldPush, oldTake } from './old-worker.testkit.ts'
 import type { Scene } from '../simulated.testkit.ts'
-import { story } from '../simulated.testkit.ts'
+import { clusterTest } from '../simulated.testkit.ts'
 
 /** Takes all free jobs with one worker, and returns their values in order. */
 async function drain(client: Client, name: string): Promise<string[]> {
@@ -23,7 +23,7 @@ async function deadOf(queue: JobQueue<string>): Promise<DeadJob<string>[]> {
   return dead
 }
 
-story('concurrent workers on one lease get different jobs', async ({ clients: [client] }) => {
+clusterTest('concurrent workers on one lease get different jobs', async ({ clients: [client] }) => {
   const queue = client.queue('queue', codecs.text)
   for (const value of ['a', 'b', 'c']) await queue.push(value)
   const lease = await client.grantLease(60)
@@ -43,10 +43,10 @@ async function isGivenToOne({ simulation, clients: [ann, bob] }: Scene): Promise
   await waiting
   await job.complete()
 }
-story('a claimed job goes to no other worker (server-side dispatch)', isGivenToOne)
-story('a claimed job goes to no other worker (client-side dispatch)', isGivenToOne, { beginsAsOlder: true })
+clusterTest('a claimed job goes to no other worker (server-side dispatch)', isGivenToOne)
+clusterTest('a claimed job goes to no other worker (client-side dispatch)', isGivenToOne, { beginsAsOlder: true })
 
-story('jobs run in FIFO order, also with custom ids', async ({ clients: [ann, bob] }) => {
+clusterTest('jobs run in FIFO order, also with custom ids', async ({ clients: [ann, bob] }) => {
   const pushed: string[] = []
   for (let i = 0; i < 30; i++) {
     const value = `${i}`
@@ -57,7 +57,7 @@ story('jobs run in FIFO order, also with custom ids', async ({ clients: [ann, bo
   assert.deepEqual(await drain(ann, 'q'), pushed)
 })
 
-story('jobs of a higher priority come first', async ({ clients: [client] }) => {
+clusterTest('jobs of a higher priority come first', async ({ clients: [client] }) => {
   const queue = client.queue('q', codecs.text)
   for (const priority of [0, -9, 3, 9, -1, 3, 0]) await queue.push(`${priority}`, { priority })
   await queue.push('own', { id: 'own' })
@@ -78,32 +78,35 @@ async function isUrgentFound({ simulation, clients: [ann, bob] }: Scene): Promis
   await worker.stop()
   assert.ok(done.length < 150, `after ${done.length - 100} others`)
 }
-story('a busy worker finds a new higher-priority job (server-side dispatch)', isUrgentFound)
-story('a busy worker finds a new higher-priority job (client-side dispatch)', isUrgentFound, {
+clusterTest('a busy worker finds a new higher-priority job (server-side dispatch)', isUrgentFound)
+clusterTest('a busy worker finds a new higher-priority job (client-side dispatch)', isUrgentFound, {
   beginsAsOlder: true,
 })
 
-story('a delayed job does not start early, and wakes a waiting worker when due', async ({ simulation, clients }) => {
-  const [ann, bob] = clients
-  const queue = ann.queue('q', codecs.text)
-  await queue.push('late', { delayMs: 60_000 })
-  await queue.push('same', { id: 'x', delayMs: 30_000 })
-  await queue.push('ignored', { id: 'x' })
-  assert.deepEqual(await queue.counts(), { waiting: 0, active: 0, delayed: 2, dead: 0 })
-  assert.equal(await queue.tryTake(), undefined)
-  const beganMs = simulation.nowMs
-  const jobs = bob.queue('q', codecs.text)
-  const first = await jobs.take()
-  const firstMs = simulation.nowMs - beganMs
-  await first.complete()
-  const second = await jobs.take()
-  const secondMs = simulation.nowMs - beganMs
-  await second.complete()
-  assert.deepEqual([first.value, second.value], ['same', 'late'])
-  assert.ok(firstMs > 29_000 && firstMs < 31_000 && secondMs > 59_000 && secondMs < 61_000, `${firstMs} ${secondMs}`)
-})
+clusterTest(
+  'a delayed job does not start early, and wakes a waiting worker when due',
+  async ({ simulation, clients }) => {
+    const [ann, bob] = clients
+    const queue = ann.queue('q', codecs.text)
+    await queue.push('late', { delayMs: 60_000 })
+    await queue.push('same', { id: 'x', delayMs: 30_000 })
+    await queue.push('ignored', { id: 'x' })
+    assert.deepEqual(await queue.counts(), { waiting: 0, active: 0, delayed: 2, dead: 0 })
+    assert.equal(await queue.tryTake(), undefined)
+    const beganMs = simulation.nowMs
+    const jobs = bob.queue('q', codecs.text)
+    const first = await jobs.take()
+    const firstMs = simulation.nowMs - beganMs
+    await first.complete()
+    const second = await jobs.take()
+    const secondMs = simulation.nowMs - beganMs
+    await second.complete()
+    assert.deepEqual([first.value, second.value], ['same', 'late'])
+    assert.ok(firstMs > 29_000 && firstMs < 31_000 && secondMs > 59_000 && secondMs < 61_000, `${firstMs} ${secondMs}`)
+  },
+)
 
-story('a failing job is retried with backoff, then dead-lettered, and can be requeued', async (scene) => {
+clusterTest('a failing job is retried with backoff, then dead-lettered, and can be requeued', async (scene) => {
   const { simulation, clients } = scene
   const [client] = clients
   const queue = client.queue('q', codecs.text)
@@ -133,7 +136,7 @@ story('a failing job is retried with backoff, then dead-lettered, and can be req
   await worker.stop()
 })
 
-story('a dead job can be retried with a new value', async ({ clients: [client] }) => {
+clusterTest('a dead job can be retried with a new value', async ({ clients: [client] }) => {
   const queue = client.queue('q', codecs.text)
   const id = await queue.push('bad', { attempts: 1 })
   await (await queue.take()).fail(new Error('no such address'))
@@ -144,7 +147,7 @@ story('a dead job can be retried with a new value', async ({ clients: [client] }
   await assert.rejects(queue.dead.retry(id, { value: 'more' }), { code: 'not-found' })
 })
 
-story('an attempt counts even if its worker crashes', async ({ clients: [ann, bob] }) => {
+clusterTest('an attempt counts even if its worker crashes', async ({ clients: [ann, bob] }) => {
   const queue = ann.queue('q', codecs.text)
   const id = await queue.push('poison', { attempts: 2 })
   for (const attempt of [1, 2]) {
@@ -160,22 +163,25 @@ story('an attempt counts even if its worker crashes', async ({ clients: [ann, bo
   )
 })
 
-story('a worker that lost its claim is notified, and cannot complete the job', async ({ clients: [ann, bob] }) => {
-  const queue = ann.queue('q', codecs.text)
-  const results = ann.with({ codec: codecs.text, prefix: 'results/' })
-  await queue.push('one')
-  const lease = await ann.grantLease(60)
-  const slow = await queue.take({ lease })
-  await bob.revokeLease(lease.id)
-  const quick = await bob.queue('q', codecs.text).take()
-  assert.ok(quick.token > slow.token)
-  await assert.rejects(slow.complete(results.op.put('by', 'slow')), { code: 'lease-lost' })
-  assert.equal(slow.signal.aborted, true)
-  await quick.complete(results.op.put('by', 'quick'))
-  assert.equal((await results.get('by'))?.version, 1)
-})
+clusterTest(
+  'a worker that lost its claim is notified, and cannot complete the job',
+  async ({ clients: [ann, bob] }) => {
+    const queue = ann.queue('q', codecs.text)
+    const results = ann.with({ codec: codecs.text, prefix: 'results/' })
+    await queue.push('one')
+    const lease = await ann.grantLease(60)
+    const slow = await queue.take({ lease })
+    await bob.revokeLease(lease.id)
+    const quick = await bob.queue('q', codecs.text).take()
+    assert.ok(quick.token > slow.token)
+    await assert.rejects(slow.complete(results.op.put('by', 'slow')), { code: 'lease-lost' })
+    assert.equal(slow.signal.aborted, true)
+    await quick.complete(results.op.put('by', 'quick'))
+    assert.equal((await results.get('by'))?.version, 1)
+  },
+)
 
-story('stopped workers finish their active jobs', async ({ simulation, clients }) => {
+clusterTest('stopped workers finish their active jobs', async ({ simulation, clients }) => {
   const [client] = clients
   const queue = client.queue('q', codecs.text)
   for (let i = 0; i < 50; i++) await queue.push(`${i}`)
@@ -197,15 +203,18 @@ story('stopped workers finish their active jobs', async ({ simulation, clients }
   assert.deepEqual([waiting + done, active, (await results.scan().all()).length], [50, 0, done])
 })
 
-story('a repeated job is pushed once per tick, however many clients schedule it', async ({ simulation, clients }) => {
-  const ticks = clients.map((client) => client.queue('q', codecs.text).repeat('report', '*/10 * * * * *', 'make it'))
-  await simulation.sleep(60_000)
-  for (const tick of ticks) tick.stop()
-  await simulation.sleep(20_000)
-  assert.equal((await drain(clients[0], 'q')).length, 6)
-})
+clusterTest(
+  'a repeated job is pushed once per tick, however many clients schedule it',
+  async ({ simulation, clients }) => {
+    const ticks = clients.map((client) => client.queue('q', codecs.text).repeat('report', '*/10 * * * * *', 'make it'))
+    await simulation.sleep(60_000)
+    for (const tick of ticks) tick.stop()
+    await simulation.sleep(20_000)
+    assert.equal((await drain(clients[0], 'q')).length, 6)
+  },
+)
 
-story('a job pushed in a transaction exists only if the transaction succeeds', async ({ clients: [client] }) => {
+clusterTest('a job pushed in a transaction exists only if the transaction succeeds', async ({ clients: [client] }) => {
   const queue = client.queue('q', codecs.text)
   const users = client.with({ codec: codecs.text, prefix: 'user/' })
   const signUp = (name: string) =>
@@ -219,7 +228,7 @@ story('a job pushed in a transaction exists only if the transaction succeeds', a
   assert.deepEqual(await drain(client, 'q'), ['welcome ann'])
 })
 
-story('job listings show progress and workers', async ({ clients: [ann, bob] }) => {
+clusterTest('job listings show progress and workers', async ({ clients: [ann, bob] }) => {
   const queue = ann.queue('q', codecs.text)
   const id = await queue.push('long')
   const job = await queue.take()
@@ -232,7 +241,7 @@ story('job listings show progress and workers', async ({ clients: [ann, bob] }) 
   await job.complete()
 })
 
-story('0.1.0 workers share a queue with current ones', async ({ simulation, clients: [ann, bob] }) => {
+clusterTest('0.1.0 workers share a queue with current ones', async ({ simulation, clients: [ann, bob] }) => {
   const queue = ann.queue('q', codecs.text)
   const all: string[] = []
   for (let i = 0; i < 40; i++) {
@@ -262,7 +271,7 @@ story('0.1.0 workers share a queue with current ones', async ({ simulation, clie
   assert.ok(byOld > 0 && byOld < 40, `the old worker did ${byOld}`)
 })
 
-story('a poison job is dead-lettered after ten attempts', async ({ clients: [ann, bob] }) => {
+clusterTest('a poison job is dead-lettered after ten attempts', async ({ clients: [ann, bob] }) => {
   const queue = ann.queue('q', codecs.text)
   const id = await queue.push('poison')
   const attempts: number[] = []
@@ -278,7 +287,7 @@ story('a poison job is dead-lettered after ten attempts', async ({ clients: [ann
   assert.deepEqual(dead, [[id, 10]])
 })
 
-story('a job can be requeued any number of times, and leaves no keys behind', async ({ clients: [ann, bob] }) => {
+clusterTest('a job can be requeued any number of times, and leaves no keys behind', async ({ clients: [ann, bob] }) => {
   const queue = ann.queue('q', codecs.text)
   await queue.push('later', { attempts: 2 })
   await queue.push('usual')

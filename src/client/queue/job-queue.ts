@@ -12,23 +12,23 @@ import type { ResponseOp } from '../../protocol/etcd/index.ts'
 import type { Bytes } from '../bytes.ts'
 import { toBytes } from '../bytes.ts'
 import type { Codec } from '../codec.ts'
-import { codecs, encodeValue, soundCodec } from '../codec.ts'
+import { codecs, encodeValue, checkedCodec } from '../codec.ts'
 import { entryOf } from '../keys/entry.ts'
-import type { CommonTime } from '../shared/common-time.ts'
+import type { ClusterTime } from '../shared/common-time.ts'
 import type { AwaitJob } from './job-waits.ts'
-import type { Leaving } from '../leases/leaving.ts'
+import type { KeyCleanup } from '../leases/leaving.ts'
 import type { TtlLeases } from '../leases/ttl-leases.ts'
 import type { Names } from '../shared/names.ts'
-import { tellUnknown } from '../option-names.ts'
+import { warnUnknownOptions } from '../option-names.ts'
 import { checkTypes } from '../option-types.ts'
 import { doneJob, doneJobs } from './done.ts'
-import type { Hold, Session } from './session.ts'
+import type { ClaimedJob, Session } from './session.ts'
 import { cancelJob } from './cancel.ts'
 import { markOf } from './claims.ts'
-import { attemptOf, complete, fail, giveBack, tellProgress } from './hold.ts'
+import { attemptOf, complete, fail, requeue, reportProgress } from './hold.ts'
 import { idleWorkers } from './idle.ts'
 import { limitTime } from './limit.ts'
-import type { Heard, Pusher, PushOptions } from './push.ts'
+import type { ObservedRevision, Pusher, PushOptions } from './push.ts'
 import { checkDelay, createPusher } from './push.ts'
 import type { Records } from './records.ts'
 import { keyIn, recordsOf, SETTINGS, timeText } from './records.ts'
@@ -40,35 +40,35 @@ import {
   countJobs,
   deadJobs,
   delayedJobs,
-  forgetJob,
+  deleteDeadJob,
   oldestWaiting,
   repeatedJobs,
-  reviveJob,
+  retryDeadJob,
 } from './states.ts'
 import { take } from './taking.ts'
 import type { Job, JobQueue } from './types.ts'
 import { startWork } from './work.ts'
-import type { HoldOptions, Surroundings, WaitOptions } from '../scope.ts'
+import type { HoldOptions, ClientEnvironment, WaitOptions } from '../scope.ts'
 import { checkHold } from '../scope.ts'
 import type { Operation } from '../keys/transaction.ts'
-import { createTrouble } from '../trouble.ts'
+import { createErrorReporter } from '../trouble.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../types.ts'
-import { newName } from '../whole-names.ts'
+import { encodeWritableName } from '../whole-names.ts'
 
 /** The dependencies shared by all of a client's queues. */
-export type QueueParts = {
-  readonly world: Surroundings
+export type QueueDependencies = {
+  readonly world: ClientEnvironment
   readonly client: StoreCalls
-  readonly leaving: Leaving
+  readonly leaving: KeyCleanup
   readonly ttlLeases: TtlLeases
   readonly warnSparingly: Warn
   readonly names: Names
-  readonly time: CommonTime
+  readonly time: ClusterTime
   /** Aborted when the client is closed. */
   readonly closed: AbortSignal
   /** Returns the latest revision that this client has seen in a response, and when. */
-  readonly heard: () => Heard
+  readonly heard: () => ObservedRevision
   readonly awaitJob: AwaitJob
 }
 
@@ -81,10 +81,10 @@ type KnownQueue = {
 }
 
 /** Beyond this many cached queues, those without a session are evicted. */
-const MOST_KNOWN = 1_000
+const MAX_CACHED_QUEUES = 1_000
 const MARK_BYTES = 8
 /** Default catch-up window for a missed tick: longer than a deployment, but a morning job will not run at night. */
-const MAKE_UP_MS = 3_600_000
+const CATCH_UP_MS = 3_600_000
 
 const GIVE_BACK: OptionNames<NonNullable<Parameters<Job<unknown>['giveBack']>[0]>> = { delayMs: true }
 const CONFIGURE: OptionNames<Parameters<JobQueue<unknown>['configure']>[0]> = { keepDone: true }
@@ -93,22 +93,23 @@ type WithOutcome = { readonly withOutcome?: boolean }
 
 export type Queues = <T>(name: Bytes, codec: Codec<T>) => JobQueue<T>
 
-export function createQueues(given: QueueParts): Queues {
-  const parts = { ...given, world: onCommonTime(given) }
+export function createQueues(given: QueueDependencies): Queues {
+  const parts = { ...given, world: withClusterTime(given) }
   const all = new Map<string, KnownQueue>()
   return (name, codec) => {
-    const sound = soundCodec('a queue', codec, parts.warnSparingly)
+    const sound = checkedCodec('a queue', codec, parts.warnSparingly)
     const key = latin1(toBytes('the name', name))
     parts.names.useQueue(text(toBytes('the name', name)))
     const known = all.get(key) ?? knownOf(parts, name)
-    if (all.size >= MOST_KNOWN) for (const [other, { sessions }] of all) if (sessions.size === 0) all.delete(other)
+    if (all.size >= MAX_CACHED_QUEUES)
+      for (const [other, { sessions }] of all) if (sessions.size === 0) all.delete(other)
     all.set(key, known)
     return queueOf(parts, known, sound)
   }
 }
 
 /** Replaces the wall clock with cluster time, so that producers' and workers' clock skew does not matter. */
-function onCommonTime({ world, time }: QueueParts): Surroundings {
+function withClusterTime({ world, time }: QueueDependencies): ClientEnvironment {
   const { clock } = world
   return {
     ...world,
@@ -120,13 +121,13 @@ function onCommonTime({ world, time }: QueueParts): Surroundings {
   }
 }
 
-function knownOf({ world, client, heard }: QueueParts, name: Bytes): KnownQueue {
+function knownOf({ world, client, heard }: QueueDependencies, name: Bytes): KnownQueue {
   const records = recordsOf(client, name)
   return { records, pusher: createPusher(world, client, records, heard), sessions: new Map() }
 }
 
 /** Returns the session shared by this client's workers with the same lease TTL, or the same caller-supplied lease. */
-function sessionFor(parts: QueueParts, { records, sessions }: KnownQueue, options: HoldOptions): Session {
+function sessionFor(parts: QueueDependencies, { records, sessions }: KnownQueue, options: HoldOptions): Session {
   const { world, client, leaving, ttlLeases, awaitJob } = parts
   checkHold(options)
   const { lease, ttlSeconds } = options
@@ -148,7 +149,7 @@ function sessionFor(parts: QueueParts, { records, sessions }: KnownQueue, option
   return made
 }
 
-function queueOf<T>(parts: QueueParts, known: KnownQueue, codec: Codec<T>): JobQueue<T> {
+function queueOf<T>(parts: QueueDependencies, known: KnownQueue, codec: Codec<T>): JobQueue<T> {
   const { client, warnSparingly } = parts
   const { records, pusher } = known
   const encode = (value: T): Uint8Array => encodeValue(codec, keyIn(records.jobs, ''), value)
@@ -157,7 +158,7 @@ function queueOf<T>(parts: QueueParts, known: KnownQueue, codec: Codec<T>): JobQ
     const hold = await take(session, options, waits)
     if (hold === undefined) return undefined
     limitTime(session, hold, (error, isDead) => {
-      if (isDead) session.deaths.tell(error)
+      if (isDead) session.deadJobReporter.report(error)
     })
     return jobOf(session, hold, codec, warnSparingly)
   }
@@ -192,16 +193,16 @@ function queueOf<T>(parts: QueueParts, known: KnownQueue, codec: Codec<T>): JobQ
     dead: {
       list: (options) => deadJobs(client, records, codec, options),
       async retry(id, { value, ...options } = {}) {
-        await reviveJob(client, records, { id, value: value === undefined ? undefined : encode(value) }, options)
+        await retryDeadJob(client, records, { id, value: value === undefined ? undefined : encode(value) }, options)
       },
-      delete: async (id, options) => forgetJob(client, records, id, options),
+      delete: async (id, options) => deleteDeadJob(client, records, id, options),
     },
     repeat(tick, schedule, value, given = {}) {
       checkTypes(given)
-      newName('the name of the repeated job', tick)
+      encodeWritableName('the name of the repeated job', tick)
       const { onError, makeUpMs, ...options } = given
       const { world, closed, time } = parts
-      const trouble = createTrouble(
+      const trouble = createErrorReporter(
         world,
         `the repeated job ${tick} of the queue ${records.name} cannot be added`,
         onError,
@@ -210,7 +211,7 @@ function queueOf<T>(parts: QueueParts, known: KnownQueue, codec: Codec<T>): JobQ
       const jobAt = (atMs: number): Operation<unknown> =>
         pusher.operation(bytes, { ...options, id: `${tick}-${timeText(atMs)}`, atMs })
       return repeatJob(
-        { client, records, world, closed, time, jobAt, makeUpMs: makeUpMs ?? MAKE_UP_MS, trouble },
+        { client, records, world, closed, time, jobAt, makeUpMs: makeUpMs ?? CATCH_UP_MS, trouble },
         tick,
         schedule,
       )
@@ -220,7 +221,7 @@ function queueOf<T>(parts: QueueParts, known: KnownQueue, codec: Codec<T>): JobQ
       list: (options) => doneJobs(records, codec, options),
     },
     async configure(settings, options) {
-      tellUnknown(warnSparingly, 'queue.configure', settings, CONFIGURE)
+      warnUnknownOptions(warnSparingly, 'queue.configure', settings, CONFIGURE)
       await changeSettings(records, { keepDone: settings.keepDone }, options)
     },
     pause: async (options) => changeSettings(records, { paused: true }, options),
@@ -236,7 +237,7 @@ function queueOf<T>(parts: QueueParts, known: KnownQueue, codec: Codec<T>): JobQ
   }
 }
 
-function jobOf<T>(session: Session, hold: Hold, codec: Codec<T>, warn: Warn): Job<T> {
+function jobOf<T>(session: Session, hold: ClaimedJob, codec: Codec<T>, warn: Warn): Job<T> {
   const { job, place, held } = hold
   const decoded = entryOf(codec, 0, { ...job, key: job.keyBytes, value: job.bytes })
   return {
@@ -255,18 +256,18 @@ function jobOf<T>(session: Session, hold: Hold, codec: Codec<T>, warn: Warn): Jo
     },
     async giveBack(options = {}) {
       const { delayMs } = options
-      tellUnknown(warn, 'job.giveBack', options, GIVE_BACK)
+      warnUnknownOptions(warn, 'job.giveBack', options, GIVE_BACK)
       checkTypes({ delayMs })
       checkDelay(delayMs)
-      await (hold.overtime ?? giveBack(session, hold, { delayMs }))
+      await (hold.overtime ?? requeue(session, hold, { delayMs }))
     },
     async fail(error) {
       if (hold.overtime !== undefined) return hold.overtime
       await fail(session, hold, error)
     },
     async progress(progress) {
-      const json = soundCodec('progress', codecs.json(), warn)
-      await tellProgress(
+      const json = checkedCodec('progress', codecs.json(), warn)
+      await reportProgress(
         session,
         hold,
         progress === undefined ? undefined : text(encodeValue(json, place.key, progress)),

@@ -19,7 +19,7 @@ export function createJobWaits(servers: StreamServers, signals: Signals, closed:
       const end = (tell: () => void): void => {
         if (isOver) return
         isOver = true
-        for (const off of unheard) off()
+        for (const off of unsubscribes) off()
         stream.close()
         tell()
       }
@@ -34,7 +34,7 @@ export function createJobWaits(servers: StreamServers, signals: Signals, closed:
         },
       })
       const refuse = (): void => end(() => reject(new SkeinError(CLOSED)))
-      const unheard = [signals.on(signal, () => end(resolve)), signals.on(closed, refuse)]
+      const unsubscribes = [signals.on(signal, () => end(resolve)), signals.on(closed, refuse)]
       if (isOver) resolve()
       else if (closed.aborted) refuse()
       else stream.open()

@@ -1,13 +1,17 @@
 /** Enforces a job's time limit. The worker times the attempt and fails it at the limit. */
 import { failure, SkeinError } from '../../platform/base/index.ts'
-import { failSurely } from './failing.ts'
-import type { Hold, Session } from './session.ts'
+import { recordFailure } from './failing.ts'
+import type { ClaimedJob, Session } from './session.ts'
 
 /**
- * Starts the job's timer, if it has a time limit; `tell` is called once a timeout is recorded. Returns a function that
+ * Starts the job's timer, if it has a time limit; `onTimedOut` is called once a timeout is recorded. Returns a function that
  * stops the timer: call it when the handler returns, since completion may be deferred.
  */
-export function limitTime(session: Session, hold: Hold, tell: (error: Error, isDead: boolean) => void): () => void {
+export function limitTime(
+  session: Session,
+  hold: ClaimedJob,
+  onTimedOut: (error: Error, isDead: boolean) => void,
+): () => void {
   const limitMs = hold.about?.value.timeLimitMs
   if (limitMs === undefined || hold.isOver()) return () => undefined
   const { clock, signals } = session.world
@@ -16,7 +20,7 @@ export function limitTime(session: Session, hold: Hold, tell: (error: Error, isD
     const error = new SkeinError(failure('timed-out', message))
     // Abort the handler at once, even if no server is reachable to record the failure.
     hold.abort(error)
-    hold.overtime = failSurely(session, hold, error, { ended: (isDead) => tell(error, isDead) })
+    hold.overtime = recordFailure(session, hold, error, { ended: (isDead) => onTimedOut(error, isDead) })
   })
   signals.on(hold.signal, () => timer.cancel())
   return () => timer.cancel()

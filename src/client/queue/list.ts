@@ -14,9 +14,9 @@ export type QueuesOptions = CallOptions & {
 }
 
 const FIRST_PAGE = 16
-const LARGEST_PAGE = 8_192
+const MAX_PAGE = 8_192
 /** Matches queue keys and captures the queue's name. Any queue with keys in other sections has one of these too. */
-const OF_QUEUE = /^(?:(.*?)\/(?:jobs|why|ticks|done)\/|(.*?)\/(?:due\/(?=\d{15}-)|workers\/(?=[0-9a-f]{16}$)))./s
+const QUEUE_KEY = /^(?:(.*?)\/(?:jobs|why|ticks|done)\/|(.*?)\/(?:due\/(?=\d{15}-)|workers\/(?=[0-9a-f]{16}$)))./s
 
 /** Resolves with the queue names, in key order. */
 export async function listQueues(client: StoreCalls, options: QueuesOptions = {}): Promise<readonly string[]> {
@@ -28,10 +28,10 @@ export async function listQueues(client: StoreCalls, options: QueuesOptions = {}
   let limit = FIRST_PAGE
   for (;;) {
     const { kvs, more } = await client.range({ key, rangeEnd, limit, keysOnly: true, withoutCount: true }, others)
-    limit = Math.min(LARGEST_PAGE, limit * 4)
+    limit = Math.min(MAX_PAGE, limit * 4)
     let next: Uint8Array | undefined
     for (const kv of kvs) {
-      const found = OF_QUEUE.exec(latin1(kv.key))
+      const found = QUEUE_KEY.exec(latin1(kv.key))
       if (found === null) continue
       const [section, plain, delayed] = found
       const { length } = plain ?? delayed ?? ''

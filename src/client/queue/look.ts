@@ -3,9 +3,9 @@ import type { SkeinError } from '../../platform/base/index.ts'
 import { text } from '../../platform/base/index.ts'
 import type { KeyValue, RangeRequest } from '../../protocol/etcd/index.ts'
 import { SORT_ORDER, SORT_TARGET } from '../../protocol/etcd/index.ts'
-import { meeting } from '../shared/names.ts'
+import { collisionError } from '../shared/names.ts'
 import type { ViewRange } from '../keys/operations.ts'
-import { together } from '../keys/together.ts'
+import { commitUnconditionally } from '../keys/together.ts'
 import type { Operation } from '../keys/transaction.ts'
 import { expected } from '../keys/transaction.ts'
 import type { StoreCalls } from '../store-calls.ts'
@@ -24,7 +24,7 @@ export type SeenClaim = {
   readonly value: Uint8Array
 }
 
-export type Look = {
+export type QueueSnapshot = {
   readonly revision: number
   /** The smallest generated job id, claimed or not. */
   readonly first: string | undefined
@@ -41,7 +41,7 @@ export type Look = {
 /** Matches a job of another queue whose name lies under this queue's `jobs/` prefix. */
 const NESTED = /(^|\/)jobs\/([!~]\d)?\d{16}-[0-9a-f]{16}(-[0-9a-z]{1,10})?$/
 
-const DUE_AT_ONCE = 16
+const MAX_DUE_PER_READ = 16
 const BY_CREATION = { sortOrder: SORT_ORDER.ascend, sortTarget: SORT_TARGET.create } as const
 
 /**
@@ -51,12 +51,17 @@ const BY_CREATION = { sortOrder: SORT_ORDER.ascend, sortTarget: SORT_TARGET.crea
  * `from` skips smaller ids. Until compaction, a range read has to step over the tombstones of completed jobs, which
  * precede the first live one.
  */
-export async function look(client: StoreCalls, records: Records, want: number, from: string): Promise<Look> {
+export async function readQueue(
+  client: StoreCalls,
+  records: Records,
+  want: number,
+  from: string,
+): Promise<QueueSnapshot> {
   const { all, jobs, claims, due } = records
   for (let limit = want; ; limit *= 4) {
     const reads = [
       listing(claims, { from }, {}, claimOf),
-      listing(due, {}, { limit: DUE_AT_ONCE, keysOnly: true }, (id) => readDueKey(id)),
+      listing(due, {}, { limit: MAX_DUE_PER_READ, keysOnly: true }, (id) => readDueKey(id)),
       // Generated ids start with `!`, `0` or `~`, and sort roughly in processing order.
       listing(jobs, { from, to: '1' }, { limit, keysOnly: true }, jobOf),
       listing(jobs, { from: '~' }, { limit, keysOnly: true }, jobOf),
@@ -64,7 +69,7 @@ export async function look(client: StoreCalls, records: Records, want: number, f
       listing(jobs, { from: '1', to: '~' }, { limit, keysOnly: true, ...BY_CREATION }, jobOf),
       all.op.get(SETTINGS),
     ] as const
-    const { revision, results } = await together(client, reads)
+    const { revision, results } = await commitUnconditionally(client, reads)
     const [claimed, dues, first, last, own, set] = results
     const settings = settingsOf(set?.bytes)
     const known = { revision, claims: claimed.found, settings, setAt: set?.modRevision ?? 0 }
@@ -105,7 +110,7 @@ export function isNested(id: string): boolean {
 /** The error for a queue whose key prefix overlaps another queue's. */
 export function nestedIn({ name }: Records, id: string): SkeinError {
   const inner = `${name}/jobs/${id}`.replace(NESTED, '')
-  return meeting(`the queue ${name}`, `the queue ${inner}`)
+  return collisionError(`the queue ${name}`, `the queue ${inner}`)
 }
 
 /** Builds a lean range read: no total count, which would scan the whole range, and no `Entry` objects. */

@@ -9,7 +9,7 @@ import { codeOf } from '../../platform/base/refusals.testkit.ts'
 import type { FoundJob, Job, JobQueue, PushOptions } from '../index.ts'
 import { codecs, findJob } from '../index.ts'
 import type { Scene } from '../simulated.testkit.ts'
-import { story } from '../simulated.testkit.ts'
+import { clusterTest } from '../simulated.testkit.ts'
 
 type By = 0 | 1
 type Step =
@@ -359,7 +359,7 @@ class Play {
 }
 
 for (const isServed of [true, false])
-  story(
+  clusterTest(
     `a queue does what a list of jobs would, if ${isServed ? 'servers' : 'clients'} choose`,
     async (scene) => {
       const seen: Seen = { taken: 0, dead: 0, refused: 0 }

@@ -6,7 +6,7 @@
 import { crc32, utf8 } from '../../platform/base/index.ts'
 
 /** Returns a predicate for the jobs assigned to the client with lease `own`. */
-export function isOwnPart(own: bigint, others: readonly bigint[]): (id: string) => boolean {
+export function isAssignedTo(own: bigint, others: readonly bigint[]): (id: string) => boolean {
   const ownSeed = seedOf(own)
   const otherSeeds = others.map(seedOf)
   return (id) => {

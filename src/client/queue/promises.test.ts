@@ -5,17 +5,17 @@ import { SkeinError } from '../../platform/base/index.ts'
 import { codeOf } from '../../platform/base/refusals.testkit.ts'
 import type { Job, Operation } from '../index.ts'
 import { codecs, connectClient } from '../index.ts'
-import { type Scene, story } from '../simulated.testkit.ts'
+import { type Scene, clusterTest } from '../simulated.testkit.ts'
 import { createFreeList } from './choosing.ts'
 import { parseCron } from './cron.ts'
 import { readFreeJobs } from './free-jobs.ts'
-import { isOwnPart } from './parts.ts'
+import { isAssignedTo } from './parts.ts'
 import { recordsOf } from './records.ts'
-import { bothWays, queueOf, watched } from './workers.testkit.ts'
+import { inBothDispatchModes, queueOf, watched } from './workers.testkit.ts'
 
 const HOUR_MS = 3_600_000
 
-bothWays(
+inBothDispatchModes(
   'waiting workers go on within a second after a pause, and after a job was given back or lost',
   async (scene) => {
     const { simulation, clients } = scene
@@ -49,7 +49,7 @@ bothWays(
   },
 )
 
-story('a delay uses cluster time, even in the first call of a client with a skewed clock', async (scene) => {
+clusterTest('a delay uses cluster time, even in the first call of a client with a skewed clock', async (scene) => {
   const { world } = scene.simulation.process('eve')
   const clock: typeof world.clock = {
     monotonicMs: () => world.clock.monotonicMs(),
@@ -63,7 +63,7 @@ story('a delay uses cluster time, even in the first call of a client with a skew
   eve.close()
 })
 
-story('a missed tick is caught up within an hour, and not later', async ({ simulation, clients: [client] }) => {
+clusterTest('a missed tick is caught up within an hour, and not later', async ({ simulation, clients: [client] }) => {
   const { ticks } = recordsOf(client, 'q')
   const nowMs = Math.round(simulation.process('ann').world.clock.wallMs())
   for (const [name, agoMs] of [
@@ -77,7 +77,7 @@ story('a missed tick is caught up within an hour, and not later', async ({ simul
   assert.deepEqual([await queueOf(client).size(), (await queueOf(client).take()).value], [1, 'recent'])
 })
 
-bothWays(
+inBothDispatchModes(
   'a job whose writes are refused for good fails, and its worker goes on',
   async ({ simulation, clients: [client], warnings }) => {
     const notes = client.with({ codec: codecs.text, prefix: 'notes/' })
@@ -93,37 +93,44 @@ bothWays(
   },
 )
 
-bothWays('the signal of a job that is given back is aborted at once, also while no server answers', async (scene) => {
-  const { simulation, cluster, clients } = scene
-  await queueOf(clients[1]).push('a')
-  const job = await queueOf(clients[0]).take()
-  for (const delayMs of [-1, 'soon' as never]) assert.equal(await codeOf(job.giveBack({ delayMs })), 'invalid-request')
-  assert.equal(job.signal.aborted, false)
-  for (const { name } of cluster.servers) simulation.partition('ann', name)
-  const giving = codeOf(job.giveBack())
-  await simulation.sleep(1)
-  assert.ok(job.signal.reason instanceof SkeinError)
-  for (const { name } of cluster.servers) simulation.heal('ann', name)
-  assert.deepEqual([await giving, (await queueOf(clients[1]).take({ timeoutMs: 2_000 })).attempt], ['ok', 1])
-})
+inBothDispatchModes(
+  'the signal of a job that is given back is aborted at once, also while no server answers',
+  async (scene) => {
+    const { simulation, cluster, clients } = scene
+    await queueOf(clients[1]).push('a')
+    const job = await queueOf(clients[0]).take()
+    for (const delayMs of [-1, 'soon' as never])
+      assert.equal(await codeOf(job.giveBack({ delayMs })), 'invalid-request')
+    assert.equal(job.signal.aborted, false)
+    for (const { name } of cluster.servers) simulation.partition('ann', name)
+    const giving = codeOf(job.giveBack())
+    await simulation.sleep(1)
+    assert.ok(job.signal.reason instanceof SkeinError)
+    for (const { name } of cluster.servers) simulation.heal('ann', name)
+    assert.deepEqual([await giving, (await queueOf(clients[1]).take({ timeoutMs: 2_000 })).attempt], ['ok', 1])
+  },
+)
 
-story('invalid options reject a worker, and others can start it stopped', async ({ simulation, clients: [client] }) => {
-  const queue = queueOf(client)
-  await queue.push('a')
-  const work = async (_job: Job<string>): Promise<void> => assert.fail('nothing begins')
-  assert.throws(() => queue.work(work, { concurrency: 10_001 }), /at most 10000/)
-  await queue.work(work, { signal: AbortSignal.abort() }).stopped
-  await queue.work(work, { concurrency: 0 }).stopped
-  const stopping = new AbortController()
-  const idle = client.queue('idle', codecs.text).work(work, { signal: stopping.signal })
-  await simulation.sleep(500)
-  stopping.abort()
-  await idle.stopped
-  assert.notEqual(await codeOf(queue.take({ signal: stopping.signal })), 'ok')
-  assert.deepEqual(await queue.counts(), { waiting: 1, active: 0, delayed: 0, dead: 0 })
-})
+clusterTest(
+  'invalid options reject a worker, and others can start it stopped',
+  async ({ simulation, clients: [client] }) => {
+    const queue = queueOf(client)
+    await queue.push('a')
+    const work = async (_job: Job<string>): Promise<void> => assert.fail('nothing begins')
+    assert.throws(() => queue.work(work, { concurrency: 10_001 }), /at most 10000/)
+    await queue.work(work, { signal: AbortSignal.abort() }).stopped
+    await queue.work(work, { concurrency: 0 }).stopped
+    const stopping = new AbortController()
+    const idle = client.queue('idle', codecs.text).work(work, { signal: stopping.signal })
+    await simulation.sleep(500)
+    stopping.abort()
+    await idle.stopped
+    assert.notEqual(await codeOf(queue.take({ signal: stopping.signal })), 'ok')
+    assert.deepEqual(await queue.counts(), { waiting: 1, active: 0, delayed: 0, dead: 0 })
+  },
+)
 
-story('queues are found with few calls among many other keys', async (scene) => {
+clusterTest('queues are found with few calls among many other keys', async (scene) => {
   const eve = watched(scene)
   const others = eve.client.with({ codec: codecs.text, prefix: 'p/' })
   for (let i = 0; i < 5; i++)
@@ -152,7 +159,7 @@ function reading({ simulation, clients: [client] }: Scene): () => Promise<readon
   return async () => (await readFreeJobs(session as never), froms.splice(0))
 }
 
-story('client-side dispatch skips completed jobs, and reads the whole queue once a second', async (scene) => {
+clusterTest('client-side dispatch skips completed jobs, and reads the whole queue once a second', async (scene) => {
   const queue = queueOf(scene.clients[1])
   const read = reading(scene)
   const [first, second] = [await queue.push('a'), await queue.push('b')]
@@ -167,7 +174,7 @@ story('client-side dispatch skips completed jobs, and reads the whole queue once
 test('rendezvous hashing assigns each job to exactly one client, evenly', () => {
   const leases = [1n, 2n, 3n]
   const owners = leases.map((own) =>
-    isOwnPart(
+    isAssignedTo(
       own,
       leases.filter((one) => one !== own),
     ),
@@ -177,7 +184,7 @@ test('rendezvous hashing assigns each job to exactly one client, evenly', () => 
   assert.ok(owners.every((isOwn) => Math.abs(ids.filter(isOwn).length - 200) < 50))
 })
 
-bothWays('a job with a date is not begun before it', async ({ simulation, clients: [client] }) => {
+inBothDispatchModes('a job with a date is not begun before it', async ({ simulation, clients: [client] }) => {
   const { clock } = simulation.process('ann').world
   const at = new Date(clock.wallMs() + 5_000)
   await queueOf(client).push('a', { at })
@@ -185,7 +192,7 @@ bothWays('a job with a date is not begun before it', async ({ simulation, client
   assert.ok(Math.abs(clock.wallMs() - at.getTime()) < 1_000, `${clock.wallMs() - at.getTime()} ms`)
 })
 
-bothWays(
+inBothDispatchModes(
   'a worker whose claim was removed is told once when it ends the job, and goes on',
   async ({ simulation, clients: [ann, bob] }) => {
     const told: unknown[] = []

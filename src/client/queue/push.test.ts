@@ -3,11 +3,11 @@ import assert from 'node:assert/strict'
 import { codeOf } from '../../platform/base/refusals.testkit.ts'
 import type { PushOptions } from '../index.ts'
 import { codecs, connectClient } from '../index.ts'
-import { story } from '../simulated.testkit.ts'
+import { clusterTest } from '../simulated.testkit.ts'
 
 const numbers = (length: number): readonly number[] => Array.from({ length }, (_, i) => i)
 
-story('during an outage, pushes do not time out one after another', async (scene) => {
+clusterTest('during an outage, pushes do not time out one after another', async (scene) => {
   const { simulation, cluster, clients } = scene
   const queue = clients[0].queue('q', codecs.json<number>())
   await queue.push(0)
@@ -24,7 +24,7 @@ story('during an outage, pushes do not time out one after another', async (scene
   for (const { name } of cluster.servers) simulation.heal('ann', name)
 })
 
-story('thousands of pushes at once cost a few calls', async ({ simulation, cluster }) => {
+clusterTest('thousands of pushes at once cost a few calls', async ({ simulation, cluster }) => {
   let calls = 0
   const client = connectClient(simulation.process('busy').world, {
     endpoints: cluster.endpoints,
@@ -37,7 +37,7 @@ story('thousands of pushes at once cost a few calls', async ({ simulation, clust
   client.close()
 })
 
-story('a push says whether the job is new, also in a transaction', async ({ clients: [client] }) => {
+clusterTest('a push says whether the job is new, also in a transaction', async ({ clients: [client] }) => {
   const queue = client.queue('q', codecs.text)
   const push = async (options: object) => queue.push('a', { ...options, withOutcome: true })
   assert.deepEqual(await push({ id: 'own' }), { id: 'own', isNew: true })
@@ -53,25 +53,28 @@ story('a push says whether the job is new, also in a transaction', async ({ clie
   assert.equal(await queue.push('c', { id: 'own' }), 'own')
 })
 
-story('a push retried after a lost response reports its first outcome, even if the job is complete', async (scene) => {
-  const { simulation, cluster, clients } = scene
-  const [ann, bob] = clients
-  const done: string[] = []
-  const worker = bob.queue('q', codecs.text).work(async ({ value }) => void done.push(value))
-  const queue = ann.queue('q', codecs.text)
-  await queue.push('first', { id: 'first' })
-  for (const { name } of cluster.servers) simulation.partition(name, 'ann', { oneWay: true })
-  const pushing = queue.push('second', { id: 'second', withOutcome: true, timeoutMs: 30_000 })
-  await simulation.sleep(3_000)
-  assert.deepEqual(done, ['first', 'second'])
-  for (const { name } of cluster.servers) simulation.heal(name, 'ann')
-  assert.deepEqual(await pushing, { id: 'second', isNew: true })
-  await simulation.sleep(3_000)
-  assert.deepEqual(done, ['first', 'second'])
-  await worker.stop()
-})
+clusterTest(
+  'a push retried after a lost response reports its first outcome, even if the job is complete',
+  async (scene) => {
+    const { simulation, cluster, clients } = scene
+    const [ann, bob] = clients
+    const done: string[] = []
+    const worker = bob.queue('q', codecs.text).work(async ({ value }) => void done.push(value))
+    const queue = ann.queue('q', codecs.text)
+    await queue.push('first', { id: 'first' })
+    for (const { name } of cluster.servers) simulation.partition(name, 'ann', { oneWay: true })
+    const pushing = queue.push('second', { id: 'second', withOutcome: true, timeoutMs: 30_000 })
+    await simulation.sleep(3_000)
+    assert.deepEqual(done, ['first', 'second'])
+    for (const { name } of cluster.servers) simulation.heal(name, 'ann')
+    assert.deepEqual(await pushing, { id: 'second', isNew: true })
+    await simulation.sleep(3_000)
+    assert.deepEqual(done, ['first', 'second'])
+    await worker.stop()
+  },
+)
 
-story('a job can be cancelled until it is claimed', async ({ simulation, clients: [ann, bob] }) => {
+clusterTest('a job can be cancelled until it is claimed', async ({ simulation, clients: [ann, bob] }) => {
   const queue = ann.queue('q', codecs.text)
   const others = bob.queue('q', codecs.text)
   const options = [{}, { id: 'own' }, { priority: 1 }, { attempts: 3 }, { delayMs: 60_000 }, { at: new Date(9e12) }]
@@ -96,7 +99,7 @@ story('a job can be cancelled until it is claimed', async ({ simulation, clients
   assert.deepEqual(await ann.with({ codec: codecs.bytes, prefix: 'q/' }).scan({ keysOnly: true }).all(), [])
 })
 
-story('push options are accepted up to their limits and rejected beyond', async ({ clients: [client] }) => {
+clusterTest('push options are accepted up to their limits and rejected beyond', async ({ clients: [client] }) => {
   const queue = client.queue('q', codecs.text)
   const week = 604_800_000
   const century = 3_155_760_000_000

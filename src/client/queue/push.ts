@@ -1,16 +1,16 @@
 /** Pushes jobs to a queue: immediately, delayed, or as part of a transaction. */
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import { COMPARE_RESULT, COMPARE_TARGET } from '../../protocol/etcd/index.ts'
-import { createGatherer } from '../keys/gather.ts'
+import { createBatcher } from '../keys/gather.ts'
 import { merged } from '../keys/merged.ts'
 import { checkTypes } from '../option-types.ts'
-import type { Surroundings } from '../scope.ts'
+import type { ClientEnvironment } from '../scope.ts'
 import type { Comparison, Operation } from '../keys/transaction.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../types.ts'
-import { wait } from './due.ts'
-import type { About, Records } from './records.ts'
-import { keyIn, makeId, MOST_PRIORITY, orderOf, USUAL } from './records.ts'
+import { delayOperations } from './due.ts'
+import type { JobMetadata, Records } from './records.ts'
+import { keyIn, makeId, MAX_PRIORITY, orderOf, DEFAULT_METADATA } from './records.ts'
 
 export type PushOptions = {
   /** A custom job id, for deduplication: while a job with this id exists, further pushes add nothing. */
@@ -44,7 +44,7 @@ export type PushOutcome = {
 /** `atMs` is an internal, numeric form of `at`. */
 type PushTimes = PushOptions & { readonly atMs?: number }
 
-type Host = { readonly client: StoreCalls; readonly records: Records; readonly clock: Surroundings['clock'] }
+type Host = { readonly client: StoreCalls; readonly records: Records; readonly clock: ClientEnvironment['clock'] }
 
 export type Pusher = {
   push(value: Uint8Array, options: CallOptions & PushOptions): Promise<PushOutcome>
@@ -52,28 +52,33 @@ export type Pusher = {
 }
 
 /** A store revision, and the monotonic time at which this client saw it. */
-export type Heard = { readonly revision: number; readonly atMs: number }
+export type ObservedRevision = { readonly revision: number; readonly atMs: number }
 
 type Push = { readonly value: Uint8Array; readonly options: PushOptions }
 type Pushed = PushOutcome | { readonly error: unknown }
 
-const LONGEST_DELAY_MS = 3_155_760_000_000
-const LONGEST_LIMIT_MS = 604_800_000
+const MAX_DELAY_MS = 3_155_760_000_000
+const MAX_TIME_LIMIT_MS = 604_800_000
 /** A revision seen this recently probably includes the last push, so it is used without a read. */
 const FRESH_MS = 100
 /** After a conflict with another producer, read the current revision before each push for this long. */
-const CAREFUL_MS = 1_000
+const CONTENTION_MS = 1_000
 /** Concurrent small pushes are batched, up to this many per transaction. */
-const MOST_TOGETHER = 64
+const MAX_JOBS_PER_TXN = 64
 /** The maximum number of batched pushes in flight; further ones wait. */
-const MOST_AT_ONCE = 10_000
+const MAX_JOBS_IN_FLIGHT = 10_000
 const SMALL_BYTES = 4_096
 
 /** `heard` returns the latest revision that this client has seen in a response. */
-export function createPusher(world: Surroundings, client: StoreCalls, records: Records, heard: () => Heard): Pusher {
+export function createPusher(
+  world: ClientEnvironment,
+  client: StoreCalls,
+  records: Records,
+  heard: () => ObservedRevision,
+): Pusher {
   const { clock } = world
   const host = { client, records, clock }
-  let carefulUntilMs = 0
+  let contendedUntilMs = 0
 
   const readRevision = async (options?: CallOptions): Promise<number> =>
     (await client.range({ key: keyIn(records.jobs, ''), countOnly: true }, options)).header?.revision ?? 0
@@ -95,17 +100,17 @@ export function createPusher(world: Surroundings, client: StoreCalls, records: R
     const { result } = await merged(client).write(all.nested())
     return result.succeeded ? result.results : undefined
   }
-  const pushTogether = createGatherer(async (pushes: readonly Push[]): Promise<readonly Pushed[]> => {
+  const pushTogether = createBatcher(async (pushes: readonly Push[]): Promise<readonly Pushed[]> => {
     const nowMs = clock.monotonicMs()
     const { revision, atMs } = heard()
-    if (pushes.length <= MOST_TOGETHER && nowMs - atMs < FRESH_MS && nowMs >= carefulUntilMs) {
+    if (pushes.length <= MAX_JOBS_PER_TXN && nowMs - atMs < FRESH_MS && nowMs >= contendedUntilMs) {
       const pushed = await pushAfter(revision, pushes, nothingSince(records, revision))
       if (pushed !== undefined) return pushed
-      carefulUntilMs = clock.monotonicMs() + CAREFUL_MS
+      contendedUntilMs = clock.monotonicMs() + CONTENTION_MS
     }
     const newest = await readRevision()
-    return inParts(pushes, async (part) => (await pushAfter(newest, part)) ?? [])
-  }, MOST_AT_ONCE)
+    return pushInBatches(pushes, async (part) => (await pushAfter(newest, part)) ?? [])
+  }, MAX_JOBS_IN_FLIGHT)
 
   const pushAlone = async (value: Uint8Array, options: CallOptions & PushOptions): Promise<PushOutcome> => {
     // Delayed jobs are ordered by due time, so a stale revision in their id is harmless.
@@ -138,13 +143,13 @@ export function createPusher(world: Surroundings, client: StoreCalls, records: R
 }
 
 /** Pushes jobs in concurrent, independent batches. Sequential batches would time out one by one in an outage. */
-async function inParts(
+async function pushInBatches(
   pushes: readonly Push[],
   push: (part: readonly Push[]) => Promise<readonly PushOutcome[]>,
 ): Promise<readonly Pushed[]> {
   const parts: Promise<readonly Pushed[]>[] = []
-  for (let i = 0; i < pushes.length; i += MOST_TOGETHER) {
-    const part = pushes.slice(i, i + MOST_TOGETHER)
+  for (let i = 0; i < pushes.length; i += MAX_JOBS_PER_TXN) {
+    const part = pushes.slice(i, i + MAX_JOBS_PER_TXN)
     parts.push(push(part).catch((error: unknown) => part.map(() => ({ error }))))
   }
   return (await Promise.all(parts)).flat()
@@ -168,14 +173,15 @@ function addition(
   const nowMs = clock.wallMs()
   const { attempts, backoffMs, backoffFactor, timeLimitMs } = options
   const atMs = startOf(options, nowMs)
-  const added = atMs !== undefined && atMs > nowMs ? wait(records, id, value, atMs) : [jobs.op.put(id, value)]
+  const added =
+    atMs !== undefined && atMs > nowMs ? delayOperations(records, id, value, atMs) : [jobs.op.put(id, value)]
   const isUsual = [attempts, backoffMs, backoffFactor, timeLimitMs, atMs].every((option) => option === undefined)
   if (isUsual && options.id === undefined)
     return { request: jobs.op.put(id, value).request, read: () => ({ id, isNew: true }) }
-  const said: About = {
-    attempts: attempts ?? USUAL.attempts,
-    backoffMs: backoffMs ?? USUAL.backoffMs,
-    backoffFactor: backoffFactor ?? USUAL.backoffFactor,
+  const said: JobMetadata = {
+    attempts: attempts ?? DEFAULT_METADATA.attempts,
+    backoffMs: backoffMs ?? DEFAULT_METADATA.backoffMs,
+    backoffFactor: backoffFactor ?? DEFAULT_METADATA.backoffFactor,
     // The metadata's first version is not an attempt.
     writes: 1,
     ...(typeof timeLimitMs === 'number' && { timeLimitMs }),
@@ -198,8 +204,8 @@ function startOf({ delayMs, at, atMs }: PushTimes, nowMs: number): number | unde
 }
 
 export function checkDelay(delayMs: number | undefined): void {
-  if (delayMs === undefined || (delayMs >= 0 && delayMs <= LONGEST_DELAY_MS)) return
-  const message = `delayMs is from 0 to ${LONGEST_DELAY_MS} (a hundred years), not ${String(delayMs)}`
+  if (delayMs === undefined || (delayMs >= 0 && delayMs <= MAX_DELAY_MS)) return
+  const message = `delayMs is from 0 to ${MAX_DELAY_MS} (a hundred years), not ${String(delayMs)}`
   throw new SkeinError(failure('invalid-request', message))
 }
 
@@ -216,12 +222,12 @@ function checkOptions(options: PushOptions): void {
   if (delayMs !== undefined && at !== undefined) bad('a job has either a delay or a date: leave out one of them')
   checkDelay(delayMs)
   if (at !== undefined && !(at.getTime() >= 0)) bad('the date `at` is not valid')
-  if (priority !== undefined && !(Number.isInteger(priority) && Math.abs(priority) <= MOST_PRIORITY))
-    bad(`a priority is a whole number from -${MOST_PRIORITY} to ${MOST_PRIORITY}, not ${String(priority)}`)
+  if (priority !== undefined && !(Number.isInteger(priority) && Math.abs(priority) <= MAX_PRIORITY))
+    bad(`a priority is a whole number from -${MAX_PRIORITY} to ${MAX_PRIORITY}, not ${String(priority)}`)
   if (attempts !== undefined && !(Number.isSafeInteger(attempts) && attempts > 0))
     bad(`a job has at least one attempt, not ${String(attempts)}`)
-  if (timeLimitMs !== undefined && !(timeLimitMs > 0 && timeLimitMs <= LONGEST_LIMIT_MS))
-    bad(`timeLimitMs is above 0 and up to ${LONGEST_LIMIT_MS} (a week), not ${String(timeLimitMs)}`)
+  if (timeLimitMs !== undefined && !(timeLimitMs > 0 && timeLimitMs <= MAX_TIME_LIMIT_MS))
+    bad(`timeLimitMs is above 0 and up to ${MAX_TIME_LIMIT_MS} (a week), not ${String(timeLimitMs)}`)
   if (backoffMs !== undefined && !(backoffMs >= 0)) bad(`backoffMs is 0 or more, not ${String(backoffMs)}`)
   if (backoffFactor !== undefined && !(backoffFactor >= 1))
     bad(`backoffFactor is 1 or more, not ${String(backoffFactor)}`)

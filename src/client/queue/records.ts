@@ -22,18 +22,18 @@ import type { Bytes } from '../bytes.ts'
 import { toBytes } from '../bytes.ts'
 import type { Codec } from '../codec.ts'
 import { codecs } from '../codec.ts'
-import type { Surroundings } from '../scope.ts'
+import type { ClientEnvironment } from '../scope.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { View } from '../watches/view.ts'
 
 /** A job's metadata, stored under `about/ID`. */
-export type About = {
+export type JobMetadata = {
   /** The maximum number of attempts. */
   readonly attempts: number
   /** The backoff after the first failure, and its multiplier. */
   readonly backoffMs: number
   readonly backoffFactor: number
-  /** How many versions of this key were not attempts. See `triesOf`. */
+  /** How many versions of this key were not attempts. See `attemptsOf`. */
   readonly writes: number
   /** The time limit per attempt, if any. */
   readonly timeLimitMs?: number
@@ -47,10 +47,15 @@ export type About = {
 }
 
 /** The metadata of a job pushed without options. */
-export const USUAL: About = { attempts: DEFAULT_ATTEMPTS, backoffMs: 1_000, backoffFactor: 2, writes: 0 }
+export const DEFAULT_METADATA: JobMetadata = {
+  attempts: DEFAULT_ATTEMPTS,
+  backoffMs: 1_000,
+  backoffFactor: 2,
+  writes: 0,
+}
 
 /** A dead-lettered job's metadata, enough to retry it, plus its attempt count. */
-export type Why = About & { readonly tries: number }
+export type DeadJobMetadata = JobMetadata & { readonly tries: number }
 
 export type Records = {
   readonly name: string
@@ -62,8 +67,8 @@ export type Records = {
   readonly later: View<Uint8Array>
   readonly due: View<string>
   readonly dead: View<Uint8Array>
-  readonly about: View<About>
-  readonly why: View<Why>
+  readonly about: View<JobMetadata>
+  readonly why: View<DeadJobMetadata>
   readonly done: View<Uint8Array>
   readonly ticks: View<string>
   readonly next: View<string>
@@ -81,8 +86,8 @@ const TIME_DIGITS = 15
 const NO_TICK = '.0'
 const ID_BYTES = 8
 /** Matches generated job ids: a priority (unless 0), a revision and a random part. */
-const MADE_ID = /^([!~]\d)?\d{16}-[0-9a-f]{16}$/
-export const MOST_PRIORITY = 9
+const GENERATED_ID = /^([!~]\d)?\d{16}-[0-9a-f]{16}$/
+export const MAX_PRIORITY = 9
 
 export function recordsOf(client: StoreCalls, name: Bytes): Records {
   const prefix = concatBytes([toBytes('the name', name), utf8('/')])
@@ -97,8 +102,8 @@ export function recordsOf(client: StoreCalls, name: Bytes): Records {
     later: view(codecs.bytes, 'later/'),
     due: view(codecs.text, 'due/'),
     dead: view(codecs.bytes, 'dead/'),
-    about: view(codecs.json<About>(), 'about/'),
-    why: view(codecs.json<Why>(), 'why/'),
+    about: view(codecs.json<JobMetadata>(), 'about/'),
+    why: view(codecs.json<DeadJobMetadata>(), 'why/'),
     done: view(codecs.bytes, 'done/'),
     ticks: view(codecs.text, 'ticks/'),
     next: view(codecs.text, 'next/'),
@@ -116,8 +121,8 @@ export function keyIn<T>(view: View<T>, key: string): Uint8Array {
  * Generates a job id that sorts by priority, then revision (`!` < digits < `~`), so that 0.1.0 clients, which take the
  * smallest id, keep the order too. The trailing timestamp is for operators.
  */
-export function makeId({ random, clock }: Surroundings, revision: number, priority: number): string {
-  const first = priority === 0 ? '' : priority > 0 ? `!${MOST_PRIORITY - priority}` : `~${-priority}`
+export function makeId({ random, clock }: ClientEnvironment, revision: number, priority: number): string {
+  const first = priority === 0 ? '' : priority > 0 ? `!${MAX_PRIORITY - priority}` : `~${-priority}`
   const id = `${first}${orderOf(revision)}-${toHex(random.bytes(ID_BYTES))}`
   // No timestamp with a priority: older clients parse the priority only from ids without one.
   return priority === 0 ? `${id}-${Math.round(clock.wallMs()).toString(36)}` : id
@@ -136,10 +141,10 @@ export function orderOf(revision: number): string {
 /** Extracts the priority from a generated job id; 0 for other ids. */
 export function priorityOf(id: string): number {
   if (!id.startsWith('!') && !id.startsWith('~')) return 0
-  const [, first] = MADE_ID.exec(id) ?? []
+  const [, first] = GENERATED_ID.exec(id) ?? []
   if (first === undefined) return 0
   const digit = Number(first[1])
-  return first.startsWith('!') ? MOST_PRIORITY - digit : -digit
+  return first.startsWith('!') ? MAX_PRIORITY - digit : -digit
 }
 
 /** Formats a time zero-padded, so that it sorts lexicographically. */
@@ -169,6 +174,6 @@ export function readDueKey(key: string): { readonly atMs: number; readonly id: s
 }
 
 /** The number of attempts so far. Each claim rewrites `about/ID`, so its version also counts crashed attempts. */
-export function triesOf(about: { readonly version: number; readonly value: About }): number {
+export function attemptsOf(about: { readonly version: number; readonly value: JobMetadata }): number {
   return about.version - about.value.writes
 }

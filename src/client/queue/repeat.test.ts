@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import type { Client, ClientOptions, RepeatOptions, Repetition, Schedule } from '../index.ts'
 import { codecs, connectClient } from '../index.ts'
 import type { Scene } from '../simulated.testkit.ts'
-import { story } from '../simulated.testkit.ts'
+import { clusterTest } from '../simulated.testkit.ts'
 
 const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS
@@ -33,7 +33,7 @@ function join({ simulation, cluster }: Scene, name: string, options: Partial<Cli
   return { client: connectClient(world, { endpoints: cluster.endpoints, ...options }), warnings }
 }
 
-story('continues after a compaction and a server restart', async (scene) => {
+clusterTest('continues after a compaction and a server restart', async (scene) => {
   const { cluster, simulation, clients } = scene
   const [client] = clients
   const errors: unknown[] = []
@@ -48,7 +48,7 @@ story('continues after a compaction and a server restart', async (scene) => {
   assert.deepEqual([await minutesAdded(client), errors], [[10, 20, 30], []])
 })
 
-story('catches up on only the last tick missed during an application restart', async (scene) => {
+clusterTest('catches up on only the last tick missed during an application restart', async (scene) => {
   const [ann, bob] = scene.clients
   const before = repeat(ann, '*/5 * * * *')
   await untilMinute(scene, 6)
@@ -64,7 +64,7 @@ story('catches up on only the last tick missed during an application restart', a
   assert.deepEqual(await minutesAdded(ann), [5, 20, 25, 40])
 })
 
-story('catches up on a first tick missed while all instances restarted', async (scene) => {
+clusterTest('catches up on a first tick missed while all instances restarted', async (scene) => {
   const [ann, bob] = scene.clients
   for (const client of scene.clients) {
     const before = repeat(client, '10 * * * *')
@@ -82,7 +82,7 @@ story('catches up on a first tick missed while all instances restarted', async (
   assert.equal((after?.nextMs ?? 0) - (after?.lastMs ?? 0), HOUR_MS)
 })
 
-story('a relative schedule yields one job per interval across instances', async (scene) => {
+clusterTest('a relative schedule yields one job per interval across instances', async (scene) => {
   const { simulation, clients } = scene
   const [ann] = clients
   const { clock } = simulation.process('ann').world
@@ -110,7 +110,7 @@ story('a relative schedule yields one job per interval across instances', async 
   assert.equal(ticks.length, Math.floor((clock.wallMs() - beganMs) / 90_000))
 })
 
-story('the ticks of an interval are its multiples, and a new schedule is announced at once', async (scene) => {
+clusterTest('the ticks of an interval are its multiples, and a new schedule is announced at once', async (scene) => {
   const [ann, bob] = scene.clients
   const first = repeat(ann, { everyMs: 10 * MINUTE_MS })
   await untilMinute(scene, 21)
@@ -124,7 +124,7 @@ story('the ticks of an interval are its multiples, and a new schedule is announc
   assert.deepEqual(await minutesAdded(bob), [10, 20, 45])
 })
 
-story('a tick during an outage is pushed once a server is back', async (scene) => {
+clusterTest('a tick during an outage is pushed once a server is back', async (scene) => {
   const { cluster, clients } = scene
   repeat(clients[0], '10 * * * *')
   await untilMinute(scene, 9)
@@ -135,7 +135,7 @@ story('a tick during an outage is pushed once a server is back', async (scene) =
   assert.deepEqual(await minutesAdded(clients[0]), [10])
 })
 
-story('a stored tick in the future does not block the schedule', async (scene) => {
+clusterTest('a stored tick in the future does not block the schedule', async (scene) => {
   const [ann, bob] = scene.clients
   // Older clients use their own clock, and this one was a day ahead.
   const tomorrow = scene.simulation.process('ann').world.clock.wallMs() + DAY_MS
@@ -145,7 +145,7 @@ story('a stored tick in the future does not block the schedule', async (scene) =
   assert.deepEqual(await minutesAdded(ann), [10, 20, 30])
 })
 
-story('an instance’s clock skew causes no early, late or duplicate tick', async (scene) => {
+clusterTest('an instance’s clock skew causes no early, late or duplicate tick', async (scene) => {
   const { simulation, clients } = scene
   for (const client of clients) repeat(client, '*/5 * * * *')
   for (const byMs of [DAY_MS, -2 * DAY_MS, DAY_MS]) {
@@ -157,7 +157,7 @@ story('an instance’s clock skew causes no early, late or duplicate tick', asyn
   assert.equal(noted?.version, 1 + 6)
 })
 
-story('a waiting instance follows a step of the wall clock', async (scene) => {
+clusterTest('a waiting instance follows a step of the wall clock', async (scene) => {
   const { cluster, simulation, clients } = scene
   const all = [simulation.process('ann'), cluster.servers[0]?.process]
   for (const process of all) process?.clock.jumpWall(DAY_MS)
@@ -168,7 +168,7 @@ story('a waiting instance follows a step of the wall clock', async (scene) => {
   assert.deepEqual(await minutesAdded(clients[0]), [10])
 })
 
-story('a permission error goes to onError, or else causes one warning', async (scene) => {
+clusterTest('a permission error goes to onError, or else causes one warning', async (scene) => {
   const { simulation, clients } = scene
   const { users } = clients[0]
   await users.add('root', 'password')
@@ -192,7 +192,7 @@ story('a permission error goes to onError, or else causes one warning', async (s
   client.close()
 })
 
-story('a dead-lettered job causes a warning if there is no onError', async (scene) => {
+clusterTest('a dead-lettered job causes a warning if there is no onError', async (scene) => {
   const { client, warnings } = join(scene, 'eve')
   const id = await queueOf(client).push('bad', { attempts: 1 })
   const worker = queueOf(client).work(async () => {

@@ -6,12 +6,12 @@
  * The first instance records its start time. After downtime, the first instance back catches up on the last missed
  * tick.
  */
-import type { CommonTime } from '../shared/common-time.ts'
-import type { Surroundings } from '../scope.ts'
+import type { ClusterTime } from '../shared/common-time.ts'
+import type { ClientEnvironment } from '../scope.ts'
 import type { Entry } from '../keys/entry.ts'
-import { together } from '../keys/together.ts'
+import { commitUnconditionally } from '../keys/together.ts'
 import type { Operation } from '../keys/transaction.ts'
-import type { Trouble } from '../trouble.ts'
+import type { ErrorReporter } from '../trouble.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { Records } from './records.ts'
 import { beginText, timeText } from './records.ts'
@@ -26,19 +26,19 @@ export interface Repetition {
 export type Repeating = {
   readonly client: StoreCalls
   readonly records: Records
-  readonly world: Surroundings
+  readonly world: ClientEnvironment
   /** Aborted when the client is closed. */
   readonly closed: AbortSignal
-  readonly time: CommonTime
+  readonly time: ClusterTime
   /** Builds the operation that pushes the job for the tick at `atMs`. */
   readonly jobAt: (atMs: number) => Operation<unknown>
   /** The catch-up window: missed ticks older than this are skipped. */
   readonly makeUpMs: number
-  readonly trouble: Trouble
+  readonly trouble: ErrorReporter
 }
 
 /** A repeated job's stored state, with each key's mod revision (0 if missing). */
-type Noted = {
+type TickState = {
   /** The last pushed tick or, before the first, the start time. */
   readonly lastMs: number | undefined
   readonly lastAt: number
@@ -48,7 +48,7 @@ type Noted = {
 }
 
 /** Re-read the wall clock at least this often, in case it is stepped. */
-const LONGEST_TIMER_MS = 60_000
+const MAX_TIMER_MS = 60_000
 /** Ticks less late than this are all pushed; of older ones, only the last. */
 const LATE_MS = 60_000
 /** Retry delay after a failure to push a tick. */
@@ -67,10 +67,10 @@ export function repeatJob(repeating: Repeating, name: string, schedule: Schedule
   const stop = (): void => {
     stopping.abort()
     timer?.cancel()
-    unheard()
+    unsubscribe()
     wake()
   }
-  const unheard = world.signals.on(closed, stop)
+  const unsubscribe = world.signals.on(closed, stop)
   const sleep = async (ms: number): Promise<void> =>
     new Promise((resolve) => {
       wake = resolve
@@ -83,7 +83,7 @@ export function repeatJob(repeating: Repeating, name: string, schedule: Schedule
         return trouble.isOver()
       } catch (error) {
         if (signal.aborted) return
-        trouble.tell(error)
+        trouble.report(error)
         await sleep(RETRY_MS)
       }
     }
@@ -91,7 +91,7 @@ export function repeatJob(repeating: Repeating, name: string, schedule: Schedule
   const run = async (): Promise<void> => {
     await time.heard()
     const beganMs = time.wallMs()
-    let noted: Noted | undefined
+    let noted: TickState | undefined
     let awaitedMs: number | undefined
     while (!signal.aborted) {
       await persist(async () => {
@@ -109,7 +109,7 @@ export function repeatJob(repeating: Repeating, name: string, schedule: Schedule
         noted = await announce(repeating, name, noted, { beganMs, atMs })
         // Wait only if the stored next tick matches: another instance may have advanced the chain.
         awaitedMs = noted.nextMs === Math.ceil(atMs) ? atMs : undefined
-        if (awaitedMs !== undefined) await sleep(Math.min(LONGEST_TIMER_MS, Math.max(0, atMs - time.wallMs())))
+        if (awaitedMs !== undefined) await sleep(Math.min(MAX_TIMER_MS, Math.max(0, atMs - time.wallMs())))
         return undefined
       })
     }
@@ -123,7 +123,7 @@ export function repeatJob(repeating: Repeating, name: string, schedule: Schedule
  * The time from which to find the next tick. Ignores a stored tick in the future, written by an instance with a fast
  * clock, which would stall the schedule.
  */
-function lastOf({ lastMs }: Noted, nowMs: number, earliestMs: number): number {
+function lastOf({ lastMs }: TickState, nowMs: number, earliestMs: number): number {
   return lastMs === undefined || lastMs > nowMs + LATE_MS ? nowMs : Math.max(lastMs, Math.min(nowMs, earliestMs))
 }
 
@@ -150,12 +150,12 @@ function lastTick(tickAfter: TickAfter, fromMs: number, toMs: number): number | 
   return tickAfter(some)
 }
 
-async function read({ client, records: { ticks, next } }: Repeating, name: string): Promise<Noted> {
-  const { results } = await together(client, [ticks.op.get(name), next.op.get(name)])
+async function read({ client, records: { ticks, next } }: Repeating, name: string): Promise<TickState> {
+  const { results } = await commitUnconditionally(client, [ticks.op.get(name), next.op.get(name)])
   return notedIn(results)
 }
 
-function notedIn([last, next]: readonly (Entry<string> | undefined)[]): Noted {
+function notedIn([last, next]: readonly (Entry<string> | undefined)[]): TickState {
   const timeOf = (entry: Entry<string> | undefined): number | undefined =>
     Number(entry?.value) >= 0 ? Number(entry?.value) : undefined
   return {
@@ -170,9 +170,9 @@ function notedIn([last, next]: readonly (Entry<string> | undefined)[]): Noted {
 async function add(
   repeating: Repeating,
   name: string,
-  noted: Noted,
+  noted: TickState,
   { atMs, nextMs }: { readonly atMs: number; readonly nextMs: number | undefined },
-): Promise<Noted> {
+): Promise<TickState> {
   const { ticks, next } = repeating.records
   const announced = nextMs === undefined ? next.op.delete(name) : next.op.put(name, timeText(nextMs))
   return write(repeating, name, noted, [ticks.op.put(name, timeText(atMs)), announced, repeating.jobAt(atMs)])
@@ -185,9 +185,9 @@ async function add(
 async function announce(
   repeating: Repeating,
   name: string,
-  noted: Noted,
+  noted: TickState,
   { beganMs, atMs }: { readonly beganMs: number; readonly atMs: number },
-): Promise<Noted> {
+): Promise<TickState> {
   const { ticks, next } = repeating.records
   if (noted.lastMs !== undefined && noted.nextMs === Math.ceil(atMs)) return noted
   const begin = noted.lastMs === undefined ? [ticks.op.put(name, beginText(beganMs))] : []
@@ -198,9 +198,9 @@ async function announce(
 async function write(
   { client, records: { ticks, next } }: Repeating,
   name: string,
-  { lastAt, nextAt }: Noted,
+  { lastAt, nextAt }: TickState,
   operations: readonly Operation<unknown>[],
-): Promise<Noted> {
+): Promise<TickState> {
   const notes = [ticks.op.get(name), next.op.get(name)] as const
   const { results } = await client
     .txn()

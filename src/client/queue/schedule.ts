@@ -22,8 +22,8 @@ export type Schedule =
 export type TickAfter = (afterMs: number) => number | undefined
 
 const FIELDS = ['cron', 'zone', 'everyMs'] as const
-const SHORTEST_MS = 1_000
-const LONGEST_MS = 31_622_400_000
+const MIN_INTERVAL_MS = 1_000
+const MAX_INTERVAL_MS = 31_622_400_000
 
 /** Compiles a schedule. Throws `invalid-request` if it is malformed. */
 export function tickOf(schedule: Schedule, { zone }: Pick<World, 'zone'>): TickAfter {
@@ -32,31 +32,31 @@ export function tickOf(schedule: Schedule, { zone }: Pick<World, 'zone'>): TickA
   const given: { readonly cron?: unknown; readonly zone?: string; readonly everyMs?: unknown } = schedule ?? {}
   // Reject unknown options: with a misspelt `zone`, the job would run at the wrong hour.
   const why = unknownOption('a schedule', given, FIELDS)
-  if (why !== undefined) return refuse(why)
+  if (why !== undefined) return reject(why)
   if (typeof given.cron === 'string' && given.everyMs === undefined) {
     const cron = parseCron(given.cron)
     if (given.zone === undefined) return (afterMs) => nextTick(cron, afterMs)
     const offsetAt = typeof given.zone === 'string' ? zone?.(given.zone) : undefined
     if (offsetAt === undefined)
-      return refuse(
+      return reject(
         `there is no time zone ${JSON.stringify(given.zone)} here: a zone has a name such as "Europe/Berlin"`,
       )
     return (afterMs) => nextTickIn(cron, offsetAt, afterMs)
   }
   const { everyMs } = given
   if (given.cron !== undefined || typeof everyMs !== 'number')
-    return refuse('a schedule is a cron expression, { cron, zone }, { everyMs } or a function')
-  if (!Number.isInteger(everyMs) || everyMs < SHORTEST_MS || everyMs > LONGEST_MS)
-    return refuse(`everyMs is a whole number from ${SHORTEST_MS} to ${LONGEST_MS} (a year), not ${everyMs}`)
+    return reject('a schedule is a cron expression, { cron, zone }, { everyMs } or a function')
+  if (!Number.isInteger(everyMs) || everyMs < MIN_INTERVAL_MS || everyMs > MAX_INTERVAL_MS)
+    return reject(`everyMs is a whole number from ${MIN_INTERVAL_MS} to ${MAX_INTERVAL_MS} (a year), not ${everyMs}`)
   return (afterMs) => (Math.floor(afterMs / everyMs) + 1) * everyMs
 }
 
 function checked(atMs: unknown, afterMs: number): number | undefined {
   if (atMs === undefined || (typeof atMs === 'number' && atMs > afterMs)) return atMs
   const given = typeof atMs === 'number' ? String(atMs) : atMs === null ? 'null' : `another ${typeof atMs}`
-  return refuse(`a schedule returns the next tick after ${afterMs}, in milliseconds, or undefined, not ${given}`)
+  return reject(`a schedule returns the next tick after ${afterMs}, in milliseconds, or undefined, not ${given}`)
 }
 
-function refuse(message: string): never {
+function reject(message: string): never {
   throw new SkeinError(failure('invalid-request', message))
 }

@@ -11,30 +11,30 @@ import type { Lease } from '../lease.ts'
 import type { Operation } from '../keys/transaction.ts'
 import { expected } from '../keys/transaction.ts'
 import type { View } from '../watches/view.ts'
-import type { Taking, Taken } from './claims.ts'
+import type { ClaimAttempt, Taken } from './claims.ts'
 import { readClaim } from './claims.ts'
 import { isNested, nestedIn } from './look.ts'
-import type { About } from './records.ts'
+import type { JobMetadata } from './records.ts'
 import type { Session } from './session.ts'
-import { standing } from './session-lease.ts'
+import { acquireSessionLease } from './session-lease.ts'
 import { settingsOf } from './settings.ts'
 
 /** How long to use client-side dispatch after the servers rejected `take`. */
-const ASK_AGAIN_MS = 60_000
+const RETRY_UNSUPPORTED_MS = 60_000
 /** Retry delay while the servers are building the queue's index or have no cluster time yet. */
 const PREPARING_MS = 250
 /** How long a write with an unknown outcome may still be applied. */
 const LOST_MS = 60_000
 
 /** Claims up to `most` jobs. Resolves with undefined if server-side dispatch is unavailable. */
-export async function takeServed(
+export async function takeFromServers(
   session: Session,
   most: number,
 ): Promise<{ readonly taken: readonly Taken[]; readonly revision: number; readonly lease: Lease } | undefined> {
   const { client, world, served } = session
   if (world.clock.monotonicMs() < served.notBeforeMs) return undefined
-  if (served.lost.size > 0) await dropStrays(session)
-  const asking = await askServers(session, most)
+  if (served.lost.size > 0) await releaseOrphanedClaims(session)
+  const asking = await prepareServerTake(session, most)
   try {
     const { results, revision } = await client
       .txn()
@@ -44,13 +44,13 @@ export async function takeServed(
     return served.isOn ? { taken, revision, lease: asking.lease } : undefined
   } catch (error) {
     asking.giveUp()
-    if (!refusesServing(session, error)) throw error
+    if (!fallBackIfUnsupported(session, error)) throw error
     return undefined
   }
 }
 
 /** Resolves when the servers may have a job, or another local worker asks for one. */
-export async function jobAtServers(session: Session): Promise<void> {
+export async function awaitJobAtServers(session: Session): Promise<void> {
   // Another worker may have just found server-side dispatch unavailable.
   if (!session.served.isOn) return
   const controller = new AbortController()
@@ -60,16 +60,16 @@ export async function jobAtServers(session: Session): Promise<void> {
   try {
     await session.awaitJob(session.records.nameBytes, controller.signal)
   } catch (error) {
-    if (!refusesServing(session, error)) throw error
+    if (!fallBackIfUnsupported(session, error)) throw error
   } finally {
     session.wake = () => undefined
   }
 }
 
 /** Builds a `take` operation for any transaction. It claims `most` jobs, plus up to `spare` without metadata. */
-export async function askServers(session: Session, most: number, spare = 0): Promise<Taking> {
+export async function prepareServerTake(session: Session, most: number, spare = 0): Promise<ClaimAttempt> {
   const { records, world, served, mark } = session
-  const { lease } = await standing(session)
+  const { lease } = await acquireSessionLease(session)
   const own = `${mark}-${served.asked++}`
   const queue = records.nameBytes
   const take: Operation<TakeResponse> = {
@@ -105,10 +105,10 @@ export async function askServers(session: Session, most: number, spare = 0): Pro
  * If the error means that server-side dispatch is unavailable, switches to client-side dispatch and returns true.
  * Nothing was written in that case.
  */
-export function refusesServing({ served, world }: Session, error: unknown): boolean {
+export function fallBackIfUnsupported({ served, world }: Session, error: unknown): boolean {
   if (!(error instanceof SkeinError && ['unimplemented', 'permission-denied'].includes(error.code))) return false
   served.isOn = false
-  served.notBeforeMs = world.clock.monotonicMs() + ASK_AGAIN_MS
+  served.notBeforeMs = world.clock.monotonicMs() + RETRY_UNSUPPORTED_MS
   return true
 }
 
@@ -118,14 +118,14 @@ function entryIn<T>(view: View<T>, kv: KeyValue): Entry<T> {
 }
 
 /** Drops `atMs`: the servers found the job due by cluster time, and a skewed local clock must not re-delay it. */
-function aboutOf({ records }: Session, kv: KeyValue): Entry<About> {
+function aboutOf({ records }: Session, kv: KeyValue): Entry<JobMetadata> {
   const entry = entryIn(records.about, kv)
   const { atMs: _atMs, ...value } = entry.value
   return { ...entry, value }
 }
 
 /** Releases claims whose response was lost. No worker has them, but their lease is still kept alive. */
-async function dropStrays({ client, records, served, ground, world }: Session): Promise<void> {
+async function releaseOrphanedClaims({ client, records, served, ground, world }: Session): Promise<void> {
   const nowMs = world.clock.monotonicMs()
   for await (const { key, lease, createRevision, bytes } of records.claims.scan()) {
     if (lease !== ground?.lease.id || !served.lost.has(readClaim(text(bytes)).mark)) continue

@@ -1,14 +1,14 @@
 /** The lease for a client's job claims. It is granted for the first job and lingers briefly after the last. */
 import { SkeinError, DEFAULT_TTL_SECONDS } from '../../platform/base/index.ts'
-import type { Ground } from '../scope.ts'
-import { groundOf } from '../scope.ts'
+import type { HolderLease } from '../scope.ts'
+import { holderLeaseOf } from '../scope.ts'
 import type { Session } from './session.ts'
 
 /** How long the lease is kept while no job is claimed. */
 const LINGER_MS = 1_000
 
 /** Resolves with the lease for new claims, replacing a lost one. */
-export async function standing(session: Session): Promise<Ground> {
+export async function acquireSessionLease(session: Session): Promise<HolderLease> {
   if (session.ground?.lease.signal.aborted === true && session.ground.isOwn) session.ground = undefined
   if (session.ground !== undefined) return session.ground
   session.granting ??= grant(session)
@@ -19,18 +19,20 @@ export async function standing(session: Session): Promise<Ground> {
   }
 }
 
-async function grant(session: Session): Promise<Ground> {
+async function grant(session: Session): Promise<HolderLease> {
   const { world, client, options } = session
-  const ground = await groundOf(world, client, options, new AbortController().signal).catch(async (error: unknown) => {
-    const isFull = error instanceof SkeinError && error.code === 'quota-exceeded'
-    // If the fallback fails too, report the original error.
-    const made = isFull ? await leaseInFullStore(session).catch(() => undefined) : undefined
-    if (made === undefined) throw error
-    return made
-  })
+  const ground = await holderLeaseOf(world, client, options, new AbortController().signal).catch(
+    async (error: unknown) => {
+      const isFull = error instanceof SkeinError && error.code === 'quota-exceeded'
+      // If the fallback fails too, report the original error.
+      const made = isFull ? await leaseInFullStore(session).catch(() => undefined) : undefined
+      if (made === undefined) throw error
+      return made
+    },
+  )
   session.ground = ground
   // Cancel the linger timer when the lease is lost or the client closes, so that the process can exit.
-  world.signals.on(ground.lease.signal, () => session.rest?.cancel())
+  world.signals.on(ground.lease.signal, () => session.lingerTimer?.cancel())
   return ground
 }
 
@@ -39,7 +41,7 @@ function isNeeded({ waiters, inHand, list }: Session): boolean {
 }
 
 /** Releases the lease unless a claim or a waiting worker needs it. */
-export async function giveUpLease(session: Session): Promise<void> {
+export async function releaseLeaseIfIdle(session: Session): Promise<void> {
   if (isNeeded(session)) return
   const { ground } = session
   session.forget()
@@ -48,18 +50,18 @@ export async function giveUpLease(session: Session): Promise<void> {
 }
 
 /** Schedules the release of an unused lease. Call it whenever the last job or waiting worker may be gone. */
-export function restLater(session: Session): void {
-  session.rest?.cancel()
+export function scheduleLeaseRelease(session: Session): void {
+  session.lingerTimer?.cancel()
   if (isNeeded(session)) return
   if (session.ground === undefined || session.ground.lease.signal.aborted) session.forget()
-  else session.rest = session.world.clock.setTimer(LINGER_MS, () => void giveUpLease(session))
+  else session.lingerTimer = session.world.clock.setTimer(LINGER_MS, () => void releaseLeaseIfIdle(session))
 }
 
 /**
  * Gets a lease through `take` when a full store rejects `grantLease`. Workers must keep running, because completing
  * jobs frees space.
  */
-export async function leaseInFullStore(session: Session): Promise<Ground> {
+export async function leaseInFullStore(session: Session): Promise<HolderLease> {
   const { client, records, world, mark, options } = session
   const { buffer, byteOffset } = world.random.bytes(8)
   const id = BigInt.asUintN(63, new DataView(buffer, byteOffset).getBigUint64(0)) | 1n

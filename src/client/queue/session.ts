@@ -2,34 +2,34 @@
  * A client's consumer state for one queue: waiting workers, claimed jobs and their shared lease. The dispatch state is
  * in `choosing.ts`.
  */
-import type { PauseLimits } from '../../platform/base/index.ts'
-import { growingPauseMs } from '../../platform/base/index.ts'
+import type { BackoffLimits } from '../../platform/base/index.ts'
+import { jitteredBackoffMs } from '../../platform/base/index.ts'
 import type { Timer, World } from '../../platform/world/index.ts'
-import type { Leaving } from '../leases/leaving.ts'
+import type { KeyCleanup } from '../leases/leaving.ts'
 import type { TtlLeases } from '../leases/ttl-leases.ts'
-import type { Ground, HoldOptions, Scope, Surroundings } from '../scope.ts'
-import type { Trouble } from '../trouble.ts'
-import { createTrouble } from '../trouble.ts'
+import type { HolderLease, HoldOptions, Scope, ClientEnvironment } from '../scope.ts'
+import type { ErrorReporter } from '../trouble.ts'
+import { createErrorReporter } from '../trouble.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { Entry } from '../keys/entry.ts'
 import type { Comparison } from '../keys/transaction.ts'
 import type { Lease } from '../lease.ts'
-import type { Place } from '../locks/line.ts'
-import type { FreeList, Served } from './choosing.ts'
-import { createFreeList, createServed } from './choosing.ts'
+import type { WaiterKey } from '../locks/line.ts'
+import type { FreeList, ServerDispatchState } from './choosing.ts'
+import { createFreeList, createServerDispatchState } from './choosing.ts'
 import type { AwaitJob } from './job-waits.ts'
-import type { About, Records } from './records.ts'
+import type { JobMetadata, Records } from './records.ts'
 import type { QueueSettings } from './settings.ts'
 import { settingsOf } from './settings.ts'
 
 /** The default retry backoff. */
-const PAUSES: PauseLimits = { firstMs: 100, longestMs: 5_000 }
+const DEFAULT_BACKOFF: BackoffLimits = { firstMs: 100, longestMs: 5_000 }
 
 /** A job claimed by one of this client's workers. */
-export type Hold = {
+export type ClaimedJob = {
   readonly job: Entry<Uint8Array>
-  readonly about: Entry<About> | undefined
-  readonly place: Place
+  readonly about: Entry<JobMetadata> | undefined
+  readonly place: WaiterKey
   readonly held: Comparison
   readonly lease: Lease
   /** Aborted once this worker no longer owns the job. */
@@ -51,15 +51,15 @@ export type Waiter = {
   readonly waits: boolean
   readonly scope: Scope
   /** Whether the queue has been read since this request was made. */
-  isHeard: boolean
-  readonly resolve: (hold: Hold | undefined) => void
+  wasQueueRead: boolean
+  readonly resolve: (hold: ClaimedJob | undefined) => void
   readonly reject: (error: unknown) => void
 }
 
 export type Session = {
-  readonly world: Surroundings
+  readonly world: ClientEnvironment
   readonly client: StoreCalls
-  readonly leaving: Leaving
+  readonly leaving: KeyCleanup
   /** Leases for retained completed jobs. */
   readonly ttlLeases: TtlLeases
   readonly records: Records
@@ -70,16 +70,16 @@ export type Session = {
   /** Abort reasons cached by message: creating an `Error` is slow, and there are few distinct reasons. */
   readonly endings: Map<string, Error>
   /** Claimed jobs, by id. */
-  readonly inHand: Map<string, Hold>
+  readonly inHand: Map<string, ClaimedJob>
   /** The number of claimed jobs whose failure is not recorded yet. */
-  unwritten: number
+  pendingFailures: number
   /** The lease for claims; undefined while none is needed. */
-  ground: Ground | undefined
-  granting: Promise<Ground> | undefined
+  ground: HolderLease | undefined
+  granting: Promise<HolderLease> | undefined
   /** Whether the `workers/` key has been written, or attempted, under the current lease. */
   isIdleShown: boolean
   readonly awaitJob: AwaitJob
-  readonly served: Served
+  readonly served: ServerDispatchState
   /** Used only for client-side dispatch. */
   readonly list: FreeList
   /** The queue's settings as last read. */
@@ -87,10 +87,10 @@ export type Session = {
   isServing: boolean
   /** Interrupts the wait for a queue change. */
   wake: () => void
-  rest: Timer | undefined
+  lingerTimer: Timer | undefined
   readonly forget: () => void
   /** Warns of dead-lettered jobs if no worker has an `onError`. */
-  readonly deaths: Trouble
+  readonly deadJobReporter: ErrorReporter
 }
 
 export function createSession(
@@ -101,8 +101,8 @@ export function createSession(
 ): Session {
   return {
     ...parts,
-    deaths: createTrouble(parts.world, `the queue ${parts.records.name} has a dead job`, undefined),
-    served: createServed(),
+    deadJobReporter: createErrorReporter(parts.world, `the queue ${parts.records.name} has a dead job`, undefined),
+    served: createServerDispatchState(),
     list: createFreeList(),
     waiters: new Set(),
     inHand: new Map(),
@@ -110,21 +110,21 @@ export function createSession(
     ground: undefined,
     granting: undefined,
     isIdleShown: false,
-    unwritten: 0,
+    pendingFailures: 0,
     settings: settingsOf(undefined),
     isServing: false,
     wake: () => undefined,
-    rest: undefined,
+    lingerTimer: undefined,
   }
 }
 
 /** Sleeps for a jittered, growing backoff. `failures` counts consecutive failures from 0. */
-export async function pauseAfter(
+export async function backOff(
   world: Pick<World, 'clock' | 'random'>,
   failures: number,
-  pauses: PauseLimits = PAUSES,
+  pauses: BackoffLimits = DEFAULT_BACKOFF,
 ): Promise<void> {
-  await pause(world, growingPauseMs(pauses, failures, world.random.fraction()))
+  await pause(world, jitteredBackoffMs(pauses, failures, world.random.fraction()))
 }
 
 export async function pause({ clock }: Pick<World, 'clock'>, ms: number): Promise<void> {

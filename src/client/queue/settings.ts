@@ -18,13 +18,13 @@ export type QueueSettings = {
 }
 
 const UNIT_SECONDS: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3_600, d: 86_400 }
-const MOST_SECONDS = 315_360_000
+const MAX_SECONDS = 315_360_000
 
 /** Parses a duration such as `30m` to seconds; undefined if invalid. */
 export function secondsOf(time: unknown): number | undefined {
   const [, count, unit] = (typeof time === 'string' && /^(\d{1,9})([smhd])$/.exec(time)) || []
   const seconds = Number(count) * (UNIT_SECONDS[unit ?? ''] ?? Number.NaN)
-  return seconds > 0 && seconds <= MOST_SECONDS ? seconds : undefined
+  return seconds > 0 && seconds <= MAX_SECONDS ? seconds : undefined
 }
 
 /** Parses the settings. Other content is ignored: an application may have used the key before settings existed. */

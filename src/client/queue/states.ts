@@ -2,14 +2,14 @@
 import { failure, SkeinError, text } from '../../platform/base/index.ts'
 import type { Codec } from '../codec.ts'
 import { entryOf } from '../keys/entry.ts'
-import { together } from '../keys/together.ts'
+import { commitUnconditionally } from '../keys/together.ts'
 import type { Operation } from '../keys/transaction.ts'
 import { expected } from '../keys/transaction.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../types.ts'
 import type { View } from '../watches/view.ts'
 import { readClaim } from './claims.ts'
-import type { Records, Why } from './records.ts'
+import type { Records, DeadJobMetadata } from './records.ts'
 import { isTick, pushedMs, readDueKey } from './records.ts'
 
 /** Dead jobs per page. A page's failure reasons are read in one transaction. */
@@ -52,7 +52,7 @@ export type DeadJob<T> = {
 export async function countJobs(client: StoreCalls, records: Records, options?: CallOptions): Promise<JobCounts> {
   const { jobs, claims, later, dead } = records
   const reads = [countOf(jobs), countOf(claims), countOf(later), countOf(dead)] as const
-  const { results } = await together(client, reads, options)
+  const { results } = await commitUnconditionally(client, reads, options)
   const [ready, active, delayed, failed] = results
   return { waiting: Math.max(0, ready - active), active, delayed, dead: failed }
 }
@@ -89,7 +89,7 @@ export async function* deadJobs<T>(
   options: CallOptions = {},
 ): AsyncGenerator<DeadJob<T>, void, void> {
   for await (const page of dead.scan({ ...options, pageSize: PAGE }).pages()) {
-    const reasons = await together(
+    const reasons = await commitUnconditionally(
       client,
       page.map(({ key }) => why.op.get(key)),
       options,
@@ -137,7 +137,7 @@ export async function repeatedJobs(
   { ticks, next }: Records,
   options?: CallOptions,
 ): Promise<readonly RepeatedJob[]> {
-  const { results } = await together(client, [ticks.op.list(), next.op.list()], options)
+  const { results } = await commitUnconditionally(client, [ticks.op.list(), next.op.list()], options)
   const announced = new Map(results[1].entries.map(({ key, value }) => [key, Number(value)]))
   return results[0].entries.map(({ key, value }) => {
     const [notedMs, nextMs = 0] = [Number(value), announced.get(key)]
@@ -146,14 +146,14 @@ export async function repeatedJobs(
 }
 
 /** Requeues a dead job with a fresh attempt count and optionally a new value. Rejects with `not-found` if missing. */
-export async function reviveJob(
+export async function retryDeadJob(
   client: StoreCalls,
   records: Records,
   { id, value }: { readonly id: string; readonly value: Uint8Array | undefined },
   options?: CallOptions,
 ): Promise<void> {
   const { jobs, later, about, dead, why } = records
-  const { results } = await together(client, [dead.op.get(id), why.op.get(id)], options)
+  const { results } = await commitUnconditionally(client, [dead.op.get(id), why.op.get(id)], options)
   const [job, reason] = results
   if (job === undefined) throw missing(id)
   const {
@@ -161,7 +161,7 @@ export async function reviveJob(
     backoffMs,
     backoffFactor,
     timeLimitMs,
-  }: Pick<Why, 'attempts' | 'backoffMs' | 'backoffFactor' | 'timeLimitMs'> = reason?.value ?? {
+  }: Pick<DeadJobMetadata, 'attempts' | 'backoffMs' | 'backoffFactor' | 'timeLimitMs'> = reason?.value ?? {
     attempts: 1,
     backoffMs: 0,
     backoffFactor: 1,
@@ -184,13 +184,13 @@ export async function reviveJob(
 }
 
 /** Deletes a dead job. Resolves with false if it does not exist. */
-export async function forgetJob(
+export async function deleteDeadJob(
   client: StoreCalls,
   { dead, why }: Records,
   id: string,
   options?: CallOptions,
 ): Promise<boolean> {
-  const { results } = await together(client, [dead.op.delete(id), why.op.delete(id)], options)
+  const { results } = await commitUnconditionally(client, [dead.op.delete(id), why.op.delete(id)], options)
   return results[0].deleted > 0
 }
 

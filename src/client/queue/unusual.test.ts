@@ -4,12 +4,12 @@ import { test } from 'node:test'
 import { failure, messageOf, SkeinError, utf8 } from '../../platform/base/index.ts'
 import { codeOf } from '../../platform/base/refusals.testkit.ts'
 import { codecs, findJob, waitingJobs } from '../index.ts'
-import { story } from '../simulated.testkit.ts'
-import { createServed } from './choosing.ts'
-import { recordsOf, USUAL } from './records.ts'
-import { jobAtServers } from './served.ts'
+import { clusterTest } from '../simulated.testkit.ts'
+import { createServerDispatchState } from './choosing.ts'
+import { recordsOf, DEFAULT_METADATA } from './records.ts'
+import { awaitJobAtServers } from './served.ts'
 import { secondsOf, settingsOf } from './settings.ts'
-import { bothWays, queueOf, watched } from './workers.testkit.ts'
+import { inBothDispatchModes, queueOf, watched } from './workers.testkit.ts'
 
 async function all<T>(each: AsyncIterable<T>): Promise<T[]> {
   const found: T[] = []
@@ -24,7 +24,7 @@ test('parses retention times within their limits, and ignores malformed settings
     assert.deepEqual(settingsOf(utf8(written)), { paused: false, keepDone: undefined })
 })
 
-story(
+clusterTest(
   'updating settings keeps unknown fields, and never overwrites application data',
   async ({ clients: [client] }) => {
     const queue = queueOf(client)
@@ -42,7 +42,7 @@ story(
   },
 )
 
-bothWays(
+inBothDispatchModes(
   'finished jobs are kept for their time, large ones without their value',
   async ({ simulation, clients: [client] }) => {
     const queue = queueOf(client)
@@ -66,14 +66,14 @@ bothWays(
   },
 )
 
-story(
+clusterTest(
   'a job promoted early by a skewed clock is re-delayed without losing an attempt',
   async ({ simulation, clients: [ann, bob] }) => {
     const { jobs, about } = recordsOf(bob, 'q')
     const atMs = Math.round(simulation.process('ann').world.clock.wallMs()) + 10_000
     await bob
       .txn()
-      .do(jobs.op.put('early', utf8('a')), about.op.put('early', { ...USUAL, writes: 1, atMs }))
+      .do(jobs.op.put('early', utf8('a')), about.op.put('early', { ...DEFAULT_METADATA, writes: 1, atMs }))
       .commit()
     assert.deepEqual([await queueOf(ann).tryTake(), await queueOf(ann).delayed()], [undefined, [{ id: 'early', atMs }]])
     assert.deepEqual(await ann.leases(), [])
@@ -83,7 +83,7 @@ story(
   { beginsAsOlder: true },
 )
 
-bothWays(
+inBothDispatchModes(
   'a delayed job waits while an older client uses its id, and a time without a job goes',
   async ({ simulation, clients: [ann, bob] }) => {
     const { jobs, due } = recordsOf(bob, 'q')
@@ -104,13 +104,16 @@ bothWays(
   },
 )
 
-bothWays('a job of a queue within another one is never begun by the wrong worker', async ({ clients: [ann, bob] }) => {
-  await queueOf(ann).tryTake()
-  await bob.queue('q/jobs/inner', codecs.text).push('a')
-  await assert.rejects(queueOf(ann).tryTake(), /the queue q\b.*the queue q\/jobs\/inner\b/)
-})
+inBothDispatchModes(
+  'a job of a queue within another one is never begun by the wrong worker',
+  async ({ clients: [ann, bob] }) => {
+    await queueOf(ann).tryTake()
+    await bob.queue('q/jobs/inner', codecs.text).push('a')
+    await assert.rejects(queueOf(ann).tryTake(), /the queue q\b.*the queue q\/jobs\/inner\b/)
+  },
+)
 
-bothWays(
+inBothDispatchModes(
   'a worker in a long queue finds an urgent job within about a second',
   async ({ simulation, clients: [ann, bob] }) => {
     await Promise.all(Array.from({ length: 60 }, async () => queueOf(bob).push('a')))
@@ -124,7 +127,7 @@ bothWays(
   },
 )
 
-bothWays('a job that takes too long fails once, whatever its function does afterwards', async (scene) => {
+inBothDispatchModes('a job that takes too long fails once, whatever its function does afterwards', async (scene) => {
   const { simulation } = scene
   const eve = watched(scene)
   const errors: string[] = []
@@ -152,31 +155,34 @@ bothWays('a job that takes too long fails once, whatever its function does after
   await eve.close()
 })
 
-bothWays('a failure and a completion that no server could take are written once one answers again', async (scene) => {
-  const { simulation, cluster } = scene
-  const eve = watched(scene, { timeoutMs: 1_000 })
-  for (const id of ['fails', 'succeeds']) await eve.queue.push(id, { id, attempts: 1 })
-  const errors: unknown[] = []
-  const work = async ({ id }: { readonly id: string }): Promise<void> => {
-    await simulation.sleep(2_000)
-    if (id === 'fails') throw new Error('no such address')
-  }
-  const worker = eve.queue.work(work, { concurrency: 2, ttlSeconds: 60, onError: (_, id) => errors.push(id) })
-  await simulation.sleep(1_000)
-  cluster.servers[0]?.stop()
-  const calls = await eve.callsIn(async () => simulation.sleep(8_000))
-  cluster.servers[0]?.start()
-  await simulation.sleep(10_000)
-  assert.deepEqual(await eve.queue.counts(), { waiting: 0, active: 0, delayed: 0, dead: 1 })
-  assert.ok(
-    calls < 130 && errors.filter((id) => id === 'fails').length === 2 && errors.includes(undefined),
-    `${calls} calls, ${errors.join()}`,
-  )
-  await worker.stop()
-  await eve.close()
-})
+inBothDispatchModes(
+  'a failure and a completion that no server could take are written once one answers again',
+  async (scene) => {
+    const { simulation, cluster } = scene
+    const eve = watched(scene, { timeoutMs: 1_000 })
+    for (const id of ['fails', 'succeeds']) await eve.queue.push(id, { id, attempts: 1 })
+    const errors: unknown[] = []
+    const work = async ({ id }: { readonly id: string }): Promise<void> => {
+      await simulation.sleep(2_000)
+      if (id === 'fails') throw new Error('no such address')
+    }
+    const worker = eve.queue.work(work, { concurrency: 2, ttlSeconds: 60, onError: (_, id) => errors.push(id) })
+    await simulation.sleep(1_000)
+    cluster.servers[0]?.stop()
+    const calls = await eve.callsIn(async () => simulation.sleep(8_000))
+    cluster.servers[0]?.start()
+    await simulation.sleep(10_000)
+    assert.deepEqual(await eve.queue.counts(), { waiting: 0, active: 0, delayed: 0, dead: 1 })
+    assert.ok(
+      calls < 130 && errors.filter((id) => id === 'fails').length === 2 && errors.includes(undefined),
+      `${calls} calls, ${errors.join()}`,
+    )
+    await worker.stop()
+    await eve.close()
+  },
+)
 
-bothWays(
+inBothDispatchModes(
   'a job on a lease of the caller ends with it, and the lease outlives its jobs',
   async ({ simulation, clients: [ann, bob] }) => {
     const lease = await ann.grantLease(30)
@@ -196,7 +202,7 @@ bothWays(
   },
 )
 
-story('backoff is capped at a day, and long errors are truncated', async ({ simulation, clients: [client] }) => {
+clusterTest('backoff is capped at a day, and long errors are truncated', async ({ simulation, clients: [client] }) => {
   const queue = queueOf(client)
   await queue.push('a', { id: 'a', backoffMs: 1e12 })
   await (await queue.take()).fail(new Error('x'.repeat(5_000)))
@@ -205,7 +211,7 @@ story('backoff is capped at a day, and long errors are truncated', async ({ simu
   assert.ok(Math.abs((found.atMs ?? 0) - simulation.process('ann').world.clock.wallMs() - 86_400_000) < 1_000)
 })
 
-story(
+clusterTest(
   'listings of dead jobs, waiting jobs and queues are complete despite unrelated keys',
   async ({ clients: [client] }) => {
     const { dead, why } = recordsOf(client, 'q')
@@ -217,7 +223,7 @@ story(
           .txn()
           .do(
             dead.op.put(`${i}`, utf8('a')),
-            why.op.put(`${i}`, { ...USUAL, tries: i, failedMs: i }),
+            why.op.put(`${i}`, { ...DEFAULT_METADATA, tries: i, failedMs: i }),
             others.op.put(`${i}`, ''),
           )
           .commit(),
@@ -241,33 +247,36 @@ story(
   },
 )
 
-story('all missed ticks of the last minute are pushed, and a finished schedule is not called again', async (scene) => {
-  const { simulation } = scene
-  const eve = watched(scene)
-  const nowMs = (): number => simulation.process('eve').world.clock.wallMs()
-  await simulation.sleep(25_000 - (nowMs() % 20_000))
-  const first = eve.queue.repeat('often', { everyMs: 20_000 }, 'a')
-  await simulation.sleep(1_000)
-  first.stop()
-  await simulation.sleep(200_000)
-  const lastMs = nowMs() - (nowMs() % 20_000)
-  let asked = 0
-  const schedule = (afterMs: number): number | undefined => {
-    asked++
-    return afterMs >= lastMs ? undefined : afterMs - (afterMs % 20_000) + 20_000
-  }
-  const errors: unknown[] = []
-  eve.queue.repeat('often', schedule, 'a', { onError: (error) => errors.push(error) })
-  await simulation.sleep(1_000)
-  const ids = (await waitingJobs(eve.client, 'q', { limit: 20 })).map(({ id }) => lastMs - Number(id.slice(6)))
-  assert.deepEqual(
-    [ids, await eve.queue.repeated()],
-    [[40_000, 20_000, 0], [{ name: 'often', lastMs, nextMs: undefined }]],
-  )
-  asked = 0
-  assert.deepEqual([await eve.callsIn(async () => simulation.sleep(120_000)), asked, errors], [0, 0, []])
-  await eve.close()
-})
+clusterTest(
+  'all missed ticks of the last minute are pushed, and a finished schedule is not called again',
+  async (scene) => {
+    const { simulation } = scene
+    const eve = watched(scene)
+    const nowMs = (): number => simulation.process('eve').world.clock.wallMs()
+    await simulation.sleep(25_000 - (nowMs() % 20_000))
+    const first = eve.queue.repeat('often', { everyMs: 20_000 }, 'a')
+    await simulation.sleep(1_000)
+    first.stop()
+    await simulation.sleep(200_000)
+    const lastMs = nowMs() - (nowMs() % 20_000)
+    let asked = 0
+    const schedule = (afterMs: number): number | undefined => {
+      asked++
+      return afterMs >= lastMs ? undefined : afterMs - (afterMs % 20_000) + 20_000
+    }
+    const errors: unknown[] = []
+    eve.queue.repeat('often', schedule, 'a', { onError: (error) => errors.push(error) })
+    await simulation.sleep(1_000)
+    const ids = (await waitingJobs(eve.client, 'q', { limit: 20 })).map(({ id }) => lastMs - Number(id.slice(6)))
+    assert.deepEqual(
+      [ids, await eve.queue.repeated()],
+      [[40_000, 20_000, 0], [{ name: 'often', lastMs, nextMs: undefined }]],
+    )
+    asked = 0
+    assert.deepEqual([await eve.callsIn(async () => simulation.sleep(120_000)), asked, errors], [0, 0, []])
+    await eve.close()
+  },
+)
 
 test('falls back to client-side dispatch if servers reject the wait, and passes other errors to workers', async () => {
   for (const [code, outcome] of [
@@ -275,9 +284,9 @@ test('falls back to client-side dispatch if servers reject the wait, and passes 
     ['permission-denied', 'ok'],
     ['connection-lost', 'connection-lost'],
   ] as const) {
-    const served = { ...createServed(), isOn: true }
+    const served = { ...createServerDispatchState(), isOn: true }
     const awaitJob = async (): Promise<void> => Promise.reject(new SkeinError(failure(code, 'no')))
     const session = { served, awaitJob, records: {}, world: { clock: { monotonicMs: () => 0 } } }
-    assert.deepEqual([await codeOf(jobAtServers(session as never)), served.isOn], [outcome, outcome !== 'ok'])
+    assert.deepEqual([await codeOf(awaitJobAtServers(session as never)), served.isOn], [outcome, outcome !== 'ok'])
   }
 })

@@ -2,14 +2,14 @@
 import assert from 'node:assert/strict'
 import { SkeinError } from '../../platform/base/index.ts'
 import { codecs, connectClient, type Job, type JobQueue, type WorkOptions } from '../index.ts'
-import { type Scene, story } from '../simulated.testkit.ts'
+import { type Scene, clusterTest } from '../simulated.testkit.ts'
 
 /** Asserts that the queue has no jobs left, failed ones included. */
 async function assertAllDone(queue: JobQueue<string>): Promise<void> {
   assert.deepEqual(await queue.counts(), { waiting: 0, active: 0, delayed: 0, dead: 0 })
 }
 
-story('a job completes whatever its handler returns, and returned operations are committed', async (scene) => {
+clusterTest('a job completes whatever its handler returns, and returned operations are committed', async (scene) => {
   const [client] = scene.clients
   const sent = client.with({ codec: codecs.text, prefix: 'sent/' })
   const unreadable = new Proxy(
@@ -56,7 +56,7 @@ story('a job completes whatever its handler returns, and returned operations are
   assert.deepEqual((await sent.scan().all()).map(({ key }) => key).toSorted(), ['one', 'three', 'two'])
 })
 
-story('a finished job is not rerun when its worker temporarily loses write permission', async (scene) => {
+clusterTest('a finished job is not rerun when its worker temporarily loses write permission', async (scene) => {
   const { simulation, cluster, clients } = scene
   const { users } = clients[0]
   for (const name of ['root', 'eve']) await users.add(name, 'password')
@@ -89,7 +89,7 @@ story('a finished job is not rerun when its worker temporarily loses write permi
   for (const client of [root, eve]) client.close()
 })
 
-story('a transaction rejects non-operations before writing anything', async ({ clients: [client] }) => {
+clusterTest('a transaction rejects non-operations before writing anything', async ({ clients: [client] }) => {
   const queue = client.queue('mails', codecs.text)
   await queue.push('to ann')
   const job = await queue.take()
@@ -116,7 +116,7 @@ function busy(scene: Scene, at: 0 | 1, onError?: WorkOptions['onError']) {
 }
 
 for (const isServed of [true, false])
-  story(
+  clusterTest(
     `a worker that may not wait gives back what is not finished, ${isServed ? 'to servers' : 'by itself'}`,
     async (scene) => {
       const { simulation, clients } = scene
@@ -156,7 +156,7 @@ for (const isServed of [true, false])
     { beginsAsOlder: !isServed },
   )
 
-story('stopping a worker does not wait for unresponsive servers', async (scene) => {
+clusterTest('stopping a worker does not wait for unresponsive servers', async (scene) => {
   const { simulation, cluster, clients } = scene
   const queue = clients[1].queue('q', codecs.text)
   await queue.push('long')
@@ -186,7 +186,7 @@ story('stopping a worker does not wait for unresponsive servers', async (scene) 
   for (const told of ['SIGTERM', null, new Error('closed'), { withinMs: null }]) await worker.stop(told as never)
 })
 
-story('an empty queue with idle workers is listed, along with those workers', async (scene) => {
+clusterTest('an empty queue with idle workers is listed, along with those workers', async (scene) => {
   const { simulation, cluster, clients } = scene
   const [ann] = clients
   const shop = connectClient(simulation.process('shop').world, { endpoints: cluster.endpoints, name: 'shop-1' })

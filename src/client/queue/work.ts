@@ -2,25 +2,25 @@
 import type { OptionNames } from '../../platform/base/index.ts'
 import { callback, failure, messageOf, SkeinError } from '../../platform/base/index.ts'
 import type { Timer } from '../../platform/world/index.ts'
-import { tellUnknown } from '../option-names.ts'
+import { warnUnknownOptions } from '../option-names.ts'
 import { checkTypes } from '../option-types.ts'
 import type { HoldOptions } from '../scope.ts'
-import { willPass } from '../scope.ts'
+import { isTransient } from '../scope.ts'
 import type { Operation } from '../keys/transaction.ts'
 import { isOperation } from '../keys/transaction.ts'
-import type { Trouble } from '../trouble.ts'
-import { createTrouble } from '../trouble.ts'
-import { failSurely } from './failing.ts'
-import type { Taking } from './claims.ts'
+import type { ErrorReporter } from '../trouble.ts'
+import { createErrorReporter } from '../trouble.ts'
+import { recordFailure } from './failing.ts'
+import type { ClaimAttempt } from './claims.ts'
 import { attempt, hasFreeJobs } from './free-jobs.ts'
 import type { FinishedJob } from './hold.ts'
-import type { Hold, Session } from './session.ts'
-import { complete, giveBack, lost } from './hold.ts'
-import { inTurn } from './in-turn.ts'
+import type { ClaimedJob, Session } from './session.ts'
+import { complete, requeue, lost } from './hold.ts'
+import { runBatch } from './in-turn.ts'
 import { interrupt, LATE, orLate } from './interrupted.ts'
 import { limitTime } from './limit.ts'
-import { askServers } from './served.ts'
-import { pauseAfter } from './session.ts'
+import { prepareServerTake } from './served.ts'
+import { backOff } from './session.ts'
 import { mayBegin, take } from './taking.ts'
 
 export type WorkOptions = Pick<HoldOptions, 'ttlSeconds'> & {
@@ -52,62 +52,62 @@ export interface Worker {
 }
 
 /** A completion with more operations than this does not also claim the next job. The transaction limit is 128. */
-const MOST_OPERATIONS = 64
+const MAX_OPERATIONS = 64
 /** With fewer free jobs than this, workers do not prefetch, so each job goes to the first available worker. */
-const MANY = 20
+const PREFETCH_THRESHOLD = 20
 /** A worker prefetches at most one fifth of the free jobs. */
-const SHARE = 5
-const SPARE_MS = 60
+const PREFETCH_DIVISOR = 5
+const PREFETCH_MS = 60
 /** Servers hand out at most 16 jobs per `take`. */
-const MOST_SPARE = 15
+const MAX_PREFETCH = 15
 /** How long to complete jobs singly after a batched completion failed (two jobs wrote the same key, say). */
-const ALONE_MS = 60_000
+const UNBATCHED_MS = 60_000
 /** The limit on `concurrency`; each unit runs its own worker loop. */
-const MOST_AT_ONCE = 10_000
+const MAX_CONCURRENCY = 10_000
 /** How long `stop({ withinMs })` additionally waits for unfinished jobs to be requeued. */
-const GIVING_BACK_MS = 5_000
+const REQUEUE_TIMEOUT_MS = 5_000
 const STOP: OptionNames<StopOptions> = { withinMs: true }
 
 type Work = {
   readonly sessionOf: () => Session
-  readonly handle: (hold: Hold, session: Session) => Promise<unknown>
+  readonly handle: (hold: ClaimedJob, session: Session) => Promise<unknown>
   /** Aborted when the worker stops claiming jobs. */
   readonly stopping: AbortSignal
   /** Aborted when the stop deadline (`withinMs`) has passed. */
   readonly late: AbortSignal
   readonly onError: WorkOptions['onError']
   /** Reports errors in claiming jobs. */
-  readonly trouble: Trouble
+  readonly trouble: ErrorReporter
 }
 
 export function startWork(
   sessionOf: () => Session,
-  handle: (hold: Hold, session: Session) => Promise<unknown>,
+  handle: (hold: ClaimedJob, session: Session) => Promise<unknown>,
   options: WorkOptions,
 ): Worker {
   checkTypes(options)
   const concurrency = options.concurrency ?? 1
-  if (concurrency > MOST_AT_ONCE)
-    throw new SkeinError(failure('invalid-request', `concurrency is at most ${MOST_AT_ONCE}, not ${concurrency}`))
+  if (concurrency > MAX_CONCURRENCY)
+    throw new SkeinError(failure('invalid-request', `concurrency is at most ${MAX_CONCURRENCY}, not ${concurrency}`))
   const [controller, late] = [new AbortController(), new AbortController()]
   const { world, records } = sessionOf()
   const onError =
     options.onError && callback(world.warn, `the function onError of a worker of ${records.name}`, options.onError)
-  const trouble = createTrouble(
+  const trouble = createErrorReporter(
     world,
     `a worker of the queue ${records.name} gets no jobs`,
     onError && ((error) => onError(error, undefined)),
   )
   const work = { sessionOf, handle, stopping: controller.signal, late: late.signal, onError, trouble }
-  const unheard = world.signals.on(options.signal, () => controller.abort())
+  const unsubscribe = world.signals.on(options.signal, () => controller.abort())
   if (options.signal?.aborted === true) controller.abort()
-  const places = Array.from({ length: concurrency }, async () => workOn(work))
-  const stopped = Promise.all(places).then(unheard)
+  const places = Array.from({ length: concurrency }, async () => runWorker(work))
+  const stopped = Promise.all(places).then(unsubscribe)
   const stop: Worker['stop'] = async (given) => {
     // `stop` is often passed as a callback, so it may be called with null.
     const how: StopOptions = given ?? {}
     const withinMs = how.withinMs ?? Number.POSITIVE_INFINITY
-    tellUnknown(world.warn, 'worker.stop', how, STOP)
+    warnUnknownOptions(world.warn, 'worker.stop', how, STOP)
     checkTypes({ withinMs })
     if (withinMs < 0) throw new SkeinError(failure('invalid-request', `withinMs is 0 or more, not ${withinMs}`))
     controller.abort()
@@ -118,7 +118,7 @@ export function startWork(
     const leave = async (): Promise<void> => {
       await wait(withinMs)
       late.abort()
-      await wait(GIVING_BACK_MS)
+      await wait(REQUEUE_TIMEOUT_MS)
     }
     await Promise.race([stopped, leave()])
     timer?.cancel()
@@ -128,16 +128,16 @@ export function startWork(
 }
 
 /** Processes jobs sequentially until the worker is stopped or its client is closed. */
-async function workOn(work: Work): Promise<void> {
+async function runWorker(work: Work): Promise<void> {
   const { sessionOf, stopping, trouble } = work
   let failures = 0
-  let next: readonly Hold[] = []
+  let next: readonly ClaimedJob[] = []
   while (!stopping.aborted) {
     const session = sessionOf()
     try {
       const holds = next.length > 0 ? next : [await take(session, { signal: stopping }, true)]
       next = []
-      next = await workAt(
+      next = await processBatch(
         work,
         session,
         holds.filter((hold) => hold !== undefined),
@@ -147,12 +147,12 @@ async function workOn(work: Work): Promise<void> {
     } catch (error) {
       if (stopping.aborted) break
       if (isClosed(error)) return
-      trouble.tell(error)
-      await pauseAfter(session.world, failures)
-      failures = willPass(error) ? 0 : failures + 1
+      trouble.report(error)
+      await backOff(session.world, failures)
+      failures = isTransient(error) ? 0 : failures + 1
     }
   }
-  await Promise.all(next.map(async (hold) => giveBack(sessionOf(), hold)))
+  await Promise.all(next.map(async (hold) => requeue(sessionOf(), hold)))
 }
 
 function isClosed(error: unknown): boolean {
@@ -160,52 +160,56 @@ function isClosed(error: unknown): boolean {
 }
 
 /** Whether the claim was lost because the application closed its client, which needs no error report. */
-function endedByClosing({ lease: { signal } }: Hold): boolean {
+function endedByClosing({ lease: { signal } }: ClaimedJob): boolean {
   return signal.reason instanceof SkeinError && signal.reason.code === 'connection-lost'
 }
 
 /** The last batch's job count, duration and number of completion operations. */
-type Last = { readonly jobs: number; readonly tookMs: number; readonly writes: number }
+type LastBatch = { readonly jobs: number; readonly tookMs: number; readonly writes: number }
 
-async function nextOf(session: Session, last: Last): Promise<Taking | undefined> {
+async function nextOf(session: Session, last: LastBatch): Promise<ClaimAttempt | undefined> {
   if (!session.served.isOn) return hasFreeJobs(session) ? attempt(session, 1) : undefined
-  return askServers(session, 1, spareOf(session, last))
+  return prepareServerTake(session, 1, prefetchCount(session, last))
 }
 
 /** How many extra jobs to prefetch, estimated from the last batch. */
-function spareOf({ served, world }: Session, { jobs, tookMs, writes }: Last): number {
-  if (served.waiting < MANY || world.clock.monotonicMs() < served.aloneUntilMs) return 0
+function prefetchCount({ served, world }: Session, { jobs, tookMs, writes }: LastBatch): number {
+  if (served.waiting < PREFETCH_THRESHOLD || world.clock.monotonicMs() < served.aloneUntilMs) return 0
   // The whole batch's operations must fit in one completing transaction.
-  const fit = MOST_OPERATIONS / (1 + writes / jobs)
-  return Math.floor(Math.min(MOST_SPARE, served.waiting / SHARE, (SPARE_MS * jobs) / tookMs, fit))
+  const fit = MAX_OPERATIONS / (1 + writes / jobs)
+  return Math.floor(Math.min(MAX_PREFETCH, served.waiting / PREFETCH_DIVISOR, (PREFETCH_MS * jobs) / tookMs, fit))
 }
 
 /** Processes a batch, and resolves with the next one if the completing transaction claimed any. */
-async function workAt(work: Work, session: Session, holds: readonly Hold[]): Promise<readonly Hold[]> {
+async function processBatch(
+  work: Work,
+  session: Session,
+  holds: readonly ClaimedJob[],
+): Promise<readonly ClaimedJob[]> {
   const { clock } = session.world
   const beganMs = clock.monotonicMs()
-  const done = await inTurn(session, holds, work.stopping, {
-    work: async (hold) => workAtOne(work, session, hold),
-    end: async (one) => endAlone(work, session, one),
+  const done = await runBatch(session, holds, work.stopping, {
+    work: async (hold) => processJob(work, session, hold),
+    end: async (one) => completeOne(work, session, one),
   })
   if (done.length === 0) return []
   const tookMs = clock.monotonicMs() - beganMs
   const writes = done.reduce((sum, { operations }) => sum + operations.length, 0)
-  const hasRoom = writes <= MOST_OPERATIONS && session.waiters.size === 0
+  const hasRoom = writes <= MAX_OPERATIONS && session.waiters.size === 0
   // Failing to prepare the next claim must not block this completion.
   const last = { jobs: holds.length, tookMs, writes }
   const next = hasRoom && !work.stopping.aborted ? await nextOf(session, last).catch(() => undefined) : undefined
-  const taken = await end(work, session, done, next)
+  const taken = await completeBatch(work, session, done, next)
   const begun = await Promise.all(taken.map(async (hold) => mayBegin(session, hold)))
   return taken.filter((_, i) => begun[i])
 }
 
-async function workAtOne(work: Work, session: Session, hold: Hold): Promise<FinishedJob | undefined> {
+async function processJob(work: Work, session: Session, hold: ClaimedJob): Promise<FinishedJob | undefined> {
   const { onError, late } = work
-  if (late.aborted) return giveBack(session, hold).then(() => undefined)
+  if (late.aborted) return requeue(session, hold).then(() => undefined)
   const stopCounting = limitTime(session, hold, (error, isDead) => {
     if (onError !== undefined) onError(error, hold.job.key)
-    else if (isDead) tellDead(session, hold, error)
+    else if (isDead) reportDeadJob(session, hold, error)
   })
   try {
     const outcome = await orLate(work.handle(hold, session), session.world.signals, late)
@@ -236,20 +240,20 @@ function operationsIn(outcome: unknown): readonly Operation<unknown>[] {
 }
 
 /** Completes finished jobs, in one transaction if possible, and resolves with the next claimed ones. */
-async function end(
+async function completeBatch(
   work: Work,
   session: Session,
   done: readonly FinishedJob[],
-  next?: Taking,
-): Promise<readonly Hold[]> {
+  next?: ClaimAttempt,
+): Promise<readonly ClaimedJob[]> {
   try {
     return await complete(session, done, next)
   } catch (error) {
     // One job or the next claim may be at fault, so fall back to completing each job separately.
-    if (done.length > 1) session.served.aloneUntilMs = session.world.clock.monotonicMs() + ALONE_MS
+    if (done.length > 1) session.served.aloneUntilMs = session.world.clock.monotonicMs() + UNBATCHED_MS
     for (const one of done) {
       if (one.hold.isOver()) await failed(work, session, one.hold, error)
-      else await endAlone(work, session, one)
+      else await completeOne(work, session, one)
     }
     return []
   }
@@ -259,33 +263,33 @@ async function end(
  * Completes one job, with retries. It counts as failed only if the handler's own writes are permanently rejected. After
  * other errors (a revoked permission, say) the work is done, and a new attempt would repeat it.
  */
-async function endAlone(work: Work, session: Session, done: FinishedJob): Promise<void> {
+async function completeOne(work: Work, session: Session, done: FinishedJob): Promise<void> {
   for (let failures = 0; ; failures++) {
     try {
       await complete(session, [done])
       return
     } catch (error) {
-      const isRefused = !willPass(error) && (done.operations.length > 0 || work.stopping.aborted || isClosed(error))
+      const isRefused = !isTransient(error) && (done.operations.length > 0 || work.stopping.aborted || isClosed(error))
       if (done.hold.isOver() || isRefused) return failed(work, session, done.hold, error)
-      work.trouble.tell(error)
-      await pauseAfter(session.world, failures)
+      work.trouble.report(error)
+      await backOff(session.world, failures)
     }
   }
 }
 
-function tellDead({ deaths }: Session, { job }: Hold, error: unknown): void {
-  deaths.tell(new Error(`${job.key}: ${messageOf(error)}`))
+function reportDeadJob({ deadJobReporter: deaths }: Session, { job }: ClaimedJob, error: unknown): void {
+  deaths.report(new Error(`${job.key}: ${messageOf(error)}`))
 }
 
-async function failed({ onError }: Work, session: Session, hold: Hold, error: unknown): Promise<void> {
+async function failed({ onError }: Work, session: Session, hold: ClaimedJob, error: unknown): Promise<void> {
   // The job has already timed out, and that was reported.
   if (hold.overtime !== undefined) return hold.overtime
   const { key: id } = hold.job
   onError?.(error, id)
   if (hold.isOver()) return
-  await failSurely(session, hold, error, {
+  await recordFailure(session, hold, error, {
     ended(isDead) {
-      if (isDead && onError === undefined) tellDead(session, hold, error)
+      if (isDead && onError === undefined) reportDeadJob(session, hold, error)
     },
     refused: (why) => onError?.(why, id),
   })

@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict'
 import type { Client, ClientOptions, JobQueue } from '../index.ts'
 import { codecs, connectClient } from '../index.ts'
-import { type Scene, story } from '../simulated.testkit.ts'
+import { type Scene, clusterTest } from '../simulated.testkit.ts'
 
-export function bothWays(name: string, tell: (scene: Scene) => Promise<void>): void {
-  story(`${name}, if servers choose`, tell)
-  story(`${name}, if clients choose`, tell, { beginsAsOlder: true })
+export function inBothDispatchModes(name: string, tell: (scene: Scene) => Promise<void>): void {
+  clusterTest(`${name}, if servers choose`, tell)
+  clusterTest(`${name}, if clients choose`, tell, { beginsAsOlder: true })
 }
 
 export const queueOf = (client: Client): JobQueue<string> => client.queue('q', codecs.text)

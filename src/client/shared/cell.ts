@@ -4,8 +4,8 @@
  */
 import { failure, latin1, SkeinError, text } from '../../platform/base/index.ts'
 import type { Codec } from '../codec.ts'
-import { createGatherer } from '../keys/gather.ts'
-import { isRefusal, keysIfMergeable, merged } from '../keys/merged.ts'
+import { createBatcher } from '../keys/gather.ts'
+import { isTxnRejection, keysIfMergeable, merged } from '../keys/merged.ts'
 import type { Lease } from '../lease.ts'
 import type { Comparison, Operation } from '../keys/transaction.ts'
 import type { TtlLeases } from '../leases/ttl-leases.ts'
@@ -40,7 +40,7 @@ type NewValue = {
   readonly operations: readonly Operation<unknown>[]
 }
 
-export interface Cells {
+export interface CasUpdater {
   /**
    * Applies an update. Rejects with `contended` after 64 conflicts, with `outcome-unknown` if it may have been applied,
    * or with whatever `step` throws.
@@ -52,7 +52,7 @@ export interface Cells {
 
 /** A cached value and its mod revision; undefined if the key is missing or unread. */
 type StoredValue<T> = { readonly value: T; readonly modRevision: number } | undefined
-type Cell<T> = {
+type CachedKey<T> = {
   known: StoredValue<T>
   readMs: number
   readonly change: (change: Change<T, unknown>) => Promise<ChangeOutcome>
@@ -60,15 +60,15 @@ type Cell<T> = {
 type ChangeOutcome = Changed<unknown> | { readonly error: unknown }
 
 const ATTEMPTS = 64
-const MOST_CHANGES = 10_000
+const MAX_CHANGES = 10_000
 /** A batch's operations write at most this many keys. The default transaction limit is 128. */
-const MOST_KEYS = 64
+const MAX_KEYS = 64
 /** The size of the cache of recently updated values, which saves a read before each write. */
-const MOST_CELLS = 10_000
+const MAX_CACHED_KEYS = 10_000
 /** How long a cached value may answer updates that write nothing, without a re-read. */
 const FRESH_MS = 1_000
 
-export type CellParts = {
+export type CasDependencies = {
   readonly client: StoreCalls
   readonly ttlLeases: TtlLeases
   readonly nowMs: () => number
@@ -76,15 +76,15 @@ export type CellParts = {
   readonly pause: (attempt: number) => Promise<void>
 }
 
-export function createCells(parts: CellParts): Cells {
-  const cells = new Map<string, Cell<unknown>>()
+export function createCasUpdater(parts: CasDependencies): CasUpdater {
+  const cells = new Map<string, CachedKey<unknown>>()
   const nameOf = (key: Uint8Array, { name }: Pick<Codec<unknown>, 'name'>): string =>
     JSON.stringify([name, latin1(key)])
   return {
     async change(key, codec, change) {
       const name = nameOf(key, codec)
-      const cell = cells.get(name) ?? createCell(parts, parts.client.with({ codec, prefix: key }) as View<unknown>)
-      if (cells.size >= MOST_CELLS) cells.clear()
+      const cell = cells.get(name) ?? createCachedKey(parts, parts.client.with({ codec, prefix: key }) as View<unknown>)
+      if (cells.size >= MAX_CACHED_KEYS) cells.clear()
       cells.set(name, cell)
       const done = await cell.change(change as Change<unknown, unknown>)
       if ('error' in done) throw done.error
@@ -95,11 +95,11 @@ export function createCells(parts: CellParts): Cells {
 }
 
 /** Creates the cache entry and update batcher for one key, which is the view's prefix. */
-function createCell(parts: CellParts, view: View<unknown>): Cell<unknown> {
-  const cell: Cell<unknown> = {
+function createCachedKey(parts: CasDependencies, view: View<unknown>): CachedKey<unknown> {
+  const cell: CachedKey<unknown> = {
     known: undefined,
     readMs: Number.NEGATIVE_INFINITY,
-    change: createGatherer(async (changes) => inTurn(sharingWrites(changes)), MOST_CHANGES),
+    change: createBatcher(async (changes) => inTurn(splitIntoTransactions(changes)), MAX_CHANGES),
   }
   const inTurn = async (lists: readonly Changes[]): Promise<readonly ChangeOutcome[]> => {
     const outcomes: (readonly ChangeOutcome[])[] = []
@@ -114,7 +114,7 @@ function createCell(parts: CellParts, view: View<unknown>): Cell<unknown> {
       cell.known = undefined
       // Bisect a rejected batch, so that no update fails because of another's operations.
       const isShared = changes.length > 1 && changes.some(({ operations = [] }) => operations.length > 0)
-      if (!isShared || !isRefusal(error)) return changes.map(() => ({ error }))
+      if (!isShared || !isTxnRejection(error)) return changes.map(() => ({ error }))
       const half = changes.length >> 1
       return inTurn([changes.slice(0, half), changes.slice(half)])
     }
@@ -125,13 +125,13 @@ function createCell(parts: CellParts, view: View<unknown>): Cell<unknown> {
 type Changes = readonly Change<unknown, unknown>[]
 
 /** Splits updates, in order, into batches that each fit one transaction. */
-function sharingWrites(changes: Changes): readonly Changes[] {
+function splitIntoTransactions(changes: Changes): readonly Changes[] {
   const lists: Change<unknown, unknown>[][] = []
   /** The keys written by the last batch's operations; undefined if that batch is closed. */
   let written: Set<string> | undefined
   for (const change of changes) {
     const keys = keysOf(change.operations ?? [])
-    const fits = keys?.every((key) => written?.has(key) === false && written.size + keys.length <= MOST_KEYS) === true
+    const fits = keys?.every((key) => written?.has(key) === false && written.size + keys.length <= MAX_KEYS) === true
     if (written !== undefined && fits) lists.at(-1)?.push(change)
     else {
       lists.push([change])
@@ -147,9 +147,9 @@ function keysOf(operations: readonly Operation<unknown>[]): readonly string[] | 
 }
 
 async function changeAll(
-  parts: CellParts,
+  parts: CasDependencies,
   view: View<unknown>,
-  cell: Cell<unknown>,
+  cell: CachedKey<unknown>,
   changes: Changes,
 ): Promise<readonly ChangeOutcome[]> {
   const { client, nowMs, pause } = parts
@@ -212,9 +212,9 @@ function withResults(
 
 /** One compare-and-swap. Resolves with the operations' results, or on a conflict with undefined and a fresh cache. */
 async function write(
-  { client, ttlLeases, nowMs }: CellParts,
+  { client, ttlLeases, nowMs }: CasDependencies,
   view: View<unknown>,
-  cell: Cell<unknown>,
+  cell: CachedKey<unknown>,
   { value, lasts: { ttlSeconds, isRenewed, onlyIf = [] }, operations }: NewValue,
 ): Promise<readonly unknown[] | undefined> {
   const { known } = cell

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY } from '../../platform/base/index.ts'
 import { encodeDescribeResponse } from '../../protocol/wire/index.ts'
-import { createCommonTime } from './common-time.ts'
+import { createClusterTime } from './common-time.ts'
 import type { ServerConnection } from '../calls/connection.ts'
 
 const OWN_MS = Date.UTC(2026, 11, 20)
@@ -20,7 +20,7 @@ async function chosen(...differences: readonly (number | undefined)[]): Promise<
       return () => false
     },
   }))
-  const time = createCommonTime({ clock }, connections)
+  const time = createClusterTime({ clock }, connections)
   await time.heard()
   return time.wallMs() - OWN_MS
 }

@@ -1,13 +1,13 @@
 /** Distributed counters: integers that many clients can update concurrently without lost updates. */
-import { failure, refusePromise, SkeinError, text } from '../../platform/base/index.ts'
+import { failure, assertNotPromise, SkeinError, text } from '../../platform/base/index.ts'
 import type { Bytes } from '../bytes.ts'
 import { toBytes } from '../bytes.ts'
-import type { Cells, Step } from './cell.ts'
+import type { CasUpdater, Step } from './cell.ts'
 import type { Codec } from '../codec.ts'
 import { codecs } from '../codec.ts'
-import { meeting, tellMeeting } from './names.ts'
+import { collisionError, unwrapCollision } from './names.ts'
 import { checkTypes } from '../option-types.ts'
-import { readUse } from './limit-values.ts'
+import { readUsage } from './limit-values.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../types.ts'
 
@@ -34,7 +34,7 @@ export interface Counter {
 const ATTEMPTS = 64
 
 /** Stores safe integers as decimal text, so that they are human-readable and editable. */
-const WHOLE: Codec<number> = Object.freeze({
+const INTEGER_CODEC: Codec<number> = Object.freeze({
   name: 'whole number',
   encode: (value: number) => codecs.text.encode(String(checked(value))),
   decode: (raw: Uint8Array) => checked(Number(codecs.text.decode(raw))),
@@ -43,12 +43,12 @@ const WHOLE: Codec<number> = Object.freeze({
 /** A counter's codec. It reports a name collision if the key holds a rate limit's state. */
 function countOf(name: string): Codec<number> {
   return {
-    ...WHOLE,
+    ...INTEGER_CODEC,
     decode(raw) {
-      const use = readUse(raw)
-      if (use === undefined) return WHOLE.decode(raw)
+      const use = readUsage(raw)
+      if (use === undefined) return INTEGER_CODEC.decode(raw)
       const limit = typeof use.of === 'string' ? use.of : name.slice(0, name.indexOf('/'))
-      throw meeting(`the counter ${name}`, `the rate limit ${limit} for ${name.slice(limit.length + 1)}`)
+      throw collisionError(`the counter ${name}`, `the rate limit ${limit} for ${name.slice(limit.length + 1)}`)
     },
   }
 }
@@ -59,16 +59,16 @@ function checked(value: number): number {
 }
 
 function whole(value: number): number {
-  refusePromise('the number', value)
+  assertNotPromise('the number', value)
   if (Number.isSafeInteger(value)) return value
   throw new SkeinError(failure('invalid-request', `a counter counts whole numbers below 2^53, not ${String(value)}`))
 }
 
-export function createCounter(client: StoreCalls, cells: Cells, name: Bytes): Counter {
+export function createCounter(client: StoreCalls, cells: CasUpdater, name: Bytes): Counter {
   const codec = countOf(text(toBytes('the name', name)))
   const view = client.with({ codec })
   return {
-    get: async (options) => tellMeeting(view.get(name, options).then((found) => found?.value ?? 0)),
+    get: async (options) => unwrapCollision(view.get(name, options).then((found) => found?.value ?? 0)),
     async add(by = 1, options = {}) {
       whole(by)
       checkTypes(options)
@@ -76,14 +76,14 @@ export function createCounter(client: StoreCalls, cells: Cells, name: Bytes): Co
       if (ttlSeconds === undefined && (signal !== undefined || timeoutMs !== undefined)) {
         // Do not batch a call with its own timeout or signal: others could delay it, or be cancelled with it.
         const more = (count = 0): number => count + by
-        const { value = 0 } = await tellMeeting(view.update(name, more, { ...options, attempts: ATTEMPTS }))
+        const { value = 0 } = await unwrapCollision(view.update(name, more, { ...options, attempts: ATTEMPTS }))
         return value
       }
       const step = (count = 0): Step<number, number> => {
         const sum = whole(count + by)
         return { next: sum, answer: sum }
       }
-      return (await tellMeeting(cells.change(toBytes('the name', name), codec, { ttlSeconds, step }))).answer
+      return (await unwrapCollision(cells.change(toBytes('the name', name), codec, { ttlSeconds, step }))).answer
     },
     async compareAndSet(expected, next, options) {
       const is = view.when(name)

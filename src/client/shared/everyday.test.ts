@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { SkeinError } from '../../platform/base/index.ts'
 import type { Client, RateLimit } from '../index.ts'
 import { codecs } from '../index.ts'
-import { story } from '../simulated.testkit.ts'
+import { clusterTest } from '../simulated.testkit.ts'
 
 /** How many transactions a client commits while `work` runs. */
 async function transactionsOf(client: Client, work: () => Promise<unknown>): Promise<number> {
@@ -13,7 +13,7 @@ async function transactionsOf(client: Client, work: () => Promise<unknown>): Pro
   return (await revisionOf()) - before
 }
 
-story(
+clusterTest(
   'a hundred additions at once cost few transactions, and each gets its own sum',
   async ({ clients: [ann, bob] }) => {
     const sums: number[] = []
@@ -30,7 +30,7 @@ story(
   },
 )
 
-story('a counter with a TTL expires and restarts from zero', async ({ simulation, clients: [ann, bob] }) => {
+clusterTest('a counter with a TTL expires and restarts from zero', async ({ simulation, clients: [ann, bob] }) => {
   const add = async (client: Client) => client.counter('c').add(1, { ttlSeconds: 60 })
   await add(ann)
   await simulation.sleep(40_000)
@@ -42,7 +42,7 @@ story('a counter with a TTL expires and restarts from zero', async ({ simulation
 
 /** The calls allowed in each second, for a subject that calls ten times a second. */
 async function allowedAt(
-  { simulation, clients }: Parameters<Parameters<typeof story>[1]>[0],
+  { simulation, clients }: Parameters<Parameters<typeof clusterTest>[1]>[0],
   rate: RateLimit,
   seconds: number,
 ): Promise<number[]> {
@@ -60,7 +60,7 @@ async function allowedAt(
   return counts
 }
 
-story('a fixed window allows calls at its start', async (scene) => {
+clusterTest('a fixed window allows calls at its start', async (scene) => {
   const counts = await allowedAt(scene, { limit: 10, windowMs: 10_000, kind: 'fixed' }, 25)
   assert.equal(
     counts.slice(0, 9).reduce((a, b) => a + b),
@@ -72,7 +72,7 @@ story('a fixed window allows calls at its start', async (scene) => {
   )
 })
 
-story('a sliding window never exceeds its limit', async (scene) => {
+clusterTest('a sliding window never exceeds its limit', async (scene) => {
   const counts = await allowedAt(scene, { limit: 10, windowMs: 10_000 }, 40)
   for (let from = 0; from + 10 <= counts.length; from++) {
     const inWindow = counts.slice(from, from + 10).reduce((a, b) => a + b)
@@ -81,14 +81,14 @@ story('a sliding window never exceeds its limit', async (scene) => {
   assert.ok(counts.reduce((a, b) => a + b) >= 30, counts.join(' '))
 })
 
-story('a token bucket allows a burst, then the refill rate', async (scene) => {
+clusterTest('a token bucket allows a burst, then the refill rate', async (scene) => {
   const counts = await allowedAt(scene, { limit: 10, windowMs: 10_000, kind: 'bucket' }, 20)
   assert.ok((counts[0] ?? 0) + (counts[1] ?? 0) >= 10, counts.join(' '))
   const later = counts.slice(5).reduce((a, b) => a + b)
   assert.ok(later >= 13 && later <= 17, counts.join(' '))
 })
 
-story(
+clusterTest(
   'addresses of one IPv6 network share a limit by address, and have one each by name',
   async ({ clients: [client] }) => {
     const from = async (by: 'name' | 'address'): Promise<number> => {
@@ -106,7 +106,7 @@ story(
   },
 )
 
-story('reset allows a subject again at once', async ({ clients: [client] }) => {
+clusterTest('reset allows a subject again at once', async ({ clients: [client] }) => {
   // These two collide, so the second uses its fallback key.
   for (const [name, subject] of [
     ['a', 'b/c'],
@@ -120,7 +120,7 @@ story('reset allows a subject again at once', async ({ clients: [client] }) => {
   }
 })
 
-story('a denied call reports an accurate retryAfterMs', async ({ simulation, clients: [client] }) => {
+clusterTest('a denied call reports an accurate retryAfterMs', async ({ simulation, clients: [client] }) => {
   for (const kind of ['fixed', 'sliding', 'bucket'] as const) {
     const limiter = client.rateLimiter(`again ${kind}`, { limit: 4, windowMs: 10_000, kind })
     for (let i = 0; i < 20; i++) {
@@ -132,7 +132,7 @@ story('a denied call reports an accurate retryAfterMs', async ({ simulation, cli
   }
 })
 
-story('instances whose clocks differ by hours share one limit', async ({ simulation, clients }) => {
+clusterTest('instances whose clocks differ by hours share one limit', async ({ simulation, clients }) => {
   for (const byMs of [86_400_000, -2 * 86_400_000]) {
     simulation.process('bob').clock.jumpWall(byMs)
     for (const kind of ['fixed', 'sliding', 'bucket'] as const) {
@@ -148,7 +148,7 @@ story('instances whose clocks differ by hours share one limit', async ({ simulat
   }
 })
 
-story('a key with a TTL expires, and touch extends it', async ({ simulation, clients: [ann, bob] }) => {
+clusterTest('a key with a TTL expires, and touch extends it', async ({ simulation, clients: [ann, bob] }) => {
   const sessions = ann.with({ codec: codecs.text, prefix: 'session/' })
   const put = async (name: string) => sessions.put(name, name, { ttlSeconds: 60 })
   // All but the first share its lease.
@@ -166,7 +166,7 @@ story('a key with a TTL expires, and touch extends it', async ({ simulation, cli
   assert.equal((await sessions.scan().all()).length, 0)
 })
 
-story('instances that alternately touch a key write only when its TTL has run down', async (scene) => {
+clusterTest('instances that alternately touch a key write only when its TTL has run down', async (scene) => {
   const { simulation, clients } = scene
   const [ann, bob] = clients
   const versionOf = async () => (await ann.get('session/a'))?.version ?? 0
@@ -193,7 +193,7 @@ story('instances that alternately touch a key write only when its TTL has run do
   assert.ok(await ann.get('session/b'))
 })
 
-story('follow reports the current value, then each change once', async (scene) => {
+clusterTest('follow reports the current value, then each change once', async (scene) => {
   const { simulation, clients } = scene
   const [ann, bob] = clients
   const settings = ann.with({ codec: codecs.json<number>(), prefix: 'settings/' })
@@ -228,7 +228,7 @@ story('follow reports the current value, then each change once', async (scene) =
   )
 })
 
-story(
+clusterTest(
   'bulk writes and reads handle any number of keys, and a failure reports its progress',
   async ({ clients: [client] }) => {
     const view = client.with({ codec: codecs.text, prefix: 'many/' })
@@ -249,7 +249,7 @@ story(
   },
 )
 
-story('an uncontended lock takes one transaction to acquire and one to release', async ({ clients }) => {
+clusterTest('an uncontended lock takes one transaction to acquire and one to release', async ({ clients }) => {
   const [ann, bob] = clients
   const calls: string[] = []
   const { txn, range } = ann

@@ -3,13 +3,13 @@ import assert from 'node:assert/strict'
 import { promisify } from 'node:util'
 import type { Client } from '../index.ts'
 import { codecs, sessionStore } from '../index.ts'
-import { story } from '../simulated.testkit.ts'
+import { clusterTest } from '../simulated.testkit.ts'
 
 const textsOf = (client: Client) => client.with({ codec: codecs.text, prefix: 'texts/' })
 const keysOf = async (client: Client) => (await textsOf(client).scan().all()).map(({ key }) => key)
 const limitOf = (client: Client, limit: number) => client.rateLimiter('limit', { limit, windowMs: 3_600_000 })
 
-story('lock and releaseWith take two calls, and the next waiter sees the write', async (scene) => {
+clusterTest('lock and releaseWith take two calls, and the next waiter sees the write', async (scene) => {
   const [ann, bob] = scene.clients
   await (await ann.lock('door')).release()
   const calls = await scene.callsOf(async () => {
@@ -27,7 +27,7 @@ story('lock and releaseWith take two calls, and the next waiter sees the write',
   assert.equal(await next, '2')
 })
 
-story('releaseWith writes nothing if the lock is lost or already released', async ({ clients: [ann, bob] }) => {
+clusterTest('releaseWith writes nothing if the lock is lost or already released', async ({ clients: [ann, bob] }) => {
   const write = [textsOf(ann).op.put('a', '1')]
   const lost = await ann.lock('door')
   await bob.revokeLease(lost.lease)
@@ -45,7 +45,7 @@ story('releaseWith writes nothing if the lock is lost or already released', asyn
   assert.deepEqual(await keysOf(ann), [])
 })
 
-story('releaseWith releases the lock even if its operations are rejected', async ({ clients: [ann, bob] }) => {
+clusterTest('releaseWith releases the lock even if its operations are rejected', async ({ clients: [ann, bob] }) => {
   const put = textsOf(ann).op.put('a', '1')
   const lease = await ann.grantLease(600)
   for (const options of [{}, { lease }])
@@ -59,7 +59,7 @@ story('releaseWith releases the lock even if its operations are rejected', async
   assert.deepEqual(await keysOf(ann), [])
 })
 
-story('releaseWith revokes the lock’s own lease, but not the caller’s', async ({ clients: [ann] }) => {
+clusterTest('releaseWith revokes the lock’s own lease, but not the caller’s', async ({ clients: [ann] }) => {
   const lease = await ann.grantLease(600)
   for (const [key, options] of [
     ['own', {}],
@@ -72,7 +72,7 @@ story('releaseWith revokes the lock’s own lease, but not the caller’s', asyn
   assert.equal((await ann.range({ prefix: 'door', countOnly: true })).count, 0)
 })
 
-story('takeWith takes one call, and writes nothing if denied', async (scene) => {
+clusterTest('takeWith takes one call, and writes nothing if denied', async (scene) => {
   const [ann] = scene.clients
   const [limit, mails] = [limitOf(ann, 3), ann.queue('mails', codecs.text)]
   await limit.take('eve')
@@ -87,7 +87,7 @@ story('takeWith takes one call, and writes nothing if denied', async (scene) => 
   await assert.rejects(limit.takeWith('adam', 2 as never), { code: 'invalid-request' })
 })
 
-story('of concurrent takeWith calls from two clients, exactly the allowed ones apply', async (scene) => {
+clusterTest('of concurrent takeWith calls from two clients, exactly the allowed ones apply', async (scene) => {
   const ask = async (i: number) => {
     const client = scene.clients[i % 2] as Client
     const { op } = textsOf(client)
@@ -112,7 +112,7 @@ story('of concurrent takeWith calls from two clients, exactly the allowed ones a
   assert.ok(calls.length < 100, `it took ${calls.length} calls`)
 })
 
-story('rejected operations are not counted, and fail no other call', async ({ clients: [ann] }) => {
+clusterTest('rejected operations are not counted, and fail no other call', async ({ clients: [ann] }) => {
   const { op } = textsOf(ann)
   const limit = limitOf(ann, 100)
   const ends = await Promise.allSettled([
@@ -129,7 +129,7 @@ story('rejected operations are not counted, and fail no other call', async ({ cl
   assert.deepEqual([await keysOf(ann), (await textsOf(ann).get('same'))?.value], [['same'], 'last'])
 })
 
-story('a compare in takeWith sees the writes of concurrent calls', async (scene) => {
+clusterTest('a compare in takeWith sees the writes of concurrent calls', async (scene) => {
   const [ann] = scene.clients
   const texts = textsOf(ann)
   const redeem = texts.txn().if(texts.when('code').exists()).do(texts.op.delete('code')).nested()
@@ -150,7 +150,7 @@ story('a compare in takeWith sees the writes of concurrent calls', async (scene)
   assert.equal((await keysOf(ann)).length, 1)
 })
 
-story('takeWith calls that read, or write the same key, take one transaction each', async (scene) => {
+clusterTest('takeWith calls that read, or write the same key, take one transaction each', async (scene) => {
   const [ann] = scene.clients
   const { op } = textsOf(ann)
   const limit = limitOf(ann, 1_000)
@@ -167,7 +167,7 @@ story('takeWith calls that read, or write the same key, take one transaction eac
   }
 })
 
-story('relocking on the same lease waits for an in-flight releaseWith', async (scene) => {
+clusterTest('relocking on the same lease waits for an in-flight releaseWith', async (scene) => {
   const [ann, bob] = scene.clients
   const lease = await ann.grantLease(600)
   const first = await ann.lock('door', { lease })
@@ -202,7 +202,7 @@ function sessionsOf(client: Client) {
   }
 }
 
-story('a request that only reads its session takes one call, and keeps the session alive', async (scene) => {
+clusterTest('a request that only reads its session takes one call, and keeps the session alive', async (scene) => {
   const [ann, bob] = [sessionsOf(scene.clients[0]), sessionsOf(scene.clients[1])]
   await ann.set('eve', { cookie: { originalMaxAge: 100_000 } })
   for (const instance of [ann, bob]) {
@@ -219,7 +219,7 @@ story('a request that only reads its session takes one call, and keeps the sessi
   assert.deepEqual(scene.warnings, [])
 })
 
-story('touch ignores a `known` entry of another key', async ({ clients: [ann] }) => {
+clusterTest('touch ignores a `known` entry of another key', async ({ clients: [ann] }) => {
   await textsOf(ann).put('a', '', { ttlSeconds: 60 })
   const known = await textsOf(ann).get('a')
   assert.equal(await textsOf(ann).touch('b', 60, { known }), false)

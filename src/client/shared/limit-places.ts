@@ -12,13 +12,13 @@ import { when } from '../keys/transaction.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../types.ts'
 import type { Owner } from './limit-values.ts'
-import { isOwnedBy, readUse, usesOf } from './limit-values.ts'
-import { meeting } from './names.ts'
-import type { Use } from './rate-rules.ts'
+import { isOwnedBy, readUsage, usageCodec } from './limit-values.ts'
+import { collisionError } from './names.ts'
+import type { Usage } from './rate-rules.ts'
 
-export type LimitPlace = {
+export type LimitKey = {
   readonly key: Uint8Array
-  readonly codec: Codec<Use>
+  readonly codec: Codec<Usage>
   /** Compares that must hold to create the key. */
   readonly onlyIf: readonly Comparison[]
 }
@@ -45,39 +45,39 @@ function isAmbiguous({ name, subject }: Subject): boolean {
   return name.includes('/') || subject.includes('/') || subject.includes(OWN)
 }
 
-function ownPlaceOf(subject: Subject): Omit<LimitPlace, 'onlyIf'> {
-  return { key: ownKey(subject), codec: usesOf(subject, [subject.name, subject.subject]) }
+function ownPlaceOf(subject: Subject): Omit<LimitKey, 'onlyIf'> {
+  return { key: ownKey(subject), codec: usageCodec(subject, [subject.name, subject.subject]) }
 }
 
 /** The key to try first. It must not be created while the subject's fallback key exists. */
-export function firstPlace(subject: Subject): LimitPlace {
+export function primaryKey(subject: Subject): LimitKey {
   if (subject.subject.includes(OWN)) return { ...ownPlaceOf(subject), onlyIf: [] }
   const key = sharedKey(subject)
   const owner = isAmbiguous(subject) ? subject.name : undefined
   const onlyIf = owner === undefined ? [] : [when(codecs.bytes, ownKey(subject)).missing()]
-  return { key, codec: usesOf(subject, owner), onlyIf }
+  return { key, codec: usageCodec(subject, owner), onlyIf }
 }
 
 /** Picks the key to use after a collision, by reading both candidates. Rejects if both are taken. */
-export async function placeNow(client: StoreCalls, subject: Subject): Promise<LimitPlace> {
+export async function resolveKey(client: StoreCalls, subject: Subject): Promise<LimitKey> {
   const [shared, own] = [sharedKey(subject), ownKey(subject)]
   const owner: Owner = [subject.name, subject.subject]
   const [taken, there] = await client.with({ codec: codecs.bytes }).getMany([shared, own])
   const ownPlace = ownPlaceOf(subject)
   // Do not recreate the fallback key after it expires: the primary key may be free by then.
-  if (there !== undefined && isOwnedBy(readUse(there.bytes), owner))
+  if (there !== undefined && isOwnedBy(readUsage(there.bytes), owner))
     return { ...ownPlace, onlyIf: [when(codecs.bytes, own).exists()] }
   const isAsNow = (key: Uint8Array, found: Entry<Uint8Array> | undefined): Comparison =>
     when(codecs.bytes, key).createRevision.equals(found?.createRevision ?? 0)
-  if (taken === undefined || isOwnedBy(readUse(taken.bytes), subject.name))
-    return { ...firstPlace(subject), onlyIf: [isAsNow(own, there)] }
+  if (taken === undefined || isOwnedBy(readUsage(taken.bytes), subject.name))
+    return { ...primaryKey(subject), onlyIf: [isAsNow(own, there)] }
   if (there === undefined) return { ...ownPlace, onlyIf: [isAsNow(shared, taken)] }
   const [first, second] = [taken, there].map(({ key }) => `the key ${key}`)
-  throw meeting(`the rate limit ${subject.name} for ${subject.subject}`, `${first} and ${second}`)
+  throw collisionError(`the rate limit ${subject.name} for ${subject.subject}`, `${first} and ${second}`)
 }
 
 /** Deletes a subject's state, leaving colliding limits' keys alone. */
-export async function forgetCalls(client: StoreCalls, subject: Subject, options?: CallOptions): Promise<void> {
+export async function deleteUsage(client: StoreCalls, subject: Subject, options?: CallOptions): Promise<void> {
   if (!isAmbiguous(subject)) return void (await client.delete(sharedKey(subject), options))
   const view = client.with({ codec: codecs.bytes })
   const places: readonly (readonly [Uint8Array, Owner])[] = [
@@ -86,7 +86,7 @@ export async function forgetCalls(client: StoreCalls, subject: Subject, options?
   ]
   for (const [key, owner] of places) {
     const found = await view.get(key, options)
-    if (found === undefined || !isOwnedBy(readUse(found.bytes), owner)) continue
+    if (found === undefined || !isOwnedBy(readUsage(found.bytes), owner)) continue
     const isSame = view.when(key).createRevision.equals(found.createRevision)
     await client.txn().if(isSame).do(view.op.delete(key)).commit(options)
   }

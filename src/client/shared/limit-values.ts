@@ -3,17 +3,17 @@ import { text } from '../../platform/base/index.ts'
 import type { Codec } from '../codec.ts'
 import { codecs } from '../codec.ts'
 import { Displaced } from './cell.ts'
-import { meeting } from './names.ts'
-import type { Use } from './rate-rules.ts'
+import { collisionError } from './names.ts'
+import type { Usage } from './rate-rules.ts'
 
 /** The limit's name or, under a fallback key, its name and the subject. */
 export type Owner = string | readonly [name: string, subject: string]
-type Owned = Use & { readonly of?: Owner }
+type Owned = Usage & { readonly of?: Owner }
 
 const JSON_USE = codecs.json<Owned | undefined>()
 
 /** Parses rate limit state; undefined if the value is something else. */
-export function readUse(raw: Uint8Array): Owned | undefined {
+export function readUsage(raw: Uint8Array): Owned | undefined {
   try {
     const use = JSON_USE.decode(raw)
     return typeof use?.atMs === 'number' && typeof use.used === 'number' ? use : undefined
@@ -30,18 +30,18 @@ export function isOwnedBy(use: Owned | undefined, owner: Owner | undefined): boo
 }
 
 /** The codec for one subject's state. Decoding throws `Displaced` if another limit owns the value. */
-export function usesOf(
+export function usageCodec(
   { name, subject }: { readonly name: string; readonly subject: string },
   owner: Owner | undefined,
-): Codec<Use> {
+): Codec<Usage> {
   return {
     // A distinct codec name per limit, because cached values are keyed by it and limits can share a key.
     name: `rate limit ${JSON.stringify(owner ?? name)}`,
     encode: (use) => JSON_USE.encode(owner === undefined ? use : { ...use, of: owner }),
     decode(raw) {
-      const use = readUse(raw)
+      const use = readUsage(raw)
       if (use === undefined)
-        throw meeting(`the rate limit ${name} for ${subject}`, otherUser(raw, `${name}/${subject}`))
+        throw collisionError(`the rate limit ${name} for ${subject}`, otherUser(raw, `${name}/${subject}`))
       if (!isOwnedBy(use, owner)) throw new Displaced()
       return use
     },

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import type { Client, Codec } from '../index.ts'
 import { codecs } from '../index.ts'
 import { text } from '../../platform/base/index.ts'
-import { story } from '../simulated.testkit.ts'
+import { clusterTest } from '../simulated.testkit.ts'
 
 const HOUR = { limit: 3, windowMs: 3_600_000 }
 
@@ -16,7 +16,7 @@ async function refusesBoth(call: () => unknown, ...both: readonly string[]): Pro
   )
 }
 
-story('a limit and a counter with the same key: the second is rejected', async ({ clients: [ann, bob] }) => {
+clusterTest('a limit and a counter with the same key: the second is rejected', async ({ clients: [ann, bob] }) => {
   await ann.rateLimiter('logins', HOUR).take('ann')
   await refusesBoth(() => bob.counter('logins/ann').add(), 'counter logins/ann', 'rate limit logins for ann')
   await refusesBoth(() => bob.counter('logins/ann').get(), 'counter logins/ann', 'rate limit logins for ann')
@@ -27,7 +27,7 @@ story('a limit and a counter with the same key: the second is rejected', async (
   assert.equal((await ann.rateLimiter('logins', HOUR).take('total')).allowed, true)
 })
 
-story('differently named limits never interfere, whatever their subjects', async (it) => {
+clusterTest('differently named limits never interfere, whatever their subjects', async (it) => {
   const { simulation, clients } = it
   const [ann, bob] = clients
   const left = async (client: Client, name: string, subject: string): Promise<number> =>
@@ -61,7 +61,7 @@ story('differently named limits never interfere, whatever their subjects', async
   }
 })
 
-story('a limit keeps using its fallback key after the colliding one expires', async (it) => {
+clusterTest('a limit keeps using its fallback key after the colliding one expires', async (it) => {
   const { simulation, clients } = it
   const [ann, bob] = clients
   const MINUTE = { limit: 100, windowMs: 60_000 }
@@ -86,7 +86,7 @@ story('a limit keeps using its fallback key after the colliding one expires', as
   )
 })
 
-story(
+clusterTest(
   'a limit shares its count with 0.3.0 clients, which know only the primary key',
   async ({ clients: [ann, bob] }) => {
     type Noted = { readonly used: number; readonly times: readonly number[]; readonly of?: string }
@@ -101,7 +101,7 @@ story(
   },
 )
 
-story('rejects names that fall inside a queue’s jobs', async ({ clients: [ann, bob] }) => {
+clusterTest('rejects names that fall inside a queue’s jobs', async ({ clients: [ann, bob] }) => {
   const mails = ann.queue('mails', codecs.text)
   await refusesBoth(() => ann.queue('mails/jobs', codecs.text), 'queue mails/jobs', 'queue mails')
   await refusesBoth(() => ann.counter('mails/jobs/total').add(), 'counter mails/jobs/total', 'queue mails')
@@ -115,7 +115,7 @@ story('rejects names that fall inside a queue’s jobs', async ({ clients: [ann,
   assert.equal(await mails.size(), 0)
 })
 
-story('a worker does not claim other queues’ jobs or lock keys', async ({ clients: [ann, bob] }) => {
+clusterTest('a worker does not claim other queues’ jobs or lock keys', async ({ clients: [ann, bob] }) => {
   const lock = await bob.tryLock('mails/jobs')
   const mails = ann.queue('mails', codecs.text)
   assert.equal(await mails.tryTake(), undefined)
@@ -124,7 +124,7 @@ story('a worker does not claim other queues’ jobs or lock keys', async ({ clie
   await refusesBoth(() => mails.tryTake(), 'queue mails', 'queue mails/jobs')
 })
 
-story('rejects mistyped options, and accepts absent ones', async ({ clients: [client] }) => {
+clusterTest('rejects mistyped options, and accepts absent ones', async ({ clients: [client] }) => {
   const number = '5' as unknown as number
   const queue = client.queue('q', codecs.text)
   const calls: readonly ((client: Client) => unknown)[] = [

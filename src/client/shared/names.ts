@@ -15,7 +15,7 @@ export interface Names {
 }
 
 /** The limit on tracked queues and on tracked keys. Only keys that could fall inside a queue are tracked. */
-const MOST_KNOWN = 1_000
+const MAX_TRACKED = 1_000
 
 /** Creates an empty registry. `sections` are a queue's key sections, such as `jobs`. */
 export function createNames(sections: readonly string[]): Names {
@@ -30,30 +30,30 @@ export function createNames(sections: readonly string[]): Names {
       if (queues.has(name)) return
       const what = `the queue ${name}`
       for (const queue of queues) {
-        if (isWithin(queue, `${name}/`)) refuse(what, `the queue ${queue}`)
-        if (isWithin(name, `${queue}/`)) refuse(what, `the queue ${queue}`)
+        if (isWithin(queue, `${name}/`)) throwCollision(what, `the queue ${queue}`)
+        if (isWithin(name, `${queue}/`)) throwCollision(what, `the queue ${queue}`)
       }
-      for (const [key, other] of others) if (isWithin(name, key)) refuse(what, other)
-      if (queues.size >= MOST_KNOWN) queues.clear()
+      for (const [key, other] of others) if (isWithin(name, key)) throwCollision(what, other)
+      if (queues.size >= MAX_TRACKED) queues.clear()
       queues.add(name)
     },
     useKey(what, key) {
       if (!inQueue.test(key) || others.has(key)) return
-      for (const queue of queues) if (isWithin(queue, key)) refuse(what, `the queue ${queue}`)
-      if (others.size >= MOST_KNOWN) others.clear()
+      for (const queue of queues) if (isWithin(queue, key)) throwCollision(what, `the queue ${queue}`)
+      if (others.size >= MAX_TRACKED) others.clear()
       others.set(key, what)
     },
   }
 }
 
 /** The error for two names that map to the same key. */
-export function meeting(what: string, other: string): SkeinError {
+export function collisionError(what: string, other: string): SkeinError {
   const error = failure('invalid-request', `${what} and ${other} would share a key`)
   return new SkeinError({ ...error, hint: 'Give one of them another name.' })
 }
 
 /** Unwraps a name collision error that a codec threw, which would otherwise surface as `codec-failed`. */
-export async function tellMeeting<T>(call: Promise<T>): Promise<T> {
+export async function unwrapCollision<T>(call: Promise<T>): Promise<T> {
   try {
     return await call
   } catch (error) {
@@ -62,6 +62,6 @@ export async function tellMeeting<T>(call: Promise<T>): Promise<T> {
   }
 }
 
-function refuse(what: string, other: string): never {
-  throw meeting(what, other)
+function throwCollision(what: string, other: string): never {
+  throw collisionError(what, other)
 }

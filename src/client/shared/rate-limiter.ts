@@ -5,22 +5,22 @@
 import { failure, SkeinError, text } from '../../platform/base/index.ts'
 import type { Bytes } from '../bytes.ts'
 import { toBytes } from '../bytes.ts'
-import type { Cells, Change, Changed } from './cell.ts'
+import type { CasUpdater, Change, Changed } from './cell.ts'
 import { Displaced } from './cell.ts'
 import type { Operation, ResultsOf } from '../keys/transaction.ts'
 import { checkOperations } from '../keys/transaction.ts'
-import type { CommonTime } from './common-time.ts'
+import type { ClusterTime } from './common-time.ts'
 import type { Names } from './names.ts'
-import type { LimitPlace } from './limit-places.ts'
-import { firstPlace, forgetCalls, placeNow } from './limit-places.ts'
-import { tellMeeting } from './names.ts'
+import type { LimitKey } from './limit-places.ts'
+import { primaryKey, deleteUsage, resolveKey } from './limit-places.ts'
+import { unwrapCollision } from './names.ts'
 import { networkOf } from './network-of.ts'
 import { checkTypes } from '../option-types.ts'
-import type { Allowance, RateLimit, Use } from './rate-rules.ts'
+import type { Allowance, RateLimit, Usage } from './rate-rules.ts'
 import { ruleOf } from './rate-rules.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../types.ts'
-import { newName } from '../whole-names.ts'
+import { encodeWritableName } from '../whole-names.ts'
 
 /** The result of `takeWith`. `results` is present only if the call was allowed and the operations ran. */
 export type AllowanceWith<Results> = Allowance &
@@ -49,20 +49,20 @@ export interface RateLimiter {
   reset(subject: string, options?: CallOptions): Promise<void>
 }
 
-export type LimiterParts = {
+export type LimiterDependencies = {
   readonly client: StoreCalls
-  readonly cells: Cells
+  readonly cells: CasUpdater
   readonly names: Names
-  readonly time: CommonTime
+  readonly time: ClusterTime
 }
 
 const KINDS = ['fixed', 'sliding', 'bucket'] as const
 /** The size of the cache of subjects that had a key collision. */
-const MOST_MOVED = 1_000
+const MAX_MOVED = 1_000
 const ATTEMPTS = 16
 
 export function createRateLimiter(
-  { client, cells, names, time }: LimiterParts,
+  { client, cells, names, time }: LimiterDependencies,
   name: Bytes,
   rate: RateLimit,
 ): RateLimiter {
@@ -81,17 +81,17 @@ export function createRateLimiter(
   const callerOf = (subject: string): string => (by === 'address' ? networkOf(subject) : subject)
   const asked = (subject: string) => ({ name: label, nameBytes, subject: callerOf(subject) })
   /** The resolved key of each subject that had a collision. */
-  const moved = new Map<string, LimitPlace>()
-  const count = async (subject: string, change: Change<Use, Allowance>): Promise<Changed<Allowance>> => {
-    const place = moved.get(subject) ?? firstPlace(asked(subject))
-    return tellMeeting(cells.change(place.key, place.codec, { ...change, onlyIf: place.onlyIf }))
+  const moved = new Map<string, LimitKey>()
+  const count = async (subject: string, change: Change<Usage, Allowance>): Promise<Changed<Allowance>> => {
+    const place = moved.get(subject) ?? primaryKey(asked(subject))
+    return unwrapCollision(cells.change(place.key, place.codec, { ...change, onlyIf: place.onlyIf }))
   }
   const move = async (subject: string): Promise<void> => {
-    const place = await placeNow(client, asked(subject))
-    if (moved.size >= MOST_MOVED) moved.clear()
+    const place = await resolveKey(client, asked(subject))
+    if (moved.size >= MAX_MOVED) moved.clear()
     moved.set(subject, place)
   }
-  const judge = ruleOf({ ...rate, kind })
+  const decide = ruleOf({ ...rate, kind })
   const take = async (
     subject: string,
     cost: number,
@@ -104,15 +104,15 @@ export function createRateLimiter(
           `cost is from 1 to the limit of ${limit}, not ${typeof cost === 'object' ? JSON.stringify(cost) : String(cost)}`,
         ),
       )
-    newName('the subject', subject)
+    encodeWritableName('the subject', subject)
     names.useKey(`the rate limit ${label} for ${callerOf(subject)}`, `${label}/${callerOf(subject)}`)
     await time.heard()
-    const change: Change<Use, Allowance> = {
+    const change: Change<Usage, Allowance> = {
       // Keep the state for two windows, because the previous one counts too.
       ttlSeconds: Math.ceil((2 * windowMs) / 1_000),
       isRenewed: true,
       operations,
-      step: (use) => judge(use, time.wallMs(), cost),
+      step: (use) => decide(use, time.wallMs(), cost),
     }
     for (let attempt = 1; ; attempt++) {
       try {
@@ -131,9 +131,9 @@ export function createRateLimiter(
       return (answer.allowed ? { ...answer, results } : answer) as never
     },
     async reset(subject, options) {
-      await forgetCalls(client, asked(subject), options)
+      await deleteUsage(client, asked(subject), options)
       // Invalidate the cache, or this client too would keep rejecting for a second.
-      for (const place of [firstPlace(asked(subject)), moved.get(subject)])
+      for (const place of [primaryKey(asked(subject)), moved.get(subject)])
         if (place !== undefined) cells.forget(place.key, place.codec)
     },
   }

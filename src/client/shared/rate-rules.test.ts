@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import type { Allowance, RateLimit } from './rate-rules.ts'
-import type { Use } from './rate-rules.ts'
+import type { Usage } from './rate-rules.ts'
 import { ruleOf } from './rate-rules.ts'
 
 const KINDS = ['fixed', 'sliding', 'bucket'] as const
@@ -11,7 +11,7 @@ const WINDOW_MS = 60_000
 const START_MS = Date.UTC(2026, 11, 20, 7, 14, 3)
 
 /** Simulates one subject calling under a rate limit. */
-function callerOf(rate: RateLimit, first?: Use) {
+function callerOf(rate: RateLimit, first?: Usage) {
   const rule = ruleOf(rate)
   let use = first
   return (nowMs: number, cost = 1): Allowance => {
@@ -55,7 +55,7 @@ test('a call is allowed after retryAfterMs, and not before', () => {
   fc.assert(
     fc.property(fc.constantFrom(...KINDS), fc.integer({ min: 4, max: 40 }), asked, (kind, limit, calls) => {
       const rule = ruleOf({ limit, windowMs: WINDOW_MS, kind })
-      let use: Use | undefined
+      let use: Usage | undefined
       let nowMs = START_MS
       for (const [pauseMs, cost] of calls) {
         nowMs += Math.floor(pauseMs / limit)

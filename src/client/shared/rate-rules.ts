@@ -37,7 +37,7 @@ export type Allowance = {
  * A subject's stored usage. `used` counts calls in the window starting at `atMs`, and `before` those in the previous
  * one. For a token bucket, `used` is the number of tokens missing at `atMs`.
  */
-export type Use = {
+export type Usage = {
   readonly atMs: number
   readonly used: number
   readonly before?: number
@@ -46,12 +46,12 @@ export type Use = {
   /** The number of calls grouped under each of `times`, which is then the latest one's time. Default: 1 each. */
   readonly counts?: readonly number[]
 }
-export type Rule = (use: Use | undefined, nowMs: number, cost: number) => Step<Use, Allowance>
+export type Rule = (use: Usage | undefined, nowMs: number, cost: number) => Step<Usage, Allowance>
 
 /** Up to this limit, the sliding window stores each call's timestamp. */
-const MOST_TIMES = 16
+const MAX_EXACT_LIMIT = 16
 /** For larger limits, calls are grouped into this many sub-windows, to keep the value small. */
-const PARTS = 32
+const SUB_WINDOWS = 32
 /** The maximum clock skew expected between application instances. */
 const SKEW_MS = 60_000
 const ROUNDING = 1e-6
@@ -68,11 +68,11 @@ function skewOf(windowMs: number): number {
   return Math.min(windowMs, SKEW_MS)
 }
 
-function allow(use: Use, remaining: number): Step<Use, Allowance> {
+function allow(use: Usage, remaining: number): Step<Usage, Allowance> {
   return { next: use, answer: { allowed: true, remaining: Math.max(0, Math.floor(remaining)), retryAfterMs: 0 } }
 }
 
-function refuse(remaining: number, retryAfterMs: number): Step<Use, Allowance> {
+function deny(remaining: number, retryAfterMs: number): Step<Usage, Allowance> {
   const answer = {
     allowed: false,
     remaining: Math.max(0, Math.floor(remaining)),
@@ -82,7 +82,7 @@ function refuse(remaining: number, retryAfterMs: number): Step<Use, Allowance> {
 }
 
 /** The start of the current window. A client with a faster clock may already have started the next one. */
-function windowOf(use: Use | undefined, nowMs: number, windowMs: number): number {
+function windowOf(use: Usage | undefined, nowMs: number, windowMs: number): number {
   return Math.max(Math.floor(nowMs / windowMs) * windowMs, use?.atMs ?? 0)
 }
 
@@ -91,7 +91,7 @@ function fixed({ limit, windowMs }: RateLimit): Rule {
     const atMs = windowOf(use, nowMs, windowMs)
     const used = use?.atMs === atMs ? use.used : 0
     if (used + cost <= limit) return allow({ atMs, used: used + cost }, limit - used - cost)
-    return refuse(limit - used, atMs + windowMs - nowMs)
+    return deny(limit - used, atMs + windowMs - nowMs)
   }
 }
 
@@ -108,16 +108,16 @@ function sliding({ limit, windowMs }: RateLimit): Rule {
       let free = left
       for (const { ms, count } of recent) {
         free += count
-        if (free >= cost) return refuse(left, ms + windowMs - nowMs)
+        if (free >= cost) return deny(left, ms + windowMs - nowMs)
       }
-      return refuse(left, windowMs)
+      return deny(left, windowMs)
     }
-    const notes = withCalls(recent, Math.floor(nowMs), cost, limit <= MOST_TIMES ? 0 : windowMs / PARTS)
+    const notes = withCalls(recent, Math.floor(nowMs), cost, limit <= MAX_EXACT_LIMIT ? 0 : windowMs / SUB_WINDOWS)
     const atMs = Math.floor(nowMs / windowMs) * windowMs
     const used = sum(notes.filter(({ ms }) => ms >= atMs))
     const times = notes.map(({ ms }) => ms)
     const before = sum(notes) - used
-    if (limit <= MOST_TIMES) return allow({ atMs, used, before, times }, left - cost)
+    if (limit <= MAX_EXACT_LIMIT) return allow({ atMs, used, before, times }, left - cost)
     // Scale `before` up, because older clients weight it by the remaining fraction of the window.
     const all = Math.ceil((before * windowMs) / (atMs + windowMs - nowMs))
     return allow({ atMs, used, before: all, times, counts: notes.map(({ count }) => count) }, left - cost)
@@ -138,12 +138,12 @@ function withCalls(notes: readonly Note[], ms: number, cost: number, partMs: num
 }
 
 /** The recorded calls. Older clients store only counts, so their calls are assumed to be evenly spread. */
-function notesOf(use: Use | undefined, nowMs: number, windowMs: number): readonly Note[] {
+function notesOf(use: Usage | undefined, nowMs: number, windowMs: number): readonly Note[] {
   if (use === undefined) return []
   const { atMs, used, before = 0, times, counts } = use
   if (times !== undefined) return times.map((ms, i) => ({ ms, count: counts?.[i] ?? 1 }))
   const spread = (count: number, fromMs: number, toMs: number): readonly Note[] => {
-    const parts = Math.min(count, PARTS)
+    const parts = Math.min(count, SUB_WINDOWS)
     return Array.from({ length: parts }, (_, i) => ({
       ms: fromMs + ((toMs - fromMs) * (i + 1)) / (parts + 1),
       count: Math.floor(((i + 1) * count) / parts) - Math.floor((i * count) / parts),
@@ -162,6 +162,6 @@ function bucket({ limit, windowMs }: RateLimit): Rule {
     // `ROUNDING` keeps floating-point error from hiding a refilled token.
     const left = limit - missing + ROUNDING
     if (cost <= left) return allow({ atMs, used: missing + cost }, left - cost)
-    return refuse(left, ((cost - left) * windowMs) / limit)
+    return deny(left, ((cost - left) * windowMs) / limit)
   }
 }

@@ -5,7 +5,7 @@ import { codecs } from '../codec.ts'
 import type { Entry } from '../keys/entry.ts'
 import { merged } from '../keys/merged.ts'
 import { createTtlLeases } from '../leases/ttl-leases.ts'
-import { tellUnknown } from '../option-names.ts'
+import { warnUnknownOptions } from '../option-names.ts'
 import type { StoreCalls } from '../store-calls.ts'
 
 /** The subset of `express-session`'s session data that the store reads. */
@@ -36,14 +36,14 @@ export interface SessionStore {
 const OPTIONS: OptionNames<SessionStoreOptions> = { prefix: true, ttlSeconds: true }
 const DAY_SECONDS = 86_400
 /** The maximum TTL, about 31 years. Longer cookie lifetimes are capped at it, counted from each use. */
-const MOST_SECONDS = 999_999_999
+const MAX_TTL_SECONDS = 999_999_999
 
 /** A session's TTL in seconds, or `over` if its cookie has expired, which is one way to log out. */
-function lifeOf({ cookie }: SessionData, ttlSeconds: number): number | 'over' {
+function ttlOf({ cookie }: SessionData, ttlSeconds: number): number | 'over' {
   // Each request resets the cookie's age, so use the original max age, which is also the same for all sessions.
   const lifeMs = cookie?.originalMaxAge ?? cookie?.maxAge ?? Number.NaN
   if (lifeMs <= 0 || (cookie?.maxAge ?? 1) <= 0) return 'over'
-  return lifeMs > 0 ? Math.min(Math.ceil(lifeMs / 1_000), MOST_SECONDS) : ttlSeconds
+  return lifeMs > 0 ? Math.min(Math.ceil(lifeMs / 1_000), MAX_TTL_SECONDS) : ttlSeconds
 }
 
 /**
@@ -60,7 +60,7 @@ export function sessionStore<Store extends object>(
   options: SessionStoreOptions = {},
 ): Store & SessionStore {
   const { prefix = 'session/', ttlSeconds = DAY_SECONDS } = options
-  tellUnknown(merged(client).warn, 'sessionStore', options, OPTIONS)
+  warnUnknownOptions(merged(client).warn, 'sessionStore', options, OPTIONS)
   const sessions = client.with({ codec: codecs.json<SessionData>(), prefix })
   const leases = createTtlLeases(async (seconds, options) => client.grantLease(seconds, options))
   /**
@@ -72,10 +72,10 @@ export function sessionStore<Store extends object>(
   const entries = new WeakMap<object, Entry<SessionData>>()
 
   const save = async (id: string, data: SessionData): Promise<void> => {
-    const life = lifeOf(data, ttlSeconds)
-    if (life === 'over') return destroy(id)
+    const ttl = ttlOf(data, ttlSeconds)
+    if (ttl === 'over') return destroy(id)
     entries.delete(data)
-    await leases.withLease(life, async (lease) => {
+    await leases.withLease(ttl, async (lease) => {
       const put = sessions.op.put(id, data, { lease })
       if (!stored.has(data)) return merged(client).write(put)
       const isThere = sessions.when(id).exists()
@@ -85,12 +85,12 @@ export function sessionStore<Store extends object>(
   }
   const destroy = async (id: string): Promise<void> => void (await sessions.delete(id))
   const renew = async (id: string, data: SessionData): Promise<void> => {
-    const life = lifeOf(data, ttlSeconds)
-    if (life === 'over') return destroy(id)
+    const ttl = ttlOf(data, ttlSeconds)
+    if (ttl === 'over') return destroy(id)
     const known = entries.get(data)
     // The cached entry is stale once `touch` may have changed the lease.
     entries.delete(data)
-    await sessions.touch(id, life, known && { known })
+    await sessions.touch(id, ttl, known && { known })
   }
 
   const tell = callback(merged(client).warn, 'the answer to a session', (done: () => void) => done())

@@ -5,18 +5,21 @@
 import type { KnownCluster } from '../calls/known-cluster.ts'
 import { isOtherCluster } from '../calls/known-cluster.ts'
 
-export interface Beginning {
+export interface StartRevision {
   /** Returns the first revision to deliver, given the server's revision when it created the watch. */
   after(revision: number, clusterId: bigint): number
   /**
    * Call after each watch creation. If the server was behind because its cluster was restored or recreated, calls back
    * with the revision to restart from.
    */
-  confirm(anew: (first: number) => void): void
+  confirm(restart: (first: number) => void): void
 }
 
 /** `revisionNow` must be a linearizable read. */
-export function createBeginning(cluster: KnownCluster, revisionNow: () => Promise<number | undefined>): Beginning {
+export function createStartRevision(
+  cluster: KnownCluster,
+  revisionNow: () => Promise<number | undefined>,
+): StartRevision {
   const heard = cluster.reached
   /** The lagging server's next revision, kept until it is known whether it lagged or the cluster was reset. */
   let firstThere: number | undefined
@@ -26,7 +29,7 @@ export function createBeginning(cluster: KnownCluster, revisionNow: () => Promis
       firstThere = revision + 1
       return heard.revision + 1
     },
-    confirm(anew) {
+    confirm(restart) {
       if (firstThere === undefined) return
       const settle = (now: number | undefined): void => {
         // If the read fails, the stream will break too, and the check reruns on the next server.
@@ -34,8 +37,8 @@ export function createBeginning(cluster: KnownCluster, revisionNow: () => Promis
         const first = firstThere
         firstThere = undefined
         if (now >= heard.revision) return
-        cluster.beginAnew(now)
-        anew(first)
+        cluster.resetRevision(now)
+        restart(first)
       }
       revisionNow().then(settle, () => undefined)
     },

@@ -5,20 +5,20 @@ import type { Bytes } from '../bytes.ts'
 import type { Entry } from '../keys/entry.ts'
 import type { ViewRange } from '../keys/operations.ts'
 import { checkTypes } from '../option-types.ts'
-import { willPass } from '../scope.ts'
+import { isTransient } from '../scope.ts'
 import type { Following, FollowOptions, View, ViewEvent } from './view.ts'
 
 /** A full listing (initially and after a gap), or a batch of watch events. */
-type News<T> = { readonly all: readonly Entry<T>[] } | { readonly events: readonly ViewEvent<T>[] }
+type Update<T> = { readonly all: readonly Entry<T>[] } | { readonly events: readonly ViewEvent<T>[] }
 
 /** The dependencies of `follow`, apart from the view. */
-export type Around = {
+export type FollowDependencies = {
   /** Jittered backoff that grows with `attempt`. */
   readonly pause: (attempt: number) => Promise<void>
   readonly warn: Warn | undefined
 }
 
-type Source<T> = Around & {
+type Source<T> = FollowDependencies & {
   readonly view: View<T>
   readonly range: ViewRange
   readonly key: Bytes | undefined
@@ -27,10 +27,10 @@ type Source<T> = Around & {
 /** The `attempt` number passed to `pause` between retries, which sets a constant backoff. */
 const PAUSE = 50
 
-async function* newsOf<T>(
+async function* updatesOf<T>(
   { view, range, key, pause }: Source<T>,
   signal: AbortSignal,
-): AsyncGenerator<News<T>, void, void> {
+): AsyncGenerator<Update<T>, void, void> {
   while (!signal.aborted) {
     try {
       const all = key === undefined ? view.scan({ ...range, signal }) : undefined
@@ -44,7 +44,7 @@ async function* newsOf<T>(
     } catch (error) {
       if (signal.aborted) return
       const isGap = error instanceof SkeinError && ['compacted', 'wrong-cluster'].includes(error.code)
-      if (!isGap && !willPass(error)) throw error
+      if (!isGap && !isTransient(error)) throw error
     }
     await pause(PAUSE)
   }
@@ -63,7 +63,7 @@ async function readOne<T>(
 export function followKey<T>(
   view: View<T>,
   key: Bytes,
-  { pause, warn }: Around,
+  { pause, warn }: FollowDependencies,
   options: FollowOptions,
 ): Following<T | undefined> {
   const source = { view, range: {}, key, pause, warn }
@@ -73,7 +73,7 @@ export function followKey<T>(
 export function followRange<T>(
   view: View<T>,
   range: ViewRange,
-  { pause, warn }: Around,
+  { pause, warn }: FollowDependencies,
   options: FollowOptions,
 ): Following<ReadonlyMap<string, T>> {
   return follow({ view, range, key: undefined, pause, warn }, options, (values) => new Map(values))
@@ -90,9 +90,9 @@ function follow<T, State>(
   const { signal } = controller
   let current = stateOf(new Map())
 
-  async function* states(tell: (error: unknown) => void): AsyncGenerator<State, void, void> {
+  async function* states(report: (error: unknown) => void): AsyncGenerator<State, void, void> {
     const values = new Map<string, T>()
-    for await (const news of newsOf(source, signal)) yield* applied(values, news, stateOf, tell)
+    for await (const news of updatesOf(source, signal)) yield* applied(values, news, stateOf, report)
   }
   const keepUp = async (all: AsyncIterable<State>): Promise<void> => {
     try {
@@ -124,15 +124,15 @@ function follow<T, State>(
 /** Yields the state after each change. */
 function* applied<T, State>(
   values: Map<string, T>,
-  news: News<T>,
+  news: Update<T>,
   stateOf: (values: ReadonlyMap<string, T>) => State,
-  tell: (error: unknown) => void,
+  report: (error: unknown) => void,
 ): Generator<State, void, void> {
   const put = (entry: Entry<T>): void => {
     try {
       values.set(entry.key, entry.value)
     } catch (error) {
-      tell(error)
+      report(error)
     }
   }
   if ('all' in news) {

@@ -2,8 +2,8 @@
 import type { SkeinError } from '../../platform/base/index.ts'
 import type { WatchBatch } from '../types.ts'
 
-const MOST_EVENTS = 1_000
-const MOST_BYTES = 1024 * 1024
+const MAX_EVENTS = 1_000
+const MAX_BYTES = 1024 * 1024
 
 type ReadStep = IteratorResult<WatchBatch, undefined>
 type BatchWaiter = { readonly resolve: (step: ReadStep) => void; readonly reject: (error: SkeinError) => void }
@@ -40,7 +40,7 @@ export function createReadAhead(server: { readonly park: () => void; readonly re
       held.push({ batch, bytes })
       heldEvents += batch.events.length
       heldBytes += bytes
-      if (isParked || (heldEvents < MOST_EVENTS && heldBytes < MOST_BYTES)) return
+      if (isParked || (heldEvents < MAX_EVENTS && heldBytes < MAX_BYTES)) return
       isParked = true
       server.park()
     },
@@ -54,7 +54,7 @@ export function createReadAhead(server: { readonly park: () => void; readonly re
       heldEvents -= first.batch.events.length
       heldBytes -= first.bytes
       ahead.nextRevision = first.batch.revision + 1
-      if (isParked && heldEvents < MOST_EVENTS / 2 && heldBytes < MOST_BYTES / 2) {
+      if (isParked && heldEvents < MAX_EVENTS / 2 && heldBytes < MAX_BYTES / 2) {
         isParked = false
         if (!isOver) server.resume()
       }

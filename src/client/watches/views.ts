@@ -3,11 +3,11 @@ import { concatBytes, EMPTY, failure, handleRejection, isAwaitable, SkeinError }
 import type { KeyValue } from '../../protocol/etcd/index.ts'
 import type { Bytes } from '../bytes.ts'
 import { prefixEnd, prefixInterval, toBytes } from '../bytes.ts'
-import { soundCodec } from '../codec.ts'
-import { newName } from '../whole-names.ts'
+import { checkedCodec } from '../codec.ts'
+import { encodeWritableName } from '../whole-names.ts'
 import type { Entry } from '../keys/entry.ts'
 import { entryOf } from '../keys/entry.ts'
-import type { Around } from './follow.ts'
+import type { FollowDependencies } from './follow.ts'
 import { followKey, followRange } from './follow.ts'
 import { getMany } from '../keys/many.ts'
 import type { Naming, ViewRange } from '../keys/operations.ts'
@@ -22,14 +22,14 @@ import type { Watch, WatchBatch, WatchCalls } from '../types.ts'
 /** The number of attempts after which `update` rejects with `contended`. */
 const UPDATE_ATTEMPTS = 16
 
-export type Behind = Around & { readonly client: KeyCalls & WatchCalls }
+export type ViewDependencies = FollowDependencies & { readonly client: KeyCalls & WatchCalls }
 
-export function createView<T>(behind: Behind, of: ViewOptions<T>): View<T> {
+export function createView<T>(behind: ViewDependencies, of: ViewOptions<T>): View<T> {
   const { client } = behind
   const { keyOf, intervalOf, prefix } = createNaming(of.prefix)
   const entry = (kv: KeyValue): Entry<T> => entryOf(of.codec, prefix.length, kv)
   const view: View<T> = {
-    ...createFolderView(behind, of),
+    ...createPartitionView(behind, of),
     touch: async (key, ttlSeconds, options) => client.touch(keyOf(key), ttlSeconds, options),
     follow: (key, options = {}) => followKey(view, key, behind, options),
     followAll: (range = {}, options = {}) => followRange(view, range, behind, options),
@@ -44,23 +44,26 @@ export function createView<T>(behind: Behind, of: ViewOptions<T>): View<T> {
 }
 
 /** The view methods that sharded spaces support too: those that can stay within one partition key. */
-export type FolderView<T> = Pick<
+export type PartitionView<T> = Pick<
   View<T>,
   'get' | 'getMany' | 'put' | 'delete' | 'deleteRange' | 'update' | 'when' | 'op' | 'txn'
 >
 
-type BehindFolders = Around & {
+type PartitionViewDependencies = FollowDependencies & {
   readonly client: Pick<KeyCalls, 'range' | 'put' | 'deleteRange' | 'txn'>
 }
 
-export function createFolderView<T>({ client, pause, warn }: BehindFolders, of: ViewOptions<T>): FolderView<T> {
-  const codec = soundCodec('a view', of.codec, warn)
+export function createPartitionView<T>(
+  { client, pause, warn }: PartitionViewDependencies,
+  of: ViewOptions<T>,
+): PartitionView<T> {
+  const codec = checkedCodec('a view', of.codec, warn)
   const naming = createNaming(of.prefix)
   const { keyOf, newKeyOf, intervalOf, prefix } = naming
   const entry = (kv: KeyValue): Entry<T> => entryOf(codec, prefix.length, kv)
   const op = createOperations(codec, naming)
 
-  const view: FolderView<T> = {
+  const view: PartitionView<T> = {
     async get(key, options) {
       const { kvs } = await client.range(
         { key: keyOf(key), limit: 1, serializable: options?.serializable ?? false },
@@ -126,8 +129,8 @@ export function createNaming(given: Bytes | undefined): Naming {
     prefix,
     keyOf: (key) => under('the key', key),
     newKeyOf(key) {
-      if (given !== undefined) newName('the prefix', given)
-      newName('the key', key)
+      if (given !== undefined) encodeWritableName('the prefix', given)
+      encodeWritableName('the key', key)
       return under('the key', key)
     },
     intervalOf({ prefix: inner, from, to }) {

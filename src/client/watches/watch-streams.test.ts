@@ -175,7 +175,7 @@ describe('multiplexed watch streams', () => {
       stream.answer({ header: { ...HEADER, clusterId }, created: true, watchId: 100 + stream.asked.length })
     }
     await play(serve, async ({ streams, watch, cluster, settle }) => {
-      cluster.hear({ header: HEADER })
+      cluster.observe({ header: HEADER })
       const [idle, fromRead, fromFirst] = [watch('i'), watch('r', 11), watch('f', 1)]
       await Promise.all([idle.started, fromRead.started, fromFirst.started])
       clusterId = 2n
@@ -225,9 +225,9 @@ describe('multiplexed watch streams', () => {
     }
     await play(serve, async (played) => {
       const { streams, watch, cluster, settle } = played
-      cluster.hear({ header: HEADER })
+      cluster.observe({ header: HEADER })
       // A lagging server responds last, and creates the watch.
-      cluster.hear({ header })
+      cluster.observe({ header })
       played.confirmed = 10
       const lagging = watch('k')
       assert.equal(await lagging.started, 10)
@@ -250,7 +250,7 @@ describe('multiplexed watch streams', () => {
       assert.equal((await next(later)).value?.revision, 7)
 
       // Revisions of another cluster say nothing about this one.
-      cluster.hear({ header: HEADER })
+      cluster.observe({ header: HEADER })
       header = { ...header, clusterId: 2n }
       const elsewhere = watch('e')
       await elsewhere.started

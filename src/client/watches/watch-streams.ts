@@ -13,10 +13,10 @@ import { failure } from '../../platform/base/index.ts'
 import type { WatchCreateRequest, WatchResponse } from '../../protocol/etcd/index.ts'
 import { createWatchDecoder, encodeWatchRequest } from '../../protocol/etcd/index.ts'
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
-import { encodePartMoved, moveOfReason } from '../../protocol/wire/index.ts'
+import { encodeShardRedirect, redirectFromCancelReason } from '../../protocol/wire/index.ts'
 import type { FailoverStream, StreamServers } from '../calls/failover-stream.ts'
 import { createFailoverStream, MAX_NEW_TOKENS } from '../calls/failover-stream.ts'
-import { readRefusal } from '../calls/refusals.ts'
+import { classifyStatus } from '../calls/refusals.ts'
 
 /** Timeout for opening the stream, and for each `create` response. */
 const CREATE_TIMEOUT_MS = 4_000
@@ -99,7 +99,7 @@ export function createWatchStreams(servers: StreamServers): WatchStreams {
       onMessage(message) {
         const response = shared.decode(message)
         if (response.ok) take(shared, response.value)
-        else shared.stream.moveOn()
+        else shared.stream.failOver()
       },
       onLost(refusal) {
         shared.byId.clear()
@@ -177,7 +177,7 @@ function take(shared: Shared, response: WatchResponse): void {
   }
   // etcd keeps a compacted watch until the client cancels it as well.
   if (response.compactRevision !== 0) sendCancel(shared, response.watchId)
-  refuse(shared, watched, response)
+  onRejected(shared, watched, response)
 }
 
 function created(shared: Shared, response: WatchResponse): void {
@@ -185,13 +185,13 @@ function created(shared: Shared, response: WatchResponse): void {
   const watched = creating.shift()
   expectCreated(shared)
   // An unsolicited `created` response is a protocol violation: fail over.
-  if (watched === undefined) return stream.moveOn()
+  if (watched === undefined) return stream.failOver()
   if (!response.canceled) stream.succeeded()
   if (watched.state === 'closed') {
     if (!response.canceled) sendCancel(shared, response.watchId)
     return
   }
-  if (response.canceled) return refuse(shared, watched, response)
+  if (response.canceled) return onRejected(shared, watched, response)
   watched.id = response.watchId
   byId.set(response.watchId, watched)
   watched.state = 'standing'
@@ -199,9 +199,9 @@ function created(shared: Shared, response: WatchResponse): void {
   watched.watcher.onCreated(response.header?.revision ?? 0, response.header?.clusterId ?? 0n)
 }
 
-function refuse(shared: Shared, watched: Watched, response: WatchResponse): void {
+function onRejected(shared: Shared, watched: Watched, response: WatchResponse): void {
   const { servers, stream, all } = shared
-  const why = refusalOf(stream.address, response, watched.watcher.create().startRevision)
+  const why = rejectionOf(stream.address, response, watched.watcher.create().startRevision)
   if (mayTryNewToken(servers, watched, why, response)) {
     watched.newTokens++
     return stream.reopen()
@@ -209,7 +209,7 @@ function refuse(shared: Shared, watched: Watched, response: WatchResponse): void
   all.delete(watched)
   watched.state = 'closed'
   watched.watcher.onRefused(why)
-  rest(shared)
+  closeIfUnused(shared)
 }
 
 function mayTryNewToken(
@@ -249,31 +249,31 @@ function close(shared: Shared, watched: Watched): void {
   if (watched.state === 'standing') sendCancel(shared, watched.id)
   watched.state = 'closed'
   shared.all.delete(watched)
-  rest(shared)
+  closeIfUnused(shared)
 }
 
 /** Closes the stream once it has no watches, to free server memory. */
-function rest({ all, stream }: Shared): void {
+function closeIfUnused({ all, stream }: Shared): void {
   if (all.size === 0) stream.close()
 }
 
-function refusalOf(address: string, response: WatchResponse, next: number): Failure {
+function rejectionOf(address: string, response: WatchResponse, next: number): Failure {
   const { compactRevision, cancelReason, created, header } = response
   if (compactRevision !== 0) {
     const text = `revision ${next} was to be watched next, and the store is compacted at ${compactRevision}`
     return failure('compacted', text, { compactRevision })
   }
-  const move = moveOfReason(cancelReason)
+  const move = redirectFromCancelReason(cancelReason)
   if (move !== undefined) {
     // An established watch has delivered everything up to the header's revision.
-    const details = { moved: encodePartMoved(move), next: created ? next : (header?.revision ?? 0) + 1 }
+    const details = { moved: encodeShardRedirect(move), next: created ? next : (header?.revision ?? 0) + 1 }
     return failure('part-moved', `${address}: the keys are in the part ${move.part.name} now`, details)
   }
   const why = cancelReason === '' ? 'the server cancelled the watch' : cancelReason
-  return failure(refusalCode(cancelReason), `${address}: ${why}`)
+  return failure(rejectionCode(cancelReason), `${address}: ${why}`)
 }
 
-function refusalCode(cancelReason: string): FailureCode {
+function rejectionCode(cancelReason: string): FailureCode {
   if (/^skein: .* takes no more$/.test(cancelReason)) return 'too-many-requests'
-  return readRefusal({ code: GRPC_STATUS.invalidArgument, message: cancelReason }).code
+  return classifyStatus({ code: GRPC_STATUS.invalidArgument, message: cancelReason }).code
 }

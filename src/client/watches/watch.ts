@@ -17,7 +17,7 @@ import type { KnownCluster } from '../calls/known-cluster.ts'
 import { earlierRevision, isOtherCluster, otherCluster } from '../calls/known-cluster.ts'
 import type { Signals } from '../calls/signals.ts'
 import type { Watch, WatchEvent, WatchOptions } from '../types.ts'
-import { createBeginning } from './beginning.ts'
+import { createStartRevision } from './beginning.ts'
 import { createReadAhead } from './read-ahead.ts'
 import type { Subscription, WatchStreams } from './watch-streams.ts'
 
@@ -33,9 +33,9 @@ export function openWatch(streams: WatchStreams, host: WatchHost, options: Watch
   const interval = keysOf(options)
   /** The first revision not yet in a batch. 0 until a watch without a start revision is established. */
   let next = options.startRevision ?? 0
-  const beginning = createBeginning(cluster, async () => revisionNow(interval.key))
+  const beginning = createStartRevision(cluster, async () => revisionNow(interval.key))
   /** True while the watch restarts from an earlier revision. Responses are dropped meanwhile, and will be resent. */
-  let isBeginningAnew = false
+  let isRestarting = false
   /**
    * The watched cluster and its highest known revision. A start revision above 1 is assumed to come from an earlier
    * response to this client.
@@ -44,7 +44,7 @@ export function openWatch(streams: WatchStreams, host: WatchHost, options: Watch
   let subscription: Subscription | undefined
   const ahead = createReadAhead({ park: () => subscription?.park(), resume: () => subscription?.resume() })
   let isClosed = false
-  let unheard: (() => void) | undefined
+  let unsubscribe: (() => void) | undefined
   /** Events of an incomplete fragmented batch. */
   let parts: WatchedEvent[] = []
   let start: { readonly resolve: (revision: number) => void; readonly reject: (error: SkeinError) => void } | undefined
@@ -58,7 +58,7 @@ export function openWatch(streams: WatchStreams, host: WatchHost, options: Watch
     if (isClosed) return
     isClosed = true
     subscription?.close()
-    unheard?.()
+    unsubscribe?.()
     const why = error ?? new SkeinError(failure('connection-lost', 'the watch was closed before it stood'))
     start?.reject(why)
     start = undefined
@@ -83,16 +83,16 @@ export function openWatch(streams: WatchStreams, host: WatchHost, options: Watch
     if (now !== undefined && now < reached) end(new SkeinError(earlierRevision('the watch', reached, now)))
   }
 
-  const beginAnew = (first: number): void => {
+  const restart = (first: number): void => {
     next = first
     ahead.nextRevision = first
-    isBeginningAnew = true
+    isRestarting = true
     subscription?.park()
     subscription?.resume()
   }
 
   const take = (response: WatchResponse): void => {
-    if (isBeginningAnew) return
+    if (isRestarting) return
     known = Math.max(known, response.header?.revision ?? 0)
     if (response.events.length === 0) {
       // A progress notification: everything up to this revision has been sent.
@@ -117,14 +117,14 @@ export function openWatch(streams: WatchStreams, host: WatchHost, options: Watch
 
   if (options.signal?.aborted === true) onAbort()
   else {
-    unheard = signals.on(options.signal, onAbort)
+    unsubscribe = signals.on(options.signal, onAbort)
     subscription = streams.add({
       create: () => createRequest(options, interval, next),
       onCreated(revision, found) {
         checkCluster(revision, found)
-        isBeginningAnew = false
+        isRestarting = false
         if (next === 0) next = beginning.after(revision, found)
-        beginning.confirm(beginAnew)
+        beginning.confirm(restart)
         ahead.nextRevision ??= next
         start?.resolve(Math.max(revision, next - 1))
         start = undefined

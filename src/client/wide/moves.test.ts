@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Client, WideSpace } from '../index.ts'
 import { connectClient } from '../index.ts'
-import { playParts } from './parts.testkit.ts'
+import { withFakeShards } from './parts.testkit.ts'
 
 const usersOf = (client: Client): WideSpace => client.space('users', { kind: 'wide' })
 
@@ -18,7 +18,7 @@ async function take(watch: ReturnType<WideSpace['watch']>, count: number): Promi
 }
 
 test('a write follows a redirect to the child shard, and the next goes there directly', () =>
-  playParts(async ({ client, asked, cut, simulation }) => {
+  withFakeShards(async ({ client, asked, cut, simulation }) => {
     const users = usersOf(client)
     await users.put('a/1', '1')
     cut('m/')
@@ -36,7 +36,7 @@ test('a write follows a redirect to the child shard, and the next goes there dir
   }))
 
 test('a write with a lost response is retried on the same shard, and moves only if rejected there', () =>
-  playParts(async ({ client, asked, fates, cut, parts, simulation }) => {
+  withFakeShards(async ({ client, asked, fates, cut, parts, simulation }) => {
     const users = usersOf(client)
     await users.put('a/1', '1')
     for (const takesEffect of [true, false]) {
@@ -58,20 +58,20 @@ test('a write with a lost response is retried on the same shard, and moves only 
   }))
 
 test('a write waits until the child shard is open', () =>
-  playParts(async ({ client, simulation, cut }) => {
+  withFakeShards(async ({ client, simulation, cut }) => {
     const users = usersOf(client)
     await users.put('a/1', '1')
-    const heir = cut('m/', false)
+    const child = cut('m/', false)
     const written = users.put('z/1', '1')
     await simulation.sleep(700)
-    assert.equal(heir.written.size, 0)
-    heir.isOpen = true
+    assert.equal(child.written.size, 0)
+    child.isOpen = true
     await written
-    assert.equal(heir.written.size, 1)
+    assert.equal(child.written.size, 1)
   }))
 
 test('a scan returns each key once and in order, despite splits ahead and behind', () =>
-  playParts(async ({ client, put, cut }) => {
+  withFakeShards(async ({ client, put, cut }) => {
     const keys = Array.from('abcdefghijklmnopqrstuvwxyz', (letter) => `${letter}/1`)
     for (const key of keys) put(key, '1')
     const seen: string[] = []
@@ -85,13 +85,13 @@ test('a scan returns each key once and in order, despite splits ahead and behind
   }))
 
 test('a watch delivers each change once and in order across splits', () =>
-  playParts(async ({ client, put, cut }) => {
+  withFakeShards(async ({ client, put, cut }) => {
     const users = usersOf(client)
     const watch = users.watch()
     await watch.started
     put('a/1', '1')
     put('z/1', '1')
-    const heir = cut('m/')
+    const child = cut('m/')
     // Parent and child shard continue with independent revisions.
     for (const n of [2, 3]) for (const folder of ['a/', 'z/']) put(`${folder}1`, String(n))
     cut('x/')
@@ -102,7 +102,7 @@ test('a watch delivers each change once and in order across splits', () =>
     assert.deepEqual(inFolder('a/'), ['a/1=1', 'a/1=2', 'a/1=3'])
     assert.deepEqual(inFolder('z/'), ['z/1=1', 'z/1=2', 'z/1=3', 'z/1=4'])
     assert.deepEqual(inFolder('n/'), ['n/1=1'])
-    assert.ok(heir.revision > 12)
+    assert.ok(child.revision > 12)
 
     // A watch resumed from this token neither repeats nor misses a change, despite further splits.
     const { token = '' } = watch
@@ -116,10 +116,10 @@ test('a watch delivers each change once and in order across splits', () =>
   }))
 
 test('a watch waits for a shard that its token names but no server lists yet', () =>
-  playParts(async ({ simulation, client, put, cut }) => {
+  withFakeShards(async ({ simulation, client, put, cut }) => {
     const first = usersOf(client).watch()
     await first.started
-    const heir = cut('m/')
+    const child = cut('m/')
     put('z/1', '1')
     assert.deepEqual(await take(first, 1), ['z/1=1'])
     const after = first.token ?? ''
@@ -128,13 +128,13 @@ test('a watch waits for a shard that its token names but no server lists yet', (
     const other = connectClient(simulation.process('other').world, { endpoints: ['server:1'] })
     const going = take(usersOf(other).watch({ after }), 1)
     await simulation.sleep(2_000)
-    heir.isListed = true
+    child.isListed = true
     assert.deepEqual(await going, ['z/1=2'])
     other.close()
   }))
 
 test('a token survives several splits, but not for keys that it never covered', () =>
-  playParts(async ({ client, put, cut, parts }) => {
+  withFakeShards(async ({ client, put, cut, parts }) => {
     const users = usersOf(client)
     const [whole, few] = [users.watch(), users.watch({ prefix: 'a/' })]
     await Promise.all([whole.started, few.started])

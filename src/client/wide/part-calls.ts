@@ -9,41 +9,41 @@ import type { Metadata } from '../../protocol/http/index.ts'
 import type { DescribeResponse } from '../../protocol/wire/index.ts'
 import { decodeDescribeResponse, DESCRIBE_PATH, SPACE_METADATA } from '../../protocol/wire/index.ts'
 import type { Calls } from '../calls/calls.ts'
-import type { Asked, Ended, ServerConnection } from '../calls/connection.ts'
-import { createCopies } from '../calls/copies.ts'
-import { readRefusal } from '../calls/refusals.ts'
+import type { UnaryRequest, CallResult, ServerConnection } from '../calls/connection.ts'
+import { createReplicaRouting } from '../calls/copies.ts'
+import { classifyStatus } from '../calls/refusals.ts'
 import type { Roles } from '../calls/roles.ts'
 
 /** The shard's cached `Describe` response, which is the same from every server except for the log position. */
-type KnownPart = { server: DescribeResponse | undefined }
+type KnownShard = { server: DescribeResponse | undefined }
 
-export function callsOfPart(calls: Calls, name: string, roles: Roles): Calls {
-  const introduction: KnownPart = { server: undefined }
+export function callsOfShard(calls: Calls, name: string, roles: Roles): Calls {
+  const introduction: KnownShard = { server: undefined }
   const connections = calls.connections.map((connection) => connectionTo(connection, name, introduction))
   const { world, balancer, resendWrites } = calls
-  const copies = createCopies(world, { connections, balancer, resendWrites, roles })
+  const copies = createReplicaRouting(world, { connections, balancer, resendWrites, roles })
   return calls.over(connections, connections.length < 2 ? undefined : copies)
 }
 
 /** Wraps a shared connection so that its calls are addressed to one shard. */
-function connectionTo(shared: ServerConnection, name: string, introduction: KnownPart): ServerConnection {
-  const inPart = (metadata: Metadata): Metadata => new Map([...metadata, [SPACE_METADATA, name]])
+function connectionTo(shared: ServerConnection, name: string, introduction: KnownShard): ServerConnection {
+  const inShard = (metadata: Metadata): Metadata => new Map([...metadata, [SPACE_METADATA, name]])
 
-  const send = (asked: Asked, done: (ended: Ended) => void): (() => boolean) =>
+  const send = (asked: UnaryRequest, done: (ended: CallResult) => void): (() => boolean) =>
     shared.call(
       {
         ...asked,
         metadata(server) {
           // Never send to a non-Skein server, which would run the call in its only keyspace.
           const metadata = server === undefined ? undefined : asked.metadata(introduction.server)
-          return metadata && inPart(metadata)
+          return metadata && inShard(metadata)
         },
       },
       done,
     )
 
   /** Sends `Describe` to the shard before the first call, because a write's session id must identify the shard. */
-  const introduce = (asked: Asked, done: (ended: Ended) => void): (() => boolean) => {
+  const introduce = (asked: UnaryRequest, done: (ended: CallResult) => void): (() => boolean) => {
     let withdraw = (): boolean => false
     let isWithdrawn = false
     const question = { ...asked, path: DESCRIBE_PATH, message: EMPTY, metadata: () => NOTHING }
@@ -66,7 +66,7 @@ function connectionTo(shared: ServerConnection, name: string, introduction: Know
     address: shared.address,
     call: (asked, done) => (introduction.server === undefined ? introduce(asked, done) : send(asked, done)),
     stream: (asked, opened, handlers) =>
-      shared.stream({ ...asked, metadata: inPart(asked.metadata) }, opened, handlers),
+      shared.stream({ ...asked, metadata: inShard(asked.metadata) }, opened, handlers),
     meet: shared.meet,
     forgetIntroduction: () => void (introduction.server = undefined),
     close: () => undefined,
@@ -75,10 +75,10 @@ function connectionTo(shared: ServerConnection, name: string, introduction: Know
 
 const NOTHING: ReadonlyMap<string, string> = new Map()
 
-function describedBy({ status, message }: Ended): Result<DescribeResponse> | undefined {
+function describedBy({ status, message }: CallResult): Result<DescribeResponse> | undefined {
   return status.code === GRPC_STATUS.ok ? decodeDescribeResponse(message ?? EMPTY) : undefined
 }
 
-function unsent({ outcome, status }: Ended): Ended['outcome'] {
-  return outcome === 'answered' && readRefusal(status).isCertain ? outcome : 'not-processed'
+function unsent({ outcome, status }: CallResult): CallResult['outcome'] {
+  return outcome === 'answered' && classifyStatus(status).isCertain ? outcome : 'not-processed'
 }

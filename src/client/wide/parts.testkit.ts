@@ -19,13 +19,13 @@ import { openPort } from '../../api/listener/index.ts'
 import { OPTIONS } from '../../api/listener/port.testkit.ts'
 import type { SpaceView } from '../../protocol/wire/index.ts'
 import {
-  decodePartsRequest,
+  decodeShardsRequest,
   DESCRIBE_PATH,
   encodeDescribeResponse,
-  encodePartMoved,
+  encodeShardRedirect,
   encodeSpacesResponse,
   MOVED_METADATA,
-  reasonOfMove,
+  redirectToCancelReason,
   SPACE_METADATA,
   SPACE_PATHS,
 } from '../../protocol/wire/index.ts'
@@ -33,10 +33,10 @@ import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import type { Client } from '../index.ts'
 import { connectClient } from '../index.ts'
 
-type Gift = { readonly heir: PlayedPart; readonly start: string; readonly end: string; readonly revision: number }
+type Handoff = { readonly heir: FakeShard; readonly start: string; readonly end: string; readonly revision: number }
 type Watcher = { readonly call: StreamCall; readonly id: number; readonly from: string; readonly to: string }
 
-export type PlayedPart = {
+export type FakeShard = {
   readonly name: string
   readonly id: bigint
   readonly start: string
@@ -46,22 +46,22 @@ export type PlayedPart = {
   isOpen: boolean
   isListed: boolean
   readonly changes: { readonly revision: number; readonly key: string; readonly value: string }[]
-  readonly gifts: Gift[]
+  readonly gifts: Handoff[]
   readonly watchers: Set<Watcher>
   /** The revision of each applied write, by session and sequence number. */
   readonly written: Map<string, number>
 }
 
-export type Played = {
+export type FakeCluster = {
   readonly simulation: Simulation
   readonly client: Client
-  readonly parts: PlayedPart[]
+  readonly parts: FakeShard[]
   /** The log of shard requests, such as `users.2 Put a/1`. */
   readonly asked: string[]
   /** Scripts the next write attempts: whether each is applied, and whether its response is lost. */
   readonly fates: { readonly takesEffect: boolean; readonly isLost: boolean }[]
   /** Splits a shard at `at`. The child serves requests at once unless `isOpen` is false. */
-  cut(at: string, isOpen?: boolean): PlayedPart
+  cut(at: string, isOpen?: boolean): FakeShard
   put(key: string, value: string): void
 }
 
@@ -72,10 +72,10 @@ const PARTS_FROM = 2
 
 const isIn = (key: string, { start, end }: { readonly start: string; readonly end: string }): boolean =>
   key >= start && (end === '' || key < end)
-const meets = (from: string, to: string, { start, end }: Pick<Gift, 'start' | 'end'>): boolean =>
+const meets = (from: string, to: string, { start, end }: Pick<Handoff, 'start' | 'end'>): boolean =>
   (end === '' || from < end) && (to === '\0' || to > start)
 
-const viewOf = ({ name, id, start, end }: PlayedPart): SpaceView => ({
+const viewOf = ({ name, id, start, end }: FakeShard): SpaceView => ({
   name,
   clusterId: id,
   wanted: 1,
@@ -92,13 +92,13 @@ const viewOf = ({ name, id, start, end }: PlayedPart): SpaceView => ({
   cutWhy: '',
 })
 
-function partFrom(number: number, start: string, end: string, revision: number): PlayedPart {
+function partFrom(number: number, start: string, end: string, revision: number): FakeShard {
   const [name, id] = [`${NAME}.${number}`, BigInt(number * 100)]
   const lists = { changes: [], gifts: [], watchers: new Set<Watcher>(), written: new Map<string, number>() }
   return { name, id, start, end, revision, isOpen: true, isListed: true, ...lists }
 }
 
-const kvOf = ({ revision, key, value }: PlayedPart['changes'][number]): KeyValue => ({
+const kvOf = ({ revision, key, value }: FakeShard['changes'][number]): KeyValue => ({
   key: utf8(key),
   value: utf8(value),
   createRevision: revision,
@@ -107,15 +107,16 @@ const kvOf = ({ revision, key, value }: PlayedPart['changes'][number]): KeyValue
   lease: 0n,
 })
 
-function tellWatcher(part: PlayedPart, { call, id }: Pick<Watcher, 'call' | 'id'>, more: Partial<WatchResponse>): void {
+function tellWatcher(part: FakeShard, { call, id }: Pick<Watcher, 'call' | 'id'>, more: Partial<WatchResponse>): void {
   const header = { clusterId: part.id, memberId: 1n, revision: part.revision, raftTerm: 1 }
   const none = { created: false, canceled: false, compactRevision: 0, cancelReason: '', fragment: false, events: [] }
   call.send(encodeWatchResponse({ header, watchId: id, ...none, ...more }))
 }
 
-const movedTo = ({ heir, revision }: Gift): string => reasonOfMove({ part: viewOf(heir), revision })
+const movedTo = ({ heir: child, revision }: Handoff): string =>
+  redirectToCancelReason({ part: viewOf(child), revision })
 
-function changePart(part: PlayedPart, key: string, value: string): number {
+function changePart(part: FakeShard, key: string, value: string): number {
   const change = { revision: ++part.revision, key, value }
   part.changes.push(change)
   for (const one of part.watchers)
@@ -125,7 +126,7 @@ function changePart(part: PlayedPart, key: string, value: string): number {
 }
 
 /** Rejects the call and returns true if the shard is not open or does not own the keys. */
-function refuses(part: PlayedPart, call: Call, from: string, to: string): boolean {
+function refuses(part: FakeShard, call: Call, from: string, to: string): boolean {
   const fail = (code: string, moved?: string): boolean => {
     const metadata = new Map([['skein-code', code], ...(moved === undefined ? [] : [[MOVED_METADATA, moved] as const])])
     call.fail({ code: 9, message: code, metadata })
@@ -134,11 +135,11 @@ function refuses(part: PlayedPart, call: Call, from: string, to: string): boolea
   if (!part.isOpen) return fail('transfer-in-progress')
   const gift = part.gifts.find((one) => meets(from, to, one))
   if (gift !== undefined)
-    return fail('part-moved', encodePartMoved({ part: viewOf(gift.heir), revision: gift.revision }))
+    return fail('part-moved', encodeShardRedirect({ part: viewOf(gift.heir), revision: gift.revision }))
   return isIn(from, part) ? false : fail('part-moved')
 }
 
-function createWatch(part: PlayedPart, call: StreamCall, message: Uint8Array, id: number): void {
+function createWatch(part: FakeShard, call: StreamCall, message: Uint8Array, id: number): void {
   const request = decodeWatchRequest(message)
   assert.ok(request.ok)
   if (request.value.type !== 'create') return
@@ -151,7 +152,7 @@ function createWatch(part: PlayedPart, call: StreamCall, message: Uint8Array, id
     return tellWatcher(part, watch, { created: true, canceled: true, cancelReason: movedTo(gift) })
   }
   tellWatcher(part, one, { created: true })
-  const isMissed = ({ revision, key: changed }: PlayedPart['changes'][number]): boolean =>
+  const isMissed = ({ revision, key: changed }: FakeShard['changes'][number]): boolean =>
     startRevision > 0 && revision >= startRevision && meets(one.from, one.to, { start: changed, end: `${changed}\0` })
   const events = part.changes.filter(isMissed).map((change) => ({ type: 0, kv: kvOf(change) }))
   if (events.length > 0) tellWatcher(part, one, { events })
@@ -160,21 +161,21 @@ function createWatch(part: PlayedPart, call: StreamCall, message: Uint8Array, id
 }
 
 /** Runs a test with one client against the fake server. */
-export async function playParts(story: (played: Played) => Promise<void>): Promise<void> {
+export async function withFakeShards(story: (played: FakeCluster) => Promise<void>): Promise<void> {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const parts = [partFrom(PARTS_FROM, '', '', 10)]
   const asked: string[] = []
-  const fates: Played['fates'] = []
+  const fates: FakeCluster['fates'] = []
   let watchId = 0
 
-  const partOf = ({ metadata }: Pick<Call, 'metadata'>): PlayedPart =>
+  const partOf = ({ metadata }: Pick<Call, 'metadata'>): FakeShard =>
     parts.find(({ name }) => name === metadata.get(SPACE_METADATA)) ?? assert.fail('every call names a part')
   const describe = (_message: Uint8Array, call: Call): void => {
     const part = parts.find(({ name }) => name === call.metadata.get(SPACE_METADATA))
     call.respond([encodeDescribeResponse({ clusterId: part?.id ?? 1n, memberId: 1n, appliedIndex: 5 })])
   }
   const list = (message: Uint8Array, call: Call): void => {
-    assert.ok(decodePartsRequest(message).ok)
+    assert.ok(decodeShardsRequest(message).ok)
     const listed = parts.filter(({ isListed }) => isListed).toSorted((a, b) => (a.start < b.start ? -1 : 1))
     call.respond([encodeSpacesResponse({ spaces: listed.map(viewOf), drained: [] })])
   }
@@ -237,27 +238,27 @@ export async function playParts(story: (played: Played) => Promise<void>): Promi
     peer: () => ({ onData() {}, onDrain() {}, onClose() {} }),
   }
   const client = connectClient(simulation.process('client').world, { endpoints: [SERVER] })
-  const played: Played = {
+  const played: FakeCluster = {
     simulation,
     client,
     parts,
     asked,
     fates,
     cut(at, isOpen = true) {
-      const giver = parts.find((part) => isIn(at, part)) ?? assert.fail(`no part has ${at}`)
-      const heir = partFrom(PARTS_FROM + parts.length, at, giver.end, giver.revision)
-      const gift = { heir, start: at, end: giver.end, revision: giver.revision }
-      heir.changes.push(...giver.changes.filter(({ key }) => isIn(key, heir)))
-      Object.assign(heir, { isOpen, isListed: false })
-      parts.push(heir)
-      giver.end = at
-      giver.gifts.push(gift)
-      for (const one of Array.from(giver.watchers)) {
+      const parent = parts.find((part) => isIn(at, part)) ?? assert.fail(`no part has ${at}`)
+      const child = partFrom(PARTS_FROM + parts.length, at, parent.end, parent.revision)
+      const gift = { heir: child, start: at, end: parent.end, revision: parent.revision }
+      child.changes.push(...parent.changes.filter(({ key }) => isIn(key, child)))
+      Object.assign(child, { isOpen, isListed: false })
+      parts.push(child)
+      parent.end = at
+      parent.gifts.push(gift)
+      for (const one of Array.from(parent.watchers)) {
         if (!meets(one.from, one.to, gift)) continue
-        giver.watchers.delete(one)
-        tellWatcher(giver, one, { canceled: true, cancelReason: movedTo(gift) })
+        parent.watchers.delete(one)
+        tellWatcher(parent, one, { canceled: true, cancelReason: movedTo(gift) })
       }
-      return heir
+      return child
     },
     put: (key, value) =>
       void changePart(parts.find((part) => isIn(key, part)) ?? assert.fail(`no part has ${key}`), key, value),

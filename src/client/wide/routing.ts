@@ -5,7 +5,7 @@
  */
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import type { KeyInterval } from '../../protocol/wire/index.ts'
-import { keysOfTransaction, refuseFolders } from '../../protocol/wire/index.ts'
+import { keysOfTransaction, rejectCrossPartition } from '../../protocol/wire/index.ts'
 import { keysOf, toBytes, withBytes } from '../bytes.ts'
 import type { Calls } from '../calls/calls.ts'
 import { streamServersOf } from '../calls/calls.ts'
@@ -18,14 +18,14 @@ import type { CallOptions, ClientOptions, Watch, WatchOptions } from '../types.t
 import { openWatch } from '../watches/watch.ts'
 import type { WatchStreams } from '../watches/watch-streams.ts'
 import { createWatchStreams } from '../watches/watch-streams.ts'
-import { isElsewhere, moveIn } from './moves.ts'
-import { callsOfPart } from './part-calls.ts'
-import type { Part, PartMap } from './part-map.ts'
+import { isWrongShard, redirectIn } from './moves.ts'
+import { callsOfShard } from './part-calls.ts'
+import type { Shard, ShardMap } from './part-map.ts'
 
 /** The KV calls that a single shard can serve. */
-export type FolderCalls = Pick<KeyCalls, 'range' | 'put' | 'deleteRange' | 'txn'>
+export type PartitionCalls = Pick<KeyCalls, 'range' | 'put' | 'deleteRange' | 'txn'>
 
-export type OpenPart = {
+export type OpenShard = {
   readonly calls: Calls
   readonly keys: KeyCalls
   /** The stream shared by all watches on the shard. */
@@ -33,24 +33,24 @@ export type OpenPart = {
 }
 
 export interface Routing {
-  readonly keys: FolderCalls
+  readonly keys: PartitionCalls
   /** Returns the shard's call stack, created on first use. */
-  open(part: Part): OpenPart
+  open(part: Shard): OpenShard
   /** Opens a watch on one shard. */
-  watch(part: Part, options: WatchOptions): Watch
+  watch(part: Shard, options: WatchOptions): Watch
   close(): void
 }
 
 /** A call fails after this many wrong-shard rejections without a redirect. */
-const MOST_DOUBTS = 5
+const MAX_MAP_REFRESHES = 5
 
-export function createRouting(calls: Calls, map: PartMap, onCall: ClientOptions['onCall']): Routing {
-  const opened = new Map<string, OpenPart>()
+export function createRouting(calls: Calls, map: ShardMap, onCall: ClientOptions['onCall']): Routing {
+  const opened = new Map<string, OpenShard>()
 
-  const open = (part: Part): OpenPart => {
+  const open = (part: Shard): OpenShard => {
     const known = opened.get(part.name)
     if (known !== undefined) return known
-    const own = observed(callsOfPart(calls, part.name, map.rolesOf(part.name)), onCall)
+    const own = observed(callsOfShard(calls, part.name, map.rolesOf(part.name)), onCall)
     const keys: KeyCalls = createKeyCalls(own.call, NO_LEASES, () => keys)
     const made = { calls: own, keys, watches: createWatchStreams(streamServersOf(own, true)) }
     opened.set(part.name, made)
@@ -62,22 +62,22 @@ export function createRouting(calls: Calls, map: PartMap, onCall: ClientOptions[
     options: CallOptions | undefined,
     run: (keys: KeyCalls, options: CallOptions) => Promise<T>,
   ): Promise<T> => {
-    const refusal = refuseFolders(asked)
+    const refusal = rejectCrossPartition(asked)
     if (refusal !== undefined) throw new SkeinError(refusal)
     const [first] = asked
     if (first === undefined) throw new SkeinError(failure('invalid-request', 'a transaction needs at least one key'))
     const deadlineMs = calls.deadlineOf(options)
     const leftMs = (): number => deadlineMs - calls.world.clock.monotonicMs()
-    let doubts = 0
+    let refreshes = 0
     for (;;) {
       const left = { ...options, timeoutMs: Math.max(1, leftMs()) }
       const part = await map.at(first.key, left)
       try {
         return await run(open(part).keys, left)
       } catch (error) {
-        const move = moveIn(error)
+        const move = redirectIn(error)
         if (move !== undefined && leftMs() > 0) map.learn(part, move.heir)
-        else if (isElsewhere(error) && ++doubts < MOST_DOUBTS) map.doubt(part)
+        else if (isWrongShard(error) && ++refreshes < MAX_MAP_REFRESHES) map.invalidate(part)
         else throw error
       }
     }
@@ -121,8 +121,8 @@ export function createRouting(calls: Calls, map: PartMap, onCall: ClientOptions[
 
 const WITHOUT_LEASES = failure('space-kind', 'a wide space has no leases, so its keys do not end by themselves')
 
-const refuseLease = async (): Promise<never> => Promise.reject(new SkeinError(WITHOUT_LEASES))
+const rejectLease = async (): Promise<never> => Promise.reject(new SkeinError(WITHOUT_LEASES))
 const NO_LEASES: Parameters<typeof createKeyCalls>[1] = {
-  ttlLeases: { leaseFor: refuseLease, withLease: refuseLease },
-  othersLeases: { isAsGood: refuseLease },
+  ttlLeases: { leaseFor: rejectLease, withLease: rejectLease },
+  othersLeases: { coversTtl: rejectLease },
 }

@@ -5,9 +5,9 @@ import { compareBytes, EMPTY, failure, SkeinError, text, utf8 } from '../../plat
 import type { FailureCode } from '../../platform/base/index.ts'
 import type { KeyValue, RangeResponse } from '../../protocol/etcd/index.ts'
 import { boundsBetween } from '../../protocol/wire/index.ts'
-import type { Part, PartMap } from './part-map.ts'
-import type { OpenPart } from './routing.ts'
-import { createWideScan } from './wide-scan.ts'
+import type { Shard, ShardMap } from './part-map.ts'
+import type { OpenShard } from './routing.ts'
+import { createShardedScan } from './wide-scan.ts'
 
 const KEYS = Array.from('abcdefghijklmnopqrstuvwxyz', (letter) => `${letter}/1`)
 const ALL = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) }
@@ -21,7 +21,7 @@ const pairOf = (key: string): KeyValue => ({
   lease: 0n,
 })
 
-const partsAt = (cuts: readonly string[], from: number): readonly Part[] =>
+const partsAt = (cuts: readonly string[], from: number): readonly Shard[] =>
   boundsBetween(cuts.map((cut) => utf8(cut))).map(({ start, end }, at) => ({
     start,
     end,
@@ -33,12 +33,12 @@ const partsAt = (cuts: readonly string[], from: number): readonly Part[] =>
 
 /** A fake space whose shards change when the client invalidates its map. `refuse` can reject a page. */
 function spaceOf(
-  before: readonly Part[],
-  after: readonly Part[],
-  refuse: (part: Part, key: string) => FailureCode | undefined,
-): Parameters<typeof createWideScan>[0] {
+  before: readonly Shard[],
+  after: readonly Shard[],
+  refuse: (part: Shard, key: string) => FailureCode | undefined,
+): Parameters<typeof createShardedScan>[0] {
   let parts = before
-  const range = (part: Part, from: Uint8Array, end: Uint8Array, limit: number): Promise<RangeResponse> => {
+  const range = (part: Shard, from: Uint8Array, end: Uint8Array, limit: number): Promise<RangeResponse> => {
     const code = refuse(part, text(from))
     if (code !== undefined) return Promise.reject(new SkeinError(failure(code, 'refused')))
     const found = KEYS.map(pairOf).filter(
@@ -46,10 +46,10 @@ function spaceOf(
     )
     return Promise.resolve({ kvs: found.slice(0, limit), more: found.length > limit, count: 0 })
   }
-  const map: PartMap = {
+  const map: ShardMap = {
     all: () => Promise.resolve(parts),
-    at: (key) => Promise.resolve(parts.findLast(({ start }) => compareBytes(start, key) <= 0) as Part),
-    doubt: () => void (parts = after),
+    at: (key) => Promise.resolve(parts.findLast(({ start }) => compareBytes(start, key) <= 0) as Shard),
+    invalidate: () => void (parts = after),
     learn: () => assert.fail('no refusal names a part'),
     rolesOf: () => assert.fail('nobody asks for servers'),
   }
@@ -61,7 +61,7 @@ function spaceOf(
           range: async (request: { key: Uint8Array; rangeEnd: Uint8Array; limit: number }) =>
             range(part, request.key, request.rangeEnd, request.limit),
         }
-        return { keys } as unknown as OpenPart
+        return { keys } as unknown as OpenShard
       },
     },
   }
@@ -79,16 +79,16 @@ test('a scan resumes after its last key on a compaction or split', async () => {
     }
     return undefined
   })
-  const scan = createWideScan(space, ALL, { pageSize: 2 }, ({ key }) => text(key))
+  const scan = createShardedScan(space, ALL, { pageSize: 2 }, ({ key }) => text(key))
   assert.deepEqual(await scan.all(), KEYS)
   assert.equal(compactions, 0)
-  assert.deepEqual(await createWideScan(space, ALL, { limit: 9 }, ({ key }) => text(key)).all(), KEYS.slice(0, 9))
+  assert.deepEqual(await createShardedScan(space, ALL, { limit: 9 }, ({ key }) => text(key)).all(), KEYS.slice(0, 9))
 })
 
 test('a scan fails if a shard keeps rejecting it', async () => {
   const parts = partsAt(['g/'], 2)
   const refusing = spaceOf(parts, parts, (_part, key) => (key > 'c/' ? 'part-moved' : undefined))
-  await assert.rejects(createWideScan(refusing, ALL, { pageSize: 1 }, ({ key }) => text(key)).all(), {
+  await assert.rejects(createShardedScan(refusing, ALL, { pageSize: 1 }, ({ key }) => text(key)).all(), {
     code: 'part-moved',
   })
 })

@@ -7,13 +7,13 @@
  */
 import { EMPTY, SkeinError } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
-import { within } from '../../protocol/wire/index.ts'
+import { intersectBounds } from '../../protocol/wire/index.ts'
 import type { Interval } from '../bytes.ts'
 import { keyAfter } from '../bytes.ts'
 import type { ScanOptions } from '../keys/scan.ts'
 import { createScan } from '../keys/scan.ts'
-import { isElsewhere, moveIn } from './moves.ts'
-import type { PartMap } from './part-map.ts'
+import { isWrongShard, redirectIn } from './moves.ts'
+import type { ShardMap } from './part-map.ts'
 import type { Routing } from './routing.ts'
 
 /** `timeoutMs` applies per page. */
@@ -28,10 +28,10 @@ export interface WideScan<E> extends AsyncIterable<E> {
 }
 
 /** The limit on consecutive attempts that fail on a wrong shard or a compaction. */
-const MOST_ATTEMPTS = 5
+const MAX_ATTEMPTS = 5
 
-export function createWideScan<E>(
-  { map, routing }: { readonly map: PartMap; readonly routing: Pick<Routing, 'open'> },
+export function createShardedScan<E>(
+  { map, routing }: { readonly map: ShardMap; readonly routing: Pick<Routing, 'open'> },
   { key: from, rangeEnd }: Interval,
   options: WideScanOptions,
   wrap: (kv: KeyValue) => E,
@@ -42,7 +42,7 @@ export function createWideScan<E>(
     let attempts = 0
     while (left > 0) {
       const part = await map.at(key, options)
-      const here = within(part, { key, rangeEnd })
+      const here = intersectBounds(part, { key, rangeEnd })
       if (here === undefined) return
       const { keys } = routing.open(part)
       try {
@@ -53,14 +53,15 @@ export function createWideScan<E>(
           attempts = 0
         }
       } catch (error) {
-        const move = moveIn(error)
-        if (move === undefined && (!isPassing(error) || ++attempts >= MOST_ATTEMPTS)) throw error
+        const move = redirectIn(error)
+        if (move === undefined && (!isResumable(error) || ++attempts >= MAX_ATTEMPTS)) throw error
         if (move !== undefined) map.learn(part, move.heir)
-        else if (isElsewhere(error)) map.doubt(part)
+        else if (isWrongShard(error)) map.invalidate(part)
         continue
       }
       // The range is exhausted. Stop here, since a needless shard lookup could fail.
-      if (part.end.length === 0 || within({ start: part.end, end: EMPTY }, { key, rangeEnd }) === undefined) return
+      if (part.end.length === 0 || intersectBounds({ start: part.end, end: EMPTY }, { key, rangeEnd }) === undefined)
+        return
       key = part.end
     }
   }
@@ -81,6 +82,6 @@ export function createWideScan<E>(
 }
 
 /** Whether the scan can resume after its last key. */
-function isPassing(error: unknown): boolean {
-  return isElsewhere(error) || (error instanceof SkeinError && error.code === 'compacted')
+function isResumable(error: unknown): boolean {
+  return isWrongShard(error) || (error instanceof SkeinError && error.code === 'compacted')
 }

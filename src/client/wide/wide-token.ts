@@ -12,21 +12,21 @@ import {
   SkeinError,
   toBase64,
 } from '../../platform/base/index.ts'
-import type { PartBounds } from '../../protocol/wire/index.ts'
-import { covers, within } from '../../protocol/wire/index.ts'
+import type { ShardBounds } from '../../protocol/wire/index.ts'
+import { covers, intersectBounds } from '../../protocol/wire/index.ts'
 import type { Interval } from '../bytes.ts'
-import type { Part } from './part-map.ts'
+import type { Shard } from './part-map.ts'
 
 /** The keys to watch in one shard. Without `start`, the watch begins with the next change. */
-export type Start = { readonly part: Part; readonly keys: Interval; readonly start: number | undefined }
+export type Start = { readonly part: Shard; readonly keys: Interval; readonly start: number | undefined }
 
-type WatchedPart = { readonly part: Part; readonly keys: Interval; readonly next: number | undefined }
+type WatchedShard = { readonly part: Shard; readonly keys: Interval; readonly next: number | undefined }
 
 /** A token entry: a shard's id, key range and next revision. */
-type PartPlace = PartBounds & { readonly id: string; readonly next: number }
+type ShardPosition = ShardBounds & { readonly id: string; readonly next: number }
 
 /** Encodes a resume token; undefined until every shard's next revision is known. */
-export function tokenOf(watches: Iterable<WatchedPart>): string | undefined {
+export function tokenOf(watches: Iterable<WatchedShard>): string | undefined {
   const all = Array.from(watches).toSorted((a, b) => compareBytes(a.keys.key, b.keys.key))
   const [first] = all
   if (first === undefined || all.some(({ next }) => next === undefined)) return undefined
@@ -41,29 +41,29 @@ function endOf({ key, rangeEnd }: Interval): Uint8Array {
 }
 
 /** Whether the shard map has every shard that a token names. */
-export function areListed(parts: readonly Part[], places: readonly PartPlace[] | undefined): boolean {
+export function areListed(parts: readonly Shard[], places: readonly ShardPosition[] | undefined): boolean {
   const ids = new Set(parts.map(idOf))
   return places?.every(({ id }) => ids.has(id)) ?? true
 }
 
 /** The per-shard starting points of a watch, from a token if there is one. */
 export function startsIn(
-  parts: readonly Part[],
+  parts: readonly Shard[],
   keys: Interval,
-  places: readonly PartPlace[] | undefined,
+  places: readonly ShardPosition[] | undefined,
 ): readonly Start[] {
   if (places === undefined)
     return parts.flatMap((part) => {
-      const here = within(part, keys)
+      const here = intersectBounds(part, keys)
       return here === undefined ? [] : [{ part, keys: here, start: undefined }]
     })
   const all = { start: places[0]?.start ?? EMPTY, end: places.at(-1)?.end ?? EMPTY }
-  if (!covers(all, keys.key, keys.rangeEnd)) throw new SkeinError(OTHERS)
+  if (!covers(all, keys.key, keys.rangeEnd)) throw new SkeinError(TOKEN_MISMATCH)
   return places.flatMap((place) => {
-    const here = within(place, keys)
+    const here = intersectBounds(place, keys)
     if (here === undefined) return []
     const part = parts.find((one) => idOf(one) === place.id)
-    if (part === undefined) throw new SkeinError(OTHERS)
+    if (part === undefined) throw new SkeinError(TOKEN_MISMATCH)
     return [{ part, keys: here, start: place.next }]
   })
 }
@@ -72,13 +72,13 @@ export function startsIn(
  * Tokens use shard ids, not names: a cluster restored from a backup reuses the names but restarts revisions, so an old
  * token would silently miss changes.
  */
-const idOf = ({ clusterId }: Part): string => clusterId.toString(16)
+const idOf = ({ clusterId }: Shard): string => clusterId.toString(16)
 
 /** Parses a resume token. Throws `invalid-request` if it is malformed. */
-export function readToken(token: string): readonly PartPlace[] {
+export function readToken(token: string): readonly ShardPosition[] {
   const [first = '', ...items] = token.split(',')
   let start = fromBase64(first)
-  const places: PartPlace[] = []
+  const places: ShardPosition[] = []
   for (const item of items) {
     const [, id, next, text = ''] = /^([0-9a-f]{1,16}):(\d{1,16}):([\w+/=]*)$/.exec(item) ?? []
     const end = fromBase64(text)
@@ -90,7 +90,7 @@ export function readToken(token: string): readonly PartPlace[] {
   throw new SkeinError(failure('invalid-request', 'the option after is no token of a watch of a wide space'))
 }
 
-const OTHERS: Failure = {
+const TOKEN_MISMATCH: Failure = {
   ...failure('wrong-cluster', 'the token is of other keys, of an earlier space, or of another cluster'),
   hint: 'Read the keys anew, and watch from there without a token.',
 }

@@ -7,14 +7,14 @@
  * Never: orders changes across shards.
  */
 import { EMPTY, failure, SkeinError } from '../../platform/base/index.ts'
-import { within } from '../../protocol/wire/index.ts'
+import { intersectBounds } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { Interval } from '../bytes.ts'
 import { cancelled } from '../calls/cancellation.ts'
 import type { Watch, WatchBatch, WatchOptions } from '../types.ts'
-import type { Move } from './moves.ts'
-import { moveIn } from './moves.ts'
-import type { Part, PartMap } from './part-map.ts'
+import type { Redirect } from './moves.ts'
+import { redirectIn } from './moves.ts'
+import type { Shard, ShardMap } from './part-map.ts'
 import type { Routing } from './routing.ts'
 import type { Start } from './wide-token.ts'
 import { areListed, readToken, startsIn, tokenOf } from './wide-token.ts'
@@ -37,17 +37,17 @@ export interface WideWatch<Batch> extends AsyncIterable<Batch> {
 
 type Parts = {
   readonly world: Pick<World, 'clock'>
-  readonly map: Pick<PartMap, 'all' | 'learn'>
+  readonly map: Pick<ShardMap, 'all' | 'learn'>
   readonly routing: Pick<Routing, 'watch'>
 }
 
 /** A token may name a new shard that no server lists yet, so refetch the map for a few seconds. */
-const MORE_ASKS = 9
+const MAX_MAP_RETRIES = 9
 const PAUSE_MS = 500
 
 /** The watch on one shard. */
-type PartWatch = {
-  readonly part: Part
+type ShardWatch = {
+  readonly part: Shard
   readonly keys: Interval
   readonly watch: Watch
   /** The revision after the last consumed batch. Undefined until the watch is established. */
@@ -55,9 +55,9 @@ type PartWatch = {
 }
 
 /** An unread batch. Its shard's watch is blocked until `taken` is called. */
-type WaitingBatch = { readonly from: PartWatch; readonly batch: WatchBatch; readonly taken: () => void }
+type WaitingBatch = { readonly from: ShardWatch; readonly batch: WatchBatch; readonly taken: () => void }
 
-export function openWideWatch<Batch>(
+export function openShardedWatch<Batch>(
   parts: Parts,
   interval: Interval,
   options: WideWatchOptions,
@@ -65,7 +65,7 @@ export function openWideWatch<Batch>(
 ): WideWatch<Batch> {
   const { after, ...others } = options
   const waiting: WaitingBatch[] = []
-  const watches = new Set<PartWatch>()
+  const watches = new Set<ShardWatch>()
   let readers: (() => void)[] = []
   let isClosed = false
   let failed: unknown
@@ -87,7 +87,7 @@ export function openWideWatch<Batch>(
     wake()
   }
 
-  const pump = async (from: PartWatch): Promise<void> => {
+  const pump = async (from: ShardWatch): Promise<void> => {
     for await (const batch of from.watch) {
       await new Promise<void>((taken) => {
         waiting.push({ from, batch, taken })
@@ -102,24 +102,24 @@ export function openWideWatch<Batch>(
       ...keys,
       ...(start !== undefined && { startRevision: start }),
     })
-    const one: PartWatch = { part, keys, watch, next: start }
+    const one: ShardWatch = { part, keys, watch, next: start }
     watches.add(one)
-    const stands = (revision: number): void => {
+    const onEstablished = (revision: number): void => {
       one.next ??= revision + 1
       if (tokenOf(watches) !== undefined) begun.resolve()
     }
     // A shard's watch finishes without an error when the client closes.
     pump(one).then(
       () => end(),
-      (error) => goOn(one, error),
+      (error) => followRedirect(one, error),
     )
     // The iterator throws the same error.
-    watch.started.then(stands, () => undefined)
+    watch.started.then(onEstablished, () => undefined)
   }
 
   /** Handles a failed shard watch: follows a redirect, or else fails the whole watch. */
-  const goOn = (one: PartWatch, error: unknown): void => {
-    const move = moveIn(error)
+  const followRedirect = (one: ShardWatch, error: unknown): void => {
+    const move = redirectIn(error)
     if (move === undefined || isClosed) return end(error)
     parts.map.learn(one.part, move.heir)
     watches.delete(one)
@@ -129,13 +129,13 @@ export function openWideWatch<Batch>(
   const begin = async (): Promise<void> => {
     // Validate the token before sending any request.
     const earlier = after === undefined ? undefined : readToken(after)
-    const find = async (moreAsks: number): Promise<readonly Part[]> => {
+    const find = async (moreAsks: number): Promise<readonly Shard[]> => {
       const all = await parts.map.all({ ...(options.signal && { signal: options.signal }) })
       if (moreAsks === 0 || isClosed || areListed(all, earlier)) return all
       await new Promise<void>((resolve) => void parts.world.clock.setTimer(PAUSE_MS, resolve))
       return find(moreAsks - 1)
     }
-    const all = await find(MORE_ASKS)
+    const all = await find(MAX_MAP_RETRIES)
     if (!isClosed) for (const start of startsIn(all, interval, earlier)) follow(start)
   }
   begin().catch(end)
@@ -178,19 +178,19 @@ export function openWideWatch<Batch>(
  * The watches that replace one after a split: the child shard from its first revision, and the parent for the remaining
  * keys from where it stopped.
  */
-function afterMove({ part, keys }: PartWatch, { heir, revision, next }: Move): readonly Start[] {
+function afterMove({ part, keys }: ShardWatch, { heir: child, revision, next }: Redirect): readonly Start[] {
   const isNew = next === 0
   const rest = isNew ? undefined : next
   const begin = isNew ? undefined : revision + 1
-  const here = within(heir, keys)
+  const here = intersectBounds(child, keys)
   // The child shard has split again, and will redirect in turn.
-  if (here === undefined) return [{ part: heir, keys, start: begin }]
-  const before = within({ start: EMPTY, end: heir.start }, keys)
+  if (here === undefined) return [{ part: child, keys, start: begin }]
+  const before = intersectBounds({ start: EMPTY, end: child.start }, keys)
   // Keys beyond the child's range may have moved in an earlier split; the parent will redirect those.
-  const after = heir.end.length === 0 ? undefined : within({ start: heir.end, end: EMPTY }, keys)
+  const after = child.end.length === 0 ? undefined : intersectBounds({ start: child.end, end: EMPTY }, keys)
   return [
     ...(before === undefined ? [] : [{ part, keys: before, start: rest }]),
-    { part: heir, keys: here, start: begin },
+    { part: child, keys: here, start: begin },
     ...(after === undefined ? [] : [{ part, keys: after, start: rest }]),
   ]
 }

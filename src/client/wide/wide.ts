@@ -2,26 +2,26 @@
  * The client API of a sharded space: a linearizable key-value store that is range-partitioned into shards, so it can
  * outgrow one server.
  */
-import { EMPTY, sparing } from '../../platform/base/index.ts'
+import { EMPTY, throttleWarnings } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
 import type { Bytes } from '../bytes.ts'
 import type { Calls } from '../calls/calls.ts'
 import { codecs } from '../codec.ts'
-import { createPause } from '../collisions.ts'
+import { createConflictBackoff } from '../collisions.ts'
 import type { Entry } from '../keys/entry.ts'
 import { entryOf } from '../keys/entry.ts'
 import type { ViewRange } from '../keys/operations.ts'
 import { checkTypes } from '../option-types.ts'
 import type { ClientOptions } from '../types.ts'
 import type { ViewEvent, ViewOptions } from '../watches/view.ts'
-import type { FolderView } from '../watches/views.ts'
-import { createFolderView, createNaming, defined, viewBatch } from '../watches/views.ts'
-import { createPartMap } from './part-map.ts'
+import type { PartitionView } from '../watches/views.ts'
+import { createPartitionView, createNaming, defined, viewBatch } from '../watches/views.ts'
+import { createShardMap } from './part-map.ts'
 import { createRouting } from './routing.ts'
 import type { WideScan, WideScanOptions } from './wide-scan.ts'
-import { createWideScan } from './wide-scan.ts'
+import { createShardedScan } from './wide-scan.ts'
 import type { WideWatch, WideWatchOptions } from './wide-watch.ts'
-import { openWideWatch } from './wide-watch.ts'
+import { openShardedWatch } from './wide-watch.ts'
 
 /**
  * A sharded space. Each key is linearizable. A transaction or range deletion must stay within one partition key, the
@@ -34,7 +34,7 @@ import { openWideWatch } from './wide-watch.ts'
  * for await (const { key, value } of users.scan({ prefix: 'a' })) console.log(key, value)
  * ```
  */
-export interface WideSpace<T = string> extends FolderView<T> {
+export interface WideSpace<T = string> extends PartitionView<T> {
   /**
    * Reads entries in key order across shards. Not a snapshot, but a key that exists throughout appears exactly once.
    */
@@ -56,28 +56,32 @@ export interface WideSpace<T = string> extends FolderView<T> {
 /** All changes of one or more transactions on one shard, in order. */
 export type WideBatch<T> = { readonly events: readonly ViewEvent<T>[] }
 
-export type OpenedWide = { readonly space: WideSpace; readonly close: () => void }
+export type OpenedShardedSpace = { readonly space: WideSpace; readonly close: () => void }
 
-export function openWide(calls: Calls, name: string, onCall: ClientOptions['onCall']): OpenedWide {
-  const map = createPartMap(calls, name)
+export function openShardedSpace(calls: Calls, name: string, onCall: ClientOptions['onCall']): OpenedShardedSpace {
+  const map = createShardMap(calls, name)
   const routing = createRouting(calls, map, onCall)
-  const behind = { client: routing.keys, pause: createPause(calls.world), warn: sparing(calls.world.warn) }
+  const behind = {
+    client: routing.keys,
+    pause: createConflictBackoff(calls.world),
+    warn: throttleWarnings(calls.world.warn),
+  }
 
   const spaceOf = <T>(options: ViewOptions<T>): WideSpace<T> => {
     const { prefix, intervalOf, keyOf } = createNaming(options.prefix)
     const entry = (kv: KeyValue): Entry<T> => entryOf(options.codec, prefix.length, kv)
     return {
-      ...createFolderView(behind, options),
+      ...createPartitionView(behind, options),
       scan({ prefix: under, from, to, ...scanOptions } = {}) {
         checkTypes(scanOptions)
         const range = intervalOf(defined({ prefix: under, from, to }))
-        return createWideScan({ map, routing }, range, scanOptions, entry)
+        return createShardedScan({ map, routing }, range, scanOptions, entry)
       },
       watch({ key, prefix: under, from, to, ...watchOptions } = {}) {
         checkTypes(watchOptions)
         const range = defined({ prefix: under, from, to })
         const interval = key === undefined ? intervalOf(range) : { key: keyOf(key), rangeEnd: EMPTY }
-        return openWideWatch({ world: calls.world, map, routing }, interval, watchOptions, (batch) => ({
+        return openShardedWatch({ world: calls.world, map, routing }, interval, watchOptions, (batch) => ({
           events: viewBatch(batch, entry).events,
         }))
       },

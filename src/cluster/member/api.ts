@@ -5,22 +5,22 @@ import { proveKey } from '../../replication/transport/index.ts'
 import type { Replica } from '../../replication/replica/index.ts'
 import { holdsOldVersions, isMisplacedWrite, versionsFrom } from '../../replication/replica/index.ts'
 import { encodeCompactionRequest } from '../../protocol/etcd/index.ts'
-import { FILES_SPACE, FREES_METADATA } from '../../protocol/wire/index.ts'
+import { OBJECT_METADATA_SPACE, FREES_METADATA } from '../../protocol/wire/index.ts'
 import type { AutoCompaction, CompactorHost } from './storage/compactor.ts'
 import { startCompactor } from './storage/compactor.ts'
-import type { History } from './storage/history.ts'
-import { createHistory } from './storage/history.ts'
+import type { QuotaCompactor } from './storage/history.ts'
+import { createQuotaCompactor } from './storage/history.ts'
 import { HOME_SPACE } from './groups/home-group.ts'
 import { createJwtTokens } from './users/jwt.ts'
 import { createKeyRequests } from './requests/key-requests.ts'
-import { createJobLines } from './requests/job-lines.ts'
+import { createJobWaiters } from './requests/job-lines.ts'
 import { createLeaseRequests } from './requests/lease-requests.ts'
 import { makesLarger } from './requests/larger-keys.ts'
 import { createMaintenanceRequests } from './requests/maintenance-requests.ts'
 import type { MemberState } from './member.ts'
 import { createMemberRequests } from './members/member-requests.ts'
 import { serverMetrics } from './metrics.ts'
-import { createPartQuota } from './storage/part-quota.ts'
+import { createShardQuota } from './storage/part-quota.ts'
 import { createQuota, freesOf, type Quota, quotaOf } from './storage/quota.ts'
 import { createReadiness } from './members/readiness.ts'
 import type { Requests } from './requests.ts'
@@ -50,10 +50,10 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Rep
   const users = openUsers(member, replica, clusterId)
   const keys = createKeyRequests(world, requestTimeoutMs, replica, users)
   const leases = createLeaseRequests(world, requestTimeoutMs, replica, users)
-  const jobs = createJobLines(world, replica)
+  const jobs = createJobWaiters(world, replica)
   const stored = storedOf(member, copy)
   const own = (): StoredBytes | undefined => (home.spaces().length === 0 ? undefined : stored)
-  const upkeep = startUpkeep(member, copy, own)
+  const upkeep = startAutoCompaction(member, copy, own)
   const quota = openQuota(member, copy, { stored, own }, upkeep.history)
   const checkSession = createSessionCheck(storage.engine, replica, clusterId)
   const status = (): ServerStatus => statusOf(member, copy)
@@ -79,7 +79,7 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Rep
     watch: (by, sink) => watchAs(users, replica, by, sink, keys.watch(sink)),
     leases,
     awaitJob: (queue, wake) => jobs.wait(queue, wake),
-    minLeaseTtl: leastLeaseTtl(electionTimeoutMs, heartbeatIntervalMs),
+    minLeaseTtl: minLeaseTtlSeconds(electionTimeoutMs, heartbeatIntervalMs),
     onLeaderless: (lost) => leaderless.on(lost),
     ...createMemberRequests(member, home, copy),
     ...createMaintenanceRequests(member, copy, readiness),
@@ -139,10 +139,10 @@ export function createApi(member: MemberState, home: Replica, sizeBytes: ServedS
   )
 }
 
-function openUsers(member: MemberState, replica: Replica, life: ClusterId): Users {
+function openUsers(member: MemberState, replica: Replica, generation: ClusterId): Users {
   const { world, options, settings, passwords, levels, jwt, identity, clocks } = member
-  const own = createTokens(clocks.agreed, options.clusterKey, life, options.authTokenTtlMs ?? TOKEN_TTL_MS)
-  const space = life === identity.current.cluster ? undefined : life
+  const own = createTokens(clocks.agreed, options.clusterKey, generation, options.authTokenTtlMs ?? TOKEN_TTL_MS)
+  const space = generation === identity.current.cluster ? undefined : generation
   return createUsers({
     replica,
     passwords,
@@ -195,7 +195,7 @@ function openQuota(
   { world, options, settings, storage, self }: MemberState,
   { name, replica, hasFullFolder }: Pick<ServedSpace, 'name' | 'replica' | 'hasFullFolder'>,
   { stored, own }: { readonly stored: StoredBytes; readonly own: () => StoredBytes | undefined },
-  kept: History | undefined,
+  kept: QuotaCompactor | undefined,
 ): Quota {
   const uncountedBytes = settings.engine === 'lmdb' ? EMPTY_LMDB_BYTES : 0
   const sizeBytes = (): number => Math.max(0, storage.engine.sizeBytes() - uncountedBytes)
@@ -205,7 +205,7 @@ function openQuota(
     flush: (done: () => void) => storage.engine.checkpoint(() => done()),
   }
   if (hasFullFolder !== undefined)
-    return createPartQuota(options.quotaBytes, {
+    return createShardQuota(options.quotaBytes, {
       sizeBytes,
       own: stored,
       // A shard split pauses compaction, so writes must not wait for it to free space.
@@ -213,11 +213,11 @@ function openQuota(
         ...history,
         makeRoom: (isFull) => !holdsOldVersions(replica.cuts) && history.makeRoom(isFull),
       },
-      refusal: (sizes) => (hasFullFolder() ? folderFull(name, sizes) : partFull(name, sizes)),
+      refusal: (sizes) => (hasFullFolder() ? partitionKeyFull(name, sizes) : shardFull(name, sizes)),
     })
   const quota = createQuota(options.quotaBytes, {
     self,
-    keepsRest: name === FILES_SPACE,
+    keepsRest: name === OBJECT_METADATA_SPACE,
     sizeBytes,
     usedBytes: () => Math.max(0, storage.sizes().inUseBytes - uncountedBytes),
     fileBytes: () => storage.engine.stats().diskBytes,
@@ -227,7 +227,7 @@ function openQuota(
     raise(bytes, done) {
       // The object metadata space raises no NOSPACE alarm, as it could not be disarmed. Each write is checked on its
       // own.
-      if (name === FILES_SPACE) return done()
+      if (name === OBJECT_METADATA_SPACE) return done()
       const deadlineMs = world.clock.monotonicMs() + settings.requestTimeoutMs
       return replica.propose({ kind: 'alarm', bytes, session: undefined, deadlineMs }, (result) => {
         const why = result.ok ? {} : { code: result.error.code, message: result.error.message }
@@ -239,23 +239,23 @@ function openQuota(
   return quota
 }
 
-const partFull = (name: string, sizes: string): Failure =>
+const shardFull = (name: string, sizes: string): Failure =>
   failure('part-full', `the part ${name} grows faster than it is cut: ${sizes}`)
-const folderFull = (name: string, sizes: string): Failure =>
+const partitionKeyFull = (name: string, sizes: string): Failure =>
   failure('folder-full', `one folder has nearly everything of the part ${name}: ${sizes}`)
 
 /**
  * Revisions kept in the object metadata space. With this many tombstones under a prefix, a list page takes about 200
  * ms.
  */
-const MOST_FILE_REVISIONS = 50_000
+const MAX_OBJECT_METADATA_REVISIONS = 50_000
 
 /** Starts auto-compaction as configured. By default, the oldest history is compacted when space runs low. */
-function startUpkeep(
+function startAutoCompaction(
   { world, options, settings, storage }: MemberState,
   { name, replica, sizeBytes }: ServedSpace,
   own: () => StoredBytes | undefined,
-): { readonly history: History | undefined; readonly stop: () => void } {
+): { readonly history: QuotaCompactor | undefined; readonly stop: () => void } {
   const host: CompactorHost = {
     leads: () => replica.status().role === 'leader',
     revision: () => replica.store.revision,
@@ -268,15 +268,15 @@ function startUpkeep(
     },
   }
   // Old revisions of object metadata are never read, so that space ignores the configured retention.
-  const autoCompaction = name === FILES_SPACE ? undefined : options.autoCompaction
+  const autoCompaction = name === OBJECT_METADATA_SPACE ? undefined : options.autoCompaction
   if (autoCompaction !== undefined)
     return {
       history: undefined,
       stop: keepsAll(autoCompaction) ? () => undefined : startCompactor(world, autoCompaction, host),
     }
-  const history = createHistory(world, {
+  const history = createQuotaCompactor(world, {
     ...host,
-    ...(name === FILES_SPACE && { mostRevisions: MOST_FILE_REVISIONS }),
+    ...(name === OBJECT_METADATA_SPACE && { maxRevisions: MAX_OBJECT_METADATA_REVISIONS }),
     limitBytes: quotaOf(options.quotaBytes),
     store: () => replica.store,
     // With several spaces, each space's leader measures its size and broadcasts it.
@@ -292,7 +292,7 @@ function keepsAll(options: AutoCompaction): boolean {
 }
 
 /** The minimum lease TTL in seconds. As in etcd, 1.5 election timeouts, so that a lease outlives an election. */
-function leastLeaseTtl(electionTimeoutMs: number, heartbeatIntervalMs: number): number {
+function minLeaseTtlSeconds(electionTimeoutMs: number, heartbeatIntervalMs: number): number {
   const ticks = Math.floor(electionTimeoutMs / heartbeatIntervalMs)
   return Math.ceil((Math.floor((3 * ticks) / 2) * heartbeatIntervalMs) / 1_000)
 }

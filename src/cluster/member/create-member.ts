@@ -8,20 +8,20 @@ import { createMemberClocks } from './members/clocks.ts'
 import { createGroups } from './groups/groups.ts'
 import { HOME_GROUP } from './groups/home-group.ts'
 import type { Identity } from './members/identity.ts'
-import { createIdentityKeeper } from './members/identity-keeper.ts'
+import { createIdentityStore } from './members/identity-keeper.ts'
 import { createLeaderless } from './groups/leaderless.ts'
 import { createLevels, protocols } from './members/levels.ts'
 import { LIMITS } from './limits.ts'
 import type { MemberContext, MemberState } from './member.ts'
 import { createDirectory } from './members/membership.ts'
 import { linksHandlers } from './members/peer-events.ts'
-import { createPastExchange } from './past/exchange.ts'
-import { createDays } from './past/days.ts'
-import { createFigures } from './past/figures.ts'
-import { createJobs } from './past/jobs.ts'
-import { createPast } from './past/past.ts'
-import type { Card } from './members/publisher.ts'
-import { publishCard } from './members/publisher.ts'
+import { createEventExchange } from './past/exchange.ts'
+import { createDailyDowntime } from './past/days.ts'
+import { createMetricsHistory } from './past/figures.ts'
+import { createJobCounts } from './past/jobs.ts'
+import { createEventHistory } from './past/past.ts'
+import type { MemberAttributes } from './members/publisher.ts'
+import { publishAttributes } from './members/publisher.ts'
 import { createStopper } from './groups/stopper.ts'
 import { createTransport } from './groups/transport.ts'
 import type { ServerOptions } from './types.ts'
@@ -31,7 +31,7 @@ export function createMember(context: MemberContext, first: Identity): MemberSta
   const { world, options, settings, storage } = context
   const { member: self, cluster } = first
   const { requestTimeoutMs, electionTimeoutMs } = settings
-  const identity = createIdentityKeeper(world, options.dataDirectory, first)
+  const identity = createIdentityStore(world, options.dataDirectory, first)
   const { links, accept } = (options.createLinks ?? createLinks)(
     world,
     {
@@ -51,13 +51,13 @@ export function createMember(context: MemberContext, first: Identity): MemberSta
   const levels = createLevels({ self, links, identity, home, requestTimeoutMs, nowMs: () => world.clock.monotonicMs() })
   const tasks = createTasks(world)
   const clocks = createMemberClocks({ world, tasks, self, home, peers: () => directory.peers, levels, transport })
-  const remembered = openPast(context, first, { tasks, transport, clocks })
+  const remembered = openHistory(context, first, { tasks, transport, clocks })
   const groups = createGroups(world, storage, transport, levels.ofGroup, {
     tasks,
     clocks: () => clocks.look(),
     distanceTo: (server) => distanceTo(context, identity.current.level, server),
     ...allowedBy(levels),
-    ...toldTo(remembered),
+    ...historyCallbacks(remembered),
   })
   const member: MemberState = {
     ...context,
@@ -72,10 +72,10 @@ export function createMember(context: MemberContext, first: Identity): MemberSta
     tasks,
     ...remembered,
     groups,
-    publishing: publishCard({
+    publishing: publishAttributes({
       world,
       tasks,
-      card: cardOf(context, first),
+      card: memberAttributesOf(context, first),
       own: () => directory.own,
       home,
       requestTimeoutMs,
@@ -119,25 +119,25 @@ const allowedBy = (levels: MemberState['levels']) => ({
 })
 
 /** Callbacks by which the groups that this server leads feed its event and job history. */
-const toldTo = ({ past, jobs }: Pick<MemberState, 'past' | 'jobs'>) => ({
+const historyCallbacks = ({ past, jobs }: Pick<MemberState, 'past' | 'jobs'>) => ({
   onWrites: past.tellOfSpace,
   onJobEnds: jobs.ended,
 })
 
 /** Opens the event and metrics history, and the exchange of events with peers. */
-function openPast(
+function openHistory(
   { world, options, settings }: MemberContext,
   { member, incarnation }: Identity,
   { tasks, transport, clocks }: Pick<MemberState, 'tasks' | 'transport' | 'clocks'>,
 ): Pick<MemberState, 'past' | 'pastExchange' | 'figures' | 'days' | 'jobs'> {
-  const pastExchange = createPastExchange({ tasks, transport, past: () => past })
-  const past = createPast({
+  const pastExchange = createEventExchange({ tasks, transport, past: () => past })
+  const past = createEventHistory({
     world,
     directory: options.dataDirectory,
     name: settings.name,
     run: `${member.toString(16)}.${incarnation}`,
     agreedMs: clocks.agreedMs,
-    onTold: pastExchange.tell,
+    onRecorded: pastExchange.tell,
   })
   const kept = {
     world,
@@ -145,14 +145,17 @@ function openPast(
     owner: member.toString(16),
     wallMs: clocks.agreed.clock.wallMs,
   }
-  const figures = createFigures({ ...kept, run: Number(incarnation) })
-  return { past, pastExchange, figures, days: createDays(kept), jobs: createJobs(kept) }
+  const figures = createMetricsHistory({ ...kept, run: Number(incarnation) })
+  return { past, pastExchange, figures, days: createDailyDowntime(kept), jobs: createJobCounts(kept) }
 }
 
 /** The URL scheme that this server advertises. */
 const schemeOf = (tls: ServerOptions['tls']): string => (tls === undefined ? 'http' : 'https')
 
-function cardOf({ options, settings }: MemberContext, { member, instance, hasMoved }: Identity): Card {
+function memberAttributesOf(
+  { options, settings }: MemberContext,
+  { member, instance, hasMoved }: Identity,
+): MemberAttributes {
   const { name, address } = settings
   return {
     id: member,
@@ -178,6 +181,6 @@ export function closeMember(member: MemberState): void {
 }
 
 /** Flushes and closes the history files. Call it after the last event. */
-export function closePast({ past, figures, days, jobs }: MemberState, done: () => void): void {
+export function closeHistory({ past, figures, days, jobs }: MemberState, done: () => void): void {
   past.close(() => figures.close(() => days.close(() => jobs.close(done))))
 }

@@ -5,7 +5,7 @@ import type { Task, Tasks } from '../../platform/tasks/index.ts'
 import type { Connection, ConnectionHandlers, World } from '../../platform/world/index.ts'
 import type { MemberClocks } from './members/clocks.ts'
 import type { Groups } from './groups/groups.ts'
-import type { IdentityKeeper } from './members/identity-keeper.ts'
+import type { IdentityStore } from './members/identity-keeper.ts'
 import type { JwtSigner } from './users/jwt.ts'
 import type { Leaderless } from './groups/leaderless.ts'
 import type { Levels } from './members/levels.ts'
@@ -13,11 +13,11 @@ import type { MemberListener } from './listener.ts'
 import type { Directory } from './members/membership.ts'
 import type { Settings } from './options.ts'
 import type { Passwords } from './users/passwords.ts'
-import type { KeptDays } from './past/days.ts'
-import type { KeptFigures } from './past/figures.ts'
-import type { KeptJobs } from './past/jobs.ts'
-import type { Past } from './past/past.ts'
-import type { PastExchange } from './past/exchange.ts'
+import type { DailyDowntime } from './past/days.ts'
+import type { MetricsHistory } from './past/figures.ts'
+import type { JobCounts } from './past/jobs.ts'
+import type { EventHistory } from './past/past.ts'
+import type { EventExchange } from './past/exchange.ts'
 import type { Stopper } from './groups/stopper.ts'
 import type { Storage } from './storage/storage.ts'
 import type { ServerTransport } from './groups/transport.ts'
@@ -39,7 +39,7 @@ export type MemberContext = {
 
 export type MemberState = MemberContext & {
   readonly self: MemberId
-  readonly identity: IdentityKeeper
+  readonly identity: IdentityStore
   /** The other members: addresses, names and instance ids. */
   readonly directory: Directory
   readonly links: Links
@@ -51,14 +51,14 @@ export type MemberState = MemberContext & {
   /** Background tasks. */
   readonly tasks: Tasks
   /** The event history. */
-  readonly past: Past
-  readonly pastExchange: PastExchange
+  readonly past: EventHistory
+  readonly pastExchange: EventExchange
   /** The metrics history. */
-  readonly figures: KeptFigures
+  readonly figures: MetricsHistory
   /** Daily write downtime per space. */
-  readonly days: KeptDays
+  readonly days: DailyDowntime
   /** Hourly job counts of the queues in spaces that this server has led. */
-  readonly jobs: KeptJobs
+  readonly jobs: JobCounts
   readonly groups: Groups
   /** The task that publishes this server's name and addresses to the membership. */
   readonly publishing: Task

@@ -3,7 +3,7 @@
  * `test/integration/metrics.test.ts`).
  */
 import type { MemberId, Metric } from '../../platform/base/index.ts'
-import { KNOWN_LEVEL, Metrics } from '../../platform/base/index.ts'
+import { MAX_SUPPORTED_LEVEL, Metrics } from '../../platform/base/index.ts'
 import type { Engine } from '../../storage/engine/index.ts'
 import type { Links } from '../../replication/transport/index.ts'
 import type { WriteAheadLog } from '../../storage/wal/index.ts'
@@ -61,7 +61,7 @@ function addConsensus(to: Metrics, { server, replica, stats, leaderChanges, read
   to.counter('skein_reads_failed_total', 'Linearizable reads that no leader confirmed in time.', stats.failedReads)
   to.histogram('skein_apply_slice_seconds', 'One slice of applying what is committed.', stats.applySeconds)
   to.gauge('skein_cluster_level', 'What the cluster uses of what only newer versions know.', server.level)
-  to.gauge('skein_known_level', 'What this server knows of that.', KNOWN_LEVEL)
+  to.gauge('skein_known_level', 'What this server knows of that.', MAX_SUPPORTED_LEVEL)
   addSnapshots(to, 'sent', stats.snapshotsSent)
   addSnapshots(to, 'received', stats.snapshotsReceived)
 }

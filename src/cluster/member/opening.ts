@@ -6,28 +6,28 @@ import type { Result } from '../../platform/base/index.ts'
 import { err, failure, ok } from '../../platform/base/index.ts'
 import type { Replica, ReplicaOptions } from '../../replication/replica/index.ts'
 import type { Address, World } from '../../platform/world/index.ts'
-import { found } from './members/founding.ts'
+import { raiseInitialLevel } from './members/founding.ts'
 import { HOME_GROUP, HOME_SPACE } from './groups/home-group.ts'
-import type { Beginning, Identity } from './members/identity.ts'
+import type { BootstrapInfo, Identity } from './members/identity.ts'
 import { openIdentity } from './members/identity.ts'
 import type { JwtSigner } from './users/jwt.ts'
 import { openJwtSigner } from './users/jwt.ts'
 import { leave } from './members/leaving.ts'
-import type { HeldCopies } from './storage/held-copies.ts'
-import { openHeldCopies } from './storage/held-copies.ts'
+import type { HostedReplicas } from './storage/held-copies.ts'
+import { openHostedReplicas } from './storage/held-copies.ts'
 import type { MemberListener } from './listener.ts'
 import type { MemberState } from './member.ts'
-import { closeMember, closePast, createMember } from './create-member.ts'
-import { disagreement } from './members/membership.ts'
+import { closeMember, closeHistory, createMember } from './create-member.ts'
+import { memberListMismatch } from './members/membership.ts'
 import type { Settings } from './options.ts'
-import { settle } from './options.ts'
+import { resolveOptions } from './options.ts'
 import { replicaOptions } from './groups/replica-options.ts'
-import { tellOfOlderLeader } from './past/older-leader.ts'
+import { recordOlderLeader } from './past/older-leader.ts'
 import { BCRYPT_COST, createPasswords } from './users/passwords.ts'
 import type { Storage } from './storage/storage.ts'
 import { openStorage } from './storage/storage.ts'
 import type { ClusterKey } from './storage/cluster-key.ts'
-import { findClusterKey, keepClusterKey, keyMissing } from './storage/cluster-key.ts'
+import { findClusterKey, saveClusterKey, keyMissing } from './storage/cluster-key.ts'
 import type { MemberOptions, ServerEvent, ServerOptions } from './types.ts'
 
 /** Asks a running cluster to add this server, and calls back with its bootstrap information. */
@@ -38,7 +38,7 @@ export type AskToJoin = (
     readonly name: string
     readonly clusterKey: Uint8Array
   },
-  done: (result: Result<Beginning>) => void,
+  done: (result: Result<BootstrapInfo>) => void,
 ) => void
 
 const CANNOT_JOIN: AskToJoin = (_question, done) =>
@@ -53,7 +53,7 @@ export type Opening<Listener extends MemberListener> = {
   readonly listen: (member: MemberState) => Listener
 }
 
-type Asked = Pick<Opening<MemberListener>, 'world' | 'options' | 'onEvent'>
+type OpenRequest = Pick<Opening<MemberListener>, 'world' | 'options' | 'onEvent'>
 
 /** A running member with its home group recovered. */
 export type OpenedMember<Listener extends MemberListener> = {
@@ -61,29 +61,29 @@ export type OpenedMember<Listener extends MemberListener> = {
   readonly home: Replica
   readonly listener: Listener
   /** The persisted list of local space replicas. */
-  readonly held: HeldCopies
+  readonly held: HostedReplicas
   /** Makes everything durable, and unlocks the data directory. */
   readonly close: (done: () => void) => void
 }
 
-/** Opens a member. Errors: those of `settle`, the disk, `join`, and WAL and engine recovery. */
+/** Opens a member. Errors: those of `resolveOptions`, the disk, `join`, and WAL and engine recovery. */
 export function openMember<Listener extends MemberListener>(
   asked: Opening<Listener>,
   done: (result: Result<OpenedMember<Listener>>) => void,
 ): void {
   const { world, options } = asked
-  const settled = settle(options)
+  const settled = resolveOptions(options)
   if (!settled.ok) return done(settled)
   const jwt = options.jwt === undefined ? ok(undefined) : openJwtSigner(world, options.jwt)
   if (!jwt.ok) return done(jwt)
-  takeDirectory(asked, (taken) => {
+  lockDirectory(asked, (taken) => {
     if (!taken.ok) return done(taken)
     const release = taken.value
     const refuse = (result: Result<never>): void => {
       release()
       done(result)
     }
-    takeKey(asked, settled.value, (key) => {
+    loadClusterKey(asked, settled.value, (key) => {
       if (!key.ok) return refuse(key)
       const { key: clusterKey, isNew } = key.value
       const opening: Settled<Listener> = {
@@ -97,7 +97,7 @@ export function openMember<Listener extends MemberListener>(
         if (!identity.ok) return refuse(identity)
         openStorage(world, options, opening.settings.engine, (storage) => {
           if (!storage.ok) return refuse(storage)
-          openHeldCopies(world, options.dataDirectory, (held) => {
+          openHostedReplicas(world, options.dataDirectory, (held) => {
             if (!held.ok) return storage.value.abandon(() => refuse(held))
             begin(opening, storage.value, identity.value, (begun) => {
               if (!begun.ok) return storage.value.abandon(() => refuse(begun))
@@ -119,14 +119,14 @@ type Settled<Listener extends MemberListener = MemberListener> = Opening<Listene
   readonly jwt: JwtSigner | undefined
 }
 
-function closing(member: MemberState, held: HeldCopies, release: () => void): (done: () => void) => void {
+function closing(member: MemberState, held: HostedReplicas, release: () => void): (done: () => void) => void {
   return (done) => {
     closeMember(member)
     member.storage.close(() =>
       // Unlock the data directory only after the last write.
       member.identity.whenIdle(() =>
         held.whenIdle(() =>
-          closePast(member, () => {
+          closeHistory(member, () => {
             release()
             done()
           }),
@@ -137,7 +137,7 @@ function closing(member: MemberState, held: HeldCopies, release: () => void): (d
 }
 
 /** Creates and locks the data directory: two servers sharing one would lose acknowledged writes. */
-function takeDirectory({ world, options, onEvent }: Asked, done: (result: Result<() => void>) => void): void {
+function lockDirectory({ world, options, onEvent }: OpenRequest, done: (result: Result<() => void>) => void): void {
   world.disk.makeDirectory(options.dataDirectory, (made) => {
     if (!made.ok) return done(made)
     world.disk.lock(options.dataDirectory, (locked) => {
@@ -153,8 +153,8 @@ function takeDirectory({ world, options, onEvent }: Asked, done: (result: Result
 }
 
 /** Loads the cluster key and reports any warning about it. */
-function takeKey(
-  { world, options, onEvent }: Asked,
+function loadClusterKey(
+  { world, options, onEvent }: OpenRequest,
   { beginning }: Settings,
   done: (result: Result<ClusterKey>) => void,
 ): void {
@@ -174,7 +174,7 @@ function beginIdentity(
   done: (result: Result<Identity>) => void,
 ): void {
   const { name, address, beginning } = settings
-  const begin = (begun: (result: Result<Beginning>) => void): void => {
+  const begin = (begun: (result: Result<BootstrapInfo>) => void): void => {
     if (beginning !== undefined) begun(ok(beginning))
     else join({ endpoints: settings.join, address, name, clusterKey: options.clusterKey }, begun)
   }
@@ -202,7 +202,7 @@ function begin<Listener extends MemberListener>(
   const listener = listen(member)
   const giveUp = (result: Result<never>): void => {
     closeMember(member)
-    closePast(member, () => done(result))
+    closeHistory(member, () => done(result))
   }
   const { groups } = member
   groups.open(homeGroupOptions(opening, identity), homeGroupEvents(member), (opened) => {
@@ -214,7 +214,7 @@ function begin<Listener extends MemberListener>(
       groups.serve(home)
       onFirstMembership(member, home)
       // A single-member cluster elects its leader before it serves.
-      if (home.status().role === 'leader') found(member)
+      if (home.status().role === 'leader') raiseInitialLevel(member)
       return done(ok({ member, home, listener }))
     }
     keepNewKey(opening, home, (kept) => {
@@ -230,7 +230,7 @@ function keepNewKey({ world, options, isKeyNew }: Settled, home: Replica, done: 
   if (!isKeyNew) return done(ok())
   const { members } = home.status().membership
   if (members.length > 1) return done(err(keyMissing()))
-  return keepClusterKey(world, options.dataDirectory, options.clusterKey, done)
+  return saveClusterKey(world, options.dataDirectory, options.clusterKey, done)
 }
 
 function homeGroupOptions(opening: Settled, identity: Identity): ReplicaOptions {
@@ -254,10 +254,10 @@ function homeGroupEvents(member: MemberState): GroupEvents {
       leaderless.changed(leader)
       if (leader !== undefined && isServing()) publishing.wake()
       listener().onLeader()
-      if (role === 'leader') found(member)
+      if (role === 'leader') raiseInitialLevel(member)
       const name = leader === undefined ? undefined : directory.nameOf(leader)
       world.diagnostics.log('info', 'raft-change', { role, leader: name, term })
-      tellOfOlderLeader(member, HOME_GROUP, leader, term)
+      recordOlderLeader(member, HOME_GROUP, leader, term)
       member.onEvent({ type: 'leader', leader, name, term })
     },
     onSpaces: () => listener().onSpaces(),
@@ -274,7 +274,7 @@ function homeGroupEvents(member: MemberState): GroupEvents {
 function onFirstMembership(member: MemberState, home: Replica): void {
   const { membership } = home.status()
   member.directory.changed(membership)
-  const difference = disagreement(member.options.cluster ?? [], membership)
+  const difference = memberListMismatch(member.options.cluster ?? [], membership)
   if (difference !== undefined) {
     member.world.diagnostics.log('warn', 'cluster-list-differs', { message: difference })
     member.onEvent({ type: 'warning', message: difference })

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { settle } from './options.ts'
+import { resolveOptions } from './options.ts'
 
 test('an invalid cluster list is rejected with the reason', () => {
   const [one, two] = [
@@ -9,7 +9,7 @@ test('an invalid cluster list is rejected with the reason', () => {
   ] as const
   const why = (cluster: readonly { name: string; address: string }[]): string => {
     const common = { name: 'S1', dataDirectory: 'd', listen: 'a:1', clusterKey: new Uint8Array(32), insecure: true }
-    const settled = settle({ ...common, cluster })
+    const settled = resolveOptions({ ...common, cluster })
     return settled.ok ? 'none' : settled.error.message
   }
   assert.equal(why([one, two]), 'none')
@@ -21,7 +21,7 @@ test('an invalid cluster list is rejected with the reason', () => {
 test('the lazy replication delay must be a number from 0 to 100', () => {
   const common = { name: 'S1', dataDirectory: 'd', listen: '127.0.0.1:1', join: ['127.0.0.1:2'] }
   const delayOf = (spareCopyDelayMs: unknown): unknown => {
-    const settled = settle({ ...common, spareCopyDelayMs } as never)
+    const settled = resolveOptions({ ...common, spareCopyDelayMs } as never)
     return settled.ok ? settled.value.spareCopyDelayMs : settled.error.code
   }
   assert.deepEqual([undefined, 0, 100].map(delayOf), [5, 0, 100])

@@ -4,10 +4,10 @@ import { asBytes, err, failure, ok } from '../../platform/base/index.ts'
 import type { Address, TlsOptions } from '../../platform/world/index.ts'
 import { addressProblem, isHostName, isLoopback } from '../../platform/world/index.ts'
 import type { ServerSite } from '../../protocol/wire/index.ts'
-import { isPlaceName, isSpaceName, MAX_SPACE_PORTS } from '../../protocol/wire/index.ts'
+import { isFailureDomainName, isSpaceName, MAX_SPACE_PORTS } from '../../protocol/wire/index.ts'
 import { CLUSTER_KEY_BYTES } from './storage/cluster-key.ts'
 import { clusterIdOf, memberIdOf } from './members/identity.ts'
-import type { Beginning } from './members/identity.ts'
+import type { BootstrapInfo } from './members/identity.ts'
 import { BCRYPT_COST } from './users/passwords.ts'
 import type { ServerOptions } from './types.ts'
 
@@ -16,7 +16,7 @@ export type Settings = {
   /** The advertised address. */
   readonly address: Address
   /** Bootstrap information from the `cluster` option, if given. */
-  readonly beginning: Beginning | undefined
+  readonly beginning: BootstrapInfo | undefined
   /** Endpoints of the cluster to join. Empty if this server bootstraps one. */
   readonly join: readonly Address[]
   readonly peerTls: TlsOptions | undefined
@@ -35,14 +35,14 @@ const REPLACE_AFTER_MS = 600_000
 const SPARE_COPY_DELAY_MS = { usual: 5, most: 100 } as const
 
 /** Validates options and applies defaults. Errors: invalid-request (names the option), insecure-address. */
-export function settle(options: ServerOptions): Result<Settings> {
+export function resolveOptions(options: ServerOptions): Result<Settings> {
   const wrong = problem(options) ?? loginProblem(options)
   if (wrong !== undefined) return err(wrong)
   const electionTimeoutMs = options.electionTimeoutMs ?? 1000
   return ok({
     name: options.name,
     address: advertisedBy(options) ?? options.listen,
-    beginning: beginningOf(options),
+    beginning: bootstrapInfoOf(options),
     join: options.join ?? [],
     peerTls: peerTlsOf(options),
     engine: options.engine ?? 'lmdb',
@@ -83,7 +83,7 @@ export function clientTlsOf({ tls, peerTls }: Pick<ServerOptions, 'tls' | 'peerT
   }
 }
 
-function beginningOf({ cluster, clusterToken: token = '', name }: ServerOptions): Beginning | undefined {
+function bootstrapInfoOf({ cluster, clusterToken: token = '', name }: ServerOptions): BootstrapInfo | undefined {
   if (cluster === undefined) return undefined
   const id = clusterIdOf(token, cluster)
   const members = cluster.map((member) => ({ ...member, id: memberIdOf(id, member.name) }))
@@ -91,13 +91,13 @@ function beginningOf({ cluster, clusterToken: token = '', name }: ServerOptions)
 }
 
 /** Validates the replication and placement options. */
-function copiesProblem(options: ServerOptions): string | undefined {
+function replicationProblem(options: ServerOptions): string | undefined {
   const { replaceAfterMs, spareCopyDelayMs: delayMs = 0, zone = '', machine = '' } = options
   if (!(typeof delayMs === 'number' && delayMs >= 0 && delayMs <= SPARE_COPY_DELAY_MS.most))
     return `spareCopyDelayMs is a number from 0 to ${SPARE_COPY_DELAY_MS.most}, not ${JSON.stringify(delayMs)}`
   if (replaceAfterMs !== undefined && !(replaceAfterMs >= 1))
     return `a server is replaced after at least 1 ms, not ${replaceAfterMs}`
-  const wrong = [zone, machine].find((name) => !isPlaceName(name))
+  const wrong = [zone, machine].find((name) => !isFailureDomainName(name))
   if (wrong === undefined) return undefined
   return `the name of a zone or machine has letters, digits, ".", "-" and "_", not ${JSON.stringify(wrong)}`
 }
@@ -171,7 +171,7 @@ function problem(options: ServerOptions): Failure | undefined {
   }
   if (options.corruptCheckMs !== undefined && !(options.corruptCheckMs >= 1))
     return bad(`the interval of the comparison must be at least 1 ms, not ${options.corruptCheckMs}`)
-  const misnamed = copiesProblem(options) ?? hostsProblem(options)
+  const misnamed = replicationProblem(options) ?? hostsProblem(options)
   if (misnamed !== undefined) return bad(misnamed)
   const compaction = options.autoCompaction
   if (compaction !== undefined) {

@@ -1,17 +1,17 @@
 /** The errors that clients get during network partitions, and how soon. */
 import assert from 'node:assert/strict'
 import type { SimServer } from '../../lab/index.ts'
-import { type Story, story } from './scenario.testkit.ts'
+import { type ClusterTest, clusterTest } from './scenario.testkit.ts'
 
 /** Time for a successful election at the default one-second timeout, plus the response. */
 const GRACE_MS = 5_500
 
-function isolate(it: Story, one: SimServer): void {
+function isolate(it: ClusterTest, one: SimServer): void {
   for (const other of it.cluster.servers) if (other !== one) it.simulation.partition(one.name, other.name)
 }
 
 for (const servers of [1, 3, 5, 7]) {
-  story(`${servers} servers: any minority may go`, { servers }, async (it) => {
+  clusterTest(`${servers} servers: any minority may go`, { servers }, async (it) => {
     const leader = await it.leader()
     assert.equal(await it.put(leader, 'a', '1'), 'ok')
     for (const server of it.cluster.servers.slice(0, (servers - 1) / 2)) server.crash({ silent: true })
@@ -22,38 +22,42 @@ for (const servers of [1, 3, 5, 7]) {
 }
 
 for (const who of ['leader', 'follower'] as const) {
-  story(`a lone ${who} in a partition refuses in bounded time, and answers what is serializable`, {}, async (it) => {
-    const leader = await it.leader()
-    const [follower, third] = (await it.followers()) as [SimServer, SimServer]
-    const lone = who === 'leader' ? leader : follower
-    assert.equal(await it.put(leader, 'k', 'old'), 'ok')
-    await it.until(
-      'the follower has it',
-      () => follower.running?.status().revision === leader.running?.status().revision,
-    )
-    isolate(it, lone)
-    const asked = it.simulation.nowMs
-    const read = it.get(lone, 'k')
-    const written = it.put(lone, 'lost', 'x')
-    assert.equal(await it.put(third, 'k', 'new'), 'ok')
-    assert.equal(await read, '!no-leader')
-    assert.ok(it.simulation.nowMs - asked < GRACE_MS, `refused after ${it.simulation.nowMs - asked} ms`)
-    // The write reached a leader without a quorum, so its outcome is unknown.
-    assert.match(await written, /^(timed-out|outcome-unknown)$/)
-    // Once the server knows that there is no leader, it fails fast.
-    const again = it.simulation.nowMs
-    assert.equal(await it.get(lone, 'k'), '!no-leader')
-    assert.equal(await it.put(lone, 'lost', 'x'), 'no-leader')
-    assert.ok(it.simulation.nowMs - again < 1_500, `refused again after ${it.simulation.nowMs - again} ms`)
-    assert.equal(await it.get(lone, 'k', 'serializable'), 'old')
-    assert.equal(await it.get(third, 'k'), 'new')
-    for (const other of it.cluster.servers) if (other !== lone) it.simulation.heal(lone.name, other.name)
-    await it.until('it is back', () => lone.running?.status().leader === third.running?.status().leader)
-    assert.equal(await it.get(lone, 'k'), 'new')
-  })
+  clusterTest(
+    `a lone ${who} in a partition refuses in bounded time, and answers what is serializable`,
+    {},
+    async (it) => {
+      const leader = await it.leader()
+      const [follower, third] = (await it.followers()) as [SimServer, SimServer]
+      const lone = who === 'leader' ? leader : follower
+      assert.equal(await it.put(leader, 'k', 'old'), 'ok')
+      await it.until(
+        'the follower has it',
+        () => follower.running?.status().revision === leader.running?.status().revision,
+      )
+      isolate(it, lone)
+      const asked = it.simulation.nowMs
+      const read = it.get(lone, 'k')
+      const written = it.put(lone, 'lost', 'x')
+      assert.equal(await it.put(third, 'k', 'new'), 'ok')
+      assert.equal(await read, '!no-leader')
+      assert.ok(it.simulation.nowMs - asked < GRACE_MS, `refused after ${it.simulation.nowMs - asked} ms`)
+      // The write reached a leader without a quorum, so its outcome is unknown.
+      assert.match(await written, /^(timed-out|outcome-unknown)$/)
+      // Once the server knows that there is no leader, it fails fast.
+      const again = it.simulation.nowMs
+      assert.equal(await it.get(lone, 'k'), '!no-leader')
+      assert.equal(await it.put(lone, 'lost', 'x'), 'no-leader')
+      assert.ok(it.simulation.nowMs - again < 1_500, `refused again after ${it.simulation.nowMs - again} ms`)
+      assert.equal(await it.get(lone, 'k', 'serializable'), 'old')
+      assert.equal(await it.get(third, 'k'), 'new')
+      for (const other of it.cluster.servers) if (other !== lone) it.simulation.heal(lone.name, other.name)
+      await it.until('it is back', () => lone.running?.status().leader === third.running?.status().leader)
+      assert.equal(await it.get(lone, 'k'), 'new')
+    },
+  )
 }
 
-story('a follower resends pending writes after a broken connection, so no outcome is unknown', {}, async (it) => {
+clusterTest('a follower resends pending writes after a broken connection, so no outcome is unknown', {}, async (it) => {
   const leader = await it.leader()
   const [follower] = (await it.followers()) as [SimServer]
   for (let round = 0; round < 20; round++) {
@@ -71,7 +75,7 @@ story('a follower resends pending writes after a broken connection, so no outcom
   }
 })
 
-story(
+clusterTest(
   'under rapid leader changes no write is applied twice, whatever its reported outcome',
   { servers: 5 },
   async (it) => {
@@ -101,7 +105,7 @@ story(
   },
 )
 
-story('a leader that rejects proposals for a while is retried with backoff, then accepts all', {}, async (it) => {
+clusterTest('a leader that rejects proposals for a while is retried with backoff, then accepts all', {}, async (it) => {
   const leader = await it.leader()
   const [follower, third] = (await it.followers()) as [SimServer, SimServer]
   // A transfer to an unreachable target makes the leader reject proposals until it times out.
@@ -119,7 +123,7 @@ story('a leader that rejects proposals for a while is retried with backoff, then
   assert.notEqual(await moved, 'ok')
 })
 
-story('a read through a server that is far from the leader is answered', {}, async (it) => {
+clusterTest('a read through a server that is far from the leader is answered', {}, async (it) => {
   const leader = await it.leader()
   const [far] = (await it.followers()) as [SimServer]
   await it.put(leader, 'a', '1')

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict'
 import { text } from '../../platform/base/index.ts'
 import { connectClient } from '../../client/index.ts'
-import { story } from './scenario.testkit.ts'
+import { clusterTest } from './scenario.testkit.ts'
 
 for (const silent of [undefined, false])
-  story(
+  clusterTest(
     `a quiet watch goes on after all servers have ${silent === undefined ? 'restarted' : 'crashed'}, although everything is compacted`,
     {},
     async (it) => {

@@ -3,7 +3,7 @@
  * possibly synchronously.
  */
 import type { ClusterId, MemberId, Metric, Result, Term } from '../../platform/base/index.ts'
-import type { Failure, LeveledFunction } from '../../platform/base/index.ts'
+import type { Failure, GatedFeature } from '../../platform/base/index.ts'
 import type {
   Answer,
   Backup,
@@ -17,7 +17,7 @@ import type { AlarmMember, Member, RangeRequest } from '../../protocol/etcd/inde
 import type { BackupFormat, ClientSession, FollowRecord } from '../../protocol/wire/index.ts'
 import type { TaskStatus } from '../../platform/tasks/index.ts'
 import type { LeaseRequests } from './requests/lease-requests.ts'
-import type { ReadyPart } from './members/readiness.ts'
+import type { ReadyCondition } from './members/readiness.ts'
 import type { ServerStatus } from './types.ts'
 import type { Credentials, Users } from './users/users.ts'
 
@@ -72,7 +72,7 @@ export type Watching = WatchSink & {
 }
 
 /** URLs are `http://HOST:PORT` or `https://HOST:PORT`. */
-export type MemberAsk =
+export type MemberChangeRequest =
   /**
    * Adds a member, promoted to voter once caught up unless `isLearner`. It replaces the member `replaces`, if given.
    */
@@ -112,7 +112,7 @@ export interface Requests {
   ): void
   /** Changes the membership, from any server. Errors: the membership codes, and those of any write. */
   changeMembers(
-    ask: MemberAsk,
+    ask: MemberChangeRequest,
     session: ClientSession | undefined,
     deadlineMs: number,
     done: (result: Result<Answer>) => void,
@@ -156,7 +156,7 @@ export interface Requests {
   /** Transfers leadership, and completes once the target leads. As in etcd, only the leader accepts this. */
   moveLeader(to: MemberId, deadlineMs: number, done: (result: Result<void>) => void): void
   /** The reason the server is not ready, or undefined. `part` restricts the check to one condition. */
-  problem(part?: ReadyPart): string | undefined
+  problem(part?: ReadyCondition): string | undefined
   /**
    * The highest feature level that every member has reported. A silent member counts as the cluster's current level.
    */
@@ -164,7 +164,7 @@ export interface Requests {
   /** Calls `wake` once when the queue may have a job. Returns a cancel function. */
   awaitJob(queue: Uint8Array, wake: () => void): () => void
   /** An error if the feature is above the cluster feature level. Never raises the level. */
-  lacks(name: LeveledFunction): Failure | undefined
+  lacks(name: GatedFeature): Failure | undefined
   /** Whether the cluster feature level supports lease holder names. */
   keepsHolders(): boolean
   /** The cluster time, or an error if the feature level does not support change timestamps. */

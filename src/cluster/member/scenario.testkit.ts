@@ -20,7 +20,7 @@ import type { ServerOptions } from './index.ts'
 
 export type Logged = { readonly process: string; readonly event: string; readonly fields: LogFields | undefined }
 
-export type Story = {
+export type ClusterTest = {
   readonly simulation: Simulation
   readonly cluster: SimCluster
   readonly logged: readonly Logged[]
@@ -48,7 +48,7 @@ export type Story = {
   fill(server: SimServer, count: number, sizeBytes?: number): Promise<void>
 }
 
-export type StoryOptions = {
+export type ClusterTestOptions = {
   readonly servers?: number
   readonly seed?: number
   readonly server?: Partial<ServerOptions>
@@ -70,9 +70,13 @@ export const SMALL: Readonly<Partial<ServerOptions>> = {
 }
 const LIMIT_MS = 30_000
 /** SKEIN_TELL=1 prints what the servers log. */
-const TELLS = process.env['SKEIN_TELL'] !== undefined
+const PRINTS_LOGS = process.env['SKEIN_TELL'] !== undefined
 
-export function story(name: string, options: StoryOptions, tell: (story: Story) => Promise<void>): void {
+export function clusterTest(
+  name: string,
+  options: ClusterTestOptions,
+  body: (clusterTest: ClusterTest) => Promise<void>,
+): void {
   test(name, async () => {
     const logged: Logged[] = []
     const listeners: ((logged: Logged) => void)[] = []
@@ -81,7 +85,7 @@ export function story(name: string, options: StoryOptions, tell: (story: Story) 
       yieldMacrotask,
       onLog(name, atMs, _level, event, fields) {
         const one = { process: name, event, fields }
-        if (TELLS) console.log(atMs.toFixed(1), name, event, fields)
+        if (PRINTS_LOGS) console.log(atMs.toFixed(1), name, event, fields)
         logged.push(one)
         for (const listener of listeners) listener(one)
       },
@@ -105,7 +109,7 @@ export function story(name: string, options: StoryOptions, tell: (story: Story) 
       return client
     }
 
-    const it: Story = {
+    const it: ClusterTest = {
       simulation,
       cluster,
       logged,
@@ -209,7 +213,7 @@ export function story(name: string, options: StoryOptions, tell: (story: Story) 
 
     await simulation.runAsync(
       async () => {
-        await tell(it)
+        await body(it)
         for (const server of cluster.servers) {
           server.process.disk.fault = undefined
           server.process.disk.capacityBytes = Number.POSITIVE_INFINITY

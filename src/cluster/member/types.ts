@@ -6,7 +6,7 @@ import type { ReplicaObserver } from '../../replication/replica/index.ts'
 import type { AutoCompaction } from './storage/compactor.ts'
 import type { BootstrapMember } from './members/identity.ts'
 import type { Levels } from './members/levels.ts'
-import type { Remembered } from './past/remembered.ts'
+import type { HistoryView } from './past/remembered.ts'
 
 export type ServerOptions = {
   /** This server's name: unique in the cluster, and listed in `cluster` if that is given. */
@@ -195,7 +195,7 @@ export interface RunningServer {
   /** Raises the cluster feature level if a feature needs it. The server's own features call this themselves. */
   readonly need: Levels['need']
   /** This server's view of the cluster's event history. */
-  readonly remembered: () => Remembered
+  readonly remembered: () => HistoryView
   /** Stops gracefully: transfers leadership, completes or rejects pending requests, and flushes to disk. */
   stop(done: () => void): void
 }

@@ -5,13 +5,13 @@
 import type { MemberId } from '../../platform/base/index.ts'
 import { memberId } from '../../platform/base/index.ts'
 import type { SpaceRecord } from '../../protocol/wire/index.ts'
-import { MAX_LISTED_COPIES } from '../../protocol/wire/index.ts'
+import { MAX_LISTED_REPLICAS } from '../../protocol/wire/index.ts'
 import type { Address, World } from '../../platform/world/index.ts'
-import type { Copies } from './life.ts'
+import type { ReplicaList } from './life.ts'
 import type { Loads } from './loads.ts'
 
 /** A server's status and failure domain, as input to replica placement. */
-export type Site = {
+export type PlacementServer = {
   readonly server: MemberId
   /** How long the server has been unreachable, in milliseconds. 0 if it can be reached. */
   readonly awayMs: number
@@ -25,12 +25,12 @@ export type Site = {
 }
 
 /** A server and its address, if it has announced one. */
-export type ServerPlace = Site & { readonly address: Address | undefined }
+export type AddressedServer = PlacementServer & { readonly address: Address | undefined }
 
 type Load = Loads['of']
 
 /** Draws a random non-zero 64-bit replica id, so that ids are effectively unique. */
-export function drawCopyId({ random }: Pick<World, 'random'>): MemberId {
+export function randomReplicaId({ random }: Pick<World, 'random'>): MemberId {
   const bytes = random.bytes(8)
   const drawn = new DataView(bytes.buffer, bytes.byteOffset).getBigUint64(0)
   return memberId(drawn === 0n ? 1n : drawn)
@@ -41,75 +41,80 @@ export function drawCopyId({ random }: Pick<World, 'random'>): MemberId {
  */
 export function placeNew(
   wanted: number,
-  sites: readonly Site[],
+  sites: readonly PlacementServer[],
   spaces: readonly Pick<SpaceRecord, 'copies'>[],
 ): readonly MemberId[] {
-  const { copies, firsts } = countCopies(spaces)
-  const chosen: Site[] = []
+  const { copies, firsts } = countReplicas(spaces)
+  const chosen: PlacementServer[] = []
   while (chosen.length < wanted) {
-    const able = sites.filter((site) => !site.isDrained && !chosen.includes(site))
-    const best = [...able].sort((a, b) => hindrance(a) - hindrance(b) || compare(a, b, chosen, copies))[0]
+    const eligible = sites.filter((site) => !site.isDrained && !chosen.includes(site))
+    const best = [...eligible].sort((a, b) => penalty(a) - penalty(b) || compare(a, b, chosen, copies))[0]
     if (best === undefined) break
     chosen.push(best)
   }
   return chosen
-    .sort(
-      (a, b) => hindrance(a) - hindrance(b) || firsts(a.server) - firsts(b.server) || compareIds(a.server, b.server),
-    )
+    .sort((a, b) => penalty(a) - penalty(b) || firsts(a.server) - firsts(b.server) || compareIds(a.server, b.server))
     .map(({ server }) => server)
 }
 
 /** Placement penalty: an unreachable or full server is chosen last, both for a replica and as initial leader. */
-const hindrance = ({ awayMs, isFull }: Site): number => (awayMs > 0 ? 2 : isFull ? 1 : 0)
+const penalty = ({ awayMs, isFull }: PlacementServer): number => (awayMs > 0 ? 2 : isFull ? 1 : 0)
 
 /** Whether the server can take a replica of the space: it never holds two, even during a move. */
-export const isFree = (server: MemberId, copies: Copies, mayReturn: boolean = false): boolean =>
+export const canHostReplica = (server: MemberId, copies: ReplicaList, mayReturn: boolean = false): boolean =>
   copies.every((copy) => copy.server !== server || (mayReturn && copy.state === 'leaving'))
 
 /**
  * Returns the best server for another replica. A server that can take back its leaving replica already has the data and
  * counts as unloaded, unless that replica left a full disk and so was never complete.
  */
-export function chooseFor(
+export function chooseServerFor(
   { number, copies }: SpaceRecord,
-  staying: Copies,
-  { sites, mayReturn = false }: { readonly sites: readonly Site[]; readonly mayReturn?: boolean },
+  staying: ReplicaList,
+  { sites, mayReturn = false }: { readonly sites: readonly PlacementServer[]; readonly mayReturn?: boolean },
   loads: Loads,
 ): MemberId | undefined {
   const others = sites.filter(({ server }) => staying.some((copy) => copy.server === server))
   const hasData = (server: MemberId): boolean =>
     copies.some((copy) => copy.server === server && copy.state === 'leaving' && copy.reason !== 'full')
-  const able = sites.filter(
+  const eligible = sites.filter(
     ({ server, awayMs, isDrained, isFull }) =>
       awayMs === 0 &&
       !isDrained &&
       !isFull &&
-      isFree(server, copies, mayReturn) &&
+      canHostReplica(server, copies, mayReturn) &&
       (hasData(server) || loads.fits(server, number)),
   )
   const work: Load = (server) => (hasData(server) ? 0 : loads.of(server))
-  return [...able].sort((a, b) => compare(a, b, others, work))[0]?.server
+  return [...eligible].sort((a, b) => compare(a, b, others, work))[0]?.server
 }
 
-function compare(a: Site, b: Site, others: readonly Site[], load: Load): number {
-  return crowding(a, others) - crowding(b, others) || load(a.server) - load(b.server) || compareIds(a.server, b.server)
+function compare(a: PlacementServer, b: PlacementServer, others: readonly PlacementServer[], load: Load): number {
+  return (
+    failureDomainOverlap(a, others) - failureDomainOverlap(b, others) ||
+    load(a.server) - load(b.server) ||
+    compareIds(a.server, b.server)
+  )
 }
 
 /**
  * Scores how many of the space's replicas share a failure domain with `site`. A shared machine outweighs any number of
  * shared zones.
  */
-export function crowding(site: Site, others: readonly Site[]): number {
+export function failureDomainOverlap(site: PlacementServer, others: readonly PlacementServer[]): number {
   const inZone = others.filter(({ zone }) => zone !== '' && zone === site.zone).length
   const onMachine = others.filter(({ machine }) => machine !== '' && machine === site.machine).length
-  return onMachine * (MAX_LISTED_COPIES + 1) + inZone
+  return onMachine * (MAX_LISTED_REPLICAS + 1) + inZone
 }
 
 /**
  * Counts each server's non-leaving replicas and initial leaderships. Builds no lists: it runs once for each of 256
  * placement groups.
  */
-function countCopies(spaces: readonly Pick<SpaceRecord, 'copies'>[]): { readonly copies: Load; readonly firsts: Load } {
+function countReplicas(spaces: readonly Pick<SpaceRecord, 'copies'>[]): {
+  readonly copies: Load
+  readonly firsts: Load
+} {
   const counts = new Map<MemberId, { copies: number; firsts: number }>()
   for (const { copies } of spaces)
     for (const copy of copies) {

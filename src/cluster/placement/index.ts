@@ -6,11 +6,11 @@
  * and no replica oscillates; (3) two replicas of a space never share a server. Never: removes a replica from the
  * catalogue, or knows how a move is executed.
  */
-export type { ServerPlace, Site } from './choosing.ts'
-export { drawCopyId, placeNew } from './choosing.ts'
-export type { HandOver, LedSpace } from './leading.ts'
-export { planHandOver } from './leading.ts'
-export { stays } from './life.ts'
-export type { Room } from './loads.ts'
+export type { AddressedServer, PlacementServer } from './choosing.ts'
+export { randomReplicaId, placeNew } from './choosing.ts'
+export type { LeaderTransfer, LedSpace } from './leading.ts'
+export { planLeaderTransfer } from './leading.ts'
+export { markCaughtUp } from './life.ts'
+export type { Capacity } from './loads.ts'
 export type { PlacementContext, Plan } from './plan.ts'
-export { planAsked, planMoves } from './plan.ts'
+export { planRequestedMove, planMoves } from './plan.ts'

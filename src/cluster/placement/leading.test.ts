@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { groupId, memberId } from '../../platform/base/index.ts'
 import type { MemberId } from '../../platform/base/index.ts'
 import type { LedSpace } from './leading.ts'
-import { planHandOver } from './leading.ts'
+import { planLeaderTransfer } from './leading.ts'
 
 const ids = (...servers: readonly number[]): readonly MemberId[] => servers.map((one) => memberId(BigInt(one)))
 
@@ -38,7 +38,7 @@ function rest(
   let spaces = first
   const left = new Set<string>()
   for (let steps = 0; ; steps++) {
-    const step = planHandOver(servers, spaces)
+    const step = planLeaderTransfer(servers, spaces)
     if (step === undefined) return [spaces, steps]
     assert.ok(steps < 10 * spaces.length, 'the steps come to an end')
     assert.ok(

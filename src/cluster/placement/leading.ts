@@ -13,7 +13,7 @@ export type LedSpace = {
   readonly wished?: readonly MemberId[] | undefined
 }
 
-export type HandOver = {
+export type LeaderTransfer = {
   readonly space: GroupId
   readonly from: MemberId
   readonly to: MemberId
@@ -24,22 +24,25 @@ export type HandOver = {
  * Returns the next leader transfer, if any. Deterministic, so servers with the same view agree. It converges, because a
  * leader moves to its preferred zone once and never leaves it for balance.
  */
-export function planHandOver(servers: readonly MemberId[], spaces: readonly LedSpace[]): HandOver | undefined {
+export function planLeaderTransfer(
+  servers: readonly MemberId[],
+  spaces: readonly LedSpace[],
+): LeaderTransfer | undefined {
   const led = new Map(servers.map((server): [MemberId, LedSpace[]] => [server, []]))
   for (const space of spaces) led.get(space.leader)?.push(space)
-  return planReturn(led, spaces) ?? planBalance(led)
+  return planZoneTransfer(led, spaces) ?? planBalance(led)
 }
 
 /** The spaces that each reachable server leads. */
-type Led = ReadonlyMap<MemberId, readonly LedSpace[]>
+type SpacesByLeader = ReadonlyMap<MemberId, readonly LedSpace[]>
 
 /** Moves one space's leadership to its preferred zone, to the server there that leads the fewest spaces. */
-function planReturn(led: Led, spaces: readonly LedSpace[]): HandOver | undefined {
+function planZoneTransfer(led: SpacesByLeader, spaces: readonly LedSpace[]): LeaderTransfer | undefined {
   for (const { space, leader, others, wished } of spaces) {
     if (wished === undefined || wished.includes(leader) || !led.has(leader)) continue
     let best: MemberId | undefined
     for (const to of others)
-      if (wished.includes(to) && countOf(led, to) < (best === undefined ? AWAY : countOf(led, best))) best = to
+      if (wished.includes(to) && countOf(led, to) < (best === undefined ? UNREACHABLE : countOf(led, best))) best = to
     if (best !== undefined) return { space, from: leader, to: best, why: 'zone' }
   }
   return undefined
@@ -49,16 +52,16 @@ function planReturn(led: Led, spaces: readonly LedSpace[]): HandOver | undefined
  * Plans a leader transfer if a server leads at least two more spaces than one that could take over. If the two share no
  * space, leadership moves through intermediate servers along the shortest path.
  */
-function planBalance(led: Led): HandOver | undefined {
+function planBalance(led: SpacesByLeader): LeaderTransfer | undefined {
   const fullestFirst = [...led.keys()].sort((a, b) => countOf(led, b) - countOf(led, a) || (a < b ? -1 : 1))
   for (const fullest of fullestFirst) {
     const most = countOf(led, fullest) - 2
     const reached = new Set([fullest])
     // Breadth-first search: a Set iterates in insertion order, even while it grows.
     for (const from of reached) {
-      let best: HandOver | undefined
+      let best: LeaderTransfer | undefined
       for (const space of led.get(from) ?? []) {
-        for (const to of heirsOf(space)) {
+        for (const to of candidatesOf(space)) {
           if (countOf(led, to) < countOf(led, best?.to ?? from) && countOf(led, to) <= most)
             best = { space: space.space, from, to, why: 'balance' }
           if (led.has(to)) reached.add(to)
@@ -71,8 +74,8 @@ function planBalance(led: Led): HandOver | undefined {
 }
 
 /** Candidates for a leader transfer. A leader in its preferred zone may only move within that zone. */
-const heirsOf = ({ leader, others, wished }: LedSpace): readonly MemberId[] =>
+const candidatesOf = ({ leader, others, wished }: LedSpace): readonly MemberId[] =>
   wished?.includes(leader) === true ? others.filter((one) => wished.includes(one)) : others
 
-const AWAY = Number.POSITIVE_INFINITY
-const countOf = (led: Led, server: MemberId): number => led.get(server)?.length ?? AWAY
+const UNREACHABLE = Number.POSITIVE_INFINITY
+const countOf = (led: SpacesByLeader, server: MemberId): number => led.get(server)?.length ?? UNREACHABLE

@@ -1,5 +1,5 @@
 /**
- * Replica lifecycle: `joining`, `stays`, `leaving`, then removal from the list. Who may remove a replica, and when,
+ * Replica lifecycle: `joining`, `markCaughtUp`, `leaving`, then removal from the list. Who may remove a replica, and when,
  * differs:
  *
  * | replica of      | removed by                                 | condition                                                      |
@@ -9,31 +9,36 @@
  * | placement group | a remaining server (`settled` in shards)   | enough remaining replicas ran anti-entropy since the last join |
  */
 import type { MemberId } from '../../platform/base/index.ts'
-import type { CopyReason, SpaceCopy } from '../../protocol/wire/index.ts'
+import type { ReplicaReason, SpaceReplica } from '../../protocol/wire/index.ts'
 
-export type Copies = readonly SpaceCopy[]
+export type ReplicaList = readonly SpaceReplica[]
 
 /** Adds a joining replica on server `to`, replacing any replica that is leaving it. */
-export function joins(copies: Copies, to: MemberId, reason: CopyReason, drawId: () => MemberId): Copies {
+export function addJoining(
+  copies: ReplicaList,
+  to: MemberId,
+  reason: ReplicaReason,
+  drawId: () => MemberId,
+): ReplicaList {
   return [...copies.filter(({ server }) => server !== to), { id: drawId(), server: to, state: 'joining', reason }]
 }
 
 /** Marks a replica as caught up. */
-export function stays<Copy extends SpaceCopy>(copies: readonly Copy[], one: Copy): readonly Copy[] {
+export function markCaughtUp<Copy extends SpaceReplica>(copies: readonly Copy[], one: Copy): readonly Copy[] {
   return copies.map((copy) => (copy === one ? { ...copy, state: 'stays' } : copy))
 }
 
-export function leaves(copies: Copies, one: SpaceCopy, reason: CopyReason): Copies {
+export function markLeaving(copies: ReplicaList, one: SpaceReplica, reason: ReplicaReason): ReplicaList {
   return copies.map((copy) => (copy === one ? { ...copy, state: 'leaving', reason } : copy))
 }
 
 /** Marks replica `from` as leaving and adds a joining one on server `to`. */
-export function moves(
-  copies: Copies,
-  from: SpaceCopy,
+export function moveReplica(
+  copies: ReplicaList,
+  from: SpaceReplica,
   to: MemberId,
-  reason: CopyReason,
+  reason: ReplicaReason,
   drawId: () => MemberId,
-): Copies {
-  return joins(leaves(copies, from, reason), to, reason, drawId)
+): ReplicaList {
+  return addJoining(markLeaving(copies, from, reason), to, reason, drawId)
 }

@@ -1,9 +1,9 @@
 /** Tracks each server's replica count and free capacity while several moves are planned together. */
 import type { GroupId, MemberId } from '../../platform/base/index.ts'
-import type { SpaceCopy, SpaceRecord } from '../../protocol/wire/index.ts'
+import type { SpaceReplica, SpaceRecord } from '../../protocol/wire/index.ts'
 
 /** Disk capacity as reported by the servers. */
-export type Room = {
+export type Capacity = {
   /** The server's free bytes; Infinity if it has not reported. */
   readonly of: (server: MemberId) => number
   readonly sizeOf: (space: GroupId) => number
@@ -19,21 +19,21 @@ export type Loads = {
   /** Whether the server has capacity for the space, ignoring its incoming replicas. */
   readonly mayFit: (server: MemberId, space: GroupId) => boolean
   /** Updates the counts when a space's replica list changes. */
-  readonly replace: (space: GroupId, before: readonly SpaceCopy[], after: readonly SpaceCopy[]) => void
+  readonly replace: (space: GroupId, before: readonly SpaceReplica[], after: readonly SpaceReplica[]) => void
 }
 
-const ENDLESS: Room = { of: () => Number.POSITIVE_INFINITY, sizeOf: () => 0 }
+const UNLIMITED: Capacity = { of: () => Number.POSITIVE_INFINITY, sizeOf: () => 0 }
 
 export function createLoads(
   spaces: readonly Pick<SpaceRecord, 'number' | 'copies'>[],
-  { of: roomOf, sizeOf }: Room = ENDLESS,
+  { of: freeBytesOf, sizeOf }: Capacity = UNLIMITED,
 ): Loads {
   const counts = new Map<MemberId, number>()
   const coming = new Map<MemberId, number>()
   const leaving = new Map<MemberId, number>()
   const add = (to: Map<MemberId, number>, server: MemberId, amount: number): void =>
     void to.set(server, (to.get(server) ?? 0) + amount)
-  const count = (space: GroupId, copies: readonly SpaceCopy[], by: number): void => {
+  const count = (space: GroupId, copies: readonly SpaceReplica[], by: number): void => {
     for (const { state, server } of copies) {
       add(state === 'leaving' ? leaving : counts, server, by)
       if (state === 'joining') add(coming, server, by * sizeOf(space))
@@ -43,8 +43,8 @@ export function createLoads(
   return {
     of: (server) => counts.get(server) ?? 0,
     leaving: (server) => leaving.get(server) ?? 0,
-    fits: (server, space, times = 1) => roomOf(server) - (coming.get(server) ?? 0) >= times * sizeOf(space),
-    mayFit: (server, space) => roomOf(server) >= sizeOf(space),
+    fits: (server, space, times = 1) => freeBytesOf(server) - (coming.get(server) ?? 0) >= times * sizeOf(space),
+    mayFit: (server, space) => freeBytesOf(server) >= sizeOf(space),
     replace(space, before, after) {
       count(space, before, -1)
       count(space, after, 1)

@@ -3,13 +3,13 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { MemberId } from '../../platform/base/index.ts'
 import { groupId, memberId } from '../../platform/base/index.ts'
-import type { SpaceCopy, SpaceRecord } from '../../protocol/wire/index.ts'
-import type { Site } from './choosing.ts'
+import type { SpaceReplica, SpaceRecord } from '../../protocol/wire/index.ts'
+import type { PlacementServer } from './choosing.ts'
 import { placeNew } from './choosing.ts'
 import type { PlacementContext } from './plan.ts'
 import { planMove, planMoves } from './plan.ts'
 
-const site = (server: number, more: Partial<Site> = {}): Site => ({
+const site = (server: number, more: Partial<PlacementServer> = {}): PlacementServer => ({
   server: memberId(BigInt(server)),
   awayMs: 0,
   isDrained: false,
@@ -21,7 +21,7 @@ const site = (server: number, more: Partial<Site> = {}): Site => ({
 
 /** A space with replicas on these servers. */
 const space = (number: number, servers: readonly number[], more: Partial<SpaceRecord> = {}): SpaceRecord => {
-  const copies = servers.map((server): SpaceCopy => {
+  const copies = servers.map((server): SpaceReplica => {
     const id = memberId(BigInt(number * 100 + server))
     return { id, server: memberId(BigInt(server)), state: 'stays', reason: 'created' }
   })
@@ -29,7 +29,7 @@ const space = (number: number, servers: readonly number[], more: Partial<SpaceRe
   return { number: groupId(number), name: `s${number}`, wanted: servers.length, version: 1, copies, founders, ...more }
 }
 
-function context(sites: readonly Site[], spaces: readonly SpaceRecord[]): PlacementContext {
+function context(sites: readonly PlacementServer[], spaces: readonly SpaceRecord[]): PlacementContext {
   let drawn = 9_000n
   return { sites, spaces, replaceAfterMs: 600_000, ageMs: () => 0, isLed: () => true, drawId: () => memberId(++drawn) }
 }
@@ -50,7 +50,7 @@ function settle(first: PlacementContext): {
     moves.push(`${serversOf('leaving').join()}>${serversOf('joining').join()} ${plan.copies.at(-1)?.reason}`)
     const copies = plan.copies
       .filter(({ state }) => state !== 'leaving')
-      .map((copy): SpaceCopy => Object.assign({}, copy, { state: 'stays' }))
+      .map((copy): SpaceReplica => Object.assign({}, copy, { state: 'stays' }))
     const changed = { ...plan.space, copies }
     spaces = spaces.map((one) => (one === plan.space ? changed : one))
   }
@@ -70,7 +70,7 @@ test('a new space’s replicas go to different zones and machines', () => {
 
 test('replicas move only after their server has been unreachable beyond the limit', () => {
   const spaces = [space(2, [1, 2, 3])]
-  const sites = (awayMs: number): readonly Site[] => [site(1), site(2), site(3, { awayMs }), site(4)]
+  const sites = (awayMs: number): readonly PlacementServer[] => [site(1), site(2), site(3, { awayMs }), site(4)]
   assert.deepEqual(settle(context(sites(599_000), spaces)).moves, [])
   assert.deepEqual(settle(context(sites(601_000), spaces)).moves, ['3>4 away'])
   assert.deepEqual(settle({ ...context(sites(601_000), spaces), replaceAfterMs: Infinity }).moves, [])
@@ -134,7 +134,7 @@ const draining = (spaces: readonly SpaceRecord[], room: readonly number[]): Plac
     spaces,
   ),
   mayReturn: true,
-  room: { of: (server) => room[Number(server) - 1] ?? 0, sizeOf: () => 10 },
+  capacity: { of: (server) => room[Number(server) - 1] ?? 0, sizeOf: () => 10 },
 })
 
 test('a replica goes only to a server with capacity for it and all incoming replicas', () => {
@@ -152,12 +152,12 @@ test('a replica goes only to a server with capacity for it and all incoming repl
 })
 
 test('a drain does not wait for a replica that cannot catch up', () => {
-  const copies = space(2, [1, 2, 3, 4]).copies.map((copy, at): SpaceCopy =>
+  const copies = space(2, [1, 2, 3, 4]).copies.map((copy, at): SpaceReplica =>
     at === 0 || at === 3
       ? Object.assign(copy, { state: at === 0 ? 'leaving' : 'joining', reason: 'drained' } as const)
       : copy,
   )
-  const plan = (more: Partial<Site>, ageMs: number): readonly string[] | undefined => {
+  const plan = (more: Partial<PlacementServer>, ageMs: number): readonly string[] | undefined => {
     const sites = [site(1, { isDrained: true }), site(2), site(3), site(4, more)]
     const moving = space(2, [1, 2, 3], { copies })
     return planMove({ ...context(sites, [moving]), ageMs: () => ageMs })?.copies.map(({ state }) => state)
@@ -171,12 +171,16 @@ test('a drain does not wait for a replica that cannot catch up', () => {
 })
 
 test('a drain never leaves blobs on a single disk because other servers are full', () => {
-  const stays = (server: number): SpaceCopy => space(2, [server]).copies[0] as SpaceCopy
-  const plan = (copies: readonly SpaceCopy[], drained: Partial<Site>, other: Partial<Site>): string => {
+  const stays = (server: number): SpaceReplica => space(2, [server]).copies[0] as SpaceReplica
+  const plan = (
+    copies: readonly SpaceReplica[],
+    drained: Partial<PlacementServer>,
+    other: Partial<PlacementServer>,
+  ): string => {
     const sites = [site(1, { isDrained: true, ...drained }), site(2), site(3, other)]
     const of = (server: bigint): number => (server === 3n && other.isFull === true ? 0 : 1e6)
     const given = { ...context(sites, [space(2, [1, 2, 3], { copies })]), ageMs: () => 1e6, mayReturn: true }
-    const next = planMove({ ...given, room: { of, sizeOf: () => 10 } })
+    const next = planMove({ ...given, capacity: { of, sizeOf: () => 10 } })
     return next?.copies.map(({ server, state }) => `${server} ${state}`).join() ?? 'waits'
   }
   const both = [stays(1), stays(2)]
@@ -187,7 +191,7 @@ test('a drain never leaves blobs on a single disk because other servers are full
   // No other server could hold a second replica, or the drained one is unreachable.
   assert.equal(plan(both, {}, { isDrained: true }), '1 leaving,2 stays')
   assert.equal(plan(both, { awayMs: 70_000 }, { isFull: true }), '1 leaving,2 stays')
-  const moving: readonly SpaceCopy[] = [
+  const moving: readonly SpaceReplica[] = [
     { ...stays(1), state: 'leaving', reason: 'drained' },
     stays(2),
     { ...stays(3), state: 'joining', reason: 'drained' },
@@ -207,13 +211,13 @@ test('a leaderless space is not rebalanced', () => {
 test('a dead server’s replicas are repaired even while rebalancing is under way', () => {
   const moving = Array.from({ length: 8 }, (_, at) => {
     const made = space(at + 2, [1, 2, 3])
-    const copies = [...made.copies, ...space(at + 50, [4]).copies].map((copy, i): SpaceCopy =>
+    const copies = [...made.copies, ...space(at + 50, [4]).copies].map((copy, i): SpaceReplica =>
       i < 2 ? copy : Object.assign(copy, { state: i === 2 ? 'leaving' : 'joining', reason: 'balance' } as const),
     )
     return { ...made, copies }
   })
   const waiting = [20, 21, 22].map((number) => space(number, [1, 2, 5]))
-  const plans = (more: Partial<Site>): readonly string[] =>
+  const plans = (more: Partial<PlacementServer>): readonly string[] =>
     planMoves(context([site(1), site(2), site(3), site(4), site(5, more)], [...moving, ...waiting]), 99).map(
       ({ copies }) => copies.at(-1)?.reason ?? '',
     )
@@ -226,7 +230,7 @@ test('a full disk sheds a few replicas at a time to a large one, and two small d
   const plans = (room: readonly number[]): readonly string[] => {
     const sites = room.map((bytes, at) => site(at + 1, { isFull: bytes === 0 }))
     const of = (server: bigint): number => room[Number(server) - 1] ?? 0
-    const plan = planMoves({ ...context(sites, spaces), mayReturn: true, room: { of, sizeOf: () => 10 } }, 99)
+    const plan = planMoves({ ...context(sites, spaces), mayReturn: true, capacity: { of, sizeOf: () => 10 } }, 99)
     return plan.map(
       ({ copies }) => `${copies.find(({ state }) => state === 'leaving')?.server} ${copies.at(-1)?.reason}`,
     )

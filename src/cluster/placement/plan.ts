@@ -1,19 +1,19 @@
 /** Plans replica repair and rebalancing (moves, additions, removals) as pure functions. */
 import type { MemberId } from '../../platform/base/index.ts'
-import { SAFE_COPIES } from '../../platform/base/index.ts'
-import { partsInCuts } from '../../replication/replica/index.ts'
-import type { CopyReason, SpaceCopy, SpaceRecord } from '../../protocol/wire/index.ts'
-import { MAX_LISTED_COPIES } from '../../protocol/wire/index.ts'
-import type { Site } from './choosing.ts'
-import { chooseFor, compareIds, crowding, isFree } from './choosing.ts'
-import type { Copies } from './life.ts'
-import { joins, leaves, moves } from './life.ts'
-import type { Loads, Room } from './loads.ts'
+import { MIN_SAFE_REPLICAS } from '../../platform/base/index.ts'
+import { splittingShards } from '../../replication/replica/index.ts'
+import type { ReplicaReason, SpaceReplica, SpaceRecord } from '../../protocol/wire/index.ts'
+import { MAX_LISTED_REPLICAS } from '../../protocol/wire/index.ts'
+import type { PlacementServer } from './choosing.ts'
+import { chooseServerFor, compareIds, failureDomainOverlap, canHostReplica } from './choosing.ts'
+import type { ReplicaList } from './life.ts'
+import { addJoining, markLeaving, moveReplica } from './life.ts'
+import type { Loads, Capacity } from './loads.ts'
 import { createLoads } from './loads.ts'
 
 export type PlacementContext = {
   /** All members. A server that is missing here has left the cluster. */
-  readonly sites: readonly Site[]
+  readonly sites: readonly PlacementServer[]
   readonly spaces: readonly SpaceRecord[]
   /** Replicas on a server that is unreachable for longer are re-created on other servers. */
   readonly replaceAfterMs: number
@@ -27,17 +27,17 @@ export type PlacementContext = {
   /** Whether a server can take back a replica that is leaving it. Not for Raft groups, whose ids are never reused. */
   readonly mayReturn?: boolean
   /** If given, replicas go only to servers with enough free capacity. */
-  readonly room?: Room
+  readonly capacity?: Capacity
 }
 
 /** A space's new replica list. */
-export type Plan = { readonly space: SpaceRecord; readonly copies: readonly SpaceCopy[] }
+export type Plan = { readonly space: SpaceRecord; readonly copies: readonly SpaceReplica[] }
 
 /** Maximum concurrent replica moves. A move older than `MOVE_MS` no longer counts, so that others can start. */
 const MAX_MOVES = 8
 const MOVE_MS = 60_000
 /** Extra fraction of the move limit reserved for repairs, so that they do not queue behind rebalancing. */
-const SPARE_MOVES = 1 / 4
+const REPAIR_RESERVE = 1 / 4
 /** A joining replica has no data worth waiting for: it is reassigned once its server is unreachable this long. */
 const JOINING_AWAY_MS = 15_000
 /** A server unreachable for less than this is probably restarting. */
@@ -46,18 +46,18 @@ const RESTART_MS = 60_000
 const IMBALANCE = 1.25
 /**
  * Maximum replicas that leave a full disk at once; the first few may free enough. An optional move needs a target with
- * capacity for `PLENTY` such replicas, or two nearly full disks would swap replicas for ever.
+ * capacity for `HEADROOM_FACTOR` such replicas, or two nearly full disks would swap replicas for ever.
  */
-const RELIEVED_AT_ONCE = 4
-const PLENTY = 16
+const MAX_FULL_DISK_MOVES = 4
+const HEADROOM_FACTOR = 16
 /** Cooldown before a rebalanced replica may be rebalanced again. */
-const BALANCE_PAUSE_MS = 3_600_000
+const REBALANCE_COOLDOWN_MS = 3_600_000
 
 /** Whether a move repairs under-replication. */
-const isRepair = (reason: CopyReason): boolean => reason === 'away' || reason === 'number'
+const isRepair = (reason: ReplicaReason): boolean => reason === 'away' || reason === 'number'
 
 /** Whether the concurrency limit allows another replica move for this reason. */
-type HasRoom = (reason: CopyReason) => boolean
+type CanStartMove = (reason: ReplicaReason) => boolean
 
 /** Returns the most urgent catalogue change, or undefined if all replicas are well placed. */
 export const planMove = (context: PlacementContext): Plan | undefined => planMoves(context, 1)[0]
@@ -65,14 +65,15 @@ export const planMove = (context: PlacementContext): Plan | undefined => planMov
 /** Returns up to `most` changes that can run concurrently, most urgent first, at most one per space. */
 export function planMoves(context: PlacementContext, most: number): readonly Plan[] {
   const { ageMs, mostMoves = MAX_MOVES } = context
-  const inCuts = partsInCuts(context.spaces)
-  const spaces = inCuts.size === 0 ? context.spaces : context.spaces.filter(({ number }) => !inCuts.has(number))
+  const splitting = splittingShards(context.spaces)
+  const spaces = splitting.size === 0 ? context.spaces : context.spaces.filter(({ number }) => !splitting.has(number))
   // Compute server loads once: this runs every second for hundreds of spaces.
-  const loads = createLoads(context.spaces, context.room)
-  const isMoving = (copies: Copies): boolean =>
+  const loads = createLoads(context.spaces, context.capacity)
+  const isMoving = (copies: ReplicaList): boolean =>
     copies.some(({ id, state }) => state === 'joining' && ageMs(id) < MOVE_MS)
   let moves = spaces.filter(({ copies }) => isMoving(copies)).length
-  const hasRoom: HasRoom = (reason) => moves < mostMoves + (isRepair(reason) ? Math.ceil(mostMoves * SPARE_MOVES) : 0)
+  const canStartMove: CanStartMove = (reason) =>
+    moves < mostMoves + (isRepair(reason) ? Math.ceil(mostMoves * REPAIR_RESERVE) : 0)
   const plans = new Map<SpaceRecord, Plan>()
   const add = ({ space, copies }: Plan): void => {
     plans.set(space, { space, copies })
@@ -81,12 +82,12 @@ export function planMoves(context: PlacementContext, most: number): readonly Pla
   }
   for (const space of spaces) {
     if (plans.size === most) break
-    const copies = context.isLed(space) ? repaired(space, context, loads, hasRoom) : undefined
+    const copies = context.isLed(space) ? planRepair(space, context, loads, canStartMove) : undefined
     if (copies !== undefined) add({ space, copies })
   }
-  while (plans.size < most && hasRoom('balance')) {
+  while (plans.size < most && canStartMove('balance')) {
     const left = { ...context, spaces: spaces.filter((space) => !plans.has(space) && context.isLed(space)) }
-    const next = planApart(left, loads) ?? planRelief(left, loads) ?? planBalance(left, loads)
+    const next = planSpread(left, loads) ?? planFullDiskMove(left, loads) ?? planBalance(left, loads)
     if (next === undefined) break
     add(next)
   }
@@ -94,21 +95,31 @@ export function planMoves(context: PlacementContext, most: number): readonly Pla
 }
 
 /** Plans a move that an operator requested. Undefined if `from` has no replica, `to` has one, or the list is full. */
-export function planAsked(copies: Copies, from: MemberId, to: MemberId, drawId: () => MemberId): Copies | undefined {
+export function planRequestedMove(
+  copies: ReplicaList,
+  from: MemberId,
+  to: MemberId,
+  drawId: () => MemberId,
+): ReplicaList | undefined {
   const old = copies.find((copy) => copy.server === from && copy.state !== 'leaving')
-  if (old === undefined || copies.some((copy) => copy.server === to) || copies.length >= MAX_LISTED_COPIES)
+  if (old === undefined || copies.some((copy) => copy.server === to) || copies.length >= MAX_LISTED_REPLICAS)
     return undefined
-  return moves(copies, old, to, 'asked', drawId)
+  return moveReplica(copies, old, to, 'asked', drawId)
 }
 
 /** Replaces lost or drained replicas, and adds or removes replicas to reach the replication factor. */
-function repaired(space: SpaceRecord, context: PlacementContext, loads: Loads, hasRoom: HasRoom): Copies | undefined {
+function planRepair(
+  space: SpaceRecord,
+  context: PlacementContext,
+  loads: Loads,
+  canStartMove: CanStartMove,
+): ReplicaList | undefined {
   const { wanted, copies } = space
   const { sites, drawId } = context
   const staying = copies.filter(({ state }) => state !== 'leaving')
-  const better = (reason: CopyReason, without?: SpaceCopy): MemberId | undefined =>
-    hasRoom(reason) && copies.length < MAX_LISTED_COPIES
-      ? chooseFor(
+  const better = (reason: ReplicaReason, without?: SpaceReplica): MemberId | undefined =>
+    canStartMove(reason) && copies.length < MAX_LISTED_REPLICAS
+      ? chooseServerFor(
           space,
           staying.filter((copy) => copy !== without),
           context,
@@ -116,40 +127,41 @@ function repaired(space: SpaceRecord, context: PlacementContext, loads: Loads, h
         )
       : undefined
   for (const copy of staying) {
-    const reason = whyAway(copy, context)
+    const reason = evictionReason(copy, context)
     if (reason === undefined) continue
     const to = better(reason, copy)
-    if (to !== undefined) return moves(copies, copy, to, reason, drawId)
+    if (to !== undefined) return moveReplica(copies, copy, to, reason, drawId)
     // An unreachable server may return, so its replica waits for a replacement. A drained replica leaves even without
     // one, and the space stays under-replicated until a server is available.
-    const mustGo = reason === 'drained' || isInVain(copy, space, context)
-    const fewest = fewestCopies(copy, reason, space, context)
-    if (mustGo && hasRoom(reason) && staying.length > fewest && !isServerExpected(space, context, loads))
-      return leaves(copies, copy, reason)
+    const mustGo = reason === 'drained' || isBlockingDrain(copy, space, context)
+    const fewest = minRemainingReplicas(copy, reason, space, context)
+    if (mustGo && canStartMove(reason) && staying.length > fewest && !isServerExpected(space, context, loads))
+      return markLeaving(copies, copy, reason)
   }
   if (staying.length < wanted) {
     const to = better('number')
-    if (to !== undefined) return joins(copies, to, 'number', drawId)
+    if (to !== undefined) return addJoining(copies, to, 'number', drawId)
     const unpaired = staying.some(({ state }) => state === 'joining') ? undefined : copies.find(waitsForSuccessor)
     // Only the server being vacated could take a new replica, so the old replica must go first.
-    if (unpaired !== undefined && hasRoom('number') && !isServerExpected(space, context, loads))
-      return leaves(copies, unpaired, 'number')
+    if (unpaired !== undefined && canStartMove('number') && !isServerExpected(space, context, loads))
+      return markLeaving(copies, unpaired, 'number')
   }
   if (staying.length > wanted) {
-    const isSilent = ({ server }: SpaceCopy): boolean => sites.some((site) => site.server === server && site.awayMs > 0)
-    const rank = (copy: SpaceCopy): number =>
-      (whyAway(copy, context) === undefined ? 0 : 4e6) +
+    const isSilent = ({ server }: SpaceReplica): boolean =>
+      sites.some((site) => site.server === server && site.awayMs > 0)
+    const rank = (copy: SpaceReplica): number =>
+      (evictionReason(copy, context) === undefined ? 0 : 4e6) +
       (isSilent(copy) ? 2e6 : 0) +
       (copy.state === 'joining' ? 1e6 : 0) +
       loads.of(copy.server)
     const [surplus] = [...staying].sort((a, b) => rank(b) - rank(a))
-    if (surplus !== undefined) return leaves(copies, surplus, 'number')
+    if (surplus !== undefined) return markLeaving(copies, surplus, 'number')
   }
   return undefined
 }
 
 /** Whether the replica leaves only after its replacement has taken over (see `regroup.ts`). */
-const waitsForSuccessor = ({ state, reason }: SpaceCopy): boolean =>
+const waitsForSuccessor = ({ state, reason }: SpaceReplica): boolean =>
   state === 'leaving' && reason !== 'drained' && reason !== 'number'
 
 /**
@@ -164,7 +176,7 @@ function isServerExpected(
   return sites.some(
     ({ server, awayMs, isDrained, isFull }) =>
       !isDrained &&
-      isFree(server, copies, mayReturn) &&
+      canHostReplica(server, copies, mayReturn) &&
       (awayMs > 0 ? awayMs < RESTART_MS : !isFull && mayFit(server, number) && !fits(server, number)),
   )
 }
@@ -174,32 +186,36 @@ function isServerExpected(
  * unreachable, a reachable drained server keeps its blob replica until two others have one, so that one disk failure
  * cannot lose the data. For a space, one other replica suffices.
  */
-function fewestCopies(
-  copy: SpaceCopy,
-  reason: CopyReason,
+function minRemainingReplicas(
+  copy: SpaceReplica,
+  reason: ReplicaReason,
   { copies }: SpaceRecord,
-  { sites, room }: PlacementContext,
+  { sites, capacity: room }: PlacementContext,
 ): number {
-  const givers = copy.state === 'joining' ? copies.filter(({ state }) => state === 'leaving') : [copy]
-  if (!givers.some(({ server }) => sites.some((site) => site.server === server && site.awayMs === 0))) return 1
-  if (reason !== 'drained') return SAFE_COPIES
+  const sources = copy.state === 'joining' ? copies.filter(({ state }) => state === 'leaving') : [copy]
+  if (!sources.some(({ server }) => sites.some((site) => site.server === server && site.awayMs === 0))) return 1
+  if (reason !== 'drained') return MIN_SAFE_REPLICAS
   // Count unreachable servers too: they may be healthy and only partitioned from this one.
-  const able = sites.filter(({ isDrained }) => !isDrained).length
-  return room === undefined ? 1 : Math.min(SAFE_COPIES, able)
+  const eligible = sites.filter(({ isDrained }) => !isDrained).length
+  return room === undefined ? 1 : Math.min(MIN_SAFE_REPLICAS, eligible)
 }
 
 /**
  * Whether a drain is blocked on a joining replica that cannot catch up, because its server is full or stays
  * unreachable. Dropping that replica unblocks the drain.
  */
-function isInVain({ server, state }: SpaceCopy, { copies }: SpaceRecord, { sites }: PlacementContext): boolean {
+function isBlockingDrain(
+  { server, state }: SpaceReplica,
+  { copies }: SpaceRecord,
+  { sites }: PlacementContext,
+): boolean {
   const isAwaited = copies.some((copy) => copy.state === 'leaving' && copy.reason === 'drained')
   const site = sites.find((one) => one.server === server)
   return state === 'joining' && isAwaited && (site?.isFull === true || (site?.awayMs ?? 0) >= RESTART_MS)
 }
 
-function whyAway(
-  { id, server, state }: SpaceCopy,
+function evictionReason(
+  { id, server, state }: SpaceReplica,
   { sites, replaceAfterMs, ageMs }: PlacementContext,
 ): 'drained' | 'away' | 'full' | undefined {
   const site = sites.find((one) => one.server === server)
@@ -210,7 +226,7 @@ function whyAway(
 }
 
 /** Moves one replica out of a zone or machine that it shares with others of its space, if a better server exists. */
-function planApart({ sites, spaces, drawId }: PlacementContext, loads: Loads): Plan | undefined {
+function planSpread({ sites, spaces, drawId }: PlacementContext, loads: Loads): Plan | undefined {
   // Fast path: most clusters configure no failure domains.
   if (sites.every(({ zone, machine }) => zone === '' && machine === '')) return undefined
   for (const space of spaces) {
@@ -219,29 +235,34 @@ function planApart({ sites, spaces, drawId }: PlacementContext, loads: Loads): P
       const site = sites.find(({ server }) => server === old.server)
       const staying = space.copies.filter((copy) => copy !== old)
       const others = sites.filter(({ server }) => staying.some((copy) => copy.server === server))
-      const better = chooseFor(space, staying, { sites }, loads)
+      const better = chooseServerFor(space, staying, { sites }, loads)
       const next = sites.find(({ server }) => server === better)
-      if (site === undefined || next === undefined || crowding(next, others) >= crowding(site, others)) continue
+      if (
+        site === undefined ||
+        next === undefined ||
+        failureDomainOverlap(next, others) >= failureDomainOverlap(site, others)
+      )
+        continue
       // A server that has not reported its zone yet would wrongly look like a separate failure domain.
       if (next.zone === '' && site.zone !== '') continue
-      return { space, copies: moves(space.copies, old, next.server, 'apart', drawId) }
+      return { space, copies: moveReplica(space.copies, old, next.server, 'apart', drawId) }
     }
   }
   return undefined
 }
 
 /** Moves one replica off a full disk, if another server is known to have capacity. */
-function planRelief({ sites, spaces, room, drawId }: PlacementContext, loads: Loads): Plan | undefined {
+function planFullDiskMove({ sites, spaces, capacity: room, drawId }: PlacementContext, loads: Loads): Plan | undefined {
   if (room === undefined) return undefined
   for (const full of sites) {
-    if (!full.isFull || full.isDrained || full.awayMs > 0 || loads.leaving(full.server) >= RELIEVED_AT_ONCE) continue
+    if (!full.isFull || full.isDrained || full.awayMs > 0 || loads.leaving(full.server) >= MAX_FULL_DISK_MOVES) continue
     for (const space of spaces) {
       const old = space.copies.find(({ server }) => server === full.server)
       if (old === undefined || space.copies.some(({ state }) => state !== 'stays')) continue
       const staying = space.copies.filter((copy) => copy !== old)
-      const next = chooseFor(space, staying, { sites }, loads)
-      if (next === undefined || !loads.fits(next, space.number, PLENTY)) continue
-      return { space, copies: moves(space.copies, old, next, 'full', drawId) }
+      const next = chooseServerFor(space, staying, { sites }, loads)
+      if (next === undefined || !loads.fits(next, space.number, HEADROOM_FACTOR)) continue
+      return { space, copies: moveReplica(space.copies, old, next, 'full', drawId) }
     }
   }
   return undefined
@@ -250,10 +271,10 @@ function planRelief({ sites, spaces, room, drawId }: PlacementContext, loads: Lo
 /** Moves one replica from the fullest server to the emptiest, by replica count: actual load is not known. */
 function planBalance({ sites, spaces, ageMs, drawId }: PlacementContext, loads: Loads): Plan | undefined {
   const load = loads.of
-  const able = sites.filter(({ awayMs, isDrained }) => awayMs === 0 && !isDrained)
-  const byLoad = [...able].sort((a, b) => load(a.server) - load(b.server) || compareIds(a.server, b.server))
+  const eligible = sites.filter(({ awayMs, isDrained }) => awayMs === 0 && !isDrained)
+  const byLoad = [...eligible].sort((a, b) => load(a.server) - load(b.server) || compareIds(a.server, b.server))
   const settled = spaces.filter(({ copies }) => copies.every(({ state }) => state === 'stays'))
-  const mayMove = ({ id, reason }: SpaceCopy): boolean => reason !== 'balance' || ageMs(id) > BALANCE_PAUSE_MS
+  const mayMove = ({ id, reason }: SpaceReplica): boolean => reason !== 'balance' || ageMs(id) > REBALANCE_COOLDOWN_MS
   for (const full of byLoad.toReversed()) {
     for (const empty of byLoad) {
       if (load(full.server) < IMBALANCE * (load(empty.server) + 1)) break
@@ -261,15 +282,15 @@ function planBalance({ sites, spaces, ageMs, drawId }: PlacementContext, loads: 
       for (const space of settled) {
         const old = space.copies.find(({ server }) => server === full.server)
         if (old === undefined || !mayMove(old) || space.copies.some(({ server }) => server === empty.server)) continue
-        if (!loads.fits(empty.server, space.number, PLENTY)) continue
+        if (!loads.fits(empty.server, space.number, HEADROOM_FACTOR)) continue
         const others = sites.filter((site) =>
           space.copies.some(({ server }) => server === site.server && server !== full.server),
         )
-        if (crowding(empty, others) > crowding(full, others)) continue
+        if (failureDomainOverlap(empty, others) > failureDomainOverlap(full, others)) continue
         // Keep the last replica in the preferred leader zone, or the space could not be led from there.
-        const inZone = ({ zone }: Site): boolean => zone === space.leadZone
+        const inZone = ({ zone }: PlacementServer): boolean => zone === space.leadZone
         if (inZone(full) && ![...others, empty].some(inZone)) continue
-        return { space, copies: moves(space.copies, old, empty.server, 'balance', drawId) }
+        return { space, copies: moveReplica(space.copies, old, empty.server, 'balance', drawId) }
       }
     }
   }

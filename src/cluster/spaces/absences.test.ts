@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { memberId } from '../../platform/base/index.ts'
-import { createAbsences } from './absences.ts'
+import { createPeerDowntime } from './absences.ts'
 
 const OTHER = memberId(2n)
 const EVERY_MS = 300
 
 function watching() {
   const state = { nowMs: 5_000, isUp: true }
-  const absences = createAbsences(
+  const absences = createPeerDowntime(
     () => state.nowMs,
     () => state.isUp,
     EVERY_MS,

@@ -5,9 +5,9 @@
 import type { MemberId } from '../../platform/base/index.ts'
 
 /** A gap of this many polling intervals means that this process was paused. Catalogue writes cause shorter gaps. */
-const STOOD_STILL_LOOKS = 4
+const PAUSE_INTERVALS = 4
 
-export interface Absences {
+export interface PeerDowntime {
   /** Polls the reachability of these servers. */
   look(servers: readonly MemberId[]): void
   /** The server's downtime: 0 if reachable, otherwise at least 1. */
@@ -17,14 +17,18 @@ export interface Absences {
 }
 
 /** `everyMs` is the polling interval. */
-export function createAbsences(nowMs: () => number, isUp: (server: MemberId) => boolean, everyMs: number): Absences {
+export function createPeerDowntime(
+  nowMs: () => number,
+  isUp: (server: MemberId) => boolean,
+  everyMs: number,
+): PeerDowntime {
   /** Each server's downtime at the last poll, or undefined if it was reachable. */
   const absentMs = new Map<MemberId, number | undefined>()
   let lookedMs = nowMs()
 
   const sinceLookMs = (): number => {
     const sinceMs = nowMs() - lookedMs
-    return sinceMs > STOOD_STILL_LOOKS * everyMs ? 0 : sinceMs
+    return sinceMs > PAUSE_INTERVALS * everyMs ? 0 : sinceMs
   }
   const measure = (server: MemberId): number | undefined => {
     if (isUp(server)) return undefined

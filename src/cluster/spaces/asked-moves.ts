@@ -3,13 +3,13 @@ import type { Done, Failure, MemberId, Result } from '../../platform/base/index.
 import { err, failure, memberId, ok } from '../../platform/base/index.ts'
 import type { Replica } from '../../replication/replica/index.ts'
 import { spaceNameOf } from '../../replication/replica/index.ts'
-import type { ClientSession, SpaceChange, SpaceCopy, SpaceRecord, SpaceView } from '../../protocol/wire/index.ts'
-import { encodeSpaceChange, MAX_SPACE_COPIES } from '../../protocol/wire/index.ts'
+import type { ClientSession, SpaceChange, SpaceReplica, SpaceRecord, SpaceView } from '../../protocol/wire/index.ts'
+import { encodeSpaceChange, MAX_REPLICATION_FACTOR } from '../../protocol/wire/index.ts'
 import type { MemberState } from '../member/index.ts'
-import { forgetCopies } from './lost-copies.ts'
-import { drawCopyId, planAsked } from '../placement/index.ts'
+import { removeLostReplicas } from './lost-copies.ts'
+import { randomReplicaId, planRequestedMove } from '../placement/index.ts'
 import { isConnected } from './views.ts'
-import type { Site } from '../placement/index.ts'
+import type { PlacementServer } from '../placement/index.ts'
 
 export interface SpaceMoves {
   /** Sets the replication factor; replicas follow asynchronously. Errors: space-unknown, invalid-request. */
@@ -50,14 +50,14 @@ export type ChangeCatalogue = (
 ) => void
 
 /** Retries a placement if a chosen server has concurrently left the cluster. */
-export function choosingServers<T>(attempt: (done: Done<T>) => void, done: Done<T>): void {
+export function retryPlacement<T>(attempt: (done: Done<T>) => void, done: Done<T>): void {
   attempt((made) => (!made.ok && made.error.code === 'member-not-found' ? attempt(done) : done(made)))
 }
 
 export type SpaceMovesContext = {
   readonly member: MemberState
   readonly home: Replica
-  readonly sites: () => readonly Site[]
+  readonly sites: () => readonly PlacementServer[]
   readonly change: ChangeCatalogue
   readonly list: (deadlineMs: number, done: Done<readonly SpaceView[]>) => void
 }
@@ -77,18 +77,18 @@ export function createSpaceMoves({ member, home, sites, change, list }: SpaceMov
   ): void =>
     levels.need('spaces', deadlineMs, (allowed) => {
       if (!allowed.ok) return done(allowed)
-      const attempt = (told: typeof done): void =>
+      const attempt = (callback: typeof done): void =>
         home.linearizable(limit(deadlineMs), (fresh) => {
-          if (!fresh.ok) return told(fresh)
+          if (!fresh.ok) return callback(fresh)
           const space = home.spaces().find((one) => one.name === name)
-          if (space === undefined) return told(err(partsOf(name, home.spaces()) ?? unplaced(name)))
+          if (space === undefined) return callback(err(shardRequiredError(name, home.spaces()) ?? unplaced(name)))
           const planned = plan(space)
-          if (!planned.ok) return told(planned)
+          if (!planned.ok) return callback(planned)
           const { wanted, copies } = planned.value
           const { number, version } = space
-          return change({ type: 'place', number, version, wanted, copies }, session, deadlineMs, told)
+          return change({ type: 'place', number, version, wanted, copies }, session, deadlineMs, callback)
         })
-      return choosingServers(attempt, done)
+      return retryPlacement(attempt, done)
     })
 
   const planMove = ({ wanted, copies, name }: SpaceRecord, from: MemberId, to: MemberId): Result<AskedPlan> => {
@@ -97,10 +97,10 @@ export function createSpaceMoves({ member, home, sites, change, list }: SpaceMov
     if (site === undefined) return err(failure('member-not-found', `${next} is no member that can have copies`))
     if (site.isDrained) return err(failure('invalid-request', `${next} is drained: skein drain ${next} --undo`))
     if (site.awayMs > 0) return err(failure('invalid-request', `${next} cannot be reached, so no copy can move there`))
-    const isDone = (copy: SpaceCopy): boolean => copy.server === to && copy.state !== 'leaving'
+    const isDone = (copy: SpaceReplica): boolean => copy.server === to && copy.state !== 'leaving'
     if (copies.some(isDone) && copies.every(({ server, state }) => server !== from || state === 'leaving'))
       return ok({ wanted, copies })
-    const planned = planAsked(copies, from, to, () => drawCopyId(world))
+    const planned = planRequestedMove(copies, from, to, () => randomReplicaId(world))
     if (planned !== undefined) return ok({ wanted, copies: planned })
     const why = copies.some(({ server }) => server === to) ? `one on ${next} already` : `none on ${old} that stays`
     return err(failure('invalid-request', `space ${name} has ${why}: skein space list shows its copies`))
@@ -108,7 +108,7 @@ export function createSpaceMoves({ member, home, sites, change, list }: SpaceMov
 
   return {
     resize({ name, copies: wanted }, session, deadlineMs, done) {
-      const refusal = refuseNumber(wanted)
+      const refusal = validateReplicationFactor(wanted)
       if (refusal !== undefined) return done(refusal)
       return replace(name, session, deadlineMs, done, ({ copies }) => ok({ wanted, copies }))
     },
@@ -130,7 +130,7 @@ export function createSpaceMoves({ member, home, sites, change, list }: SpaceMov
       if (diskLost && home.status().membership.level === 0) return list(deadlineMs, done)
       const drained = (): void => {
         if (!diskLost) return list(deadlineMs, done)
-        return forgetCopies({ home, clock: world.clock }, memberId(id), limit(deadlineMs), (forgotten) =>
+        return removeLostReplicas({ home, clock: world.clock }, memberId(id), limit(deadlineMs), (forgotten) =>
           forgotten.ok ? list(deadlineMs, done) : done(forgotten),
         )
       }
@@ -148,7 +148,7 @@ export function createSpaceMoves({ member, home, sites, change, list }: SpaceMov
 type AskedPlan = Pick<SpaceRecord, 'wanted' | 'copies'>
 
 /** The error for naming a sharded space where a shard is required. Undefined if `name` is not a sharded space. */
-export function partsOf(name: string, spaces: readonly SpaceRecord[]): Failure | undefined {
+export function shardRequiredError(name: string, spaces: readonly SpaceRecord[]): Failure | undefined {
   const part = spaces.find((one) => one.part !== undefined && spaceNameOf(one) === name)
   if (part === undefined) return undefined
   return failure('space-kind', `the space ${name} is wide: name one of its parts, such as ${part.name}`)
@@ -159,7 +159,7 @@ function unplaced(name: string): ReturnType<typeof failure> {
   return failure('space-unknown', `there is no space ${JSON.stringify(name)}`)
 }
 
-export function refuseNumber(copies: number): Result<never> | undefined {
-  if (copies >= 1 && copies <= MAX_SPACE_COPIES) return undefined
-  return err(failure('invalid-request', `a space has 1 to ${MAX_SPACE_COPIES} copies, not ${copies}`))
+export function validateReplicationFactor(copies: number): Result<never> | undefined {
+  if (copies >= 1 && copies <= MAX_REPLICATION_FACTOR) return undefined
+  return err(failure('invalid-request', `a space has 1 to ${MAX_REPLICATION_FACTOR} copies, not ${copies}`))
 }

@@ -3,10 +3,10 @@ import assert from 'node:assert/strict'
 import { EMPTY, utf8 } from '../../platform/base/index.ts'
 import type { AvailableSpace } from '../../client/index.ts'
 import type { AvailableChange as WireChange } from '../../protocol/wire/index.ts'
-import { encodeAvailableNews, VALUE_TYPE } from '../../protocol/wire/index.ts'
-import { cartsAt, clientOf, cutOff, untilEqual } from './available.testkit.ts'
-import type { Story } from '../member/scenario.testkit.ts'
-import { story } from '../member/scenario.testkit.ts'
+import { encodeAvailableWatchResponse, VALUE_TYPE } from '../../protocol/wire/index.ts'
+import { cartsAt, clientOf, isolate, untilEqual } from './available.testkit.ts'
+import type { ClusterTest } from '../member/scenario.testkit.ts'
+import { clusterTest } from '../member/scenario.testkit.ts'
 
 const NAMES = ['S1', 'S2', 'S3']
 const NOTHING = { map: EMPTY, element: EMPTY, removed: false, values: [], sum: 0n, leftMs: 0, endingSum: 0n }
@@ -31,9 +31,9 @@ const element = (name: string, text: string, removed: boolean): WireChange => ({
   removed,
 })
 const recordOf = (...changes: readonly WireChange[]): Uint8Array =>
-  encodeAvailableNews({ changes, token: EMPTY, reset: false })
+  encodeAvailableWatchResponse({ changes, token: EMPTY, reset: false })
 
-async function begin(it: Story): Promise<void> {
+async function begin(it: ClusterTest): Promise<void> {
   await it.leader()
   await clientOf(it).spaces.create('carts', { kind: 'available' })
   await it.until('three copies', () => it.count('copy-serves') === 3)
@@ -46,7 +46,7 @@ const shown = async (space: AvailableSpace, name: string): Promise<unknown> => [
   await space.set(name).values(),
 ]
 
-story('a restore is applied once, however many responses are lost', {}, async (it) => {
+clusterTest('a restore is applied once, however many responses are lost', {}, async (it) => {
   await begin(it)
   const space = cartsAt(it, ...NAMES)
   for (let i = 0; i < 60; i++) {
@@ -60,7 +60,7 @@ story('a restore is applied once, however many responses are lost', {}, async (i
     assert.deepEqual(await untilEqual(it, async (one) => shown(one, `${i}`), NAMES), [5, ['dark'], []], `${i}`)
 })
 
-story('a value’s last record wins, whichever replicas receive the records', {}, async (it) => {
+clusterTest('a value’s last record wins, whichever replicas receive the records', {}, async (it) => {
   await begin(it)
   const spaces = NAMES.map((name) => cartsAt(it, name))
   for (let i = 0; i < 20; i++) {
@@ -72,10 +72,10 @@ story('a value’s last record wins, whichever replicas receive the records', {}
     assert.deepEqual(await untilEqual(it, async (one) => shown(one, `${i}`), NAMES), [6, ['light'], []], `${i}`)
 })
 
-story('a restore does not report success if exactly-once cannot be confirmed', {}, async (it) => {
+clusterTest('a restore does not report success if exactly-once cannot be confirmed', {}, async (it) => {
   await begin(it)
   const space = cartsAt(it, ...NAMES)
-  cutOff(it, 'S3')
+  isolate(it, 'S3')
   await it.simulation.sleep(5_000)
   const codes = new Set<string>()
   for (let i = 0; i < 40; i++) {

@@ -1,9 +1,9 @@
 /** Available spaces under faults: full disks, deletion during a partition, clock skew, lost responses. */
 import assert from 'node:assert/strict'
 import type { AvailableSpace } from '../../client/index.ts'
-import { cartsAt, clientOf, cutOff, untilEqual } from './available.testkit.ts'
-import type { Story } from '../member/scenario.testkit.ts'
-import { story } from '../member/scenario.testkit.ts'
+import { cartsAt, clientOf, isolate, untilEqual } from './available.testkit.ts'
+import type { ClusterTest } from '../member/scenario.testkit.ts'
+import { clusterTest } from '../member/scenario.testkit.ts'
 import { codeOf } from '../../platform/base/refusals.testkit.ts'
 
 const NAMES = ['S1', 'S2', 'S3']
@@ -12,38 +12,42 @@ const YEAR_MS = 31_557_600_000
 const views = async (space: AvailableSpace): Promise<number> => space.counter('views').get()
 const items = async (space: AvailableSpace): Promise<readonly string[]> => space.set('ann').values()
 
-async function begin(it: Story): Promise<void> {
+async function begin(it: ClusterTest): Promise<void> {
   await it.leader()
   await clientOf(it).spaces.create('carts', { kind: 'available' })
   await it.until('three copies', () => it.count('copy-serves') === 3)
 }
 
-story('only the server with a full disk rejects writes, and it catches up once space is freed', {}, async (it) => {
-  await begin(it)
-  const [full] = it.cluster.servers
-  assert.ok(full)
-  const { disk } = full.process
-  disk.capacityBytes = disk.usedBytes
-  const text = 'x'.repeat(500)
-  let code = 'ok'
-  // The write that fills the disk blocks, so its outcome is unknown.
-  for (let i = 0; i < 200 && code !== 'disk-full'; i++)
-    code = await codeOf(cartsAt(it, 'S1').register(`r${i}`).put(text, { timeoutMs: 1_000 }))
-  assert.equal(code, 'disk-full')
-  await cartsAt(it, 'S2').counter('views').add(3)
-  await cartsAt(it, 'S3').set('ann').add('book')
-  assert.equal(await untilEqual(it, views, ['S2', 'S3']), 3)
-  assert.equal(await cartsAt(it, 'S1').counter('views').get(), 0)
-  disk.capacityBytes = Number.POSITIVE_INFINITY
-  assert.deepEqual(await untilEqual(it, items, NAMES), ['book'])
-  await cartsAt(it, 'S1').counter('views').add(1)
-  assert.equal(await untilEqual(it, views, NAMES), 4)
-})
+clusterTest(
+  'only the server with a full disk rejects writes, and it catches up once space is freed',
+  {},
+  async (it) => {
+    await begin(it)
+    const [full] = it.cluster.servers
+    assert.ok(full)
+    const { disk } = full.process
+    disk.capacityBytes = disk.usedBytes
+    const text = 'x'.repeat(500)
+    let code = 'ok'
+    // The write that fills the disk blocks, so its outcome is unknown.
+    for (let i = 0; i < 200 && code !== 'disk-full'; i++)
+      code = await codeOf(cartsAt(it, 'S1').register(`r${i}`).put(text, { timeoutMs: 1_000 }))
+    assert.equal(code, 'disk-full')
+    await cartsAt(it, 'S2').counter('views').add(3)
+    await cartsAt(it, 'S3').set('ann').add('book')
+    assert.equal(await untilEqual(it, views, ['S2', 'S3']), 3)
+    assert.equal(await cartsAt(it, 'S1').counter('views').get(), 0)
+    disk.capacityBytes = Number.POSITIVE_INFINITY
+    assert.deepEqual(await untilEqual(it, items, NAMES), ['book'])
+    await cartsAt(it, 'S1').counter('views').add(1)
+    assert.equal(await untilEqual(it, views, NAMES), 4)
+  },
+)
 
-story('a space deleted during a partition leaks nothing into its next generation', {}, async (it) => {
+clusterTest('a space deleted during a partition leaks nothing into its next generation', {}, async (it) => {
   await begin(it)
   await cartsAt(it, 'S1').set('ann').add('old')
-  const heal = cutOff(it, 'S1')
+  const heal = isolate(it, 'S1')
   await it.simulation.sleep(5_000)
   const others = clientOf(it, ['S2', 'S3'])
   await others.spaces.delete('carts')
@@ -58,7 +62,7 @@ story('a space deleted during a partition leaks nothing into its next generation
   assert.deepEqual(await untilEqual(it, items, NAMES), ['new'])
 })
 
-story(
+clusterTest(
   'neither a year of downtime nor a clock a year ahead resurrects data',
   { server: { replaceAfterMs: 1e12 } },
   async (it) => {
@@ -83,7 +87,7 @@ story(
   },
 )
 
-story('two starts from one disk image never reuse a dot', {}, async (it) => {
+clusterTest('two starts from one disk image never reuse a dot', {}, async (it) => {
   await begin(it)
   await it.simulation.sleep(3_000)
   const [server] = await it.followers()
@@ -93,7 +97,7 @@ story('two starts from one disk image never reuse a dot', {}, async (it) => {
     server.crash({ silent: false })
     restore()
     // The server writes before it can learn of its previous incarnation's writes.
-    const heal = cutOff(it, server.name)
+    const heal = isolate(it, server.name)
     server.start()
     await it.simulation.sleep(1_000)
     await cartsAt(it, server.name).set('ann').add(item)
@@ -103,7 +107,7 @@ story('two starts from one disk image never reuse a dot', {}, async (it) => {
   assert.deepEqual(await untilEqual(it, items, NAMES), ['book', 'pen'])
 })
 
-story('an increment with a lost response is applied at most once', {}, async (it) => {
+clusterTest('an increment with a lost response is applied at most once', {}, async (it) => {
   await begin(it)
   let [least, most] = [0, 0]
   for (let i = 0; i < 40; i++) {
@@ -121,10 +125,10 @@ story('an increment with a lost response is applied at most once', {}, async (it
   assert.ok(sum >= least && sum <= most, `${sum} of ${least} to ${most}`)
 })
 
-story('a replica catches up after a long partition while writes continue', {}, async (it) => {
+clusterTest('a replica catches up after a long partition while writes continue', {}, async (it) => {
   await begin(it)
   await untilEqual(it, views, NAMES)
-  const heal = cutOff(it, 'S1')
+  const heal = isolate(it, 'S1')
   // More than the log retains, and more than a replica sends unacknowledged.
   const large = 'x'.repeat(40_000)
   for (let i = 0; i < 40; i++) await cartsAt(it, 'S1').register(`large ${i}`).put(large)
@@ -141,9 +145,9 @@ story('a replica catches up after a long partition while writes continue', {}, a
   }
 })
 
-story('a counter merged past 2^63 never goes negative and rejects further increments', {}, async (it) => {
+clusterTest('a counter merged past 2^63 never goes negative and rejects further increments', {}, async (it) => {
   await begin(it)
-  const heal = cutOff(it, 'S1')
+  const heal = isolate(it, 'S1')
   const most = Number.MAX_SAFE_INTEGER
   const sides = [cartsAt(it, 'S1'), cartsAt(it, 'S2')]
   await Promise.all(sides.flatMap((side) => Array.from({ length: 600 }, () => side.counter('bytes').add(most))))

@@ -1,11 +1,11 @@
 /** A replica with an eight-second round trip to its peers. */
 import assert from 'node:assert/strict'
-import { story } from '../member/scenario.testkit.ts'
+import { clusterTest } from '../member/scenario.testkit.ts'
 import { cartsAt, clientOf } from './available.testkit.ts'
 
 const ONE_WAY_MS = 4_000
 
-story('a replica with an eight-second round trip catches up without slowing the others', {}, async (it) => {
+clusterTest('a replica with an eight-second round trip catches up without slowing the others', {}, async (it) => {
   await it.leader()
   await clientOf(it).spaces.create('carts', { kind: 'available' })
   const [near, beside, far] = [cartsAt(it, 'S1'), cartsAt(it, 'S2'), cartsAt(it, 'S3')]

@@ -5,9 +5,9 @@
 import assert from 'node:assert/strict'
 import type { Client } from '../../client/index.ts'
 import type { SimServer } from '../../lab/index.ts'
-import { cartsAt, clientOf, cutOff, untilEqual } from './available.testkit.ts'
-import type { Story } from '../member/scenario.testkit.ts'
-import { story } from '../member/scenario.testkit.ts'
+import { cartsAt, clientOf, isolate, untilEqual } from './available.testkit.ts'
+import type { ClusterTest } from '../member/scenario.testkit.ts'
+import { clusterTest } from '../member/scenario.testkit.ts'
 
 const FOUR = { servers: 4 } as const
 
@@ -24,14 +24,14 @@ const copiesOf = async (client: Client): Promise<readonly string[]> =>
   (await client.spaces.list()).find(({ name }) => name === 'carts')?.copies.map(({ name }) => name) ?? []
 
 /** Partitions a replica's server, declares its disk lost, waits until the replica is unlisted, then writes to it. */
-async function writeAtUnlisted(it: Story): Promise<Left> {
+async function writeAtUnlisted(it: ClusterTest): Promise<Left> {
   await it.leader()
   const made = await clientOf(it).spaces.create('carts', { kind: 'available', copies: 2 })
   const [first = '', second = ''] = made.copies.map(({ name }) => name)
   await untilEqual(it, async (space) => space.counter('views').get(), [first, second])
   const away = it.cluster.servers.find(({ name }) => name === first)
   assert.ok(away?.running)
-  const heal = cutOff(it, away.name)
+  const heal = isolate(it, away.name)
   const others = it.cluster.servers.filter((server) => server !== away)
   const client = clientOf(
     it,
@@ -51,7 +51,7 @@ async function writeAtUnlisted(it: Story): Promise<Left> {
   return { away, holders: others.filter(({ name }) => copies.includes(name)), others, heal }
 }
 
-const items = async (it: Story, servers: readonly SimServer[]): Promise<readonly string[]> =>
+const items = async (it: ClusterTest, servers: readonly SimServer[]): Promise<readonly string[]> =>
   untilEqual(
     it,
     async (space) => space.set('ann').values(),
@@ -59,7 +59,7 @@ const items = async (it: Story, servers: readonly SimServer[]): Promise<readonly
   )
 
 /** Heals the link only to a server without a replica, from which the server learns that its own is unlisted. */
-async function healToOneWithout(it: Story, { away, holders, others }: Left): Promise<Client> {
+async function healToOneWithout(it: ClusterTest, { away, holders, others }: Left): Promise<Client> {
   const free = others.find((server) => !holders.includes(server))
   const leader = it.cluster.leader()
   assert.ok(free && leader)
@@ -70,7 +70,7 @@ async function healToOneWithout(it: Story, { away, holders, others }: Left): Pro
   return clientOf(it, [free.name])
 }
 
-story('a server that only clients reach stays a member until its writes are replicated', FOUR, async (it) => {
+clusterTest('a server that only clients reach stays a member until its writes are replicated', FOUR, async (it) => {
   await it.leader()
   const made = await clientOf(it).spaces.create('carts', { kind: 'available', copies: 2 })
   const away = it.cluster.servers.find(({ name }) => name === made.copies[0]?.name)
@@ -79,7 +79,7 @@ story('a server that only clients reach stays a member until its writes are repl
   const others = it.cluster.servers.filter((server) => server !== away).map(({ name }) => name)
   const client = clientOf(it, others)
   await assert.rejects(client.spaces.drain(id, { diskLost: true }), { code: 'invalid-request' })
-  const heal = cutOff(it, away.name)
+  const heal = isolate(it, away.name)
   await it.simulation.sleep(5_000)
   await cartsAt(it, away.name).set('ann').add('pen')
   // Without `--disk-lost` the removal waits indefinitely.
@@ -96,7 +96,7 @@ story('a server that only clients reach stays a member until its writes are repl
   assert.deepEqual(await items(it, having), ['pen'])
 })
 
-story('a drained server replicates its isolated writes before deleting its replica', FOUR, async (it) => {
+clusterTest('a drained server replicates its isolated writes before deleting its replica', FOUR, async (it) => {
   const left = await writeAtUnlisted(it)
   const { away, others, holders, heal } = left
   const awayNow = async (): Promise<readonly string[]> => {
@@ -116,7 +116,7 @@ story('a drained server replicates its isolated writes before deleting its repli
   assert.deepEqual(await awayNow(), [])
 })
 
-story('a server that is reassigned a replica reuses its existing data', FOUR, async (it) => {
+clusterTest('a server that is reassigned a replica reuses its existing data', FOUR, async (it) => {
   const left = await writeAtUnlisted(it)
   const { away, holders, heal } = left
   const client = await healToOneWithout(it, left)
@@ -132,7 +132,7 @@ story('a server that is reassigned a replica reuses its existing data', FOUR, as
   assert.deepEqual(await items(it, [away, stays]), ['pen'])
 })
 
-story('a replica moves under continuous writes and expiring values', FOUR, async (it) => {
+clusterTest('a replica moves under continuous writes and expiring values', FOUR, async (it) => {
   await it.leader()
   const client = clientOf(it)
   const made = await client.spaces.create('carts', { kind: 'available', copies: 3 })
@@ -164,7 +164,7 @@ story('a replica moves under continuous writes and expiring values', FOUR, async
   assert.equal(await untilEqual(it, async (space) => space.counter('views').get(), names), added)
 })
 
-story('a replica is not relied on until its server has persisted it', FOUR, async (it) => {
+clusterTest('a replica is not relied on until its server has persisted it', FOUR, async (it) => {
   await it.leader()
   const client = clientOf(it)
   const made = await client.spaces.create('carts', { kind: 'available', copies: 1 })
@@ -186,7 +186,7 @@ story('a replica is not relied on until its server has persisted it', FOUR, asyn
 
 /** Creates a space and starts moving a replica to a server with limited disk space. */
 async function moveToFull(
-  it: Story,
+  it: ClusterTest,
   roomBytes: number,
   fill: (server: string) => Promise<void>,
 ): Promise<{ readonly holders: readonly SimServer[]; readonly full: SimServer }> {
@@ -204,7 +204,7 @@ async function moveToFull(
   return { holders, full }
 }
 
-story('bounded-staleness reads succeed while a full disk blocks a new replica', FOUR, async (it) => {
+clusterTest('bounded-staleness reads succeed while a full disk blocks a new replica', FOUR, async (it) => {
   const { holders } = await moveToFull(it, 1_000, async (server) => {
     await cartsAt(it, server).set('ann').add('pen')
   })
@@ -215,7 +215,7 @@ story('bounded-staleness reads succeed while a full disk blocks a new replica', 
 
 const SHORT_LOG = { servers: 4, server: { tuning: { keepEntries: 20 } } } as const
 
-story('a server can be drained after its half-filled replica was withdrawn', SHORT_LOG, async (it) => {
+clusterTest('a server can be drained after its half-filled replica was withdrawn', SHORT_LOG, async (it) => {
   const { holders, full } = await moveToFull(it, 1_500_000, async (server) => {
     const space = cartsAt(it, server)
     for (let i = 0; i < 40; i++) await space.register(`large ${i}`).put('x'.repeat(100_000))

@@ -3,12 +3,12 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { MemberId } from '../../platform/base/index.ts'
 import { memberId } from '../../platform/base/index.ts'
-import type { SpaceCopy } from '../../protocol/wire/index.ts'
-import { isHandedOver, nextCopies } from './available-moves.ts'
+import type { SpaceReplica } from '../../protocol/wire/index.ts'
+import { isHandedOver, nextReplicas } from './available-moves.ts'
 import { withoutLost } from './lost-copies.ts'
 
 const [ONE, TWO, THREE] = [memberId(1n), memberId(2n), memberId(3n)] as const
-const copy = (server: MemberId, state: SpaceCopy['state']): SpaceCopy => ({
+const copy = (server: MemberId, state: SpaceReplica['state']): SpaceReplica => ({
   id: server,
   server,
   state,
@@ -17,8 +17,8 @@ const copy = (server: MemberId, state: SpaceCopy['state']): SpaceCopy => ({
 
 test('a leaving replica is removed only once the remaining ones have all its data', () => {
   const copies = [copy(ONE, 'leaving'), copy(TWO, 'stays'), copy(THREE, 'joining')]
-  const next = (...holders: readonly MemberId[]): readonly SpaceCopy[] | undefined =>
-    nextCopies({ copies }, ONE, {
+  const next = (...holders: readonly MemberId[]): readonly SpaceReplica[] | undefined =>
+    nextReplicas({ copies }, ONE, {
       hasAllOf: () => true,
       canGo: (servers) => holders.some((holder) => servers.includes(holder)),
     })
@@ -44,7 +44,7 @@ test('an unlisted replica is kept, and prompts its peers, until they have all it
 })
 
 test('joining replicas become permanent if all complete ones are lost', () => {
-  const isLost = ({ server }: SpaceCopy): boolean => server === ONE
+  const isLost = ({ server }: SpaceReplica): boolean => server === ONE
   const joining = [copy(TWO, 'joining'), copy(THREE, 'joining')]
   assert.equal(withoutLost({ copies: joining }, isLost), undefined)
   assert.deepEqual(withoutLost({ copies: [copy(ONE, 'leaving'), ...joining] }, isLost), [

@@ -10,34 +10,34 @@
  */
 import type { MemberId } from '../../platform/base/index.ts'
 import { ok } from '../../platform/base/index.ts'
-import { stays } from '../placement/index.ts'
-import type { SpaceCopy, SpaceRecord } from '../../protocol/wire/index.ts'
+import { markCaughtUp } from '../placement/index.ts'
+import type { SpaceReplica, SpaceRecord } from '../../protocol/wire/index.ts'
 import { encodeSpaceChange } from '../../protocol/wire/index.ts'
-import type { EndStep, Task } from '../../platform/tasks/index.ts'
+import type { StepDone, Task } from '../../platform/tasks/index.ts'
 import { UNTIL_WOKEN } from '../../platform/tasks/index.ts'
-import type { ComparedCopy } from './available.ts'
+import type { ReplicationState } from './available.ts'
 import { withoutLost } from './lost-copies.ts'
-import type { SpaceKeeping } from './keeping.ts'
+import type { SpacesContext } from './keeping.ts'
 
 /** The replica list after this server's next step, or undefined if there is none. */
-export function nextCopies(
+export function nextReplicas(
   { copies }: Pick<SpaceRecord, 'copies'>,
   self: MemberId,
-  here: Omit<ComparedCopy, 'askAgain'> | undefined,
-): readonly SpaceCopy[] | undefined {
+  here: Omit<ReplicationState, 'askAgain'> | undefined,
+): readonly SpaceReplica[] | undefined {
   const own = copies.findLast(({ server }) => server === self)
   const others = copies.filter((copy) => copy !== own)
   if (own?.state === 'joining' && others.some(({ server, state }) => state !== 'joining' && here?.hasAllOf(server)))
-    return stays(copies, own)
+    return markCaughtUp(copies, own)
   if (own?.state === 'leaving' && here?.canGo(staying(others))) return others
   return undefined
 }
 
-const staying = (copies: readonly SpaceCopy[]): readonly MemberId[] =>
+const staying = (copies: readonly SpaceReplica[]): readonly MemberId[] =>
   copies.flatMap(({ server, state }) => (state === 'stays' ? [server] : []))
 
 /** Whether the listed replicas have all data of an unlisted one. If not, triggers anti-entropy. */
-export function isHandedOver({ copies }: Pick<SpaceRecord, 'copies'>, here: ComparedCopy): boolean {
+export function isHandedOver({ copies }: Pick<SpaceRecord, 'copies'>, here: ReplicationState): boolean {
   if (here.canGo(staying(copies))) return true
   // The peers may have dropped this replica when it was unlisted.
   here.askAgain()
@@ -45,28 +45,29 @@ export function isHandedOver({ copies }: Pick<SpaceRecord, 'copies'>, here: Comp
 }
 
 /** Wake the task after each change of the catalogue. */
-export function moveAvailableCopies({ member, home, available }: SpaceKeeping): Task {
+export function moveAvailableReplicas({ member, home, available }: SpacesContext): Task {
   const { world, self, tasks } = member
   const { electionTimeoutMs } = member.settings
 
   /** Older versions could remove a member whose replicas were still listed. */
-  const isGone = ({ server }: SpaceCopy): boolean => !home.status().membership.members.some(({ id }) => id === server)
+  const isGone = ({ server }: SpaceReplica): boolean =>
+    !home.status().membership.members.some(({ id }) => id === server)
 
-  const step = (ended: EndStep): void => {
+  const step = (ended: StepDone): void => {
     const moving = home
       .spaces()
       .filter(({ kind, copies }) => kind === 'available' && copies.some(({ state }) => state !== 'stays'))
     if (moving.length === 0) return ended(ok(), UNTIL_WOKEN)
     for (const space of moving) {
       const next =
-        nextCopies(space, self, available.comparedWithOthers(space.number)) ??
+        nextReplicas(space, self, available.comparedWithOthers(space.number)) ??
         (home.status().role === 'leader' ? withoutLost(space, isGone) : undefined)
       if (next !== undefined) return propose(space, next, ended)
     }
     return ended()
   }
 
-  const propose = (space: SpaceRecord, copies: readonly SpaceCopy[], ended: EndStep): void => {
+  const propose = (space: SpaceRecord, copies: readonly SpaceReplica[], ended: StepDone): void => {
     const { number, version, wanted, name } = space
     const bytes = encodeSpaceChange({ type: 'place', number, version, wanted, copies })
     const deadlineMs = world.clock.monotonicMs() + 2 * electionTimeoutMs
@@ -79,7 +80,7 @@ export function moveAvailableCopies({ member, home, available }: SpaceKeeping): 
   return tasks.begin({
     name: 'move-available-copies',
     everyMs: electionTimeoutMs / 4,
-    pauses: { firstMs: electionTimeoutMs / 4, longestMs: electionTimeoutMs },
+    backoff: { firstMs: electionTimeoutMs / 4, longestMs: electionTimeoutMs },
     step,
   })
 }

@@ -1,10 +1,10 @@
 /** Extreme numbers from an offline client get a response and violate no server invariant. */
 import assert from 'node:assert/strict'
 import { EMPTY, utf8 } from '../../platform/base/index.ts'
-import { story } from '../member/scenario.testkit.ts'
+import { clusterTest } from '../member/scenario.testkit.ts'
 import type { DevicePushRequest } from '../../protocol/wire/index.ts'
 import {
-  decodeDevicePushed,
+  decodeDevicePushResponse,
   encodeDevicePush,
   PUSH_OUTCOME,
   VALUE_TYPE,
@@ -14,7 +14,7 @@ import { cartsAt, clientOf } from './available.testkit.ts'
 
 const HUGE = Number.MAX_SAFE_INTEGER
 
-story('an offline client that sends zero or huge numbers gets a response', { servers: 1 }, async (it) => {
+clusterTest('an offline client that sends zero or huge numbers gets a response', { servers: 1 }, async (it) => {
   await it.leader()
   const { clusterId: life } = await clientOf(it).spaces.create('carts', { kind: 'available', copies: 1 })
   const carts = cartsAt(it, 'S1')
@@ -44,7 +44,7 @@ story('an offline client that sends zero or huge numbers gets a response', { ser
       encodeDevicePush({ ...batch, ...change }),
       new AbortController().signal,
     )
-    const pushed = decodeDevicePushed(answer)
+    const pushed = decodeDevicePushResponse(answer)
     assert.equal(pushed.ok && pushed.value.outcome, PUSH_OUTCOME.behind)
   }
 })

@@ -2,17 +2,17 @@
 import assert from 'node:assert/strict'
 import type { AvailableSpace, Client } from '../../client/index.ts'
 import { clientOf } from './available.testkit.ts'
-import type { Story } from '../member/scenario.testkit.ts'
-import { story } from '../member/scenario.testkit.ts'
+import type { ClusterTest } from '../member/scenario.testkit.ts'
+import { clusterTest } from '../member/scenario.testkit.ts'
 
-async function open(it: Story): Promise<{ readonly client: Client; readonly carts: AvailableSpace }> {
+async function open(it: ClusterTest): Promise<{ readonly client: Client; readonly carts: AvailableSpace }> {
   await it.leader()
   const client = clientOf(it)
   await client.spaces.create('carts', { kind: 'available' })
   return { client, carts: client.space('carts', { kind: 'available' }) }
 }
 
-story('a client’s last write wins across several servers', {}, async (it) => {
+clusterTest('a client’s last write wins across several servers', {}, async (it) => {
   const { client, carts } = await open(it)
   const wrong: string[] = []
   for (let i = 0; i < 150; i++) {
@@ -34,7 +34,7 @@ story('a client’s last write wins across several servers', {}, async (it) => {
   assert.deepEqual(wrong, [])
 })
 
-story('a client’s last write wins during a rolling restart', {}, async (it) => {
+clusterTest('a client’s last write wins during a rolling restart', {}, async (it) => {
   const { client, carts } = await open(it)
   const wrong: string[] = []
   for (let i = 0; i < 24; i++) {
@@ -57,7 +57,7 @@ story('a client’s last write wins during a rolling restart', {}, async (it) =>
   assert.deepEqual(wrong, [])
 })
 
-story('a client’s last write wins after failover to a lagging server', {}, async (it) => {
+clusterTest('a client’s last write wins after failover to a lagging server', {}, async (it) => {
   const { client, carts } = await open(it)
   const wrong: string[] = []
   let isLate = 0

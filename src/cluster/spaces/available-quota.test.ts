@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { SkeinError } from '../../platform/base/index.ts'
 import { cartsAt, clientOf } from './available.testkit.ts'
-import { SMALL, story } from '../member/scenario.testkit.ts'
+import { SMALL, clusterTest } from '../member/scenario.testkit.ts'
 
 const QUOTA_BYTES = 200_000
 const VALUE = 'x'.repeat(10_000)
@@ -16,7 +16,7 @@ const refusalOf = async (call: Promise<unknown>): Promise<SkeinError | undefined
     },
   )
 
-story(
+clusterTest(
   'an available space accepts writes until its own quota is full, and again after deletes',
   { server: { ...SMALL, quotaBytes: QUOTA_BYTES } },
   async (it) => {

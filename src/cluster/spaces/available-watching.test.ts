@@ -1,9 +1,9 @@
 /** Watches of available spaces in a cluster of whole servers. */
 import assert from 'node:assert/strict'
-import { cartsAt, clientOf, cutOff, untilEqual } from './available.testkit.ts'
-import { story } from '../member/scenario.testkit.ts'
+import { cartsAt, clientOf, isolate, untilEqual } from './available.testkit.ts'
+import { clusterTest } from '../member/scenario.testkit.ts'
 
-story('reading a set and then applying its watch events yields the set’s contents', {}, async (it) => {
+clusterTest('reading a set and then applying its watch events yields the set’s contents', {}, async (it) => {
   await it.leader()
   const made = await clientOf(it).spaces.create('carts', { kind: 'available', copies: 2 })
   const names = made.copies.map(({ name }) => name)
@@ -22,7 +22,7 @@ story('reading a set and then applying its watch events yields the set’s conte
       else if (change.type === 'set') known.delete(change.element)
     }
   })()
-  const heal = cutOff(it, names[0] as string)
+  const heal = isolate(it, names[0] as string)
   await it.simulation.sleep(5_000)
   await there.set('ann').delete('book')
   // More than the log retains, which forces full anti-entropy.
@@ -35,14 +35,14 @@ story('reading a set and then applying its watch events yields the set’s conte
   await reading
 })
 
-story('a client reads and watches on the same replica, even during a partition', {}, async (it) => {
+clusterTest('a client reads and watches on the same replica, even during a partition', {}, async (it) => {
   const names = ['S1', 'S2', 'S3']
   await it.leader()
   await clientOf(it).spaces.create('carts', { kind: 'available' })
   await it.until('three copies', () => it.count('copy-serves') === 3)
   await cartsAt(it, 'S1').set('ann').add('book')
   await untilEqual(it, async (space) => space.set('ann').values(), names)
-  const heal = cutOff(it, 'S1')
+  const heal = isolate(it, 'S1')
   await it.simulation.sleep(5_000)
   await cartsAt(it, 'S2').set('ann').delete('book')
   await untilEqual(it, async (space) => space.set('ann').values(), ['S2', 'S3'])

@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict'
 import type { SkeinError } from '../../platform/base/index.ts'
 import type { AvailableSpace, Client } from '../../client/index.ts'
-import { cartsAt, clientOf, cutOff, untilEqual } from './available.testkit.ts'
-import type { Story } from '../member/scenario.testkit.ts'
-import { story } from '../member/scenario.testkit.ts'
+import { cartsAt, clientOf, isolate, untilEqual } from './available.testkit.ts'
+import type { ClusterTest } from '../member/scenario.testkit.ts'
+import { clusterTest } from '../member/scenario.testkit.ts'
 
 /** Declares the server's disk lost, once its peers have detected that it is down. */
-async function sayLost({ simulation }: Story, client: Client, id: bigint): Promise<void> {
+async function sayLost({ simulation }: ClusterTest, client: Client, id: bigint): Promise<void> {
   const isTaken = async (): Promise<boolean> =>
     client.spaces.drain(id, { diskLost: true }).then(
       () => true,
@@ -16,7 +16,7 @@ async function sayLost({ simulation }: Story, client: Client, id: bigint): Promi
   while (!(await isTaken())) await simulation.sleep(1_000)
 }
 
-story('replicas move with all their data, also off a permanently removed server', { servers: 4 }, async (it) => {
+clusterTest('replicas move with all their data, also off a permanently removed server', { servers: 4 }, async (it) => {
   await it.leader()
   const client = clientOf(it)
   const made = await client.spaces.create('carts', { kind: 'available', copies: 2 })
@@ -68,7 +68,7 @@ story('replicas move with all their data, also off a permanently removed server'
 
 const NAMES = ['S1', 'S2', 'S3']
 
-story('a partitioned server accepts writes, and all replicas converge afterwards', {}, async (it) => {
+clusterTest('a partitioned server accepts writes, and all replicas converge afterwards', {}, async (it) => {
   await it.leader()
   const client = clientOf(it)
   const made = await client.spaces.create('carts', { kind: 'available' })
@@ -78,7 +78,7 @@ story('a partitioned server accepts writes, and all replicas converge afterwards
   await cartsAt(it, 'S1').register('theme').put('light')
   assert.deepEqual(await untilEqual(it, async (space) => space.set('ann').values(), NAMES), ['book'])
 
-  const heal = cutOff(it, 'S1')
+  const heal = isolate(it, 'S1')
   const [alone, others] = [cartsAt(it, 'S1'), cartsAt(it, 'S2', 'S3')]
   await it.simulation.sleep(5_000)
   await alone.set('ann').add('pen')
@@ -101,7 +101,7 @@ story('a partitioned server accepts writes, and all replicas converge afterwards
   assert.equal(await untilEqual(it, city, NAMES), 'Oslo')
 })
 
-story('a bounded-staleness read is served by a replica that reaches all others, or rejected', {}, async (it) => {
+clusterTest('a bounded-staleness read is served by a replica that reaches all others, or rejected', {}, async (it) => {
   await it.leader()
   await clientOf(it).spaces.create('carts', { kind: 'available' })
   const [first, second] = [cartsAt(it, 'S1'), cartsAt(it, 'S2')]
@@ -111,7 +111,7 @@ story('a bounded-staleness read is served by a replica that reaches all others, 
   await second.counter('views').add(1)
   // Server S3 still reaches both other replicas.
   assert.equal(await first.counter('views').get({ atMostStaleMs: 0 }), 1)
-  const heal = cutOff(it, 'S1')
+  const heal = isolate(it, 'S1')
   await it.simulation.sleep(5_000)
   await second.counter('views').add(1)
   await assert.rejects(first.counter('views').get({ atMostStaleMs: 500 }), { code: 'stale' })
@@ -124,7 +124,7 @@ story('a bounded-staleness read is served by a replica that reaches all others, 
   assert.equal(await first.counter('views').get({ atMostStaleMs: 0 }), 2)
 })
 
-story('a forwarded bounded-staleness read also names the unreachable servers', { servers: 4 }, async (it) => {
+clusterTest('a forwarded bounded-staleness read also names the unreachable servers', { servers: 4 }, async (it) => {
   await it.leader()
   const { copies } = await clientOf(it).spaces.create('carts', { kind: 'available', copies: 2 })
   const holders = copies.map(({ name }) => name)

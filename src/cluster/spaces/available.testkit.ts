@@ -2,19 +2,19 @@
 import assert from 'node:assert/strict'
 import type { AvailableSpace, Client } from '../../client/index.ts'
 import { connectClient } from '../../client/index.ts'
-import type { Story } from '../member/scenario.testkit.ts'
+import type { ClusterTest } from '../member/scenario.testkit.ts'
 
 /** Returns a client of these servers, or of all. */
-export function clientOf({ simulation, cluster }: Story, names?: readonly string[]): Client {
+export function clientOf({ simulation, cluster }: ClusterTest, names?: readonly string[]): Client {
   const servers = cluster.servers.filter(({ name }) => names === undefined || names.includes(name))
   return connectClient(simulation.process('operator').world, { endpoints: servers.map(({ address }) => address) })
 }
 
-export const cartsAt = (it: Story, ...names: readonly string[]): AvailableSpace =>
+export const cartsAt = (it: ClusterTest, ...names: readonly string[]): AvailableSpace =>
   clientOf(it, names).space('carts', { kind: 'available' })
 
 /** Partitions a server from its peers, but not from clients. Returns a heal function. */
-export function cutOff({ simulation, cluster }: Story, name: string): () => void {
+export function isolate({ simulation, cluster }: ClusterTest, name: string): () => void {
   const others = cluster.servers.filter((server) => server.name !== name)
   for (const other of others) simulation.partition(name, other.name)
   return () => {
@@ -24,7 +24,7 @@ export function cutOff({ simulation, cluster }: Story, name: string): () => void
 
 /** Waits until these servers converge, and returns the value. */
 export async function untilEqual<T>(
-  it: Story,
+  it: ClusterTest,
   read: (space: AvailableSpace) => Promise<T>,
   names: readonly string[],
 ): Promise<T> {

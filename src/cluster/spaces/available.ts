@@ -4,13 +4,13 @@
  */
 import type { ClusterId, Failure, GroupId, MemberId, Result } from '../../platform/base/index.ts'
 import { err, failure, ok, spaceId } from '../../platform/base/index.ts'
-import type { CausalCopy, CopyDistance } from '../../replication/crdt/index.ts'
-import { openCopy } from '../../replication/crdt/index.ts'
+import type { CrdtReplica, ReplicaLag } from '../../replication/crdt/index.ts'
+import { openCrdtReplica } from '../../replication/crdt/index.ts'
 import type { Replica } from '../../replication/replica/index.ts'
-import { refusalOfValues, restoredInterval } from '../../replication/replica/index.ts'
-import type { CopyDistanceView, PeerFrame, SpaceRecord } from '../../protocol/wire/index.ts'
-import type { Directory, Groups, MemberContext, Past, ServerTransport } from '../member/index.ts'
-import { lifeIdOf, LIMITS, quotaOf } from '../member/index.ts'
+import { authorizeValues, restoredInterval } from '../../replication/replica/index.ts'
+import type { ReplicaLagView, PeerFrame, SpaceRecord } from '../../protocol/wire/index.ts'
+import type { Directory, Groups, MemberContext, EventHistory, ServerTransport } from '../member/index.ts'
+import { generationIdOf, LIMITS, quotaOf } from '../member/index.ts'
 import type { DeviceTokens } from './device-tokens.ts'
 import { createDeviceTokens } from './device-tokens.ts'
 import type { ValueReads } from './value-reads.ts'
@@ -18,7 +18,7 @@ import { createValueReads } from './value-reads.ts'
 import type { RefusalOfValues } from './value-users.ts'
 
 /** The interface of a local replica of an available space. */
-export type AvailableCopy = Pick<CausalCopy, 'write' | 'watch' | 'confirm' | 'waitFor' | 'devices'> &
+export type AvailableReplica = Pick<CrdtReplica, 'write' | 'watch' | 'confirm' | 'waitFor' | 'devices'> &
   ValueReads & {
     readonly name: string
     readonly clusterId: ClusterId
@@ -38,13 +38,13 @@ export type AvailableCopy = Pick<CausalCopy, 'write' | 'watch' | 'confirm' | 'wa
      */
     readonly isAt: (server: MemberId) => boolean
     /** Measures each replica's lag, the local one first. */
-    readonly distance: (done: (copies: readonly CopyDistanceView[]) => void) => void
+    readonly distance: (done: (copies: readonly ReplicaLagView[]) => void) => void
   }
 
 /** The replication state that replica moves depend on. */
-export type ComparedCopy = Pick<CausalCopy, 'hasAllOf' | 'canGo' | 'askAgain'>
+export type ReplicationState = Pick<CrdtReplica, 'hasAllOf' | 'canGo' | 'askAgain'>
 
-export interface AvailableCopies {
+export interface AvailableReplicas {
   /**
    * Recovers or creates the replica. `beforeStart` runs once it is in the WAL. It exchanges no messages until `start`,
    * because peers delete data that they believe is stored here.
@@ -56,13 +56,13 @@ export interface AvailableCopies {
   /**
    * The local replica, if it serves clients. A joining one is incomplete, and a leaving one must take no more writes.
    */
-  get(space: GroupId): AvailableCopy | undefined
+  get(space: GroupId): AvailableReplica | undefined
   /** The local replica's write count (from all actors) and growth, if it exists. */
   figuresOf(space: GroupId): { readonly writes: number; readonly grownBytes: number } | undefined
   /** Each replica's lag as known locally, the local one first. Empty without a local replica. */
-  distances(space: GroupId): readonly CopyDistanceView[]
+  distances(space: GroupId): readonly ReplicaLagView[]
   /** The local replica's replication state, if it exists. */
-  comparedWithOthers(space: GroupId): ComparedCopy | undefined
+  comparedWithOthers(space: GroupId): ReplicationState | undefined
   close(space: GroupId): void
   /** Refreshes the replicas' peer lists. Call it after each catalogue change. */
   look(): void
@@ -75,28 +75,28 @@ export interface AvailableCopies {
   closeAll(): void
 }
 
-export type AvailableCopiesContext = Pick<MemberContext, 'world' | 'options' | 'storage'> & {
+export type AvailableReplicasContext = Pick<MemberContext, 'world' | 'options' | 'storage'> & {
   readonly self: MemberId
   readonly cluster: ClusterId
   readonly groups: Pick<Groups, 'recovered'>
   readonly transport: Pick<ServerTransport, 'of'>
   readonly home: () => Replica | undefined
   readonly directory: Pick<Directory, 'nameOf'>
-  readonly past: Pick<Past, 'tellOfSpace'>
+  readonly past: Pick<EventHistory, 'tellOfSpace'>
   /** The space's local size, or undefined until measured. */
   readonly sizeOf: (space: GroupId) => number | undefined
 }
 
 type Open = {
-  readonly copy: CausalCopy
-  readonly face: AvailableCopy
+  readonly copy: CrdtReplica
+  readonly api: AvailableReplica
   readonly stopListening: () => void
   isServing: boolean
   /** Whether writes are stalled on the disk. */
   isStuck: boolean
 }
 
-export function createAvailableCopies(context: AvailableCopiesContext): AvailableCopies {
+export function createAvailableReplicas(context: AvailableReplicasContext): AvailableReplicas {
   const { world, options, storage, self, cluster, groups, transport, home, directory, past, sizeOf } = context
   const { nameOf } = directory
   const { log, engine } = storage
@@ -123,7 +123,7 @@ export function createAvailableCopies(context: AvailableCopiesContext): Availabl
     open?.copy.close()
   }
 
-  const distanceOf = ({ server = self, lacks, behindMs, awayMs }: CopyDistance): CopyDistanceView => ({
+  const distanceOf = ({ server = self, lacks, behindMs, awayMs }: ReplicaLag): ReplicaLagView => ({
     memberId: server,
     name: nameOf(server),
     lacks: lacks ?? 0,
@@ -148,21 +148,21 @@ export function createAvailableCopies(context: AvailableCopiesContext): Availabl
         recovered: groups.recovered(number),
         ...(beforeStart && { beforeStart }),
         peers: () => peersOf(number),
-        onStall: (sinceMs: number | undefined) => tellStall(past, number, copies.get(number), sinceMs),
+        onStall: (sinceMs: number | undefined) => recordStall(past, number, copies.get(number), sinceMs),
         send: (to: MemberId, message: Extract<PeerFrame, { type: 'causal' }>['message']) =>
           sendBulk(to, { type: 'causal', group: number, message }),
       }
-      openCopy(copyOptions, environment, (copy) => {
+      openCrdtReplica(copyOptions, environment, (copy) => {
         beginning.delete(number)
         if (isClosed) return copy.close()
-        const face: AvailableCopy = {
+        const face: AvailableReplica = {
           name,
-          clusterId: lifeIdOf(cluster, number),
+          clusterId: generationIdOf(cluster, number),
           memberId: self,
           refusalOf(caller, access) {
             const replica = home()
             if (replica === undefined) return failure('stopping', 'this server is shutting down')
-            return refusalOfValues(replica.auth, caller, { name, rights: replica.rightsIn(number) }, access)
+            return authorizeValues(replica.auth, caller, { name, rights: replica.rightsIn(number) }, access)
           },
           write: copy.write,
           ...readsOf(copy),
@@ -178,7 +178,7 @@ export function createAvailableCopies(context: AvailableCopiesContext): Availabl
           isAt: (server) => listed(number).some((one) => one.server === server),
           distance: (done) => copy.measure((copies) => done(copies.map(distanceOf))),
         }
-        copies.set(number, { copy, face, stopListening: storage.listen(copy), isServing: false, isStuck: false })
+        copies.set(number, { copy, api: face, stopListening: storage.listen(copy), isServing: false, isStuck: false })
         return done()
       })
     },
@@ -192,7 +192,7 @@ export function createAvailableCopies(context: AvailableCopiesContext): Availabl
     get(space) {
       const open = copies.get(space)
       const stays = listed(space).findLast(({ server }) => server === self)?.state === 'stays'
-      return open?.isServing === true && stays ? open.face : undefined
+      return open?.isServing === true && stays ? open.api : undefined
     },
     figuresOf(space) {
       const copy = copies.get(space)?.copy
@@ -202,10 +202,10 @@ export function createAvailableCopies(context: AvailableCopiesContext): Availabl
       return { writes, grownBytes: copy.grownBytes }
     },
     distances: (space) => copies.get(space)?.copy.distances().map(distanceOf) ?? [],
-    comparedWithOthers: (space) => copies.get(space)?.copy ?? (beginning.has(space) ? EMPTY_COPY : undefined),
+    comparedWithOthers: (space) => copies.get(space)?.copy ?? (beginning.has(space) ? EMPTY_REPLICA : undefined),
     close,
     look() {
-      for (const { copy } of copies.values()) copy.look()
+      for (const { copy } of copies.values()) copy.updatePeers()
     },
     onFrame(from, { group, message }) {
       copies.get(group)?.copy.onMessage(from, message)
@@ -243,10 +243,10 @@ export function createAvailableCopies(context: AvailableCopiesContext): Availabl
   }
 }
 
-const EMPTY_COPY: ComparedCopy = { hasAllOf: () => false, canGo: () => true, askAgain() {} }
+const EMPTY_REPLICA: ReplicationState = { hasAllOf: () => false, canGo: () => true, askAgain() {} }
 
-function tellStall(
-  past: AvailableCopiesContext['past'],
+function recordStall(
+  past: AvailableReplicasContext['past'],
   space: GroupId,
   open: Open | undefined,
   sinceMs: number | undefined,

@@ -4,22 +4,22 @@ import { SkeinError, text } from '../../platform/base/index.ts'
 import type { Client, SpaceInfo } from '../../client/index.ts'
 import { connectClient } from '../../client/index.ts'
 import type { SimServer } from '../../lab/index.ts'
-import type { Story } from '../member/scenario.testkit.ts'
+import type { ClusterTest } from '../member/scenario.testkit.ts'
 import { codeOf } from '../../platform/base/refusals.testkit.ts'
-import { story } from '../member/scenario.testkit.ts'
+import { clusterTest } from '../member/scenario.testkit.ts'
 
 const SIX = { servers: 6 } as const
 
-function clientOf({ simulation, cluster }: Story): Client {
+function clientOf({ simulation, cluster }: ClusterTest): Client {
   return connectClient(simulation.process('operator').world, {
     endpoints: cluster.servers.map(({ address }) => address),
   })
 }
 
-const holdersOf = (it: Story, { copies }: SpaceInfo): readonly SimServer[] =>
+const holdersOf = (it: ClusterTest, { copies }: SpaceInfo): readonly SimServer[] =>
   it.cluster.servers.filter((server) => copies.some(({ name }) => name === server.name))
 
-story('a space without a quorum rejects requests while others work', SIX, async (it) => {
+clusterTest('a space without a quorum rejects requests while others work', SIX, async (it) => {
   await it.leader()
   const client = clientOf(it)
   const orders = await client.spaces.create('orders')
@@ -49,7 +49,7 @@ story('a space without a quorum rejects requests while others work', SIX, async 
   await client.space('orders').put('a', '3')
 })
 
-story('a replica moving to a full disk waits while its space keeps working', { servers: 4 }, async (it) => {
+clusterTest('a replica moving to a full disk waits while its space keeps working', { servers: 4 }, async (it) => {
   await it.leader()
   const client = clientOf(it)
   const made = await client.spaces.create('orders')
@@ -79,7 +79,12 @@ story('a replica moving to a full disk waits while its space keeps working', { s
 })
 
 /** Waits until the space's replicas have settled, none on these servers. */
-async function settled(it: Story, client: Client, count: number, without: readonly SimServer[] = []): Promise<void> {
+async function settled(
+  it: ClusterTest,
+  client: Client,
+  count: number,
+  without: readonly SimServer[] = [],
+): Promise<void> {
   const end = it.simulation.nowMs + 60_000
   for (;;) {
     const copies = (await client.spaces.list()).find(({ name }) => name === 'orders')?.copies ?? []
@@ -91,7 +96,7 @@ async function settled(it: Story, client: Client, count: number, without: readon
   }
 }
 
-story('no space is created while all servers are drained', { servers: 3 }, async (it) => {
+clusterTest('no space is created while all servers are drained', { servers: 3 }, async (it) => {
   await it.leader()
   const client = clientOf(it)
   await client.spaces.create('first', { copies: 1 })
@@ -102,7 +107,7 @@ story('no space is created while all servers are drained', { servers: 3 }, async
   await client.space('orders').put('a', '1')
 })
 
-story(
+clusterTest(
   'the replication factor is raised although a replica has just died',
   { servers: 5, server: { replaceAfterMs: 5_000 } },
   async (it) => {
@@ -118,7 +123,7 @@ story(
   },
 )
 
-story('lowering the replication factor keeps the reachable replicas', { servers: 5 }, async (it) => {
+clusterTest('lowering the replication factor keeps the reachable replicas', { servers: 5 }, async (it) => {
   await it.leader()
   const client = clientOf(it)
   await client.spaces.create('orders', { copies: 5 })
@@ -129,7 +134,7 @@ story('lowering the replication factor keeps the reachable replicas', { servers:
   await settled(it, client, 3, dead)
 })
 
-story('a removal that would lose the quorum moves no replica', { servers: 3 }, async (it) => {
+clusterTest('a removal that would lose the quorum moves no replica', { servers: 3 }, async (it) => {
   const leader = await it.leader()
   const client = clientOf(it)
   await client.spaces.create('orders')
@@ -144,7 +149,7 @@ story('a removal that would lose the quorum moves no replica', { servers: 3 }, a
   assert.deepEqual(it.count('copy-leaves'), 0)
 })
 
-story('a drain waits for a restarting server', { servers: 4 }, async (it) => {
+clusterTest('a drain waits for a restarting server', { servers: 4 }, async (it) => {
   await it.leader()
   const client = clientOf(it)
   const made = await client.spaces.create('orders')
@@ -160,7 +165,7 @@ story('a drain waits for a restarting server', { servers: 4 }, async (it) => {
   await settled(it, client, 3, holders.slice(0, 1))
 })
 
-story('a space created during its server’s removal gets a leader or is rejected', { servers: 4 }, async (it) => {
+clusterTest('a space created during its server’s removal gets a leader or is rejected', { servers: 4 }, async (it) => {
   await it.leader()
   const client = clientOf(it)
   await client.spaces.create('first', { copies: 1 })
@@ -181,7 +186,7 @@ story('a space created during its server’s removal gets a leader or is rejecte
   }
 })
 
-story('a down server is not replaced if a space would lose its quorum', { servers: 3 }, async (it) => {
+clusterTest('a down server is not replaced if a space would lose its quorum', { servers: 3 }, async (it) => {
   const leader = await it.leader()
   const client = clientOf(it)
   const made = await client.spaces.create('orders', { copies: 2 })
@@ -201,38 +206,42 @@ story('a down server is not replaced if a space would lose its quorum', { server
   assert.equal(text((await client.space('orders').get('a'))?.value ?? new Uint8Array()), '1')
 })
 
-story('a server is not replaced while a replica’s removal from its group is in doubt', { servers: 4 }, async (it) => {
-  const leader = await it.leader()
-  const client = clientOf(it)
-  const made = await client.spaces.create('orders')
-  await client.space('orders').put('a', '1')
-  const free = it.cluster.servers.find((server) => !holdersOf(it, made).includes(server))
-  assert.ok(free)
-  if (leader !== free) assert.equal(await it.moveLeader(leader, free), 'ok')
-  // The group has removed one of three replicas, and its leader dies before updating the catalogue.
-  let down: SimServer | undefined
-  it.onLog(({ process, event }) => {
-    if (event !== 'copy-moves' || down !== undefined) return
-    down = it.cluster.servers.find(({ name }) => name === process)
-    it.simulation.at(it.simulation.nowMs, () => down?.crash())
-  })
-  await client.spaces.resize('orders', 2)
-  await it.until('the leader has died', () => down !== undefined)
-  const id = down?.member?.id
-  assert.ok(id !== undefined)
-  const listed = (await client.spaces.list()).find(({ name }) => name === 'orders')?.copies
-  assert.equal(listed?.length, 3)
-  await client.memberAdd({ peerUrls: ['http://S5:2379'], replaces: id })
-  const next = it.cluster.join('S5')
-  await it.until('the new one has started', () => next.running !== undefined)
-  await it.simulation.sleep(10_000)
-  if (down !== undefined) it.lose(down)
-  down?.start()
-  await it.until('the old one gives its copies away, and leaves', () => down?.removed === true, 60_000)
-  assert.equal(text((await client.space('orders').get('a'))?.value ?? new Uint8Array()), '1')
-})
+clusterTest(
+  'a server is not replaced while a replica’s removal from its group is in doubt',
+  { servers: 4 },
+  async (it) => {
+    const leader = await it.leader()
+    const client = clientOf(it)
+    const made = await client.spaces.create('orders')
+    await client.space('orders').put('a', '1')
+    const free = it.cluster.servers.find((server) => !holdersOf(it, made).includes(server))
+    assert.ok(free)
+    if (leader !== free) assert.equal(await it.moveLeader(leader, free), 'ok')
+    // The group has removed one of three replicas, and its leader dies before updating the catalogue.
+    let down: SimServer | undefined
+    it.onLog(({ process, event }) => {
+      if (event !== 'copy-moves' || down !== undefined) return
+      down = it.cluster.servers.find(({ name }) => name === process)
+      it.simulation.at(it.simulation.nowMs, () => down?.crash())
+    })
+    await client.spaces.resize('orders', 2)
+    await it.until('the leader has died', () => down !== undefined)
+    const id = down?.member?.id
+    assert.ok(id !== undefined)
+    const listed = (await client.spaces.list()).find(({ name }) => name === 'orders')?.copies
+    assert.equal(listed?.length, 3)
+    await client.memberAdd({ peerUrls: ['http://S5:2379'], replaces: id })
+    const next = it.cluster.join('S5')
+    await it.until('the new one has started', () => next.running !== undefined)
+    await it.simulation.sleep(10_000)
+    if (down !== undefined) it.lose(down)
+    down?.start()
+    await it.until('the old one gives its copies away, and leaves', () => down?.removed === true, 60_000)
+    assert.equal(text((await client.space('orders').get('a'))?.value ?? new Uint8Array()), '1')
+  },
+)
 
-story('a watch closes with a reason if its space is deleted and recreated', SIX, async (it) => {
+clusterTest('a watch closes with a reason if its space is deleted and recreated', SIX, async (it) => {
   await it.leader()
   const client = clientOf(it)
   await client.spaces.create('orders')

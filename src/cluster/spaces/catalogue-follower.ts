@@ -11,33 +11,33 @@
 import type { GroupId, Result } from '../../platform/base/index.ts'
 import { spaceId } from '../../platform/base/index.ts'
 import type { Replica } from '../../replication/replica/index.ts'
-import type { ServedCopy, SpaceRecord } from '../../protocol/wire/index.ts'
+import type { ServedReplica, SpaceRecord } from '../../protocol/wire/index.ts'
 import type { Timer } from '../../platform/world/index.ts'
 import { isHandedOver } from './available-moves.ts'
-import type { HeldCopies, HeldCopy, Requests } from '../member/index.ts'
-import type { SpaceKeeping } from './keeping.ts'
-import type { LocalCopies, LocalCopiesContext } from './serving.ts'
-import { createLocalCopies } from './serving.ts'
-import type { WantedCopy } from './group-options.ts'
+import type { HostedReplicas, HostedReplica, Requests } from '../member/index.ts'
+import type { SpacesContext } from './keeping.ts'
+import type { LocalReplicas, LocalReplicasContext } from './serving.ts'
+import { createLocalReplicas } from './serving.ts'
+import type { AssignedReplica } from './group-options.ts'
 import { spaceGroupOptions } from './group-options.ts'
 
 /** Retry delay after failing to confirm the catalogue or open a replica. */
 const RETRY_MS = 500
 
-export interface Copies {
+export interface ReplicaReconciler {
   /** Reconciles with the catalogue. Call it at startup and after each catalogue change. */
   look(): void
   /** The API of the local replica, if it is serving. */
   get(space: GroupId): Requests | undefined
   /** The serving local replicas, as announced to peers. */
-  served(): readonly ServedCopy[]
+  served(): readonly ServedReplica[]
   close(): void
 }
 
-export type CopiesContext = LocalCopiesContext & { readonly held: HeldCopies }
+export type ReconcilerContext = LocalReplicasContext & { readonly held: HostedReplicas }
 
-type Follower = CopiesContext & {
-  readonly locals: LocalCopies
+type ReconcilerState = ReconcilerContext & {
+  readonly locals: LocalReplicas
   /** Replicas being opened or deleted. */
   readonly busy: Set<GroupId>
   isConfirming: boolean
@@ -45,9 +45,9 @@ type Follower = CopiesContext & {
   retry: Timer | undefined
 }
 
-export function createCopies(context: CopiesContext): Copies {
-  const locals = createLocalCopies(context)
-  const follower: Follower = {
+export function createReplicaReconciler(context: ReconcilerContext): ReplicaReconciler {
+  const locals = createLocalReplicas(context)
+  const reconciler: ReconcilerState = {
     ...context,
     locals,
     busy: new Set(),
@@ -56,20 +56,20 @@ export function createCopies(context: CopiesContext): Copies {
     retry: undefined,
   }
   return {
-    look: () => look(follower),
+    look: () => reconcile(reconciler),
     get: locals.get,
     served: locals.served,
     close() {
-      follower.isClosed = true
-      follower.retry?.cancel()
+      reconciler.isClosed = true
+      reconciler.retry?.cancel()
       locals.close()
     },
   }
 }
 
 /** The replicas that the catalogue assigns to this server. */
-function wantedHere({ home, member }: SpaceKeeping): ReadonlyMap<GroupId, WantedCopy> {
-  const wanted = new Map<GroupId, WantedCopy>()
+function wantedHere({ home, member }: SpacesContext): ReadonlyMap<GroupId, AssignedReplica> {
+  const wanted = new Map<GroupId, AssignedReplica>()
   for (const space of home.spaces()) {
     const copy = space.copies.findLast(({ server }) => server === member.self)?.id
     if (copy !== undefined) wanted.set(space.number, { space, copy })
@@ -78,100 +78,100 @@ function wantedHere({ home, member }: SpaceKeeping): ReadonlyMap<GroupId, Wanted
 }
 
 /** Whether the space has no local replica that is open, opening or being deleted. */
-function isFree({ busy, locals, keeping }: Follower, space: GroupId): boolean {
+function isFree({ busy, locals, keeping }: ReconcilerState, space: GroupId): boolean {
   return !busy.has(space) && !locals.has(space) && !keeping.available.isOpen(space)
 }
 
 /** Whether this server has no replica of the space, open or on disk. */
-function isNew(follower: Follower, space: GroupId): boolean {
-  return isFree(follower, space) && !follower.held.list.some((one) => one.space === space)
+function isNew(reconciler: ReconcilerState, space: GroupId): boolean {
+  return isFree(reconciler, space) && !reconciler.held.list.some((one) => one.space === space)
 }
 
-function look(follower: Follower): void {
-  if (follower.isClosed) return
-  const { keeping, held, busy, locals } = follower
+function reconcile(reconciler: ReconcilerState): void {
+  if (reconciler.isClosed) return
+  const { keeping, held, busy, locals } = reconciler
   const wanted = wantedHere(keeping)
   let isDifferent = false
   for (const { space, copy, isLeaving } of held.list) {
     const now = wanted.get(space)
     if (isLeaving || now?.copy !== copy) isDifferent ||= !busy.has(space)
-    else if (isFree(follower, space)) goOn(follower, now)
+    else if (isFree(reconciler, space)) reopen(reconciler, now)
   }
-  for (const space of wanted.keys()) isDifferent ||= isNew(follower, space)
-  if (isDifferent) confirm(follower)
+  for (const space of wanted.keys()) isDifferent ||= isNew(reconciler, space)
+  if (isDifferent) confirm(reconciler)
   locals.look()
   keeping.available.look()
 }
 
-function lookLater(follower: Follower): void {
-  follower.retry ??= follower.keeping.member.world.clock.setTimer(RETRY_MS, () => {
-    follower.retry = undefined
-    look(follower)
+function reconcileLater(reconciler: ReconcilerState): void {
+  reconciler.retry ??= reconciler.keeping.member.world.clock.setTimer(RETRY_MS, () => {
+    reconciler.retry = undefined
+    reconcile(reconciler)
   })
 }
 
-function confirm(follower: Follower): void {
-  if (follower.isConfirming) return
-  const { home, member } = follower.keeping
-  follower.isConfirming = true
+function confirm(reconciler: ReconcilerState): void {
+  if (reconciler.isConfirming) return
+  const { home, member } = reconciler.keeping
+  reconciler.isConfirming = true
   home.linearizable(member.world.clock.monotonicMs() + member.settings.requestTimeoutMs, ({ ok }) => {
-    follower.isConfirming = false
-    if (follower.isClosed) return
-    if (ok) settle(follower)
-    else lookLater(follower)
+    reconciler.isConfirming = false
+    if (reconciler.isClosed) return
+    if (ok) applyCatalogue(reconciler)
+    else reconcileLater(reconciler)
   })
 }
 
 /** Creates and deletes replicas. Must run in the turn of the linearizable read, before the catalogue can change. */
-function settle(follower: Follower): void {
-  const { keeping, held, busy } = follower
+function applyCatalogue(reconciler: ReconcilerState): void {
+  const { keeping, held, busy } = reconciler
   const wanted = wantedHere(keeping)
   for (const one of held.list) {
     const now = wanted.get(one.space)
     if (busy.has(one.space) || (!one.isLeaving && now?.copy === one.copy)) continue
     const space = one.isLeaving ? undefined : keeping.home.spaces().find(({ number }) => number === one.space)
-    if (space?.kind !== 'available') leave(follower, one)
-    else if (now === undefined) handOver(follower, one, space)
-    else goOnAs(follower, now)
+    if (space?.kind !== 'available') deleteReplica(reconciler, one)
+    else if (now === undefined) handOver(reconciler, one, space)
+    else adopt(reconciler, now)
   }
-  for (const one of wanted.values()) if (isNew(follower, one.space.number)) begin(follower, one)
+  for (const one of wanted.values()) if (isNew(reconciler, one.space.number)) begin(reconciler, one)
 }
 
 /** Reopens a replica created by an earlier incarnation. */
-function goOn(follower: Follower, one: WantedCopy): void {
-  const { groups, world } = follower.keeping.member
+function reopen(reconciler: ReconcilerState, one: AssignedReplica): void {
+  const { groups, world } = reconciler.keeping.member
   const { number, name } = one.space
-  follower.busy.add(number)
-  if (groups.has(number)) return open(follower, one)
+  reconciler.busy.add(number)
+  if (groups.has(number)) return open(reconciler, one)
   // The space stays in `busy`, so the replica is never recreated empty, which would lose acknowledged writes.
   const message = `the log holds nothing of this server's copy of space ${name}: its files are missing`
   return world.diagnostics.log('error', 'copy-lost', { space: name, message })
 }
 
 /** Deletes an unlisted replica of an available space once its writes are replicated. */
-function handOver(follower: Follower, one: HeldCopy, space: SpaceRecord): void {
-  const { available } = follower.keeping
+function handOver(reconciler: ReconcilerState, one: HostedReplica, space: SpaceRecord): void {
+  const { available } = reconciler.keeping
   const copy = available.comparedWithOthers(one.space)
-  if (copy !== undefined) return isHandedOver(space, copy) ? leave(follower, one) : lookLater(follower)
-  follower.busy.add(one.space)
-  return available.open(space, () => done(follower, one.space))
+  if (copy !== undefined) return isHandedOver(space, copy) ? deleteReplica(reconciler, one) : reconcileLater(reconciler)
+  reconciler.busy.add(one.space)
+  return available.open(space, () => done(reconciler, one.space))
 }
 
 /** Adopts the local data of an available space under a new replica id. */
-function goOnAs(follower: Follower, one: WantedCopy): void {
-  const { available } = follower.keeping
+function adopt(reconciler: ReconcilerState, one: AssignedReplica): void {
+  const { available } = reconciler.keeping
   const { number } = one.space
-  follower.busy.add(number)
-  const keep = (): void => note(follower, one, () => serveAvailable(follower, one))
+  reconciler.busy.add(number)
+  const keep = (): void => persistReplica(reconciler, one, () => serveAvailable(reconciler, one))
   if (available.isOpen(number)) keep()
   else available.open(one.space, keep)
 }
 
-function begin(follower: Follower, one: WantedCopy): void {
-  const { groups } = follower.keeping.member
+function begin(reconciler: ReconcilerState, one: AssignedReplica): void {
+  const { groups } = reconciler.keeping.member
   const { number } = one.space
-  follower.busy.add(number)
-  const start = (): void => open(follower, one, (begin) => note(follower, one, begin))
+  reconciler.busy.add(number)
+  const start = (): void => open(reconciler, one, (begin) => persistReplica(reconciler, one, begin))
   // Erase leftovers of a creation or deletion that a crash interrupted.
   if (groups.has(number)) groups.erase(number, spaceId(number), start)
   else start()
@@ -182,51 +182,51 @@ function begin(follower: Follower, one: WantedCopy): void {
  * votes, acknowledged writes or data that peers have deleted. Retries on a full disk, as the group is already in the
  * WAL and cannot be created twice.
  */
-function note(follower: Follower, one: WantedCopy, then: () => void): void {
-  const { groups, world } = follower.keeping.member
-  follower.held.put({ space: one.space.number, copy: one.copy, isLeaving: false }, (saved) => {
-    if (follower.isClosed) return groups.close(one.space.number)
+function persistReplica(reconciler: ReconcilerState, one: AssignedReplica, then: () => void): void {
+  const { groups, world } = reconciler.keeping.member
+  reconciler.held.put({ space: one.space.number, copy: one.copy, isLeaving: false }, (saved) => {
+    if (reconciler.isClosed) return groups.close(one.space.number)
     if (saved.ok) return then()
     world.clock.setTimer(RETRY_MS, () => {
-      if (!follower.isClosed) note(follower, one, then)
+      if (!reconciler.isClosed) persistReplica(reconciler, one, then)
     })
   })
 }
 
 /** Opens a replica. A new one stays passive until `beforeStart` calls `start`. */
-function open(follower: Follower, one: WantedCopy, beforeStart?: (start: () => void) => void): void {
-  if (follower.isClosed) return
-  const { member, home, available } = follower.keeping
+function open(reconciler: ReconcilerState, one: AssignedReplica, beforeStart?: (start: () => void) => void): void {
+  if (reconciler.isClosed) return
+  const { member, home, available } = reconciler.keeping
   const { number, name, kind } = one.space
-  if (kind === 'available') return available.open(one.space, () => serveAvailable(follower, one), beforeStart)
-  const environment = Object.assign(follower.locals.environmentOf(one.space), beforeStart && { beforeStart })
+  if (kind === 'available') return available.open(one.space, () => serveAvailable(reconciler, one), beforeStart)
+  const environment = Object.assign(reconciler.locals.environmentOf(one.space), beforeStart && { beforeStart })
   member.groups.open(spaceGroupOptions(member, home, one), environment, (result: Result<Replica>) => {
-    if (follower.isClosed) return member.groups.close(number)
-    if (result.ok) return serve(follower, one, () => follower.locals.serve(one, result.value))
+    if (reconciler.isClosed) return member.groups.close(number)
+    if (result.ok) return serve(reconciler, one, () => reconciler.locals.serve(one, result.value))
     const { code, message } = result.error
     member.world.diagnostics.log('error', 'copy-not-opened', { space: name, code, message })
-    return giveUp(follower, number)
+    return giveUp(reconciler, number)
   })
 }
 
-function serveAvailable(follower: Follower, one: WantedCopy): void {
-  const { available, served } = follower.keeping
-  serve(follower, one, () => {
+function serveAvailable(reconciler: ReconcilerState, one: AssignedReplica): void {
+  const { available, served } = reconciler.keeping
+  serve(reconciler, one, () => {
     available.serve(one.space.number)
     served.changed()
   })
 }
 
-function serve(follower: Follower, { space, copy }: WantedCopy, begin: () => void): void {
-  follower.busy.delete(space.number)
+function serve(reconciler: ReconcilerState, { space, copy }: AssignedReplica, begin: () => void): void {
+  reconciler.busy.delete(space.number)
   begin()
-  follower.keeping.member.world.diagnostics.log('info', 'copy-serves', { space: space.name, copy })
-  look(follower)
+  reconciler.keeping.member.world.diagnostics.log('info', 'copy-serves', { space: space.name, copy })
+  reconcile(reconciler)
 }
 
 /** Closes and deletes a replica. */
-function leave(follower: Follower, one: HeldCopy): void {
-  const { keeping, held, busy, locals } = follower
+function deleteReplica(reconciler: ReconcilerState, one: HostedReplica): void {
+  const { keeping, held, busy, locals } = reconciler
   const { groups, world, past } = keeping.member
   const { space } = one
   busy.add(space)
@@ -239,17 +239,17 @@ function leave(follower: Follower, one: HeldCopy): void {
   groups.close(space)
   world.diagnostics.log('info', 'copy-leaves', { space, copy: one.copy })
   held.put({ ...one, isLeaving: true }, (saved) => {
-    if (!saved.ok || follower.isClosed) return giveUp(follower, space)
-    return groups.erase(space, spaceId(space), () => held.remove(space, () => done(follower, space)))
+    if (!saved.ok || reconciler.isClosed) return giveUp(reconciler, space)
+    return groups.erase(space, spaceId(space), () => held.remove(space, () => done(reconciler, space)))
   })
 }
 
-function giveUp(follower: Follower, space: GroupId): void {
-  follower.busy.delete(space)
-  if (!follower.isClosed) lookLater(follower)
+function giveUp(reconciler: ReconcilerState, space: GroupId): void {
+  reconciler.busy.delete(space)
+  if (!reconciler.isClosed) reconcileLater(reconciler)
 }
 
-function done(follower: Follower, space: GroupId): void {
-  follower.busy.delete(space)
-  look(follower)
+function done(reconciler: ReconcilerState, space: GroupId): void {
+  reconciler.busy.delete(space)
+  reconcile(reconciler)
 }

@@ -7,14 +7,14 @@ import { SkeinError, text } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
 import { connectClient } from '../../client/index.ts'
 import type { SimServer } from '../../lab/index.ts'
-import type { Story } from '../member/scenario.testkit.ts'
-import { story } from '../member/scenario.testkit.ts'
+import type { ClusterTest } from '../member/scenario.testkit.ts'
+import { clusterTest } from '../member/scenario.testkit.ts'
 
 const PATIENCE_MS = 120_000
 const DOWN_MS = 700
 
 type Given = {
-  readonly it: Story
+  readonly it: ClusterTest
   readonly client: Client
   /** The command's target server, and its id. */
   readonly server: SimServer
@@ -119,7 +119,7 @@ function ignoreMissing(error: unknown): void {
 
 for (const servers of [1, 2, 3])
   for (const [name, command] of Object.entries(COMMANDS))
-    story(
+    clusterTest(
       `${name} with ${servers} ${servers === 1 ? 'server' : 'servers'}, one of which restarts`,
       { servers },
       async (it) => {

@@ -5,7 +5,7 @@
  * Format: base64 of the signature (32 bytes) and the message `DeviceToken`.
  */
 import { concatBytes, fromBase64, toBase64 } from '../../platform/base/index.ts'
-import { equalProofs, signForDevice } from '../../replication/transport/index.ts'
+import { equalProofs, signOfflineToken } from '../../replication/transport/index.ts'
 import type { DeviceToken } from '../../protocol/wire/index.ts'
 import { decodeSignedDeviceToken, encodeSignedDeviceToken } from '../../protocol/wire/index.ts'
 
@@ -21,13 +21,13 @@ export function createDeviceTokens(clusterKey: Uint8Array): DeviceTokens {
   return {
     sign(token) {
       const said = encodeSignedDeviceToken(token)
-      return toBase64(concatBytes([signForDevice(clusterKey, said), said]))
+      return toBase64(concatBytes([signOfflineToken(clusterKey, said), said]))
     },
     open(token) {
       const bytes = fromBase64(token)
       if (bytes === undefined || bytes.length <= SIGNATURE_BYTES) return undefined
       const said = bytes.subarray(SIGNATURE_BYTES)
-      if (!equalProofs(bytes.subarray(0, SIGNATURE_BYTES), signForDevice(clusterKey, said))) return undefined
+      if (!equalProofs(bytes.subarray(0, SIGNATURE_BYTES), signOfflineToken(clusterKey, said))) return undefined
       const opened = decodeSignedDeviceToken(said)
       return opened.ok ? opened.value : undefined
     },

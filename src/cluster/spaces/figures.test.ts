@@ -2,10 +2,10 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY, groupId } from '../../platform/base/index.ts'
 import { createSimulation } from '../../lab/index.ts'
-import type { CutPosition } from '../../protocol/wire/index.ts'
+import type { SplitPosition } from '../../protocol/wire/index.ts'
 import { createTasks } from '../../platform/tasks/index.ts'
-import { createSpaceFigures } from './figures.ts'
-import type { SpaceKeeping } from './keeping.ts'
+import { createSpaceStatsTracker } from './figures.ts'
+import type { SpacesContext } from './keeping.ts'
 
 const PART = groupId(3)
 
@@ -13,7 +13,7 @@ test('keys received in a shard split do not count as client writes', () => {
   const simulation = createSimulation({ seed: 1 })
   const { world } = simulation.process('S1')
   let revision = 1
-  let receiving: CutPosition | undefined = { type: 'key', key: EMPTY }
+  let receiving: SplitPosition | undefined = { type: 'key', key: EMPTY }
   const replica = {
     status: () => ({ role: 'leader' }),
     get store() {
@@ -25,7 +25,7 @@ test('keys received in a shard split do not count as client writes', () => {
   }
   const empty = { next: () => false, close: () => undefined }
   const tasks = createTasks(world)
-  const figures = createSpaceFigures({
+  const figures = createSpaceStatsTracker({
     member: {
       world,
       tasks,
@@ -35,7 +35,7 @@ test('keys received in a shard split do not count as client writes', () => {
     home: { spaces: () => [{ number: PART }] },
     available: { figuresOf: () => undefined },
     served: { changed: () => undefined },
-  } as unknown as SpaceKeeping)
+  } as unknown as SpacesContext)
   simulation.run({ untilMs: 12_000 })
   revision = 1_000_000
   simulation.run({ untilMs: 18_000 })
@@ -53,12 +53,12 @@ test('the write rate can be encoded after a peer has raised the version vector b
   const { world } = simulation.process('S1')
   let writes = 0
   const tasks = createTasks(world)
-  const figures = createSpaceFigures({
+  const figures = createSpaceStatsTracker({
     member: { world, tasks, storage: { engine: { scan: () => ({ next: () => false, close: () => undefined }) } } },
     home: { spaces: () => [{ number: PART }] },
     available: { figuresOf: () => ({ writes, grownBytes: 0 }) },
     served: { changed: () => undefined },
-  } as unknown as SpaceKeeping)
+  } as unknown as SpacesContext)
   simulation.run({ untilMs: 12_000 })
   writes = 100 * 2 ** 48
   simulation.run({ untilMs: 24_000 })

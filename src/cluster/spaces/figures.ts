@@ -7,19 +7,19 @@
  */
 import type { GroupId } from '../../platform/base/index.ts'
 import { ok, spaceId } from '../../platform/base/index.ts'
-import type { SpaceFigures } from '../../protocol/wire/index.ts'
-import type { EndStep } from '../../platform/tasks/index.ts'
+import type { SpaceStats } from '../../protocol/wire/index.ts'
+import type { StepDone } from '../../platform/tasks/index.ts'
 import { countStored, HOME_GROUP } from '../member/index.ts'
-import type { SpaceKeeping } from './keeping.ts'
+import type { SpacesContext } from './keeping.ts'
 
 /** Sampling interval. */
-const LOOK_MS = 5_000
+const POLL_MS = 5_000
 /** Window for the write rate. */
 const WINDOW_MS = 60_000
 /** Pause before a rescan, as a multiple of the last scan's duration (at least one sampling interval). */
-const REST = 50
+const RESCAN_PAUSE_FACTOR = 50
 /** Smaller relative changes are not broadcast, as each costs a frame to every member. */
-const NOTABLE = 0.05
+const MIN_CHANGE_FRACTION = 0.05
 /** A peer's version vector can make the count of writes jump by more than can be encoded. */
 const MAX_WRITES_PER_MINUTE = 2 ** 48
 
@@ -36,12 +36,12 @@ type Reading = {
 type Measurement = {
   readonly samples: { readonly atMs: number; readonly writes: number }[]
   counted: (Reading & { readonly sizeBytes: number; readonly againMs: number }) | undefined
-  figures: SpaceFigures | undefined
+  figures: SpaceStats | undefined
 }
 
-export interface KeptFigures {
+export interface SpaceStatsTracker {
   /** Undefined if another server measures the space, or it is not scanned yet. */
-  of(space: GroupId): SpaceFigures | undefined
+  of(space: GroupId): SpaceStats | undefined
   /**
    * The last scanned size plus writes since. Undefined if another server measures the space, or it is not scanned yet.
    */
@@ -49,7 +49,7 @@ export interface KeptFigures {
   close(): void
 }
 
-export function createSpaceFigures({ member, home, available, served }: SpaceKeeping): KeptFigures {
+export function createSpaceStatsTracker({ member, home, available, served }: SpacesContext): SpaceStatsTracker {
   const { world, groups, storage, tasks } = member
   const measured = new Map<GroupId, Measurement>()
   let stopCounting: (() => void) | undefined
@@ -86,7 +86,7 @@ export function createSpaceFigures({ member, home, available, served }: SpaceKee
   }
 
   /** Scans the next space that is due. */
-  const countNext = (ended: EndStep): void => {
+  const countNext = (ended: StepDone): void => {
     const nowMs = world.clock.monotonicMs()
     for (const [space, one] of measured) {
       const reading = read(space)
@@ -98,7 +98,12 @@ export function createSpaceFigures({ member, home, available, served }: SpaceKee
         const endMs = world.clock.monotonicMs()
         // Writes during the scan are only partly counted. The next scan corrects that.
         const { addedBytes } = read(space) ?? reading
-        one.counted = { ...reading, addedBytes, sizeBytes, againMs: endMs + Math.max(LOOK_MS, (endMs - nowMs) * REST) }
+        one.counted = {
+          ...reading,
+          addedBytes,
+          sizeBytes,
+          againMs: endMs + Math.max(POLL_MS, (endMs - nowMs) * RESCAN_PAUSE_FACTOR),
+        }
         if (measure(one, { ...reading, addedBytes }, endMs)) served.changed()
         ended(ok(), 0)
       })
@@ -107,7 +112,7 @@ export function createSpaceFigures({ member, home, available, served }: SpaceKee
     ended()
   }
 
-  const look = (ended: EndStep): void => {
+  const look = (ended: StepDone): void => {
     // With only `default`, the database size is reported and no scan is needed.
     if (home.spaces().length === 0) return ended()
     const nowMs = world.clock.monotonicMs()
@@ -127,8 +132,8 @@ export function createSpaceFigures({ member, home, available, served }: SpaceKee
     if (isNotable) served.changed()
     return ended()
   }
-  tasks.begin({ name: 'measure-spaces', everyMs: LOOK_MS, step: look })
-  tasks.begin({ name: 'count-spaces', everyMs: LOOK_MS, step: countNext })
+  tasks.begin({ name: 'measure-spaces', everyMs: POLL_MS, step: look })
+  tasks.begin({ name: 'count-spaces', everyMs: POLL_MS, step: countNext })
 
   return {
     of: (space) => measured.get(space)?.figures,
@@ -146,4 +151,4 @@ const sizeNow = (counted: { readonly sizeBytes: number; readonly addedBytes: num
   Math.max(0, counted.sizeBytes + addedBytes - counted.addedBytes)
 
 const differ = (before: number, now: number): boolean =>
-  Math.abs(now - before) > NOTABLE * before || (now === 0) !== (before === 0)
+  Math.abs(now - before) > MIN_CHANGE_FRACTION * before || (now === 0) !== (before === 0)

@@ -9,7 +9,7 @@ import { replicaOptions } from '../member/index.ts'
  * Spaces use longer timeouts than the home group. Timers are aligned to a grid, so that heartbeats share one frame. A
  * lost connection to the leader shortens the election timeout.
  */
-const PATIENCE = 2
+const TIMEOUT_FACTOR = 2
 const TIMER_GRID = 1 / 5
 const LEADER_LOST_STEP = 1 / 2
 /** Heartbeats per election timeout: the allowed minimum. */
@@ -18,9 +18,13 @@ const HEARTBEATS = 5
 const FIRST_PAUSE = 1 / 4
 
 /** A replica that the catalogue assigns to this server. */
-export type WantedCopy = { readonly space: SpaceRecord; readonly copy: SpaceRecord['copies'][number]['id'] }
+export type AssignedReplica = { readonly space: SpaceRecord; readonly copy: SpaceRecord['copies'][number]['id'] }
 
-export function spaceGroupOptions(member: MemberState, home: Replica, { space, copy }: WantedCopy): ReplicaOptions {
+export function spaceGroupOptions(
+  member: MemberState,
+  home: Replica,
+  { space, copy }: AssignedReplica,
+): ReplicaOptions {
   const { settings, identity } = member
   const { number, founders, part } = space
   const common = replicaOptions(member, {
@@ -31,7 +35,7 @@ export function spaceGroupOptions(member: MemberState, home: Replica, { space, c
     bootstrap: founders.includes(copy) ? founders.map((id) => ({ id, name: id.toString(16) })) : undefined,
     rootPasswordHash: home.rootOf(number),
   })
-  const electionTimeoutMs = settings.electionTimeoutMs * PATIENCE
+  const electionTimeoutMs = settings.electionTimeoutMs * TIMEOUT_FACTOR
   const heartbeatIntervalMs = electionTimeoutMs / HEARTBEATS
   return {
     ...common,
@@ -48,7 +52,7 @@ export function spaceGroupOptions(member: MemberState, home: Replica, { space, c
  * Makes a new space's first replica campaign at once. Its peers may not be up yet, so it retries with backoff, then
  * falls back to the election timeout. `isOpen` tells whether the replica still serves.
  */
-export function leadFirst({ world, settings }: MemberState, replica: Replica, isOpen: () => boolean): void {
+export function campaignEarly({ world, settings }: MemberState, replica: Replica, isOpen: () => boolean): void {
   const attempt = (pauseMs: number): void => {
     const { leader, role } = replica.status()
     if (!isOpen() || leader !== undefined || pauseMs > settings.electionTimeoutMs / 2) return

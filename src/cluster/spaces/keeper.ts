@@ -3,36 +3,36 @@
  * adds the components that need the recovered home group.
  */
 import { LEVELS } from '../../platform/base/index.ts'
-import type { ServedCopy } from '../../protocol/wire/index.ts'
-import { createAvailableCopies } from './available.ts'
+import type { ServedReplica } from '../../protocol/wire/index.ts'
+import { createAvailableReplicas } from './available.ts'
 import { HOME_GROUP } from '../member/index.ts'
 import type { MemberListener, MemberState } from '../member/index.ts'
-import { createServedCopies } from './whereabouts.ts'
-import type { KeptFigures } from './figures.ts'
-import type { SpaceKeeping } from './keeping.ts'
+import { createReplicaLocations } from './whereabouts.ts'
+import type { SpaceStatsTracker } from './figures.ts'
+import type { SpacesContext } from './keeping.ts'
 
 /** The components that `begin` adds once the home group is recovered. */
-export type KeeperParts = Pick<MemberListener, 'onLeader' | 'onSpaces'> & {
-  readonly figures: Pick<KeptFigures, 'of' | 'sizeOf'>
+export type ListenerComponents = Pick<MemberListener, 'onLeader' | 'onSpaces'> & {
+  readonly figures: Pick<SpaceStatsTracker, 'of' | 'sizeOf'>
   /** The serving local replicas. */
-  readonly served: () => readonly ServedCopy[]
+  readonly served: () => readonly ServedReplica[]
 }
 
-export type WhereFilesAre = Pick<MemberListener, 'hasFiles' | 'mayHaveFiles'>
+export type BlobLocations = Pick<MemberListener, 'hasFiles' | 'mayHaveFiles'>
 
-export type SpaceKeeper = MemberListener &
-  Pick<SpaceKeeping, 'served' | 'available'> & {
-    begin(parts: KeeperParts): void
+export type SpaceListener = MemberListener &
+  Pick<SpacesContext, 'served' | 'available'> & {
+    begin(parts: ListenerComponents): void
     /** Registers the functions that tell which servers store blobs. */
-    followFiles(files: WhereFilesAre): void
+    followFiles(files: BlobLocations): void
   }
 
-export function createSpaceKeeper(member: MemberState): SpaceKeeper {
+export function createSpaceListener(member: MemberState): SpaceListener {
   const { world, self, settings, storage, identity, directory, transport, groups } = member
-  let parts: KeeperParts | undefined
+  let parts: ListenerComponents | undefined
   let isDiskFull = false
-  let files: WhereFilesAre = { hasFiles: () => false, mayHaveFiles: () => false }
-  const served = createServedCopies({
+  let files: BlobLocations = { hasFiles: () => false, mayHaveFiles: () => false }
+  const served = createReplicaLocations({
     world,
     self,
     own: {
@@ -45,7 +45,7 @@ export function createSpaceKeeper(member: MemberState): SpaceKeeper {
     isAllowed: () => identity.current.level >= LEVELS.spaces,
     send: (to, frame) => transport.send(to, frame),
   })
-  const available = createAvailableCopies({
+  const available = createAvailableReplicas({
     ...member,
     cluster: identity.current.cluster,
     home: () => groups.get(HOME_GROUP),

@@ -1,14 +1,14 @@
 /** The context shared by the components of the spaces module. */
 import type { Replica } from '../../replication/replica/index.ts'
 import type { MemberState } from '../member/index.ts'
-import type { AvailableCopies } from './available.ts'
-import type { ServedCopies } from './whereabouts.ts'
+import type { AvailableReplicas } from './available.ts'
+import type { ReplicaLocations } from './whereabouts.ts'
 
-export type SpaceKeeping = {
+export type SpacesContext = {
   /** Replica locations, as announced by their servers. */
-  readonly served: ServedCopies
+  readonly served: ReplicaLocations
   /** The local replicas of available spaces. */
-  readonly available: AvailableCopies
+  readonly available: AvailableReplicas
   readonly member: MemberState
   readonly home: Replica
 }

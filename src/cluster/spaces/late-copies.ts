@@ -5,15 +5,15 @@
 import type { GroupId } from '../../platform/base/index.ts'
 import { ok } from '../../platform/base/index.ts'
 import { HOME_GROUP } from '../member/index.ts'
-import type { EndStep } from '../../platform/tasks/index.ts'
+import type { StepDone } from '../../platform/tasks/index.ts'
 import { UNTIL_WOKEN } from '../../platform/tasks/index.ts'
-import type { SpaceKeeping } from './keeping.ts'
+import type { SpacesContext } from './keeping.ts'
 
 /** Replication lag at which a replica counts as far behind. */
 export const FAR_BEHIND_MS = 10_000
-const LOOK_MS = 1_000
+const POLL_MS = 1_000
 
-export interface LateCopies {
+export interface LaggingReplicas {
   /** Whether the local replica of the space is far behind. */
   has(name: string): boolean
   /** Subscribes to the names of spaces whose local replica falls far behind. */
@@ -21,7 +21,7 @@ export interface LateCopies {
   close(): void
 }
 
-export function createLateCopies({ member, home, available }: SpaceKeeping): LateCopies {
+export function createLaggingReplicas({ member, home, available }: SpacesContext): LaggingReplicas {
   const { world, storage, groups, self, tasks } = member
   /** When each replica started lagging. */
   const sinceMs = new Map<GroupId, number>()
@@ -39,7 +39,7 @@ export function createLateCopies({ member, home, available }: SpaceKeeping): Lat
     return nowMs - (sinceMs.get(group) ?? nowMs)
   }
 
-  const look = (ended: EndStep): void => {
+  const look = (ended: StepDone): void => {
     if (!storage.isFull()) {
       sinceMs.clear()
       late.clear()
@@ -58,7 +58,7 @@ export function createLateCopies({ member, home, available }: SpaceKeeping): Lat
     }
     return ended()
   }
-  const { wake } = tasks.begin({ name: 'find-late-copies', everyMs: LOOK_MS, step: look })
+  const { wake } = tasks.begin({ name: 'find-late-copies', everyMs: POLL_MS, step: look })
   const stopListening = storage.listen({
     onLogFull: wake,
     onEnginePressure() {},

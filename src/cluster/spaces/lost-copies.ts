@@ -5,12 +5,12 @@
 import type { MemberId, Result } from '../../platform/base/index.ts'
 import { ok } from '../../platform/base/index.ts'
 import type { Replica } from '../../replication/replica/index.ts'
-import type { SpaceCopy, SpaceRecord } from '../../protocol/wire/index.ts'
+import type { SpaceReplica, SpaceRecord } from '../../protocol/wire/index.ts'
 import { encodeSpaceChange } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
 
 /** Delay before replanning after a failed catalogue change. */
-const AGAIN_MS = 50
+const RETRY_MS = 50
 
 /**
  * The replica list after the next step of removing lost replicas: mark them leaving, then drop them. Undefined if none
@@ -18,8 +18,8 @@ const AGAIN_MS = 50
  */
 export function withoutLost(
   { copies }: Pick<SpaceRecord, 'copies'>,
-  isLost: (copy: SpaceCopy) => boolean,
-): readonly SpaceCopy[] | undefined {
+  isLost: (copy: SpaceReplica) => boolean,
+): readonly SpaceReplica[] | undefined {
   const lost = copies.filter(isLost)
   if (lost.length === 0 || lost.length === copies.length) return undefined
   if (lost.some(({ state }) => state !== 'leaving'))
@@ -29,7 +29,7 @@ export function withoutLost(
 }
 
 /** Removes a server's replicas of available spaces from the catalogue, except a space's last one. */
-export function forgetCopies(
+export function removeLostReplicas(
   { home, clock }: { readonly home: Replica; readonly clock: World['clock'] },
   server: MemberId,
   deadlineMs: number,
@@ -45,7 +45,7 @@ export function forgetCopies(
         const bytes = encodeSpaceChange({ type: 'place', number, version, wanted, copies })
         return home.propose({ kind: 'space', bytes, session: undefined, deadlineMs }, (result) => {
           if (result.ok) step()
-          else if (clock.monotonicMs() + AGAIN_MS < deadlineMs) clock.setTimer(AGAIN_MS, step)
+          else if (clock.monotonicMs() + RETRY_MS < deadlineMs) clock.setTimer(RETRY_MS, step)
           else done(result)
         })
       }

@@ -1,12 +1,12 @@
 /** The failure margin of every space as this server sees it, also of those that have no replica here. */
 import type { MemberId } from '../../platform/base/index.ts'
 import { failureMargin } from '../../protocol/wire/index.ts'
-import type { SpaceKeeping } from './keeping.ts'
+import type { SpacesContext } from './keeping.ts'
 import { isConnected } from './views.ts'
 
 export type SpaceMargin = { readonly space: string; readonly margin: number }
 
-export function spaceMargins({ member, home, served }: SpaceKeeping): readonly SpaceMargin[] {
+export function spaceMargins({ member, home, served }: SpacesContext): readonly SpaceMargin[] {
   const of = (space: string, needs: 'quorum' | 'one', servers: readonly MemberId[]): SpaceMargin => {
     const usable = servers.filter((server) => isConnected(member, server) && !served.isFull(server))
     return { space, margin: failureMargin(needs, servers.length, usable.length) }

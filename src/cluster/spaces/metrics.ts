@@ -2,7 +2,7 @@
 import type { Metric } from '../../platform/base/index.ts'
 import { Metrics } from '../../platform/base/index.ts'
 import type { Replica, ReplicaStats } from '../../replication/replica/index.ts'
-import type { CopyDistanceView } from '../../protocol/wire/index.ts'
+import type { ReplicaLagView } from '../../protocol/wire/index.ts'
 
 export type MeasuredSpace = { readonly name: string; readonly replica: Replica }
 
@@ -64,14 +64,14 @@ function addQueues(metrics: Metrics, labels: { readonly space: string }, { queue
     }
 }
 
-export type MeasuredCopy = {
+export type MeasuredReplica = {
   readonly name: string
   readonly writes: number
-  readonly distances: readonly CopyDistanceView[]
+  readonly distances: readonly ReplicaLagView[]
 }
 
 /** Metrics of the replicas of available spaces, from local knowledge only. */
-export function availableMetrics(spaces: readonly MeasuredCopy[]): readonly Metric[] {
+export function availableMetrics(spaces: readonly MeasuredReplica[]): readonly Metric[] {
   const metrics = new Metrics()
   for (const { name, writes } of spaces)
     metrics.gauge('skein_space_writes', 'Writes that this copy of an available space has.', writes, { space: name })

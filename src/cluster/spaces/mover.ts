@@ -10,21 +10,21 @@ import { ok, whenAll } from '../../platform/base/index.ts'
 import type { MemberView } from '../../replication/replica/index.ts'
 import type { SpaceChange } from '../../protocol/wire/index.ts'
 import { encodeSpaceChange } from '../../protocol/wire/index.ts'
-import type { EndStep } from '../../platform/tasks/index.ts'
+import type { StepDone } from '../../platform/tasks/index.ts'
 import { UNTIL_WOKEN } from '../../platform/tasks/index.ts'
-import { createAbsences } from './absences.ts'
-import type { SpaceKeeping } from './keeping.ts'
-import type { PlacementContext, Plan, Site } from '../placement/index.ts'
-import { drawCopyId, planMoves } from '../placement/index.ts'
+import { createPeerDowntime } from './absences.ts'
+import type { SpacesContext } from './keeping.ts'
+import type { PlacementContext, Plan, PlacementServer } from '../placement/index.ts'
+import { randomReplicaId, planMoves } from '../placement/index.ts'
 
 /** Spaces changed concurrently. Across regions each catalogue change takes about 200 ms. */
-const AT_ONCE = 16
+const MAX_CONCURRENT_MOVES = 16
 
-export interface Mover {
+export interface ReplicaRebalancer {
   /** Plans the next moves. Call it after each catalogue change. */
   wake(): void
   /** The members that can host replicas, with their placement attributes. */
-  sites(): readonly Site[]
+  sites(): readonly PlacementServer[]
   /**
    * The number of members that will eventually host replicas. Unlike `sites`, it includes unstarted and joining ones.
    */
@@ -39,15 +39,15 @@ const placing = ({ space: { number, version, wanted }, copies }: Plan): SpaceCha
   copies,
 })
 
-export function createMover({ member, home, served }: SpaceKeeping): Mover {
+export function createReplicaRebalancer({ member, home, served }: SpacesContext): ReplicaRebalancer {
   const { world, self, settings, links, tasks } = member
   const { electionTimeoutMs, replaceAfterMs } = settings
   const nowMs = (): number => world.clock.monotonicMs()
   const isUp = (id: MemberId): boolean => id === self || links.isUp(id, 'control')
-  const absences = createAbsences(nowMs, isUp, electionTimeoutMs)
+  const absences = createPeerDowntime(nowMs, isUp, electionTimeoutMs)
   const listedMs = new Map<MemberId, number>()
 
-  const sites = (): readonly Site[] => {
+  const sites = (): readonly PlacementServer[] => {
     const { members } = home.status().membership
     const replaced = new Set(members.map(({ replaces }) => replaces))
     const voters = members.filter(({ role }) => role === 'voter')
@@ -86,7 +86,7 @@ export function createMover({ member, home, served }: SpaceKeeping): Mover {
     for (const id of listedMs.keys()) if (!listed.has(id)) listedMs.delete(id)
   }
 
-  const step = (ended: EndStep): void => {
+  const step = (ended: StepDone): void => {
     if (home.spaces().length === 0) return ended(ok(), UNTIL_WOKEN)
     measure()
     if (home.status().role !== 'leader') return ended()
@@ -96,16 +96,16 @@ export function createMover({ member, home, served }: SpaceKeeping): Mover {
       replaceAfterMs,
       ageMs: (copy) => nowMs() - (listedMs.get(copy) ?? nowMs()),
       isLed: (space) => space.kind === 'available' || served.leaderOf(space) !== undefined,
-      drawId: () => drawCopyId(world),
+      drawId: () => randomReplicaId(world),
     }
-    const plans = planMoves(context, AT_ONCE)
+    const plans = planMoves(context, MAX_CONCURRENT_MOVES)
     if (plans.length > 0) return write(plans.map(placing), ended)
     const members = new Set(home.status().membership.members.map(({ id }) => id))
     const gone = Array.from(home.drained()).find((id) => !members.has(id))
     return gone === undefined ? ended() : write([{ type: 'drain', server: gone, isDrained: false }], ended)
   }
 
-  const write = (changes: readonly SpaceChange[], ended: EndStep): void => {
+  const write = (changes: readonly SpaceChange[], ended: StepDone): void => {
     const deadlineMs = nowMs() + 2 * electionTimeoutMs
     const written = whenAll(changes.length, (result) => ended(result, 0))
     for (const change of changes) {
@@ -117,7 +117,7 @@ export function createMover({ member, home, served }: SpaceKeeping): Mover {
   const moving = tasks.begin({
     name: 'move-copies',
     everyMs: electionTimeoutMs,
-    pauses: { firstMs: electionTimeoutMs, longestMs: electionTimeoutMs },
+    backoff: { firstMs: electionTimeoutMs, longestMs: electionTimeoutMs },
     step,
   })
   return { wake: moving.wake, sites, expected }

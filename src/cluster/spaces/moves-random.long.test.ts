@@ -2,14 +2,14 @@
 import assert from 'node:assert/strict'
 import { SkeinError, text } from '../../platform/base/index.ts'
 import { connectClient } from '../../client/index.ts'
-import { story } from '../member/scenario.testkit.ts'
+import { clusterTest } from '../member/scenario.testkit.ts'
 
 const STEPS = 40
 const SPACES = ['a', 'b', 'c'] as const
 
 for (const seed of [1, 2, 3]) {
   const options = { servers: 5, seed, server: { replaceAfterMs: 2_000 } }
-  story(`moves, drains and crashes in random order, seed ${seed}`, options, async (it) => {
+  clusterTest(`moves, drains and crashes in random order, seed ${seed}`, options, async (it) => {
     await it.leader()
     const { servers } = it.cluster
     const endpoints = servers.map(({ address }) => address)

@@ -4,10 +4,10 @@ import { SkeinError, text } from '../../platform/base/index.ts'
 import type { Client, SpaceInfo } from '../../client/index.ts'
 import { connectClient } from '../../client/index.ts'
 import type { SimServer } from '../../lab/index.ts'
-import type { Story } from '../member/scenario.testkit.ts'
-import { story } from '../member/scenario.testkit.ts'
+import type { ClusterTest } from '../member/scenario.testkit.ts'
+import { clusterTest } from '../member/scenario.testkit.ts'
 
-function clientOf({ simulation, cluster }: Story): Client {
+function clientOf({ simulation, cluster }: ClusterTest): Client {
   const endpoints = cluster.servers.map(({ address }) => address)
   return connectClient(simulation.process('operator').world, { endpoints })
 }
@@ -21,7 +21,7 @@ async function infoOf(client: Client, name: string): Promise<SpaceInfo> {
 const serversOf = ({ copies }: SpaceInfo): readonly string[] => copies.map(({ name }) => name)
 
 /** Polls until the condition holds. */
-async function until(it: Story, what: string, isTrue: () => Promise<boolean>, limitMs = 60_000): Promise<void> {
+async function until(it: ClusterTest, what: string, isTrue: () => Promise<boolean>, limitMs = 60_000): Promise<void> {
   const end = it.simulation.nowMs + limitMs
   while (!(await isTrue())) {
     assert.ok(it.simulation.nowMs < end, `not within ${limitMs} ms: ${what}`)
@@ -29,7 +29,7 @@ async function until(it: Story, what: string, isTrue: () => Promise<boolean>, li
   }
 }
 
-function serverNamed({ cluster }: Story, name: string | undefined): SimServer {
+function serverNamed({ cluster }: ClusterTest, name: string | undefined): SimServer {
   const server = cluster.servers.find((one) => one.name === name)
   assert.ok(server)
   return server
@@ -37,34 +37,38 @@ function serverNamed({ cluster }: Story, name: string | undefined): SimServer {
 
 const SOON = { servers: 5, server: { replaceAfterMs: 5_000 } } as const
 
-story('a long-unreachable server’s replicas are rebuilt elsewhere, and deleted when it returns', SOON, async (it) => {
-  await it.leader()
-  const client = clientOf(it)
-  const made = await client.spaces.create('orders')
-  const orders = client.space('orders')
-  for (let i = 0; i < 50; i++) await orders.put(`key-${i}`, `${i}`)
-  const lost = serverNamed(it, serversOf(made)[1])
-  lost.crash()
-  await until(it, 'three copies without the lost one', async () => {
-    const now = serversOf(await infoOf(client, 'orders'))
-    return now.length === 3 && !now.includes(lost.name)
-  })
-  assert.equal(it.count('copy-moves', { space: 'orders', from: lost.name, why: 'away' }), 1)
-  // Stop both remaining original replicas in turn, so that the new one must have all data.
-  for (const name of serversOf(made).filter((one) => one !== lost.name)) {
-    const server = serverNamed(it, name)
-    server.crash()
-    assert.equal(text((await orders.get('key-49'))?.value ?? new Uint8Array()), '49')
-    server.start()
+clusterTest(
+  'a long-unreachable server’s replicas are rebuilt elsewhere, and deleted when it returns',
+  SOON,
+  async (it) => {
     await it.leader()
-  }
-  lost.start()
-  await it.until('its copy is deleted', () =>
-    it.logged.some((one) => one.process === lost.name && one.event === 'copy-leaves'),
-  )
-})
+    const client = clientOf(it)
+    const made = await client.spaces.create('orders')
+    const orders = client.space('orders')
+    for (let i = 0; i < 50; i++) await orders.put(`key-${i}`, `${i}`)
+    const lost = serverNamed(it, serversOf(made)[1])
+    lost.crash()
+    await until(it, 'three copies without the lost one', async () => {
+      const now = serversOf(await infoOf(client, 'orders'))
+      return now.length === 3 && !now.includes(lost.name)
+    })
+    assert.equal(it.count('copy-moves', { space: 'orders', from: lost.name, why: 'away' }), 1)
+    // Stop both remaining original replicas in turn, so that the new one must have all data.
+    for (const name of serversOf(made).filter((one) => one !== lost.name)) {
+      const server = serverNamed(it, name)
+      server.crash()
+      assert.equal(text((await orders.get('key-49'))?.value ?? new Uint8Array()), '49')
+      server.start()
+      await it.leader()
+    }
+    lost.start()
+    await it.until('its copy is deleted', () =>
+      it.logged.some((one) => one.process === lost.name && one.event === 'copy-leaves'),
+    )
+  },
+)
 
-story('replicas are rebalanced onto a new server without losing writes', { servers: 3 }, async (it) => {
+clusterTest('replicas are rebalanced onto a new server without losing writes', { servers: 3 }, async (it) => {
   await it.leader()
   const client = clientOf(it)
   const names = ['a', 'b', 'c', 'd', 'e']
@@ -85,7 +89,7 @@ story('replicas are rebalanced onto a new server without losing writes', { serve
   }
 })
 
-story('six servers become three, and nothing is lost', { servers: 6 }, async (it) => {
+clusterTest('six servers become three, and nothing is lost', { servers: 6 }, async (it) => {
   const leader = await it.leader()
   const client = clientOf(it)
   const names = ['a', 'b', 'c', 'd', 'e', 'f']
@@ -123,45 +127,49 @@ story('six servers become three, and nothing is lost', { servers: 6 }, async (it
   assert.equal(text((await client.space('b').get('key-19'))?.value ?? new Uint8Array()), 'b')
 })
 
-story('an operator moves a replica, drains a server and changes the replication factor', { servers: 4 }, async (it) => {
-  await it.leader()
-  const client = clientOf(it)
-  const made = await client.spaces.create('orders')
-  await client.space('orders').put('a', '1')
-  const ids = new Map(it.cluster.servers.map(({ name, running }) => [name, running?.memberId ?? 0n]))
-  const free = [...ids.keys()].find((name) => !serversOf(made).includes(name)) ?? ''
-  const [first = ''] = serversOf(made)
-  const idOf = (name: string): bigint => ids.get(name) ?? 0n
-  const moving = await client.spaces.move('orders', idOf(first), idOf(free))
-  assert.deepEqual(moving.copies.find(({ name }) => name === free)?.reason, 'asked')
-  const isOn = async (expected: readonly string[]): Promise<boolean> => {
-    const { copies } = await infoOf(client, 'orders')
-    const rests = copies.every(({ state }) => state === undefined)
-    return (
-      rests &&
-      copies
-        .map(({ name }) => name)
-        .toSorted()
-        .join() === expected.toSorted().join()
-    )
-  }
-  const rest = serversOf(made).slice(1)
-  await until(it, 'the copy has moved', async () => isOn([...rest, free]))
-  const { drained } = await client.spaces.drain(idOf(free))
-  assert.deepEqual(drained, [{ memberId: idOf(free), name: free }])
-  await until(it, 'the drained server has no copy', async () => isOn([...rest, first]))
-  await assert.rejects(client.spaces.move('orders', idOf(first), idOf(free)), { message: /drained/ })
-  await client.spaces.resize('orders', 4)
-  await it.simulation.sleep(5_000)
-  assert.ok(await isOn([...rest, first]), 'a drained server gets no copy')
-  await client.spaces.drain(idOf(free), { undo: true })
-  await until(it, 'a fourth copy', async () => isOn([...rest, first, free]))
-  await client.spaces.resize('orders', 1)
-  await until(it, 'one copy', async () => (await infoOf(client, 'orders')).copies.length === 1)
-  assert.equal(text((await client.space('orders').get('a'))?.value ?? new Uint8Array()), '1')
-})
+clusterTest(
+  'an operator moves a replica, drains a server and changes the replication factor',
+  { servers: 4 },
+  async (it) => {
+    await it.leader()
+    const client = clientOf(it)
+    const made = await client.spaces.create('orders')
+    await client.space('orders').put('a', '1')
+    const ids = new Map(it.cluster.servers.map(({ name, running }) => [name, running?.memberId ?? 0n]))
+    const free = [...ids.keys()].find((name) => !serversOf(made).includes(name)) ?? ''
+    const [first = ''] = serversOf(made)
+    const idOf = (name: string): bigint => ids.get(name) ?? 0n
+    const moving = await client.spaces.move('orders', idOf(first), idOf(free))
+    assert.deepEqual(moving.copies.find(({ name }) => name === free)?.reason, 'asked')
+    const isOn = async (expected: readonly string[]): Promise<boolean> => {
+      const { copies } = await infoOf(client, 'orders')
+      const rests = copies.every(({ state }) => state === undefined)
+      return (
+        rests &&
+        copies
+          .map(({ name }) => name)
+          .toSorted()
+          .join() === expected.toSorted().join()
+      )
+    }
+    const rest = serversOf(made).slice(1)
+    await until(it, 'the copy has moved', async () => isOn([...rest, free]))
+    const { drained } = await client.spaces.drain(idOf(free))
+    assert.deepEqual(drained, [{ memberId: idOf(free), name: free }])
+    await until(it, 'the drained server has no copy', async () => isOn([...rest, first]))
+    await assert.rejects(client.spaces.move('orders', idOf(first), idOf(free)), { message: /drained/ })
+    await client.spaces.resize('orders', 4)
+    await it.simulation.sleep(5_000)
+    assert.ok(await isOn([...rest, first]), 'a drained server gets no copy')
+    await client.spaces.drain(idOf(free), { undo: true })
+    await until(it, 'a fourth copy', async () => isOn([...rest, first, free]))
+    await client.spaces.resize('orders', 1)
+    await until(it, 'one copy', async () => (await infoOf(client, 'orders')).copies.length === 1)
+    assert.equal(text((await client.space('orders').get('a'))?.value ?? new Uint8Array()), '1')
+  },
+)
 
-story('all spaces of a dead server fail over within a second', { servers: 3 }, async (it) => {
+clusterTest('all spaces of a dead server fail over within a second', { servers: 3 }, async (it) => {
   await it.leader()
   const client = clientOf(it)
   for (let i = 0; i < 12; i++) await client.spaces.create(`s${i}`)
@@ -178,7 +186,7 @@ story('all spaces of a dead server fail over within a second', { servers: 3 }, a
   assert.ok(!now.includes(undefined) && !now.includes(id), now.join())
 })
 
-story('a graceful shutdown transfers leadership of every space', { servers: 3 }, async (it) => {
+clusterTest('a graceful shutdown transfers leadership of every space', { servers: 3 }, async (it) => {
   await it.leader()
   const client = clientOf(it)
   for (let i = 0; i < 6; i++) await client.spaces.create(`s${i}`)
@@ -198,7 +206,7 @@ story('a graceful shutdown transfers leadership of every space', { servers: 3 },
   assert.equal(handedOver.length, count)
 })
 
-story('leaders are rebalanced onto new servers, and stay there', { servers: 3 }, async (it) => {
+clusterTest('leaders are rebalanced onto new servers, and stay there', { servers: 3 }, async (it) => {
   await it.leader()
   const client = clientOf(it)
   for (let i = 0; i < 12; i++) await client.spaces.create(`s${i}`)
@@ -215,7 +223,7 @@ story('leaders are rebalanced onto new servers, and stay there', { servers: 3 },
   assert.equal(it.count('leader-moves'), moves, 'nothing moves once the leaders are spread')
 })
 
-story('a server that returns leads spaces again', { servers: 3 }, async (it) => {
+clusterTest('a server that returns leads spaces again', { servers: 3 }, async (it) => {
   await it.leader()
   const client = clientOf(it)
   for (let i = 0; i < 6; i++) await client.spaces.create(`s${i}`)
@@ -229,7 +237,7 @@ story('a server that returns leads spaces again', { servers: 3 }, async (it) => 
   await until(it, 'it leads two of six', async () => (await ledByIt()) === 2)
 })
 
-story('replicas in one zone spread to other zones', { servers: 3, server: { zone: 'a' } }, async (it) => {
+clusterTest('replicas in one zone spread to other zones', { servers: 3, server: { zone: 'a' } }, async (it) => {
   await it.leader()
   const client = clientOf(it)
   await client.spaces.create('orders')
@@ -243,7 +251,7 @@ story('replicas in one zone spread to other zones', { servers: 3, server: { zone
   assert.ok(it.count('copy-moves', { space: 'orders', why: 'apart' }) >= 1)
 })
 
-story('a new replica on a full disk is placed elsewhere', { servers: 5 }, async (it) => {
+clusterTest('a new replica on a full disk is placed elsewhere', { servers: 5 }, async (it) => {
   await it.leader()
   const client = clientOf(it)
   const made = await client.spaces.create('orders')

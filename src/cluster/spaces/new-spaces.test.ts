@@ -1,11 +1,15 @@
 /** The first calls to a new space, before its replicas have elected a leader. */
 import assert from 'node:assert/strict'
 import { connectClient } from '../../client/index.ts'
-import type { Story } from '../member/scenario.testkit.ts'
-import { story } from '../member/scenario.testkit.ts'
+import type { ClusterTest } from '../member/scenario.testkit.ts'
+import { clusterTest } from '../member/scenario.testkit.ts'
 
 /** Partitions these servers from each other, but not from clients. */
-function cutAll({ simulation, cluster: { servers: all } }: Story, isCut: boolean, names?: readonly string[]): void {
+function partitionAll(
+  { simulation, cluster: { servers: all } }: ClusterTest,
+  isCut: boolean,
+  names?: readonly string[],
+): void {
   const servers = all.filter(({ name }) => names?.includes(name) !== false)
   for (const [i, one] of servers.entries())
     for (const other of servers.slice(i + 1))
@@ -14,7 +18,7 @@ function cutAll({ simulation, cluster: { servers: all } }: Story, isCut: boolean
 }
 
 /** Drops vote requests until the returned function is called, so that a new space has no leader. */
-function loseVotes({ cluster: { servers } }: Story): () => void {
+function loseVotes({ cluster: { servers } }: ClusterTest): () => void {
   const ends = servers.map(({ messages }) =>
     messages?.impair({ listener: ({ type }) => (type === 'vote' ? [] : undefined) }),
   )
@@ -25,7 +29,7 @@ for (const [what, servers] of [
   ['every server', 3],
   ['other servers only', 6],
 ] as const)
-  story(`a client of one server waits for a new space whose copies are on ${what}`, { servers }, async (it) => {
+  clusterTest(`a client of one server waits for a new space whose copies are on ${what}`, { servers }, async (it) => {
     const leader = await it.leader()
     const hearVotes = loseVotes(it)
     const operator = connectClient(it.simulation.process('operator').world, { endpoints: [leader.address] })
@@ -35,17 +39,17 @@ for (const [what, servers] of [
     const client = connectClient(it.simulation.process('client').world, { endpoints: [asked.address] })
     // The answer shows that this server has heard of the space.
     assert.ok((await client.spaces.list()).some(({ name }) => name === 'orders'))
-    cutAll(it, true)
+    partitionAll(it, true)
     hearVotes()
     const writing = client.space('orders').put('first', 'order', { timeoutMs: 30_000 })
     await it.simulation.sleep(5_000)
-    cutAll(it, false)
+    partitionAll(it, false)
     assert.equal((await writing).revision, 2)
     operator.close()
     client.close()
   })
 
-story('a client of one server waits until a new space has its first leader', { servers: 5 }, async (it) => {
+clusterTest('a client of one server waits until a new space has its first leader', { servers: 5 }, async (it) => {
   const leader = await it.leader()
   const hearVotes = loseVotes(it)
   const operator = connectClient(it.simulation.process('operator').world, { endpoints: [leader.address] })
@@ -54,7 +58,7 @@ story('a client of one server waits until a new space has its first leader', { s
   assert.ok(asked)
   const client = connectClient(it.simulation.process('client').world, { endpoints: [asked.address] })
   assert.ok((await client.spaces.list()).some(({ name }) => name === 'orders'))
-  cutAll(it, true, names)
+  partitionAll(it, true, names)
   hearVotes()
   const orders = client.space('orders')
   const asking = Promise.all([
@@ -62,11 +66,11 @@ story('a client of one server waits until a new space has its first leader', { s
     ...['second', 'third'].map(async (key) => orders.get(key, { timeoutMs: 60_000 })),
   ])
   await it.simulation.sleep(20_000)
-  cutAll(it, false, names)
+  partitionAll(it, false, names)
   const [written, ...found] = await asking
   assert.deepEqual([written.revision, found], [2, [undefined, undefined]])
   // Once the space has had a leader, quorum loss is reported quickly.
-  cutAll(it, true, names)
+  partitionAll(it, true, names)
   await it.simulation.sleep(10_000)
   await assert.rejects(client.space('orders').put('first', 'order', { timeoutMs: 600_000 }), { code: 'no-leader' })
   assert.ok(it.simulation.nowMs < 120_000, 'it waited for long')

@@ -2,15 +2,15 @@
 import type { Result } from '../../platform/base/index.ts'
 import { err, failure, ok } from '../../platform/base/index.ts'
 import type { Replica } from '../../replication/replica/index.ts'
-import { refusalOfRoot } from '../../replication/replica/index.ts'
+import { authorizeRoot } from '../../replication/replica/index.ts'
 import type { Levels } from '../member/index.ts'
 import { encodeSpaceChange } from '../../protocol/wire/index.ts'
 
 /** The status of a user number: `gone` was deleted, and `later` is not known to this server yet. */
-export type Standing = 'root' | 'user' | 'gone' | 'later'
+export type UserStatus = 'root' | 'user' | 'gone' | 'later'
 
 export interface NumberedUsers {
-  standingOf(number: number): Standing
+  statusOf(number: number): UserStatus
   nameOf(number: number): string | undefined
   numberOf(user: string): number | undefined
   /**
@@ -31,11 +31,11 @@ export function createNumberedUsers({ home, levels, limit }: NumberedUsersContex
   return {
     nameOf: (number) => home.userNumbers.nameOf(number),
     numberOf: (user) => home.userNumbers.of(user),
-    standingOf(number) {
+    statusOf(number) {
       const name = home.userNumbers.nameOf(number)
       if (name === undefined) return number > home.userNumbers.last ? 'later' : 'gone'
       const user = { name, revision: home.auth.revision }
-      return refusalOfRoot(home.auth, user) === undefined ? 'root' : 'user'
+      return authorizeRoot(home.auth, user) === undefined ? 'root' : 'user'
     },
     number(user, deadlineMs, done) {
       const tell = (): void => {

@@ -6,14 +6,14 @@ import type { Client, SpaceInfo } from '../../client/index.ts'
 import { connectClient } from '../../client/index.ts'
 import type { SimServer } from '../../lab/index.ts'
 import type { SpaceRecord } from '../../protocol/wire/index.ts'
-import { createCopyAddresses } from '../member/groups/copy-addresses.ts'
-import type { Story } from '../member/scenario.testkit.ts'
-import { story } from '../member/scenario.testkit.ts'
+import { createReplicaAddresses } from '../member/groups/copy-addresses.ts'
+import type { ClusterTest } from '../member/scenario.testkit.ts'
+import { clusterTest } from '../member/scenario.testkit.ts'
 
 /** Deadline for electing a leader. The space's election timeout is two seconds. */
 const SOON_MS = 10_000
 
-function clientOf({ simulation }: Story, servers: readonly SimServer[]): Client {
+function clientOf({ simulation }: ClusterTest, servers: readonly SimServer[]): Client {
   return connectClient(simulation.process('operator').world, { endpoints: servers.map(({ address }) => address) })
 }
 
@@ -25,7 +25,7 @@ async function infoOf(client: Client): Promise<SpaceInfo> {
   return found
 }
 
-async function until(it: Story, what: string, isTrue: () => Promise<boolean>): Promise<void> {
+async function until(it: ClusterTest, what: string, isTrue: () => Promise<boolean>): Promise<void> {
   const end = it.simulation.nowMs + 30_000
   while (!(await isTrue())) {
     assert.ok(it.simulation.nowMs < end, `not in time: ${what}`)
@@ -34,7 +34,7 @@ async function until(it: Story, what: string, isTrue: () => Promise<boolean>): P
 }
 
 /** Moves a replica and waits for the move to complete. */
-async function move(it: Story, client: Client, from: SimServer, to: SimServer): Promise<void> {
+async function move(it: ClusterTest, client: Client, from: SimServer, to: SimServer): Promise<void> {
   await client.spaces.move('orders', idOf(from), idOf(to))
   await until(it, `the copy of ${from.name} is on ${to.name}`, async () =>
     (await infoOf(client)).copies.every(({ name, state }) => name !== from.name && state === undefined),
@@ -50,7 +50,7 @@ type ServersOfSpace = {
   readonly free: SimServer
 }
 
-async function placeOf(it: Story, client: Client, home: SimServer): Promise<ServersOfSpace> {
+async function placeOf(it: ClusterTest, client: Client, home: SimServer): Promise<ServersOfSpace> {
   const { copies, leader: id } = await infoOf(client)
   const others = it.cluster.servers.filter((server) => server !== home)
   const free = others.find(({ name }) => copies.every((copy) => copy.name !== name))
@@ -67,7 +67,7 @@ async function placeOf(it: Story, client: Client, home: SimServer): Promise<Serv
 
 for (const isHomeLost of [false, true]) {
   const what = isHomeLost ? 'the home group has lost its majority' : 'the leader of the space has died'
-  story(`a server that missed a move elects with the moved copy after ${what}`, { servers: 5 }, async (it) => {
+  clusterTest(`a server that missed a move elects with the moved copy after ${what}`, { servers: 5 }, async (it) => {
     const client = clientOf(it, it.cluster.servers)
     const home = await it.leader()
     // Wait for all servers to publish themselves, or their replicas would move as soon as they are unreachable.
@@ -109,7 +109,7 @@ test('an unlisted replica’s server is learned from its first message', () => {
     ],
   })
   let spaces: readonly SpaceRecord[] = [placed(1, there)]
-  const addresses = createCopyAddresses({
+  const addresses = createReplicaAddresses({
     group: groupId(5),
     spaces: () => spaces,
     removed: () => new Set([gone]),

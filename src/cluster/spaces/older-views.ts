@@ -7,15 +7,15 @@
  */
 import type { MemberId } from '../../platform/base/index.ts'
 import { EMPTY, memberId } from '../../platform/base/index.ts'
-import type { SpaceCopyView, SpaceView } from '../../protocol/wire/index.ts'
-import { FILES_SPACE } from '../../protocol/wire/index.ts'
+import type { SpaceReplicaView, SpaceView } from '../../protocol/wire/index.ts'
+import { OBJECT_METADATA_SPACE } from '../../protocol/wire/index.ts'
 
 /** Sharded spaces come last, so that an old backup command saves all others before it fails. */
-export function viewsForOlder(all: readonly SpaceView[], drained: ReadonlySet<MemberId>): readonly SpaceView[] {
+export function legacyViews(all: readonly SpaceView[], drained: ReadonlySet<MemberId>): readonly SpaceView[] {
   const wide = new Set(all.flatMap(({ partOf }) => (partOf === '' ? [] : [partOf])))
   // The object metadata space is hidden, unless a drain has to wait for it.
   const isSeen = ({ name, copies }: SpaceView): boolean =>
-    name !== FILES_SPACE || copies.some((copy) => drained.has(memberId(copy.memberId)))
+    name !== OBJECT_METADATA_SPACE || copies.some((copy) => drained.has(memberId(copy.memberId)))
   const others = all.filter((space) => space.partOf === '' && isSeen(space))
   return [
     ...others,
@@ -29,7 +29,7 @@ export function viewsForOlder(all: readonly SpaceView[], drained: ReadonlySet<Me
 }
 
 function asOne(name: string, parts: readonly SpaceView[]): SpaceView {
-  const copies = new Map<bigint, SpaceCopyView>()
+  const copies = new Map<bigint, SpaceReplicaView>()
   for (const copy of parts.flatMap((part) => part.copies)) {
     const known = copies.get(copy.memberId)
     // If any shard's replica on a server is moving, report that state for the server.

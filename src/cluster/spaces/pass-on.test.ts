@@ -5,13 +5,13 @@ import type { Client, OpenStream } from '../../client/index.ts'
 import { connectClient, createServerConnection } from '../../client/index.ts'
 import type { SimServer } from '../../lab/index.ts'
 import { createWatchDecoder, encodeWatchRequest } from '../../protocol/etcd/index.ts'
-import type { Story } from '../member/scenario.testkit.ts'
-import { story } from '../member/scenario.testkit.ts'
+import type { ClusterTest } from '../member/scenario.testkit.ts'
+import { clusterTest } from '../member/scenario.testkit.ts'
 import { rootToken } from '../member/users/tokens.ts'
 
 const FOUR = { servers: 4 } as const
 
-story('a forwarded write with a lost response is not reported as rejected', FOUR, async (it) => {
+clusterTest('a forwarded write with a lost response is not reported as rejected', FOUR, async (it) => {
   await it.leader()
   const { simulation, cluster } = it
   const [first] = cluster.servers
@@ -50,7 +50,7 @@ story('a forwarded write with a lost response is not reported as rejected', FOUR
 type ServersAndClient = { readonly operator: Client; readonly far: SimServer; readonly leading: SimServer }
 
 /** Creates the space `orders`. `far` is the server without a replica. */
-async function place({ simulation, cluster }: Story): Promise<ServersAndClient> {
+async function place({ simulation, cluster }: ClusterTest): Promise<ServersAndClient> {
   const endpoints = cluster.servers.map(({ address }) => address)
   const operator = connectClient(simulation.process('operator').world, { endpoints })
   const { copies } = await operator.spaces.create('orders')
@@ -69,7 +69,7 @@ async function place({ simulation, cluster }: Story): Promise<ServersAndClient> 
 
 const MIB = 1_048_576
 
-story('a forwarded stream propagates backpressure to the client', FOUR, async (it) => {
+clusterTest('a forwarded stream propagates backpressure to the client', FOUR, async (it) => {
   await it.leader()
   const { far, leading } = await place(it)
   const { world } = it.simulation.process('client')
@@ -115,7 +115,7 @@ story('a forwarded stream propagates backpressure to the client', FOUR, async (i
   connection.close()
 })
 
-story('calls are forwarded even while many streams to the target are open', FOUR, async (it) => {
+clusterTest('calls are forwarded even while many streams to the target are open', FOUR, async (it) => {
   await it.leader()
   const { far } = await place(it)
   const opened = new Set<OpenStream>()
@@ -139,7 +139,7 @@ story('calls are forwarded even while many streams to the target are open', FOUR
   for (const connection of connections) connection.close()
 })
 
-story(
+clusterTest(
   'a forwarded certificate user stays authenticated while the stream is open',
   { servers: 4, server: { authTokenTtlMs: 1_000 } },
   async (it) => {

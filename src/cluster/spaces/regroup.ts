@@ -8,19 +8,19 @@
 import type { MemberId } from '../../platform/base/index.ts'
 import { ok } from '../../platform/base/index.ts'
 import type { Membership, Replica } from '../../replication/replica/index.ts'
-import type { MemberChange, SpaceCopy, SpaceRecord } from '../../protocol/wire/index.ts'
+import type { MemberChange, SpaceReplica, SpaceRecord } from '../../protocol/wire/index.ts'
 import { encodeMemberChange, encodeSpaceChange } from '../../protocol/wire/index.ts'
-import type { EndStep, Task, Tasks } from '../../platform/tasks/index.ts'
+import type { StepDone, Task, Tasks } from '../../platform/tasks/index.ts'
 import { UNTIL_WOKEN } from '../../platform/tasks/index.ts'
 import type { World } from '../../platform/world/index.ts'
 
-type CopyChange = Extract<MemberChange, { type: 'add' | 'remove' }>
+type ReplicaChange = Extract<MemberChange, { type: 'add' | 'remove' }>
 
 export type Step =
   /** Update the catalogue to match the Raft configuration. */
-  | { readonly type: 'place'; readonly copies: readonly SpaceCopy[] }
+  | { readonly type: 'place'; readonly copies: readonly SpaceReplica[] }
   /** Change the Raft configuration to match the catalogue. */
-  | { readonly type: 'change'; readonly change: CopyChange }
+  | { readonly type: 'change'; readonly change: ReplicaChange }
 
 /**
  * The next step, or undefined if none is possible now. `refused` is the replica whose removal was just rejected.
@@ -34,7 +34,7 @@ export function nextStep(
   const roles = new Map(members.map(({ id, role }) => [id, role]))
   const known = copies
     .filter(({ id, state }) => state !== 'leaving' || !removed.has(id))
-    .map((copy): SpaceCopy => {
+    .map((copy): SpaceReplica => {
       if (copy.state === 'joining' && roles.get(copy.id) === 'voter') return inState(copy, 'stays')
       return removed.has(copy.id) ? inState(copy, 'leaving') : copy
     })
@@ -60,9 +60,9 @@ export function nextStep(
   return isSpare ? { type: 'change', change: { type: 'remove', id: voting.id } } : undefined
 }
 
-const inState = (copy: SpaceCopy, state: SpaceCopy['state']): SpaceCopy => ({ ...copy, state })
+const inState = (copy: SpaceReplica, state: SpaceReplica['state']): SpaceReplica => ({ ...copy, state })
 
-export type RegroupContext = {
+export type ReconfigureContext = {
   readonly world: World
   readonly tasks: Tasks
   /** The local replica's id. */
@@ -76,11 +76,20 @@ export type RegroupContext = {
 }
 
 /** Wake the task after each change of the catalogue, the group's members or its leader. */
-export function regroup({ world, tasks, self, electionTimeoutMs, home, replica, nameOf, space }: RegroupContext): Task {
+export function reconfigure({
+  world,
+  tasks,
+  self,
+  electionTimeoutMs,
+  home,
+  replica,
+  nameOf,
+  space,
+}: ReconfigureContext): Task {
   let hasTriedHandOver = false
   let refused: MemberId | undefined
 
-  const carryOut = (ended: EndStep): void => {
+  const carryOut = (ended: StepDone): void => {
     const { role, membership } = replica.status()
     const record = role === 'leader' ? space() : undefined
     const step = record === undefined ? undefined : nextStep(record, membership, refused)
@@ -95,7 +104,7 @@ export function regroup({ world, tasks, self, electionTimeoutMs, home, replica, 
     if (step.type === 'change') {
       replica.propose({ kind: 'member', bytes: encodeMemberChange(step.change), ...common }, (result) => {
         refused = result.ok || step.change.type === 'add' ? undefined : step.change.id
-        if (result.ok) tell(record, step.change)
+        if (result.ok) logMove(record, step.change)
         ended(result, 0)
       })
     } else {
@@ -106,9 +115,9 @@ export function regroup({ world, tasks, self, electionTimeoutMs, home, replica, 
     return undefined
   }
 
-  const tell = ({ name, copies }: SpaceRecord, change: CopyChange): void => {
+  const logMove = ({ name, copies }: SpaceRecord, change: ReplicaChange): void => {
     const [from, to] = change.type === 'add' ? [change.replaces, change.id] : [change.id, undefined]
-    const copyOf = (id: MemberId | undefined): SpaceCopy | undefined => copies.find((copy) => copy.id === id)
+    const copyOf = (id: MemberId | undefined): SpaceReplica | undefined => copies.find((copy) => copy.id === id)
     const serverOf = (id: MemberId | undefined): string | undefined => {
       const copy = copyOf(id)
       return copy === undefined ? undefined : nameOf(copy.server)
@@ -126,7 +135,7 @@ export function regroup({ world, tasks, self, electionTimeoutMs, home, replica, 
   return tasks.begin({
     name: 'regroup-copies',
     everyMs: UNTIL_WOKEN,
-    pauses: { firstMs: electionTimeoutMs / 2, longestMs: electionTimeoutMs },
+    backoff: { firstMs: electionTimeoutMs / 2, longestMs: electionTimeoutMs },
     step: carryOut,
   })
 }

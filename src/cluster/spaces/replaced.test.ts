@@ -8,10 +8,10 @@ import { codeOf } from '../../platform/base/refusals.testkit.ts'
 import type { Client } from '../../client/index.ts'
 import { connectClient } from '../../client/index.ts'
 import type { SimServer } from '../../lab/index.ts'
-import type { Story } from '../member/scenario.testkit.ts'
-import { story } from '../member/scenario.testkit.ts'
+import type { ClusterTest } from '../member/scenario.testkit.ts'
+import { clusterTest } from '../member/scenario.testkit.ts'
 
-const clientOf = ({ simulation, cluster }: Story): Client =>
+const clientOf = ({ simulation, cluster }: ClusterTest): Client =>
   connectClient(simulation.process('operator').world, { endpoints: cluster.servers.map(({ address }) => address) })
 
 const valueIn = async (client: Client, space: string): Promise<string> =>
@@ -20,7 +20,10 @@ const valueIn = async (client: Client, space: string): Promise<string> =>
 const votes = (server: SimServer): boolean => server.running?.status().isLearner === false
 
 /** Creates a space with two replicas, and crashes a non-leader that hosts one. */
-async function withDeadCopy(it: Story, client: Client): Promise<{ readonly down: SimServer; readonly id: bigint }> {
+async function withDeadCopy(
+  it: ClusterTest,
+  client: Client,
+): Promise<{ readonly down: SimServer; readonly id: bigint }> {
   const leader = await it.leader()
   const made = await client.spaces.create('orders', { copies: 2 })
   await client.space('orders').put('a', '1')
@@ -35,7 +38,7 @@ async function withDeadCopy(it: Story, client: Client): Promise<{ readonly down:
 }
 
 /** Adds a replacement member and waits until it is a voter. */
-async function replace(it: Story, client: Client, replaces: bigint, name: string): Promise<SimServer> {
+async function replace(it: ClusterTest, client: Client, replaces: bigint, name: string): Promise<SimServer> {
   const { member } = await client.memberAdd({ peerUrls: [`http://${name}:2379`], replaces })
   assert.ok(member !== undefined)
   const next = it.cluster.join(name)
@@ -47,7 +50,7 @@ for (const beginsAsOlder of [false, true]) {
   const when = beginsAsOlder ? 'before the upgrade is finished' : 'at the newest level'
   const options = { servers: 3, server: { beginsAsOlder } }
 
-  story(`a dead server gives its vote away, and its copy once it is back (${when})`, options, async (it) => {
+  clusterTest(`a dead server gives its vote away, and its copy once it is back (${when})`, options, async (it) => {
     const client = clientOf(it)
     const { down, id } = await withDeadCopy(it, client)
     const next = await replace(it, client, id, 'S4')
@@ -66,25 +69,29 @@ for (const beginsAsOlder of [false, true]) {
   })
 }
 
-story('a successor that dies is itself replaced while the first server still leaves', { servers: 3 }, async (it) => {
-  const client = clientOf(it)
-  const { down, id } = await withDeadCopy(it, client)
-  const next = await replace(it, client, id, 'S4')
-  const nextId = next.running?.memberId ?? 0n
-  next.crash()
-  it.lose(next)
-  await replace(it, client, nextId, 'S5')
-  const { members } = await client.memberList()
-  assert.deepEqual(
-    members.flatMap(({ name, leaves }) => (leaves === true ? [name] : [])),
-    [down.name],
-  )
-  down.start()
-  await it.until('the first one leaves', () => down.removed, 60_000)
-  assert.equal(await valueIn(client, 'orders'), '1')
-})
+clusterTest(
+  'a successor that dies is itself replaced while the first server still leaves',
+  { servers: 3 },
+  async (it) => {
+    const client = clientOf(it)
+    const { down, id } = await withDeadCopy(it, client)
+    const next = await replace(it, client, id, 'S4')
+    const nextId = next.running?.memberId ?? 0n
+    next.crash()
+    it.lose(next)
+    await replace(it, client, nextId, 'S5')
+    const { members } = await client.memberList()
+    assert.deepEqual(
+      members.flatMap(({ name, leaves }) => (leaves === true ? [name] : [])),
+      [down.name],
+    )
+    down.start()
+    await it.until('the first one leaves', () => down.removed, 60_000)
+    assert.equal(await valueIn(client, 'orders'), '1')
+  },
+)
 
-story('the only server is replaced once its replicas have moved', { servers: 1 }, async (it) => {
+clusterTest('the only server is replaced once its replicas have moved', { servers: 1 }, async (it) => {
   const client = clientOf(it)
   const first = await it.leader()
   await client.spaces.create('orders')

@@ -3,10 +3,10 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Result } from '../../platform/base/index.ts'
 import { err, failure, ok } from '../../platform/base/index.ts'
-import type { SpaceRight } from '../../protocol/wire/index.ts'
-import { numberOfRight } from '../../protocol/wire/index.ts'
-import type { SpaceRightsContext } from './rights.ts'
-import { createSpaceRights } from './rights.ts'
+import type { SpacePermission } from '../../protocol/wire/index.ts'
+import { permissionToNumber } from '../../protocol/wire/index.ts'
+import type { SpacePermissionsContext } from './rights.ts'
+import { createSpacePermissions } from './rights.ts'
 
 const SPACES = [
   { name: 'plain', number: 2 },
@@ -14,15 +14,15 @@ const SPACES = [
   // A sharded space's permissions are stored under its first shard's number.
   { name: 'users.5', number: 5, part: { first: 4 } },
 ]
-const [READ, WRITE] = [numberOfRight('read'), numberOfRight('write')]
+const [READ, WRITE] = [permissionToNumber('read'), permissionToNumber('write')]
 const NO_LEADER = failure('no-leader', 'no leader')
 const OLD = failure('unimplemented', 'a server is too old')
 
 /** A fake home group that applies permission changes at once, unless `fails` says otherwise. */
 function open(fails: { reading?: boolean; level?: boolean; changing?: boolean } = {}) {
-  const rights = new Map<number, Map<string, SpaceRight>>()
+  const rights = new Map<number, Map<string, SpacePermission>>()
   const asked: string[] = []
-  const { allow, users } = createSpaceRights({
+  const { allow, users } = createSpacePermissions({
     home: {
       spaces: () => SPACES,
       rightsIn: (number: number) => rights.get(number) ?? new Map(),
@@ -37,20 +37,20 @@ function open(fails: { reading?: boolean; level?: boolean; changing?: boolean } 
     },
     limit: (deadlineMs: number) => deadlineMs,
     change(
-      one: { number: number; user: string; right: SpaceRight | undefined },
+      one: { number: number; user: string; right: SpacePermission | undefined },
       _session: unknown,
       _deadlineMs: number,
       done: (changed: Result<void>) => void,
     ) {
       asked.push('change')
       if (fails.changing === true) return done(err(NO_LEADER))
-      const users = rights.get(one.number) ?? new Map<string, SpaceRight>()
+      const users = rights.get(one.number) ?? new Map<string, SpacePermission>()
       if (one.right === undefined) users.delete(one.user)
       else users.set(one.user, one.right)
       rights.set(one.number, users)
       return done(ok())
     },
-  } as unknown as SpaceRightsContext)
+  } as unknown as SpacePermissionsContext)
   /** Returns the users with their permissions, or the error code. Each call must complete once. */
   const told = (call: (done: (result: Result<readonly { name: string; right: number }[]>) => void) => void): string => {
     const answers: string[] = []

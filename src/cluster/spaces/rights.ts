@@ -4,11 +4,11 @@ import { err, failure, ok } from '../../platform/base/index.ts'
 import type { Replica } from '../../replication/replica/index.ts'
 import { spaceNameOf } from '../../replication/replica/index.ts'
 import type { AllowRequest, ClientSession, SpaceUsersRequest, SpaceUserView } from '../../protocol/wire/index.ts'
-import { numberOfRight, rightOfNumber } from '../../protocol/wire/index.ts'
+import { permissionToNumber, permissionFromNumber } from '../../protocol/wire/index.ts'
 import type { Levels } from '../member/index.ts'
 import type { ChangeCatalogue } from './asked-moves.ts'
 
-export interface SpaceRightCalls {
+export interface SpacePermissionCalls {
   /**
    * Grants or revokes a `default` user's permission on an available or sharded space, and returns the user list.
    * Errors: space-unknown, space-kind, invalid-request, unimplemented, and those of any write.
@@ -26,7 +26,7 @@ export interface SpaceRightCalls {
   users(ask: SpaceUsersRequest, deadlineMs: number, done: Done<readonly SpaceUserView[]>): void
 }
 
-export type SpaceRightsContext = {
+export type SpacePermissionsContext = {
   readonly home: Pick<Replica, 'spaces' | 'rightsIn' | 'linearizable'>
   readonly levels: Pick<Levels, 'need'>
   /** Caps a deadline by the server's request timeout. */
@@ -34,7 +34,7 @@ export type SpaceRightsContext = {
   readonly change: ChangeCatalogue
 }
 
-export function createSpaceRights({ home, levels, limit, change }: SpaceRightsContext): SpaceRightCalls {
+export function createSpacePermissions({ home, levels, limit, change }: SpacePermissionsContext): SpacePermissionCalls {
   const find = (name: string): Result<GroupId> => {
     const space = home.spaces().find((one) => spaceNameOf(one) === name)
     if (space?.kind === 'available' || space?.part !== undefined) return ok(space.part?.first ?? space.number)
@@ -43,13 +43,13 @@ export function createSpaceRights({ home, levels, limit, change }: SpaceRightsCo
     return err(failure('space-kind', `the space ${name} is strong, and has users and roles of its own`))
   }
   const usersOf = (space: GroupId): readonly SpaceUserView[] =>
-    Array.from(home.rightsIn(space), ([name, right]) => ({ name, right: numberOfRight(right) })).sort((a, b) =>
+    Array.from(home.rightsIn(space), ([name, right]) => ({ name, right: permissionToNumber(right) })).sort((a, b) =>
       a.name < b.name ? -1 : 1,
     )
 
   return {
     allow({ name, user, right: asked }, session, deadlineMs, done) {
-      const right = rightOfNumber(asked)
+      const right = permissionFromNumber(asked)
       if (right === 'unknown') return done(err(failure('invalid-request', `there is no right ${asked}`)))
       return home.linearizable(limit(deadlineMs), (fresh) => {
         const space = fresh.ok ? find(name) : fresh

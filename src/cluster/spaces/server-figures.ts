@@ -4,14 +4,14 @@
  */
 import type { GroupId, HistogramReader } from '../../platform/base/index.ts'
 import { HOME_GROUP } from '../member/index.ts'
-import type { SpaceKeeping } from './keeping.ts'
+import type { SpacesContext } from './keeping.ts'
 
-const MOST_LOOKED = 10
+const MAX_REPLICAS_PER_CALL = 10
 
 /** Aggregates over one pass through all replicas. */
 type Round = { watches: number; queueWaitMs: number; behindMs: number }
 
-export type ServerFigures = Readonly<Round> & {
+export type ServerStats = Readonly<Round> & {
   /** Bytes sent to peers since startup. */
   readonly peerBytes: number
   readonly dataBytes: number
@@ -19,11 +19,11 @@ export type ServerFigures = Readonly<Round> & {
   readonly syncSeconds: HistogramReader
 }
 
-export function createServerFigures({
+export function createServerStats({
   member,
   home,
   available,
-}: Pick<SpaceKeeping, 'member' | 'home' | 'available'>): () => ServerFigures {
+}: Pick<SpacesContext, 'member' | 'home' | 'available'>): () => ServerStats {
   const { groups, links, storage } = member
   let known: Round = { watches: 0, queueWaitMs: 0, behindMs: 0 }
   let round: Round = { ...known }
@@ -44,7 +44,7 @@ export function createServerFigures({
 
   return () => {
     if (left.length === 0) left = [HOME_GROUP, ...home.spaces().map(({ number }) => number)]
-    for (const group of left.splice(0, MOST_LOOKED)) look(group)
+    for (const group of left.splice(0, MAX_REPLICAS_PER_CALL)) look(group)
     if (left.length === 0) {
       known = round
       round = { watches: 0, queueWaitMs: 0, behindMs: 0 }

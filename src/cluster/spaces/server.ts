@@ -3,34 +3,34 @@ import type { MemberId, Result } from '../../platform/base/index.ts'
 import { ok } from '../../platform/base/index.ts'
 import type { Tasks } from '../../platform/tasks/index.ts'
 import type { Connection, ConnectionHandlers, World } from '../../platform/world/index.ts'
-import type { AskedHistory } from '../../protocol/wire/index.ts'
-import { createApi, historyOf, openMember, remembered } from '../member/index.ts'
-import { moveAvailableCopies } from './available-moves.ts'
-import { createCopies } from './catalogue-follower.ts'
+import type { EventHistoryQuery } from '../../protocol/wire/index.ts'
+import { createApi, historyOf, openMember, historyViewOf } from '../member/index.ts'
+import { moveAvailableReplicas } from './available-moves.ts'
+import { createReplicaReconciler } from './catalogue-follower.ts'
 import type {
   AskToJoin,
-  KeptDays,
-  KeptJobs,
-  Remembered,
+  DailyDowntime,
+  JobCounts,
+  HistoryView,
   Levels,
   OpenedMember,
-  Past,
+  EventHistory,
   Requests,
   ServerEvent,
   ServerOptions,
   ServerStatus,
 } from '../member/index.ts'
-import { createLateCopies, type LateCopies } from './late-copies.ts'
-import { createMover } from './mover.ts'
-import { createSpaceFigures } from './figures.ts'
-import type { SpaceKeeper, WhereFilesAre } from './keeper.ts'
-import { createServerFigures, type ServerFigures } from './server-figures.ts'
-import { createSpaceKeeper } from './keeper.ts'
+import { createLaggingReplicas, type LaggingReplicas } from './late-copies.ts'
+import { createReplicaRebalancer } from './mover.ts'
+import { createSpaceStatsTracker } from './figures.ts'
+import type { SpaceListener, BlobLocations } from './keeper.ts'
+import { createServerStats, type ServerStats } from './server-figures.ts'
+import { createSpaceListener } from './keeper.ts'
 import type { Spaces } from './spaces.ts'
 import { createSpaces } from './spaces.ts'
-import { spreadLeaders } from './spreader.ts'
-import { cutLargeParts } from './parts/growth.ts'
-import { partsOfPast } from './parts/told.ts'
+import { rebalanceLeaders } from './spreader.ts'
+import { startAutoSplit } from './parts/growth.ts'
+import { shardHistoryOf } from './parts/told.ts'
 
 /** A server without its listener. The API handlers call it, and the listener hands it peer connections. */
 export interface Server {
@@ -41,28 +41,28 @@ export interface Server {
   readonly requests: Requests
   readonly spaces: Spaces
   /** The local replicas that lag far behind. */
-  readonly late: LateCopies
+  readonly late: LaggingReplicas
   /** A clock with the cluster's median wall time. */
   readonly clock: World['clock']
   /** Background tasks. */
   readonly tasks: Tasks
-  readonly past: Pick<Past, 'tell'>
-  /** Yields the JSON of a `HistoryAnswer` in chunks. */
-  history(asked: AskedHistory): Iterator<string, void>
+  readonly past: Pick<EventHistory, 'record'>
+  /** Yields the JSON of a `EventHistoryResponse` in chunks. */
+  history(asked: EventHistoryQuery): Iterator<string, void>
   /** Samples the aggregate metrics of the local replicas. */
-  readonly figures: () => ServerFigures
-  /** Adds a sample to the metrics history, in `PAST_FIGURES` order. */
+  readonly figures: () => ServerStats
+  /** Adds a sample to the metrics history, in `HISTORY_METRICS` order. */
   readonly keepFigures: (values: readonly number[]) => void
   /** This server's view of the cluster's event history. */
-  readonly remembered: () => Remembered
-  readonly days: KeptDays
-  readonly jobs: Pick<KeptJobs, 'keepOnly'>
+  readonly remembered: () => HistoryView
+  readonly days: DailyDowntime
+  readonly jobs: Pick<JobCounts, 'keepOnly'>
   /** Calls `ended` with the API of each local replica that stops serving, so that its streams can be closed. */
   onCopyEnd(ended: (requests: Requests) => void): void
   /**
    * Registers the functions that tell which servers store blobs. A member is not removed until its blobs have moved.
    */
-  followFiles(files: WhereFilesAre): void
+  followFiles(files: BlobLocations): void
   acceptPeer(connection: Connection, firstBytes: Uint8Array): ConnectionHandlers
   status(): ServerStatus
   readonly need: Levels['need']
@@ -85,24 +85,24 @@ export function openServer(
   done: (result: Result<Server>) => void,
   join?: AskToJoin,
 ): void {
-  openMember({ world, options, onEvent, ...(join && { join }), listen: createSpaceKeeper }, (opened) =>
+  openMember({ world, options, onEvent, ...(join && { join }), listen: createSpaceListener }, (opened) =>
     done(opened.ok ? ok(serverOf(opened.value)) : opened),
   )
 }
 
-function serverOf({ member, home, held, listener: keeper, close }: OpenedMember<SpaceKeeper>): Server {
+function serverOf({ member, home, held, listener: keeper, close }: OpenedMember<SpaceListener>): Server {
   const { served, available } = keeper
   const keeping = { member, home, served, available }
   let onCopyEnd: (requests: Requests) => void = () => undefined
   const api = createApi(member, home, () => served.homeFiguresOf(home.status().leader ?? member.self)?.sizeBytes)
-  const figures = createSpaceFigures(keeping)
-  const copies = createCopies({ keeping, held, figures, onEnd: (requests) => onCopyEnd(requests) })
-  const mover = createMover(keeping)
-  const availableMoves = moveAvailableCopies(keeping)
+  const figures = createSpaceStatsTracker(keeping)
+  const copies = createReplicaReconciler({ keeping, held, figures, onEnd: (requests) => onCopyEnd(requests) })
+  const mover = createReplicaRebalancer(keeping)
+  const availableMoves = moveAvailableReplicas(keeping)
   const spaces = createSpaces(keeping, copies, mover, api.requests.users)
-  spreadLeaders(keeping)
-  cutLargeParts(keeping, spaces)
-  const late = createLateCopies(keeping)
+  rebalanceLeaders(keeping)
+  startAutoSplit(keeping, spaces)
+  const late = createLaggingReplicas(keeping)
   const onSpaces = (): void => {
     copies.look()
     mover.wake()
@@ -120,10 +120,10 @@ function serverOf({ member, home, held, listener: keeper, close }: OpenedMember<
     clock: member.clocks.agreed.clock,
     tasks: member.tasks,
     past: member.past,
-    history: (asked) => historyOf(member, asked, (events) => partsOfPast(keeping, events)),
-    figures: createServerFigures(keeping),
+    history: (asked) => historyOf(member, asked, (events) => shardHistoryOf(keeping, events)),
+    figures: createServerStats(keeping),
     keepFigures: member.figures.add,
-    remembered: () => remembered(member),
+    remembered: () => historyViewOf(member),
     days: member.days,
     jobs: member.jobs,
     onCopyEnd: (ended) => void (onCopyEnd = ended),

@@ -6,29 +6,42 @@ import type { ClusterId, GroupId, MemberId } from '../../platform/base/index.ts'
 import { spaceId, term } from '../../platform/base/index.ts'
 import type { Replica } from '../../replication/replica/index.ts'
 import { spaceNameOf } from '../../replication/replica/index.ts'
-import type { ServedCopy, SpaceRecord } from '../../protocol/wire/index.ts'
+import type { ServedReplica, SpaceRecord } from '../../protocol/wire/index.ts'
 import type { Task } from '../../platform/tasks/index.ts'
-import type { CopyAddresses, GroupEnvironment, Leaderless, Requests, SpaceApi, ServedSpace } from '../member/index.ts'
-import { createCopyAddresses, createLeaderless, createSpaceApi, lifeIdOf, tellOfOlderLeader } from '../member/index.ts'
-import { regroup } from './regroup.ts'
-import type { WantedCopy } from './group-options.ts'
-import { leadFirst } from './group-options.ts'
-import type { SpaceKeeping } from './keeping.ts'
-import type { KeptFigures } from './figures.ts'
+import type {
+  ReplicaAddresses,
+  GroupEnvironment,
+  Leaderless,
+  Requests,
+  SpaceApi,
+  ServedSpace,
+} from '../member/index.ts'
+import {
+  createReplicaAddresses,
+  createLeaderless,
+  createSpaceApi,
+  generationIdOf,
+  recordOlderLeader,
+} from '../member/index.ts'
+import { reconfigure } from './regroup.ts'
+import type { AssignedReplica } from './group-options.ts'
+import { campaignEarly } from './group-options.ts'
+import type { SpacesContext } from './keeping.ts'
+import type { SpaceStatsTracker } from './figures.ts'
 import { movedTo } from './views.ts'
 import { createEarlyRequests } from './parts/early-requests.ts'
-import { giveKeys } from './parts/giver.ts'
-import { requestsOfPart } from './parts/part-requests.ts'
+import { driveSplits } from './parts/giver.ts'
+import { requestsOfShard } from './parts/part-requests.ts'
 
-export interface LocalCopies {
+export interface LocalReplicas {
   has(space: GroupId): boolean
   /** The API of the local replica, if it is a voter. */
   get(space: GroupId): Requests | undefined
   /** The serving local replicas, as announced to peers. */
-  served(): readonly ServedCopy[]
+  served(): readonly ServedReplica[]
   /** The callbacks by which a space's group reports configuration and leader changes. */
   environmentOf(space: SpaceRecord): GroupEnvironment
-  serve(copy: WantedCopy, replica: Replica): void
+  serve(copy: AssignedReplica, replica: Replica): void
   /** Wakes each group's reconfiguration and split tasks. Call it after each catalogue change. */
   look(): void
   /** Stops serving the replica. */
@@ -36,9 +49,9 @@ export interface LocalCopies {
   close(): void
 }
 
-export type LocalCopiesContext = {
-  readonly keeping: SpaceKeeping
-  readonly figures: Pick<KeptFigures, 'of'>
+export type LocalReplicasContext = {
+  readonly keeping: SpacesContext
+  readonly figures: Pick<SpaceStatsTracker, 'of'>
   /** Called when a replica stops serving, so that its streams can be closed. */
   readonly onEnd: (requests: Requests) => void
 }
@@ -53,11 +66,11 @@ type Local = {
 }
 
 /** Group state that is needed before the replica serves, because it may report a leader earlier. */
-type KnownGroup = { readonly leaderless: Leaderless; readonly addresses: CopyAddresses }
+type KnownGroup = { readonly leaderless: Leaderless; readonly addresses: ReplicaAddresses }
 
 const NONE: ReadonlySet<MemberId> = new Set()
 
-export function createLocalCopies({ keeping, figures: kept, onEnd }: LocalCopiesContext): LocalCopies {
+export function createLocalReplicas({ keeping, figures: kept, onEnd }: LocalReplicasContext): LocalReplicas {
   const { member, home, available, served } = keeping
   const { world, groups, settings, identity } = member
   const locals = new Map<GroupId, Local>()
@@ -65,7 +78,7 @@ export function createLocalCopies({ keeping, figures: kept, onEnd }: LocalCopies
   const knownGroup = (group: GroupId): KnownGroup => {
     const known = knownGroups.get(group) ?? {
       leaderless: createLeaderless(world, settings.electionTimeoutMs),
-      addresses: createCopyAddresses({
+      addresses: createReplicaAddresses({
         group,
         spaces: () => home.spaces(),
         removed: () => groups.get(group)?.status().membership.removed ?? NONE,
@@ -84,7 +97,7 @@ export function createLocalCopies({ keeping, figures: kept, onEnd }: LocalCopies
     if (!local.isVoter) onEnd(local.api.requests)
   }
 
-  const servedOf = ({ number, name }: SpaceRecord): ServedCopy | undefined => {
+  const servedOf = ({ number, name }: SpaceRecord): ServedReplica | undefined => {
     const figures = kept.of(number)
     if (available.get(number) !== undefined) return { space: number, name, term: term(0), leader: undefined, figures }
     const local = locals.get(number)
@@ -132,7 +145,7 @@ export function createLocalCopies({ keeping, figures: kept, onEnd }: LocalCopies
           if (part?.cutFrom !== undefined) locals.get(part.cutFrom.giver)?.giving?.wake()
           const server = leader === undefined ? undefined : addresses.serverOf(leader)
           const known = server === undefined ? undefined : member.directory.nameOf(server)
-          tellOfOlderLeader(member, number, server, newTerm)
+          recordOlderLeader(member, number, server, newTerm)
           world.diagnostics.log('info', 'raft-change', { space: name, role, leader: known, term: newTerm })
         },
       }
@@ -141,7 +154,7 @@ export function createLocalCopies({ keeping, figures: kept, onEnd }: LocalCopies
       const { number, name, founders } = space
       groups.serve(replica)
       const { leaderless, addresses } = knownGroup(number)
-      const clusterId: ClusterId = lifeIdOf(identity.current.cluster, number)
+      const clusterId: ClusterId = generationIdOf(identity.current.cluster, number)
       const isJoining = (): boolean => !replica.status().config.voters.includes(copy)
       const sizeBytes = (): number | undefined => served.figuresOf({ number, name })?.sizeBytes
       const hasFullFolder = (): boolean => served.hasFullFolder(number)
@@ -156,7 +169,7 @@ export function createLocalCopies({ keeping, figures: kept, onEnd }: LocalCopies
       const requests =
         early === undefined
           ? made.requests
-          : requestsOfPart(made.requests, {
+          : requestsOfShard(made.requests, {
               replica,
               movedTo: (gift) => movedTo(keeping, spaceNameOf(space), gift),
               early,
@@ -167,8 +180,8 @@ export function createLocalCopies({ keeping, figures: kept, onEnd }: LocalCopies
         made.close()
       }
       const api = { ...made, requests, isJoining, close }
-      const giving = space.part === undefined ? undefined : giveFrom(keeping, name, replica)
-      const regrouping = regroup({
+      const giving = space.part === undefined ? undefined : startSplitTask(keeping, name, replica)
+      const regrouping = reconfigure({
         world,
         tasks: member.tasks,
         self: copy,
@@ -181,7 +194,7 @@ export function createLocalCopies({ keeping, figures: kept, onEnd }: LocalCopies
       locals.set(number, { api, regrouping, giving, isVoter: false })
       followVote(number)
       if (founders[0] === copy && replica.status().term <= 1)
-        leadFirst(member, replica, () => groups.get(number) === replica)
+        campaignEarly(member, replica, () => groups.get(number) === replica)
       // The parent shard's split may be waiting for this local child replica.
       if (space.part?.cutFrom !== undefined) locals.get(space.part.cutFrom.giver)?.giving?.wake()
     },
@@ -199,24 +212,24 @@ export function createLocalCopies({ keeping, figures: kept, onEnd }: LocalCopies
 }
 
 /** Starts a shard's split task. */
-function giveFrom(keeping: SpaceKeeping, name: string, replica: Replica): Task {
+function startSplitTask(keeping: SpacesContext, name: string, replica: Replica): Task {
   const { member, home } = keeping
-  return giveKeys({
+  return driveSplits({
     world: member.world,
     tasks: member.tasks,
     home,
     replica,
     copyOf: member.groups.get,
     keptMs: member.options.tuning?.givenKeptMs,
-    onCut: (heir) => tellCut(keeping, name, heir),
+    onCut: (heir) => recordSplit(keeping, name, heir),
     electionTimeoutMs: member.settings.electionTimeoutMs,
   })
 }
 
 /** Records a completed split and its reason in the event history. */
-function tellCut({ member, home }: SpaceKeeping, from: string, heir: GroupId): void {
+function recordSplit({ member, home }: SpacesContext, from: string, heir: GroupId): void {
   const record = home.spaces().find(({ number }) => number === heir)
   const reason = record?.copies[0]?.reason
   const why = reason === 'size' || reason === 'end' || reason === 'load' ? reason : 'asked'
-  if (record !== undefined) member.past.tell({ type: 'cut', part: record.name, from, why })
+  if (record !== undefined) member.past.record({ type: 'cut', part: record.name, from, why })
 }

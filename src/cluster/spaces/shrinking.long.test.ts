@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import type { Client } from '../../client/index.ts'
 import type { SimServer } from '../../lab/index.ts'
-import { type Story, story } from '../member/scenario.testkit.ts'
+import { type ClusterTest, clusterTest } from '../member/scenario.testkit.ts'
 import { clientOf } from './available.testkit.ts'
 
 const FIVE = { servers: 5 } as const
@@ -13,7 +13,7 @@ type Five = readonly [SimServer, SimServer, SimServer, SimServer, SimServer]
 type Orders = { readonly client: Client; readonly servers: Five }
 
 /** Returns the servers in the order of the catalogue, in which equally ranked replicas are chosen to leave. */
-async function createOrders(it: Story): Promise<Orders> {
+async function createOrders(it: ClusterTest): Promise<Orders> {
   await it.leader()
   const client = clientOf(it)
   const { copies } = await client.spaces.create('orders', { copies: 5 })
@@ -28,7 +28,7 @@ async function replicasOf(client: Client): Promise<readonly string[]> {
   return copies.map(({ name, state }) => (state === undefined ? name : `${name} ${state}`)).toSorted()
 }
 
-async function untilReplicas(it: Story, client: Client, expected: readonly string[]): Promise<void> {
+async function untilReplicas(it: ClusterTest, client: Client, expected: readonly string[]): Promise<void> {
   const endMs = it.simulation.nowMs + 20_000
   while (it.simulation.nowMs < endMs && (await replicasOf(client)).join() !== expected.toSorted().join())
     await it.simulation.sleep(100)
@@ -40,7 +40,7 @@ async function untilReplicas(it: Story, client: Client, expected: readonly strin
  * not from the home group's leader. Then they crash.
  */
 async function shrinkUnaware(
-  it: Story,
+  it: ClusterTest,
   { client, servers: [planner] }: Orders,
   {
     leader,
@@ -60,18 +60,22 @@ async function shrinkUnaware(
   for (const server of dead) server.crash()
 }
 
-story('a space that shrinks drops the replicas of dead servers first, wherever they are listed', FIVE, async (it) => {
-  const { client, servers } = await createOrders(it)
-  const [first, second, third, ...dead] = servers
-  for (const server of dead) server.crash({ silent: false })
-  await it.simulation.sleep(NOTICED_MS)
-  await it.leader()
-  await client.spaces.resize('orders', 3)
-  await untilReplicas(it, client, [first.name, second.name, third.name])
-  await client.space('orders').put('key', 'after')
-})
+clusterTest(
+  'a space that shrinks drops the replicas of dead servers first, wherever they are listed',
+  FIVE,
+  async (it) => {
+    const { client, servers } = await createOrders(it)
+    const [first, second, third, ...dead] = servers
+    for (const server of dead) server.crash({ silent: false })
+    await it.simulation.sleep(NOTICED_MS)
+    await it.leader()
+    await client.spaces.resize('orders', 3)
+    await untilReplicas(it, client, [first.name, second.name, third.name])
+    await client.space('orders').put('key', 'after')
+  },
+)
 
-story('a space keeps surplus replicas while its quorum depends on them', FIVE, async (it) => {
+clusterTest('a space keeps surplus replicas while its quorum depends on them', FIVE, async (it) => {
   const orders = await createOrders(it)
   const { client, servers } = orders
   const [first, second, leader, ...dead] = servers
@@ -87,10 +91,14 @@ story('a space keeps surplus replicas while its quorum depends on them', FIVE, a
   await untilReplicas(it, client, staying)
 })
 
-story('a space removes its dead replicas although two live ones are listed to leave before them', FIVE, async (it) => {
-  const orders = await createOrders(it)
-  const [, , third, fourth, leader] = orders.servers
-  await shrinkUnaware(it, orders, { leader, dead: [third, fourth], wanted: 1 })
-  await untilReplicas(it, orders.client, [leader.name])
-  await orders.client.space('orders').put('key', 'after')
-})
+clusterTest(
+  'a space removes its dead replicas although two live ones are listed to leave before them',
+  FIVE,
+  async (it) => {
+    const orders = await createOrders(it)
+    const [, , third, fourth, leader] = orders.servers
+    await shrinkUnaware(it, orders, { leader, dead: [third, fourth], wanted: 1 })
+    await untilReplicas(it, orders.client, [leader.name])
+    await orders.client.space('orders').put('key', 'after')
+  },
+)

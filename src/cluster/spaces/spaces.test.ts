@@ -5,13 +5,13 @@ import type { Client } from '../../client/index.ts'
 import { connectClient, createServerConnection } from '../../client/index.ts'
 import { encodePutRequest, PUT_DEFAULTS } from '../../protocol/etcd/index.ts'
 import { sessionIdAfter } from '../../protocol/wire/index.ts'
-import type { Story } from '../member/scenario.testkit.ts'
-import { story } from '../member/scenario.testkit.ts'
+import type { ClusterTest } from '../member/scenario.testkit.ts'
+import { clusterTest } from '../member/scenario.testkit.ts'
 import { codeOf } from '../../platform/base/refusals.testkit.ts'
 
 const SIX = { servers: 6 } as const
 
-function clientOf({ simulation, cluster }: Story, names?: readonly string[]): Client {
+function clientOf({ simulation, cluster }: ClusterTest, names?: readonly string[]): Client {
   const servers = cluster.servers.filter(({ name }) => names === undefined || names.includes(name))
   return connectClient(simulation.process('operator').world, { endpoints: servers.map(({ address }) => address) })
 }
@@ -21,7 +21,7 @@ async function valueAt(client: Client, key: string): Promise<string | undefined>
   return found === undefined ? undefined : text(found.value)
 }
 
-story('a space on three of six servers is used through any of them', SIX, async (it) => {
+clusterTest('a space on three of six servers is used through any of them', SIX, async (it) => {
   await it.leader()
   const client = clientOf(it)
   const made = await client.spaces.create('orders')
@@ -43,7 +43,7 @@ story('a space on three of six servers is used through any of them', SIX, async 
   )
 })
 
-story('every server rejects an unknown space and lists the known ones', SIX, async (it) => {
+clusterTest('every server rejects an unknown space and lists the known ones', SIX, async (it) => {
   await it.leader()
   const client = clientOf(it)
   await client.spaces.create('orders', { copies: 2 })
@@ -56,7 +56,7 @@ story('every server rejects an unknown space and lists the known ones', SIX, asy
 
 /** The names of the servers with and without a replica of the space. */
 async function sides(
-  it: Story,
+  it: ClusterTest,
   client: Client,
   name: string,
 ): Promise<readonly [readonly string[], readonly string[]]> {
@@ -65,7 +65,7 @@ async function sides(
   return [holders, it.cluster.servers.map((server) => server.name).filter((server) => !holders.includes(server))]
 }
 
-story('watches, leases and locks work through a server without a replica', SIX, async (it) => {
+clusterTest('watches, leases and locks work through a server without a replica', SIX, async (it) => {
   await it.leader()
   const client = clientOf(it)
   await client.spaces.create('orders')
@@ -88,7 +88,7 @@ story('watches, leases and locks work through a server without a replica', SIX, 
   assert.deepEqual(seen, ['put job/1 a', 'delete job/1 '])
 })
 
-story('a space survives a full cluster crash, and a deleted one leaves no data', SIX, async (it) => {
+clusterTest('a space survives a full cluster crash, and a deleted one leaves no data', SIX, async (it) => {
   await it.leader()
   const client = clientOf(it)
   const first = await client.spaces.create('orders')
@@ -111,7 +111,7 @@ story('a space survives a full cluster crash, and a deleted one leaves no data',
   assert.equal(await valueAt(client.space('carts'), 'a'), 'stays')
 })
 
-story('a server catches up with a creation and a deletion that it missed', SIX, async (it) => {
+clusterTest('a server catches up with a creation and a deletion that it missed', SIX, async (it) => {
   await it.leader()
   const client = clientOf(it)
   await client.spaces.create('orders')
@@ -131,7 +131,7 @@ story('a server catches up with a creation and a deletion that it missed', SIX, 
   assert.equal(await valueAt(clientOf(it, [holder]).space('all'), 'a'), '1')
 })
 
-story('every server reports each space’s size and write rate', SIX, async (it) => {
+clusterTest('every server reports each space’s size and write rate', SIX, async (it) => {
   await it.leader()
   const client = clientOf(it)
   await client.spaces.create('orders')
@@ -156,7 +156,7 @@ story('every server reports each space’s size and write rate', SIX, async (it)
   assert.ok((after?.sizeBytes ?? 0) < 10_000, `after compaction: ${after?.sizeBytes}`)
 })
 
-story('moving a space’s leader does not move the home group’s', SIX, async (it) => {
+clusterTest('moving a space’s leader does not move the home group’s', SIX, async (it) => {
   const home = await it.leader()
   const client = clientOf(it)
   const made = await client.spaces.create('orders')
@@ -180,7 +180,7 @@ story('moving a space’s leader does not move the home group’s', SIX, async (
   await assert.rejects(client.space('orders').moveLeader(none?.running?.memberId ?? 0n), { code: 'invalid-request' })
 })
 
-story('a replica starts even if persisting its record fails at first', SIX, async (it) => {
+clusterTest('a replica starts even if persisting its record fails at first', SIX, async (it) => {
   await it.leader()
   const client = clientOf(it)
   for (const { process } of it.cluster.servers)
@@ -193,7 +193,7 @@ story('a replica starts even if persisting its record fails at first', SIX, asyn
   await it.until('three copies', () => it.count('copy-serves') === 3)
 })
 
-story('a write with a session of another space or generation is rejected', SIX, async (it) => {
+clusterTest('a write with a session of another space or generation is rejected', SIX, async (it) => {
   await it.leader()
   const client = clientOf(it)
   const first = await client.spaces.create('orders')

@@ -7,7 +7,7 @@ import {
   memberId,
   LEVELS,
   ok,
-  DEFAULT_COPIES,
+  DEFAULT_REPLICAS,
   METADATA_REPLICAS,
 } from '../../platform/base/index.ts'
 import { spaceNameOf } from '../../replication/replica/index.ts'
@@ -15,7 +15,7 @@ import type {
   ClientSession,
   DrainedView,
   ListSpacesRequest,
-  SpaceCopy,
+  SpaceReplica,
   SpacePort,
   SpaceRecord,
   SpaceView,
@@ -23,22 +23,22 @@ import type {
 import {
   decodeSpaceRecord,
   encodeSpaceChange,
-  FILES_SPACE,
+  OBJECT_METADATA_SPACE,
   isSpaceName,
-  wideNameOf,
+  shardedSpaceNameOf,
 } from '../../protocol/wire/index.ts'
 import type { Address } from '../../platform/world/index.ts'
-import type { AvailableCopy } from './available.ts'
-import type { Copies } from './catalogue-follower.ts'
-import { createSessionCheck, issueToken, lifeIdOf, isNewCluster } from '../member/index.ts'
-import type { Mover } from './mover.ts'
-import { drawCopyId, placeNew, planMoves } from '../placement/index.ts'
+import type { AvailableReplica } from './available.ts'
+import type { ReplicaReconciler } from './catalogue-follower.ts'
+import { createSessionCheck, issueToken, generationIdOf, isNewCluster } from '../member/index.ts'
+import type { ReplicaRebalancer } from './mover.ts'
+import { randomReplicaId, placeNew, planMoves } from '../placement/index.ts'
 import type { ChangeCatalogue, SpaceMoves } from './asked-moves.ts'
-import { choosingServers, createSpaceMoves, refuseNumber } from './asked-moves.ts'
+import { retryPlacement, createSpaceMoves, validateReplicationFactor } from './asked-moves.ts'
 import type { ServerTokens } from './server-tokens.ts'
 import { createServerTokens } from './server-tokens.ts'
-import type { SpaceRightCalls } from './rights.ts'
-import { createSpaceRights } from './rights.ts'
+import type { SpacePermissionCalls } from './rights.ts'
+import { createSpacePermissions } from './rights.ts'
 import type { Credentials, Requests, Users } from '../member/index.ts'
 import type { NumberedUsers } from './numbered-users.ts'
 import { createNumberedUsers } from './numbered-users.ts'
@@ -47,21 +47,21 @@ import type { SpaceMargin } from './margins.ts'
 import { spaceMargins } from './margins.ts'
 import type { SpaceZones } from './zones.ts'
 import { createSpaceZones } from './zones.ts'
-import { viewsForOlder } from './older-views.ts'
+import { legacyViews } from './older-views.ts'
 import { allSpaces, isConnected, viewOf } from './views.ts'
-import type { SpaceKeeping } from './keeping.ts'
-import type { Room, Plan, ServerPlace } from '../placement/index.ts'
-import type { SpaceCuts } from './parts/asked-cuts.ts'
-import { createSpaceCuts } from './parts/asked-cuts.ts'
-import type { WidePart } from './parts/wide-rights.ts'
-import { createWideReaders, widePartOf } from './parts/wide-rights.ts'
-import type { WideSpaces } from './parts/wide.ts'
-import { createWideSpaces, NO_SERVER } from './parts/wide.ts'
+import type { SpacesContext } from './keeping.ts'
+import type { Capacity, Plan, AddressedServer } from '../placement/index.ts'
+import type { ShardSplits } from './parts/asked-cuts.ts'
+import { createShardSplits } from './parts/asked-cuts.ts'
+import type { ShardAuth } from './parts/wide-rights.ts'
+import { createShardMapAccess, shardAuthOf } from './parts/wide-rights.ts'
+import type { ShardedSpaces } from './parts/wide.ts'
+import { createShardedSpaces, NO_SERVER } from './parts/wide.ts'
 
 export type Location =
   /** `part` is set if the replica belongs to a shard. */
-  | { readonly type: 'here'; readonly requests: Requests; readonly part?: WidePart }
-  | { readonly type: 'available'; readonly copy: AvailableCopy }
+  | { readonly type: 'here'; readonly requests: Requests; readonly part?: ShardAuth }
+  | { readonly type: 'available'; readonly copy: AvailableReplica }
   /** A sharded space: only its shards have replicas. */
   | { readonly type: 'wide' }
   /** No local replica serves. `servers` has the leader first, then other serving replicas, then assigned ones. */
@@ -69,7 +69,7 @@ export type Location =
   /** No such space. `names` lists the known ones. */
   | { readonly type: 'unknown'; readonly names: readonly string[] }
 
-export interface Spaces extends SpaceCuts, SpaceMoves, ServerTokens, SpaceRightCalls, SpaceZones, WideSpaces {
+export interface Spaces extends ShardSplits, SpaceMoves, ServerTokens, SpacePermissionCalls, SpaceZones, ShardedSpaces {
   /**
    * Locates a space, preferring the local replica. While the home group has no leader, peers' announcements also count
    * for spaces missing from the local catalogue.
@@ -86,7 +86,7 @@ export interface Spaces extends SpaceCuts, SpaceMoves, ServerTokens, SpaceRightC
   /** The members with a caught-up replica of the space. */
   membersWithAll(name: string): readonly MemberId[]
   /** How many caught-up replicas the space is short of its achievable replication factor. */
-  lackingCopies(name: string): number
+  missingReplicas(name: string): number
   /** The number of members that will host replicas and blobs, including unstarted ones. */
   expected(): number
   /** Announces this server's per-space ports to its peers. */
@@ -118,14 +118,14 @@ export interface Spaces extends SpaceCuts, SpaceMoves, ServerTokens, SpaceRightC
    * Creates the object metadata space if missing. Errors: `unimplemented` if a server is too old, and those of any
    * write.
    */
-  makeFiles(deadlineMs: number, done: Done<void>): void
+  createObjectMetadataSpace(deadlineMs: number, done: Done<void>): void
   /** The members that can host replicas, with their addresses if known. */
-  servers(): readonly ServerPlace[]
+  servers(): readonly AddressedServer[]
   /**
    * Plans moves for blob placement groups by the rules for spaces. `ageMs` gives a replica's age, `room` the servers'
    * capacity. They have no Raft log, so a returning server may reclaim its replicas.
    */
-  planCopies(spaces: readonly SpaceRecord[], ageMs: (copy: MemberId) => number, room?: Room): readonly Plan[]
+  planCopies(spaces: readonly SpaceRecord[], ageMs: (copy: MemberId) => number, room?: Capacity): readonly Plan[]
   readonly numberedUsers: NumberedUsers
   /** Deletes a space. Errors: space-unknown, invalid-request, and those of any write. */
   delete(name: string, session: ClientSession | undefined, deadlineMs: number, done: Done<SpaceView>): void
@@ -136,16 +136,21 @@ export interface Spaces extends SpaceCuts, SpaceMoves, ServerTokens, SpaceRightC
 }
 
 /** Placement groups moved concurrently. They are filled in sequence, so a returning server keeps the rest. */
-const MOST_MOVES = 64
+const MAX_MOVES = 64
 
-const serverOf = ({ server }: SpaceCopy): MemberId => server
-const firstCopy = (id: MemberId, server: MemberId): SpaceCopy => ({ id, server, state: 'stays', reason: 'created' })
+const serverOf = ({ server }: SpaceReplica): MemberId => server
+const initialReplica = (id: MemberId, server: MemberId): SpaceReplica => ({
+  id,
+  server,
+  state: 'stays',
+  reason: 'created',
+})
 
 /** Available and sharded spaces use the users of `default`. */
-const lifeOfUsers = (cluster: ClusterId, space: SpaceRecord | undefined): ClusterId =>
+const authGenerationOf = (cluster: ClusterId, space: SpaceRecord | undefined): ClusterId =>
   space === undefined || space.kind === 'available' || space.part !== undefined
     ? cluster
-    : lifeIdOf(cluster, space.number)
+    : generationIdOf(cluster, space.number)
 
 const lackingIn = (space: SpaceRecord | undefined, expected: number): number =>
   Math.max(0, Math.min(space?.wanted ?? 0, expected) - wholeIn(space).length)
@@ -155,7 +160,7 @@ const wholeIn = (space: SpaceRecord | undefined): readonly MemberId[] =>
 
 /** A reservation raises the level only in a new cluster, whose leader is about to do that anyway. */
 function needLevelFor(
-  { member, home }: SpaceKeeping,
+  { member, home }: SpacesContext,
   { kind, isReserved = false }: Parameters<Spaces['create']>[0],
   deadlineMs: number,
   done: Done<void>,
@@ -170,9 +175,9 @@ function needLevelFor(
 }
 
 export function createSpaces(
-  keeping: SpaceKeeping,
-  copies: Pick<Copies, 'get'>,
-  mover: Pick<Mover, 'sites' | 'expected'>,
+  keeping: SpacesContext,
+  copies: Pick<ReplicaReconciler, 'get'>,
+  mover: Pick<ReplicaRebalancer, 'sites' | 'expected'>,
   users: Pick<Users, 'callerOf' | 'refusalOfLogin'>,
 ): Spaces {
   const { member, home, served, available } = keeping
@@ -203,21 +208,21 @@ export function createSpaces(
       home.linearizable(limit(deadlineMs), (fresh) => {
         if (!fresh.ok) return told(fresh)
         const servers = placeNew(wanted, mover.sites(), home.spaces())
-        const copies = servers.map((server) => firstCopy(drawCopyId(world), server))
+        const copies = servers.map((server) => initialReplica(randomReplicaId(world), server))
         if (copies.length === 0) return told(err(failure('config-change-refused', NO_SERVER)))
         if (isReserved === true) return change({ type: 'reserve', name, wanted, copies }, session, deadlineMs, told)
         return change({ type: 'create', name, ...(kind && { kind }), wanted, copies }, session, deadlineMs, told)
       })
-    choosingServers(attempt, done)
+    retryPlacement(attempt, done)
   }
 
   const spaceOf = (name: string): SpaceRecord | undefined => home.spaces().find((one) => one.name === name)
-  const readers = createWideReaders(home, users)
+  const readers = createShardMapAccess(home, users)
   const list: Spaces['list'] = ({ serializable, parts }, by, deadlineMs, done) => {
     const listed = (): Result<readonly SpaceView[]> => {
       const all = allSpaces(keeping)
-      if (!parts) return ok(viewsForOlder(all, home.drained()))
-      const seen = all.filter(({ name }) => name !== FILES_SPACE)
+      if (!parts) return ok(legacyViews(all, home.drained()))
+      const seen = all.filter(({ name }) => name !== OBJECT_METADATA_SPACE)
       return ok(readers.withoutSecrets(seen, by))
     }
     if (serializable) return done(listed())
@@ -232,7 +237,7 @@ export function createSpaces(
     margins: () => spaceMargins(keeping),
     membersWith: (name) => (spaceOf(name)?.copies ?? []).map(serverOf),
     membersWithAll: (name) => wholeIn(spaceOf(name)),
-    lackingCopies: (name) => lackingIn(spaceOf(name), mover.expected()),
+    missingReplicas: (name) => lackingIn(spaceOf(name), mover.expected()),
     expected: mover.expected,
     announcePorts: served.announcePorts,
     metrics() {
@@ -249,7 +254,7 @@ export function createSpaces(
     vouchFor(user, name) {
       const space = spaceOf(name)
       if (space === undefined && name !== 'default') return undefined
-      const life = lifeOfUsers(identity.current.cluster, space)
+      const life = authGenerationOf(identity.current.cluster, space)
       return issueToken(clocks.agreed, options.clusterKey, life, { name: user, passwordRevision: undefined })
     },
     portOf: (id, name) => served.portOf(memberId(id), name),
@@ -261,12 +266,12 @@ export function createSpaces(
         allowed.ok ? create(asked, session, deadlineMs, done) : done(allowed),
       )
     },
-    makeFiles(deadlineMs, done) {
-      if (home.spaces().some(({ name }) => name === FILES_SPACE)) return done(ok())
+    createObjectMetadataSpace(deadlineMs, done) {
+      if (home.spaces().some(({ name }) => name === OBJECT_METADATA_SPACE)) return done(ok())
       return member.levels.need('files', deadlineMs, (allowed) => {
         if (!allowed.ok) return done(allowed)
-        const replicas = mover.expected() >= METADATA_REPLICAS ? METADATA_REPLICAS : DEFAULT_COPIES
-        return create({ name: FILES_SPACE, copies: replicas }, undefined, deadlineMs, (made) =>
+        const replicas = mover.expected() >= METADATA_REPLICAS ? METADATA_REPLICAS : DEFAULT_REPLICAS
+        return create({ name: OBJECT_METADATA_SPACE, copies: replicas }, undefined, deadlineMs, (made) =>
           // Another server may have created it concurrently.
           done(made.ok || made.error.code === 'space-exists' ? ok() : made),
         )
@@ -292,10 +297,10 @@ export function createSpaces(
     list,
     drained: () => Array.from(home.drained(), (id) => ({ memberId: id, name: directory.nameOf(id) })),
     numberedUsers: createNumberedUsers({ home, levels: member.levels, limit }),
-    ...createSpaceRights({ home, levels: member.levels, limit, change }),
+    ...createSpacePermissions({ home, levels: member.levels, limit, change }),
     ...createSpaceZones({ home, served, levels: member.levels, limit, change }),
-    ...createSpaceCuts({ home, levels: member.levels, limit, change, drawCopyId: () => drawCopyId(world) }),
-    ...createWideSpaces({
+    ...createShardSplits({ home, levels: member.levels, limit, change, drawCopyId: () => randomReplicaId(world) }),
+    ...createShardedSpaces({
       home,
       clock: world.clock,
       readers,
@@ -303,7 +308,7 @@ export function createSpaces(
       limit,
       change,
       sites: mover.sites,
-      drawCopyId: () => drawCopyId(world),
+      drawCopyId: () => randomReplicaId(world),
       viewOf: (space) => viewOf(keeping, space),
       refuseNew: refuseCreate,
     }),
@@ -320,8 +325,8 @@ export function createSpaces(
 }
 
 function locate(
-  { member, home, served, available }: SpaceKeeping,
-  copies: Pick<Copies, 'get'>,
+  { member, home, served, available }: SpacesContext,
+  copies: Pick<ReplicaReconciler, 'get'>,
   name: string,
   isHomeSilent: boolean,
 ): Location {
@@ -329,7 +334,7 @@ function locate(
   const space = spaces.find((one) => one.name === name)
   const requests = space === undefined ? undefined : copies.get(space.number)
   if (requests !== undefined) {
-    const part = widePartOf(home, space)
+    const part = shardAuthOf(home, space)
     return { type: 'here', requests, ...(part && { part }) }
   }
   if (space === undefined && spaces.some((one) => spaceNameOf(one) === name)) return { type: 'wide' }
@@ -351,7 +356,7 @@ function locate(
 }
 
 export function unknownSpace(name: string, names: readonly string[]): ReturnType<typeof failure> {
-  const known = Array.from(new Set(names.map((one) => wideNameOf(one) ?? one)))
+  const known = Array.from(new Set(names.map((one) => shardedSpaceNameOf(one) ?? one)))
     .filter((one) => isSpaceName(one))
     .map((one) => JSON.stringify(one))
     .join(', ')
@@ -363,22 +368,22 @@ function refuseCreate(name: string, copies: number): Result<never> | undefined {
     const rule = 'names have lower-case letters and digits, also "-" between them, and at most 63 characters'
     return err(failure('invalid-request', `${JSON.stringify(name)} is no name of a space: ${rule}`))
   }
-  return refuseNumber(copies)
+  return validateReplicationFactor(copies)
 }
 
 const planningCopies =
-  ({ world, settings }: SpaceKeeping['member'], { sites }: Pick<Mover, 'sites'>): Spaces['planCopies'] =>
+  ({ world, settings }: SpacesContext['member'], { sites }: Pick<ReplicaRebalancer, 'sites'>): Spaces['planCopies'] =>
   (spaces, ageMs, room) =>
     planMoves(
       {
         sites: sites().map((site) => Object.assign(site, { isFull: site.isFull || (room?.of(site.server) ?? 1) <= 0 })),
-        ...(room && { room }),
+        ...(room && { capacity: room }),
         spaces,
         replaceAfterMs: settings.replaceAfterMs,
         ageMs,
         isLed: () => true,
-        drawId: () => drawCopyId(world),
-        mostMoves: MOST_MOVES,
+        drawId: () => randomReplicaId(world),
+        mostMoves: MAX_MOVES,
         mayReturn: true,
       },
       spaces.length,

@@ -7,11 +7,11 @@
  * cooldown has passed.
  */
 import type { GroupId, MemberId } from '../../platform/base/index.ts'
-import type { SpaceCopy } from '../../protocol/wire/index.ts'
-import type { EndStep } from '../../platform/tasks/index.ts'
-import type { SpaceKeeping } from './keeping.ts'
-import type { HandOver, LedSpace } from '../placement/index.ts'
-import { planHandOver } from '../placement/index.ts'
+import type { SpaceReplica } from '../../protocol/wire/index.ts'
+import type { StepDone } from '../../platform/tasks/index.ts'
+import type { SpacesContext } from './keeping.ts'
+import type { LeaderTransfer, LedSpace } from '../placement/index.ts'
+import { planLeaderTransfer } from '../placement/index.ts'
 
 /** How long a transfer target must have been reachable, in election timeouts. */
 const STEADY_TIMEOUTS = 5
@@ -19,7 +19,7 @@ const STEADY_TIMEOUTS = 5
 const PAUSE_TIMEOUTS = 60
 
 /** Starts the periodic leader rebalancing task. */
-export function spreadLeaders({ member, home, served }: SpaceKeeping): void {
+export function rebalanceLeaders({ member, home, served }: SpacesContext): void {
   const { world, self, settings, directory, links, groups, tasks } = member
   const { electionTimeoutMs, heartbeatIntervalMs } = settings
   const upSinceMs = new Map<MemberId, number>()
@@ -44,13 +44,13 @@ export function spreadLeaders({ member, home, served }: SpaceKeeping): void {
         handedOver.some((one) => one.space === space.number && one.to === server)
       const others = space.copies.map(({ server }) => server).filter((server) => server !== leader && !hadIt(server))
       const { leadZone, copies } = space
-      const isWished = ({ server }: SpaceCopy): boolean => served.siteOf(server).zone === leadZone
+      const isWished = ({ server }: SpaceReplica): boolean => served.siteOf(server).zone === leadZone
       const wished = leadZone === undefined ? undefined : copies.filter(isWished).map(({ server }) => server)
       return [{ space: space.number, leader, others: isAtRest ? others : [], wished }]
     })
   }
 
-  const handOver = ({ space, to, why }: HandOver, ended: EndStep): void => {
+  const handOver = ({ space, to, why }: LeaderTransfer, ended: StepDone): void => {
     const record = home.spaces().find(({ number }) => number === space)
     const copy = record?.copies.find(({ server }) => server === to)
     const replica = groups.get(space)
@@ -65,9 +65,9 @@ export function spreadLeaders({ member, home, served }: SpaceKeeping): void {
     })
   }
 
-  const step = (ended: EndStep): void => {
+  const step = (ended: StepDone): void => {
     const nowMs = world.clock.monotonicMs()
-    const next = planHandOver(steady(nowMs), ledSpaces(nowMs))
+    const next = planLeaderTransfer(steady(nowMs), ledSpaces(nowMs))
     if (next?.from === self) handOver(next, ended)
     else ended()
   }

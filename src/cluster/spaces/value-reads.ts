@@ -6,7 +6,7 @@
  */
 import type { Result } from '../../platform/base/index.ts'
 import { err, failure, workSlice } from '../../platform/base/index.ts'
-import type { CausalCopy } from '../../replication/crdt/index.ts'
+import type { CrdtReplica } from '../../replication/crdt/index.ts'
 import type { World } from '../../platform/world/index.ts'
 
 const SLICE = { maxMs: 5, maxSteps: 40 } as const
@@ -24,9 +24,9 @@ export type Reader = {
 /** A replica's scheduled reads. `done` is not called for a cancelled call. Errors: too-many-requests, stopping. */
 export type ValueReads = {
   readonly [kind in 'read' | 'list']: (
-    ask: Parameters<CausalCopy[kind]>[0],
+    ask: Parameters<CrdtReplica[kind]>[0],
     reader: Reader,
-    done: Parameters<CausalCopy[kind]>[1],
+    done: Parameters<CrdtReplica[kind]>[1],
   ) => void
 }
 
@@ -38,7 +38,7 @@ type ValueRead = {
   readonly run: (ended: () => void) => void
 }
 
-type ReadableCopy = Pick<CausalCopy, 'read' | 'list'>
+type ReadableCopy = Pick<CrdtReplica, 'read' | 'list'>
 
 /** Creates one scheduler for all replicas, and returns a factory for each replica's reads. */
 export function createValueReads(world: Pick<World, 'clock' | 'endOfTurn'>): (copy: ReadableCopy) => ValueReads {

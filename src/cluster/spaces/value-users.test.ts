@@ -3,15 +3,15 @@ import assert from 'node:assert/strict'
 import type { AvailableSpace, Client, ClientOptions } from '../../client/index.ts'
 import { connectClient } from '../../client/index.ts'
 import type { SimServer } from '../../lab/index.ts'
-import type { Story } from '../member/scenario.testkit.ts'
-import { story } from '../member/scenario.testkit.ts'
+import type { ClusterTest } from '../member/scenario.testkit.ts'
+import { clusterTest } from '../member/scenario.testkit.ts'
 import { codeOf } from '../../platform/base/refusals.testkit.ts'
 
 const ROOT = { username: 'root', password: 'secret' }
 const ANN = { username: 'ann', password: 'pa55' }
 const BOB = { username: 'bob', password: 'w0rd' }
 
-function open({ simulation, cluster }: Story, auth?: ClientOptions['auth'], servers = cluster.servers): Client {
+function open({ simulation, cluster }: ClusterTest, auth?: ClientOptions['auth'], servers = cluster.servers): Client {
   const endpoints = servers.map(({ address }) => address)
   return connectClient(simulation.process('operator').world, { endpoints, ...(auth && { auth }) })
 }
@@ -19,7 +19,7 @@ function open({ simulation, cluster }: Story, auth?: ClientOptions['auth'], serv
 const cartsOf = (client: Client): AvailableSpace => client.space('carts', { kind: 'available' })
 
 /** Tries a write, a read, a watch and a lag query as this user, and returns the result codes. */
-async function tried(it: Story, auth: ClientOptions['auth'], server: SimServer): Promise<string> {
+async function tried(it: ClusterTest, auth: ClientOptions['auth'], server: SimServer): Promise<string> {
   const client = open(it, auth, [server])
   const carts = cartsOf(client)
   const codes = [
@@ -34,7 +34,7 @@ async function tried(it: Story, auth: ClientOptions['auth'], server: SimServer):
 const SHORT: Readonly<Record<string, string>> = { 'permission-denied': 'no', 'authentication-failed': 'who?' }
 
 /** Creates the space and the users. Only root has a role. */
-async function enable(it: Story, copies: number): Promise<Client> {
+async function enable(it: ClusterTest, copies: number): Promise<Client> {
   await it.leader()
   const client = open(it)
   await client.spaces.create('carts', { kind: 'available', copies })
@@ -45,14 +45,14 @@ async function enable(it: Story, copies: number): Promise<Client> {
 }
 
 /** Waits until all servers have caught up with the leader, so that they authorize alike. */
-async function settled(it: Story): Promise<void> {
+async function settled(it: ClusterTest): Promise<void> {
   await it.until('all servers have applied the same', () => {
     const applied = it.cluster.servers.map(({ running }) => running?.status().appliedIndex)
     return applied.every((index) => index !== undefined && index === applied[0])
   })
 }
 
-story(
+clusterTest(
   'users have the permissions that root grants on an available space, through any server',
   { servers: 4 },
   async (it) => {
@@ -96,7 +96,7 @@ story(
   },
 )
 
-story('only root grants permissions, and only for existing users and available spaces', {}, async (it) => {
+clusterTest('only root grants permissions, and only for existing users and available spaces', {}, async (it) => {
   const { spaces, users } = await enable(it, 3)
   await spaces.create('orders')
   const refused: readonly (readonly [() => Promise<unknown>, string])[] = [
@@ -119,7 +119,7 @@ story('only root grants permissions, and only for existing users and available s
   await users.disable()
 })
 
-story('a watch outlives its auth token, but closes when read permission is revoked', {}, async (it) => {
+clusterTest('a watch outlives its auth token, but closes when read permission is revoked', {}, async (it) => {
   const root = await enable(it, 3)
   await root.spaces.allow('carts', 'ann', 'read')
   await root.spaces.allow('carts', 'bob', 'read')
@@ -141,7 +141,7 @@ story('a watch outlives its auth token, but closes when read permission is revok
   await root.users.disable()
 })
 
-story('a partitioned server uses its last known users, and catches up after the heal', {}, async (it) => {
+clusterTest('a partitioned server uses its last known users, and catches up after the heal', {}, async (it) => {
   const root = await enable(it, 3)
   for (const name of ['ann', 'bob']) await root.spaces.allow('carts', name, 'readwrite')
   await settled(it)

@@ -37,29 +37,29 @@ export type ValueUsersContext = {
 
 export function createValueUsers({ users, refusalOf, isCutOff }: ValueUsersContext): ValueUsers {
   /** During a partition, turns a denial into a retryable `no-leader`: another server may have newer permissions. */
-  const told = (refusal: Failure | undefined): Failure | undefined =>
+  const retryableIfPartitioned = (refusal: Failure | undefined): Failure | undefined =>
     refusal === undefined || !isCutOff()
       ? refusal
       : failure('no-leader', `this server knows no leader; as far as it knows, ${refusal.message}`)
-  const judge = (caller: Result<Caller | undefined>, access: ValueAccess): Failure | undefined => {
-    if (!caller.ok) return told(caller.error)
+  const check = (caller: Result<Caller | undefined>, access: ValueAccess): Failure | undefined => {
+    if (!caller.ok) return retryableIfPartitioned(caller.error)
     const refusal = refusalOf(caller.value, access)
-    return caller.value === undefined ? refusal : told(refusal)
+    return caller.value === undefined ? refusal : retryableIfPartitioned(refusal)
   }
   const refusalLater: ValueUsers['refusalLater'] = (access, caller) =>
     users.refusalOfLogin(caller) ??
     refusalOf(caller && { name: caller.name, revision: Number.POSITIVE_INFINITY }, access)
   return {
-    refusal: (access, by) => judge(users.callerOf(by), access),
+    refusal: (access, by) => check(users.callerOf(by), access),
     allowed(access, by) {
       const caller = users.callerOf(by)
-      const refused = judge(caller, access)
+      const refused = check(caller, access)
       return refused === undefined ? caller : err(refused)
     },
     refusalLater,
     reading(by) {
       const caller = users.callerOf(by)
-      const refused = judge(caller, 'read')
+      const refused = check(caller, 'read')
       if (refused !== undefined) return err(refused)
       const { value } = caller.ok ? caller : { value: undefined }
       return ok(() => refusalLater('read', value))

@@ -1,8 +1,8 @@
 /** A watch from now on never delivers its client's earlier writes, in any kind of space. */
 import assert from 'node:assert/strict'
 import { clientOf } from './available.testkit.ts'
-import type { Story } from '../member/scenario.testkit.ts'
-import { story } from '../member/scenario.testkit.ts'
+import type { ClusterTest } from '../member/scenario.testkit.ts'
+import { clusterTest } from '../member/scenario.testkit.ts'
 
 const ROUNDS = 40
 
@@ -15,7 +15,7 @@ type Watched = {
 }
 
 /** Opens many watches and returns each one's first event. */
-async function firstNews(it: Story, { put, watch, valueOf }: Watched): Promise<readonly string[]> {
+async function firstNews(it: ClusterTest, { put, watch, valueOf }: Watched): Promise<readonly string[]> {
   const first: string[] = []
   for (let round = 0; round < ROUNDS; round++) {
     for (const state of ['new', 'checked', 'waiting']) await put('order/1', state)
@@ -33,7 +33,7 @@ async function firstNews(it: Story, { put, watch, valueOf }: Watched): Promise<r
 type Strong = { readonly events: readonly { readonly kv: { readonly value: Uint8Array } }[] }
 type Wide = { readonly events: readonly { readonly entry: { readonly value: string } }[] }
 
-story('in strong and sharded spaces a watch starts after its client’s writes', { servers: 4 }, async (it) => {
+clusterTest('in strong and sharded spaces a watch starts after its client’s writes', { servers: 4 }, async (it) => {
   await it.leader()
   const client = clientOf(it)
   await client.spaces.create('orders')
@@ -56,34 +56,38 @@ story('in strong and sharded spaces a watch starts after its client’s writes',
   client.close()
 })
 
-story('in an available space a watch starts after its client’s writes, even on a lagging replica', {}, async (it) => {
-  await it.leader()
-  const client = clientOf(it)
-  await client.spaces.create('carts', { kind: 'available' })
-  const carts = client.space('carts', { kind: 'available' })
-  for (let round = 0; round < 12; round++) {
-    const theme = carts.register(`theme ${round}`)
-    await it.simulation.sleep(1_000)
-    const used = (await carts.distance())[0]?.name
-    const home = it.cluster.servers.find(({ name }) => name === used)
-    const far = it.cluster.servers.filter((server) => server !== home)[round % 2]
-    assert.ok(home && far)
-    // The far server gets the write via the third one, which takes 250 ms.
-    it.simulation.partition(home.name, far.name)
-    await it.simulation.sleep(200)
-    await theme.put('before', { copies: 2 })
-    home.crash()
-    const watch = carts.watch({ name: `theme ${round}` })
-    const told = watch[Symbol.asyncIterator]().next()
-    await watch.started
-    await it.simulation.sleep(1_000)
-    await theme.put('after')
-    const { value: change } = await told
-    assert.deepEqual(change?.type === 'register' ? change.values : change?.type, ['after'], `round ${round}`)
-    watch.close()
-    it.simulation.heal(home.name, far.name)
-    home.start()
-    await it.simulation.sleep(3_000)
-  }
-  client.close()
-})
+clusterTest(
+  'in an available space a watch starts after its client’s writes, even on a lagging replica',
+  {},
+  async (it) => {
+    await it.leader()
+    const client = clientOf(it)
+    await client.spaces.create('carts', { kind: 'available' })
+    const carts = client.space('carts', { kind: 'available' })
+    for (let round = 0; round < 12; round++) {
+      const theme = carts.register(`theme ${round}`)
+      await it.simulation.sleep(1_000)
+      const used = (await carts.distance())[0]?.name
+      const home = it.cluster.servers.find(({ name }) => name === used)
+      const far = it.cluster.servers.filter((server) => server !== home)[round % 2]
+      assert.ok(home && far)
+      // The far server gets the write via the third one, which takes 250 ms.
+      it.simulation.partition(home.name, far.name)
+      await it.simulation.sleep(200)
+      await theme.put('before', { copies: 2 })
+      home.crash()
+      const watch = carts.watch({ name: `theme ${round}` })
+      const told = watch[Symbol.asyncIterator]().next()
+      await watch.started
+      await it.simulation.sleep(1_000)
+      await theme.put('after')
+      const { value: change } = await told
+      assert.deepEqual(change?.type === 'register' ? change.values : change?.type, ['after'], `round ${round}`)
+      watch.close()
+      it.simulation.heal(home.name, far.name)
+      home.start()
+      await it.simulation.sleep(3_000)
+    }
+    client.close()
+  },
+)

@@ -4,16 +4,16 @@ import { SkeinError, text } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
 import { connectClient } from '../../client/index.ts'
 import type { SimServer } from '../../lab/index.ts'
-import type { Story } from '../member/scenario.testkit.ts'
-import { story } from '../member/scenario.testkit.ts'
+import type { ClusterTest } from '../member/scenario.testkit.ts'
+import { clusterTest } from '../member/scenario.testkit.ts'
 
 const SIX = { servers: 6 } as const
 
-function clientOf({ simulation }: Story, servers: readonly SimServer[]): Client {
+function clientOf({ simulation }: ClusterTest, servers: readonly SimServer[]): Client {
   return connectClient(simulation.process('operator').world, { endpoints: servers.map(({ address }) => address) })
 }
 
-story('every server knows a space’s leader, even without a replica and after a new election', SIX, async (it) => {
+clusterTest('every server knows a space’s leader, even without a replica and after a new election', SIX, async (it) => {
   await it.leader()
   const client = clientOf(it, it.cluster.servers)
   await client.spaces.create('orders')
@@ -43,7 +43,7 @@ story('every server knows a space’s leader, even without a replica and after a
   assert.notEqual(await agreed(), first)
 })
 
-story('a space serves reads and writes and fails over while the home group has no quorum', SIX, async (it) => {
+clusterTest('a space serves reads and writes and fails over while the home group has no quorum', SIX, async (it) => {
   await it.leader()
   const client = clientOf(it, it.cluster.servers)
   const [absent] = await it.followers()

@@ -7,9 +7,9 @@
 import type { GroupId, MemberId } from '../../platform/base/index.ts'
 import type {
   PeerFrame,
-  ServedCopy,
+  ServedReplica,
   ServerSite,
-  SpaceFigures,
+  SpaceStats,
   SpacePort,
   SpaceRecord,
 } from '../../protocol/wire/index.ts'
@@ -18,7 +18,7 @@ import type { Timer, World } from '../../platform/world/index.ts'
 /** Batching window for announcements, so that mass elections do not send a frame per space. */
 const GATHER_MS = 10
 
-export interface ServedCopies {
+export interface ReplicaLocations {
   /** Schedules an announcement. Call it after each local change. */
   changed(): void
   /** Announces this server's per-space ports. */
@@ -35,9 +35,9 @@ export interface ServedCopies {
   /** The server that leads this generation of the space. */
   leaderOf(space: Pick<SpaceRecord, 'number' | 'name'>): MemberId | undefined
   /** Size and write rate of this generation of the space, if measured. */
-  figuresOf(space: Pick<SpaceRecord, 'number' | 'name'>): SpaceFigures | undefined
+  figuresOf(space: Pick<SpaceRecord, 'number' | 'name'>): SpaceStats | undefined
   /** Size and write rate of `default`, as announced by this member. */
-  homeFiguresOf(member: MemberId): SpaceFigures | undefined
+  homeFiguresOf(member: MemberId): SpaceStats | undefined
   /** The names of all spaces that some server serves. */
   readonly names: readonly string[]
   /** A member's port for the space. Retained while the member is unreachable. */
@@ -55,7 +55,7 @@ const NOWHERE: ServerSite = { zone: '', machine: '' }
 
 export type SpacesFrame = Extract<PeerFrame, { type: 'spaces' }>
 
-export type ServedCopiesContext = {
+export type ReplicaLocationsContext = {
   readonly world: Pick<World, 'clock'>
   readonly self: MemberId
   /** The content of this server's announcement. `copies` is recomputed per call, which is slow with hundreds. */
@@ -71,18 +71,25 @@ export type ServedCopiesContext = {
   readonly send: (to: MemberId, frame: SpacesFrame) => 'sent' | 'full' | 'down'
 }
 
-export function createServedCopies({ world, self, own, isAllowed, peers, send }: ServedCopiesContext): ServedCopies {
-  const told = new Map<MemberId, readonly ServedCopy[]>()
+export function createReplicaLocations({
+  world,
+  self,
+  own,
+  isAllowed,
+  peers,
+  send,
+}: ReplicaLocationsContext): ReplicaLocations {
+  const byPeer = new Map<MemberId, readonly ServedReplica[]>()
   const ports = new Map<MemberId, readonly SpacePort[]>()
   const sites = new Map<MemberId, ServerSite>()
   const full = new Set<MemberId>()
-  const homeFigures = new Map<MemberId, SpaceFigures | undefined>()
+  const homeFigures = new Map<MemberId, SpaceStats | undefined>()
   let ownPorts: SpacesFrame['ports'] = []
   const fullFolders = new Map<MemberId, readonly GroupId[]>()
   let timer: Timer | undefined
   let isClosed = false
 
-  const tell = (to: readonly MemberId[]): void => {
+  const announce = (to: readonly MemberId[]): void => {
     if (isClosed || !isAllowed()) return
     const frame: SpacesFrame = {
       type: 'spaces',
@@ -103,14 +110,14 @@ export function createServedCopies({ world, self, own, isAllowed, peers, send }:
     if (isClosed) return
     timer ??= world.clock.setTimer(GATHER_MS, () => {
       timer = undefined
-      tell(peers())
+      announce(peers())
     })
   }
 
   /** Cache of each space's newest generation, rebuilt lazily after a change. */
   let known: ReadonlyMap<string, Holders> | undefined
   const all = (): ReadonlyMap<string, Holders> => {
-    known ??= gather([[self, own.copies()], ...told])
+    known ??= gather([[self, own.copies()], ...byPeer])
     return known
   }
 
@@ -128,17 +135,17 @@ export function createServedCopies({ world, self, own, isAllowed, peers, send }:
     heard(from, news) {
       known = undefined
       fullFolders.set(from, news.fullFolders)
-      told.set(from, news.copies)
+      byPeer.set(from, news.copies)
       ports.set(from, news.ports)
       sites.set(from, news.site)
       homeFigures.set(from, news.figures)
       if (news.isFull) full.add(from)
       else full.delete(from)
     },
-    onUp: (peer) => tell([peer]),
+    onUp: (peer) => announce([peer]),
     onDown(peer) {
       known = undefined
-      told.delete(peer)
+      byPeer.delete(peer)
       fullFolders.delete(peer)
     },
     holdersOf: (name) => all().get(name)?.servers ?? [],
@@ -167,14 +174,14 @@ export function createServedCopies({ world, self, own, isAllowed, peers, send }:
 }
 
 type Holders = {
-  readonly space: ServedCopy['space']
+  readonly space: ServedReplica['space']
   readonly servers: readonly MemberId[]
   readonly leader: MemberId | undefined
   readonly term: number
-  readonly figures: SpaceFigures | undefined
+  readonly figures: SpaceStats | undefined
 }
 
-function gather(served: Iterable<readonly [server: MemberId, copies: readonly ServedCopy[]]>): Map<string, Holders> {
+function gather(served: Iterable<readonly [server: MemberId, copies: readonly ServedReplica[]]>): Map<string, Holders> {
   const found = new Map<string, Holders>()
   for (const [server, copies] of served) {
     for (const { space, name, leader, term, figures } of copies) {

@@ -4,14 +4,14 @@ import { SkeinError } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
 import { connectClient } from '../../client/index.ts'
 import { settleOn, type SimServer } from '../../lab/index.ts'
-import type { Story } from '../member/scenario.testkit.ts'
-import { story } from '../member/scenario.testkit.ts'
+import type { ClusterTest } from '../member/scenario.testkit.ts'
+import { clusterTest } from '../member/scenario.testkit.ts'
 
-const clientOf = ({ simulation, cluster }: Story, name = 'operator'): Client =>
+const clientOf = ({ simulation, cluster }: ClusterTest, name = 'operator'): Client =>
   connectClient(simulation.process(name).world, { endpoints: cluster.servers.map(({ address }) => address) })
 
 /** Creates the space and waits until each joining server has a replica. */
-async function createOrders({ simulation }: Story, client: Client, copies: number): Promise<void> {
+async function createOrders({ simulation }: ClusterTest, client: Client, copies: number): Promise<void> {
   await client.spaces.create('orders', { copies })
   for (let waited = 0; waited < 300; waited++) {
     const orders = (await client.spaces.list()).find(({ name }) => name === 'orders')
@@ -22,7 +22,7 @@ async function createOrders({ simulation }: Story, client: Client, copies: numbe
 }
 
 /** Waits until all running servers agree that one of these leads the space. */
-async function untilLedBy(it: Story, client: Client, servers: readonly SimServer[]): Promise<SimServer> {
+async function untilLedBy(it: ClusterTest, client: Client, servers: readonly SimServer[]): Promise<SimServer> {
   for (let waited = 0; waited < 300; waited++) {
     const orders = (await client.spaces.list()).find(({ name }) => name === 'orders')
     const found = servers.find(({ up, running }) => up && running?.memberId === orders?.leader)
@@ -42,7 +42,7 @@ const messageOf = async (call: Promise<unknown>): Promise<string> => {
 
 const EU = { servers: 1, server: { zone: 'eu' } } as const
 
-story('leadership returns to the preferred zone after each failure, in one transfer', EU, async (it) => {
+clusterTest('leadership returns to the preferred zone after each failure, in one transfer', EU, async (it) => {
   await it.leader()
   for (const [name, zone] of Object.entries({ S2: 'eu', S3: 'us', S4: 'us', S5: 'ap' })) it.cluster.join(name, { zone })
   const client = clientOf(it)
@@ -81,7 +81,7 @@ story('leadership returns to the preferred zone after each failure, in one trans
 
 const VIRGINIA = { servers: 1, server: { zone: 'virginia', electionTimeoutMs: 1_000 } } as const
 
-story('writes from the leader’s zone save the cross-region round trip', VIRGINIA, async (it) => {
+clusterTest('writes from the leader’s zone save the cross-region round trip', VIRGINIA, async (it) => {
   const places = ['virginia', 'ireland', 'oregon']
   settleOn('regions', it.simulation, ['S1', 'S2', 'S3'], places)
   await it.leader()

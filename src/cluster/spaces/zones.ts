@@ -5,8 +5,8 @@ import type { Replica } from '../../replication/replica/index.ts'
 import type { ClientSession, LeadSpaceRequest, SpaceRecord, SpaceView } from '../../protocol/wire/index.ts'
 import type { Levels } from '../member/index.ts'
 import type { ChangeCatalogue } from './asked-moves.ts'
-import { partsOf } from './asked-moves.ts'
-import type { ServedCopies } from './whereabouts.ts'
+import { shardRequiredError } from './asked-moves.ts'
+import type { ReplicaLocations } from './whereabouts.ts'
 
 export interface SpaceZones {
   /**
@@ -23,7 +23,7 @@ export interface SpaceZones {
 
 export type SpaceZonesContext = {
   readonly home: Pick<Replica, 'spaces' | 'linearizable'>
-  readonly served: Pick<ServedCopies, 'siteOf' | 'hasSite'>
+  readonly served: Pick<ReplicaLocations, 'siteOf' | 'hasSite'>
   readonly levels: Pick<Levels, 'need'>
   /** Caps a deadline by the server's request timeout. */
   readonly limit: (deadlineMs: number) => number
@@ -34,7 +34,7 @@ export function createSpaceZones({ home, served, levels, limit, change }: SpaceZ
   const find = ({ name, zone }: LeadSpaceRequest): Result<SpaceRecord> => {
     const space = home.spaces().find((one) => one.name === name)
     if (space === undefined)
-      return err(name === 'default' ? ofDefault() : (partsOf(name, home.spaces()) ?? unknown(name)))
+      return err(name === 'default' ? ofDefault() : (shardRequiredError(name, home.spaces()) ?? unknown(name)))
     if (space.kind === 'available')
       return err(failure('space-kind', `the space ${name} is available, and has no leader`))
     const servers = space.copies.flatMap(({ server, state }) => (state === 'leaving' ? [] : server))

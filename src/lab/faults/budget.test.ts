@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import { type MemberId, memberId } from '../../platform/base/index.ts'
 import type { Config } from '../../raft/index.ts'
-import { createBudget } from './budget.ts'
+import { createLossBudget } from './budget.ts'
 
 const ids = (...numbers: readonly number[]): readonly MemberId[] => numbers.map((n) => memberId(BigInt(n)))
 const config = (voters: readonly MemberId[], votersOutgoing: readonly MemberId[] = []): Config => ({
@@ -17,7 +17,7 @@ const [one, two, three, four] = ids(1, 2, 3, 4) as [MemberId, MemberId, MemberId
 
 test('a minority of voters may lose data, once each, until they are replaced', () => {
   let configs = [config(ids(1, 2, 3, 4, 5))]
-  const budget = createBudget(() => configs)
+  const budget = createLossBudget(() => configs)
   assert.deepEqual(
     [one, one, two, three].map((id) => budget.take(id)),
     [true, false, true, false],
@@ -32,7 +32,7 @@ test('a minority of voters may lose data, once each, until they are replaced', (
 test('clusters of one or two tolerate no loss, but non-voters may always lose data', () => {
   for (const size of [1, 2]) {
     const voters = ids(1, 2).slice(0, size)
-    const budget = createBudget(() => [config(voters)])
+    const budget = createLossBudget(() => [config(voters)])
     assert.deepEqual(
       [one, four].map((id) => budget.take(id)),
       [false, true],
@@ -41,12 +41,12 @@ test('clusters of one or two tolerate no loss, but non-voters may always lose da
 })
 
 test('every configuration in use counts, including both halves of a joint one', () => {
-  const joint = createBudget(() => [config(ids(1, 2, 3), ids(2, 3))])
+  const joint = createLossBudget(() => [config(ids(1, 2, 3), ids(2, 3))])
   assert.deepEqual(
     [two, one].map((id) => joint.take(id)),
     [false, true],
   )
-  const known = createBudget(() => [config(ids(1, 2, 3, 4, 5)), config(ids(1, 2, 3))])
+  const known = createLossBudget(() => [config(ids(1, 2, 3, 4, 5)), config(ids(1, 2, 3))])
   assert.deepEqual(
     [one, two, four].map((id) => known.take(id)),
     [true, false, true],
@@ -54,7 +54,7 @@ test('every configuration in use counts, including both halves of a joint one', 
 })
 
 test('a distant member counts as lost, and may not lose data', () => {
-  const budget = createBudget(
+  const budget = createLossBudget(
     () => [config(ids(1, 2, 3))],
     (id) => id === three,
   )
@@ -66,12 +66,12 @@ test('a distant member counts as lost, and may not lose data', () => {
 
 test('a learner with data loss counts as a voter', () => {
   const joining = { ...config(ids(1, 2, 3)), learners: ids(4) }
-  const budget = createBudget(() => [joining])
+  const budget = createLossBudget(() => [joining])
   assert.deepEqual(
     [one, four].map((id) => budget.take(id)),
     [true, false],
   )
-  const other = createBudget(() => [joining])
+  const other = createLossBudget(() => [joining])
   assert.deepEqual(
     [four, one].map((id) => other.take(id)),
     [true, false],
@@ -80,7 +80,7 @@ test('a learner with data loss counts as a voter', () => {
 
 test('a joining member may replace a healthy voter', () => {
   const joining = { ...config(ids(1, 2, 3, 4)), learners: ids(5) }
-  const budget = createBudget(() => [joining])
+  const budget = createLossBudget(() => [joining])
   const [five] = ids(5) as [MemberId]
   assert.deepEqual(
     [five, one].map((id) => budget.take(id)),
@@ -96,7 +96,7 @@ test('a majority of voters stays intact under any sequence of losses and replace
       let voters = ids(...Array.from({ length: count }, (_, i) => i + 1))
       let next = 100
       const lost = new Set<MemberId>()
-      const budget = createBudget(() => [config(voters)])
+      const budget = createLossBudget(() => [config(voters)])
       for (const [act, place] of story) {
         const member = voters[place % count] as MemberId
         if (act === 'lose' && budget.take(member)) lost.add(member)

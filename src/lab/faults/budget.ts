@@ -8,7 +8,7 @@
 import type { MemberId } from '../../platform/base/index.ts'
 import type { Config } from '../../raft/index.ts'
 
-export interface Budget {
+export interface LossBudget {
   /** Reserves a loss for this member. Returns false if the budget does not allow it. */
   take(member: MemberId): boolean
   /** Releases the reservation if the member lost nothing after all. */
@@ -16,10 +16,10 @@ export interface Budget {
 }
 
 /** `configs` returns the Raft configurations in use. `isAway`: the member is too distant to take part in a quorum. */
-export function createBudget(
+export function createLossBudget(
   configs: () => Iterable<Config>,
   isAway: (member: MemberId) => boolean = () => false,
-): Budget {
+): LossBudget {
   const lost = new Set<MemberId>()
   return {
     take(member) {
@@ -41,4 +41,4 @@ export function createBudget(
 }
 
 /** Allows any loss, for runs that deliberately exceed the cluster's fault tolerance. */
-export const NO_BUDGET: Budget = { take: () => true, giveBack() {} }
+export const NO_BUDGET: LossBudget = { take: () => true, giveBack() {} }

@@ -16,7 +16,7 @@ import { impairBetween, type KindOf, members, repeat, resolve, type FaultContext
 type Kinds = 'cut-client' | 'slow-reader' | 'repeated-requests' | 'stolen-sessions' | 'nonsense'
 
 /** Client indexes are drawn below this, and wrap around if there are fewer clients. */
-const MOST_CLIENTS = 8
+const MAX_CLIENTS = 8
 const EVERY_MS = numberFrom(1, 3_600_000)
 /** Written only by the session thief. It is in the watched range, because watchers must receive every revision. */
 const THIEFS_KEY = 'k-thief'
@@ -24,10 +24,10 @@ const THIEFS_KEY = 'k-thief'
 export const CLIENT_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: KindOf<Kind> } = {
   'cut-client': {
     weight: 0.7,
-    lasts: 1.5,
+    relativeDuration: 1.5,
     fields: { client: either(integerFrom(0, 99), oneOf('holder')), otherwise: integerFrom(0, 99) },
-    draw: (chance) => ({ client: chance.integer(MOST_CLIENTS), otherwise: 0 }),
-    begin(stage, { client, otherwise }) {
+    draw: (chance) => ({ client: chance.integer(MAX_CLIENTS), otherwise: 0 }),
+    inject(stage, { client, otherwise }) {
       const { cluster, clients, holder } = stage
       const name = client === 'holder' ? (holder?.() ?? clients[otherwise]) : clients[client % clients.length]
       if (name === undefined) return undefined
@@ -36,10 +36,10 @@ export const CLIENT_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: KindO
   },
   'slow-reader': {
     weight: 0.7,
-    lasts: 2,
+    relativeDuration: 2,
     fields: { client: integerFrom(0, 99), everyMs: EVERY_MS },
-    draw: (chance) => ({ client: chance.integer(MOST_CLIENTS), everyMs: 5 + chance.fraction() ** 2 * 1_500 }),
-    begin({ simulation, clients }, { client, everyMs }) {
+    draw: (chance) => ({ client: chance.integer(MAX_CLIENTS), everyMs: 5 + chance.fraction() ** 2 * 1_500 }),
+    inject({ simulation, clients }, { client, everyMs }) {
       const name = clients[client % clients.length]
       if (name === undefined) return undefined
       let readAgain = simulation.stopReading(name)
@@ -55,10 +55,10 @@ export const CLIENT_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: KindO
   },
   'repeated-requests': {
     weight: 0.7,
-    lasts: 2,
+    relativeDuration: 2,
     fields: { everyMs: EVERY_MS },
     draw: (chance) => ({ everyMs: 2 + chance.fraction() ** 2 * 300 }),
-    begin: (stage, { everyMs }) =>
+    inject: (stage, { everyMs }) =>
       withSessions(stage, everyMs, async (client, { kind, body }) => {
         if (kind === 'put') {
           const put = decodePutRequest(body)
@@ -71,37 +71,37 @@ export const CLIENT_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: KindO
   },
   'stolen-sessions': {
     weight: 0.7,
-    lasts: 2,
+    relativeDuration: 2,
     fields: { everyMs: EVERY_MS, ahead: integerFrom(0, 1e9) },
     draw: (chance) => ({ everyMs: 2 + chance.fraction() ** 2 * 300, ahead: chance.one([0, 1, 1, 2, 1_000]) }),
-    begin: (stage, { everyMs, ahead }) =>
+    inject: (stage, { everyMs, ahead }) =>
       withSessions(stage, everyMs, async (client) => void (await client.put(THIEFS_KEY, utf8('mine'))), ahead),
   },
   nonsense: {
     weight: 0.5,
-    lasts: 2,
+    relativeDuration: 2,
     fields: { target: TARGET, everyMs: EVERY_MS },
     draw: (chance) => ({ target: chance.target(), everyMs: 2 + chance.fraction() ** 2 * 300 }),
-    begin(stage, { target, everyMs }) {
+    inject(stage, { target, everyMs }) {
       const { simulation } = stage
       const server = resolve(stage, target)
       if (server?.messages === undefined) return undefined
       const draws = simulation.draws('nonsense', `${server.name} ${simulation.nowMs}`)
       let item = 0
-      return repeat(simulation, everyMs, () => speakNonsense(simulation, server.address, draws, (item += 4)))
+      return repeat(simulation, everyMs, () => sendGarbage(simulation, server.address, draws, (item += 4)))
     },
   },
 }
 
 /** The prefaces of the peer protocol, HTTP/2 and HTTP/1, and an empty one. */
-const OPENINGS = ['\0skein\r\n', 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n', 'GET /', ''] as const
-const MOST_NONSENSE_BYTES = 2_000
+const PREFACES = ['\0skein\r\n', 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n', 'GET /', ''] as const
+const MAX_GARBAGE_BYTES = 2_000
 
 /** Sends a valid preface and random bytes, then closes the connection or leaves it open. */
-function speakNonsense(simulation: Simulation, address: string, draws: Draws, item: number): void {
+function sendGarbage(simulation: Simulation, address: string, draws: Draws, item: number): void {
   const { world } = simulation.process(STRANGER)
-  const opening = utf8(OPENINGS[draws.integer(item, OPENINGS.length)] as string)
-  const rest = world.random.bytes(draws.integer(item + 1, MOST_NONSENSE_BYTES))
+  const opening = utf8(PREFACES[draws.integer(item, PREFACES.length)] as string)
+  const rest = world.random.bytes(draws.integer(item + 1, MAX_GARBAGE_BYTES))
   world.network.dial(address, { timeoutMs: 1_000 }, (dialled) => {
     if (!dialled.ok) return undefined
     dialled.value.write(opening)

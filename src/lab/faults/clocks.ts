@@ -4,32 +4,32 @@
  */
 import type { FaultParams } from './fault.ts'
 import { numberFrom, TARGET, TARGETS } from './fields.ts'
-import { DONE, type KindOf, repeat, resolveAll, toOne } from './kind.ts'
+import { DONE, type KindOf, repeat, resolveAll, withTarget } from './kind.ts'
 
 type Kinds = 'clock-drift' | 'clock-leap' | 'clock-freeze' | 'wall-jump' | 'wall-offset' | 'wall-freeze' | 'wall-strobe'
 
 /** About 30 years. */
-const MOST_MS = 1e12
+const MAX_SKEW_MS = 1e12
 const HOUR_MS = 3_600_000
 
 export const CLOCK_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: KindOf<Kind> } = {
   'clock-drift': {
     weight: 1,
-    lasts: 20,
+    relativeDuration: 20,
     fields: { target: TARGET, rate: numberFrom(0.01, 100) },
     draw: (chance) => ({ target: chance.target(), rate: 0.9 + chance.fraction() * 0.2 }),
-    begin: (stage, { target, rate }) => toOne(stage, target, ({ process: { clock } }) => clock.drift(rate)),
+    inject: (stage, { target, rate }) => withTarget(stage, target, ({ process: { clock } }) => clock.drift(rate)),
   },
   'clock-leap': {
     weight: 0.5,
-    lasts: 0,
-    fields: { targets: TARGETS, byMs: numberFrom(0, MOST_MS) },
+    relativeDuration: 0,
+    fields: { targets: TARGETS, byMs: numberFrom(0, MAX_SKEW_MS) },
     // Clocks often jump together, to provoke simultaneous elections.
     draw: (chance) => ({
       targets: chance.fraction() < 0.6 ? chance.order() : [chance.target()],
       byMs: chance.fraction() ** 2 * 20_000,
     }),
-    begin(stage, { targets, byMs }) {
+    inject(stage, { targets, byMs }) {
       const servers = resolveAll(stage, targets)
       for (const { process } of servers) process.clock.leap(byMs)
       return servers.length === 0 ? undefined : DONE
@@ -37,47 +37,47 @@ export const CLOCK_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: KindOf
   },
   'clock-freeze': {
     weight: 0.5,
-    lasts: 1.5,
+    relativeDuration: 1.5,
     fields: { target: TARGET },
     draw: (chance) => ({ target: chance.target() }),
-    begin: (stage, { target }) => toOne(stage, target, ({ process: { clock } }) => clock.drift(0)),
+    inject: (stage, { target }) => withTarget(stage, target, ({ process: { clock } }) => clock.drift(0)),
   },
   'wall-jump': {
     weight: 0.5,
-    lasts: 0,
-    fields: { target: TARGET, byMs: numberFrom(-MOST_MS, MOST_MS) },
+    relativeDuration: 0,
+    fields: { target: TARGET, byMs: numberFrom(-MAX_SKEW_MS, MAX_SKEW_MS) },
     draw: (chance) => ({ target: chance.target(), byMs: (chance.fraction() - 0.5) * 2 * HOUR_MS }),
-    begin: (stage, { target, byMs }) => toOne(stage, target, ({ process: { clock } }) => clock.jumpWall(byMs)),
+    inject: (stage, { target, byMs }) => withTarget(stage, target, ({ process: { clock } }) => clock.jumpWall(byMs)),
   },
   'wall-offset': {
     weight: 0.3,
-    lasts: 3,
-    fields: { target: TARGET, byMs: numberFrom(-MOST_MS, MOST_MS) },
+    relativeDuration: 3,
+    fields: { target: TARGET, byMs: numberFrom(-MAX_SKEW_MS, MAX_SKEW_MS) },
     draw: (chance) => ({ target: chance.target(), byMs: (chance.fraction() - 0.5) * 2 * HOUR_MS }),
-    begin: (stage, { target, byMs }) =>
-      toOne(stage, target, ({ process: { clock } }) => {
+    inject: (stage, { target, byMs }) =>
+      withTarget(stage, target, ({ process: { clock } }) => {
         clock.jumpWall(byMs)
         return () => clock.jumpWall(-byMs)
       }),
   },
   'wall-freeze': {
     weight: 0.3,
-    lasts: 2,
+    relativeDuration: 2,
     fields: { target: TARGET },
     draw: (chance) => ({ target: chance.target() }),
-    begin: (stage, { target }) => toOne(stage, target, ({ process: { clock } }) => clock.freezeWall()),
+    inject: (stage, { target }) => withTarget(stage, target, ({ process: { clock } }) => clock.freezeWall()),
   },
   'wall-strobe': {
     weight: 0.3,
-    lasts: 1,
-    fields: { target: TARGET, byMs: numberFrom(-MOST_MS, MOST_MS), everyMs: numberFrom(0.1, MOST_MS) },
+    relativeDuration: 1,
+    fields: { target: TARGET, byMs: numberFrom(-MAX_SKEW_MS, MAX_SKEW_MS), everyMs: numberFrom(0.1, MAX_SKEW_MS) },
     draw: (chance) => ({
       target: chance.target(),
       byMs: (chance.fraction() - 0.5) * 2 * HOUR_MS,
       everyMs: 1 + chance.fraction() ** 2 * 200,
     }),
-    begin: (stage, { target, byMs, everyMs }) =>
-      toOne(stage, target, ({ process: { clock } }) => {
+    inject: (stage, { target, byMs, everyMs }) =>
+      withTarget(stage, target, ({ process: { clock } }) => {
         let offsetMs = 0
         const show = (next: number): void => {
           clock.jumpWall(next - offsetMs)

@@ -1,7 +1,7 @@
 /** Sends membership changes to a cluster, like an operator's CLI, from a process that never fails. */
 import { SkeinError } from '../../platform/base/index.ts'
 import { type Client, connectClient } from '../../client/index.ts'
-import type { Setting } from './setting.ts'
+import type { FaultEnvironment } from './setting.ts'
 
 export interface ClusterAdmin {
   /**
@@ -15,7 +15,10 @@ export interface ClusterAdmin {
 const CALL_MS = 2_000
 
 /** Connects to each cluster lazily. */
-export function createClusterAdmin(process: string, { simulation }: Pick<Setting, 'simulation'>): ClusterAdmin {
+export function createClusterAdmin(
+  process: string,
+  { simulation }: Pick<FaultEnvironment, 'simulation'>,
+): ClusterAdmin {
   const clients = new Map<string, Client>()
   const clientOf = (endpoints: readonly string[]): Client => {
     const name = endpoints.join()

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Result } from '../../platform/base/index.ts'
 import type { Fault } from '../index.ts'
-import { assertWell, scene, type Scene } from './faults.testkit.ts'
+import { assertHealthy, scene, type Scene } from './faults.testkit.ts'
 
 const FIRST = { atMs: 2_000, untilMs: 5_000 } as const
 
@@ -40,7 +40,7 @@ test('write-errors and sync-errors: the server exits and restarts repeatedly, th
     it.runTo(4_900)
     assert.ok(it.restarts() > 3, `${kind}: ${it.restarts()} restarts`)
     assert.equal(it.one.running, undefined)
-    assertWell(it)
+    assertHealthy(it)
     assert.deepEqual(it.nemesis.injected, { [kind]: 1, crash: 1 })
   }
 })
@@ -51,7 +51,7 @@ test('read-errors: reads fail until the fault is healed', () => {
   assert.deepEqual(reads(it, 3), ['disk-failed', 'disk-failed', 'disk-failed'])
   it.runTo(5_000)
   assert.ok(reads(it, 3).every(isSound))
-  assertWell(it)
+  assertHealthy(it)
 })
 
 test('wrong-reads: some reads are corrupt until the fault is healed', () => {
@@ -61,7 +61,7 @@ test('wrong-reads: some reads are corrupt until the fault is healed', () => {
   assert.ok(whole.size > 5)
   it.runTo(5_000)
   assert.equal(new Set(reads(it, 40)).size, 1)
-  assertWell(it)
+  assertHealthy(it)
 })
 
 test('stalled-disk: the leader keeps committing through its followers’ disks', () => {
@@ -71,7 +71,7 @@ test('stalled-disk: the leader keeps committing through its followers’ disks',
   const durable = leader?.running?.status().durableIndex
   it.runTo(4_999)
   assert.deepEqual([leader?.running?.status().durableIndex, it.cluster.leader()], [durable, leader])
-  assertWell(it)
+  assertHealthy(it)
 })
 
 test('short-reads: a server recovers all the same', () => {
@@ -81,5 +81,5 @@ test('short-reads: a server recovers all the same', () => {
   ])
   it.runTo(4_000)
   assert.notEqual(it.one.running, undefined)
-  assertWell(it)
+  assertHealthy(it)
 })

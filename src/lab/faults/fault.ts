@@ -197,7 +197,7 @@ export interface FaultParams {
 
 export type FaultKind = keyof FaultParams
 
-export type Aim = {
+export type FaultTrigger = {
   readonly moment: Moment
   /** Simulated delay between the trigger and the fault. */
   readonly afterMs: number
@@ -210,7 +210,7 @@ export type FaultOf<Kind extends FaultKind> = {
   /** When the fault is healed. Default: when all faults are. Instantaneous faults ignore it. */
   readonly untilMs?: number
   /** A trigger: from `atMs` on, the fault waits for a server to reach this point, and is injected `afterMs` later. */
-  readonly when?: Aim
+  readonly when?: FaultTrigger
   readonly params: FaultParams[Kind]
 }
 

@@ -56,7 +56,7 @@ export function scene(plan: FaultPlan, servers = 3): Scene {
 /**
  * Call this after the last fault has ended. It checks that all servers follow one leader, and that nothing went wrong.
  */
-export function assertWell({ simulation, cluster, runTo }: Scene): void {
+export function assertHealthy({ simulation, cluster, runTo }: Scene): void {
   runTo(simulation.nowMs + 3_000)
   const leader = cluster.leader()?.running?.memberId
   assert.ok(leader !== undefined)

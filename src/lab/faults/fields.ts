@@ -10,7 +10,7 @@ export interface Field {
 export type Fields<Params> = { readonly [Name in keyof Params]-?: Field }
 
 /** No scenario has this many servers. */
-const MOST_TARGETS = 100
+const MAX_TARGETS = 100
 
 export const FLAG: Field = { is: 'true or false', accepts: (value) => typeof value === 'boolean' }
 
@@ -39,11 +39,11 @@ export function oneOf(...choices: readonly string[]): Field {
 
 export function listOf(item: Field): Field {
   return {
-    is: `a list of 1 to ${MOST_TARGETS}, each ${item.is}`,
+    is: `a list of 1 to ${MAX_TARGETS}, each ${item.is}`,
     accepts: (value) =>
       Array.isArray(value) &&
       value.length > 0 &&
-      value.length <= MOST_TARGETS &&
+      value.length <= MAX_TARGETS &&
       (value as readonly unknown[]).every((one) => item.accepts(one)),
   }
 }
@@ -58,7 +58,7 @@ export function maybe(field: Field): Field {
 }
 
 /** Returns why `params` do not fit these fields, or undefined if they do. */
-export function misfit(fields: Readonly<Record<string, Field>>, params: object): string | undefined {
+export function validateParams(fields: Readonly<Record<string, Field>>, params: object): string | undefined {
   const given = new Map<string, unknown>(Object.entries(params))
   for (const [name, { is, accepts }] of Object.entries(fields)) {
     const value = given.get(name)
@@ -71,5 +71,5 @@ export function misfit(fields: Readonly<Record<string, Field>>, params: object):
 
 function isTarget(value: unknown): boolean {
   if (value === 'leader' || value === 'there') return true
-  return Number.isInteger(value) && (value as number) >= 0 && (value as number) < MOST_TARGETS
+  return Number.isInteger(value) && (value as number) >= 0 && (value as number) < MAX_TARGETS
 }

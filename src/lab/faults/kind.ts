@@ -4,19 +4,19 @@ import type { SimServer } from '../cluster.ts'
 import type { LinkEffect } from '../sim/link.ts'
 import type { SimMessages } from '../messages.ts'
 import type { Simulation } from '../sim/simulation.ts'
-import type { Budget } from './budget.ts'
+import type { LossBudget } from './budget.ts'
 import type { FaultKind, FaultParams, Target } from './fault.ts'
 import type { Fields } from './fields.ts'
 import type { Operator } from './operator.ts'
 import type { Repairer } from './repairer.ts'
-import type { Setting } from './setting.ts'
+import type { FaultEnvironment } from './setting.ts'
 
 /** The parts of a run that a fault can change. */
-export type FaultContext = Setting & {
+export type FaultContext = FaultEnvironment & {
   /** The server that fired the fault's trigger. */
   readonly there?: string
   /** Limits how many members may lose data. */
-  readonly budget: Budget
+  readonly budget: LossBudget
   readonly repairer: Repairer
   readonly operator: Operator
 }
@@ -28,12 +28,12 @@ export interface KindOf<Kind extends FaultKind> {
    * Duration, as a multiple of the mean gap between faults: 0 if instantaneous, Infinity if it lasts until all are
    * healed.
    */
-  readonly lasts: number
+  readonly relativeDuration: number
   /** Says which values each parameter may have. */
   readonly fields: Fields<FaultParams[Kind]>
-  draw(chance: Chance): FaultParams[Kind]
+  draw(chance: FaultRandom): FaultParams[Kind]
   /** Injects the fault and returns a function that heals it, or undefined if there was no target. */
-  begin(stage: FaultContext, params: FaultParams[Kind]): (() => void) | undefined
+  inject(stage: FaultContext, params: FaultParams[Kind]): (() => void) | undefined
 }
 
 /** The heal function of instantaneous faults. */
@@ -67,7 +67,7 @@ export function members({ cluster }: FaultContext): readonly Member[] {
 }
 
 /** Calls `act` with the server that the target means. Returns undefined if there is none. */
-export function toOne(
+export function withTarget(
   stage: FaultContext,
   target: Target,
   act: (server: SimServer) => (() => void) | void,
@@ -112,7 +112,7 @@ export function undoAll(undos: readonly (() => void)[]): () => void {
 const UNLUCKY = 0.2
 
 /** Draws one fault's parameters. Draws are keyed by the fault's kind and number, so other faults do not affect them. */
-export class Chance {
+export class FaultRandom {
   readonly servers: number
   readonly #isAimed: boolean
   /** The server that most faults hit in this run, if any, so that faults also land during its recovery. */

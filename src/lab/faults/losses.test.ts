@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Fault, FaultPlan } from '../index.ts'
-import { assertWell, scene, type Scene } from './faults.testkit.ts'
+import { assertHealthy, scene, type Scene } from './faults.testkit.ts'
 
 const FIRST = { atMs: 2_000, untilMs: 5_000 } as const
 const DAMAGE = { target: 0, count: 4, restarts: true } as const
@@ -12,7 +12,7 @@ async function repaired(it: Scene, before: bigint | undefined): Promise<void> {
   const problems = await it.simulation.runAsync(async () => it.nemesis.repaired())
   assert.deepEqual(problems, [])
   assert.notEqual(it.one.member?.id, before)
-  assertWell(it)
+  assertHealthy(it)
 }
 
 test('lost-disk: peers reject the server with a reason, and healing replaces the member', async () => {

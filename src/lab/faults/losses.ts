@@ -17,10 +17,10 @@ const PARTS = { all: 'data', log: 'data/log', engine: 'data/engine' } as const
 export const LOSS_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: KindOf<Kind> } = {
   'lost-disk': {
     weight: 0.3,
-    lasts: 1,
+    relativeDuration: 1,
     fields: { target: TARGET },
     draw: (chance) => ({ target: chance.target() }),
-    begin(stage, { target }) {
+    inject(stage, { target }) {
       const server = resolve(stage, target)
       const id = server?.member?.id
       // A server that was removed is never started again, so it cannot lose anything.
@@ -36,10 +36,10 @@ export const LOSS_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: KindOf<
   'misdirected-writes': damage('misdirect'),
   'missing-files': {
     weight: 0,
-    lasts: 1,
+    relativeDuration: 1,
     fields: { target: TARGET, part: oneOf('log', 'engine', 'both', 'newest') },
     draw: (chance) => ({ target: chance.target(), part: chance.one(['log', 'engine', 'both']) }),
-    begin(stage, { target, part }) {
+    inject(stage, { target, part }) {
       const server = resolve(stage, target)
       const id = server?.member?.id
       if (server === undefined || id === undefined || !stage.budget.take(id)) return undefined
@@ -55,8 +55,8 @@ export const LOSS_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: KindOf<
       return undefined
     },
   },
-  'lying-syncs': unnoticed(({ process }) => process.disk.lie()),
-  'old-image': unnoticed((server) => {
+  'lying-syncs': undetectable(({ process }) => process.disk.lie()),
+  'old-image': undetectable((server) => {
     const restore = server.process.disk.image()
     return () => {
       server.crash({ keepWrites: false, silent: false })
@@ -67,13 +67,13 @@ export const LOSS_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: KindOf<
 }
 
 /** Defines an undetectable data-loss fault, which only specific scenarios use. */
-function unnoticed(happen: (server: SimServer) => () => void): KindOf<'lying-syncs' | 'old-image'> {
+function undetectable(happen: (server: SimServer) => () => void): KindOf<'lying-syncs' | 'old-image'> {
   return {
     weight: 0,
-    lasts: 3,
+    relativeDuration: 3,
     fields: { targets: TARGETS },
     draw: (chance) => ({ targets: chance.targets() }),
-    begin(stage, { targets }) {
+    inject(stage, { targets }) {
       const servers = resolveAll(stage, targets)
       return servers.length === 0 ? undefined : undoAll(servers.map(happen))
     },
@@ -83,7 +83,7 @@ function unnoticed(happen: (server: SimServer) => () => void): KindOf<'lying-syn
 function damage(how: 'flip' | 'misdirect'): KindOf<'flipped-bits' | 'misdirected-writes'> {
   return {
     weight: 0.4,
-    lasts: 1,
+    relativeDuration: 1,
     fields: { target: TARGET, part: oneOf('all', 'log', 'engine'), count: integerFrom(1, 1_000), restarts: FLAG },
     draw: (chance) => ({
       target: chance.target(),
@@ -91,7 +91,7 @@ function damage(how: 'flip' | 'misdirect'): KindOf<'flipped-bits' | 'misdirected
       count: chance.one([1, 1, 4]),
       restarts: chance.fraction() < 0.6,
     }),
-    begin: (stage, params) => begin(stage, how, params),
+    inject: (stage, params) => begin(stage, how, params),
   }
 }
 

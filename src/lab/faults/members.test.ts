@@ -3,12 +3,12 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { connectClient } from '../../client/index.ts'
 import type { FaultPlan } from '../index.ts'
-import { settledMembers } from '../members.ts'
+import { awaitStableMembership } from '../members.ts'
 import { scene, type Scene } from './faults.testkit.ts'
 
 /** Returns the members once the cluster has settled. */
 async function membersOf({ simulation, cluster }: Scene): Promise<{ voters: string[]; learners: string[] }> {
-  const { servers, problems } = await simulation.runAsync(async () => settledMembers(simulation, cluster))
+  const { servers, problems } = await simulation.runAsync(async () => awaitStableMembership(simulation, cluster))
   assert.deepEqual(problems, [])
   const named = (isLearner: boolean): string[] =>
     servers.filter(({ running }) => running?.status().isLearner === isLearner).map(({ name }) => name)

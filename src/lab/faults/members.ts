@@ -2,7 +2,7 @@
 import type { SimServer } from '../cluster.ts'
 import type { FaultParams, NewcomerChange, Target } from './fault.ts'
 import { FLAG, listOf, numberFrom, oneOf, TARGET } from './fields.ts'
-import { type Chance, DONE, type KindOf, resolve, type FaultContext } from './kind.ts'
+import { type FaultRandom, DONE, type KindOf, resolve, type FaultContext } from './kind.ts'
 import type { Operator } from './operator.ts'
 
 type Kinds = 'add-member' | 'change-newcomer' | 'promote-learner' | 'replace-member' | 'remove-member'
@@ -14,21 +14,22 @@ const NEWCOMER_CHANGES: readonly NewcomerChange[] = ['promote', 'readdress', 're
 export const MEMBER_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: KindOf<Kind> } = {
   'add-member': {
     weight: 3,
-    lasts: 0,
+    relativeDuration: 0,
     fields: { isLearner: FLAG },
     draw: (chance) => ({ isLearner: chance.fraction() < 0.4 }),
-    begin: (stage, { isLearner }) => noteTarget(stage, isLearner ? stage.operator.addLearner() : stage.operator.join()),
+    inject: (stage, { isLearner }) =>
+      noteTarget(stage, isLearner ? stage.operator.addLearner() : stage.operator.join()),
   },
   'promote-learner': {
     weight: 1.5,
-    lasts: 0,
+    relativeDuration: 0,
     fields: {},
     draw: () => ({}),
-    begin: (stage) => noteTarget(stage, stage.operator.promote()),
+    inject: (stage) => noteTarget(stage, stage.operator.promote()),
   },
   'change-newcomer': {
     weight: 1.5,
-    lasts: 0,
+    relativeDuration: 0,
     fields: {
       first: oneOf('add', 'learner', 'replace'),
       changes: listOf(oneOf(...NEWCOMER_CHANGES)),
@@ -41,7 +42,7 @@ export const MEMBER_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: KindO
       startsAfterMs: chance.fraction() ** 2 * 1_000,
       target: memberFrom(chance),
     }),
-    begin: (stage, how) =>
+    inject: (stage, how) =>
       noteTarget(
         stage,
         stage.operator.changeNewcomer(how, how.first === 'replace' ? resolve(stage, how.target) : undefined),
@@ -56,17 +57,17 @@ function toMember(
 ): KindOf<'replace-member'> & KindOf<'remove-member'> {
   return {
     weight: 2.5,
-    lasts: 0,
+    relativeDuration: 0,
     fields: { target: TARGET },
     draw: (chance) => ({ target: memberFrom(chance) }),
-    begin(stage, { target }) {
+    inject(stage, { target }) {
       const server = resolve(stage, target)
       return server && noteTarget(stage, change(stage.operator, server))
     },
   }
 }
 
-function memberFrom(chance: Chance): Target {
+function memberFrom(chance: FaultRandom): Target {
   const target = chance.target()
   return typeof target === 'number' ? chance.integer(chance.servers + JOINED) : target
 }

@@ -15,31 +15,31 @@ const CHANCE = numberFrom(0, 1)
 export const MESSAGE_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: KindOf<Kind> } = {
   'lost-messages': {
     weight: 1,
-    lasts: 2,
+    relativeDuration: 2,
     fields: { chance: CHANCE },
     draw: (chance) => ({ chance: 0.01 + chance.fraction() ** 2 * 0.5 }),
-    begin: (stage, { chance }) => everywhere(stage, { lost: chance }),
+    inject: (stage, { chance }) => everywhere(stage, { lost: chance }),
   },
   'repeated-messages': {
     weight: 0.7,
-    lasts: 6,
+    relativeDuration: 6,
     fields: { chance: CHANCE },
     draw: (chance) => ({ chance: chance.one([0.03, 0.5, 1]) }),
-    begin: (stage, { chance }) => everywhere(stage, { repeated: chance }),
+    inject: (stage, { chance }) => everywhere(stage, { repeated: chance }),
   },
   'late-messages': {
     weight: 1,
-    lasts: 2,
+    relativeDuration: 2,
     fields: { chance: CHANCE, latestMs: numberFrom(0, 3_600_000) },
     draw: (chance) => ({ chance: 0.01 + chance.fraction() ** 2 * 0.9, latestMs: 1 + chance.fraction() ** 3 * 3_000 }),
-    begin: (stage, { chance, latestMs }) => everywhere(stage, { late: chance, latestMs }),
+    inject: (stage, { chance, latestMs }) => everywhere(stage, { late: chance, latestMs }),
   },
   liar: {
     weight: 0,
-    lasts: 2,
+    relativeDuration: 2,
     fields: { target: TARGET, lie: oneOf('votes-for-all', 'keeps-nothing') },
     draw: (chance) => ({ target: chance.target(), lie: chance.one(['votes-for-all', 'keeps-nothing']) }),
-    begin(stage, { target, lie }) {
+    inject(stage, { target, lie }) {
       const liar = resolve(stage, target)
       return members(stage)
         .find((one) => one === liar)

@@ -17,11 +17,11 @@ const WEIGHTS = {
 } as const
 const GAPS_MS = [200, 800] as const
 /** Seeds alternate in blocks of this size between no mild faults and some. Tests and mutants use the first block. */
-const IN_A_ROW = 5
+const SEED_BLOCK = 5
 
 /** The scripted faults, plus mild ones for half of the seeds, sorted by time. */
-export function withMildFaults(story: FaultPlan, seed: number, { servers, durationMs }: Workload): FaultPlan {
-  const isPlain = seed % (2 * IN_A_ROW) < IN_A_ROW
+export function withMildFaults(scripted: FaultPlan, seed: number, { servers, durationMs }: Workload): FaultPlan {
+  const isPlain = seed % (2 * SEED_BLOCK) < SEED_BLOCK
   const options = { seed, servers, fromMs: 0, untilMs: durationMs, weights: WEIGHTS, gapsMs: GAPS_MS }
-  return [...story, ...(isPlain ? [] : drawPlan(options))].sort((a, b) => a.atMs - b.atMs)
+  return [...scripted, ...(isPlain ? [] : drawPlan(options))].sort((a, b) => a.atMs - b.atMs)
 }

@@ -1,12 +1,12 @@
 /** The nemesis (fault injector): injects and heals each fault of a plan on schedule. */
-import type { Aim, Fault, FaultCounts, FaultPlan, FaultThatCame } from './fault.ts'
-import { type Budget, createBudget } from './budget.ts'
+import type { FaultTrigger, Fault, FaultCounts, FaultPlan, FaultThatCame } from './fault.ts'
+import { type LossBudget, createLossBudget } from './budget.ts'
 import { type FaultContext, undoAll } from './kind.ts'
-import { type Setting } from './setting.ts'
+import { type FaultEnvironment } from './setting.ts'
 import { KINDS } from './kinds.ts'
 import { type Changes, createOperator } from './operator.ts'
 import { createRepairer } from './repairer.ts'
-import { MEMBER_MOMENTS } from '../moments.ts'
+import { MEMBERSHIP_TRIGGERS } from '../moments.ts'
 
 export interface Nemesis {
   /** The number of injected faults by kind. Faults without a target are not counted. */
@@ -24,27 +24,27 @@ export interface Nemesis {
 }
 
 /** How long a fault waits for its trigger. Membership triggers are rarer, so they get longer. */
-const PATIENCE_MS = 400
-const PATIENCE_FOR_MEMBERS_MS = 1_500
+const TRIGGER_TIMEOUT_MS = 400
+const MEMBERSHIP_TRIGGER_TIMEOUT_MS = 1_500
 
 /** Call it before the run starts. `budget` limits data loss, by default to what the cluster tolerates. */
 export function startNemesis(
-  setting: Setting,
+  setting: FaultEnvironment,
   plan: FaultPlan,
-  budget: Budget = createBudget(() => setting.cluster.configs?.() ?? []),
+  budget: LossBudget = createLossBudget(() => setting.cluster.configs?.() ?? []),
 ): Nemesis {
   const operator = createOperator({ ...setting, budget })
   const stage: FaultContext = { ...setting, budget, repairer: createRepairer(setting), operator }
   const injected: FaultCounts = {}
   const came: FaultThatCame[] = []
-  const standing = new Set<() => void>()
+  const active = new Set<() => void>()
   let isOver = false
 
   const begin = (fault: Fault, there?: string): void => {
     if (isOver) return
     const on = new Set<string>()
     const at = there === undefined ? stage : { ...stage, there }
-    const undoFault = beginOf({ ...at, onTarget: (process) => void on.add(process) }, fault)
+    const undoFault = injectFault({ ...at, onTarget: (process) => void on.add(process) }, fault)
     if (undoFault === undefined) return
     const ended = stage.simulation.onlooker?.fault(fault, [...on])
     const undo = (): void => {
@@ -52,17 +52,17 @@ export function startNemesis(
       ended?.()
     }
     injected[fault.kind] = (injected[fault.kind] ?? 0) + 1
-    came.push(asItCame(fault, stage.simulation.nowMs, [...on]))
-    if (KINDS[fault.kind].lasts === 0) return
-    standing.add(undo)
+    came.push(asInjected(fault, stage.simulation.nowMs, [...on]))
+    if (KINDS[fault.kind].relativeDuration === 0) return
+    active.add(undo)
     if (fault.untilMs === undefined) return
     const lateMs = fault.when === undefined ? 0 : stage.simulation.nowMs - fault.atMs
     stage.simulation.at(lateMs + Math.max(fault.untilMs, fault.atMs), () => {
-      if (standing.delete(undo)) undo()
+      if (active.delete(undo)) undo()
     })
   }
   /** Waits for the fault's trigger, and injects the fault anyway on timeout. */
-  const waitForMoment = (fault: Fault, { moment, afterMs }: Aim): void => {
+  const waitForTrigger = (fault: Fault, { moment, afterMs }: FaultTrigger): void => {
     const { simulation, cluster } = stage
     let isWaiting = true
     const act = (delayMs: number, there?: string): void => {
@@ -72,12 +72,12 @@ export function startNemesis(
       simulation.at(simulation.nowMs + delayMs, () => begin(fault, there))
     }
     const stopWaiting = cluster.moments?.await(moment, (server) => act(afterMs, server))
-    const patienceMs = MEMBER_MOMENTS.includes(moment) ? PATIENCE_FOR_MEMBERS_MS : PATIENCE_MS
+    const patienceMs = MEMBERSHIP_TRIGGERS.includes(moment) ? MEMBERSHIP_TRIGGER_TIMEOUT_MS : TRIGGER_TIMEOUT_MS
     simulation.at(simulation.nowMs + patienceMs, () => act(0))
   }
   for (const fault of plan) {
     const { when } = fault
-    stage.simulation.at(fault.atMs, () => (when === undefined ? begin(fault) : waitForMoment(fault, when)))
+    stage.simulation.at(fault.atMs, () => (when === undefined ? begin(fault) : waitForTrigger(fault, when)))
   }
 
   return {
@@ -86,11 +86,11 @@ export function startNemesis(
     changes: operator.changes,
     mend() {
       isOver = true
-      for (const undo of standing) undo()
-      standing.clear()
+      for (const undo of active) undo()
+      active.clear()
       for (const server of stage.cluster.servers) server.start()
     },
-    inflict: (faults) => undoAll(faults.map((fault) => beginOf(stage, fault)).filter((undo) => undo !== undefined)),
+    inflict: (faults) => undoAll(faults.map((fault) => injectFault(stage, fault)).filter((undo) => undo !== undefined)),
     async repaired() {
       const problems = await operator.finished()
       return [...problems, ...(await stage.repairer.finished())]
@@ -98,19 +98,19 @@ export function startNemesis(
   }
 }
 
-function asItCame({ when, ...fault }: Fault, atMs: number, on: readonly string[]): FaultThatCame {
+function asInjected({ when, ...fault }: Fault, atMs: number, on: readonly string[]): FaultThatCame {
   if (when === undefined) return { ...fault, on }
   const { untilMs } = fault
   const ends = untilMs === undefined ? {} : { untilMs: untilMs + atMs - fault.atMs }
   return { ...fault, atMs, ...ends, on }
 }
 
-function beginOf<Kind extends Fault['kind']>(
+function injectFault<Kind extends Fault['kind']>(
   stage: FaultContext,
   fault: Fault & { kind: Kind },
 ): (() => void) | undefined {
   // The cast is safe because the table pairs each kind with its parameters.
-  return (KINDS[fault.kind].begin as (stage: FaultContext, params: unknown) => (() => void) | undefined)(
+  return (KINDS[fault.kind].inject as (stage: FaultContext, params: unknown) => (() => void) | undefined)(
     stage,
     fault.params,
   )

@@ -6,31 +6,31 @@ import type { SimServer } from '../cluster.ts'
 import type { LinkEffect } from '../sim/link.ts'
 import type { FaultParams } from './fault.ts'
 import { integerFrom, numberFrom, TARGET } from './fields.ts'
-import { impairBetween, type KindOf, resolve, type FaultContext, toOne, undoAll } from './kind.ts'
+import { impairBetween, type KindOf, resolve, type FaultContext, withTarget, undoAll } from './kind.ts'
 
 type Kinds = 'slow-links' | 'slow-pair' | 'far-away' | 'narrow-links' | 'stall' | 'reset-connections' | 'reset-clients'
 
 /** One hour. A longer delay would be a partition. */
-const MOST_MS = 3_600_000
+const MAX_DELAY_MS = 3_600_000
 /** The time that light takes from Earth to Mars when the two are nearest. */
 const MARS_MS = 182_126
-const LATE = { addedMs: numberFrom(0, MOST_MS), tailMs: numberFrom(0, MOST_MS) } as const
+const LATE = { addedMs: numberFrom(0, MAX_DELAY_MS), tailMs: numberFrom(0, MAX_DELAY_MS) } as const
 
 export const NETWORK_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: KindOf<Kind> } = {
   'slow-links': {
     weight: 1,
-    lasts: 3,
+    relativeDuration: 3,
     fields: { target: TARGET, ...LATE },
     draw: (chance) => ({
       target: chance.target(),
       addedMs: chance.fraction() ** 2 * 60,
       tailMs: chance.fraction() ** 2 * 40,
     }),
-    begin: (stage, { target, ...late }) => toOne(stage, target, (one) => impairAll(stage, one, late)),
+    inject: (stage, { target, ...late }) => withTarget(stage, target, (one) => impairAll(stage, one, late)),
   },
   'slow-pair': {
     weight: 0.5,
-    lasts: Number.POSITIVE_INFINITY,
+    relativeDuration: Number.POSITIVE_INFINITY,
     fields: { one: TARGET, other: integerFrom(0, 99), ...LATE },
     draw: (chance) => ({
       one: chance.target(),
@@ -38,7 +38,7 @@ export const NETWORK_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: Kind
       addedMs: chance.fraction() * 100,
       tailMs: chance.fraction() ** 2 * 20,
     }),
-    begin(stage, { one, other, ...late }) {
+    inject(stage, { one, other, ...late }) {
       const [a, b] = [resolve(stage, one), resolve(stage, other)]
       if (a === undefined || b === undefined || a === b) return undefined
       return impairBetween(stage, a.name, b.name, late)
@@ -46,10 +46,10 @@ export const NETWORK_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: Kind
   },
   'far-away': {
     weight: 0,
-    lasts: Number.POSITIVE_INFINITY,
-    fields: { target: TARGET, addedMs: numberFrom(0, MOST_MS) },
+    relativeDuration: Number.POSITIVE_INFINITY,
+    fields: { target: TARGET, addedMs: numberFrom(0, MAX_DELAY_MS) },
     draw: (chance) => ({ target: chance.target(), addedMs: MARS_MS }),
-    begin(stage, { target, addedMs }) {
+    inject(stage, { target, addedMs }) {
       const server = resolve(stage, target)
       if (server === undefined) return undefined
       const servers = stage.cluster.servers.map(({ name }) => name)
@@ -60,37 +60,38 @@ export const NETWORK_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: Kind
   },
   'narrow-links': {
     weight: 1,
-    lasts: 2,
+    relativeDuration: 2,
     fields: { target: TARGET, bytesPerMs: numberFrom(0.001, 1e9) },
     // Each link gets from 1 to 100 Mbit/s.
     draw: (chance) => ({ target: chance.target(), bytesPerMs: 125 / (0.01 + 0.99 * chance.fraction()) }),
-    begin: (stage, { target, bytesPerMs }) => toOne(stage, target, (one) => impairAll(stage, one, { bytesPerMs })),
+    inject: (stage, { target, bytesPerMs }) =>
+      withTarget(stage, target, (one) => impairAll(stage, one, { bytesPerMs })),
   },
   stall: {
     weight: 1,
-    lasts: 0.4,
+    relativeDuration: 0.4,
     fields: { target: TARGET },
     draw: (chance) => ({ target: chance.target() }),
-    begin: (stage, { target }) => toOne(stage, target, (one) => impairAll(stage, one, { blocked: true })),
+    inject: (stage, { target }) => withTarget(stage, target, (one) => impairAll(stage, one, { blocked: true })),
   },
   'reset-connections': {
     weight: 1,
-    lasts: 0,
+    relativeDuration: 0,
     fields: { target: TARGET },
     draw: (chance) => ({ target: chance.target() }),
-    begin: (stage, { target }) =>
-      toOne(stage, target, (one) => {
+    inject: (stage, { target }) =>
+      withTarget(stage, target, (one) => {
         for (const other of stage.cluster.servers)
           if (other !== one) stage.simulation.resetConnections(one.name, other.name)
       }),
   },
   'reset-clients': {
     weight: 1,
-    lasts: 0,
+    relativeDuration: 0,
     fields: { target: TARGET },
     draw: (chance) => ({ target: chance.target() }),
-    begin: (stage, { target }) =>
-      toOne(stage, target, (one) => {
+    inject: (stage, { target }) =>
+      withTarget(stage, target, (one) => {
         for (const client of stage.clients) stage.simulation.resetConnections(client, one.name)
       }),
   },

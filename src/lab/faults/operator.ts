@@ -4,21 +4,21 @@
  */
 import { memberId } from '../../platform/base/index.ts'
 import type { SimServer } from '../cluster.ts'
-import type { Budget } from './budget.ts'
+import type { LossBudget } from './budget.ts'
 import { createClusterAdmin } from './cluster-admin.ts'
 import type { FaultParams } from './fault.ts'
-import type { HowAdded, Newcomer, Orders } from './orders.ts'
+import type { HowAdded, Newcomer, MembershipRequests } from './orders.ts'
 import { addressOf, announce, ask, changeNewcomer, differences } from './orders.ts'
-import type { Setting } from './setting.ts'
+import type { FaultEnvironment } from './setting.ts'
 
-/** The limit on joins per run. `MOST_SERVERS` limits the cluster's size. */
-const MOST_JOINS = 8
-const MOST_SERVERS = 8
+/** The limit on joins per run. `MAX_SERVERS` limits the cluster's size. */
+const MAX_JOINS = 8
+const MAX_SERVERS = 8
 /** How often the member list is polled after healing, until it matches the acknowledged changes. */
-const MOST_READS = 50
+const MAX_POLLS = 50
 const READ_EVERY_MS = 200
 
-const MACHINES: readonly string[] = Array.from({ length: MOST_JOINS }, (_, i) => `N${i + 1}`)
+const MACHINES: readonly string[] = Array.from({ length: MAX_JOINS }, (_, i) => `N${i + 1}`)
 
 /** The addresses of all servers that may join. Clients know them from the start. */
 export const JOINED_ADDRESSES: readonly string[] = MACHINES.map(addressOf)
@@ -44,11 +44,11 @@ export interface Operator {
 }
 
 export function createOperator(
-  setting: Pick<Setting, 'simulation' | 'cluster' | 'onJoin'> & { readonly budget: Budget },
+  setting: Pick<FaultEnvironment, 'simulation' | 'cluster' | 'onJoin'> & { readonly budget: LossBudget },
 ): Operator {
   const { cluster, budget, onJoin } = setting
   const changes: Changes = { joined: 0, learners: 0, promoted: 0, replaced: 0, removed: 0 }
-  const orders: Orders = {
+  const orders: MembershipRequests = {
     admin: createClusterAdmin('operator', setting),
     cluster,
     free: cluster.join === undefined ? [] : [...MACHINES],
@@ -68,7 +68,7 @@ export function createOperator(
     cluster.join?.(name)
     onJoin?.(name)
   }
-  const isRoom = (): boolean => cluster.servers.filter(({ removed }) => !removed).length < MOST_SERVERS
+  const hasCapacity = (): boolean => cluster.servers.filter(({ removed }) => !removed).length < MAX_SERVERS
 
   const add = async (name: string, how: HowAdded): Promise<bigint | undefined> => {
     const id = await announce(orders, name, how)
@@ -80,14 +80,14 @@ export function createOperator(
   return {
     changes,
     join() {
-      const name = isRoom() ? orders.free.shift() : undefined
+      const name = hasCapacity() ? orders.free.shift() : undefined
       if (name === undefined) return undefined
       start(name)
       changes.joined++
       return name
     },
     addLearner() {
-      const name = isRoom() ? orders.free.shift() : undefined
+      const name = hasCapacity() ? orders.free.shift() : undefined
       if (name === undefined) return undefined
       const work = async (): Promise<void> => {
         const id = await add(name, { isLearner: true })
@@ -147,7 +147,8 @@ export function createOperator(
     },
     changeNewcomer({ first, changes: wanted, startsAfterMs }, replaced) {
       const replaces = first === 'replace' ? replaced?.member?.id : undefined
-      const isPossible = isRoom() && (first !== 'replace' || (replaces !== undefined && replaced?.removed === false))
+      const isPossible =
+        hasCapacity() && (first !== 'replace' || (replaces !== undefined && replaced?.removed === false))
       const name = isPossible ? orders.free.shift() : undefined
       if (name === undefined) return undefined
       const work = async (): Promise<void> => {
@@ -167,7 +168,7 @@ export function createOperator(
       while (open.size > 0) await Promise.all(open)
       let problems = await differences(orders)
       // The responding server may be stale.
-      for (let asked = 1; problems.length > 0 && asked < MOST_READS; asked++) {
+      for (let asked = 1; problems.length > 0 && asked < MAX_POLLS; asked++) {
         await setting.simulation.sleep(READ_EVERY_MS)
         problems = await differences(orders)
       }

@@ -3,11 +3,11 @@ import { type MemberId, memberId, SkeinError } from '../../platform/base/index.t
 import type { Client } from '../../client/index.ts'
 import type { ClusterAdmin } from './cluster-admin.ts'
 import type { NewcomerChange } from './fault.ts'
-import type { Setting } from './setting.ts'
+import type { FaultEnvironment } from './setting.ts'
 
-export type Orders = {
+export type MembershipRequests = {
   readonly admin: ClusterAdmin
-  readonly cluster: Pick<Setting['cluster'], 'endpoints'>
+  readonly cluster: Pick<FaultEnvironment['cluster'], 'endpoints'>
   /** Machines on which no server has run yet. */
   readonly free: string[]
   /** Members whose removal the cluster has confirmed. */
@@ -29,7 +29,7 @@ function urlOf(name: string): string {
 }
 
 export async function ask<T>(
-  { admin, cluster }: Orders,
+  { admin, cluster }: MembershipRequests,
   call: (asked: Client) => Promise<T>,
   endpoints: readonly string[] = cluster.endpoints ?? [],
 ): Promise<T | 'refused' | 'unknown'> {
@@ -39,7 +39,11 @@ export async function ask<T>(
 }
 
 /** Adds a member whose server will start later, and returns its id. */
-export async function announce(orders: Orders, name: string, how: HowAdded): Promise<bigint | 'refused' | 'unknown'> {
+export async function announce(
+  orders: MembershipRequests,
+  name: string,
+  how: HowAdded,
+): Promise<bigint | 'refused' | 'unknown'> {
   const answer = await ask(orders, async (asked) => asked.memberAdd({ peerUrls: [urlOf(name)], ...how }))
   // After an unknown outcome a member may have this address, so reuse it only after a rejection.
   if (answer === 'refused') orders.free.unshift(name)
@@ -48,7 +52,7 @@ export async function announce(orders: Orders, name: string, how: HowAdded): Pro
 
 /** Resolves with the member as the cluster has it after the change, or undefined if the outcome is unknown. */
 export async function changeNewcomer(
-  orders: Orders,
+  orders: MembershipRequests,
   newcomer: Newcomer,
   what: NewcomerChange,
 ): Promise<Newcomer | undefined> {
@@ -82,7 +86,7 @@ export async function changeNewcomer(
 }
 
 /** Returns where the list of members differs from what the cluster has confirmed. */
-export async function differences(orders: Orders): Promise<readonly string[]> {
+export async function differences(orders: MembershipRequests): Promise<readonly string[]> {
   const { removedIds, newUrls } = orders
   if (removedIds.size + newUrls.size === 0) return []
   const answer = await ask(orders, async (asked) => asked.memberList())

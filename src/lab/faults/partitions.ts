@@ -15,16 +15,16 @@ const PLACE = integerFrom(0, 99)
 export const PARTITION_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: KindOf<Kind> } = {
   isolate: {
     weight: 3,
-    lasts: 1.5,
+    relativeDuration: 1.5,
     fields: { targets: TARGETS, direction: oneOf('both', 'in', 'out'), mode: MODE },
     draw: (chance) => ({
       targets: chance.some(),
       direction: chance.one(['both', 'both', 'both', 'in', 'out']),
       mode: chance.mode(),
     }),
-    begin(stage, { targets, direction, mode }) {
+    inject(stage, { targets, direction, mode }) {
       const inside = new Set(resolveAll(stage, targets))
-      return cutLinks(stage, mode, (from, to) => {
+      return blockLinks(stage, mode, (from, to) => {
         if (inside.has(from) === inside.has(to)) return false
         return direction === 'both' || inside.has(direction === 'out' ? from : to)
       })
@@ -32,31 +32,31 @@ export const PARTITION_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: Ki
   },
   'unaware-leader': {
     weight: 1.5,
-    lasts: 5,
+    relativeDuration: 5,
     fields: { mode: MODE },
     draw: (chance) => ({ mode: chance.mode() }),
-    begin(stage, { mode }) {
+    inject(stage, { mode }) {
       const leader = resolve(stage, 'leader')
       if (leader === undefined) return undefined
-      const cut = cutLinks(stage, mode, (from, to) => (from === leader) !== (to === leader))
+      const cut = blockLinks(stage, mode, (from, to) => (from === leader) !== (to === leader))
       return cut && undoAll([leader.process.clock.drift(0), cut])
     },
   },
   rivals: {
     weight: 1,
-    lasts: 1.5,
+    relativeDuration: 1.5,
     fields: { byMs: numberFrom(0, 3_600_000) },
     draw: (chance) => ({ byMs: 2_000 + chance.fraction() * 2_000 }),
-    begin(stage, { byMs }) {
+    inject(stage, { byMs }) {
       const leader = resolve(stage, 'leader')
       if (leader === undefined) return undefined
       for (const server of stage.cluster.servers) if (server !== leader) server.process.clock.leap(byMs)
-      return cutLinks(stage, 'hold', (from, to) => (from === leader) !== (to === leader))
+      return blockLinks(stage, 'hold', (from, to) => (from === leader) !== (to === leader))
     },
   },
   'cut-pair': {
     weight: 1,
-    lasts: 1.5,
+    relativeDuration: 1.5,
     fields: { one: TARGET, other: PLACE, direction: oneOf('both', 'out'), mode: MODE },
     draw: (chance) => ({
       one: chance.target(),
@@ -64,9 +64,9 @@ export const PARTITION_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: Ki
       direction: chance.one(['both', 'both', 'out']),
       mode: chance.mode(),
     }),
-    begin(stage, { one, other, direction, mode }) {
+    inject(stage, { one, other, direction, mode }) {
       const [a, b] = [resolve(stage, one), resolve(stage, other)]
-      return cutLinks(
+      return blockLinks(
         stage,
         mode,
         (from, to) => (from === a && to === b) || (direction === 'both' && from === b && to === a),
@@ -75,15 +75,15 @@ export const PARTITION_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: Ki
   },
   ring: {
     weight: 1,
-    lasts: 1.5,
+    relativeDuration: 1.5,
     fields: { order: listOf(PLACE), mode: MODE },
     draw: (chance) => ({ order: chance.order(), mode: chance.mode() }),
-    begin(stage, { order, mode }) {
+    inject(stage, { order, mode }) {
       const servers = resolveAll(stage, order)
       // Each server hears a majority including itself; half of the others, rounded down, precede it in the ring.
       const heard = Math.floor(servers.length / 2)
       const before = Math.floor(heard / 2)
-      return cutLinks(stage, mode, (from, to) => {
+      return blockLinks(stage, mode, (from, to) => {
         const [speaker, listener] = [servers.indexOf(from), servers.indexOf(to)]
         if (speaker < 0 || listener < 0) return false
         const steps = (speaker - listener + before + servers.length) % servers.length
@@ -93,7 +93,7 @@ export const PARTITION_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: Ki
   },
   bridge: {
     weight: 1,
-    lasts: 1.5,
+    relativeDuration: 1.5,
     fields: { bridge: TARGET, side: TARGETS, mode: MODE },
     draw: (chance) => {
       const [bridge, ...others] = chance.order()
@@ -104,10 +104,10 @@ export const PARTITION_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: Ki
         mode: chance.mode(),
       }
     },
-    begin(stage, { bridge, side, mode }) {
+    inject(stage, { bridge, side, mode }) {
       const between = resolve(stage, bridge)
       const inside = new Set(resolveAll(stage, side))
-      return cutLinks(
+      return blockLinks(
         stage,
         mode,
         (from, to) => from !== between && to !== between && inside.has(from) !== inside.has(to),
@@ -120,7 +120,7 @@ export const PARTITION_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: Ki
  * Blocks the links selected by `isCut`; `reset` also resets their connections. Returns the undo function, or undefined
  * if none matched.
  */
-function cutLinks(
+function blockLinks(
   { simulation, cluster: { servers } }: FaultContext,
   mode: 'hold' | 'reset',
   isCut: (from: SimServer, to: SimServer) => boolean,

@@ -4,10 +4,10 @@
  */
 import { err, failure, ok, type Result } from '../../platform/base/index.ts'
 import { drawsOf, type Seed } from '../sim/draws.ts'
-import { type Moment, MOMENTS } from '../moments.ts'
-import type { Aim, Fault, FaultKind, FaultPlan } from './fault.ts'
-import { misfit, numberFrom, oneOf } from './fields.ts'
-import { Chance } from './kind.ts'
+import { type Moment, FAULT_TRIGGERS } from '../moments.ts'
+import type { FaultTrigger, Fault, FaultKind, FaultPlan } from './fault.ts'
+import { validateParams, numberFrom, oneOf } from './fields.ts'
+import { FaultRandom } from './kind.ts'
 import { FAULT_KINDS, KINDS } from './kinds.ts'
 import { MEMBER_KINDS } from './members.ts'
 
@@ -34,14 +34,14 @@ export type PlanOptions = {
   readonly changesMs?: readonly [number, number]
 }
 
-/** Each seed enables between `FEWEST_KEPT` and `MOST_KEPT` of the fault kinds. */
-const FEWEST_KEPT = 0.3
-const MOST_KEPT = 0.7
+/** Each seed enables between `MIN_ENABLED` and `MAX_ENABLED` of the fault kinds. */
+const MIN_ENABLED = 0.3
+const MAX_ENABLED = 0.7
 const GAPS_MS = [150, 1_650] as const
 /** The maximum delay between a trigger and its fault. */
-const MOST_AFTER_MS = 4
-const AIM = { moment: oneOf(...MOMENTS), afterMs: numberFrom(0, 60_000) } as const
-const USUAL_MOMENTS: readonly Moment[] = [
+const MAX_TRIGGER_DELAY_MS = 4
+const AIM = { moment: oneOf(...FAULT_TRIGGERS), afterMs: numberFrom(0, 60_000) } as const
+const DEFAULT_TRIGGERS: readonly Moment[] = [
   ...(['write', 'write', 'write', 'write', 'campaign', 'leads'] as const),
   ...(['conflict', 'gives-state', 'takes-state', 'joint'] as const),
 ]
@@ -55,7 +55,7 @@ const CHANGES_KEPT = 0.85
 const CHANGES = FAULT_KINDS.filter((kind) => kind in MEMBER_KINDS)
 const OTHERS = FAULT_KINDS.filter((kind) => !(kind in MEMBER_KINDS))
 /** A sanity limit on parsed plans; generated ones are smaller. */
-const MOST_FAULTS = 10_000
+const MAX_FAULTS = 10_000
 
 export function drawPlan(options: PlanOptions): FaultPlan {
   const { weights, without, gapsMs = GAPS_MS, changesMs, aimed = 0 } = options
@@ -84,7 +84,7 @@ function drawKinds(
 ): Fault[] {
   const { seed, servers, fromMs, untilMs } = options
   const swarm = drawsOf(seed, 'swarm', 'all')
-  const share = options.share ?? FEWEST_KEPT + swarm.fraction(0) * (MOST_KEPT - FEWEST_KEPT)
+  const share = options.share ?? MIN_ENABLED + swarm.fraction(0) * (MAX_ENABLED - MIN_ENABLED)
   const gapMs = shortestMs + swarm.fraction(1) * (longestMs - shortestMs)
   const weighed = kinds.map((kind) => {
     const own = drawsOf(seed, 'swarm', kind)
@@ -100,19 +100,25 @@ function drawKinds(
     for (let n = 0; ; n++) {
       atMs += ownGapMs * (0.2 + own.fraction(3 + n * 2) * 1.6)
       if (atMs >= untilMs) break
-      const lastsMs = gapMs * KINDS[kind].lasts * (0.1 + own.fraction(4 + n * 2) * 1.9)
+      const lastsMs = gapMs * KINDS[kind].relativeDuration * (0.1 + own.fraction(4 + n * 2) * 1.9)
       if (atMs < fromMs) continue
-      const when = aimOf(kind, seed, n, options)
-      const params = KINDS[kind].draw(new Chance(seed, kind, n, servers, when !== undefined))
+      const when = drawTrigger(kind, seed, n, options)
+      const params = KINDS[kind].draw(new FaultRandom(seed, kind, n, servers, when !== undefined))
       faults.push(faultOf(kind, Math.floor(atMs), Math.round(lastsMs), params, when))
     }
   }
   return faults
 }
 
-function faultOf(kind: FaultKind, atMs: number, lastsMs: number, params: object, when: Aim | undefined): Fault {
+function faultOf(
+  kind: FaultKind,
+  atMs: number,
+  lastsMs: number,
+  params: object,
+  when: FaultTrigger | undefined,
+): Fault {
   // Instantaneous and permanent faults have no `untilMs`.
-  const { lasts } = KINDS[kind]
+  const { relativeDuration: lasts } = KINDS[kind]
   const untilMs = lasts === 0 || lasts === Number.POSITIVE_INFINITY ? {} : { untilMs: atMs + lastsMs }
   // The cast is safe because the table pairs each kind with its parameters.
   return { kind, atMs, ...untilMs, ...(when && { when }), params } as Fault
@@ -126,23 +132,23 @@ export function changesMembers(plan: FaultPlan): boolean {
 }
 
 /** Draws a fault's trigger and delay. The delay is short: most trigger windows last one disk write or round trip. */
-function aimOf(
+function drawTrigger(
   kind: FaultKind,
   seed: Seed,
   n: number,
-  { aimed = 0, moments = USUAL_MOMENTS }: PlanOptions,
-): Aim | undefined {
+  { aimed = 0, moments = DEFAULT_TRIGGERS }: PlanOptions,
+): FaultTrigger | undefined {
   const draws = drawsOf(seed, 'aim', `${kind}/${n}`)
   if (draws.fraction(0) >= aimed) return undefined
   const moment = moments[draws.integer(1, moments.length)] as Moment
-  return { moment, afterMs: Number((draws.fraction(2) ** 2 * MOST_AFTER_MS).toFixed(3)) }
+  return { moment, afterMs: Number((draws.fraction(2) ** 2 * MAX_TRIGGER_DELAY_MS).toFixed(3)) }
 }
 
 /** Validates a plan read from JSON. Fails with `invalid-request`, naming the bad fault. */
 export function parsePlan(json: unknown): Result<FaultPlan> {
   const refuse = (why: string): Result<FaultPlan> => err(failure('invalid-request', `no plan of faults: ${why}`))
   if (!Array.isArray(json)) return refuse('it is not a list')
-  if (json.length > MOST_FAULTS) return refuse(`it has ${json.length} faults; at most ${MOST_FAULTS} are taken`)
+  if (json.length > MAX_FAULTS) return refuse(`it has ${json.length} faults; at most ${MAX_FAULTS} are taken`)
   for (const [i, one] of (json as readonly unknown[]).entries()) {
     if (typeof one !== 'object' || one === null) return refuse(`fault ${i} is not an object`)
     const { kind, atMs, untilMs, when, params } = one as Record<string, unknown>
@@ -151,11 +157,11 @@ export function parsePlan(json: unknown): Result<FaultPlan> {
     if (!isTime(atMs)) return refuse(`fault ${i} has no time atMs`)
     if (untilMs !== undefined && !isTime(untilMs)) return refuse(`untilMs of fault ${i} is no time`)
     if (when !== undefined) {
-      const wrong = typeof when === 'object' && when !== null ? misfit(AIM, when) : 'it is not an object'
+      const wrong = typeof when === 'object' && when !== null ? validateParams(AIM, when) : 'it is not an object'
       if (wrong !== undefined) return refuse(`when of fault ${i}: ${wrong}`)
     }
     if (typeof params !== 'object' || params === null) return refuse(`fault ${i} has no params`)
-    const wrong = misfit(KINDS[kind as FaultKind].fields, params)
+    const wrong = validateParams(KINDS[kind as FaultKind].fields, params)
     if (wrong !== undefined) return refuse(`fault ${i} is no ${kind as FaultKind}: ${wrong}`)
   }
   return ok(json as FaultPlan)

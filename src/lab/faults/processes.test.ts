@@ -1,7 +1,7 @@
 /** Tests each process fault and its healing. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { assertWell, scene } from './faults.testkit.ts'
+import { assertHealthy, scene } from './faults.testkit.ts'
 
 const FIRST = { atMs: 2_000, untilMs: 5_000 } as const
 
@@ -15,7 +15,7 @@ test('pause: a paused leader is replaced, and steps down after resuming', () => 
   it.runTo(5_100)
   assert.equal(leader?.running?.status().role, 'follower')
   assert.deepEqual(it.nemesis.injected, { pause: 1 })
-  assertWell(it)
+  assertHealthy(it)
 })
 
 test('pause: a down server cannot be paused, and a crash cancels a pause', () => {
@@ -29,7 +29,7 @@ test('pause: a down server cannot be paused, and a crash cancels a pause', () =>
   assert.deepEqual(it.nemesis.injected, { crash: 1 })
   it.runTo(7_200)
   assert.deepEqual(it.nemesis.injected, { crash: 2, pause: 1 })
-  assertWell(it)
+  assertHealthy(it)
 })
 
 test('slow-processor: a leader with slow turns is replaced', () => {
@@ -38,7 +38,7 @@ test('slow-processor: a leader with slow turns is replaced', () => {
   const leader = it.cluster.leader()
   it.runTo(4_999)
   assert.notEqual(it.cluster.leader(), leader)
-  assertWell(it)
+  assertHealthy(it)
 })
 
 test('crash-in-recovery: the server crashes as often as specified, then recovers', () => {
@@ -48,7 +48,7 @@ test('crash-in-recovery: the server crashes as often as specified, then recovers
   assert.deepEqual([it.restarts(), it.one.up], [3, false])
   it.runTo(5_001)
   assert.deepEqual([it.restarts(), it.one.up], [4, true])
-  assertWell(it)
+  assertHealthy(it)
 })
 
 test('reconfigure: restarts with other settings, and with the old ones at its end', () => {
@@ -61,6 +61,6 @@ test('reconfigure: restarts with other settings, and with the old ones at its en
   })
   it.runTo(4_999)
   assert.deepEqual([it.restarts(), settings], [1, [300]])
-  assertWell(it)
+  assertHealthy(it)
   assert.deepEqual([it.restarts(), settings], [2, [300, 300]])
 })

@@ -1,7 +1,7 @@
 /** Faults of processes. */
 import type { FaultParams } from './fault.ts'
 import { FLAG, integerFrom, listOf, numberFrom, TARGET, TARGETS } from './fields.ts'
-import { DONE, type KindOf, resolve, resolveAll, toOne, undoAll } from './kind.ts'
+import { DONE, type KindOf, resolve, resolveAll, withTarget, undoAll } from './kind.ts'
 
 type Kinds = 'crash' | 'crash-in-recovery' | 'stop' | 'pause' | 'slow-processor' | 'reconfigure' | 'move'
 
@@ -11,14 +11,14 @@ const RECOVERY_MS = 12
 export const PROCESS_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: KindOf<Kind> } = {
   crash: {
     weight: 3,
-    lasts: 1.5,
+    relativeDuration: 1.5,
     fields: { targets: TARGETS, keepWrites: FLAG, silent: FLAG },
     draw: (chance) => ({
       targets: chance.targets(),
       keepWrites: chance.fraction() < 0.3,
       silent: chance.fraction() < 0.3,
     }),
-    begin(stage, { targets, ...how }) {
+    inject(stage, { targets, ...how }) {
       const servers = resolveAll(stage, targets)
       if (servers.length === 0) return undefined
       for (const server of servers) server.crash(how)
@@ -27,15 +27,15 @@ export const PROCESS_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: Kind
   },
   'crash-in-recovery': {
     weight: 1,
-    lasts: 0.5,
+    relativeDuration: 0.5,
     fields: { target: TARGET, keepWrites: FLAG, afterMs: listOf(numberFrom(0, 60_000)) },
     draw: (chance) => ({
       target: chance.target(),
       keepWrites: chance.fraction() < 0.5,
       afterMs: Array.from({ length: 1 + chance.integer(4) }, () => chance.fraction() * RECOVERY_MS),
     }),
-    begin: (stage, { target, keepWrites, afterMs }) =>
-      toOne(stage, target, (server) => {
+    inject: (stage, { target, keepWrites, afterMs }) =>
+      withTarget(stage, target, (server) => {
         const { simulation } = stage
         let isOver = false
         const again = (at: number): void => {
@@ -57,35 +57,35 @@ export const PROCESS_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: Kind
   },
   stop: {
     weight: 1,
-    lasts: 1.5,
+    relativeDuration: 1.5,
     fields: { target: TARGET },
     draw: (chance) => ({ target: chance.target() }),
-    begin: (stage, { target }) =>
-      toOne(stage, target, (server) => {
+    inject: (stage, { target }) =>
+      withTarget(stage, target, (server) => {
         server.stop()
         return () => server.start()
       }),
   },
   pause: {
     weight: 1.5,
-    lasts: 1.5,
+    relativeDuration: 1.5,
     fields: { targets: TARGETS },
     draw: (chance) => ({ targets: chance.targets() }),
-    begin(stage, { targets }) {
+    inject(stage, { targets }) {
       const running = resolveAll(stage, targets).filter(({ up }) => up)
       return running.length === 0 ? undefined : undoAll(running.map(({ process }) => process.pause()))
     },
   },
   'slow-processor': {
     weight: 0.7,
-    lasts: 3,
+    relativeDuration: 3,
     fields: { target: TARGET, turnMs: numberFrom(0, 60_000) },
     draw: (chance) => ({ target: chance.target(), turnMs: 0.01 + chance.fraction() ** 3 * 2 }),
-    begin: (stage, { target, turnMs }) => toOne(stage, target, ({ process }) => process.slow(turnMs)),
+    inject: (stage, { target, turnMs }) => withTarget(stage, target, ({ process }) => process.slow(turnMs)),
   },
   reconfigure: {
     weight: 0.5,
-    lasts: 4,
+    relativeDuration: 4,
     fields: {
       target: TARGET,
       electionTimeout: numberFrom(0.1, 10),
@@ -98,7 +98,7 @@ export const PROCESS_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: Kind
       keepEntries: chance.one([0, 16, 256]),
       segmentBytes: chance.one([16_384, 262_144]),
     }),
-    begin(stage, { target, electionTimeout, keepEntries, segmentBytes }) {
+    inject(stage, { target, electionTimeout, keepEntries, segmentBytes }) {
       const server = resolve(stage, target)
       const undo = server?.configure?.(({ electionTimeoutMs = 1_000, tuning }) => ({
         electionTimeoutMs: Math.max(50, electionTimeoutMs * electionTimeout),
@@ -119,10 +119,10 @@ export const PROCESS_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: Kind
   },
   move: {
     weight: 0,
-    lasts: 0,
+    relativeDuration: 0,
     fields: { targets: TARGETS, downMs: numberFrom(0, 60_000) },
     draw: (chance) => ({ targets: chance.targets(), downMs: chance.fraction() ** 2 * 1_000 }),
-    begin(stage, { targets, downMs }) {
+    inject(stage, { targets, downMs }) {
       const { simulation } = stage
       // A server that has not started yet has no identity on disk.
       const servers = resolveAll(stage, targets).filter(({ running, removed }) => running !== undefined && !removed)

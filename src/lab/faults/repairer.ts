@@ -4,10 +4,10 @@
 import { SkeinError } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
 import type { Member } from '../../protocol/etcd/index.ts'
-import { unended } from '../problems.ts'
+import { describeAbortedRun } from '../problems.ts'
 import type { SimServer } from '../cluster.ts'
 import { createClusterAdmin } from './cluster-admin.ts'
-import type { Setting } from './setting.ts'
+import type { FaultEnvironment } from './setting.ts'
 
 export interface Repairer {
   /** Starts the replacement, and retries until the new member is a voter or another server has taken over. */
@@ -20,7 +20,7 @@ const PAUSE_MS = 100
 /** A replacement member that has not started by then is abandoned: its operator never got the response. */
 const ABANDONED_MS = 5_000
 /** How long repairs may take after the end of all faults. */
-const PATIENCE_MS = 60_000
+const REPAIR_TIMEOUT_MS = 60_000
 
 /**
  * `isRenewed`: the server has restarted on an empty disk. `promisedMs`: when another pending replacement was first
@@ -28,7 +28,7 @@ const PATIENCE_MS = 60_000
  */
 type State = { isRenewed: boolean; promisedMs: number | undefined; readonly lost: Set<bigint> }
 
-export function createRepairer(setting: Pick<Setting, 'simulation'>): Repairer {
+export function createRepairer(setting: Pick<FaultEnvironment, 'simulation'>): Repairer {
   const { simulation } = setting
   const open = new Map<SimServer, State>()
   const problems: string[] = []
@@ -97,14 +97,14 @@ export function createRepairer(setting: Pick<Setting, 'simulation'>): Repairer {
       }
       const state: State = { isRenewed: false, promisedMs: undefined, lost: new Set(id === undefined ? [] : [id]) }
       open.set(server, state)
-      work(server, state).catch((error: unknown) => problems.push(unended(error)))
+      work(server, state).catch((error: unknown) => problems.push(describeAbortedRun(error)))
     },
     async finished() {
-      const endMs = simulation.nowMs + PATIENCE_MS
+      const endMs = simulation.nowMs + REPAIR_TIMEOUT_MS
       while (open.size > 0 && simulation.nowMs < endMs) await simulation.sleep(PAUSE_MS)
       admin.close()
       const late = [...open.keys()].map(
-        ({ name }) => `repairs: ${name} is not replaced ${PATIENCE_MS} ms after the end of all faults`,
+        ({ name }) => `repairs: ${name} is not replaced ${REPAIR_TIMEOUT_MS} ms after the end of all faults`,
       )
       return [...problems, ...late]
     },

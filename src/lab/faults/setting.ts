@@ -3,7 +3,7 @@ import type { SimCluster } from '../cluster.ts'
 import type { Seed } from '../sim/draws.ts'
 import type { Simulation } from '../sim/simulation.ts'
 
-export type Setting = {
+export type FaultEnvironment = {
   readonly seed: Seed
   readonly simulation: Simulation
   readonly cluster: Pick<SimCluster, 'servers' | 'leader'> &

@@ -2,45 +2,45 @@
  * Byte stream faults: truncation, bit flips and replays. Peer traffic is authenticated or checksummed, so members must
  * detect them. Client traffic without TLS is not, so only peer bytes are altered.
  */
-import { recognisePeer } from '../../replication/transport/index.ts'
-import { recogniseSums } from '../../protocol/wire/index.ts'
+import { detectPeer } from '../../replication/transport/index.ts'
+import { detectChecksumPreamble } from '../../protocol/wire/index.ts'
 import type { Tamper } from '../sim/link.ts'
 import type { FaultParams, Target } from './fault.ts'
 import { numberFrom, TARGET } from './fields.ts'
-import { impairBetween, type KindOf, members, resolve, type FaultContext, toOne, undoAll } from './kind.ts'
+import { impairBetween, type KindOf, members, resolve, type FaultContext, withTarget, undoAll } from './kind.ts'
 
 type Kinds = 'broken-frames' | 'changed-bytes' | 'replayed-bytes'
 
 /** How many chunks per server pair are kept for replay. */
-const MOST_REMEMBERED = 16
+const MAX_REPLAY_CHUNKS = 16
 
 export const STREAM_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: KindOf<Kind> } = {
   'broken-frames': tampered((stage, { target, chance }) => {
     const everybody = [...stage.cluster.servers.map(({ name }) => name), ...stage.clients]
-    return onLines(stage, target, everybody, () => breaking(chance))
+    return tamperLinks(stage, target, everybody, () => breaking(chance))
   }),
   'changed-bytes': tampered((stage, { target, chance }) => betweenMembers(stage, target, () => changing(chance))),
   'replayed-bytes': tampered((stage, { target, chance }) => betweenMembers(stage, target, () => replaying(chance))),
 }
 
-function tampered(begin: KindOf<Kinds>['begin']): KindOf<Kinds> {
+function tampered(begin: KindOf<Kinds>['inject']): KindOf<Kinds> {
   return {
     weight: 1,
-    lasts: 1,
+    relativeDuration: 1,
     fields: { target: TARGET, chance: numberFrom(0, 1) },
     draw: (chance) => ({ target: chance.target(), chance: 0.01 + chance.fraction() ** 2 * 0.3 }),
-    begin,
+    inject: begin,
   }
 }
 
 /** Changes the streams between the server and each of the others. */
-function onLines(
+function tamperLinks(
   stage: FaultContext,
   target: Target,
   others: readonly string[],
   create: () => Tamper,
 ): (() => void) | undefined {
-  return toOne(stage, target, ({ name }) =>
+  return withTarget(stage, target, ({ name }) =>
     undoAll(
       others.filter((other) => other !== name).map((other) => impairBetween(stage, name, other, { tamper: create() })),
     ),
@@ -50,7 +50,7 @@ function onLines(
 function betweenMembers(stage: FaultContext, target: Target, create: () => Tamper): (() => void) | undefined {
   const names = members(stage).map(({ name }) => name)
   const isMember = names.includes(resolve(stage, target)?.name ?? '')
-  return isMember ? onLines(stage, target, names, create) : undefined
+  return isMember ? tamperLinks(stage, target, names, create) : undefined
 }
 
 /** Truncates a chunk and resets the connection. */
@@ -62,7 +62,7 @@ function breaking(chance: number): Tamper {
 }
 
 const isOfMembers = (opening: Uint8Array): boolean =>
-  recognisePeer(opening) === 'yes' || recogniseSums(opening) === 'yes'
+  detectPeer(opening) === 'yes' || detectChecksumPreamble(opening) === 'yes'
 
 /** Flips one bit of a chunk. */
 function changing(chance: number): Tamper {
@@ -82,7 +82,7 @@ function replaying(chance: number): Tamper {
     if (piece.length === 0 || !isOfMembers(opening)) return undefined
     const again = remembered[Math.floor(draws(1) * remembered.length)]
     remembered.push(piece)
-    if (remembered.length > MOST_REMEMBERED) remembered.shift()
+    if (remembered.length > MAX_REPLAY_CHUNKS) remembered.shift()
     return again === undefined || draws(0) >= chance ? undefined : { pieces: [again, piece], breaks: false }
   }
 }

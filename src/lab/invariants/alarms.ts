@@ -13,7 +13,7 @@ export function withAlarms(
   name: string,
   world: World,
   disk: Pick<SimDisk, 'hasFailed' | 'losses'>,
-  tell: (problem: string) => void,
+  report: (problem: string) => void,
 ): World {
   const { diagnostics } = world
   return {
@@ -22,7 +22,7 @@ export function withAlarms(
       enabled: (level) => diagnostics.enabled(level),
       log(level, event, fields) {
         if (ALARMS.has(event) && !disk.hasFailed && disk.losses === 0)
-          tell(`alarms: ${name} says ${event} although its disk is sound: ${String(fields?.['message'])}`)
+          report(`alarms: ${name} says ${event} although its disk is sound: ${String(fields?.['message'])}`)
         diagnostics.log(level, event, fields)
       },
     },

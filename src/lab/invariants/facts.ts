@@ -5,7 +5,7 @@
 import type { Config, Entry, RaftMessage, Ready, Role } from '../../raft/index.ts'
 
 /** Fingerprint of a log entry. `digest` is undefined if only the term is known. */
-export type Known = { readonly term: number; readonly digest: number | undefined }
+export type EntryFingerprint = { readonly term: number; readonly digest: number | undefined }
 
 /**
  * Persisted Raft state. `snapshot` means a new snapshot with no entries after it; term and vote then cannot be compared
@@ -20,9 +20,9 @@ export type OnDisk = {
 }
 
 /** A Ready being persisted. `steps` are the disk states a crash may leave: only its snapshot, or all of it. */
-export type Writing = {
+export type PendingWrite = {
   readonly number: number
-  readonly promises: readonly RaftMessage[]
+  readonly messagesAfterPersist: readonly RaftMessage[]
   readonly steps: readonly OnDisk[]
   /**
    * `last` is the last log index as of this Ready. Persisting it makes the current log durable up to `covers`, which
@@ -32,16 +32,16 @@ export type Writing = {
   covers: number
 }
 
-export type ServerFacts = {
+export type ServerModel = {
   readonly name: string
   readonly id: bigint
-  readonly log: Map<number, Known>
+  readonly log: Map<number, EntryFingerprint>
   base: number
   last: number
   /** Last durable index of the current log. */
   durableLast: number
   disk: OnDisk
-  writing: Writing[]
+  writing: PendingWrite[]
   role: Role
   term: number
   commit: number
@@ -51,8 +51,8 @@ export type ServerFacts = {
   configIndex: number
 }
 
-export type Facts = {
-  readonly servers: Map<bigint, ServerFacts>
+export type RaftModel = {
+  readonly servers: Map<bigint, ServerModel>
   /** The leader of each term. */
   readonly leaders: Map<number, bigint>
   /** The vote of each server in each term. */
@@ -62,12 +62,12 @@ export type Facts = {
   /** Last log index and term in each candidate's vote request, per term. */
   readonly claims: Map<string, { readonly index: number; readonly term: number }>
   /** Entries seen at each index: one per term, with the previous entry's term. */
-  readonly entries: Map<number, (Known & { readonly before: number | undefined })[]>
+  readonly entries: Map<number, (EntryFingerprint & { readonly before: number | undefined })[]>
   /**
    * The committed entry at each index. `inTerm` is the lowest term in which a server applied it: an upper bound on the
    * term of its commit.
    */
-  readonly committed: Map<number, Known & { inTerm: number }>
+  readonly committed: Map<number, EntryFingerprint & { inTerm: number }>
   highestCommitted: number
 }
 
@@ -75,10 +75,10 @@ export type Facts = {
  * One Ready as the invariants see it. `server` has the role, term, commit index and configuration before it, `now`
  * those after it.
  */
-export type Seen = {
-  readonly server: ServerFacts
+export type ObservedReady = {
+  readonly server: ServerModel
   readonly ready: Ready
-  readonly entries: readonly { readonly entry: Entry; readonly known: Known }[]
+  readonly entries: readonly { readonly entry: Entry; readonly known: EntryFingerprint }[]
   readonly now: {
     readonly role: Role
     readonly term: number
@@ -89,9 +89,9 @@ export type Seen = {
 }
 
 /** Reports a violation of the named invariant. */
-export type Tell = (check: string, what: string) => void
+export type ReportViolation = (check: string, what: string) => void
 
-export function createFacts(): Facts {
+export function createRaftModel(): RaftModel {
   return {
     servers: new Map(),
     leaders: new Map(),

@@ -6,7 +6,7 @@ import type { SimServer } from '../cluster.ts'
 import { FILE, identityOf } from './identity-file.ts'
 
 /** Returns violations in a running server's identity file. All `members` must have connected to each other before. */
-export function judgeIdentity(server: SimServer, members: readonly SimServer[]): readonly string[] {
+export function checkIdentityFile(server: SimServer, members: readonly SimServer[]): readonly string[] {
   const identity = identityOf(server)
   if (identity === undefined) return [`files: ${server.name} runs, and has no ${FILE}`]
   const { member, founded, joined, peers } = identity
@@ -26,7 +26,7 @@ export function judgeIdentity(server: SimServer, members: readonly SimServer[]):
 }
 
 /** Checks that a server that learned of its removal has persisted that in its identity file. */
-export function judgeFarewell(server: SimServer): readonly string[] {
+export function checkRemovalPersisted(server: SimServer): readonly string[] {
   const identity = identityOf(server)
   if (identity === undefined || identity.removed || identity.lostDisk) return []
   return [`files: ${server.name} has stopped because it was removed, and its ${FILE} does not say so`]

@@ -7,50 +7,53 @@ import { crc32, spaceId } from '../../platform/base/index.ts'
 import type { EngineReader } from '../../storage/engine/index.ts'
 import { RANGE_DEFAULTS } from '../../protocol/etcd/index.ts'
 import type { MvccStore } from '../../storage/mvcc/index.ts'
-import { loadCuts } from '../../replication/replica/index.ts'
-import type { PartBounds } from '../../protocol/wire/index.ts'
+import { loadSplits } from '../../replication/replica/index.ts'
+import type { ShardBounds } from '../../protocol/wire/index.ts'
 
-export interface HandedKeys {
+export interface SplitInvariant {
   /** Call whenever a shard's replica has applied entries. */
-  applied(server: string, part: GroupId, engine: EngineReader, store: MvccStore): void
+  applied(server: string, shard: GroupId, engine: EngineReader, store: MvccStore): void
 }
 
-type GivenKeys = PartBounds & { readonly revision: number }
+type SplitRange = ShardBounds & { readonly revision: number }
 
 const REST = Uint8Array.of(0)
 
-export function createHandedKeys(onProblem: (problem: string) => void): HandedKeys {
+export function createSplitInvariant(onProblem: (problem: string) => void): SplitInvariant {
   /** Per child shard, the digest of its keys as first seen on a replica of the parent. */
-  const known = new Map<GroupId, GivenKeys & { readonly server: string; readonly digest: number }>()
+  const known = new Map<GroupId, SplitRange & { readonly server: string; readonly digest: number }>()
   const compared = new Set<string>()
 
-  const compare = (server: string, part: GroupId, heir: GroupId, given: GivenKeys, store: MvccStore): void => {
-    const copy = `${server}'s copy of part ${part}`
-    if (compared.has(`${copy} ${heir}`)) return
-    compared.add(`${copy} ${heir}`)
+  const compare = (server: string, shard: GroupId, child: GroupId, given: SplitRange, store: MvccStore): void => {
+    const copy = `${server}'s copy of part ${shard}`
+    if (compared.has(`${copy} ${child}`)) return
+    compared.add(`${copy} ${child}`)
     const digest = digestOf(store, given)
     if (digest === undefined) return
-    const first = known.get(heir)
-    if (first === undefined) known.set(heir, { ...given, server: copy, digest })
+    const first = known.get(child)
+    if (first === undefined) known.set(child, { ...given, server: copy, digest })
     else if (first.digest !== digest)
       onProblem(
-        `cuts: ${first.server} and ${copy} differ in the keys that part ${heir} got at revision ${given.revision}`,
+        `cuts: ${first.server} and ${copy} differ in the keys that part ${child} got at revision ${given.revision}`,
       )
   }
 
   return {
-    applied(server, part, engine, store) {
-      const own = known.get(part)
+    applied(server, shard, engine, store) {
+      const own = known.get(shard)
       // A child replica that has applied nothing yet counts as still waiting for its keys.
-      const { gifts, receiving } = loadCuts(engine, { space: spaceId(part), ...(own && { bounds: own, isHeir: true }) })
-      for (const gift of gifts) if (gift.phase !== 'discarded') compare(server, part, gift.heir, gift, store)
-      if (own !== undefined && receiving === undefined) compare(server, part, part, own, store)
+      const { gifts, receiving } = loadSplits(engine, {
+        space: spaceId(shard),
+        ...(own && { bounds: own, isHeir: true }),
+      })
+      for (const gift of gifts) if (gift.phase !== 'discarded') compare(server, shard, gift.heir, gift, store)
+      if (own !== undefined && receiving === undefined) compare(server, shard, shard, own, store)
     },
   }
 }
 
 /** Returns undefined if the revision is no longer readable. */
-function digestOf(store: MvccStore, { start, end, revision }: GivenKeys): number | undefined {
+function digestOf(store: MvccStore, { start, end, revision }: SplitRange): number | undefined {
   const cursor = store.read({ ...RANGE_DEFAULTS, key: start, rangeEnd: end.length === 0 ? REST : end, revision })
   while (!cursor.step(100_000));
   const result = cursor.result()

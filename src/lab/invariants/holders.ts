@@ -12,29 +12,29 @@ import type { World } from '../../platform/world/index.ts'
 
 const HOME = spaceId(1)
 
-export interface Holders {
+export interface ServingReplicas {
   /** Returns a home group observer for one incarnation of a server. */
   observer(name: string): ReplicaObserver
   /** Wraps a server's World to track which replicas it serves. */
   listen(name: string, world: World): World
   /** Id of the replica that serves the space on this server; undefined if none or unknown. */
-  copyAt(name: string, space: string): MemberId | undefined
+  replicaAt(name: string, space: string): MemberId | undefined
   /** Version vector of the server's replica of an available space, as of its latest incarnation. */
-  writesAt(name: string, space: string): ReadonlyMap<bigint, number> | undefined
+  versionVectorAt(name: string, space: string): ReadonlyMap<bigint, number> | undefined
 }
 
-type HolderLife = { readonly self: MemberId; engine: EngineReader | undefined; readonly serving: Set<MemberId> }
+type Incarnation = { readonly self: MemberId; engine: EngineReader | undefined; readonly serving: Set<MemberId> }
 
-export function createHolders(): Holders {
-  const lives = new Map<string, HolderLife>()
+export function createServingReplicas(): ServingReplicas {
+  const incarnations = new Map<string, Incarnation>()
   return {
     observer: (name) => ({
-      started: (self) => void lives.set(name, { self, engine: undefined, serving: new Set() }),
+      started: (self) => void incarnations.set(name, { self, engine: undefined, serving: new Set() }),
       ready() {},
       persisted() {},
       applied(_index, engine) {
-        const life = lives.get(name)
-        if (life !== undefined) life.engine = engine
+        const incarnation = incarnations.get(name)
+        if (incarnation !== undefined) incarnation.engine = engine
       },
     }),
     listen: (name, world) => ({
@@ -42,21 +42,21 @@ export function createHolders(): Holders {
       diagnostics: {
         enabled: (level) => world.diagnostics.enabled(level),
         log(level, event, fields) {
-          if (event === 'copy-serves') lives.get(name)?.serving.add(memberId(BigInt(fields?.['copy'] ?? 0)))
-          if (event === 'copy-leaves') lives.get(name)?.serving.delete(memberId(BigInt(fields?.['copy'] ?? 0)))
+          if (event === 'copy-serves') incarnations.get(name)?.serving.add(memberId(BigInt(fields?.['copy'] ?? 0)))
+          if (event === 'copy-leaves') incarnations.get(name)?.serving.delete(memberId(BigInt(fields?.['copy'] ?? 0)))
           world.diagnostics.log(level, event, fields)
         },
       },
     }),
-    copyAt(name, space) {
-      const { self, engine, serving } = lives.get(name) ?? {}
+    replicaAt(name, space) {
+      const { self, engine, serving } = incarnations.get(name) ?? {}
       if (engine === undefined) return undefined
       const record = openCatalogue(engine, HOME).spaces.find((one) => one.name === space)
       const copy = record?.copies.findLast(({ server }) => server === self)
       return copy?.state === 'stays' && serving?.has(copy.id) === true ? copy.id : undefined
     },
-    writesAt(name, space) {
-      const { engine } = lives.get(name) ?? {}
+    versionVectorAt(name, space) {
+      const { engine } = incarnations.get(name) ?? {}
       const record = engine && openCatalogue(engine, HOME).spaces.find((one) => one.name === space)
       if (engine === undefined || record === undefined) return undefined
       return readVector(engine, { interval: restoredInterval(spaceId(record.number)) })

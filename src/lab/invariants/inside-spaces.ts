@@ -9,11 +9,11 @@ import type { Config } from '../../raft/index.ts'
 import type { ReplicaObserver } from '../../replication/replica/index.ts'
 import type { SpaceRecord } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import { createHandedKeys } from './handed-keys.ts'
-import type { Inside } from './inside.ts'
-import { createInside } from './inside.ts'
+import { createSplitInvariant } from './handed-keys.ts'
+import type { RaftInvariants } from './inside.ts'
+import { createRaftInvariants } from './inside.ts'
 
-export interface InsideSpaces {
+export interface SpaceInvariants {
   /** Returns an observer for a replica that this server opens. */
   observer(name: string, space: GroupId, server: MemberId): ReplicaObserver
   /** Wraps a server's World to detect replica deletions from its log events. */
@@ -30,24 +30,28 @@ export interface InsideSpaces {
 }
 
 type Group = {
-  readonly inside: Inside
+  readonly inside: RaftInvariants
   /** The latest committed configuration and its log index. */
   agreed: { readonly index: number; readonly config: Config } | undefined
   readonly deleted: Set<MemberId>
 }
 
 /** `spaces` returns the spaces in the latest catalogue. */
-export function createInsideSpaces(
+export function createSpaceInvariants(
   onProblem: (problem: string) => void,
   spaces: () => readonly SpaceRecord[],
-): InsideSpaces {
-  const handedKeys = createHandedKeys(onProblem)
+): SpaceInvariants {
+  const handedKeys = createSplitInvariant(onProblem)
   const groups = new Map<GroupId, Group>()
   const servers = new Map<MemberId, MemberId>()
   const groupOf = (space: GroupId): Group => {
     const known = groups.get(space)
     if (known !== undefined) return known
-    const group = { inside: createInside(onProblem, spaceId(space)), agreed: undefined, deleted: new Set<MemberId>() }
+    const group = {
+      inside: createRaftInvariants(onProblem, spaceId(space)),
+      agreed: undefined,
+      deleted: new Set<MemberId>(),
+    }
     groups.set(space, group)
     return group
   }
@@ -58,7 +62,7 @@ export function createInsideSpaces(
   const agree = (space: GroupId, group: Group, index: number, config: Config): void => {
     if (index <= (group.agreed?.index ?? -1)) return
     group.agreed = { index, config }
-    const back = copiesIn(config).filter((id) => group.deleted.has(id))
+    const back = replicasIn(config).filter((id) => group.deleted.has(id))
     for (const id of back)
       onProblem(
         `copies: copy ${id.toString(16)} of space ${space} was deleted, and counts again from entry ${index} on`,
@@ -73,7 +77,7 @@ export function createInsideSpaces(
       onProblem(`copies: ${name} deletes copy ${copy.toString(16)} of space ${space}, which the catalogue lists`)
     const group = groupOf(space)
     group.deleted.add(copy)
-    if (group.agreed !== undefined && copiesIn(group.agreed.config).includes(copy))
+    if (group.agreed !== undefined && replicasIn(group.agreed.config).includes(copy))
       onProblem(`copies: ${name} deletes copy ${copy.toString(16)} of space ${space}, which still counts in its group`)
   }
 
@@ -147,7 +151,7 @@ export function createInsideSpaces(
   }
 }
 
-const copiesIn = ({ voters, votersOutgoing, learners, learnersNext }: Config): readonly MemberId[] => [
+const replicasIn = ({ voters, votersOutgoing, learners, learnersNext }: Config): readonly MemberId[] => [
   ...voters,
   ...votersOutgoing,
   ...learners,

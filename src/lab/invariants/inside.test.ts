@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { logIndex, memberId, term } from '../../platform/base/index.ts'
 import type { HardState, RaftStart, Ready } from '../../raft/index.ts'
-import { createInside } from './inside.ts'
+import { createRaftInvariants } from './inside.ts'
 
 const SELF = memberId(1n)
 const OTHERS = [memberId(2n), memberId(3n)] as const
@@ -42,7 +42,7 @@ function voteFor(to: (typeof OTHERS)[number]): Ready {
 /** Votes, crashes, restarts with `found` on disk, and votes for another candidate. Returns the violations. */
 function votesTwice(isPersisted: boolean, found: HardState): readonly string[] {
   const problems: string[] = []
-  const inside = createInside((problem) => problems.push(problem))
+  const inside = createRaftInvariants((problem) => problems.push(problem))
   const standing = { role: 'follower', term: term(2), commit: ZERO, config: CONFIG, configIndex: ZERO } as const
   const full = { ...standing, id: SELF, leader: undefined, vote: undefined, applied: ZERO, persisted: ZERO }
   const now = { ...full, firstIndex: logIndex(1), lastIndex: ZERO }

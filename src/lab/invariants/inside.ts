@@ -12,20 +12,28 @@ import { crc32, spaceId } from '../../platform/base/index.ts'
 import type { Config, Entry, RaftStart } from '../../raft/index.ts'
 import { decodeConfigEntry } from '../../raft/index.ts'
 import type { ReplicaObserver } from '../../replication/replica/index.ts'
-import type { Facts, Known, OnDisk, Seen, ServerFacts, Tell, Writing } from './facts.ts'
-import { createFacts } from './facts.ts'
-import { checkAgreed, checkCommitRule, checkCommits } from './raft-commits.ts'
-import { checkComplete, checkElections, forgetLostVotes, noteVote } from './raft-elections.ts'
+import type {
+  RaftModel,
+  EntryFingerprint,
+  OnDisk,
+  ObservedReady,
+  ServerModel,
+  ReportViolation,
+  PendingWrite,
+} from './facts.ts'
+import { createRaftModel } from './facts.ts'
+import { checkStateMachineSafety, checkCommitRule, checkCommits } from './raft-commits.ts'
+import { checkLeaderCompleteness, checkElections, forgetLostVotes, noteVote } from './raft-elections.ts'
 import { checkLogs } from './raft-logs.ts'
 import { checkMembership } from './raft-membership.ts'
-import { checkPromise, checkRecovered } from './raft-promises.ts'
-import { observeRefusal } from './refusals.ts'
-import { createStates } from './states.ts'
+import { checkPersistedBeforeSend, checkRecovered } from './raft-promises.ts'
+import { observeLostDisk } from './refusals.ts'
+import { createStateEquality } from './states.ts'
 
 /** Limit on reports per invariant, since later ones are mostly duplicates. */
-const MOST_TOLD = 3
+const MAX_REPORTS = 3
 
-export interface Inside {
+export interface RaftInvariants {
   /**
    * Returns an observer for one incarnation of a server. After a disk loss, `lost` is its former member id, which may
    * differ from its current one.
@@ -42,15 +50,18 @@ export interface Inside {
 }
 
 /** `space` selects the group's key range in the engine. */
-export function createInside(onProblem: (problem: string) => void, space: SpaceId = spaceId(1)): Inside {
-  const facts = createFacts()
-  const told = new Map<string, number>()
-  const tell: Tell = (check, what) => {
-    const count = (told.get(check) ?? 0) + 1
-    told.set(check, count)
-    if (count <= MOST_TOLD) onProblem(`${check}: ${what}`)
+export function createRaftInvariants(
+  onProblem: (problem: string) => void,
+  space: SpaceId = spaceId(1),
+): RaftInvariants {
+  const facts = createRaftModel()
+  const reportCounts = new Map<string, number>()
+  const report: ReportViolation = (check, what) => {
+    const count = (reportCounts.get(check) ?? 0) + 1
+    reportCounts.set(check, count)
+    if (count <= MAX_REPORTS) onProblem(`${check}: ${what}`)
   }
-  const states = createStates(tell, space)
+  const states = createStateEquality(report, space)
   return {
     *configs() {
       for (const { config } of facts.servers.values()) yield config
@@ -59,15 +70,15 @@ export function createInside(onProblem: (problem: string) => void, space: SpaceI
     isBetween: (member) => (facts.servers.get(member)?.config.votersOutgoing.length ?? 0) > 0,
     durableOf: (member) => facts.servers.get(member)?.durableLast,
     observer(name, lost) {
-      let server: ServerFacts | undefined
+      let server: ServerModel | undefined
       let refusal: ReplicaObserver | undefined
       return {
         started(self, start) {
-          if (self === lost) refusal = observeRefusal(name, tell)
+          if (self === lost) refusal = observeLostDisk(name, report)
           if (refusal !== undefined) return
           const before = facts.servers.get(self)
           if (before !== undefined) {
-            checkRecovered(before, start, tell)
+            checkRecovered(before, start, report)
             forgetLostVotes(facts, before, start.hardState)
           }
           server = begin(facts, name, self, start, before)
@@ -76,18 +87,18 @@ export function createInside(onProblem: (problem: string) => void, space: SpaceI
         ready(ready, now) {
           refusal?.ready(ready, now)
           if (server === undefined) return
-          const entries = ready.entries.map((entry) => ({ entry, known: knownOf(entry) }))
-          const seen: Seen = { server, ready, entries, now }
-          checkElections(facts, seen, tell)
-          checkLogs(facts, seen, tell)
-          checkCommits(seen, tell)
-          checkMembership(seen, tell)
-          for (const message of ready.messages) checkPromise(server, message, server.durableLast, tell)
+          const entries = ready.entries.map((entry) => ({ entry, known: fingerprintOf(entry) }))
+          const seen: ObservedReady = { server, ready, entries, now }
+          checkElections(facts, seen, report)
+          checkLogs(facts, seen, report)
+          checkCommits(seen, report)
+          checkMembership(seen, report)
+          for (const message of ready.messages) checkPersistedBeforeSend(server, message, server.durableLast, report)
           const before = server.config
           noteReady(seen)
-          checkAgreed(facts, seen, tell)
-          checkCommitRule(facts, seen, before, tell)
-          checkComplete(facts, seen, tell)
+          checkStateMachineSafety(facts, seen, report)
+          checkCommitRule(facts, seen, before, report)
+          checkLeaderCompleteness(facts, seen, report)
           server.role = now.role
           server.term = now.term
           server.commit = now.commit
@@ -97,7 +108,7 @@ export function createInside(onProblem: (problem: string) => void, space: SpaceI
           if (ready.committed !== undefined) server.handed = ready.committed.to
         },
         persisted(number) {
-          if (server !== undefined) persist(facts, server, number, tell)
+          if (server !== undefined) persist(facts, server, number, report)
         },
         applied(index, engine, store) {
           if (refusal === undefined) states.applied(name, index, engine, store)
@@ -107,7 +118,7 @@ export function createInside(onProblem: (problem: string) => void, space: SpaceI
   }
 }
 
-function knownOf({ term, type, data }: Entry): Known {
+function fingerprintOf({ term, type, data }: Entry): EntryFingerprint {
   return { term, digest: crc32(data, type === 'config' ? 1 : 0) }
 }
 
@@ -115,9 +126,15 @@ function knownOf({ term, type, data }: Entry): Known {
  * Builds the model of a server that has just started: indexes and terms from its disk, digests from earlier
  * observations.
  */
-function begin(facts: Facts, name: string, id: bigint, start: RaftStart, before: ServerFacts | undefined): ServerFacts {
+function begin(
+  facts: RaftModel,
+  name: string,
+  id: bigint,
+  start: RaftStart,
+  before: ServerModel | undefined,
+): ServerModel {
   const { hardState, snapshot, termRuns, lastIndex, applied, configEntries } = start
-  const log = before?.log ?? new Map<number, Known>()
+  const log = before?.log ?? new Map<number, EntryFingerprint>()
   for (const index of log.keys()) if (index > lastIndex) log.delete(index)
   let run = -1
   for (let index = snapshot.index + 1; index <= lastIndex; index++) {
@@ -154,7 +171,7 @@ function begin(facts: Facts, name: string, id: bigint, start: RaftStart, before:
 }
 
 /** Applies a Ready to the modelled log and records its pending disk writes. */
-function noteReady({ server, ready, entries }: Seen): void {
+function noteReady({ server, ready, entries }: ObservedReady): void {
   const { log } = server
   const { snapshot, hardState, messagesAfterPersist } = ready
   if (snapshot === undefined && hardState === undefined && entries.length + messagesAfterPersist.length === 0) return
@@ -166,13 +183,13 @@ function noteReady({ server, ready, entries }: Seen): void {
     log.clear()
     log.set(index, { term, digest: undefined })
     server.base = server.last = index
-    cut(server, server.commit)
+    truncate(server, server.commit)
     steps.push({ ...tail, last: index, lastTerm: term, snapshot: true })
   }
   const [first] = entries
   if (first !== undefined) {
     for (let index: number = first.entry.index; index <= server.last; index++) log.delete(index)
-    cut(server, first.entry.index - 1)
+    truncate(server, first.entry.index - 1)
     for (const { entry, known } of entries) log.set(entry.index, known)
     server.last = entries.at(-1)?.entry.index ?? server.last
   }
@@ -184,17 +201,17 @@ function noteReady({ server, ready, entries }: Seen): void {
   }
   if (steps.length === 0 && messagesAfterPersist.length === 0) return
   const { last } = server
-  server.writing.push({ number: ready.number, promises: messagesAfterPersist, steps, last, covers: last })
+  server.writing.push({ number: ready.number, messagesAfterPersist, steps, last, covers: last })
 }
 
 /** Records log truncation after `index`: durable or in-flight entries beyond it are no longer part of the log. */
-function cut(server: ServerFacts, index: number): void {
+function truncate(server: ServerModel, index: number): void {
   server.durableLast = Math.min(server.durableLast, index)
   for (const writing of server.writing) writing.covers = Math.min(writing.covers, index)
 }
 
-function persist(facts: Facts, server: ServerFacts, number: number, tell: Tell): void {
-  let written: Writing | undefined
+function persist(facts: RaftModel, server: ServerModel, number: number, report: ReportViolation): void {
+  let written: PendingWrite | undefined
   while (server.writing[0] !== undefined && server.writing[0].number <= number) {
     written = server.writing.shift()
     server.disk = written?.steps.at(-1) ?? server.disk
@@ -203,8 +220,8 @@ function persist(facts: Facts, server: ServerFacts, number: number, tell: Tell):
   }
   if (written?.number !== number) return
   const durable = Math.max(server.durableLast, written.last)
-  for (const message of written.promises) {
+  for (const message of written.messagesAfterPersist) {
     noteVote(facts, message)
-    checkPromise(server, message, durable, tell)
+    checkPersistedBeforeSend(server, message, durable, report)
   }
 }

@@ -8,14 +8,17 @@ import type { ReplicaObserver } from '../../replication/replica/index.ts'
 import type { SimProcess } from '../sim/process.ts'
 import { identityOf } from './identity-file.ts'
 
-export interface Memory {
+export interface IdentityDurability {
   /** Returns a home group observer for one incarnation of a server. */
   observer(name: string): ReplicaObserver
   /** Wraps the peer transport to observe its handshakes. */
   watch(name: string, create: CreateLinks): CreateLinks
 }
 
-export function createMemory(tell: (problem: string) => void, processOf: (name: string) => SimProcess): Memory {
+export function createIdentityDurability(
+  report: (problem: string) => void,
+  processOf: (name: string) => SimProcess,
+): IdentityDurability {
   const onDisk = (name: string): ReturnType<typeof identityOf> => identityOf({ process: processOf(name) })
   return {
     observer(name) {
@@ -26,7 +29,7 @@ export function createMemory(tell: (problem: string) => void, processOf: (name: 
           if (isNoted || messages.length + messagesAfterPersist.length === 0) return
           isNoted = true
           if (onDisk(name)?.founded !== true)
-            tell(`files: ${name} takes part, and would not know after a crash that it has a log`)
+            report(`files: ${name} takes part, and would not know after a crash that it has a log`)
         },
         persisted() {},
         applied() {},
@@ -38,7 +41,7 @@ export function createMemory(tell: (problem: string) => void, processOf: (name: 
         onInstance(peer, instance, done) {
           handlers.onInstance(peer, instance, (isPersisted) => {
             if (isPersisted && onDisk(name)?.peers[peer.toString(16)] !== toHex(instance))
-              tell(`files: ${name} answers ${peer.toString(16)}, and would not know it again after a crash`)
+              report(`files: ${name} answers ${peer.toString(16)}, and would not know it again after a crash`)
             done(isPersisted)
           })
         },

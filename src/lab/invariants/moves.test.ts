@@ -3,10 +3,10 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { groupId, logIndex, memberId, spaceId } from '../../platform/base/index.ts'
 import type { Engine } from '../../storage/engine/index.ts'
-import type { Config, RaftStanding, Ready } from '../../raft/index.ts'
+import type { Config, RaftBasicStatus, Ready } from '../../raft/index.ts'
 import type { ReplicaObserver } from '../../replication/replica/index.ts'
 import { createMembers, openCatalogue } from '../../replication/replica/index.ts'
-import type { SpaceCopy } from '../../protocol/wire/index.ts'
+import type { SpaceReplica } from '../../protocol/wire/index.ts'
 import { encodeCommand, encodeSpaceChange } from '../../protocol/wire/index.ts'
 import { createMoves } from './moves.ts'
 import { openMemory } from '../../storage/engine/memory.testkit.ts'
@@ -19,9 +19,9 @@ const CONFIG = { votersOutgoing: [], learners: [], learnersNext: [], autoLeave: 
 const VOTERS = { ...CONFIG, voters: [LEADER, AWAY, NEXT] }
 
 type Case = {
-  readonly state: SpaceCopy['state']
+  readonly state: SpaceReplica['state']
   readonly awayMs?: number
-  readonly reason?: SpaceCopy['reason']
+  readonly reason?: SpaceReplica['reason']
   /** The latest entry, not yet applied by the new leader, replaces the replica's server. */
   readonly isGivenAway?: boolean
   /** Other servers have applied a placement that the leader has not seen. */
@@ -36,7 +36,7 @@ function replaced({
   isGivenAway = false,
   isOvertaken = false,
 }: Case): readonly string[] {
-  const copy = (id: bigint, server: SpaceCopy['server'], now: SpaceCopy['state']): SpaceCopy => {
+  const copy = (id: bigint, server: SpaceReplica['server'], now: SpaceReplica['state']): SpaceReplica => {
     return { id: memberId(id), server, state: now, reason }
   }
   const stays = copy(71n, LEADER, 'stays')
@@ -82,7 +82,7 @@ function replaced({
   const moves = createMoves({ tell: (problem) => problems.push(problem), ...options })
   /** Feeds entries to an observer, with only the fields that the invariant reads. */
   const comes = (observer: ReplicaObserver, entries: readonly object[], config: Config = VOTERS): void =>
-    observer.ready({ entries } as unknown as Ready, { role: 'leader', term: 1, config } as unknown as RaftStanding)
+    observer.ready({ entries } as unknown as Ready, { role: 'leader', term: 1, config } as unknown as RaftBasicStatus)
   const leader = moves.observer()
   comes(leader, [])
   leader.applied(logIndex(1), engine, undefined as never)

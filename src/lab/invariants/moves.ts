@@ -5,12 +5,12 @@
 import type { MemberId } from '../../platform/base/index.ts'
 import { spaceId } from '../../platform/base/index.ts'
 import type { EngineReader } from '../../storage/engine/index.ts'
-import type { RaftStanding } from '../../raft/index.ts'
+import type { RaftBasicStatus } from '../../raft/index.ts'
 import type { ReplicaObserver } from '../../replication/replica/index.ts'
 import { createMembers, openCatalogue } from '../../replication/replica/index.ts'
-import type { Command, SpaceChange, SpaceCopy, SpaceRecord } from '../../protocol/wire/index.ts'
+import type { Command, SpaceChange, SpaceReplica, SpaceRecord } from '../../protocol/wire/index.ts'
 import { decodeCommand, decodeSpaceChange } from '../../protocol/wire/index.ts'
-import type { Reach } from './reach.ts'
+import type { Connectivity } from './reach.ts'
 
 const HOME = spaceId(1)
 /** A joining replica has little data yet, so it is replaced after this downtime if `replaceAfterMs` is longer. */
@@ -31,7 +31,7 @@ export interface Moves {
 
 export type MovesContext = {
   readonly tell: (problem: string) => void
-  readonly reach: Pick<Reach, 'awayMs'>
+  readonly reach: Pick<Connectivity, 'awayMs'>
   /** Whether the server's disk has rejected a write as full within `withinMs`. */
   readonly wasFull: (server: MemberId, withinMs: number) => boolean
   /** `replaceAfterMs` and `electionTimeoutMs` match the options of all servers. */
@@ -41,12 +41,12 @@ export type MovesContext = {
 }
 
 type Placement = Extract<SpaceChange, { readonly type: 'place' }>
-type Config = RaftStanding['config']
+type Config = RaftBasicStatus['config']
 
 /** What the proposer of a replica move knew when it decided. */
-type Grounds = {
+type MoveContext = {
   readonly before: SpaceRecord
-  readonly going: readonly SpaceCopy[]
+  readonly going: readonly SpaceReplica[]
   readonly command: Command
   readonly isDrained: (server: MemberId) => boolean
   /** Number of replicas on a server. */
@@ -54,13 +54,13 @@ type Grounds = {
 }
 
 /** `listed`: members that have started and are not leaving. `barred`: members that must hold no replicas. */
-type Standing = {
+type Eligibility = {
   readonly listed: ReadonlySet<MemberId>
   readonly barred: ReadonlySet<MemberId>
   readonly removed: ReadonlySet<MemberId>
 }
 
-function standingIn(engine: EngineReader, config: Config): Standing {
+function eligibilityIn(engine: EngineReader, config: Config): Eligibility {
   const members = createMembers(HOME)
   members.load(engine, config)
   const list = members.membership.members
@@ -76,17 +76,24 @@ function standingIn(engine: EngineReader, config: Config): Standing {
   }
 }
 
-export function createMoves({ tell, reach, wasFull, replaceAfterMs, electionTimeoutMs, nowMs }: MovesContext): Moves {
+export function createMoves({
+  tell: report,
+  reach,
+  wasFull,
+  replaceAfterMs,
+  electionTimeoutMs,
+  nowMs,
+}: MovesContext): Moves {
   let newest = 0
   let spaces: readonly SpaceRecord[] = []
   /** False at cluster feature level 0, which has no catalogue. */
   let mayHaveSpaces = false
   /** Per space, the latest record version whose placement was checked. */
-  const judged = new Map<number, number>()
+  const checkedVersions = new Map<number, number>()
   /** Per space, the last placement in the log. A leader appends several at once, each building on the earlier ones. */
   const written = new Map<number, Placement>()
   /** Membership on the server with the highest applied index. A new leader may lag behind it. */
-  let newestKnown: Standing | undefined
+  let newestKnown: Eligibility | undefined
   /** When each formerly barred server became eligible for replicas again. */
   const allowedMs = new Map<MemberId, number>()
 
@@ -98,12 +105,12 @@ export function createMoves({ tell, reach, wasFull, replaceAfterMs, electionTime
     nowMs() - (allowedMs.get(server) ?? Number.NEGATIVE_INFINITY) <= 4 * electionTimeoutMs
 
   /** Allows for two delays: from the decision to the log append, and between servers' periodic liveness checks. */
-  const isAway = (by: MemberId, { server, state }: SpaceCopy): boolean => {
+  const isAway = (by: MemberId, { server, state }: SpaceReplica): boolean => {
     const limitMs = state === 'joining' ? Math.min(JOINING_AWAY_MS, replaceAfterMs) : replaceAfterMs
     return reach.awayMs(by, server, 2 * electionTimeoutMs) >= limitMs - 2 * electionTimeoutMs
   }
 
-  const isGrounded = (copy: SpaceCopy, { before, going, command, isDrained, load }: Grounds): boolean => {
+  const isJustified = (copy: SpaceReplica, { before, going, command, isDrained, load }: MoveContext): boolean => {
     const staying = before.copies.filter(({ state }) => state !== 'leaving').length
     const isGoing = going.includes(copy)
     const place = going.find(({ reason }) => reason === copy.reason)
@@ -132,26 +139,26 @@ export function createMoves({ tell, reach, wasFull, replaceAfterMs, electionTime
     }
   }
 
-  const judge = (placement: Placement, command: Command, engine: EngineReader, config: Config): void => {
+  const checkPlacement = (placement: Placement, command: Command, engine: EngineReader, config: Config): void => {
     const catalogue = openCatalogue(engine, HOME)
     const before = catalogue.spaces.find(({ number }) => number === placement.number)
     // A concurrent placement won, so this one is a no-op.
-    if (before?.version !== placement.version || judged.get(placement.number) === placement.version) return
+    if (before?.version !== placement.version || checkedVersions.get(placement.number) === placement.version) return
     // Also a no-op if a partitioned leader has not yet seen the placement that won.
     if (spaces.some(({ number, version }) => number === placement.number && version > placement.version)) return
-    judged.set(placement.number, placement.version)
-    const stateOf = (id: MemberId): SpaceCopy['state'] | undefined =>
+    checkedVersions.set(placement.number, placement.version)
+    const stateOf = (id: MemberId): SpaceReplica['state'] | undefined =>
       before.copies.find((copy) => copy.id === id)?.state
     const coming = placement.copies.filter(({ id }) => stateOf(id) === undefined)
     const going = placement.copies.filter(({ id, state }) => state === 'leaving' && stateOf(id) !== 'leaving')
     if (coming.length + going.length === 0) return
-    const copiesOf = ({ number, version, copies }: SpaceRecord): readonly SpaceCopy[] => {
+    const copiesOf = ({ number, version, copies }: SpaceRecord): readonly SpaceReplica[] => {
       const next = written.get(number)
       return next?.version === version ? next.copies : copies
     }
-    const here = standingIn(engine, config)
+    const here = eligibilityIn(engine, config)
     const known = [here, newestKnown ?? here]
-    const grounds: Grounds = {
+    const grounds: MoveContext = {
       before,
       going,
       command,
@@ -163,10 +170,10 @@ export function createMoves({ tell, reach, wasFull, replaceAfterMs, electionTime
         ).length,
     }
     for (const copy of [...going, ...coming]) {
-      if (isGrounded(copy, grounds)) continue
+      if (isJustified(copy, grounds)) continue
       const { id, server, reason } = copy
       const what = `copy ${id.toString(16)} on ${server.toString(16)} ${going.includes(copy) ? 'goes' : 'comes'}`
-      tell(`moves: of space ${before.name}, ${what} because of "${reason}", and that is not so`)
+      report(`moves: of space ${before.name}, ${what} because of "${reason}", and that is not so`)
     }
   }
 
@@ -186,7 +193,7 @@ export function createMoves({ tell, reach, wasFull, replaceAfterMs, electionTime
             if (!command.ok || command.value.kind !== 'space') continue
             const change = decodeSpaceChange(command.value.body)
             if (!change.ok || change.value.type !== 'place') continue
-            judge(change.value, command.value, engine, config)
+            checkPlacement(change.value, command.value, engine, config)
             written.set(change.value.number, change.value)
           }
         },
@@ -197,8 +204,8 @@ export function createMoves({ tell, reach, wasFull, replaceAfterMs, electionTime
           newest = index
           spaces = openCatalogue(reader, HOME).spaces
           if (config === undefined) return
-          const { barred } = newestKnown ?? standingIn(reader, config)
-          newestKnown = standingIn(reader, config)
+          const { barred } = newestKnown ?? eligibilityIn(reader, config)
+          newestKnown = eligibilityIn(reader, config)
           for (const server of barred) if (!newestKnown.barred.has(server)) allowedMs.set(server, nowMs())
         },
       }

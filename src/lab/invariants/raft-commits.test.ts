@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { logIndex, memberId, term } from '../../platform/base/index.ts'
 import type { Config } from '../../raft/index.ts'
-import { createFacts, type ServerFacts } from './facts.ts'
+import { createRaftModel, type ServerModel } from './facts.ts'
 import { checkCommitRule } from './raft-commits.ts'
 
 const [S1, S2, OLD, NEW] = [memberId(1n), memberId(2n), memberId(3n), memberId(4n)] as const
@@ -20,10 +20,10 @@ function told(
   config: Config,
 ): readonly string[] {
   const problems: string[] = []
-  const facts = createFacts()
+  const facts = createRaftModel()
   for (const [name, id] of Object.entries({ S1, S2, OLD, NEW })) {
     const last = durable[name as keyof typeof durable]
-    const server: ServerFacts = {
+    const server: ServerModel = {
       name,
       id,
       base: 0,

@@ -4,24 +4,31 @@
  * configuration (Raft 5.4.2, dissertation 4.3).
  */
 import type { Config } from '../../raft/index.ts'
-import type { Facts, Seen, Tell } from './facts.ts'
+import type { RaftModel, ObservedReady, ReportViolation } from './facts.ts'
 import { isQuorum } from './facts.ts'
 
-export function checkCommits({ server, ready, now }: Seen, tell: Tell): void {
+export function checkCommits({ server, ready, now }: ObservedReady, report: ReportViolation): void {
   const { name } = server
   if (now.commit < server.commit)
-    tell('raft commit-back', `${name} had committed up to ${server.commit}, and now up to ${now.commit}`)
+    report('raft commit-back', `${name} had committed up to ${server.commit}, and now up to ${now.commit}`)
   if (ready.snapshot !== undefined && ready.snapshot.index < server.commit)
-    tell('raft commit-back', `${name} takes a snapshot at ${ready.snapshot.index}, and had committed ${server.commit}`)
+    report(
+      'raft commit-back',
+      `${name} takes a snapshot at ${ready.snapshot.index}, and had committed ${server.commit}`,
+    )
   if (ready.committed === undefined) return
   const { from, to } = ready.committed
-  if (from !== server.handed + 1) tell('raft commit-back', `${name} applies ${from} after ${server.handed}`)
+  if (from !== server.handed + 1) report('raft commit-back', `${name} applies ${from} after ${server.handed}`)
   if (to > server.durableLast)
-    tell('raft promises', `${name} applies ${to}, and only ${server.durableLast} is durable there`)
+    report('raft promises', `${name} applies ${to}, and only ${server.durableLast} is durable there`)
 }
 
 /** Checks State Machine Safety. Call after adding the Ready's entries to the modelled log. */
-export function checkAgreed(facts: Facts, { server, ready, now }: Seen, tell: Tell): void {
+export function checkStateMachineSafety(
+  facts: RaftModel,
+  { server, ready, now }: ObservedReady,
+  report: ReportViolation,
+): void {
   if (ready.committed === undefined) return
   const { from, to } = ready.committed
   for (let index = from as number; index <= to; index++) {
@@ -35,7 +42,7 @@ export function checkAgreed(facts: Facts, { server, ready, now }: Seen, tell: Te
     if (now.term < theirs.inTerm) theirs.inTerm = now.term
     const isKnown = mine.digest !== undefined && theirs.digest !== undefined
     if (theirs.term !== mine.term || (isKnown && theirs.digest !== mine.digest))
-      tell('raft state-machine', `${server.name} applies another entry at ${index} than somebody else`)
+      report('raft state-machine', `${server.name} applies another entry at ${index} than somebody else`)
   }
   facts.highestCommitted = Math.max(facts.highestCommitted, to)
 }
@@ -45,13 +52,18 @@ export function checkAgreed(facts: Facts, { server, ready, now }: Seen, tell: Te
  * been in force. A leader leaves a joint configuration as soon as it commits, so later entries may need only the new
  * half; the joint entry itself needs both.
  */
-export function checkCommitRule(facts: Facts, { server, now }: Seen, before: Config, tell: Tell): void {
+export function checkCommitRule(
+  facts: RaftModel,
+  { server, now }: ObservedReady,
+  before: Config,
+  report: ReportViolation,
+): void {
   const isLeading = server.role === 'leader' && now.role === 'leader' && server.term === now.term
   if (!isLeading || now.commit <= server.commit) return
   const mine = server.log.get(now.commit)
   if (mine === undefined) return
   if (mine.term !== now.term)
-    tell(
+    report(
       'raft commit-rule',
       `${server.name} commits ${now.commit} of term ${mine.term} by counting in term ${now.term}`,
     )
@@ -65,10 +77,10 @@ export function checkCommitRule(facts: Facts, { server, now }: Seen, before: Con
   const isCounted = isDurable(now.config, now.commit) || (hasChanged && isDurable(before, now.commit))
   const joint = hasChanged && before.votersOutgoing.length > 0 ? server.configIndex : 0
   if (!isCounted)
-    tell(
+    report(
       'raft commit-rule',
       `${server.name} commits ${now.commit} in term ${now.term} without a quorum that has it on disk`,
     )
   else if (joint > server.commit && joint <= now.commit && !isDurable(before, joint))
-    tell('raft commit-rule', `${server.name} commits the joint configuration at ${joint} with one half only`)
+    report('raft commit-rule', `${server.name} commits the joint configuration at ${joint} with one half only`)
 }

@@ -1,18 +1,20 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { createFacts } from './facts.ts'
-import { checkComplete } from './raft-elections.ts'
+import { createRaftModel } from './facts.ts'
+import { checkLeaderCompleteness } from './raft-elections.ts'
 
 /** Returns the violations when a server becomes leader in `term` without an entry committed in term 3. */
 function told(term: number): readonly string[] {
   const problems: string[] = []
-  const facts = createFacts()
+  const facts = createRaftModel()
   facts.committed.set(2, { term: 1, digest: 7, inTerm: 3 })
   facts.highestCommitted = 2
   const server = { name: 'S1', base: 0, log: new Map([[1, { term: 1, digest: 5 }]]) }
   // The check reads only these fields.
   const seen = { server, ready: { change: { role: 'leader' } }, now: { role: 'leader', term } }
-  checkComplete(facts, seen as unknown as Parameters<typeof checkComplete>[1], (_, what) => problems.push(what))
+  checkLeaderCompleteness(facts, seen as unknown as Parameters<typeof checkLeaderCompleteness>[1], (_, what) =>
+    problems.push(what),
+  )
   return problems
 }
 

@@ -2,18 +2,23 @@
  * Log invariants: logs that share an entry's index and term are identical up to it (Log Matching); a leader never
  * truncates its log (Leader Append-Only); no server truncates a committed entry, or one that it appends again.
  */
-import type { Facts, Seen, Tell } from './facts.ts'
+import type { RaftModel, ObservedReady, ReportViolation } from './facts.ts'
 
-export function checkLogs(facts: Facts, { server, ready, entries, now }: Seen, tell: Tell): void {
+export function checkLogs(
+  facts: RaftModel,
+  { server, ready, entries, now }: ObservedReady,
+  report: ReportViolation,
+): void {
   if (entries.length === 0) return
-  const first = (entries[0] as Seen['entries'][number]).entry
+  const first = (entries[0] as ObservedReady['entries'][number]).entry
   if (first.index <= server.last && ready.snapshot === undefined) {
     const isLeader = server.role === 'leader' && now.role === 'leader' && server.term === now.term
-    if (isLeader) tell('raft append-only', `${server.name} leads, and cuts its log at ${first.index} of ${server.last}`)
+    if (isLeader)
+      report('raft append-only', `${server.name} leads, and cuts its log at ${first.index} of ${server.last}`)
     if (first.index <= server.commit)
-      tell('raft append-only', `${server.name} cuts its log at ${first.index}, and ${server.commit} is committed`)
+      report('raft append-only', `${server.name} cuts its log at ${first.index}, and ${server.commit} is committed`)
     if (server.log.get(first.index)?.term === first.term)
-      tell('raft append-only', `${server.name} cuts its log of ${server.last} at ${first.index} for the same entry`)
+      report('raft append-only', `${server.name} cuts its log of ${server.last} at ${first.index} for the same entry`)
   }
   let before = server.log.get(first.index - 1)?.term
   for (const { entry, known } of entries) {
@@ -25,7 +30,7 @@ export function checkLogs(facts: Facts, { server, ready, entries, now }: Seen, t
       const isSame = other.digest === known.digest
       const isAfterSame = other.before === undefined || before === undefined || other.before === before
       if (!isSame || !isAfterSame)
-        tell(
+        report(
           'raft log-matching',
           `${server.name} has another entry ${entry.index}/${entry.term}, or one after another, than somebody else`,
         )

@@ -5,23 +5,24 @@
  */
 import type { Config } from '../../raft/index.ts'
 import { decodeConfigEntry } from '../../raft/index.ts'
-import type { Seen, Tell } from './facts.ts'
+import type { ObservedReady, ReportViolation } from './facts.ts'
 
-export function checkMembership({ server, entries, now }: Seen, tell: Tell): void {
+export function checkMembership({ server, entries, now }: ObservedReady, report: ReportViolation): void {
   if (now.role !== 'leader') return
   let before = server.config
   let beforeIndex = server.configIndex
   for (const { entry } of entries) {
     if (entry.type !== 'config' || entry.term !== now.term) continue
     const decoded = decodeConfigEntry(entry.data)
-    if (!decoded.ok) return tell('raft membership', `${server.name} appends what is no configuration at ${entry.index}`)
+    if (!decoded.ok)
+      return report('raft membership', `${server.name} appends what is no configuration at ${entry.index}`)
     const { config } = decoded.value
     const who = `${server.name} appends a configuration at ${entry.index} of term ${now.term}`
-    if (beforeIndex > now.commit) tell('raft membership', `${who}, and the one at ${beforeIndex} is not committed`)
+    if (beforeIndex > now.commit) report('raft membership', `${who}, and the one at ${beforeIndex} is not committed`)
     const committed = server.log.get(now.commit)
     if (committed !== undefined && committed.term !== now.term)
-      tell('raft membership', `${who}, and has committed nothing in that term`)
-    if (!isStep(before, config)) tell('raft membership', `${who} that does not follow from the one before`)
+      report('raft membership', `${who}, and has committed nothing in that term`)
+    if (!isStep(before, config)) report('raft membership', `${who} that does not follow from the one before`)
     before = config
     beforeIndex = entry.index
   }

@@ -5,7 +5,7 @@
 import type { MemberId } from '../../platform/base/index.ts'
 import type { CreateLinks } from '../../replication/transport/index.ts'
 
-export interface Reach {
+export interface Connectivity {
   /** Wraps the peer transport to observe connections. Only a server's latest incarnation counts. */
   watch(create: CreateLinks): CreateLinks
   /** How long `server` was disconnected from `other`, if it still is or reconnected within `withinMs`; otherwise 0. */
@@ -17,14 +17,14 @@ type Absence = { readonly fromMs: number; untilMs: number | undefined }
 type ServerLife = { readonly nowMs: () => number; readonly beganMs: number; readonly absences: Map<MemberId, Absence> }
 
 /** A connection shorter than `briefMs` does not reset the downtime, as servers' periodic checks may miss it. */
-export function createReach(briefMs: number): Reach {
-  const lives = new Map<MemberId, ServerLife>()
+export function createConnectivity(briefMs: number): Connectivity {
+  const incarnations = new Map<MemberId, ServerLife>()
   return {
     watch: (create) => (world, options, handlers) => {
       const nowMs = (): number => world.clock.monotonicMs()
       const beganMs = nowMs()
       const absences = new Map<MemberId, Absence>()
-      lives.set(options.self, { nowMs, beganMs, absences })
+      incarnations.set(options.self, { nowMs, beganMs, absences })
       return create(world, options, {
         ...handlers,
         onUp(peer, lane, protocol) {
@@ -41,10 +41,10 @@ export function createReach(briefMs: number): Reach {
       })
     },
     awayMs(server, other, withinMs) {
-      const life = lives.get(server)
-      if (life === undefined) return 0
-      const now = life.nowMs()
-      const { fromMs, untilMs = now } = life.absences.get(other) ?? { fromMs: life.beganMs, untilMs: now }
+      const incarnation = incarnations.get(server)
+      if (incarnation === undefined) return 0
+      const now = incarnation.nowMs()
+      const { fromMs, untilMs = now } = incarnation.absences.get(other) ?? { fromMs: incarnation.beganMs, untilMs: now }
       return untilMs < now - withinMs ? 0 : untilMs - fromMs
     },
   }

@@ -3,11 +3,11 @@
  * entries or lead until it is replaced by a new member.
  */
 import type { ReplicaObserver } from '../../replication/replica/index.ts'
-import type { Tell } from './facts.ts'
+import type { ReportViolation } from './facts.ts'
 
 /** Observes an incarnation that started on an empty disk with the id of a previously active member. */
-export function observeRefusal(name: string, tell: Tell): ReplicaObserver {
-  const wrong = (what: string): void => tell('refuses', `${name} has lost its disk, and ${what}`)
+export function observeLostDisk(name: string, report: ReportViolation): ReplicaObserver {
+  const wrong = (what: string): void => report('refuses', `${name} has lost its disk, and ${what}`)
   return {
     started() {},
     ready({ messages, messagesAfterPersist }, { role, term }) {

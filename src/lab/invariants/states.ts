@@ -9,18 +9,18 @@ import type { EngineReader } from '../../storage/engine/index.ts'
 import type { MvccStore } from '../../storage/mvcc/index.ts'
 import { replicaPrefix } from '../../storage/mvcc/index.ts'
 import { loadBounds } from '../../replication/replica/index.ts'
-import type { Tell } from './facts.ts'
+import type { ReportViolation } from './facts.ts'
 
 const SAMPLE_EVERY = 24
 /** Record types excluded from the hash: only the applied position, which a snapshot's recipient flags. */
 const OWN_KINDS: ReadonlySet<number> = new Set([0])
 
-export interface States {
+export interface StateEquality {
   applied(name: string, index: number, engine: EngineReader, store: MvccStore): void
 }
 
-export function createStates(tell: Tell, space: SpaceId): States {
-  const samples = new Map<number, { readonly name: string; readonly parts: Parts }>()
+export function createStateEquality(report: ReportViolation, space: SpaceId): StateEquality {
+  const samples = new Map<number, { readonly name: string; readonly parts: StateDigests }>()
   const revisions = new Map<number, { readonly name: string; readonly revision: number }>()
   let newest = 0
   return {
@@ -31,7 +31,7 @@ export function createStates(tell: Tell, space: SpaceId): States {
       const first = revisions.get(index)
       if (first === undefined) revisions.set(index, { name, revision })
       else if (first.revision !== revision)
-        tell(
+        report(
           'state equal',
           `${name} is at revision ${revision} with ${index} applied, and ${first.name} was at ${first.revision} there`,
         )
@@ -39,21 +39,21 @@ export function createStates(tell: Tell, space: SpaceId): States {
       if (known === undefined) {
         if (index < newest + SAMPLE_EVERY) return
         newest = index
-        samples.set(index, { name, parts: partsOf(engine, store, space) })
+        samples.set(index, { name, parts: digestsOf(engine, store, space) })
         return
       }
       if (known.name === name) return
-      const parts = partsOf(engine, store, space)
-      for (const part of Object.keys(parts) as (keyof Parts)[])
+      const parts = digestsOf(engine, store, space)
+      for (const part of Object.keys(parts) as (keyof StateDigests)[])
         if (parts[part] !== known.parts[part])
-          tell('state equal', `${known.name} and ${name} have applied ${index}, and their ${part} differ`)
+          report('state equal', `${known.name} and ${name} have applied ${index}, and their ${part} differ`)
     },
   }
 }
 
-type Parts = { readonly keys: string; readonly leases: number; readonly records: number }
+type StateDigests = { readonly keys: string; readonly leases: number; readonly records: number }
 
-function partsOf(engine: EngineReader, store: MvccStore, space: SpaceId): Parts {
+function digestsOf(engine: EngineReader, store: MvccStore, space: SpaceId): StateDigests {
   // After a split, each replica deletes the handed-over keys at its own pace, so hash only the shard's own range.
   const end = loadBounds(engine, space)?.end ?? EMPTY
   const cursor = store.hash(0, crc32, () => ({ after: -1, end }))

@@ -3,7 +3,7 @@
  * repeats the calls so that stream ids match. Their output is discarded.
  */
 import { createGrpcClient, createGrpcServer, GRPC_STATUS, type GrpcLimits } from '../../protocol/http/index.ts'
-import { nameOf, type Said, wordsOfAnswer, wordsOfRequest } from './words.ts'
+import { nameOf, type MessageLabel, describeResponse, describeRequest } from './words.ts'
 
 /** High enough that the decoders accept everything that the real endpoints did. */
 const LIMITS: GrpcLimits = {
@@ -17,17 +17,17 @@ const LIMITS: GrpcLimits = {
 
 /** Each function consumes one side's bytes and returns the messages that they complete. */
 export type CallTap = {
-  readonly fromClient: (bytes: Uint8Array) => readonly Said[]
-  readonly fromServer: (bytes: Uint8Array) => readonly Said[]
+  readonly fromClient: (bytes: Uint8Array) => readonly MessageLabel[]
+  readonly fromServer: (bytes: Uint8Array) => readonly MessageLabel[]
 }
 
 export function createCallTap(): CallTap {
-  let heard: Said[] = []
+  let heard: MessageLabel[] = []
   const paths = new Map<number, string>()
   const say = (text: string): void => void heard.push({ topic: 'call', text })
 
   const client = createGrpcClient(LIMITS, {
-    onMessage: (id, message) => say(wordsOfAnswer(paths.get(id) ?? '', message)),
+    onMessage: (id, message) => say(describeResponse(paths.get(id) ?? '', message)),
     onEnd(id, { code, message }) {
       if (code !== GRPC_STATUS.ok) say(`${nameOf(paths.get(id) ?? '')} refused: ${message}`)
       paths.delete(id)
@@ -42,7 +42,7 @@ export function createCallTap(): CallTap {
       client.open(path, metadata, timeoutMs)
     },
     onMessage(id, message) {
-      say(wordsOfRequest(paths.get(id) ?? '', message))
+      say(describeRequest(paths.get(id) ?? '', message))
       client.sendMessage(id, message)
     },
     onHalfClose: (id) => client.halfClose(id),
@@ -54,7 +54,7 @@ export function createCallTap(): CallTap {
   })
   const through =
     (machine: typeof client | typeof server) =>
-    (bytes: Uint8Array): readonly Said[] => {
+    (bytes: Uint8Array): readonly MessageLabel[] => {
       if (machine.failed !== undefined) return []
       machine.receive(bytes, 0)
       for (const one of [client, server]) while (one.takeOutput() !== undefined) continue

@@ -1,7 +1,7 @@
 /** Records a simulation run and builds the viewer's data from it. */
-import type { Told } from '../../ops/health/index.ts'
+import type { Incident } from '../../ops/health/index.ts'
 import type { Operation } from '../checkers/index.ts'
-import type { Mishap, Onlooker } from '../sim/onlooker.ts'
+import type { ObservedFault, RunObserver } from '../sim/onlooker.ts'
 import type { Reproducer } from '../reproducer.ts'
 import type { ScenarioRun } from '../scenario.ts'
 import type { Picture } from './picture.ts'
@@ -10,7 +10,7 @@ import { createWiretap, type Wiretap } from './wiretap.ts'
 import { TOPICS } from './words.ts'
 
 export interface Film {
-  readonly onlooker: Onlooker
+  readonly onlooker: RunObserver
   /** Builds the viewer's data. Call it after the run. */
   develop(recorded: Pick<Reproducer, 'build' | 'scenario' | 'given'>, run: ScenarioRun): Picture
 }
@@ -18,7 +18,7 @@ export interface Film {
 const ROLES = ['follower', 'preCandidate', 'candidate', 'leader', 'down'] as const
 
 type Effect = {
-  readonly fault: Mishap
+  readonly fault: ObservedFault
   readonly fromMs: number
   toMs: number | undefined
   readonly on: readonly string[]
@@ -32,7 +32,7 @@ export function createFilm(): Film {
   const names = new Set<string>()
   const effects: Effect[] = []
   const seenAt = new Map<string, number>()
-  const told: Told[] = []
+  const told: Incident[] = []
   return {
     onlooker: {
       begins: (clock) => void (nowMs = clock),
@@ -64,7 +64,7 @@ type Taken = {
   readonly names: ReadonlySet<string>
   readonly effects: readonly Effect[]
   readonly seenAt: ReadonlyMap<string, number>
-  readonly told: readonly Told[]
+  readonly told: readonly Incident[]
 }
 
 function develop(
@@ -150,7 +150,7 @@ function develop(
 /** Rounds to a microsecond. */
 const rounded = (ms: number): number => Math.round(ms * 1_000) / 1_000
 
-function wordsOfFault({ kind, params }: Mishap): string {
+function wordsOfFault({ kind, params }: ObservedFault): string {
   const said = Object.entries(params).map(([name, value]: [string, unknown]) => `${name} ${JSON.stringify(value)}`)
   return `${kind}: ${said.join(', ')}`
 }

@@ -1,7 +1,7 @@
 /** Records each server's Raft state during a run: role, term and log indexes. */
 import type { Entry, Role } from '../../raft/index.ts'
 import type { ReplicaObserver } from '../../replication/replica/index.ts'
-import { wordsOfEntry } from './words.ts'
+import { describeEntry } from './words.ts'
 
 export type ServerPicture = {
   readonly atMs: number
@@ -26,9 +26,9 @@ export interface ServerStates {
 }
 
 /** How many of a log's latest term ranges are shown. */
-const MOST_RUNS = 12
+const MAX_TERM_RANGES = 12
 
-type Run = { readonly first: number; readonly term: number }
+type TermRange = { readonly first: number; readonly term: number }
 
 export function createServerStates(nowMs: () => number): ServerStates {
   const states = new Map<string, ServerPicture[]>()
@@ -51,17 +51,17 @@ export function createServerStates(nowMs: () => number): ServerStates {
     entries,
     down: (server) => add(server, { role: 'down' }),
     observer(server) {
-      let runs: Run[] = []
+      let runs: TermRange[] = []
       const lasts = new Map<number, number>()
       const append = ({ index, term, type, data }: Entry): void => {
         runs = runs.filter(({ first }) => first < index)
         if (runs.at(-1)?.term !== term) runs.push({ first: index, term })
         const name = `${index}/${term}`
-        if (!entries.has(name)) entries.set(name, wordsOfEntry({ type, data }))
+        if (!entries.has(name)) entries.set(name, describeEntry({ type, data }))
       }
       const shown = (): string =>
         runs
-          .slice(-MOST_RUNS)
+          .slice(-MAX_TERM_RANGES)
           .map(({ first, term }) => `${first}/${term}`)
           .join(' ')
       return {

@@ -25,8 +25,8 @@ export type WholeRun = {
 
 const STEPS = 240
 /** Caps the violations shown: one bug may cause one per operation. */
-const MOST_BROKEN = 30
-const MOST_CHARS = 300
+const MAX_VIOLATIONS = 30
+const MAX_CHARS = 300
 
 export function wholeOf(picture: Picture): WholeRun {
   const { endMs, told } = picture
@@ -42,11 +42,11 @@ export function wholeOf(picture: Picture): WholeRun {
 function happenedIn({ faults, problems, operations }: Picture): WholeRun['happened'] {
   const broken = problems.flatMap(({ text, atMs, operations: shown }) => {
     const ms = atMs ?? operations[shown.at(-1) ?? -1]?.fromMs
-    return ms === undefined ? [] : { fromMs: ms, toMs: ms, text: text.slice(0, MOST_CHARS) }
+    return ms === undefined ? [] : { fromMs: ms, toMs: ms, text: text.slice(0, MAX_CHARS) }
   })
   // Truncates random parameters to two decimals.
   const short = faults.map(({ text, fromMs, toMs }) => ({ fromMs, toMs, text: text.replaceAll(/(\.\d\d)\d+/g, '$1') }))
-  return [...short, ...broken.slice(0, MOST_BROKEN)].toSorted((one, other) => one.fromMs - other.fromMs)
+  return [...short, ...broken.slice(0, MAX_VIOLATIONS)].toSorted((one, other) => one.fromMs - other.fromMs)
 }
 
 function serversOf({ states, roles, lanes, endMs }: Picture): WholeRun['servers'] {

@@ -1,12 +1,12 @@
 /**
  * Records the messages between simulated processes by wrapping their `World.network`. The run's trace is unaffected.
  */
-import { createOnlooker } from '../../replication/transport/index.ts'
+import { createPassiveDecoder } from '../../replication/transport/index.ts'
 import type { Connection, ConnectionHandlers, Network, World } from '../../platform/world/index.ts'
 import { createCallTap } from './calls.ts'
-import { type Said, wordsOfFrame } from './words.ts'
+import { type MessageLabel, describeFrame } from './words.ts'
 
-export type Message = Said & {
+export type Message = MessageLabel & {
   readonly from: string
   readonly to: string
   readonly sentMs: number
@@ -14,14 +14,14 @@ export type Message = Said & {
   arrivedMs: number | undefined
 }
 
-/** One direction of a connection. `underWay` has the messages in flight, each with the stream offset of its end. */
-type Way = {
+/** One direction of a connection. `inFlight` has the messages in flight, each with the stream offset of its end. */
+type StreamDirection = {
   readonly from: string
   readonly to: string
-  readonly understand: (bytes: Uint8Array) => readonly Said[]
+  readonly decode: (bytes: Uint8Array) => readonly MessageLabel[]
   sentBytes: number
   arrivedBytes: number
-  readonly underWay: { readonly endsAt: number; readonly message: Message }[]
+  readonly inFlight: { readonly endsAt: number; readonly message: Message }[]
 }
 
 export interface Wiretap {
@@ -34,24 +34,24 @@ export interface Wiretap {
 export function createWiretap(nowMs: () => number): Wiretap {
   const messages: Message[] = []
   /** Accepted connections whose dial has not completed yet, by the dialler's address. */
-  const opening = new Map<string, { readonly there: Way; readonly back: Way }>()
+  const opening = new Map<string, { readonly there: StreamDirection; readonly back: StreamDirection }>()
 
-  const sent = (way: Way, bytes: Uint8Array): void => {
+  const sent = (way: StreamDirection, bytes: Uint8Array): void => {
     way.sentBytes += bytes.length
-    for (const said of way.understand(bytes)) {
+    for (const said of way.decode(bytes)) {
       const message: Message = { ...said, from: way.from, to: way.to, sentMs: nowMs(), arrivedMs: undefined }
       messages.push(message)
-      way.underWay.push({ endsAt: way.sentBytes, message })
+      way.inFlight.push({ endsAt: way.sentBytes, message })
     }
   }
-  const arrived = (way: Way, bytes: Uint8Array): void => {
+  const arrived = (way: StreamDirection, bytes: Uint8Array): void => {
     way.arrivedBytes += bytes.length
-    while (way.underWay[0] !== undefined && way.underWay[0].endsAt <= way.arrivedBytes) {
-      const { message } = way.underWay.shift() as Way['underWay'][number]
+    while (way.inFlight[0] !== undefined && way.inFlight[0].endsAt <= way.arrivedBytes) {
+      const { message } = way.inFlight.shift() as StreamDirection['inFlight'][number]
       message.arrivedMs = nowMs()
     }
   }
-  const tapped = (connection: Connection, out: Way): Connection =>
+  const tapped = (connection: Connection, out: StreamDirection): Connection =>
     new Proxy(connection, {
       get(target, name) {
         if (name === 'write')
@@ -63,7 +63,7 @@ export function createWiretap(nowMs: () => number): Wiretap {
         return typeof value === 'function' ? (value.bind(target) as unknown) : value
       },
     })
-  const hearing = (handlers: ConnectionHandlers, into: Way): ConnectionHandlers => ({
+  const hearing = (handlers: ConnectionHandlers, into: StreamDirection): ConnectionHandlers => ({
     onData(bytes) {
       arrived(into, bytes)
       handlers.onData(bytes)
@@ -103,27 +103,30 @@ export function createWiretap(nowMs: () => number): Wiretap {
 const nameOf = (address: string): string => address.slice(0, address.lastIndexOf(':'))
 
 /** The first two bytes distinguish the peer protocol from gRPC. */
-function waysBetween(dialler: string, acceptor: string): { readonly there: Way; readonly back: Way } {
+function waysBetween(
+  dialler: string,
+  acceptor: string,
+): { readonly there: StreamDirection; readonly back: StreamDirection } {
   let kind: 'peer' | 'client' | undefined
   const calls = createCallTap()
-  const peers = [createOnlooker(true), createOnlooker(false)] as const
+  const peers = [createPassiveDecoder(true), createPassiveDecoder(false)] as const
   const understand =
     (side: 0 | 1) =>
-    (bytes: Uint8Array): readonly Said[] => {
+    (bytes: Uint8Array): readonly MessageLabel[] => {
       kind ??= bytes[0] === 0 && side === 0 && bytes[1] === 0x73 ? 'peer' : 'client'
       if (kind === 'client') return side === 0 ? calls.fromClient(bytes) : calls.fromServer(bytes)
       return peers[side](bytes).flatMap((heard) => {
-        if (heard.type === 'frame') return wordsOfFrame(heard.bytes)
+        if (heard.type === 'frame') return describeFrame(heard.bytes)
         return heard.type === 'beat' ? [] : [{ topic: 'other', text: `handshake: ${heard.what}` } as const]
       })
     }
-  const way = (from: string, to: string, side: 0 | 1): Way => ({
+  const way = (from: string, to: string, side: 0 | 1): StreamDirection => ({
     from,
     to,
-    understand: understand(side),
+    decode: understand(side),
     sentBytes: 0,
     arrivedBytes: 0,
-    underWay: [],
+    inFlight: [],
   })
   return { there: way(dialler, acceptor, 0), back: way(acceptor, dialler, 1) }
 }

@@ -28,21 +28,21 @@ import {
 /** The subjects of messages. The page colours messages by them, and can leave some out. */
 export const TOPICS = ['log', 'vote', 'heartbeat', 'read', 'snapshot', 'call', 'other'] as const
 export type Topic = (typeof TOPICS)[number]
-export type Said = { readonly topic: Topic; readonly text: string }
+export type MessageLabel = { readonly topic: Topic; readonly text: string }
 
 /** Longer keys and values are truncated. */
-const LONGEST_TEXT = 40
-const MOST_OPERATIONS = 4
+const MAX_TEXT_LENGTH = 40
+const MAX_OPERATIONS = 4
 
 /** Returns the messages in one frame between members, which may be several. */
-export function wordsOfFrame(bytes: Uint8Array): readonly Said[] {
+export function describeFrame(bytes: Uint8Array): readonly MessageLabel[] {
   const frame = decodePeerFrame(bytes)
   if (!frame.ok) return [{ topic: 'other', text: `${bytes.length} bytes` }]
-  if (frame.value.type === 'raft') return frame.value.messages.map(({ message }) => wordsOfRaft(message))
-  return [wordsOfOther(frame.value)]
+  if (frame.value.type === 'raft') return frame.value.messages.map(({ message }) => describeRaftMessage(message))
+  return [describeOtherFrame(frame.value)]
 }
 
-function wordsOfRaft(message: RaftMessage): Said {
+function describeRaftMessage(message: RaftMessage): MessageLabel {
   const { term } = message
   switch (message.type) {
     case 'append': {
@@ -101,10 +101,10 @@ function wordsOfRaft(message: RaftMessage): Said {
 const numberOf = (context: number): number => context % 10_000
 const roundOf = (round: number): string => (round === 0 ? '' : `, reads ${round}`)
 
-function wordsOfOther(frame: Exclude<PeerFrame, { type: 'raft' }>): Said {
+function describeOtherFrame(frame: Exclude<PeerFrame, { type: 'raft' }>): MessageLabel {
   switch (frame.type) {
     case 'proposal':
-      return { topic: 'log', text: `propose ${wordsOfCommand(frame.command)}` }
+      return { topic: 'log', text: `propose ${describeCommand(frame.command)}` }
     case 'proposalRefused':
       return { topic: 'log', text: `does not propose it: ${frame.code}` }
     case 'snapshotStart':
@@ -134,7 +134,7 @@ function wordsOfOther(frame: Exclude<PeerFrame, { type: 'raft' }>): Said {
     case 'spaces':
       return { topic: 'other', text: `serves ${frame.copies.length} spaces` }
     case 'causal':
-      return { topic: 'other', text: wordsOfCopy(frame.message) }
+      return { topic: 'other', text: describeCrdtMessage(frame.message) }
     case 'version':
       return { topic: 'other', text: `runs version ${frame.version}` }
     case 'clock':
@@ -150,7 +150,7 @@ function wordsOfOther(frame: Exclude<PeerFrame, { type: 'raft' }>): Said {
   }
 }
 
-function wordsOfCopy(message: Extract<PeerFrame, { type: 'causal' }>['message']): string {
+function describeCrdtMessage(message: Extract<PeerFrame, { type: 'causal' }>['message']): string {
   if (message.type === 'changes') return `${message.changes.length} changes of an available space`
   if (message.type === 'cells') return `${message.cells.length} cells to compare`
   if (message.type === 'more') return `has compared ${message.taken} parts`
@@ -158,14 +158,14 @@ function wordsOfCopy(message: Extract<PeerFrame, { type: 'causal' }>['message'])
 }
 
 /** Describes an entry of the log, as its proposer asked for it. */
-export function wordsOfEntry({ type, data }: Pick<Entry, 'type' | 'data'>): string {
+export function describeEntry({ type, data }: Pick<Entry, 'type' | 'data'>): string {
   if (type === 'config') {
     const decoded = decodeConfigEntry(data)
     if (!decoded.ok) return 'members'
     const { voters, votersOutgoing } = decoded.value.config
     return `${voters.length} voters${votersOutgoing.length === 0 ? '' : `, from ${votersOutgoing.length}`}`
   }
-  return data.length === 0 ? 'new leader' : wordsOfCommand(data)
+  return data.length === 0 ? 'new leader' : describeCommand(data)
 }
 
 const BODIES: Partial<Readonly<Record<CommandKind, string>>> = {
@@ -175,11 +175,11 @@ const BODIES: Partial<Readonly<Record<CommandKind, string>>> = {
   compact: '/etcdserverpb.KV/Compact',
 }
 
-function wordsOfCommand(data: Uint8Array): string {
+function describeCommand(data: Uint8Array): string {
   const command = decodeCommand(data)
   if (!command.ok) return `${data.length} bytes`
   const path = BODIES[command.value.kind]
-  return path === undefined ? command.value.kind : wordsOfRequest(path, command.value.body)
+  return path === undefined ? command.value.kind : describeRequest(path, command.value.body)
 }
 
 type Words = (bytes: Uint8Array) => string | undefined
@@ -188,19 +188,19 @@ type Words = (bytes: Uint8Array) => string | undefined
 const REQUESTS: ReadonlyMap<string, Words> = new Map<string, Words>([
   [
     '/etcdserverpb.KV/Range',
-    (bytes) => said(decodeRangeRequest(bytes), (range) => wordsOfOp({ type: 'range', range })),
+    (bytes) => said(decodeRangeRequest(bytes), (range) => describeOp({ type: 'range', range })),
   ],
-  ['/etcdserverpb.KV/Put', (bytes) => said(decodePutRequest(bytes), (put) => wordsOfOp({ type: 'put', put }))],
+  ['/etcdserverpb.KV/Put', (bytes) => said(decodePutRequest(bytes), (put) => describeOp({ type: 'put', put }))],
   [
     '/etcdserverpb.KV/DeleteRange',
-    (bytes) => said(decodeDeleteRangeRequest(bytes), (deleteRange) => wordsOfOp({ type: 'deleteRange', deleteRange })),
+    (bytes) => said(decodeDeleteRangeRequest(bytes), (deleteRange) => describeOp({ type: 'deleteRange', deleteRange })),
   ],
-  ['/etcdserverpb.KV/Txn', (bytes) => said(decodeTxnRequest(bytes), wordsOfTxn)],
+  ['/etcdserverpb.KV/Txn', (bytes) => said(decodeTxnRequest(bytes), describeTxn)],
   [
     '/etcdserverpb.KV/Compact',
     (bytes) => said(decodeCompactionRequest(bytes), ({ revision }) => `compact ${revision}`),
   ],
-  ['/etcdserverpb.Watch/Watch', (bytes) => said(decodeWatchRequest(bytes), wordsOfWatch)],
+  ['/etcdserverpb.Watch/Watch', (bytes) => said(decodeWatchRequest(bytes), describeWatch)],
   [
     '/etcdserverpb.Lease/LeaseGrant',
     (bytes) => said(decodeLeaseGrantRequest(bytes), ({ ttl }) => `grant a lease of ${ttl} s`),
@@ -257,11 +257,11 @@ const ANSWERS: ReadonlyMap<string, Words> = new Map<string, Words>([
   ],
 ])
 
-export function wordsOfRequest(path: string, bytes: Uint8Array): string {
+export function describeRequest(path: string, bytes: Uint8Array): string {
   return REQUESTS.get(path)?.(bytes) ?? nameOf(path)
 }
 
-export function wordsOfAnswer(path: string, bytes: Uint8Array): string {
+export function describeResponse(path: string, bytes: Uint8Array): string {
   return ANSWERS.get(path)?.(bytes) ?? `${nameOf(path)}: ${bytes.length} bytes`
 }
 
@@ -277,7 +277,7 @@ function said<T>(
   return decoded.ok ? words(decoded.value) : undefined
 }
 
-function wordsOfTxn({ compare, success, failure }: TxnRequest): string {
+function describeTxn({ compare, success, failure }: TxnRequest): string {
   const [first] = compare
   const condition =
     first === undefined ? '' : `if ${compare.length === 1 ? show(first.key) : `${compare.length} comparisons`}: `
@@ -286,11 +286,11 @@ function wordsOfTxn({ compare, success, failure }: TxnRequest): string {
 }
 
 function several(ops: readonly RequestOp[]): string {
-  const shown = ops.slice(0, MOST_OPERATIONS).map(wordsOfOp).join('; ')
-  return ops.length > MOST_OPERATIONS ? `${shown}; and ${ops.length - MOST_OPERATIONS} more` : shown
+  const shown = ops.slice(0, MAX_OPERATIONS).map(describeOp).join('; ')
+  return ops.length > MAX_OPERATIONS ? `${shown}; and ${ops.length - MAX_OPERATIONS} more` : shown
 }
 
-function wordsOfOp(op: RequestOp): string {
+function describeOp(op: RequestOp): string {
   switch (op.type) {
     case 'range':
       return `get ${keys(op.range)}${op.range.serializable ? ' (serializable)' : ''}`
@@ -299,7 +299,7 @@ function wordsOfOp(op: RequestOp): string {
     case 'deleteRange':
       return `delete ${keys(op.deleteRange)}`
     case 'txn':
-      return `(${wordsOfTxn(op.txn)})`
+      return `(${describeTxn(op.txn)})`
     case 'take':
       return `take ${op.take.most === 1 ? 'a job' : `${op.take.most} jobs`} of ${show(op.take.queue)}`
     case 'none':
@@ -309,7 +309,7 @@ function wordsOfOp(op: RequestOp): string {
   }
 }
 
-function wordsOfWatch(request: WatchRequest): string {
+function describeWatch(request: WatchRequest): string {
   if (request.type !== 'create') return request.type === 'cancel' ? 'end a watch' : 'how far is the watch?'
   const { startRevision } = request.create
   return `watch ${keys(request.create)}${startRevision === 0 ? '' : ` from ${startRevision}`}`
@@ -327,5 +327,5 @@ function show(bytes: Uint8Array): string {
   const whole = strictText(bytes)?.replace(/\.+$/, '')
   if (whole === undefined) return `${bytes.length} bytes`
   if (whole === '\0') return 'all'
-  return whole.length > LONGEST_TEXT ? `${whole.slice(0, LONGEST_TEXT)}…` : whole
+  return whole.length > MAX_TEXT_LENGTH ? `${whole.slice(0, MAX_TEXT_LENGTH)}…` : whole
 }

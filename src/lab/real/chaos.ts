@@ -7,7 +7,7 @@ import { checkHistory } from '../checkers/index.ts'
 import { describeFault, drawPlan, type RealFault, type RealLinkEffect, type PlannedFault } from './plan.ts'
 import type { Effect } from './proxy.ts'
 import { createRecorder, type Recorder } from './recorder.ts'
-import { type ChaosResult, type Happened, type ChaosVerdict, renderReport } from './report.ts'
+import { type ChaosResult, type InjectedFault, type ChaosVerdict, renderReport } from './report.ts'
 import { type Deployment, deploy, type LinkProxy, type TargetName } from './targets.ts'
 import { runLock, runRegisters } from './workloads.ts'
 
@@ -58,29 +58,29 @@ async function run(options: ChaosOptions, signal: AbortSignal): Promise<ChaosRes
       }
     }
     const isOver = (): boolean => state.isOver || live.isFull
-    const doors = { recorder: live, seed, ports: deployment.clientPorts, clients, isOver, gate }
-    const working = target === 'redis-lock' ? runLock(doors) : runRegisters(doors)
+    const context = { recorder: live, seed, ports: deployment.clientPorts, clients, isOver, gate }
+    const working = target === 'redis-lock' ? runLock(context) : runRegisters(context)
     // If the workload throws, the run ends. `await working` throws the error again below.
     working.catch(() => (state.isOver = true))
     const plan = drawPlan(seed, deployment.shape, durationMs)
     const isEnded = (): boolean => signal.aborted || isOver()
-    const happened = await breakThings({ deployment, recorder: live, closed, isEnded, tell }, plan)
-    const mendedMs = live.nowMs()
+    const happened = await executePlan({ deployment, recorder: live, closed, isEnded, tell }, plan)
+    const healedMs = live.nowMs()
     const okBefore = live.counts.ok
     let recoveredMs: number | undefined
     const isAwaited = (): boolean =>
       signal.aborted
-        ? recoveredMs === undefined && live.nowMs() - mendedMs < RECOVERY_LIMIT_MS
+        ? recoveredMs === undefined && live.nowMs() - healedMs < RECOVERY_LIMIT_MS
         : live.nowMs() < durationMs
     while (!isOver() && isAwaited()) {
       await pause(10)
-      if (recoveredMs === undefined && live.counts.ok > okBefore) recoveredMs = Math.round(live.nowMs() - mendedMs)
+      if (recoveredMs === undefined && live.counts.ok > okBefore) recoveredMs = Math.round(live.nowMs() - healedMs)
     }
     state.isOver = true
     await working
     live.close()
     const seconds = Math.round(live.nowMs()) / 1_000
-    const verdict = judge(readFileSync(history, 'utf8'))
+    const verdict = checkRecorded(readFileSync(history, 'utf8'))
     const result: ChaosResult = {
       ...verdict,
       target,
@@ -106,7 +106,7 @@ async function run(options: ChaosOptions, signal: AbortSignal): Promise<ChaosRes
   }
 }
 
-function judge(text: string): ChaosVerdict {
+function checkRecorded(text: string): ChaosVerdict {
   if (text === '')
     return { verdict: 'unknown', operations: 0, objects: 0, explanation: ['nothing was recorded'], lines: [] }
   const found = checkHistory(text, { format: 'skein', model: 'cas-register' })
@@ -144,7 +144,7 @@ async function listening(
     if (up.every(Boolean) || signal.aborted) return
     const gone = processes.find(({ isUp }) => !isUp)
     if (gone !== undefined || performance.now() > end) {
-      const said = (gone ?? processes[up.indexOf(false)])?.said.trim().split('\n').at(-1) ?? ''
+      const said = (gone ?? processes[up.indexOf(false)])?.stderrTail.trim().split('\n').at(-1) ?? ''
       throw new SkeinError({
         ...failure('unreachable', `${target} does not start${said === '' ? '' : `: ${said}`}`),
         hint: 'See that its program is installed: etcd is of Debian’s etcd-server, redis-server of redis-server.',
@@ -165,11 +165,11 @@ type Breaking = {
 }
 
 /** Executes the plan, and heals everything at its end or when stopped. */
-async function breakThings(
+async function executePlan(
   { deployment, recorder, closed, isEnded, tell }: Breaking,
   plan: readonly PlannedFault[],
-): Promise<readonly Happened[]> {
-  const happened: Happened[] = []
+): Promise<readonly InjectedFault[]> {
+  const happened: InjectedFault[] = []
   const until = async (atMs: number): Promise<void> => {
     while (recorder.nowMs() < atMs && !isEnded()) await pause(Math.min(50, Math.max(1, atMs - recorder.nowMs())))
   }
@@ -180,9 +180,9 @@ async function breakThings(
     const what = describeFault(fault, deployment.shape)
     tell(`${(fromMs / 1_000).toFixed(1)} s: ${what}`)
     if (fault.type === 'client-pause') (closed[fault.client] as { until: number }).until = performance.now() + forMs
-    const mend = await inflict(deployment, fault)
+    const heal = await inflict(deployment, fault)
     await until(fromMs + forMs)
-    await mend()
+    await heal()
     happened.push({ fromMs, toMs: recorder.nowMs(), what, kind: fault.type })
   }
   await Promise.all(plan.map(one))

@@ -10,7 +10,7 @@ export interface RealProcess {
   pause(): void
   resume(): void
   /** The tail of the process's stderr. */
-  readonly said: string
+  readonly stderrTail: string
   /** Whether the process runs, as far as the operating system has reported. */
   readonly isUp: boolean
   /** The number of unexpected exits. */
@@ -19,7 +19,7 @@ export interface RealProcess {
 
 const KEPT_TEXT = 4_000
 /** A watchdog shell: its stdin closes when this process dies, and it then kills the server. */
-const GUARD = 'trap "" INT TERM HUP; read -r nothing; kill -KILL "$1"'
+const WATCHDOG = 'trap "" INT TERM HUP; read -r nothing; kill -KILL "$1"'
 
 /** The server runs in its own session, so Ctrl-C reaches only this process, which shuts it down. */
 export function createProcess(program: string, args: readonly string[]): RealProcess {
@@ -45,7 +45,7 @@ export function createProcess(program: string, args: readonly string[]): RealPro
         child = undefined
         return
       }
-      guard = spawn('/bin/sh', ['-c', GUARD, 'skein-guard', String(started.pid)], {
+      guard = spawn('/bin/sh', ['-c', WATCHDOG, 'skein-guard', String(started.pid)], {
         stdio: ['pipe', 'ignore', 'ignore'],
         detached: true,
       })
@@ -61,7 +61,7 @@ export function createProcess(program: string, args: readonly string[]): RealPro
       }),
     pause: () => void child?.kill('SIGSTOP'),
     resume: () => void child?.kill('SIGCONT'),
-    get said() {
+    get stderrTail() {
       return said
     },
     get isUp() {

@@ -6,7 +6,12 @@ import type { TargetName } from './targets.ts'
 export type ChaosVerdict = Pick<HistoryVerdict, 'verdict' | 'operations' | 'objects' | 'explanation' | 'lines'>
 
 /** A fault as it happened. Times are milliseconds from the beginning of the run. */
-export type Happened = { readonly fromMs: number; readonly toMs: number; readonly what: string; readonly kind: string }
+export type InjectedFault = {
+  readonly fromMs: number
+  readonly toMs: number
+  readonly what: string
+  readonly kind: string
+}
 
 export type ChaosResult = ChaosVerdict & {
   readonly target: TargetName
@@ -15,7 +20,7 @@ export type ChaosResult = ChaosVerdict & {
   readonly answered: number
   readonly refused: number
   readonly unknown: number
-  readonly faults: readonly Happened[]
+  readonly faults: readonly InjectedFault[]
   /** Time from healing all faults to the first successful operation, if any. */
   readonly recoveredMs: number | undefined
   /** The number of unexpected server exits. */
@@ -80,7 +85,7 @@ function escape(text: string): string {
   return text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;').replaceAll('"', '&quot;')
 }
 
-function chart(buckets: readonly Bucket[], bucketMs: number, faults: readonly Happened[], endMs: number): string {
+function chart(buckets: readonly Bucket[], bucketMs: number, faults: readonly InjectedFault[], endMs: number): string {
   const x = (ms: number): number => LEFT + (PLOT * ms) / Math.max(endMs, 1)
   const lanes = lanesOf(faults)
   const top = 20 + LANE * Math.max(1, ...lanes.map((lane) => lane + 1))
@@ -180,7 +185,7 @@ function quantile({ latencies, ok, maxMs }: Bucket, q: number): number {
 }
 
 /** Puts faults that overlap into different lanes. */
-function lanesOf(faults: readonly Happened[]): readonly number[] {
+function lanesOf(faults: readonly InjectedFault[]): readonly number[] {
   const ends: number[] = []
   return faults.map(({ fromMs, toMs }) => {
     const free = ends.findIndex((end) => end <= fromMs)

@@ -14,7 +14,7 @@ import { drawsOf } from '../index.ts'
 import { createRedis, NotSent, type Redis } from './resp.ts'
 import type { Recorder } from './recorder.ts'
 
-export type Doors = {
+export type WorkloadContext = {
   readonly recorder: Recorder
   readonly seed: number
   readonly ports: readonly number[]
@@ -29,20 +29,20 @@ const THINK_MS = 20
 const AFTER_FAILURE_MS = 50
 const KEYS = 5
 /** A client rotates its keys after this many operations. */
-const KEY_LIFE = 60
+const OPERATIONS_PER_KEY_SET = 60
 const LOCK_MS = 150
 
 const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms))
 
 /** Resolves when all clients have ended. */
-export async function runRegisters(doors: Doors): Promise<void> {
+export async function runRegisters(context: WorkloadContext): Promise<void> {
   const world = openNodeWorld({
     onFail: (violation) => {
       throw violation
     },
   })
-  const endpoints = doors.ports.map((port) => `127.0.0.1:${port}`)
-  const clients = Array.from({ length: doors.clients }, (_, i) =>
+  const endpoints = context.ports.map((port) => `127.0.0.1:${port}`)
+  const clients = Array.from({ length: context.clients }, (_, i) =>
     // Every other client is pinned to one server, so failover cannot mask that server's wrong responses.
     connectClient(world, {
       endpoints: i % 2 === 0 ? [endpoints[(i / 2) % endpoints.length] as string] : endpoints,
@@ -50,20 +50,20 @@ export async function runRegisters(doors: Doors): Promise<void> {
     }),
   )
   try {
-    await Promise.all(clients.map(async (client, i) => registerClient(doors, client, i)))
+    await Promise.all(clients.map(async (client, i) => registerClient(context, client, i)))
   } finally {
     for (const client of clients) client.close()
     world.stop()
   }
 }
 
-async function registerClient(doors: Doors, client: Client, id: number): Promise<void> {
-  const draws = drawsOf(doors.seed, 'chaos', `client ${id}`)
+async function registerClient(context: WorkloadContext, client: Client, id: number): Promise<void> {
+  const draws = drawsOf(context.seed, 'chaos', `client ${id}`)
   const seen = new Map<string, string | null>()
-  for (let n = 0; !doors.isOver(); n++) {
-    await doors.gate(id)
-    const generation = Math.floor(n / KEY_LIFE)
-    if (n % KEY_LIFE === 0) seen.clear()
+  for (let n = 0; !context.isOver(); n++) {
+    await context.gate(id)
+    const generation = Math.floor(n / OPERATIONS_PER_KEY_SET)
+    if (n % OPERATIONS_PER_KEY_SET === 0) seen.clear()
     const key = `${draws.integer(n * 4, 2) === 0 ? 'r' : 'c'}${generation}.${draws.integer(n * 4 + 1, KEYS)}`
     const value = `${id}.${n}`
     const what = draws.integer(n * 4 + 2, 10)
@@ -71,7 +71,7 @@ async function registerClient(doors: Doors, client: Client, id: number): Promise
     const isCas = what >= 7 && key.startsWith('c') && expected !== undefined
     const f = what < 4 ? 'read' : isCas ? 'cas' : 'write'
     const asked = f === 'read' ? null : f === 'cas' ? [expected, value] : value
-    const end = doors.recorder.invoke(id, f, key, asked)
+    const end = context.recorder.invoke(id, f, key, asked)
     try {
       if (f === 'read') {
         const kv = await client.get(utf8(key))
@@ -122,12 +122,12 @@ async function compareAndSet(client: Client, key: string, expected: string | nul
 const RELEASE = 'if redis.call("get",KEYS[1])==ARGV[1] then return redis.call("del",KEYS[1]) else return 0 end'
 
 /** Resolves when all clients have ended. */
-export async function runLock(doors: Doors): Promise<void> {
+export async function runLock(context: WorkloadContext): Promise<void> {
   await Promise.all(
-    Array.from({ length: doors.clients }, async (_, id) => {
-      const redis = createRedis(doors.ports[0] as number)
+    Array.from({ length: context.clients }, async (_, id) => {
+      const redis = createRedis(context.ports[0] as number)
       try {
-        await lockClient(doors, redis, id)
+        await lockClient(context, redis, id)
       } finally {
         redis.close()
       }
@@ -135,15 +135,15 @@ export async function runLock(doors: Doors): Promise<void> {
   )
 }
 
-async function lockClient(doors: Doors, redis: Redis, id: number): Promise<void> {
-  const draws = drawsOf(doors.seed, 'chaos', `client ${id}`)
-  for (let n = 0; !doors.isOver(); n++) {
-    await doors.gate(id)
+async function lockClient(context: WorkloadContext, redis: Redis, id: number): Promise<void> {
+  const draws = drawsOf(context.seed, 'chaos', `client ${id}`)
+  for (let n = 0; !context.isOver(); n++) {
+    await context.gate(id)
     const token = `${id}.${n}`
-    const key = `counter${Math.floor(doors.recorder.nowMs() / 5_000)}`
+    const key = `counter${Math.floor(context.recorder.nowMs() / 5_000)}`
     try {
       const got = await redis.ask(['SET', 'lock', token, 'NX', 'PX', String(LOCK_MS)], TIMEOUT_MS)
-      if (got === 'OK') await increment(doors, redis, id, key, draws.integer(n, 8) === 0)
+      if (got === 'OK') await increment(context, redis, id, key, draws.integer(n, 8) === 0)
       if (got === 'OK') await redis.ask(['EVAL', RELEASE, '1', 'lock', token], TIMEOUT_MS)
       await pause(draws.integer(n + 0x100000, THINK_MS))
     } catch {
@@ -154,14 +154,20 @@ async function lockClient(doors: Doors, redis: Redis, id: number): Promise<void>
 }
 
 /** With `stalls`, the client pauses between read and write, as in a GC pause or a VM migration. */
-async function increment(doors: Doors, redis: Redis, id: number, key: string, stalls: boolean): Promise<void> {
+async function increment(
+  context: WorkloadContext,
+  redis: Redis,
+  id: number,
+  key: string,
+  stalls: boolean,
+): Promise<void> {
   const before = await redis.ask(['GET', key], TIMEOUT_MS)
   if (before !== null && typeof before !== 'string') throw new Error('no answer to count from')
   const next = String(Number(before ?? 0) + 1)
   const asked = [before, next]
-  const end = doors.recorder.invoke(id, 'cas', key, asked)
+  const end = context.recorder.invoke(id, 'cas', key, asked)
   if (stalls) await pause(LOCK_MS * 2)
-  await doors.gate(id)
+  await context.gate(id)
   try {
     const said = await redis.ask(['SET', key, next], TIMEOUT_MS)
     end({ type: said === 'OK' ? 'ok' : 'fail', value: asked })

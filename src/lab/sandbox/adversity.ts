@@ -19,7 +19,7 @@ import {
  */
 export type Faults = boolean | readonly FaultKind[] | FaultPlan
 
-export interface Adversity {
+export interface FaultInjection {
   /** Makes these machines fault targets. A plan's indexes refer to the order in which machines were added. */
   readonly expose: (machines: readonly SimServer[], cluster?: SimCluster) => void
   /** The number of injected faults by kind. */
@@ -33,11 +33,11 @@ export interface Adversity {
 /** Faults are drawn at this time, for the processes that exist by then. None comes earlier. */
 const FIRST_FAULT_MS = 1_000
 /** When all faults are healed. */
-const MENDED_MS = 10_000
+const HEALED_MS = 10_000
 
-export function startAdversity(simulation: Simulation, seed: number, faults: Faults): Adversity {
+export function startFaultInjection(simulation: Simulation, seed: number, faults: Faults): FaultInjection {
   if (faults === false) return { expose() {}, counts: {}, came: [], mended: Promise.resolve() }
-  refuseUnknown(faults)
+  rejectUnknownKinds(faults)
   const servers: SimServer[] = []
   const clusters: SimCluster[] = []
   const cluster = {
@@ -64,10 +64,10 @@ export function startAdversity(simulation: Simulation, seed: number, faults: Fau
       return nemesis?.injected ?? {}
     },
     get came() {
-      return (nemesis?.came ?? []).map(untilMended)
+      return (nemesis?.came ?? []).map(untilHealed)
     },
     mended: simulation.call<void>((done) =>
-      simulation.at(MENDED_MS, () => {
+      simulation.at(HEALED_MS, () => {
         nemesis?.mend()
         done()
       }),
@@ -75,14 +75,14 @@ export function startAdversity(simulation: Simulation, seed: number, faults: Fau
   }
 }
 
-/** Clamps a fault's end to `MENDED_MS`, when all faults are healed. */
-function untilMended(fault: FaultThatCame): FaultThatCame {
+/** Clamps a fault's end to `HEALED_MS`, when all faults are healed. */
+function untilHealed(fault: FaultThatCame): FaultThatCame {
   const { untilMs = 0 } = fault
-  return untilMs <= MENDED_MS ? fault : { ...fault, untilMs: MENDED_MS }
+  return untilMs <= HEALED_MS ? fault : { ...fault, untilMs: HEALED_MS }
 }
 
 /** A mistyped kind would never be injected, and the test would pass vacuously. */
-function refuseUnknown(faults: Exclude<Faults, false>): void {
+function rejectUnknownKinds(faults: Exclude<Faults, false>): void {
   if (faults === true) return
   const kinds: readonly string[] = faults.map((one) => (typeof one === 'object' ? one.kind : one))
   const unknown = kinds.find((kind) => !FAULT_KINDS.some((one) => one === kind))
@@ -97,5 +97,5 @@ function isPlan(faults: Exclude<Faults, false>): faults is FaultPlan {
 function drawn(seed: number, servers: number, kinds: true | readonly FaultKind[]): FaultPlan {
   if (servers === 0) return []
   const without = new Set(FAULT_KINDS.filter((kind) => kinds !== true && !kinds.includes(kind)))
-  return drawPlan({ seed, servers, fromMs: FIRST_FAULT_MS, untilMs: MENDED_MS, without })
+  return drawPlan({ seed, servers, fromMs: FIRST_FAULT_MS, untilMs: HEALED_MS, without })
 }

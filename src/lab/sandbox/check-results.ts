@@ -1,18 +1,18 @@
 /** Interprets the return value of a user's check. Anything that is not clearly a pass is a failure. */
 import { inspect } from 'node:util'
 import { isError } from '../../platform/base/index.ts'
-import { type Problem, sentenceOf } from './failure.ts'
+import { type Problem, messageWithCause } from './failure.ts'
 
 /** A three-valued checker result, as from `checkLinearizable` and `checkHistory`. */
 type Verdict = { readonly verdict: unknown; readonly explanation?: readonly string[] }
 
 /** Runs a check, and awaits what it returns. */
-export async function runCheck(check: string, judge: () => unknown): Promise<Problem | undefined> {
+export async function runCheck(check: string, checker: () => unknown): Promise<Problem | undefined> {
   try {
-    const why = problemIn(await judge())
+    const why = problemIn(await checker())
     return why === undefined ? undefined : { check, why }
   } catch (thrown) {
-    return { check, why: sentenceOf(thrown), cause: thrown }
+    return { check, why: messageWithCause(thrown), cause: thrown }
   }
 }
 
@@ -24,9 +24,9 @@ export type CheckResult =
   | Error
 
 /** A synchronous `runCheck`, for invariants evaluated between simulation events. */
-export function runCheckAtOnce(check: string, judge: () => unknown, atMs: number): Problem | undefined {
+export function runCheckSync(check: string, checker: () => unknown, atMs: number): Problem | undefined {
   try {
-    const said = judge()
+    const said = checker()
     if (isObjectWith('then', said)) {
       // Prevents an unhandled rejection from the discarded promise.
       Promise.resolve(said).catch(() => {})
@@ -36,7 +36,7 @@ export function runCheckAtOnce(check: string, judge: () => unknown, atMs: number
     const why = problemIn(said)
     return why === undefined ? undefined : { check, why: `${why} at ${Math.round(atMs)} ms` }
   } catch (thrown) {
-    return { check, why: `${sentenceOf(thrown)} at ${Math.round(atMs)} ms`, cause: thrown }
+    return { check, why: `${messageWithCause(thrown)} at ${Math.round(atMs)} ms`, cause: thrown }
   }
 }
 
@@ -61,7 +61,7 @@ function problemOfVerdict({ verdict, ...found }: Verdict): string | undefined {
 function wordsOf(found: unknown): string {
   if (isObjectWith('problem', found)) return String(found.problem)
   if (isObjectWith('error', found)) return wordsOf(found.error)
-  if (isObjectWith('message', found)) return isError(found) ? sentenceOf(found) : String(found.message)
+  if (isObjectWith('message', found)) return isError(found) ? messageWithCause(found) : String(found.message)
   return typeof found === 'string' && found !== '' ? found : shown(found)
 }
 

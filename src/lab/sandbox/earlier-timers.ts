@@ -23,7 +23,7 @@ const NEVER_MS = 2 ** 31 - 1
 /** Callbacks that stay on real time: Node.js's process-wide cache of the HTTP `Date` header. */
 const OF_NODE_ITSELF: ReadonlySet<string> = new Set(['resetCache'])
 
-export interface EarlierTimers {
+export interface CapturedTimers {
   /** The prototype of real timers. */
   readonly prototype: object
   /** Moves a real timer to the simulated clock, until it is refreshed outside a simulation. */
@@ -34,7 +34,7 @@ export interface EarlierTimers {
 }
 
 /** Must be called before timers are replaced. */
-export function moveEarlierTimers(inside: () => Guest | undefined, clock: PresentClock): EarlierTimers {
+export function interceptCapturedTimers(inside: () => Guest | undefined, clock: PresentClock): CapturedTimers {
   const { clearTimeout } = globalThis
   const clear = (timer: RealTimeout): void => clearTimeout(timer as NodeJS.Timeout & RealTimeout)
   const standIns = new WeakMap<object, SimulatedTimeout>()

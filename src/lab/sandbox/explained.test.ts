@@ -4,12 +4,12 @@ import { EventEmitter, once } from 'node:events'
 import { createServer } from 'node:http'
 import { test } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
-import { explained } from './explained.ts'
-import { withFewerFaults } from './fewer-faults.ts'
+import { diagnoseFailure } from './explained.ts'
+import { shrinkFaults } from './fewer-faults.ts'
 import { lab, type Scene } from './index.ts'
 import { redirected } from './redirect.ts'
 import type { Run } from './run.ts'
-import type { Notebook, Notes } from './search-notes.ts'
+import type { ProgressFile, ShrinkProgress } from './search-notes.ts'
 
 async function waitsOf(scenario: (world: Scene) => unknown): Promise<string> {
   const failed = await lab.simulate(scenario, { seeds: 1 }).catch((error: Error) => error)
@@ -77,7 +77,7 @@ test('a failure is printed before shrinking, and the best result is reported at 
   // A fresh trace hash avoids saved progress from an earlier run of this test.
   const run = { ...FAILED, traceHash: randomUUID() }
   const failed = await redirected((redirect) =>
-    explained(redirect, {
+    diagnoseFailure(redirect, {
       seed: 7,
       file: undefined,
       run,
@@ -100,12 +100,12 @@ test('a failure is printed before shrinking, and the best result is reported at 
 })
 
 test('interrupted shrinking resumes, and repeats no passing run', async () => {
-  let notes: Notes | undefined
-  const notebook: Notebook = { read: () => notes, write: (now) => ((notes = now), true) }
+  let notes: ShrinkProgress | undefined
+  const notebook: ProgressFile = { read: () => notes, write: (now) => ((notes = now), true) }
   const tried: string[] = []
   const search = async (needed: readonly number[], most: number): Promise<Run> => {
     let runs = 0
-    return withFewerFaults({
+    return shrinkFaults({
       run: FAILED,
       notebook,
       seconds: 30,

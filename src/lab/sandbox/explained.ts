@@ -5,17 +5,17 @@
 import process from 'node:process'
 import type { Faults } from './adversity.ts'
 import { SimulationFailed } from './failure.ts'
-import { withFewerFaults } from './fewer-faults.ts'
+import { shrinkFaults } from './fewer-faults.ts'
 import type { Redirect } from './redirect.ts'
 import type { Run } from './run.ts'
-import { notebookFor } from './search-notes.ts'
+import { progressFileFor } from './search-notes.ts'
 import { watchWaits } from './waits.ts'
 
 const SHRINKING_MS = 30_000
 const WAITING_MS = 10_000
 
 /** Runs the seed again with these faults. */
-export type Again = (faults: Faults, isLate: () => boolean) => Promise<Run>
+export type Rerun = (faults: Faults, isLate: () => boolean) => Promise<Run>
 
 type Failure = {
   readonly seed: number
@@ -23,11 +23,11 @@ type Failure = {
   readonly file: string | undefined
   readonly run: Run
   readonly faults: Faults
-  readonly again: Again
+  readonly again: Rerun
   readonly shrink: boolean
 }
 
-export async function explained(redirect: Redirect, failure: Failure): Promise<SimulationFailed> {
+export async function diagnoseFailure(redirect: Redirect, failure: Failure): Promise<SimulationFailed> {
   const { seed, file, run, faults, again, shrink } = failure
   const { problem: found = { check: 'throws', why: '' } } = run
   let least = run
@@ -36,9 +36,9 @@ export async function explained(redirect: Redirect, failure: Failure): Promise<S
     const { again: command } = new SimulationFailed(seed, found, file, run)
     const few = `  now with fewer faults (it had ${run.came.length}), for ${SHRINKING_MS / 1_000} s at most …`
     process.stderr.write(`seed ${seed} fails by ${found.check}: ${found.why}\n  again, alone: ${command}\n${few}\n`)
-    const notebook = notebookFor([file, seed, found.check, run.traceHash])
+    const notebook = progressFileFor([file, seed, found.check, run.traceHash])
     const isLate = deadline(redirect, SHRINKING_MS)
-    least = await withFewerFaults({ run, again, isLate, seconds: SHRINKING_MS / 1_000, notebook })
+    least = await shrinkFaults({ run, again, isLate, seconds: SHRINKING_MS / 1_000, notebook })
   }
   const { problem = found } = least
   if (problem.check !== 'ends') return new SimulationFailed(seed, problem, file, least)
@@ -59,7 +59,7 @@ async function waitsOf(redirect: Redirect, run: () => Promise<Run>): Promise<rea
   const waits = watchWaits(() => redirect.guest()?.name)
   try {
     const { problem } = await run()
-    return problem?.check === 'ends' ? waits.told() : []
+    return problem?.check === 'ends' ? waits.report() : []
   } finally {
     waits.stop()
   }

@@ -33,12 +33,12 @@ export class SimulationFailed extends Error {
 type Ended = { readonly simulatedMs: number; readonly came: readonly FaultThatCame[]; readonly search?: string }
 
 /** The message shows only the last faults; the error's `faults` has all. */
-const SHOWN = 10
+const MAX_SHOWN_FAULTS = 10
 
 /** Returns a line for each of the last faults. */
 function linesOf({ simulatedMs, came }: Ended): string[] {
   if (came.length === 0) return []
-  const lines = came.slice(-SHOWN).map(({ kind, atMs, untilMs = atMs, on }) => {
+  const lines = came.slice(-MAX_SHOWN_FAULTS).map(({ kind, atMs, untilMs = atMs, on }) => {
     const isOver = untilMs <= simulatedMs
     const end = isOver && untilMs > atMs ? ` to ${Math.round(untilMs)}` : ''
     const whom = on.length === 0 ? '' : ` (${on.join(', ')})`
@@ -90,7 +90,7 @@ export function fileOfCaller(from: (...args: never[]) => unknown): string | unde
 /**
  * Returns the message of what was thrown, with that of its cause, because only the cause says why a `fetch` has failed.
  */
-export function sentenceOf(thrown: unknown): string {
+export function messageWithCause(thrown: unknown): string {
   const cause = isError(thrown) ? thrown.cause : undefined
   return isError(cause) ? `${messageOf(thrown)} (${messageOf(cause)})` : messageOf(thrown)
 }

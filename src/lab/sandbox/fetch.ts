@@ -5,7 +5,7 @@ import type { ReadableStreamDefaultController, UnderlyingSource } from 'node:str
 /** Responses with these statuses have no body (Fetch standard). */
 const WITHOUT_BODY: ReadonlySet<number> = new Set([101, 204, 205, 304])
 const REDIRECTS: ReadonlySet<number> = new Set([301, 302, 303, 307, 308])
-const MOST_REDIRECTS = 20
+const MAX_REDIRECTS = 20
 /** Buffers this much of an unread body, as Node.js does. */
 const UNREAD_BYTES = 65_536
 /** Node.js sends these headers if the program does not set them. */
@@ -25,7 +25,7 @@ export async function fetchByHttp(input: string | URL | Request, init?: RequestI
       return responseOf(call, answer, signal, { url: url.replace(/#.*/, ''), redirected: redirects > 0, type: 'basic' })
     answer.resume()
     if (redirect === 'error') throw failed(new Error('unexpected redirect'))
-    if (redirects === MOST_REDIRECTS) throw failed(new Error('redirect count exceeded'))
+    if (redirects === MAX_REDIRECTS) throw failed(new Error('redirect count exceeded'))
     url = new URL(said.location, url).href
     if (status === 303 ? method !== 'HEAD' : status < 303 && method === 'POST') {
       method = 'GET'

@@ -2,7 +2,7 @@
 import { type FaultPlan, reduce } from '../index.ts'
 import type { Faults } from './adversity.ts'
 import type { Run } from './run.ts'
-import { hashOf, type Notebook } from './search-notes.ts'
+import { hashOf, type ProgressFile } from './search-notes.ts'
 
 export type Search = {
   readonly run: Run
@@ -11,14 +11,14 @@ export type Search = {
   /** Returns true once the time for the search is over. */
   readonly isLate: () => boolean
   readonly seconds: number
-  readonly notebook: Notebook
+  readonly notebook: ProgressFile
 }
 
 /**
  * Returns the run with the fewest faults that fails the same check, found before the deadline. Resumes from saved
  * progress; `search` summarizes the attempt.
  */
-export async function withFewerFaults({ run, again, isLate, seconds, notebook }: Search): Promise<Run> {
+export async function shrinkFaults({ run, again, isLate, seconds, notebook }: Search): Promise<Run> {
   let notes = notebook.read() ?? { least: run.came, passed: [], runs: 0 }
   const passed = new Set(notes.passed)
   let least = run

@@ -4,7 +4,7 @@ import { redirected } from './redirect.ts'
 
 /** A problem shows the first frames of the stack, so that it names the culprit. */
 const SHOWN_FRAMES = 4
-const MOST_TOLD = 5
+const MAX_REPORTED = 5
 
 /** Runs `body`. `problems` is empty if it used only its `World`. See `redirected` for `isAlone`. */
 export async function guarded<T>(
@@ -22,5 +22,5 @@ export async function guarded<T>(
         .join('\n'),
     ),
   )
-  return { result, problems: [...told].slice(0, MOST_TOLD).map((one) => `real-world: ${one}`) }
+  return { result, problems: [...told].slice(0, MAX_REPORTED).map((one) => `real-world: ${one}`) }
 }

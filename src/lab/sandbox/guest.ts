@@ -14,11 +14,11 @@ export interface Guest {
   /** True if the code may use only its `World`, and no Node.js globals. */
   readonly isStrict: boolean
   /** Returns the `World` that implements the API `what`. Throws for a strict guest. */
-  doors(what: string): World
-  /** Like `doors` for the clock. Also throws on a busy-wait for the time to change. */
+  worldFor(what: string): World
+  /** Like `worldFor` for the clock. Also throws on a busy-wait for the time to change. */
   clock(what: string): Clock
   /** Throws, because `what` has no simulated counterpart. */
-  refuse(what: string): never
+  reject(what: string): never
   /** Reports an uncaught exception. */
   fail(thrown: unknown): void
 }
@@ -48,7 +48,7 @@ export function blaming<T>(from: (...args: never[]) => unknown, act: () => T): T
 export type Refused = (touched: RealWorldTouched) => void
 
 /** More clock reads than this between two events indicate a busy-wait, which would never finish in simulated time. */
-const MOST_CLOCK_READS = 3_000_000
+const MAX_CLOCK_READS = 3_000_000
 
 function refuser(onRefused: Refused): (what: string) => never {
   return (what) => {
@@ -70,18 +70,18 @@ export function guestOf(
   return {
     ...process,
     isStrict: false,
-    doors: () => world,
+    worldFor: () => world,
     clock() {
       const now = events()
       reads = now === readAt ? reads + 1 : 0
       readAt = now
-      if (reads <= MOST_CLOCK_READS) return world.clock
+      if (reads <= MAX_CLOCK_READS) return world.clock
       reads = 0
       const spins = new Error('a loop waits until the clock shows another time, and time passes only while code awaits')
       world.fail(asViolation(spins))
       throw spins
     },
-    refuse: refuser(onRefused),
+    reject: refuser(onRefused),
     fail: (thrown) => world.fail(asViolation(thrown)),
   }
 }
@@ -92,5 +92,5 @@ export function strictGuest(onRefused: Refused): Guest {
   const fail = (thrown: unknown): never => {
     throw thrown
   }
-  return { name: 'strict', pid: 1, isStrict: true, doors: refuse, clock: refuse, refuse, fail }
+  return { name: 'strict', pid: 1, isStrict: true, worldFor: refuse, clock: refuse, reject: refuse, fail }
 }

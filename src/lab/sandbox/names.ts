@@ -8,7 +8,7 @@ const FAMILY = 4
 type FoundAddress = { readonly address: string; readonly family: number }
 type AddressCallback = (error: null, address: string | readonly FoundAddress[], family?: number) => void
 
-export function replaceNames({ replace }: Replacer): void {
+export function replaceDns({ replace }: Replacer): void {
   const find = (host: string): FoundAddress => ({ address: host === 'localhost' ? LOOPBACK : host, family: FAMILY })
   const isAll = (options: unknown): boolean =>
     typeof options === 'object' && options !== null && 'all' in options && options.all === true

@@ -1,7 +1,7 @@
 /** Records a scenario's reads and writes and checks them for linearizability (Herlihy and Wing, 1990). */
 import { checkLinearizable, createHistory, type Operation } from '../checkers/index.ts'
 import type { OptionNames } from '../../platform/base/index.ts'
-import { refuseUnknown } from './options.ts'
+import { rejectUnknownOptions } from './options.ts'
 
 /** The value of a key. 1 and '1' are different values. */
 export type Held = string | number | boolean | null
@@ -36,7 +36,7 @@ const OPTIONS: OptionNames<ObserveOptions> = { initial: true }
 const BEGINNING = 'the beginning'
 
 export function observe(options: ObserveOptions = {}): Observed {
-  refuseUnknown('lab.observe', options, OPTIONS)
+  rejectUnknownOptions('lab.observe', options, OPTIONS)
   const { initial } = options
   const history = createHistory()
   const begun = new Set<string>()
@@ -80,10 +80,11 @@ export function observe(options: ObserveOptions = {}): Observed {
       const last = found.witness.at(-1) as Operation
       const before = found.witness.slice(-1 - SHOWN, -1)
       if (before.length === 0)
-        return `no order explains that ${told(last)}: nobody had written that, and it is not what the option initial says`
-      return [`no order explains that ${told(last)}; before that or at the same time`, ...before.map(told)].join(
-        '\n    ',
-      )
+        return `no order explains that ${describeOperation(last)}: nobody had written that, and it is not what the option initial says`
+      return [
+        `no order explains that ${describeOperation(last)}; before that or at the same time`,
+        ...before.map(describeOperation),
+      ].join('\n    ')
     },
   }
 }
@@ -100,7 +101,7 @@ function textOf(value: Held | undefined): string | undefined {
   return String(value)
 }
 
-function told({ client, key, call, outcome }: Operation): string {
+function describeOperation({ client, key, call, outcome }: Operation): string {
   if (call.type === 'get') {
     const value = outcome.type === 'answered' ? outcome.answer.value : undefined
     return `${client} read ${value ?? 'nothing'} from ${key}`

@@ -3,7 +3,7 @@ import type { OptionNames } from '../../platform/base/index.ts'
 import { unknownOption } from '../../platform/base/index.ts'
 
 /** `whose` is the name of the function that takes the options. */
-export function refuseUnknown<Options extends object>(
+export function rejectUnknownOptions<Options extends object>(
   whose: string,
   given: Options | undefined,
   known: OptionNames<Options>,

@@ -26,7 +26,7 @@ const STREAMS: ReadonlyMap<unknown, 'stdout' | 'stderr'> = new Map([
 export function replaceWrites({ replace }: Replacer, leave: <T>(body: () => T) => T): void {
   const print = (guest: Guest, name: string, descriptor: unknown, bytes: Uint8Array): number => {
     const stream = STREAMS.get(descriptor)
-    if (stream === undefined) return guest.refuse(`fs.${name}()`)
+    if (stream === undefined) return guest.reject(`fs.${name}()`)
     leave(() => process[stream].write(bytes))
     return bytes.length
   }

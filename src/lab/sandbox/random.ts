@@ -13,7 +13,7 @@ type KeyOptions = { readonly length: number }
 const BITS = 8
 
 export function replaceRandom({ replace }: Replacer): void {
-  replace(Math, 'random', (guest) => guest.doors('Math.random()').random.fraction())
+  replace(Math, 'random', (guest) => guest.worldFor('Math.random()').random.fraction())
   for (const name of ['randomBytes', 'pseudoRandomBytes', 'prng', 'rng'])
     replace(crypto, name, (guest, [size, callback]: readonly [number, Answer<Buffer>?]) =>
       answer(Buffer.from(bytesOf(guest, name, size)), callback),
@@ -55,7 +55,7 @@ export function answer<T>(value: T, callback: Answer<T> | undefined): T | undefi
 }
 
 function bytesOf(guest: Guest, what: string, count: number): Uint8Array {
-  return guest.doors(`crypto.${what}()`).random.bytes(count)
+  return guest.worldFor(`crypto.${what}()`).random.bytes(count)
 }
 
 /** `offset` and `size` count elements of `target`. */

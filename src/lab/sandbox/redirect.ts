@@ -10,16 +10,16 @@ import { replaceClocks } from './clocks.ts'
 import { replaceThreadPool } from './thread-pool.ts'
 import type { Guest } from './guest.ts'
 import { replaceMachine } from './machine.ts'
-import { replaceNames } from './names.ts'
+import { replaceDns } from './names.ts'
 import { replaceWrites } from './output.ts'
-import { refuseTheRest } from './refused.ts'
+import { forbidRemainingApis } from './refused.ts'
 import { createReplacer } from './replace.ts'
 import { replaceNetwork } from './servers.ts'
 import { replaceSignatures } from './signatures.ts'
-import { moveEarlierTimers } from './earlier-timers.ts'
+import { interceptCapturedTimers } from './earlier-timers.ts'
 import type { PresentClock } from './timeout.ts'
 import { replaceTimers } from './timers.ts'
-import { catchTheRest } from './uncaught.ts'
+import { catchUncaught } from './uncaught.ts'
 
 export interface Redirect {
   /** Runs `body` and all its asynchronous continuations as `guest`. */
@@ -101,9 +101,9 @@ function install(isAlone: boolean): Installed {
   const inside = (): Guest | undefined => context.getStore()
   const leave = <T>(body: () => T): T => context.run(undefined, body)
   const realClock = createRealClock()
-  const clock = (): ReturnType<PresentClock> => inside()?.doors('a timer').clock ?? realClock
+  const clock = (): ReturnType<PresentClock> => inside()?.worldFor('a timer').clock ?? realClock
   // Only Skein's own code runs alone, and it sets timers through its `World`.
-  const earlier = isAlone ? undefined : moveEarlierTimers(inside, clock)
+  const earlier = isAlone ? undefined : interceptCapturedTimers(inside, clock)
   const replacer = createReplacer(inside)
   replaceClocks(replacer, inside)
   replaceTimers(replacer, clock, earlier)
@@ -111,11 +111,11 @@ function install(isAlone: boolean): Installed {
   replaceSignatures(replacer)
   replaceThreadPool(replacer)
   replaceNetwork(replacer)
-  replaceNames(replacer)
+  replaceDns(replacer)
   replaceMachine(replacer)
   replaceWrites(replacer, leave)
-  refuseTheRest(replacer, leave)
-  catchTheRest(replacer)
+  forbidRemainingApis(replacer, leave)
+  catchUncaught(replacer)
   replacer.publish()
   return {
     users: 0,

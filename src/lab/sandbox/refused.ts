@@ -50,12 +50,12 @@ const GLOBALS = [
 ] as const
 
 /** Call it after all simulated APIs are installed. `leave` runs a function outside the sandbox. */
-export function refuseTheRest({ replace, value, has }: Replacer, leave: <T>(body: () => T) => T): void {
+export function forbidRemainingApis({ replace, value, has }: Replacer, leave: <T>(body: () => T) => T): void {
   const refuse = (name: string, holder: object, keys: readonly string[], allowed = NODE_ITSELF): void => {
     for (const key of keys)
       replace(holder, key, (guest, _args, { real, caller }) =>
         // Capture the stack outside the sandbox, because that may read a source map.
-        allowed.test(leave(caller)) ? leave(real) : guest.refuse(`${name}.${key}()`),
+        allowed.test(leave(caller)) ? leave(real) : guest.reject(`${name}.${key}()`),
       )
   }
   for (const { name, module, allows } of MODULES) {
@@ -75,7 +75,7 @@ export function refuseTheRest({ replace, value, has }: Replacer, leave: <T>(body
   refuse('URL', URL, ['createObjectURL'])
   refuse('performance', performance, ['eventLoopUtilization', 'timerify'])
   // `nodeTiming` exposes the real process's timings, also through `performance.toJSON`.
-  value(performance, 'nodeTiming', (guest) => guest.refuse('performance.nodeTiming'))
+  value(performance, 'nodeTiming', (guest) => guest.reject('performance.nodeTiming'))
   // WebAssembly's asynchronous compilation uses other threads. `new WebAssembly.Module` is synchronous and allowed.
   const wasm = (Reflect.get(globalThis, 'WebAssembly') ?? {}) as object
   refuse('WebAssembly', wasm, ['compile', 'instantiate', 'compileStreaming', 'instantiateStreaming'], FETCH_ITSELF)

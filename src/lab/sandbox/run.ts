@@ -10,10 +10,10 @@ import {
   isOwed,
   type TraceEvent,
 } from '../index.ts'
-import { type Faults, startAdversity } from './adversity.ts'
-import { type Problem, sentenceOf } from './failure.ts'
+import { type Faults, startFaultInjection } from './adversity.ts'
+import { type Problem, messageWithCause } from './failure.ts'
 import { type Guest, guestOf, type RealWorldTouched } from './guest.ts'
-import { runCheck, runCheckAtOnce, type CheckResult } from './check-results.ts'
+import { runCheck, runCheckSync, type CheckResult } from './check-results.ts'
 import type { Redirect } from './redirect.ts'
 import { createScene, SCENARIO, type Scene } from './scene.ts'
 
@@ -89,7 +89,7 @@ export async function runSeed<Result>(
   const checkConditions = (): void => {
     if (++turns % TURNS_PER_CLOCK_READ === 0 && isLate?.() === true) breaks({ check: 'ends', why: 'it takes too long' })
     for (const [check, holds] of conditions) {
-      const problem = runCheckAtOnce(check, holds, simulation.nowMs)
+      const problem = runCheckSync(check, holds, simulation.nowMs)
       if (problem !== undefined) breaks(problem)
     }
   }
@@ -107,7 +107,7 @@ export async function runSeed<Result>(
     }
     redirect.enter(guest, turn)
   }
-  const adversity = startAdversity(simulation, seed, options.faults ?? false)
+  const adversity = startFaultInjection(simulation, seed, options.faults ?? false)
   const scene = createScene({
     simulation,
     seed,
@@ -125,9 +125,9 @@ export async function runSeed<Result>(
     const ended = await Promise.race([result, givenUp])
     // Conditions are checked at the beginning of each step, so they are checked once more after the last one.
     checkConditions()
-    for (const [check, judge] of Object.entries(checks)) {
+    for (const [check, checker] of Object.entries(checks)) {
       if (broken !== undefined) return
-      broken = await runCheck(check, () => judge(ended as Awaited<Result>))
+      broken = await runCheck(check, () => checker(ended as Awaited<Result>))
     }
   }
   try {
@@ -151,12 +151,12 @@ export async function runSeed<Result>(
 function thrownBy(thrown: unknown): Problem {
   if (thrown instanceof InvariantViolation && thrown.invariant === 'scenario-stuck')
     return { check: 'ends', why: thrown.detail }
-  return { check: 'throws', why: sentenceOf(thrown), cause: thrown }
+  return { check: 'throws', why: messageWithCause(thrown), cause: thrown }
 }
 
 function problemOf({ process, atMs, violation }: Finding): Problem {
   const { cause = violation } = violation
-  return { check: 'throws', why: `${process} failed at ${Math.round(atMs)} ms: ${sentenceOf(cause)}`, cause }
+  return { check: 'throws', why: `${process} failed at ${Math.round(atMs)} ms: ${messageWithCause(cause)}`, cause }
 }
 
 /** The first stack frame outside Node.js, skipping wrappers such as `promisify`. */

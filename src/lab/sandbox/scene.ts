@@ -11,7 +11,7 @@ import {
 } from '../index.ts'
 import type { CheckResult } from './check-results.ts'
 import type { OptionNames } from '../../platform/base/index.ts'
-import { refuseUnknown } from './options.ts'
+import { rejectUnknownOptions } from './options.ts'
 
 /** A simulated process's `World`, for code that takes its clock, network and disk as arguments. */
 export interface ProcessWorld extends World {
@@ -96,7 +96,7 @@ export function createScene(options: SceneOptions): Scene {
           return machine.up
         },
         crash(how) {
-          refuseUnknown('crash', how, CRASH_OPTIONS)
+          rejectUnknownOptions('crash', how, CRASH_OPTIONS)
           machine.crash(how)
         },
         restart: () => machine.start(),
@@ -112,7 +112,7 @@ export function createScene(options: SceneOptions): Scene {
       return cluster
     },
     partition(one, other, how) {
-      refuseUnknown('world.partition', how, PARTITION_OPTIONS)
+      rejectUnknownOptions('world.partition', how, PARTITION_OPTIONS)
       simulation.partition(one, other, how)
     },
     heal: (one, other) => simulation.heal(one, other),

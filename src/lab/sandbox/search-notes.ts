@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type FaultPlan, parsePlan } from '../index.ts'
 
-export type Notes = {
+export type ShrinkProgress = {
   /** The smallest failing fault list so far. */
   readonly least: FaultPlan
   /** Hashes of the fault lists that passed. */
@@ -13,15 +13,15 @@ export type Notes = {
   readonly runs: number
 }
 
-export interface Notebook {
+export interface ProgressFile {
   /** Undefined if there is no readable saved progress. */
-  read(): Notes | undefined
+  read(): ShrinkProgress | undefined
   /** Returns false if the notes cannot be written. */
-  write(notes: Notes): boolean
+  write(notes: ShrinkProgress): boolean
 }
 
 /** The saved progress for one failure, keyed by test, check and trace, so that a code change starts afresh. */
-export function notebookFor(failure: readonly (string | number | undefined)[]): Notebook {
+export function progressFileFor(failure: readonly (string | number | undefined)[]): ProgressFile {
   const modules = join(process.cwd(), 'node_modules')
   const folder = join(existsSync(modules) ? join(modules, '.cache') : tmpdir(), 'skein-lab')
   const path = join(folder, `${hashOf(failure)}.json`)

@@ -24,7 +24,7 @@ export function replaceNetwork({ replace }: Replacer): void {
   // Disable keep-alive, or pooled connections would leak into the next simulation.
   replace(http.Agent.prototype, 'keepSocketAlive', () => false)
   replace(globalThis, 'fetch', (guest, args: Parameters<typeof fetch>) => {
-    guest.doors('fetch()')
+    guest.worldFor('fetch()')
     return fetchByHttp(...args)
   })
 
@@ -36,7 +36,7 @@ export function replaceNetwork({ replace }: Replacer): void {
     if (server instanceof http.Server && !listening.has(server)) prepare(server)
     const state: Listening = { listener: undefined, isClosed: false, open: 0 }
     listening.set(server, state)
-    listen(guest.doors('server.listen()'), server, state, `${host === '::' ? '0.0.0.0' : host}:${port}`)
+    listen(guest.worldFor('server.listen()'), server, state, `${host === '::' ? '0.0.0.0' : host}:${port}`)
     return server
   })
   replace(net.Server.prototype, 'address', (_guest, _args, { self }): AddressInfo | null => {
@@ -61,7 +61,7 @@ export function replaceNetwork({ replace }: Replacer): void {
 
 function connect(guest: Guest, args: readonly unknown[]): SimulatedSocket {
   const { host = 'localhost', port = 0 } = whereOf(guest, args)
-  const socket = new SimulatedSocket(guest.doors('net.connect()')).dial(`${host}:${port}`)
+  const socket = new SimulatedSocket(guest.worldFor('net.connect()')).dial(`${host}:${port}`)
   const connected = args.find((one) => typeof one === 'function')
   if (connected !== undefined) socket.once('connect', connected as () => void)
   return socket
@@ -69,7 +69,7 @@ function connect(guest: Guest, args: readonly unknown[]): SimulatedSocket {
 
 function whereOf(guest: Guest, [first, second]: readonly unknown[]): Where {
   const where = typeof first === 'object' && first !== null ? (first as Where) : undefined
-  if (typeof where?.path === 'string') guest.refuse('a socket with a path')
+  if (typeof where?.path === 'string') guest.reject('a socket with a path')
   if (where !== undefined) return where
   return { port: Number(first), ...(typeof second === 'string' && { host: second }) }
 }

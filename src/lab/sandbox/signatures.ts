@@ -24,13 +24,13 @@ const REPEATABLE: ReadonlySet<string> = new Set(['rsa', 'ed25519', 'ed448'])
 export function replaceSignatures({ replace }: Replacer): void {
   const { sign, verify } = crypto
   // Called after signing, when the key is known to be valid.
-  const refuseChance = (guest: Guest, key: SigningKey): void => {
+  const rejectRandomized = (guest: Guest, key: SigningKey): void => {
     const kind = kindOf(key)
-    if (!REPEATABLE.has(kind)) guest.refuse(`crypto.sign() by ${kind}`)
+    if (!REPEATABLE.has(kind)) guest.reject(`crypto.sign() by ${kind}`)
   }
   replace(crypto, 'sign', (guest, [algorithm, data, key, callback]: Signing) => {
     const signature = sign(algorithm, data, key)
-    refuseChance(guest, key)
+    rejectRandomized(guest, key)
     return answer(signature, callback)
   })
   replace(crypto, 'verify', (_guest, [algorithm, data, key, signature, callback]: Verifying) =>
@@ -38,7 +38,7 @@ export function replaceSignatures({ replace }: Replacer): void {
   )
   replace(crypto.Sign.prototype, 'sign', (guest, [key]: readonly [SigningKey], { real }) => {
     const signature = real()
-    refuseChance(guest, key)
+    rejectRandomized(guest, key)
     return signature
   })
 }

@@ -5,10 +5,10 @@
  * Source: FoundationDB's simulation (Zhou et al., SIGMOD 2021, section 4).
  */
 import { differenceOf, FAULT_KINDS, type FaultCounts } from '../index.ts'
-import { type Again, explained } from './explained.ts'
+import { type Rerun, diagnoseFailure } from './explained.ts'
 import { fileOfCaller, SEED_VARIABLE, SimulationFailed } from './failure.ts'
 import type { OptionNames } from '../../platform/base/index.ts'
-import { refuseUnknown } from './options.ts'
+import { rejectUnknownOptions } from './options.ts'
 import { redirected } from './redirect.ts'
 import { type Run, type RunOptions, runSeed } from './run.ts'
 import type { Scene } from './scene.ts'
@@ -53,7 +53,7 @@ export async function simulate<Result, Told extends Simulated | void = Simulated
   options: SimulateOptions<Result> = {},
 ): Promise<Told> {
   const file = fileOfCaller(simulate)
-  refuseUnknown('lab.simulate', options, OPTIONS)
+  rejectUnknownOptions('lab.simulate', options, OPTIONS)
   const asked = process.env[SEED_VARIABLE]
   if (asked !== undefined && !/^\d+$/.test(asked))
     throw new RangeError(`${SEED_VARIABLE} is the whole number of a seed, not ${JSON.stringify(asked)}`)
@@ -70,9 +70,9 @@ export async function simulate<Result, Told extends Simulated | void = Simulated
         // A rerun that lasts much longer than the original is past the failure point.
         const { limitMs } = run.problem.check === 'ends' ? options : { limitMs: LONGER * run.simulatedMs }
         const shorter = limitMs === undefined ? options : { ...options, limitMs }
-        const again: Again = (faults, isLate) => runSeed(redirect, scenario, seed, { ...shorter, faults }, { isLate })
+        const again: Rerun = (faults, isLate) => runSeed(redirect, scenario, seed, { ...shorter, faults }, { isLate })
         const faults = options.faults ?? false
-        throw await explained(redirect, { seed, file, run, faults, again, shrink: options.shrink === true })
+        throw await diagnoseFailure(redirect, { seed, file, run, faults, again, shrink: options.shrink === true })
       }
       const why =
         options.verify === true

@@ -46,7 +46,7 @@ export function replaceThreadPool({ replace }: Replacer): void {
     async (guest, [algorithm, data]: readonly [string | { readonly name: string }, ArrayBufferView | ArrayBuffer]) => {
       const { name } = typeof algorithm === 'string' ? { name: algorithm } : algorithm
       const digest = DIGESTS.get(name.toUpperCase())
-      if (digest === undefined) return guest.refuse(`crypto.subtle.digest() by ${name}`)
+      if (digest === undefined) return guest.reject(`crypto.subtle.digest() by ${name}`)
       const bytes = ArrayBuffer.isView(data)
         ? new Uint8Array(data.buffer, data.byteOffset, data.byteLength)
         : new Uint8Array(data)

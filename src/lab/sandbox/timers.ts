@@ -9,21 +9,21 @@ import { asViolation } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { Guest } from './guest.ts'
 import type { Replacer } from './replace.ts'
-import type { RealTimeout, EarlierTimers } from './earlier-timers.ts'
+import type { RealTimeout, CapturedTimers } from './earlier-timers.ts'
 import { IMMEDIATE_MS, type Numbered, type PresentClock, SimulatedTimeout } from './timeout.ts'
 
 /**
  * In Node.js, a delay that is shorter, that needs more than 31 bits, or that is not a number becomes one millisecond.
  */
-const SHORTEST_MS = 1
-const LONGEST_MS = 2 ** 31 - 1
+const MIN_DELAY_MS = 1
+const MAX_DELAY_MS = 2 ** 31 - 1
 
 type Scheduled = readonly [callback: (this: unknown, ...args: readonly unknown[]) => void, ...unknown[]]
 type Awaited = readonly [delay?: unknown, value?: unknown, options?: SleepOptions]
 
 function delayOf(delay: unknown): number {
   const ms = Number(delay)
-  return ms >= SHORTEST_MS && ms <= LONGEST_MS ? ms : SHORTEST_MS
+  return ms >= MIN_DELAY_MS && ms <= MAX_DELAY_MS ? ms : MIN_DELAY_MS
 }
 
 type SleepOptions = { readonly signal?: AbortSignal }
@@ -81,10 +81,10 @@ async function* ticks({ clock }: World, delayMs: number, value?: unknown, option
   }
 }
 
-export function replaceTimers({ replace }: Replacer, clock: PresentClock, earlier?: EarlierTimers): void {
+export function replaceTimers({ replace }: Replacer, clock: PresentClock, earlier?: CapturedTimers): void {
   const numberedOf = new WeakMap<Guest, Numbered>()
   const start = (guest: Guest, name: string, delayMs: number, [callback, ...args]: Scheduled): SimulatedTimeout => {
-    guest.doors(`${name}()`)
+    guest.worldFor(`${name}()`)
     const numbered = numberedOf.get(guest) ?? { last: 0, timers: new Map<number, SimulatedTimeout>() }
     numberedOf.set(guest, numbered)
     const run = (timer: SimulatedTimeout): void => callback.apply(timer, args)
@@ -117,29 +117,29 @@ export function replaceTimers({ replace }: Replacer, clock: PresentClock, earlie
       return self
     })
   replace(promises, 'setTimeout', (guest, [delay, value, options]: Awaited) =>
-    sleep(guest.doors('setTimeout()'), delayOf(delay), value, options),
+    sleep(guest.worldFor('setTimeout()'), delayOf(delay), value, options),
   )
   replace(promises, 'setInterval', (guest, [delay, value, options]: Awaited) =>
-    ticks(guest.doors('setInterval()'), delayOf(delay), value, options),
+    ticks(guest.worldFor('setInterval()'), delayOf(delay), value, options),
   )
   replace(promises, 'setImmediate', (guest, [value, options]: readonly [unknown, SleepOptions?]) =>
-    sleep(guest.doors('setImmediate()'), IMMEDIATE_MS, value, options),
+    sleep(guest.worldFor('setImmediate()'), IMMEDIATE_MS, value, options),
   )
   replace(promises.scheduler, 'wait', (guest, [delay, options]: readonly [unknown, SleepOptions?]) =>
-    sleep(guest.doors('scheduler.wait()'), delayOf(delay), undefined, options),
+    sleep(guest.worldFor('scheduler.wait()'), delayOf(delay), undefined, options),
   )
-  replace(promises.scheduler, 'yield', (guest) => sleep(guest.doors('scheduler.yield()'), IMMEDIATE_MS))
+  replace(promises.scheduler, 'yield', (guest) => sleep(guest.worldFor('scheduler.yield()'), IMMEDIATE_MS))
   replace(AbortSignal, 'timeout', (guest, [delay]: readonly unknown[]) => {
     const aborter = new AbortController()
     const timedOut = new DOMException('The operation was aborted due to timeout', 'TimeoutError')
     const abort = AsyncResource.bind(() => aborter.abort(timedOut))
-    guest.doors('AbortSignal.timeout()').clock.setTimer(delayOf(delay), abort)
+    guest.worldFor('AbortSignal.timeout()').clock.setTimer(delayOf(delay), abort)
     return aborter.signal
   })
   // If the callback throws, its simulated process ends, and not the test.
   replace(globalThis, 'queueMicrotask', (guest, [callback]: Scheduled, { real }) => {
     if (typeof callback !== 'function') return real()
-    const world = guest.doors('queueMicrotask()')
+    const world = guest.worldFor('queueMicrotask()')
     void Promise.resolve()
       .then(() => callback())
       .catch((thrown: unknown) => world.fail(asViolation(thrown)))

@@ -7,7 +7,7 @@ import type { Replacer } from './replace.ts'
 
 type Ticking = readonly [callback: (...args: readonly unknown[]) => void, ...unknown[]]
 
-export function catchTheRest({ replace }: Replacer): void {
+export function catchUncaught({ replace }: Replacer): void {
   const nextTick = process.nextTick.bind(process)
   replace(process, 'nextTick', (guest, [callback, ...args]: Ticking, { real }) => {
     if (typeof callback !== 'function') return real()

@@ -14,17 +14,17 @@ type Made = { readonly by: string; readonly at: CallSite; awaited: CallSite | un
 
 export interface Waits {
   /** One line per pending await, the scenario's own first. */
-  readonly told: () => readonly string[]
+  readonly report: () => readonly string[]
   readonly stop: () => void
 }
 
-const MOST_TOLD = 8
+const MAX_REPORTED = 8
 /** The stack depth to capture: library and client frames may precede the user's. */
 const FRAMES = 40
 
 /** The call site of the simulator's own await of the scenario. */
 const OUTSIDE: CallSite = { stack: '' }
-const LONGEST_CODE = 100
+const MAX_CODE_LENGTH = 100
 
 /** Matches promises that were made by the constructor or its equivalent. Every other promise waits for one of these. */
 const MADE_BY_HAND = /^at (?:new Promise|(?:Function|Promise)\.withResolvers) \(<anonymous>\)/
@@ -55,11 +55,11 @@ export function watchWaits(who: () => string | undefined): Waits {
   }
   const stopWatching = promiseHooks.createHook({ init, settled: (promise: object) => void pending.delete(promise) })
   return {
-    told() {
+    report() {
       const found = [...pending.values()].map(sentenceOf).filter((sentence) => sentence !== undefined)
       const sentences = [...new Set(found)].sort((a, b) => rank(a) - rank(b))
-      const more = sentences.length - MOST_TOLD
-      return more > 0 ? [...sentences.slice(0, MOST_TOLD), `and ${more} more`] : sentences
+      const more = sentences.length - MAX_REPORTED
+      return more > 0 ? [...sentences.slice(0, MAX_REPORTED), `and ${more} more`] : sentences
     },
     stop() {
       stopWatching()
@@ -112,7 +112,7 @@ function lineIn(frame: string): string {
   const file = url.startsWith('file:') ? fileURLToPath(url.replace(/[?#].*/, '')) : url
   const place = `${relative(process.cwd(), file)}:${line}`
   try {
-    const code = (readFileSync(file, 'utf8').split('\n')[Number(line) - 1] ?? '').trim().slice(0, LONGEST_CODE)
+    const code = (readFileSync(file, 'utf8').split('\n')[Number(line) - 1] ?? '').trim().slice(0, MAX_CODE_LENGTH)
     return code === '' ? place : `${place}: ${code}`
   } catch {
     return place

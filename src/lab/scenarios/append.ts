@@ -4,19 +4,19 @@
  * 2020).
  */
 import { codecs } from '../../client/index.ts'
-import { createRecord, judgeRecord, type Record } from './record.ts'
-import type { Sketch, Turn } from './sketch.ts'
+import { createRecord, checkRecord, type Record } from './record.ts'
+import type { ScenarioTemplate, OperationContext } from './sketch.ts'
 
 /** How many lists are in use at a time. */
 const KEYS = 3
 /** Transactions per client before switching to new keys, to keep lists short. */
 const EACH = 12
-const MOST_STEPS = 4
-const MOST_CLIENTS = 1_000
+const MAX_STEPS = 4
+const MAX_CLIENTS = 1_000
 
 type AppendStep = readonly ['append', string, number] | readonly ['r', string, readonly number[] | null]
 
-export const APPEND: Sketch<Record> = {
+export const APPEND: ScenarioTemplate<Record> = {
   name: 'append',
   summary: 'transactions that append to lists and read them, across keys: strictly serializable, without a cycle',
   begin: createRecord,
@@ -24,7 +24,7 @@ export const APPEND: Sketch<Record> = {
     record.run({ process: turn.id, f: 'txn', value: stepsOf(turn) }, async () => commit(turn, stepsOf(turn))),
   settle: async (client) => void (await client.put('append/last', '0')),
   lines: ({ lines }) => lines,
-  judge: (record) => judgeRecord('serializable', record, 'append', { strict: true }),
+  check: (record) => checkRecord('serializable', record, 'append', { strict: true }),
 }
 
 /**
@@ -33,19 +33,22 @@ export const APPEND: Sketch<Record> = {
  */
 export function elementOf(id: string, step: number): number {
   const [client = 0, number = 0] = (id.match(/\d+/g) ?? []).map(Number)
-  return (number * MOST_CLIENTS + client) * MOST_STEPS + step
+  return (number * MAX_CLIENTS + client) * MAX_STEPS + step
 }
 
-function stepsOf({ id, number, integer, fraction }: Turn): readonly AppendStep[] {
+function stepsOf({ id, number, integer, fraction }: OperationContext): readonly AppendStep[] {
   const round = Math.floor(number / EACH)
-  return Array.from({ length: 1 + integer(0, MOST_STEPS) }, (_, i) => {
+  return Array.from({ length: 1 + integer(0, MAX_STEPS) }, (_, i) => {
     const key = `append/${round}/${integer(1 + i, KEYS)}`
     return fraction(10 + i) < 0.5 ? ['r', key, null] : ['append', key, elementOf(id, i)]
   })
 }
 
 /** Optimistic transaction: reads the lists and commits only if they are unchanged. Returns undefined on conflict. */
-async function commit({ client }: Turn, steps: readonly AppendStep[]): Promise<readonly AppendStep[] | undefined> {
+async function commit(
+  { client }: OperationContext,
+  steps: readonly AppendStep[],
+): Promise<readonly AppendStep[] | undefined> {
   const lists = client.with({ codec: codecs.json<readonly number[]>() })
   const keys = [...new Set(steps.map(([, key]) => key))]
   const entries = await Promise.all(keys.map((key) => lists.get(key)))

@@ -15,7 +15,10 @@ const IDLE_MS = 1_500
 const BEGUN_MS = 1_000
 const TIMEOUT_MS = 10_000
 
-export async function tryIdleWorkers({ simulation }: Stage, servers: readonly SimServer[]): Promise<readonly string[]> {
+export async function checkIdleWorkers(
+  { simulation }: Stage,
+  servers: readonly SimServer[],
+): Promise<readonly string[]> {
   // All workers wait on one server, which wakes them in FIFO order.
   const endpoints = servers.slice(0, 1).map(({ address }) => address)
   const connect = (name: string): ReturnType<typeof connectClient> =>

@@ -12,7 +12,7 @@ import { drawsOf } from '../sim/draws.ts'
 const WORKERS = 2
 const JOBS = 60
 /** Maximum job duration. All jobs are pushed up front, so there is always a response to lose. */
-const LONGEST_JOB_MS = 60
+const MAX_JOB_MS = 60
 /** Length of each window in which responses to a worker are blocked; `HEARD_MS` is the gap after it. */
 const SILENT_MS = 700
 const HEARD_MS = 300
@@ -23,9 +23,9 @@ const TTL_SECONDS = 600
 const TROUBLE_MS = 3_000
 /** Time limit for the last job. A failed job is retried after one second, then after two. */
 const DONE_MS = 10_000
-const LOOK_MS = 100
+const POLL_MS = 100
 
-export async function tryJobs({ seed, simulation, cluster }: Stage): Promise<readonly string[]> {
+export async function checkJobs({ seed, simulation, cluster }: Stage): Promise<readonly string[]> {
   const draws = drawsOf(seed, 'application', 'jobs')
   const { endpoints } = cluster
   const connect = (name: string, timeoutMs: number): ReturnType<typeof connectClient> =>
@@ -36,7 +36,7 @@ export async function tryJobs({ seed, simulation, cluster }: Stage): Promise<rea
     const { op } = client.with({ codec: codecs.text, prefix: 'done/' })
     const queue = client.queue('work', codecs.text)
     const work = async (job: Job<string>): Promise<Operation<unknown>> => {
-      await simulation.sleep(draws.fraction(WORKERS + (job.token % JOBS)) * LONGEST_JOB_MS)
+      await simulation.sleep(draws.fraction(WORKERS + (job.token % JOBS)) * MAX_JOB_MS)
       return op.put(job.value, 'yes')
     }
     return queue.work(work, { ttlSeconds: TTL_SECONDS })
@@ -66,7 +66,7 @@ export async function tryJobs({ seed, simulation, cluster }: Stage): Promise<rea
   while (times.size < JOBS && simulation.nowMs < endMs) {
     // Keep the workers busy: an idle one revokes its lease, which would release its jobs.
     await queue.push(`more-${Math.round(simulation.nowMs)}`)
-    await simulation.sleep(LOOK_MS)
+    await simulation.sleep(POLL_MS)
     times.clear()
     for await (const { key, version } of done.scan()) if (pushed.includes(key)) times.set(key, version)
   }

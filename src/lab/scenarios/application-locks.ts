@@ -11,14 +11,17 @@ import { drawsOf } from '../sim/draws.ts'
 const LOCKS = 2
 const TTL_SECONDS = 20
 /** Short, so that a release often races with the other client starting to wait. */
-const LONGEST_HOLD_MS = 3
+const MAX_HOLD_MS = 3
 /** Longer than two elections plus every other client's hold, and shorter than the lease TTL. */
 const WAIT_MS = 8_000
 /** Delay between starting one server and stopping the next. */
 const BETWEEN_MS = 400
-const LOOK_MS = 20
+const POLL_MS = 20
 
-export async function tryLocks({ seed, simulation, cluster }: Stage, servers: readonly SimServer[]): Promise<string[]> {
+export async function checkLocks(
+  { seed, simulation, cluster }: Stage,
+  servers: readonly SimServer[],
+): Promise<string[]> {
   const { endpoints } = cluster
   const problems: string[] = []
   const holders = new Map<string, string>()
@@ -32,7 +35,7 @@ export async function tryLocks({ seed, simulation, cluster }: Stage, servers: re
         const other = holders.get(key)
         if (other !== undefined) problems.push(`lock-shared: ${other} and ${name} have ${key}`)
         holders.set(key, name)
-        await simulation.sleep(draws.fraction(turn) * LONGEST_HOLD_MS)
+        await simulation.sleep(draws.fraction(turn) * MAX_HOLD_MS)
         holders.delete(key)
         await lock.release()
       } catch (error) {
@@ -47,9 +50,9 @@ export async function tryLocks({ seed, simulation, cluster }: Stage, servers: re
   for (const server of servers) {
     await simulation.sleep(BETWEEN_MS)
     server.stop()
-    while (server.up) await simulation.sleep(LOOK_MS)
+    while (server.up) await simulation.sleep(POLL_MS)
     server.start()
-    while (server.running === undefined) await simulation.sleep(LOOK_MS)
+    while (server.running === undefined) await simulation.sleep(POLL_MS)
   }
   await simulation.sleep(BETWEEN_MS)
   until.isOver = true

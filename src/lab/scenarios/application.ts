@@ -7,11 +7,11 @@ import type { FaultKind } from '../faults/fault.ts'
 import { judgeLimit, type Limit, type LimitedCall } from '../checkers/index.ts'
 import type { Stage } from '../run-case.ts'
 import { drawCase, type Scenario } from '../scenario.ts'
-import { tryIdleWorkers } from './application-idle.ts'
-import { tryJobs } from './application-jobs.ts'
-import { tryLocks } from './application-locks.ts'
-import type { Sketch, Turn } from './sketch.ts'
-import { isUnknown, scenarioFrom } from './sketch.ts'
+import { checkIdleWorkers } from './application-idle.ts'
+import { checkJobs } from './application-jobs.ts'
+import { checkLocks } from './application-locks.ts'
+import type { ScenarioTemplate, OperationContext } from './sketch.ts'
+import { isUnknownOutcome, scenarioFrom } from './sketch.ts'
 
 const WORKLOAD = { servers: 3, clients: 4, durationMs: 6_000, planet: 'lan' } as const
 /** Range of intervals between membership changes. */
@@ -35,7 +35,7 @@ type State = {
   readonly problems: string[]
 }
 
-const SKETCH: Sketch<State, readonly [stage: Stage]> = {
+const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
   name: 'application',
   summary:
     'rate limits over many windows, jobs whose answers are lost, and locks that are waited for, while servers change',
@@ -50,17 +50,17 @@ const SKETCH: Sketch<State, readonly [stage: Stage]> = {
     await Promise.all(Array.from({ length: count }, async () => take(turn, limit, seen)))
   },
   async settle(_client, { stage, problems }, _sleep, servers) {
-    problems.push(...(await tryJobs(stage)))
-    if (problems.length === 0) problems.push(...(await tryIdleWorkers(stage, servers)))
-    if (problems.length === 0) problems.push(...(await tryLocks(stage, servers)))
+    problems.push(...(await checkJobs(stage)))
+    if (problems.length === 0) problems.push(...(await checkIdleWorkers(stage, servers)))
+    if (problems.length === 0) problems.push(...(await checkLocks(stage, servers)))
   },
-  judge: ({ calls, problems }) => [
+  check: ({ calls, problems }) => [
     ...problems,
     ...Array.from(calls).flatMap(([limit, seen]) => judgeLimit(limit, seen)),
   ],
 }
 
-async function take({ client, id, wallMs }: Turn, limit: Limit, calls: LimitedCall[]): Promise<void> {
+async function take({ client, id, wallMs }: OperationContext, limit: Limit, calls: LimitedCall[]): Promise<void> {
   const limiter: RateLimiter = client.rateLimiter(limit.kind, limit)
   const beganMs = wallMs()
   const note = (allowed: boolean | undefined): void => void calls.push({ by: id, beganMs, endedMs: wallMs(), allowed })
@@ -68,12 +68,12 @@ async function take({ client, id, wallMs }: Turn, limit: Limit, calls: LimitedCa
     const { allowed } = await limiter.take('all')
     note(allowed)
   } catch (error) {
-    if (isUnknown(error)) note(undefined)
+    if (isUnknownOutcome(error)) note(undefined)
     throw error
   }
 }
 
-const drawn = scenarioFrom(SKETCH)
+const drawn = scenarioFrom(TEMPLATE)
 
 export const APPLICATION: Scenario = {
   ...drawn,

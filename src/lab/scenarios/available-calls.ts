@@ -5,7 +5,7 @@ import type { SimServer } from '../cluster.ts'
 import type { Effect, Part, Saw, Wrote } from '../checkers/index.ts'
 import { judgeAvailable } from '../checkers/index.ts'
 import type { Stage } from '../run-case.ts'
-import { isUnknown } from './sketch.ts'
+import { isUnknownOutcome } from './sketch.ts'
 
 export type Value = {
   readonly space: string
@@ -18,7 +18,7 @@ export type Value = {
 }
 
 /** A client process and the server it calls. */
-export type Line = {
+export type Route = {
   readonly process: string
   readonly server: SimServer
   /** The server's side of the current network partition, if any. */
@@ -30,24 +30,24 @@ export type Shown = readonly string[] | number
 
 export interface Ledger {
   /** Performs and records a write. Client errors are rethrown. */
-  write(line: Line, value: Value, effect: Effect): Promise<void>
+  write(line: Route, value: Value, effect: Effect): Promise<void>
   /** With `isFresh`, the read must reflect every write acknowledged before it. */
-  read(line: Line, value: Value, isFresh?: boolean): Promise<Shown>
+  read(line: Route, value: Value, isFresh?: boolean): Promise<Shown>
   /** Reads every CRDT entry ever written to the space from one server, keyed by entry name. */
-  readAll(line: Line, space: string): Promise<ReadonlyMap<string, Shown>>
+  readAll(line: Route, space: string): Promise<ReadonlyMap<string, Shown>>
   /** Records that all replicas converged on these values, with no writes in flight. */
   settled(space: string, all: ReadonlyMap<string, Shown>): void
   /** Name of the replica that serves the space on this server, if any. */
-  copyAt(server: SimServer, space: string): string | undefined
+  replicaAt(server: SimServer, space: string): string | undefined
   problems(): readonly string[]
   close(): void
 }
 
 const TIMEOUT_MS = 3_000
 /** Placeholder value for an element that is present in its set. */
-export const THERE = 'it'
+export const PRESENT = 'it'
 
-type Noted = Omit<Wrote, 'isOwed'> & {
+type RecordedWrite = Omit<Wrote, 'isOwed'> & {
   readonly space: string
   readonly isKept: () => boolean
   /**
@@ -58,14 +58,14 @@ type Noted = Omit<Wrote, 'isOwed'> & {
 
 export function createLedger({ simulation, cluster }: Pick<Stage, 'simulation' | 'cluster'>): Ledger {
   const clients = new Map<string, Client>()
-  const writes: Noted[] = []
+  const writes: RecordedWrite[] = []
   const reads: Saw[] = []
   const values = new Map<string, Value>()
   let order = 0
   /** Value of `losses` when a space's replicas last converged. */
   let lostBefore = 0
 
-  const spaceAt = ({ process, server }: Line, space: string): AvailableSpace => {
+  const spaceAt = ({ process, server }: Route, space: string): AvailableSpace => {
     const key = `${process} ${server.address}`
     const { world } = simulation.process(process)
     const client = clients.get(key) ?? connectClient(world, { endpoints: [server.address], timeoutMs: TIMEOUT_MS })
@@ -83,7 +83,7 @@ export function createLedger({ simulation, cluster }: Pick<Stage, 'simulation' |
       return sum + process.disk.losses + (isGone ? 1 : 0)
     }, 0)
 
-  const readAll = async (line: Line, space: string): Promise<ReadonlyMap<string, Shown>> => {
+  const readAll = async (line: Route, space: string): Promise<ReadonlyMap<string, Shown>> => {
     const at = spaceAt(line, space)
     const all = new Map<string, Shown>()
     const elements = new Map<string, ReadonlySet<string>>()
@@ -96,7 +96,7 @@ export function createLedger({ simulation, cluster }: Pick<Stage, 'simulation' |
       const set = `${value.map}/${value.name}`
       const known = elements.get(set) ?? new Set(await valuesIn(at, value).set(value.name).values())
       elements.set(set, known)
-      all.set(cell, known.has(value.element) ? [THERE] : [])
+      all.set(cell, known.has(value.element) ? [PRESENT] : [])
     }
     return all
   }
@@ -104,7 +104,7 @@ export function createLedger({ simulation, cluster }: Pick<Stage, 'simulation' |
   return {
     async write(line, value, effect) {
       const { server, process, part } = line
-      const cell = cellOf(value)
+      const cell = entryNameOf(value)
       values.set(cell, value)
       const before = copyAt(server, value.space)
       const invoked = order++
@@ -128,7 +128,7 @@ export function createLedger({ simulation, cluster }: Pick<Stage, 'simulation' |
       try {
         await change(spaceAt(line, value.space), value, effect, line.timeoutMs)
       } catch (error) {
-        if (isUnknown(error)) note(undefined, Number.POSITIVE_INFINITY)
+        if (isUnknownOutcome(error)) note(undefined, Number.POSITIVE_INFINITY)
         throw error
       }
       note(before === copyAt(server, value.space) ? before : undefined, order++)
@@ -140,7 +140,7 @@ export function createLedger({ simulation, cluster }: Pick<Stage, 'simulation' |
       const found = await shown(spaceAt(line, value.space), value, { timeoutMs: line.timeoutMs, isFresh })
       const copy = before === copyAt(server, value.space) ? before : undefined
       reads.push({
-        cell: cellOf(value),
+        cell: entryNameOf(value),
         by: process,
         copy,
         invoked,
@@ -170,7 +170,7 @@ export function createLedger({ simulation, cluster }: Pick<Stage, 'simulation' |
           shown: found,
         })
     },
-    copyAt,
+    replicaAt: copyAt,
     problems: () =>
       judgeAvailable(
         Array.from(writes, (write) => ({ ...write, isOwed: isOwed(write) })),
@@ -182,10 +182,10 @@ export function createLedger({ simulation, cluster }: Pick<Stage, 'simulation' |
   }
 }
 
-const isOwed = ({ completed, isKept, everywhereFrom }: Noted): boolean =>
+const isOwed = ({ completed, isKept, everywhereFrom }: RecordedWrite): boolean =>
   completed < Number.POSITIVE_INFINITY && (everywhereFrom !== undefined || isKept())
 
-const cellOf = ({ space, type, name, map, element }: Value): string => {
+const entryNameOf = ({ space, type, name, map, element }: Value): string => {
   const place = `${type} ${map === undefined ? '' : `${map}/`}${name} of ${space}`
   return element === undefined ? place : `${element} in ${place}`
 }
@@ -216,5 +216,5 @@ async function shown(
   const options = { timeoutMs, ...(isFresh && { atMostStaleMs: 0 }) }
   if (type === 'counter') return at.counter(name).get(options)
   if (type === 'register') return at.register(name).all(options)
-  return (await at.set(name).has(element, options)) ? [THERE] : []
+  return (await at.set(name).has(element, options)) ? [PRESENT] : []
 }

@@ -10,23 +10,23 @@ import type { Effect, Part } from '../checkers/index.ts'
 import type { Stage } from '../run-case.ts'
 import type { Draws } from '../sim/draws.ts'
 import { drawsOf } from '../sim/draws.ts'
-import type { Ledger, Line, Shown, Value } from './available-calls.ts'
-import { THERE } from './available-calls.ts'
-import { awaitRest } from './space-rest.ts'
+import type { Ledger, Route, Shown, Value } from './available-calls.ts'
+import { PRESENT } from './available-calls.ts'
+import { awaitStablePlacement } from './space-rest.ts'
 
-const CUTS = 2
-const MOST_PARTS = 3
+const PARTITION_ROUNDS = 2
+const MAX_SIDES = 3
 /** Time for servers to detect unreachable peers. */
-const NOTICED_MS = 4_500
+const FAILURE_DETECTION_MS = 4_500
 /** Timeouts for a write to a server with a replica, and for one forwarded, possibly to another continent. */
 const WRITE_MS = 2_000
-const PASSED_ON_MS = 10_000
+const FORWARDED_WRITE_MS = 10_000
 /**
  * Time limit for convergence: allows for reconnecting, anti-entropy, and a retry if the first attempt started before
  * healing.
  */
-const EQUAL_MS = 10_000
-const LOOK_MS = 300
+const CONVERGENCE_MS = 10_000
+const POLL_MS = 300
 /** Time limit for an election after a partition. */
 const LEADER_MS = 15_000
 /** Set elements that several sides of a partition add and remove concurrently. */
@@ -34,7 +34,7 @@ const CONTESTED = ['a', 'b', 'c', 'd'] as const
 /** Minimum and maximum Earth-Mars round trip. */
 const FAR_MS = [364_000, 2_675_000] as const
 
-export type Cuts = {
+export type PartitionContext = {
   readonly stage: Pick<Stage, 'seed' | 'simulation' | 'cluster'>
   readonly ledger: Ledger
   readonly spaces: readonly string[]
@@ -45,15 +45,15 @@ export type Cuts = {
 }
 
 /** Runs the partition rounds and returns the problems found. */
-export async function tryCuts(cuts: Cuts): Promise<readonly string[]> {
+export async function checkPartitions(cuts: PartitionContext): Promise<readonly string[]> {
   const { stage, spaces } = cuts
-  const problems = [...(await atRest(cuts)), ...(await allEqual(cuts, 'the end of all faults'))]
-  for (let cut = 1; cut <= CUTS && problems.length === 0; cut++) {
+  const problems = [...(await awaitNoMoves(cuts)), ...(await awaitConvergence(cuts, 'the end of all faults'))]
+  for (let cut = 1; cut <= PARTITION_ROUNDS && problems.length === 0; cut++) {
     const draws = drawsOf(stage.seed, 'cut', String(cut))
     // Include servers that are still joining, or they would bridge the partition.
     const servers = stage.cluster.servers.filter(({ removed }) => !removed)
     if (servers.length < 2) return problems
-    const parts = drawParts(servers, draws)
+    const parts = drawSides(servers, draws)
     const heal = separate(cuts, servers, parts, draws)
     const act = async (server: SimServer, place: number): Promise<void> => {
       const part = { cut, part: parts[place] ?? 0 }
@@ -66,38 +66,38 @@ export async function tryCuts(cuts: Cuts): Promise<readonly string[]> {
     }
     await Promise.all(servers.map(act))
     heal()
-    if (cuts.doMove) problems.push(...(await atRest(cuts)))
-    problems.push(...(await allEqual(cuts, `the end of cut ${cut}`)))
+    if (cuts.doMove) problems.push(...(await awaitNoMoves(cuts)))
+    problems.push(...(await awaitConvergence(cuts, `the end of cut ${cut}`)))
   }
   return problems
 }
 
 /** Waits until no replica is moving. */
-export async function atRest({ stage: { simulation }, client }: Cuts): Promise<readonly string[]> {
+export async function awaitNoMoves({ stage: { simulation }, client }: PartitionContext): Promise<readonly string[]> {
   const endMs = simulation.nowMs + LEADER_MS
   for (;;) {
     try {
       // Every server applies this write, which shows the observers its current replicas.
       await client.put('all', 'mended')
-      return await awaitRest(client, async (ms) => simulation.sleep(ms))
+      return await awaitStablePlacement(client, async (ms) => simulation.sleep(ms))
     } catch (error) {
       // There may be no leader yet right after a partition.
       if (!(error instanceof SkeinError) || simulation.nowMs > endMs) throw error
-      await simulation.sleep(LOOK_MS)
+      await simulation.sleep(POLL_MS)
     }
   }
 }
 
 /** Assigns each server to one of at least two sides. */
-function drawParts(servers: readonly SimServer[], draws: Draws): readonly number[] {
-  const count = 2 + draws.integer(0, MOST_PARTS - 1)
+function drawSides(servers: readonly SimServer[], draws: Draws): readonly number[] {
+  const count = 2 + draws.integer(0, MAX_SIDES - 1)
   const parts = servers.map((_, place) => draws.integer(1 + place, count))
   return parts.every((part) => part === parts[0]) ? parts.map((part, place) => (place === 0 ? part + 1 : part)) : parts
 }
 
 /** Partitions the sides, by blocking links or by delays longer than the run. Returns a function that heals them. */
 function separate(
-  { stage: { simulation } }: Cuts,
+  { stage: { simulation } }: PartitionContext,
   servers: readonly SimServer[],
   parts: readonly number[],
   draws: Draws,
@@ -126,27 +126,27 @@ type Alone = {
 }
 
 async function writeAlone(
-  { stage: { simulation }, ledger }: Cuts,
+  { stage: { simulation }, ledger }: PartitionContext,
   { server, part, reached, space }: Alone,
   fraction: (item: number) => number,
 ): Promise<readonly string[]> {
-  const hasCopy = ledger.copyAt(server, space) !== undefined
+  const hasReplica = ledger.replicaAt(server, space) !== undefined
   if (server.running === undefined) return []
-  if (!hasCopy && !reached.some((other) => ledger.copyAt(other, space) !== undefined)) return []
-  if (!hasCopy) await simulation.sleep(NOTICED_MS)
-  const line: Line = { process: `beside-${server.name}`, server, part, timeoutMs: WRITE_MS }
+  if (!hasReplica && !reached.some((other) => ledger.replicaAt(other, space) !== undefined)) return []
+  if (!hasReplica) await simulation.sleep(FAILURE_DETECTION_MS)
+  const line: Route = { process: `beside-${server.name}`, server, part, timeoutMs: WRITE_MS }
   const problems: string[] = []
-  const endMs = simulation.nowMs + PASSED_ON_MS
+  const endMs = simulation.nowMs + FORWARDED_WRITE_MS
   const must = async (call: () => Promise<unknown>): Promise<void> => {
     try {
       await call()
     } catch (error) {
       if (!(error instanceof SkeinError)) throw error
       // Retry: the forwarding connection may predate the target server's power loss.
-      if (!hasCopy && simulation.nowMs < endMs) return must(call)
+      if (!hasReplica && simulation.nowMs < endMs) return must(call)
       // The server's replica may have been scheduled for removal meanwhile.
-      if (hasCopy && ledger.copyAt(server, space) === undefined) return
-      const what = hasCopy ? `has a copy of ${space}` : `reaches a copy of ${space}`
+      if (hasReplica && ledger.replicaAt(server, space) === undefined) return
+      const what = hasReplica ? `has a copy of ${space}` : `reaches a copy of ${space}`
       problems.push(`writable: ${server.name} ${what} and does not take a write: ${error.code}: ${error.message}`)
     }
   }
@@ -158,7 +158,7 @@ async function writeAlone(
   for (const [item, element] of CONTESTED.entries()) {
     const value = { type: 'set', name: 'contested', element } as const
     const drawn = fraction(1 + item)
-    if (drawn < 0.3) await write(value, { type: 'put', value: THERE })
+    if (drawn < 0.3) await write(value, { type: 'put', value: PRESENT })
     else if (drawn < 0.6) {
       await must(async () => ledger.read(line, { space, ...value }))
       await write(value, { type: 'remove' })
@@ -168,23 +168,23 @@ async function writeAlone(
 }
 
 /** Waits until all replicas of each space have converged. */
-export async function allEqual(cuts: Cuts, since: string): Promise<string[]> {
+export async function awaitConvergence(cuts: PartitionContext, since: string): Promise<string[]> {
   const found = await Promise.all(cuts.spaces.map(async (space) => equal(cuts, space, since)))
   return found.flat()
 }
 
 async function equal(
-  { stage: { simulation, cluster }, ledger }: Cuts,
+  { stage: { simulation, cluster }, ledger }: PartitionContext,
   space: string,
   since: string,
 ): Promise<readonly string[]> {
-  const endMs = simulation.nowMs + EQUAL_MS
+  const endMs = simulation.nowMs + CONVERGENCE_MS
   for (;;) {
-    await simulation.sleep(LOOK_MS)
+    await simulation.sleep(POLL_MS)
     const isLate = simulation.nowMs > endMs
     const seen: { readonly name: string; readonly all: ReadonlyMap<string, Shown> }[] = []
     for (const server of cluster.servers) {
-      if (ledger.copyAt(server, space) === undefined) continue
+      if (ledger.replicaAt(server, space) === undefined) continue
       const line = { process: `beside-${server.name}`, server }
       seen.push({ name: server.name, all: await ledger.readAll(line, space) })
     }
@@ -203,6 +203,6 @@ async function equal(
       ledger.settled(space, first.all)
       return []
     }
-    if (isLate) return [`equal: ${EQUAL_MS} ms after ${since}, ${differences[0]}`]
+    if (isLate) return [`equal: ${CONVERGENCE_MS} ms after ${since}, ${differences[0]}`]
   }
 }

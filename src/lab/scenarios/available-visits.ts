@@ -1,8 +1,8 @@
 /** Generates random client operations on CRDT registers, counters and sets, often on the same keys. */
 import type { Stage } from '../run-case.ts'
-import type { Ledger, Line, Value } from './available-calls.ts'
-import { THERE } from './available-calls.ts'
-import type { Turn } from './sketch.ts'
+import type { Ledger, Route, Value } from './available-calls.ts'
+import { PRESENT } from './available-calls.ts'
+import type { OperationContext } from './sketch.ts'
 
 /** Operations per client before switching keys, because long per-key histories are slow to check. */
 const ERA = 12
@@ -14,21 +14,25 @@ const FRESH = 0.1
 const LATEST = 16
 const FEW = ['a', 'b', 'c'] as const
 
-export interface Visits {
+export interface CrdtWorkload {
   /** Performs one random operation. Client errors are rethrown. */
-  act(turn: Turn): Promise<void>
+  act(turn: OperationContext): Promise<void>
 }
 
-type Visit = Turn & { readonly line: Line; readonly space: string; readonly era: number }
+type Visit = OperationContext & { readonly line: Route; readonly space: string; readonly era: number }
 type Act = (visit: Visit, ledger: Ledger) => Promise<unknown>
 
-export function createVisits({ cluster }: Pick<Stage, 'cluster'>, ledger: Ledger, spaces: readonly string[]): Visits {
+export function createCrdtWorkload(
+  { cluster }: Pick<Stage, 'cluster'>,
+  ledger: Ledger,
+  spaces: readonly string[],
+): CrdtWorkload {
   const added: Value[] = []
 
   const addElement: Act = async ({ line, space, id }) => {
     const value = { space, type: 'set', name: 'all', element: id } as const
     added.push(value)
-    await ledger.write(line, value, { type: 'put', value: THERE })
+    await ledger.write(line, value, { type: 'put', value: PRESENT })
   }
   const removeElement: Act = async ({ line, fraction, integer }) => {
     const latest = added.slice(-LATEST)
@@ -45,7 +49,7 @@ export function createVisits({ cluster }: Pick<Stage, 'cluster'>, ledger: Ledger
     [0.15, removeElement],
     [0.1, onFewElements],
     [0.15, onCounter],
-    [0.1, onMortalCounter],
+    [0.1, onDeletableCounter],
   ]
 
   return {
@@ -82,7 +86,7 @@ const onFewElements: Act = async ({ line, space, era, fraction, integer }, ledge
   const value = { space, type: 'set', name: `few-${era}`, element: FEW[integer(4, FEW.length)] ?? 'a' } as const
   const drawn = fraction(5)
   if (drawn < 0.3) return ledger.read(line, value)
-  return ledger.write(line, value, drawn < 0.7 ? { type: 'put', value: THERE } : { type: 'remove' })
+  return ledger.write(line, value, drawn < 0.7 ? { type: 'put', value: PRESENT } : { type: 'remove' })
 }
 
 /** This counter is never deleted, so every increment must survive. */
@@ -92,7 +96,7 @@ const onCounter: Act = async ({ line, space, fraction, integer }, ledger) => {
   return ledger.write(line, value, { type: 'add', amount: integer(5, 12) - 3 })
 }
 
-const onMortalCounter: Act = async ({ line, space, era, fraction, integer }, ledger) => {
+const onDeletableCounter: Act = async ({ line, space, era, fraction, integer }, ledger) => {
   const value = { space, type: 'counter', name: `era-${era}` } as const
   const drawn = fraction(4)
   if (drawn < 0.3) return ledger.read(line, value)

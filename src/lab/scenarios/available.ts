@@ -3,29 +3,29 @@
  * converge. Each client mostly calls its local server, so that read-your-writes can be checked.
  */
 import type { Fault, FaultPlan } from '../faults/fault.ts'
-import { drawPlanet } from '../planets.ts'
+import { drawTopology } from '../planets.ts'
 import type { Stage } from '../run-case.ts'
 import type { Case, Scenario } from '../scenario.ts'
 import { drawsOf } from '../sim/draws.ts'
 import type { Ledger } from './available-calls.ts'
 import { createLedger } from './available-calls.ts'
-import { tryCuts } from './available-cuts.ts'
-import { tryImages } from './available-images.ts'
-import type { Visits } from './available-visits.ts'
-import { createVisits } from './available-visits.ts'
+import { checkPartitions } from './available-cuts.ts'
+import { checkDiskRollbacks } from './available-images.ts'
+import type { CrdtWorkload } from './available-visits.ts'
+import { createCrdtWorkload } from './available-visits.ts'
 import type { Record } from './record.ts'
 import { REGISTER } from './register.ts'
-import type { Sketch } from './sketch.ts'
+import type { ScenarioTemplate } from './sketch.ts'
 import { scenarioFrom } from './sketch.ts'
-import { createSurely, drawWithSpaces } from './space-plan.ts'
+import { createSpaceWithRetries, drawWithSpaces } from './space-plan.ts'
 
 const SIZES = [5, 3, 6, 5] as const
 const STRONG = 'orders'
 /** Fraction of operations on the strong space. */
 const ON_STRONG = 0.15
 /** Replication factor per available space. Capped to leave one server out, as it may be awaiting replacement. */
-const COPIES = { carts: 3, likes: 2, notes: 4 } as const
-const SPACES = Object.keys(COPIES)
+const REPLICATION_FACTORS = { carts: 3, likes: 2, notes: 4 } as const
+const SPACES = Object.keys(REPLICATION_FACTORS)
 const YEAR_MS = 31_557_600_000
 /** Either a down server's replicas are soon re-created elsewhere, or it must catch up on return, even after a year. */
 const REPLACE_AFTER_MS = [2_000, 2 * YEAR_MS] as const
@@ -35,7 +35,7 @@ const KEPT_ENTRIES = [4, 64] as const
 type State = {
   readonly stage: Stage
   readonly ledger: Ledger
-  readonly visits: Visits
+  readonly visits: CrdtWorkload
   readonly strong: Record
   readonly problems: string[]
   /** Number of disk image rollbacks. */
@@ -44,7 +44,7 @@ type State = {
 
 const doMove = (seed: Stage['seed']): boolean => drawsOf(seed, 'available', 'moves').fraction(0) < 0.5
 
-const SKETCH: Sketch<State, readonly [stage: Stage]> = {
+const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
   name: 'available',
   summary:
     'available spaces beside a strong one: every copy takes writes in any partition, and all are equal soon afterwards',
@@ -62,7 +62,7 @@ const SKETCH: Sketch<State, readonly [stage: Stage]> = {
     return {
       stage,
       ledger,
-      visits: createVisits(stage, ledger, SPACES),
+      visits: createCrdtWorkload(stage, ledger, SPACES),
       strong: REGISTER.begin(),
       problems: [],
       setBack: 0,
@@ -70,9 +70,9 @@ const SKETCH: Sketch<State, readonly [stage: Stage]> = {
   },
   async prepare(client, { stage: { cluster } }, sleep) {
     const most = cluster.servers.length - 1
-    await createSurely(client, STRONG, {}, sleep)
-    for (const [name, copies] of Object.entries(COPIES))
-      await createSurely(client, name, { kind: 'available', copies: Math.min(copies, most) }, sleep)
+    await createSpaceWithRetries(client, STRONG, {}, sleep)
+    for (const [name, copies] of Object.entries(REPLICATION_FACTORS))
+      await createSpaceWithRetries(client, name, { kind: 'available', copies: Math.min(copies, most) }, sleep)
   },
   act: (turn, { visits, strong }) =>
     turn.fraction(20) < ON_STRONG
@@ -82,19 +82,19 @@ const SKETCH: Sketch<State, readonly [stage: Stage]> = {
     const { stage, ledger, strong, problems } = state
     await REGISTER.settle(client.space(STRONG), strong, sleep, servers)
     const cuts = { stage, ledger, spaces: SPACES, client, doMove: doMove(stage.seed) }
-    problems.push(...(await tryCuts(cuts)))
+    problems.push(...(await checkPartitions(cuts)))
     if (problems.length === 0) {
-      const images = await tryImages(cuts, STRONG)
+      const images = await checkDiskRollbacks(cuts, STRONG)
       problems.push(...images.problems)
       state.setBack = images.setBack
     }
     ledger.close()
   },
   tally: ({ setBack }) => ({ setBack }),
-  judge: ({ ledger, strong, problems }) => [...problems, ...ledger.problems(), ...REGISTER.judge(strong)],
+  check: ({ ledger, strong, problems }) => [...problems, ...ledger.problems(), ...REGISTER.check(strong)],
 }
 
-const drawn = scenarioFrom(SKETCH)
+const drawn = scenarioFrom(TEMPLATE)
 
 const FIRST_MS = 3_000
 /** A year's downtime is mostly one clock leap; the other servers keep writing for up to this long. */
@@ -110,7 +110,7 @@ function drawLongFaults({ seed, workload: { servers, durationMs } }: Case): Faul
   const draws = drawsOf(seed, 'available', 'faults')
   const faults: Fault[] = []
   const atMs = (item: number): number => Math.round(FIRST_MS + draws.fraction(item) * (durationMs - FIRST_MS))
-  if (drawPlanet(seed) === 'mars') {
+  if (drawTopology(seed) === 'mars') {
     const [nearestMs, farthestMs] = TO_MARS_MS
     const addedMs = Math.round(nearestMs + draws.fraction(0) * (farthestMs - nearestMs))
     faults.push({ kind: 'far-away', atMs: FIRST_MS, params: { target: draws.integer(1, servers), addedMs } })

@@ -3,10 +3,10 @@ import { crc32, SkeinError, utf8 } from '../../platform/base/index.ts'
 import type { Signer } from '../../objects/s3/index.ts'
 import type { SimCluster } from '../cluster.ts'
 import type { Simulation } from '../sim/simulation.ts'
-import { askFiles, type FilesAnswer, type FilesRequest } from './files-client.ts'
+import { sendS3Request, type SimS3Response, type SimS3Request } from './files-client.ts'
 
 /** An object's lifetime, from its first acknowledged upload until its deletion is requested, with every body it had. */
-type Stay = { readonly fromMs: number; toMs: number; readonly bodies: string[] }
+type ObjectLifetime = { readonly fromMs: number; toMs: number; readonly bodies: string[] }
 
 type Application = {
   readonly simulation: Simulation
@@ -28,24 +28,24 @@ export interface SavedBucket {
 
 const NAMES = 25
 const RETRY_MS = 500
-const LONGEST_PAUSE_MS = 20_000
+const MAX_PAUSE_MS = 20_000
 /** Object sizes: the first is stored inline in the metadata, the second in chunks. */
 const SIZES = [50, 20_000] as const
 
 const digestOf = (body: Uint8Array): string => `${body.length} bytes with the checksum ${crc32(body)}`
 
 export function savedBucket(name: string, { simulation, cluster, signer, draw }: Application): SavedBucket {
-  const stays = new Map<string, Stay[]>()
+  const stays = new Map<string, ObjectLifetime[]>()
   let changes = 0
 
   /** Retries across servers until one responds. */
-  const surely = async (who: string, id: string, request: FilesRequest): Promise<FilesAnswer> => {
+  const surely = async (who: string, id: string, request: SimS3Request): Promise<SimS3Response> => {
     const { world } = simulation.process(who)
     const fields = { ...request.fields, 'amz-sdk-invocation-id': id }
     for (let attempt = 0; ; attempt++) {
       const address = cluster.endpoints[attempt % cluster.endpoints.length] ?? ''
       try {
-        return await askFiles(world, address, signer, { ...request, fields })
+        return await sendS3Request(world, address, signer, { ...request, fields })
       } catch (error) {
         if (!(error instanceof SkeinError)) throw error
         await simulation.sleep(RETRY_MS)
@@ -77,7 +77,7 @@ export function savedBucket(name: string, { simulation, cluster, signer, draw }:
     async use(untilMs) {
       while (simulation.nowMs < untilMs) {
         await change()
-        await simulation.sleep(draw() * LONGEST_PAUSE_MS)
+        await simulation.sleep(draw() * MAX_PAUSE_MS)
       }
     },
     async compare(bucket, heldMs, beganMs) {

@@ -3,7 +3,7 @@
  * requests never execute; a paused one's execute late or time out.
  */
 import type { Target } from '../../ops/backup/index.ts'
-import { withLimits } from '../../ops/backup/index.ts'
+import { withDeadlines } from '../../ops/backup/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { Simulation } from '../sim/simulation.ts'
 
@@ -19,7 +19,10 @@ export const WELL: CallerLife = { killedMs: Number.POSITIVE_INFINITY, pausedMs: 
 const NEVER = new Promise<never>(() => {})
 
 /** Resolves when the caller may proceed: after its pause, and never once it is killed. */
-export async function living(simulation: Simulation, { killedMs, pausedMs: [from, to] }: CallerLife): Promise<void> {
+export async function untilRunnable(
+  simulation: Simulation,
+  { killedMs, pausedMs: [from, to] }: CallerLife,
+): Promise<void> {
   const { nowMs } = simulation
   if (nowMs >= from && nowMs < to) await simulation.sleep(to - nowMs)
   if (simulation.nowMs >= killedMs) await NEVER
@@ -38,14 +41,14 @@ export class BackupStore {
     const { files } = this
     const after = async <T>(check: () => void, act: () => T): Promise<T> => {
       await simulation.sleep(drawMs())
-      await living(simulation, life)
+      await untilRunnable(simulation, life)
       check()
       const result = act()
       await simulation.sleep(drawMs())
-      await living(simulation, life)
+      await untilRunnable(simulation, life)
       return result
     }
-    return withLimits(world, {
+    return withDeadlines(world, {
       get: (name, { check }) => after(check, () => files.get(name)?.slice()),
       put: (name, bytes, only, { check }) => {
         const copy = bytes.slice()

@@ -6,20 +6,20 @@
  * Locks and pins last minutes, so this scenario runs its own simulation, with infrequent heartbeats.
  */
 import type { BackupContext, SpaceSource } from '../../ops/backup/index.ts'
-import { forget, listMoments, readMoment, restoreFiles, saveCluster } from '../../ops/backup/index.ts'
+import { prune, listSnapshots, readManifest, restoreObjects, saveCluster } from '../../ops/backup/index.ts'
 import { SkeinError } from '../../platform/base/index.ts'
-import type { Client, SavingCalls } from '../../client/index.ts'
-import { connectClient, connectSaving } from '../../client/index.ts'
+import type { Client, ObjectBackupCalls } from '../../client/index.ts'
+import { connectClient, connectObjectBackup } from '../../client/index.ts'
 import type { SimCluster } from '../cluster.ts'
 import { createSimCluster } from '../cluster.ts'
-import { broken, unended } from '../problems.ts'
+import { unexpectedCrashes, describeAbortedRun } from '../problems.ts'
 import type { Scenario } from '../scenario.ts'
 import { drawsOf } from '../sim/draws.ts'
 import type { Simulation } from '../sim/simulation.ts'
 import { simulationOf } from '../sim/simulation.ts'
 import type { SavedBucket } from './backup-files.ts'
 import { savedBucket } from './backup-files.ts'
-import { BackupStore, type CallerLife, living, WELL } from './backup-store.ts'
+import { BackupStore, type CallerLife, untilRunnable, WELL } from './backup-store.ts'
 
 const MINUTE_MS = 60_000
 const DURATION_MS = 15 * MINUTE_MS
@@ -28,8 +28,8 @@ const KEEP_MS = 4 * MINUTE_MS
 const ELECTION_TIMEOUT_MS = 10_000
 const TIMEOUT_MS = 30_000
 /** Upper bound on the duration of an unobstructed backup command. */
-const MOST_MS = 60 * MINUTE_MS
-const MOST_EVENTS = 10_000_000
+const MAX_COMMAND_MS = 60 * MINUTE_MS
+const MAX_EVENTS = 10_000_000
 const BUCKET = 'photos'
 
 type State = {
@@ -43,21 +43,21 @@ type State = {
   readonly problems: string[]
   readonly tally: { saved: number; forgotten: number; restored: number; killed: number; restarts: number }
 }
-type Machine = { readonly context: BackupContext; readonly calls: SavingCalls; readonly client: Client }
+type Machine = { readonly context: BackupContext; readonly calls: ObjectBackupCalls; readonly client: Client }
 
 /** Sets up a machine that runs one backup command, killed or paused as `life` says. */
 function machine({ simulation, cluster, store, draw, heldMs }: State, name: string, life: CallerLife): Machine {
   const { world } = simulation.process(name)
   const options = { endpoints: cluster.endpoints, timeoutMs: TIMEOUT_MS }
-  const calls = connectSaving(world, options)
+  const calls = connectObjectBackup(world, options)
   const clock = { ...world.clock, wallMs: () => simulation.nowMs, monotonicMs: () => simulation.nowMs }
   const own = { ...world, clock }
   const gated =
     <A extends readonly unknown[], R>(call: (...given: A) => Promise<R>) =>
     async (...given: A): Promise<R> => {
-      await living(simulation, life)
+      await untilRunnable(simulation, life)
       const result = await call(...given)
-      await living(simulation, life)
+      await untilRunnable(simulation, life)
       return result
     }
   return {
@@ -104,7 +104,7 @@ async function repeat(state: State, kind: 'one' | 'two' | 'forget'): Promise<voi
     const { context, calls, client } = machine(state, name, life)
     const work =
       kind === 'forget'
-        ? forget(context, { beforeMs: startMs - KEEP_MS, owner: name })
+        ? prune(context, { beforeMs: startMs - KEEP_MS, owner: name })
         : saveCluster(context, { cluster: 'c', spaces: slowly(state, kind, client), files: calls, owner: name })
     const ended = work.then(
       () => (kind === 'forget' ? tally.forgotten++ : tally.saved++),
@@ -119,16 +119,16 @@ async function repeat(state: State, kind: 'one' | 'two' | 'forget'): Promise<voi
 }
 
 /** Restores a snapshot into an empty bucket and compares it with the expected objects. */
-async function judge(state: State, moment: string, name: string): Promise<void> {
+async function checkRestore(state: State, snapshot: string, name: string): Promise<void> {
   const { files, heldMs, tally, problems } = state
   const { context, calls, client } = machine(state, name, WELL)
   const found: string[] = []
   try {
-    const { files: saved, beganMs, owner } = await readMoment(context, moment)
+    const { files: saved, beganMs, owner } = await readManifest(context, snapshot)
     if (saved === undefined) found.push('it has no files')
     else {
       await client.buckets.create(name)
-      const { damaged } = await restoreFiles(context, calls, saved, { start: `${BUCKET}/`, to: name })
+      const { damaged } = await restoreObjects(context, calls, saved, { start: `${BUCKET}/`, to: name })
       found.push(...damaged.map((one) => `${one.name} is damaged: ${one.reason}`))
       found.push(...(await files.compare(name, heldMs.get(owner) ?? 0, beganMs)))
     }
@@ -137,9 +137,9 @@ async function judge(state: State, moment: string, name: string): Promise<void> 
     found.push(`${error.code}: ${error.message}`)
   }
   // The snapshot may have been pruned meanwhile.
-  if ((await listMoments(context)).includes(moment)) {
+  if ((await listSnapshots(context)).includes(snapshot)) {
     tally.restored++
-    problems.push(...found.map((problem) => `restored: ${moment}: ${problem}`))
+    problems.push(...found.map((problem) => `restored: ${snapshot}: ${problem}`))
   }
   client.close()
   calls.close()
@@ -150,14 +150,14 @@ async function restoreNowAndThen(state: State): Promise<void> {
   for (let run = 0; simulation.nowMs < DURATION_MS; run++) {
     await simulation.sleep((2 + draw('restore') * 5) * MINUTE_MS)
     const { context } = machine(state, `look-${run}`, WELL)
-    const moments = await listMoments(context)
-    const moment = moments[Math.floor(draw('restore') * moments.length)]
-    if (moment !== undefined) await judge(state, moment, `meanwhile-${run}`)
+    const snapshots = await listSnapshots(context)
+    const snapshot = snapshots[Math.floor(draw('restore') * snapshots.length)]
+    if (snapshot !== undefined) await checkRestore(state, snapshot, `meanwhile-${run}`)
   }
 }
 
 /** Restarts one server at a time. */
-async function trouble({ simulation, cluster, draw, tally }: State): Promise<void> {
+async function restartServers({ simulation, cluster, draw, tally }: State): Promise<void> {
   while (simulation.nowMs < DURATION_MS) {
     await simulation.sleep((1 + draw('trouble') * 4) * MINUTE_MS)
     const server = cluster.servers[Math.floor(draw('trouble') * cluster.servers.length)]
@@ -185,11 +185,11 @@ async function play(state: Omit<State, 'files'>): Promise<void> {
     repeat(whole, 'two'),
     repeat(whole, 'forget'),
     restoreNowAndThen(whole),
-    trouble(whole),
+    restartServers(whole),
   ])
-  const moments = await listMoments(machine(whole, 'last', WELL).context)
-  if (moments.length === 0 && state.tally.saved > 0) problems.push('restored: all moments are gone')
-  for (const moment of moments) await judge(whole, moment, `last-${moment.toLowerCase()}`)
+  const snapshots = await listSnapshots(machine(whole, 'last', WELL).context)
+  if (snapshots.length === 0 && state.tally.saved > 0) problems.push('restored: all moments are gone')
+  for (const snapshot of snapshots) await checkRestore(whole, snapshot, `last-${snapshot.toLowerCase()}`)
 }
 
 export const BACKUPS: Scenario = {
@@ -216,13 +216,16 @@ export const BACKUPS: Scenario = {
     }
     const state = { simulation, cluster, store: new BackupStore(simulation), heldMs: new Map(), draw, problems, tally }
     try {
-      await simulation.runAsync(async () => play(state), { untilMs: DURATION_MS + MOST_MS, maxEvents: MOST_EVENTS })
+      await simulation.runAsync(async () => play(state), {
+        untilMs: DURATION_MS + MAX_COMMAND_MS,
+        maxEvents: MAX_EVENTS,
+      })
     } catch (error) {
-      problems.push(unended(error))
+      problems.push(describeAbortedRun(error))
     }
     return {
       traceHash: simulation.traceHash(),
-      problems: [...new Set([...cluster.problems, ...problems, ...broken(simulation)])],
+      problems: [...new Set([...cluster.problems, ...problems, ...unexpectedCrashes(simulation)])],
       operations: ['machines:1'],
       faults: {},
       answered: tally.saved + tally.restored,

@@ -3,7 +3,7 @@
  * every read of all accounts must see the same total and no negative balance.
  */
 import { type Client, codecs, type View } from '../../client/index.ts'
-import type { Sketch } from './sketch.ts'
+import type { ScenarioTemplate } from './sketch.ts'
 
 const OWNERS = ['ann', 'bob', 'eve', 'joe', 'sue'] as const
 const EACH = 100
@@ -19,7 +19,7 @@ async function look(client: Client, by: string): Promise<SeenBalances> {
   return { by, balances }
 }
 
-export const BANK: Sketch<SeenBalances[]> = {
+export const BANK: ScenarioTemplate<SeenBalances[]> = {
   name: 'bank',
   summary: 'money moves between accounts: a read of all of them always has the same sum, and no account is below zero',
   begin: () => [],
@@ -49,7 +49,7 @@ export const BANK: Sketch<SeenBalances[]> = {
       .commit()
   },
   settle: async (client, seen) => void seen.push(await look(client, 'settle')),
-  judge: (seen) =>
+  check: (seen) =>
     seen.flatMap(({ by, balances }) => {
       const sum = balances.reduce((all, one) => all + one, 0)
       const told = `${by} saw ${balances.join(' + ')}`

@@ -6,29 +6,29 @@
 import { utf8 } from '../../platform/base/index.ts'
 import { type Client, connectClient } from '../../client/index.ts'
 import type { Signer } from '../../objects/s3/index.ts'
-import { askHttp, type HttpReply } from '../ask-http.ts'
+import { httpGet, type HttpReply } from '../ask-http.ts'
 import type { SimServer } from '../cluster.ts'
 import type { Stage } from '../run-case.ts'
-import { askFiles, openBucket } from './files-client.ts'
-import { lateAfter } from './lateness.ts'
+import { sendS3Request, openBucket } from './files-client.ts'
+import { deadlineAfter } from './lateness.ts'
 import { drawCase, type Scenario } from '../scenario.ts'
-import { type Sketch, scenarioFrom, type Turn } from './sketch.ts'
+import { type ScenarioTemplate, scenarioFrom, type OperationContext } from './sketch.ts'
 
 /** LAN only: the large responses would saturate slow WAN links and prevent stable leadership. */
 const WORKLOAD = { servers: 3, clients: 4, durationMs: 6_000, planet: 'lan' } as const
 const BUCKET = 'broken'
 /** Large enough to span several messages, so that many calls are aborted between two of them. */
 const LARGE = utf8('x'.repeat(70_000))
-const LONGEST_CALL_MS = 120
+const MAX_CALL_MS = 120
 /** Fraction of `CALLS` issued per round. Their draws start at `FIRST_CALL`. */
 const CHOSEN = 0.4
 const FIRST_CALL = 3
 const LOCK_SECONDS = 5
 const FIRST_LOOKS = 5
 const FIRST_LOOK_MS = 100
-const LOOK_MS = 1_000
+const POLL_MS = 1_000
 /** Time limit for cleanup. A server detects a silent client's death after 80 s. */
-const LONGEST_MS = 120_000
+const MAX_DURATION_MS = 120_000
 /** Tolerance above the baseline. A real leak over thousands of calls exceeds it. */
 const SLACK = 25
 
@@ -45,7 +45,7 @@ const GAUGES = [
   'etcd_debugging_mvcc_watch_stream_total',
 ] as const
 
-type HeldFigures = ReadonlyMap<string, number>
+type ResourceCounts = ReadonlyMap<string, number>
 
 type State = {
   readonly stage: Stage
@@ -71,7 +71,7 @@ const CALLS: readonly ((client: Client, id: string) => Promise<unknown>)[] = [
   async (client) => client.maintenance.snapshot()[Symbol.asyncIterator]().next(),
 ]
 
-async function breakOff({ id, integer, fraction, sleep }: Turn, state: State): Promise<void> {
+async function abortCalls({ id, integer, fraction, sleep }: OperationContext, state: State): Promise<void> {
   const { simulation, cluster } = state.stage
   const caller = simulation.process(`caller of ${id.slice(0, id.lastIndexOf('-'))}`)
   if (!caller.running) caller.restart()
@@ -81,21 +81,21 @@ async function breakOff({ id, integer, fraction, sleep }: Turn, state: State): P
   const path = `/${BUCKET}/large`
   const begun = [
     ...CALLS.filter((_, i) => fraction(FIRST_CALL + i) < CHOSEN).map(async (call) => call(client, id)),
-    askFiles(world, address, state.signer, { method: 'PUT', path, body: LARGE }),
-    askFiles(world, address, state.signer, { method: 'GET', path }),
+    sendS3Request(world, address, state.signer, { method: 'PUT', path, body: LARGE }),
+    sendS3Request(world, address, state.signer, { method: 'GET', path }),
   ]
   // Most of these calls never complete, and the other results do not matter.
   for (const one of begun) one.catch(() => {})
   state.broken += begun.length
-  await sleep(fraction(1) ** 2 * LONGEST_CALL_MS)
+  await sleep(fraction(1) ** 2 * MAX_CALL_MS)
   const how = integer(2, 3)
   client.close()
   if (how > 0) caller.crash({ keepWrites: true, silent: how === 1 })
 }
 
-async function heldBy({ simulation }: Stage, { process, address }: SimServer): Promise<HeldFigures | undefined> {
+async function heldBy({ simulation }: Stage, { process, address }: SimServer): Promise<ResourceCounts | undefined> {
   const { world } = simulation.process('settle')
-  const reply = await simulation.call<HttpReply | undefined>((hear) => askHttp(world, address, '/metrics', hear))
+  const reply = await simulation.call<HttpReply | undefined>((hear) => httpGet(world, address, '/metrics', hear))
   if (reply?.status !== 200) return undefined
   const sums = new Map(Object.entries(process.held()))
   for (const line of reply.body.split('\n')) {
@@ -119,7 +119,7 @@ async function excess({ stage, first, broken }: State, servers: readonly SimServ
   return (await Promise.all(found)).flat()
 }
 
-const SKETCH: Sketch<State, readonly [stage: Stage]> = {
+const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
   name: 'broken',
   summary:
     'more than a thousand calls of all kinds are broken off in their middle, and no server holds more afterwards',
@@ -133,21 +133,21 @@ const SKETCH: Sketch<State, readonly [stage: Stage]> = {
       await sleep(FIRST_LOOK_MS)
     }
   },
-  act: breakOff,
+  act: abortCalls,
   async settle(_client, state, sleep, servers) {
-    const isLate = lateAfter(LONGEST_MS, sleep)
+    const isLate = deadlineAfter(MAX_DURATION_MS, sleep)
     let found = await excess(state, servers)
     while (found.length > 0 && !isLate()) {
-      await sleep(LOOK_MS)
+      await sleep(POLL_MS)
       found = await excess(state, servers)
     }
     state.problems.push(...found)
   },
-  judge: ({ problems }) => problems,
+  check: ({ problems }) => problems,
   tally: ({ broken }) => ({ broken }),
 }
 
-export const BROKEN: Scenario = {
-  ...scenarioFrom(SKETCH),
+export const RESOURCE_LEAKS: Scenario = {
+  ...scenarioFrom(TEMPLATE),
   draw: (seed, changes) => drawCase(seed, { ...WORKLOAD, ...changes }),
 }

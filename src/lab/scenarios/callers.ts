@@ -4,8 +4,8 @@
  */
 import type { Client } from '../../client/index.ts'
 import type { SimServer } from '../cluster.ts'
-import type { Turn } from './sketch.ts'
-import type { CallOutcome, Rights } from './users-of-space.ts'
+import type { OperationContext } from './sketch.ts'
+import type { CallOutcome, AuthState } from './users-of-space.ts'
 import { callerAt, drawServer, KEEPER, KEPT, outcomeOf, processOf, TEAM } from './users-of-space.ts'
 
 const ANN = 'ann'
@@ -53,22 +53,22 @@ const CALLS: readonly CheckedCall[] = [
   { what: 'list the users', isKept: false, call: async (client) => client.users.list() },
 ]
 
-export async function callAsSomebody(turn: Turn, rights: Rights): Promise<void> {
+export async function callAsRandomUser(turn: OperationContext, rights: AuthState): Promise<void> {
   const person = PEOPLE[turn.integer(1, PEOPLE.length)] as CallingUser
   const asked = CALLS[turn.integer(2, CALLS.length)] as CheckedCall
   const token = await loginOf(turn.client, person)
-  await judge(rights, { process: processOf(turn), server: drawServer(rights.stage, turn, 3), person, token }, asked)
+  await checkCall(rights, { process: processOf(turn), server: drawServer(rights.stage, turn, 3), person, token }, asked)
 }
 
 /** Tries every call as every user on each server after healing. Each must get a definite outcome. */
-export async function judgeCallers(rights: Rights, servers: readonly SimServer[]): Promise<void> {
+export async function checkCallers(rights: AuthState, servers: readonly SimServer[]): Promise<void> {
   const { stage, problems } = rights
   const root = callerAt(stage, 'settle', servers[0] as SimServer, { certificate: 'root' })
   for (const person of PEOPLE) {
     const token = await loginOf(root, person)
     for (const server of servers)
       for (const asked of CALLS)
-        if ((await judge(rights, { process: 'settle', server, person, token }, asked)) === 'open')
+        if ((await checkCall(rights, { process: 'settle', server, person, token }, asked)) === 'open')
           problems.push(`caller: ${server.name} does not say whether ${person.who} may ${asked.what}`)
   }
   root.close()
@@ -84,8 +84,8 @@ type CallerVisit = {
   readonly token: string | undefined
 }
 
-async function judge(
-  { stage, problems, refused }: Rights,
+async function checkCall(
+  { stage, problems, refused }: AuthState,
   { process, server, person, token }: CallerVisit,
   { what, isKept, call }: CheckedCall,
 ): Promise<CallOutcome> {

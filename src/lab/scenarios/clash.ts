@@ -7,8 +7,8 @@ import type { FaultKind } from '../faults/fault.ts'
 import { drawPlan } from '../faults/plan.ts'
 import { type Scenario, withMembers } from '../scenario.ts'
 import type { Moment } from '../moments.ts'
-import { type Character, runKv } from './kv.ts'
-import { trustSome } from './trust.ts'
+import { type RunSettings, runKv } from './kv.ts'
+import { maybeUseLeaseReads } from './trust.ts'
 
 const SHAPE = { clients: 3, durationMs: 3_000 } as const
 const SIZES = [3, 3, 5, 3, 4] as const
@@ -71,13 +71,13 @@ function crowded(
       const times = { fromMs: FIRST_FAULT_MS, untilMs: durationMs, gapsMs: GAPS_MS, ...(changesMs && { changesMs }) }
       const aims = { aimed: 1, ...(moments && { moments }) }
       const plan = drawPlan({ seed, servers, ...times, ...aims, weights: WEIGHTS, share: 0.75 })
-      return withMembers(trustSome({ seed, plan, workload }))
+      return withMembers(maybeUseLeaseReads({ seed, plan, workload }))
     },
-    run: runKv(crowdedCharacter),
+    run: runKv(denseFaultSettings),
   }
 }
 
-export function crowdedCharacter(seed: Seed): Character {
+export function denseFaultSettings(seed: Seed): RunSettings {
   const draws = drawsOf(seed, 'character', 'clash')
   const one = <T>(item: number, choices: readonly T[]): T => choices[draws.integer(item, choices.length)] as T
   return {

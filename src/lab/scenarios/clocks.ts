@@ -5,7 +5,7 @@
  */
 import type { Case, Loss, Scenario } from '../scenario.ts'
 import type { Seed } from '../sim/draws.ts'
-import { CLASH, crowdedCharacter, REGROUP } from './clash.ts'
+import { CLASH, denseFaultSettings, REGROUP } from './clash.ts'
 import { KV, runKv } from './kv.ts'
 
 const SHAPE = { servers: 3, clients: 4, durationMs: 7_000 } as const
@@ -21,7 +21,7 @@ export const CLOCKS: Scenario = {
   summary: 'as clash and regroup, while clients trust the clocks of servers, which are as wrong as they may be',
   draw: (seed, changes) => (isRegrouped(seed) ? REGROUP : CLASH).draw(seed, { ...changes, trustsClocks: true }),
   // In a space, followers campaign as soon as they lose the leader, unless a leader lease forbids it.
-  run: runKv((seed) => ({ ...crowdedCharacter(seed), ...(isRegrouped(seed) ? {} : { space: 'orders' }) })),
+  run: runKv((seed) => ({ ...denseFaultSettings(seed), ...(isRegrouped(seed) ? {} : { space: 'orders' }) })),
 }
 
 export const FROZEN: Scenario = {

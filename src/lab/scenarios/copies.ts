@@ -7,17 +7,17 @@ import type { Stage } from '../run-case.ts'
 import type { Scenario } from '../scenario.ts'
 import type { Ledger } from './available-calls.ts'
 import { createLedger } from './available-calls.ts'
-import type { Visits } from './available-visits.ts'
-import { createVisits } from './available-visits.ts'
-import { tryMoves } from './copy-moves.ts'
-import type { Sketch, Turn } from './sketch.ts'
+import type { CrdtWorkload } from './available-visits.ts'
+import { createCrdtWorkload } from './available-visits.ts'
+import { checkReplicaMoves } from './copy-moves.ts'
+import type { ScenarioTemplate, OperationContext } from './sketch.ts'
 import { scenarioFrom } from './sketch.ts'
-import { createSurely, drawWithSpaces } from './space-plan.ts'
+import { createSpaceWithRetries, drawWithSpaces } from './space-plan.ts'
 
 const SERVERS = 5
 const DURATION_MS = 5_000
 const SPACE = 'carts'
-const COPIES = 3
+const REPLICATION_FACTOR = 3
 /** Fraction of operations that move replicas or change the replication factor. */
 const CHANGES = 0.08
 /** Downtime after which a server's replicas are re-created elsewhere. */
@@ -26,11 +26,11 @@ const REPLACE_AFTER_MS = 1_500
 type State = {
   readonly stage: Stage
   readonly ledger: Ledger
-  readonly visits: Visits
+  readonly visits: CrdtWorkload
   readonly problems: string[]
 }
 
-const SKETCH: Sketch<State, readonly [stage: Stage]> = {
+const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
   name: 'copies',
   summary: 'copies of an available space come and go while all write: nothing is lost, and new ones have everything',
   server: {
@@ -40,21 +40,22 @@ const SKETCH: Sketch<State, readonly [stage: Stage]> = {
   },
   begin(stage) {
     const ledger = createLedger(stage)
-    return { stage, ledger, visits: createVisits(stage, ledger, [SPACE]), problems: [] }
+    return { stage, ledger, visits: createCrdtWorkload(stage, ledger, [SPACE]), problems: [] }
   },
-  prepare: async (client, _state, sleep) => createSurely(client, SPACE, { kind: 'available', copies: COPIES }, sleep),
-  act: async (turn, { visits }) => (turn.fraction(20) < CHANGES ? changeCopies(turn) : visits.act(turn)),
+  prepare: async (client, _state, sleep) =>
+    createSpaceWithRetries(client, SPACE, { kind: 'available', copies: REPLICATION_FACTOR }, sleep),
+  act: async (turn, { visits }) => (turn.fraction(20) < CHANGES ? changeReplicas(turn) : visits.act(turn)),
   async settle(client, { stage, ledger, problems }) {
-    await client.spaces.resize(SPACE, COPIES)
-    problems.push(...(await tryMoves({ stage, ledger, spaces: [SPACE], client, doMove: true })))
+    await client.spaces.resize(SPACE, REPLICATION_FACTOR)
+    problems.push(...(await checkReplicaMoves({ stage, ledger, spaces: [SPACE], client, doMove: true })))
     ledger.close()
   },
-  judge: ({ ledger, problems }) => [...problems, ...ledger.problems()],
+  check: ({ ledger, problems }) => [...problems, ...ledger.problems()],
 }
 
 /** Moves a replica to a server without one, or changes the replication factor. */
-async function changeCopies({ client, fraction, integer }: Turn): Promise<void> {
-  if (fraction(21) < 0.3) return void (await client.spaces.resize(SPACE, 1 + integer(22, COPIES + 1)))
+async function changeReplicas({ client, fraction, integer }: OperationContext): Promise<void> {
+  if (fraction(21) < 0.3) return void (await client.spaces.resize(SPACE, 1 + integer(22, REPLICATION_FACTOR + 1)))
   const route = await routeIn(client, (count) => integer(23, count))
   if (route !== undefined) await client.spaces.move(SPACE, route.from, route.to)
 }
@@ -70,9 +71,9 @@ async function routeIn(
   return from && to && { from: from.memberId, to: to.memberId }
 }
 
-const drawn = scenarioFrom(SKETCH)
+const drawn = scenarioFrom(TEMPLATE)
 
-export const COPIES_THAT_MOVE: Scenario = {
+export const CRDT_REPLICA_CHANGES: Scenario = {
   ...drawn,
   draw: (seed, changes) =>
     drawWithSpaces(drawn, seed, { servers: SERVERS, durationMs: DURATION_MS, planet: 'lan', ...changes }),

@@ -6,41 +6,50 @@
  * - a new replica catches up in bounded time (`catches-up`).
  */
 import { drawsOf } from '../sim/draws.ts'
-import type { Cuts } from './available-cuts.ts'
-import { allEqual, atRest } from './available-cuts.ts'
+import type { PartitionContext } from './available-cuts.ts'
+import { awaitConvergence, awaitNoMoves } from './available-cuts.ts'
 import type { Pair, Trial } from './copy-trial.ts'
-import { awaitCopies, cut, letOthersLead, LOOK_MS, lookAt, slow, writeAtAll, writeKnown } from './copy-trial.ts'
+import {
+  awaitReplicas,
+  partition,
+  letOthersLead,
+  POLL_MS,
+  readContinuously,
+  slow,
+  writeContinuously,
+  writeKnown,
+} from './copy-trial.ts'
 import type { SimServer } from '../cluster.ts'
 
 /** Duration of the partition between replicas. */
 const APART_MS = 1_200
 /** Time for servers to detect unreachable peers. */
-const NOTICED_MS = 4_500
+const FAILURE_DETECTION_MS = 4_500
 /** Number of replicas added at once. */
-const NEW_COPIES = 2
+const NEW_REPLICAS = 2
 /** More data than fits in one anti-entropy message. */
 const BALLAST = { count: 40, bytes: 40_000 } as const
 
 /** Runs the scripted moves and returns the problems found. */
-export async function tryMoves(cuts: Cuts): Promise<readonly string[]> {
+export async function checkReplicaMoves(cuts: PartitionContext): Promise<readonly string[]> {
   const [space = ''] = cuts.spaces
   const ballast = cuts.client.space(space, { kind: 'available' })
   for (let i = 0; i < BALLAST.count; i++) await ballast.register(`ballast-${i}`).put('x'.repeat(BALLAST.bytes))
-  for (const [number, move] of [oneComes, twoGo, severalCome].entries()) {
-    const problems = [...(await atRest(cuts)), ...(await allEqual(cuts, `the end of ${number} moves`))]
+  for (const [number, move] of [moveOne, shrinkToOne, addSeveral].entries()) {
+    const problems = [...(await awaitNoMoves(cuts)), ...(await awaitConvergence(cuts, `the end of ${number} moves`))]
     const servers = cuts.stage.cluster.servers.filter(({ removed, running }) => !removed && running !== undefined)
     const draws = drawsOf(cuts.stage.seed, 'move', String(number))
     if (problems.length === 0) problems.push(...(await move({ ...cuts, space, draws, servers })))
     if (problems.length > 0) return problems
   }
-  return [...(await atRest(cuts)), ...(await allEqual(cuts, 'the end of all moves'))]
+  return [...(await awaitNoMoves(cuts)), ...(await awaitConvergence(cuts, 'the end of all moves'))]
 }
 
 /**
  * Moves a replica to a server that at first reaches no existing replica. The old replica stays isolated, accepting
  * writes that only it has, until the new one has caught up.
  */
-async function oneComes(trial: Trial): Promise<readonly string[]> {
+async function moveOne(trial: Trial): Promise<readonly string[]> {
   const { stage, client, space, draws, servers } = trial
   const { simulation, cluster } = stage
   const having = await letOthersLead(trial)
@@ -53,23 +62,23 @@ async function oneComes(trial: Trial): Promise<readonly string[]> {
   const problems = await writeKnown(trial, from)
   if (problems.length > 0) return problems
 
-  const endWrites = writeAtAll(trial, 'come')
-  const endLooks = lookAt(trial, to)
+  const endWrites = writeContinuously(trial, 'come')
+  const endLooks = readContinuously(trial, to)
   const hurry = slow(trial, to)
   const others = servers.filter((server) => server !== from)
-  const comeBack = cut(
+  const comeBack = partition(
     trial,
     others.map((other): Pair => [from, other]),
   )
-  const heal = cut(
+  const heal = partition(
     trial,
     having.map((server): Pair => [server, to]),
   )
-  await simulation.sleep(LOOK_MS)
+  await simulation.sleep(POLL_MS)
   await client.spaces.move(space, old, member)
   await simulation.sleep(APART_MS)
   heal()
-  const why = await awaitCopies(trial, ({ copies }) =>
+  const why = await awaitReplicas(trial, ({ copies }) =>
     copies.some((copy) => copy.memberId === member && copy.state === undefined),
   )
   comeBack()
@@ -82,27 +91,27 @@ async function oneComes(trial: Trial): Promise<readonly string[]> {
  * Shrinks to one replica while the departing ones reach each other but not the survivor. None may be deleted before the
  * survivor has its last writes.
  */
-async function twoGo(trial: Trial): Promise<readonly string[]> {
+async function shrinkToOne(trial: Trial): Promise<readonly string[]> {
   const { stage, client, space } = trial
   const having = await letOthersLead(trial)
   if (having.length < 3) return []
-  const endWrites = writeAtAll(trial, 'go')
-  const heals = new Map(pairsOf(having).map((pair) => [pair, cut(trial, [pair])]))
-  await stage.simulation.sleep(LOOK_MS)
+  const endWrites = writeContinuously(trial, 'go')
+  const heals = new Map(pairsOf(having).map((pair) => [pair, partition(trial, [pair])]))
+  await stage.simulation.sleep(POLL_MS)
   await client.spaces.resize(space, 1)
   let staying: readonly string[] = []
-  await awaitCopies(trial, ({ copies }) => {
+  await awaitReplicas(trial, ({ copies }) => {
     staying = copies.flatMap(({ name, state }) => (state === undefined ? [name] : []))
     return staying.length === 1
   })
   for (const [pair, heal] of heals) if (pair.every(({ name }) => !staying.includes(name))) heal()
-  await stage.simulation.sleep(NOTICED_MS)
+  await stage.simulation.sleep(FAILURE_DETECTION_MS)
   for (const heal of heals.values()) heal()
-  const why = await awaitCopies(trial, ({ copies }) => copies.length === 1)
+  const why = await awaitReplicas(trial, ({ copies }) => copies.length === 1)
   await endWrites()
   if (why !== undefined) return [`goes: one copy is to stay, and ${why}`]
   // The surviving replica must now have every write of the deleted ones.
-  return allEqual(trial, 'the end of all copies but one')
+  return awaitConvergence(trial, 'the end of all copies but one')
 }
 
 const pairsOf = (servers: readonly SimServer[]): readonly Pair[] =>
@@ -112,27 +121,27 @@ const pairsOf = (servers: readonly SimServer[]): readonly Pair[] =>
  * Adds several replicas while the only populated one is partitioned away. The new ones reach each other, and must not
  * conclude that the space is empty.
  */
-async function severalCome(trial: Trial): Promise<readonly string[]> {
+async function addSeveral(trial: Trial): Promise<readonly string[]> {
   const { stage, client, space, servers } = trial
   const having = await letOthersLead(trial)
   const [from] = having
   const others = servers.filter((server) => server !== from)
-  if (from === undefined || having.length > 1 || others.length < NEW_COPIES) return []
+  if (from === undefined || having.length > 1 || others.length < NEW_REPLICAS) return []
   const problems = await writeKnown(trial, from)
   if (problems.length > 0) return problems
-  const comeBack = cut(
+  const comeBack = partition(
     trial,
     others.map((other): Pair => [from, other]),
   )
-  const looks = others.map((server) => lookAt(trial, server))
-  await stage.simulation.sleep(LOOK_MS)
-  await client.spaces.resize(space, 1 + NEW_COPIES)
-  await stage.simulation.sleep(NOTICED_MS)
+  const looks = others.map((server) => readContinuously(trial, server))
+  await stage.simulation.sleep(POLL_MS)
+  await client.spaces.resize(space, 1 + NEW_REPLICAS)
+  await stage.simulation.sleep(FAILURE_DETECTION_MS)
   comeBack()
-  const why = await awaitCopies(
+  const why = await awaitReplicas(
     trial,
-    ({ copies }) => copies.length > NEW_COPIES && copies.every(({ state }) => state === undefined),
+    ({ copies }) => copies.length > NEW_REPLICAS && copies.every(({ state }) => state === undefined),
   )
   await Promise.all(looks.map(async (end) => end()))
-  return why === undefined ? [] : [`catches-up: ${NEW_COPIES} servers are to have copies, and ${why}`]
+  return why === undefined ? [] : [`catches-up: ${NEW_REPLICAS} servers are to have copies, and ${why}`]
 }

@@ -6,15 +6,15 @@ import type { SpaceInfo } from '../../client/index.ts'
 import type { SimServer } from '../cluster.ts'
 import type { Draws } from '../sim/draws.ts'
 import type { Value } from './available-calls.ts'
-import { THERE } from './available-calls.ts'
-import type { Cuts } from './available-cuts.ts'
-import { allEqual } from './available-cuts.ts'
+import { PRESENT } from './available-calls.ts'
+import type { PartitionContext } from './available-cuts.ts'
+import { awaitConvergence } from './available-cuts.ts'
 
 /** Ample time for a new replica to catch up on a healthy network. */
-const WHOLE_MS = 12_000
-export const LOOK_MS = 50
+const CATCH_UP_MS = 12_000
+export const POLL_MS = 50
 const ELECTION_MS = 1_000
-const MOST_LEADERS = 6
+const MAX_ELECTIONS = 6
 const PAUSE_MS = 40
 const OFTEN_MS = 5
 const WRITE_MS = 1_000
@@ -23,7 +23,11 @@ const SLOWER_MS = 100
 /** Set elements that all replicas have before new ones are added. */
 const KNOWN = ['a', 'b', 'c', 'd', 'e', 'f'] as const
 
-export type Trial = Cuts & { readonly space: string; readonly draws: Draws; readonly servers: readonly SimServer[] }
+export type Trial = PartitionContext & {
+  readonly space: string
+  readonly draws: Draws
+  readonly servers: readonly SimServer[]
+}
 export type Pair = readonly [SimServer, SimServer]
 
 /**
@@ -32,8 +36,8 @@ export type Pair = readonly [SimServer, SimServer]
  */
 export async function letOthersLead({ stage, ledger, space, servers }: Trial): Promise<readonly SimServer[]> {
   const { simulation, cluster } = stage
-  const having = servers.filter((server) => ledger.copyAt(server, space) !== undefined)
-  for (let turn = 0; turn < MOST_LEADERS; turn++) {
+  const having = servers.filter((server) => ledger.replicaAt(server, space) !== undefined)
+  for (let turn = 0; turn < MAX_ELECTIONS; turn++) {
     const leader = cluster.leader()
     if (leader !== undefined && !having.includes(leader)) break
     leader?.crash()
@@ -64,12 +68,15 @@ const knownIn = (space: string, element: string): Value => ({ space, type: 'set'
 /** Writes the elements that new replicas must serve, and waits for convergence. Returns the problems found. */
 export async function writeKnown(trial: Trial, server: SimServer): Promise<readonly string[]> {
   for (const element of KNOWN)
-    await trial.ledger.write({ process: 'known', server }, knownIn(trial.space, element), { type: 'put', value: THERE })
-  return allEqual(trial, 'a few writes')
+    await trial.ledger.write({ process: 'known', server }, knownIn(trial.space, element), {
+      type: 'put',
+      value: PRESENT,
+    })
+  return awaitConvergence(trial, 'a few writes')
 }
 
 /** Writes through every server until the returned function is called, which awaits the last write. */
-export function writeAtAll(
+export function writeContinuously(
   { stage: { simulation }, ledger, space, servers }: Trial,
   name: string,
 ): () => Promise<void> {
@@ -78,7 +85,7 @@ export function writeAtAll(
     const line = { process: `beside-${server.name}`, server, timeoutMs: WRITE_MS }
     for (let i = 0; !until.isOver; i++) {
       const value = { space, type: 'set', name, element: `${server.name}-${i}` } as const
-      await ledger.write(line, value, { type: 'put', value: THERE }).catch(ignoreRefusal)
+      await ledger.write(line, value, { type: 'put', value: PRESENT }).catch(ignoreRefusal)
       await simulation.sleep(PAUSE_MS)
     }
   })
@@ -92,12 +99,15 @@ export function writeAtAll(
  * Reads the `KNOWN` elements from a new replica as soon as it serves, until the returned function is called. The ledger
  * checks the results.
  */
-export function lookAt({ stage: { simulation }, ledger, space }: Trial, server: SimServer): () => Promise<void> {
+export function readContinuously(
+  { stage: { simulation }, ledger, space }: Trial,
+  server: SimServer,
+): () => Promise<void> {
   const until = { isOver: false }
   const look = async (): Promise<void> => {
     const line = { process: 'looking', server, timeoutMs: WRITE_MS }
     while (!until.isOver) {
-      if (ledger.copyAt(server, space) !== undefined)
+      if (ledger.replicaAt(server, space) !== undefined)
         await Promise.all(KNOWN.map(async (element) => ledger.read(line, knownIn(space, element)).catch(ignoreRefusal)))
       await simulation.sleep(OFTEN_MS)
     }
@@ -114,7 +124,7 @@ function ignoreRefusal(error: unknown): void {
 }
 
 /** Partitions each pair of servers. Returns a function that heals them. */
-export function cut({ stage: { simulation } }: Trial, pairs: readonly Pair[]): () => void {
+export function partition({ stage: { simulation } }: Trial, pairs: readonly Pair[]): () => void {
   const undos = pairs.flatMap(([one, other]) => [
     simulation.link(one.name, other.name).impair({ blocked: true }),
     simulation.link(other.name, one.name).impair({ blocked: true }),
@@ -125,19 +135,19 @@ export function cut({ stage: { simulation } }: Trial, pairs: readonly Pair[]): (
 }
 
 /** Waits until the space satisfies `isRight`. On timeout, returns a description of its replicas. */
-export async function awaitCopies(
+export async function awaitReplicas(
   { stage: { simulation }, client, space }: Trial,
   isRight: (space: SpaceInfo) => boolean,
 ): Promise<string | undefined> {
-  const endMs = simulation.nowMs + WHOLE_MS
+  const endMs = simulation.nowMs + CATCH_UP_MS
   for (;;) {
     const found = await client.spaces.list().catch(ignoreRefusal)
     const info = found?.find(({ name }) => name === space)
     if (info !== undefined && isRight(info)) return undefined
     if (simulation.nowMs > endMs) {
       const copies = info?.copies.map(({ name, state = 'stays' }) => `${name} ${state}`) ?? []
-      return `${WHOLE_MS} ms later the copies are ${copies.join(', ')}, while everybody writes`
+      return `${CATCH_UP_MS} ms later the copies are ${copies.join(', ')}, while everybody writes`
     }
-    await simulation.sleep(LOOK_MS)
+    await simulation.sleep(POLL_MS)
   }
 }

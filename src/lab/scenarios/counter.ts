@@ -3,7 +3,7 @@
  * those attempted before it completed.
  */
 import type { Client } from '../../client/index.ts'
-import { isUnknown, type Sketch } from './sketch.ts'
+import { isUnknownOutcome, type ScenarioTemplate } from './sketch.ts'
 
 type CountAnswer = { readonly by: string; readonly count: number; readonly least: number; readonly most: number }
 
@@ -20,7 +20,7 @@ async function ask(by: string, state: State, act: () => Promise<number>): Promis
 
 const get = (client: Client) => (): Promise<number> => client.counter(NAME).get()
 
-export const COUNTER: Sketch<State> = {
+export const COUNTER: ScenarioTemplate<State> = {
   name: 'counter',
   summary: 'many add to a counter: no addition is lost, and none counts twice',
   begin: () => ({ least: 0, most: 0, told: [] }),
@@ -32,12 +32,12 @@ export const COUNTER: Sketch<State> = {
       await ask(id, state, () => client.counter(NAME).add(by))
       state.least += by
     } catch (error) {
-      if (!isUnknown(error)) state.most -= by
+      if (!isUnknownOutcome(error)) state.most -= by
       throw error
     }
   },
   settle: (client, state) => ask('settle', state, get(client)),
-  judge: ({ told }) =>
+  check: ({ told }) =>
     told
       .filter(({ count, least, most }) => count < least || count > most)
       .map(({ by, count, least, most }) => `counter: ${by} was told ${count}, and it is from ${least} to ${most}`),

@@ -1,6 +1,6 @@
 /** Simulated HTTP transport of offline clients: posts JSON and streams the response line by line, as in a browser. */
 import { latin1, text, utf8 } from '../../platform/base/index.ts'
-import type { AskForLines } from '../../client/offline/index.ts'
+import type { RequestLines } from '../../client/offline/index.ts'
 import type { Address, World } from '../../platform/world/index.ts'
 
 const DIAL_MS = 3_000
@@ -10,7 +10,7 @@ const HEAD_END = '\r\n\r\n'
 export function askSimulated(
   { network, clock }: Pick<World, 'network' | 'clock'>,
   addressOf: () => Address | undefined,
-): AskForLines {
+): RequestLines {
   return ({ url, token, body }, { onLine, onEnd }) => {
     let isOver = false
     let close = (): void => undefined

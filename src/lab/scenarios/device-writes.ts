@@ -44,7 +44,7 @@ export interface DeviceWrites {
   /** Samples the replicas' version vectors. Call often, since a disk may be lost at any time. */
   look(): void
   /** Describes why these register values are wrong, or returns undefined. */
-  mistakeIn(name: string, values: readonly string[]): string | undefined
+  checkRegister(name: string, values: readonly string[]): string | undefined
   /** The increments that the counter must include. */
   amountsIn(name: string): readonly bigint[]
   /** Number of writes lost along with all disks that had them. */
@@ -115,7 +115,7 @@ export function createDeviceWrites(disks: Disks): DeviceWrites {
       },
     }),
     look,
-    mistakeIn(register, values) {
+    checkRegister(register, values) {
       const isHere = ({ kind, name }: DeviceWrite): boolean => kind !== 'add' && name === register
       const there = left().filter(isHere)
       const isReplaced = ({ what, person }: DeviceWrite): boolean =>

@@ -7,24 +7,24 @@ import { EMPTY, fromBase64, SkeinError, text, toBase64, utf8 } from '../../platf
 import type { AvailableSpace, Client } from '../../client/index.ts'
 import type { Device, Store } from '../../client/offline/index.ts'
 import { createHttpRemote, createMemoryStore, keyOf, openDevice } from '../../client/offline/index.ts'
-import { drawPlanet } from '../planets.ts'
+import { drawTopology } from '../planets.ts'
 import type { Stage } from '../run-case.ts'
 import type { Scenario } from '../scenario.ts'
 import { askSimulated } from './device-lines.ts'
 import type { DeviceWrites } from './device-writes.ts'
 import { createDeviceWrites, disksOf } from './device-writes.ts'
-import { lateAfter } from './lateness.ts'
-import type { Sketch, Turn } from './sketch.ts'
+import { deadlineAfter } from './lateness.ts'
+import type { ScenarioTemplate, OperationContext } from './sketch.ts'
 import { scenarioFrom } from './sketch.ts'
-import { createSurely } from './space-plan.ts'
+import { createSpaceWithRetries } from './space-plan.ts'
 
 const SPACE = 'notes'
 const NAMES = ['a/0', 'a/1', 'a/2'] as const
 const YEAR_SECONDS = 31_536_000
 /** Never replace a down replica: it may hold writes that no other has. */
 const NEVER_MS = 1e12
-const PATIENCE_MS = 120_000
-const LOOK_MS = 250
+const WAIT_LIMIT_MS = 120_000
+const POLL_MS = 250
 
 type Person = {
   readonly store: Store
@@ -47,13 +47,13 @@ type State = {
   tunnels: number
 }
 
-const personOf = ({ id }: Pick<Turn, 'id'>): string => id.slice(0, id.lastIndexOf('-'))
+const personOf = ({ id }: Pick<OperationContext, 'id'>): string => id.slice(0, id.lastIndexOf('-'))
 const spaceOf = (client: Client): AvailableSpace => client.space(SPACE, { kind: 'available' })
 const textsIn = (device: Device, name: string): readonly string[] =>
   device.shown(keyOf('REGISTER', name)).values.map(({ value }) => textOf(value))
 const textOf = (value: string): string => text(fromBase64(value) ?? EMPTY)
 
-function open(state: State, turn: Turn, store: Store, person: () => Person | undefined): Device {
+function open(state: State, turn: OperationContext, store: Store, person: () => Person | undefined): Device {
   const { stage } = state
   const { world } = stage.simulation.process(personOf(turn))
   const remote = createHttpRemote({
@@ -86,14 +86,14 @@ function open(state: State, turn: Turn, store: Store, person: () => Person | und
   return opened as Device
 }
 
-function begin(state: State, turn: Turn): Person {
+function begin(state: State, turn: OperationContext): Person {
   const store = createMemoryStore()
   const person: Person = { store, at: 0, device: open(state, turn, store, () => state.people.get(personOf(turn))) }
   state.people.set(personOf(turn), person)
   return person
 }
 
-async function act(turn: Turn, state: State): Promise<void> {
+async function act(turn: OperationContext, state: State): Promise<void> {
   state.client = turn.client
   state.writes.look()
   const person = state.people.get(personOf(turn)) ?? begin(state, turn)
@@ -114,7 +114,7 @@ async function act(turn: Turn, state: State): Promise<void> {
 }
 
 function write(
-  turn: Turn,
+  turn: OperationContext,
   state: State,
   { person: { device }, name, which }: { readonly person: Person; readonly name: string; readonly which: number },
 ): void {
@@ -132,7 +132,7 @@ function write(
   if (textsIn(device, name).join() !== turn.id) state.problems.push(`shown: ${turn.id} is not what its device shows`)
 }
 
-const SKETCH: Sketch<State, readonly [stage: Stage]> = {
+const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
   name: 'devices',
   summary:
     'devices write in and out of tunnels: nothing is lost, nothing counts twice, and all show the same afterwards',
@@ -149,7 +149,7 @@ const SKETCH: Sketch<State, readonly [stage: Stage]> = {
     tunnels: 0,
   }),
   async prepare(client, _state, sleep) {
-    await createSurely(client, SPACE, { kind: 'available', copies: 3 }, sleep)
+    await createSpaceWithRetries(client, SPACE, { kind: 'available', copies: 3 }, sleep)
   },
   act,
   async settle(client, state, sleep, servers) {
@@ -161,16 +161,16 @@ const SKETCH: Sketch<State, readonly [stage: Stage]> = {
       person.at ??= 0
       person.device.connect()
     }
-    const isLate = lateAfter(PATIENCE_MS, sleep)
+    const isLate = deadlineAfter(WAIT_LIMIT_MS, sleep)
     let found = await differences(client, state)
     while (found.length > 0 && !isLate()) {
-      await sleep(LOOK_MS)
+      await sleep(POLL_MS)
       found = await differences(client, state)
     }
     state.problems.push(...found)
     for (const { device } of people) device.close(() => undefined)
   },
-  judge: ({ problems }) => problems,
+  check: ({ problems }) => problems,
   tally: ({ added, written, tunnels, writes }) => ({
     added,
     written,
@@ -194,7 +194,7 @@ async function differences(client: Client, state: State): Promise<readonly strin
     if (BigInt(sum) !== wantedSum)
       found.push(`sum: ${name} has ${sum} instead of ${wantedSum}, which is the sum of ${amounts.join(', ')}`)
     const has = values.toSorted().join()
-    const mistake = state.writes.mistakeIn(
+    const mistake = state.writes.checkRegister(
       name,
       values.map((value) => toBase64(utf8(value))),
     )
@@ -224,12 +224,12 @@ async function fresh<T>(read: () => Promise<T>): Promise<T | undefined> {
   }
 }
 
-const drawn = scenarioFrom(SKETCH)
+const drawn = scenarioFrom(TEMPLATE)
 
 export const DEVICES: Scenario = {
   ...drawn,
   draw(seed, changes) {
-    const planet = drawPlanet(seed)
+    const planet = drawTopology(seed)
     // Skip Mars: creating a space needs every server's feature level, which would take minutes.
     return drawn.draw(seed, { planet: planet === 'mars' ? 'lan' : planet, ...changes })
   },

@@ -5,7 +5,7 @@
 import type { Client } from '../../client/index.ts'
 import { codecs } from '../../client/index.ts'
 import { type Hold, judgeTokens, problemsOf } from '../checkers/index.ts'
-import type { Sketch } from './sketch.ts'
+import type { ScenarioTemplate } from './sketch.ts'
 
 /** Result of a leader query. `known` is the highest token any client had observed when it started. */
 type LeaderAnswer = { readonly by: string; readonly token: number; readonly known: number }
@@ -24,7 +24,7 @@ async function ask(client: Client, by: string, { told }: State): Promise<void> {
   if (leader !== undefined) told.push({ by, token: leader.token, known })
 }
 
-export const ELECTION: Sketch<State> = {
+export const ELECTION: ScenarioTemplate<State> = {
   name: 'election',
   summary: 'candidates lead one after the other: one at a time writes, and nobody is told of an earlier one later',
   begin: () => ({ led: [], writes: [], told: [] }),
@@ -50,7 +50,7 @@ export const ELECTION: Sketch<State> = {
     led.push({ holder: 'settle', token: leadership.token })
     await leadership.resign()
   },
-  judge({ led, writes, told }) {
+  check({ led, writes, told }) {
     const inOrder = writes.toSorted((a, b) => a.revision - b.revision)
     return [
       ...problemsOf(judgeTokens(led)),

@@ -4,17 +4,17 @@
  */
 import { text } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
-import type { Turn } from './sketch.ts'
-import type { Rights, ShownCredentials } from './users-of-space.ts'
+import type { OperationContext } from './sketch.ts'
+import type { AuthState, CallerCredentials } from './users-of-space.ts'
 import { callerAt, drawServer, KEEPER, KEPT, outcomeOf, processOf, TEAM } from './users-of-space.ts'
 
 const PASSWORD = 'first'
 /** How long to monitor a watch after its user lost read access. */
 const LISTEN_MS = 300
 
-type Ending = { readonly what: string; readonly end: (users: Client['users'], name: string) => Promise<void> }
+type Revocation = { readonly what: string; readonly end: (users: Client['users'], name: string) => Promise<void> }
 
-const ENDINGS: readonly Ending[] = [
+const REVOCATIONS: readonly Revocation[] = [
   { what: 'has another password', end: async (users, name) => users.changePassword(name, 'second') },
   { what: 'was deleted', end: async (users, name) => users.delete(name) },
   {
@@ -28,7 +28,7 @@ const ENDINGS: readonly Ending[] = [
   { what: 'has lost its role', end: async (users, name) => users.revoke(name, KEEPER) },
 ]
 
-export async function useEndedLogin(turn: Turn, { stage, problems, refused }: Rights): Promise<void> {
+export async function useRevokedToken(turn: OperationContext, { stage, problems, refused }: AuthState): Promise<void> {
   const { client, id, fraction, sleep } = turn
   const space = fraction(1) < 0.6 ? TEAM : undefined
   const root = space === undefined ? client : client.space(space)
@@ -37,7 +37,7 @@ export async function useEndedLogin(turn: Turn, { stage, problems, refused }: Ri
   await root.users.add(name, PASSWORD)
   await root.users.grant(name, KEEPER)
   const token = await root.users.login(name, PASSWORD)
-  const shown: ShownCredentials = { token, ...(space && { space }) }
+  const shown: CallerCredentials = { token, ...(space && { space }) }
   const [first, second] = [drawServer(stage, turn, 2), drawServer(stage, turn, 3)]
   const [before, after] = [first, second].map((server) => callerAt(stage, processOf(turn), server, shown)) as [
     Client,
@@ -47,7 +47,7 @@ export async function useEndedLogin(turn: Turn, { stage, problems, refused }: Ri
   const heard = fraction(4) < 0.4 ? listen(before, key) : undefined
   await heard?.started
 
-  const { what, end } = ENDINGS[turn.integer(5, ENDINGS.length)] as Ending
+  const { what, end } = REVOCATIONS[turn.integer(5, REVOCATIONS.length)] as Revocation
   await end(root.users, name)
 
   const tell = (done: string): void => void problems.push(`login: the user ${name} ${what}, and ${done}`)

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { err, failure, ok, utf8 } from '../../platform/base/index.ts'
-import { askSurely } from './files-asking.ts'
+import { sendWithRetries } from './files-asking.ts'
 
 /** Outcome of each attempt; the last one repeats. */
 type Fate = number | 'lost' | 'unreachable'
@@ -17,7 +17,10 @@ async function endOf(method: 'GET' | 'PUT', fates: Fate[]): Promise<unknown> {
   const world = { network: { dial }, clock: { wallMs: () => 0, setTimer: () => ({ cancel() {} }) } }
   const stage = { cluster: { endpoints: ['S1:1'] }, simulation: { process: () => ({ world }) } }
   const asker = { id: 'client-1', integer: () => 0, sleep: async () => undefined }
-  return askSurely({ stage: stage as never, signer: { id: 'a', secret: 'b' } }, asker, { method, path: 'a' }).then(
+  return sendWithRetries({ stage: stage as never, signer: { id: 'a', secret: 'b' } }, asker, {
+    method,
+    path: 'a',
+  }).then(
     ({ status }) => status,
     (error) => error.code,
   )

@@ -8,13 +8,13 @@ import type { Address, World } from '../../platform/world/index.ts'
 const TIMEOUT_MS = 20_000
 const RETRY_MS = 100
 
-export type FilesAnswer = {
+export type SimS3Response = {
   readonly status: number
   readonly fields: ReadonlyMap<string, string>
   readonly body: Uint8Array
 }
 
-export type FilesRequest = {
+export type SimS3Request = {
   readonly method: string
   readonly path: string
   readonly fields?: Readonly<Record<string, string>>
@@ -25,12 +25,12 @@ export type FilesRequest = {
  * Sends a signed S3 request. Rejects with `unreachable` if it was never sent, and with `outcome-unknown` on a 5xx or no
  * response.
  */
-export function askFiles(
+export function sendS3Request(
   { network, clock }: Pick<World, 'network' | 'clock'>,
   address: Address,
   signer: Signer,
-  { method, path, fields = {}, body = new Uint8Array() }: FilesRequest,
-): Promise<FilesAnswer> {
+  { method, path, fields = {}, body = new Uint8Array() }: SimS3Request,
+): Promise<SimS3Response> {
   const given = new Map([['host', address], ...Object.entries(fields)])
   const signed = signedFields({ method, path, fields: given }, signer, clock.wallMs())
   const lines = Array.from(signed, ([name, value]) => `${name}: ${value}\r\n`).join('')
@@ -51,7 +51,7 @@ export function askFiles(
         onDrain() {},
         onClose() {
           timer.cancel()
-          const answer = answerIn(concatBytes(parts), method === 'HEAD')
+          const answer = parseResponse(concatBytes(parts), method === 'HEAD')
           if (answer !== undefined && answer.status < 500) return resolve(answer)
           const why = answer === undefined ? 'no whole answer has come' : `the server answered ${answer.status}`
           return reject(new SkeinError(failure('outcome-unknown', why)))
@@ -75,7 +75,7 @@ export async function openBucket(client: Client, name: string, sleep: (ms: numbe
 }
 
 /** Parses an HTTP response; undefined if it is truncated. */
-function answerIn(bytes: Uint8Array, isHead: boolean): FilesAnswer | undefined {
+function parseResponse(bytes: Uint8Array, isHead: boolean): SimS3Response | undefined {
   const text = latin1(bytes)
   const end = text.indexOf('\r\n\r\n')
   if (end === -1) return undefined

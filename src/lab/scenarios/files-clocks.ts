@@ -5,16 +5,16 @@
 import type { Stage } from '../run-case.ts'
 import { EPOCH_MS } from '../sim/clock.ts'
 
-const LOOK_MS = 50
+const POLL_MS = 50
 /** Tolerance on cluster time, since servers exchange clock readings with network delay. */
 export const SLACK_MS = 400
 
-export interface RightTime {
+export interface ClockAccuracy {
   readonly isRight: () => boolean
   stop(): void
 }
 
-export function watchClocks({ simulation, cluster }: Pick<Stage, 'simulation' | 'cluster'>): RightTime {
+export function watchClocks({ simulation, cluster }: Pick<Stage, 'simulation' | 'cluster'>): ClockAccuracy {
   const wrong = new Set<string>()
   let hasLeft = false
   let isStopped = false
@@ -28,9 +28,9 @@ export function watchClocks({ simulation, cluster }: Pick<Stage, 'simulation' | 
   const lookAgain = (): void => {
     if (isStopped) return
     look()
-    simulation.at(simulation.nowMs + LOOK_MS, lookAgain)
+    simulation.at(simulation.nowMs + POLL_MS, lookAgain)
   }
-  simulation.at(LOOK_MS, lookAgain)
+  simulation.at(POLL_MS, lookAgain)
   return {
     isRight() {
       if (!isStopped) look()

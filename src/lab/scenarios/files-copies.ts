@@ -2,36 +2,36 @@
 import { equalBytes } from '../../platform/base/index.ts'
 import type { Client, FilesCheck } from '../../client/index.ts'
 import type { SimServer } from '../cluster.ts'
-import { lateAfter } from './lateness.ts'
+import { deadlineAfter } from './lateness.ts'
 
-const LOOK_MS = 1_000
+const POLL_MS = 1_000
 /** Time limit for repair. A failed fetch is retried after 30 s, and records of aborted uploads stay for a minute. */
-const LONGEST_MS = 200_000
-const COPIES = 3
+const MAX_DURATION_MS = 200_000
+const REPLICATION_FACTOR = 3
 /** Waiting for garbage collection doubles a run's length, so only one in this many runs does. */
 const RUNS = 8
 
-export type Looked = { readonly seed: number; readonly sleep: (ms: number) => Promise<void> }
+export type RepairContext = { readonly seed: number; readonly sleep: (ms: number) => Promise<void> }
 
 /** Waits for repair, and returns the problems that remain on timeout. */
-export async function judgeCopies(
+export async function checkBlobRepair(
   client: Client,
   servers: readonly SimServer[],
-  { seed, sleep }: Looked,
+  { seed, sleep }: RepairContext,
 ): Promise<readonly string[]> {
   const isPatient = seed % RUNS === 0
-  const isLate = lateAfter(LONGEST_MS, sleep)
+  const isLate = deadlineAfter(MAX_DURATION_MS, sleep)
   for (;;) {
     const found = [
-      ...whatLacks(await client.buckets.check(), servers),
-      ...differing(servers, isPatient ? await wantedCopies(client, servers) : undefined),
+      ...underReplicated(await client.buckets.check(), servers),
+      ...differing(servers, isPatient ? await expectedReplicas(client, servers) : undefined),
     ]
     if (found.length === 0 || isLate()) return found
-    await sleep(LOOK_MS)
+    await sleep(POLL_MS)
   }
 }
 
-function whatLacks({ files, servers }: FilesCheck, all: readonly SimServer[]): readonly string[] {
+function underReplicated({ files, servers }: FilesCheck, all: readonly SimServer[]): readonly string[] {
   // With two lost disks, a blob may have lost all its replicas.
   const mayLose = all.filter(({ process }) => process.disk.losses > 0).length > 1
   const lost = mayLose ? files.filter(({ lostBytes }) => lostBytes === 0) : files
@@ -43,10 +43,10 @@ function whatLacks({ files, servers }: FilesCheck, all: readonly SimServer[]): r
 }
 
 /** Expected replicas per chunk. A server may still be drained if the response to its undo request was lost. */
-async function wantedCopies(client: Client, servers: readonly SimServer[]): Promise<number> {
+async function expectedReplicas(client: Client, servers: readonly SimServer[]): Promise<number> {
   const { drained } = await client.spaces.drain()
   const isDrained = ({ running }: SimServer): boolean => drained.some(({ memberId }) => memberId === running?.memberId)
-  return Math.min(COPIES, servers.filter((server) => !isDrained(server)).length)
+  return Math.min(REPLICATION_FACTOR, servers.filter((server) => !isDrained(server)).length)
 }
 
 /** Reports chunks whose replicas differ, or whose replica count is not `wanted` (if given). */

@@ -5,12 +5,12 @@
  */
 import { utf8 } from '../../platform/base/index.ts'
 import type { SimServer } from '../cluster.ts'
-import type { Ask } from './files-asking.ts'
-import type { FilesRequest } from './files-client.ts'
-import type { RightTime } from './files-clocks.ts'
+import type { SendS3 } from './files-asking.ts'
+import type { SimS3Request } from './files-client.ts'
+import type { ClockAccuracy } from './files-clocks.ts'
 import type { KeptVersions } from './files-versions.ts'
 import { listVersions } from './files-versions.ts'
-import type { Turn } from './sketch.ts'
+import type { OperationContext } from './sketch.ts'
 
 /** Shortened day: longer than any run, yet a one-hour wall clock jump spans several days. */
 export const DAY_MS = 600_000
@@ -23,12 +23,12 @@ const LEAP_MS = 200_000
 const STEADY_MS = DAY_MS / 24
 const PAUSE_MS = 2_000
 /** Enough leaps for objects to expire (day 2), then noncurrent versions (day 4), then for garbage collection. */
-const MOST_LEAPS = 30
+const MAX_LEAPS = 30
 /** Extra leaps after success: garbage collection lags by ten minutes, also for wrongly deleted data. */
 const SURE_LEAPS = 4
 const PAGE = 1_000
 
-const RULE: FilesRequest = {
+const RULE: SimS3Request = {
   method: 'PUT',
   path: '?lifecycle',
   body: utf8(
@@ -39,11 +39,11 @@ const RULE: FilesRequest = {
   ),
 }
 
-export interface EndedFiles {
+export interface LifecycleCheck {
   readonly problems: readonly string[]
   /** Sets the bucket's lifecycle rule. If clock skew gets that rejected, `settle` retries. */
-  prepare(ask: Ask): Promise<void>
-  access(turn: Turn, ask: Ask): Promise<void>
+  prepare(ask: SendS3): Promise<void>
+  access(turn: OperationContext, ask: SendS3): Promise<void>
   /** Advances the clocks by days and checks what remains. */
   settle(world: Settled): Promise<void>
 }
@@ -53,20 +53,20 @@ export type Settled = {
   /** The client machine. Its clock must leap too, or servers reject its signatures. */
   readonly asker: Pick<SimServer['process'], 'clock'>
   readonly sleep: (ms: number) => Promise<void>
-  readonly ask: Ask
+  readonly ask: SendS3
   readonly versions: KeptVersions
 }
 
-export function createEnded(time: RightTime): EndedFiles {
+export function createLifecycleCheck(time: ClockAccuracy): LifecycleCheck {
   const problems: string[] = []
   const written: string[] = []
   /** Never rewrite an accepted lifecycle rule, which would hide its loss. */
   let hasRule = false
 
-  const prepare = async (ask: Ask): Promise<void> => {
+  const prepare = async (ask: SendS3): Promise<void> => {
     hasRule ||= (await ask(RULE)).status === 200
   }
-  const look = async (path: string, ask: Ask): Promise<void> => {
+  const look = async (path: string, ask: SendS3): Promise<void> => {
     const { status } = await ask({ method: 'GET', path })
     if (status === 404 && time.isRight()) problems.push(`rule: ${path} has ended on the day on which it was written`)
   }
@@ -95,7 +95,7 @@ export function createEnded(time: RightTime): EndedFiles {
         for (const path of written) await look(path, ask)
       }
       let left: readonly string[] = []
-      for (let i = 0, rightSince = 0; i < MOST_LEAPS && i - rightSince < SURE_LEAPS; i++) {
+      for (let i = 0, rightSince = 0; i < MAX_LEAPS && i - rightSince < SURE_LEAPS; i++) {
         await pass(LEAP_MS)
         left = await whatIsLeft(servers, ask)
         if (left.length > 0) rightSince = i + 1
@@ -106,7 +106,7 @@ export function createEnded(time: RightTime): EndedFiles {
   }
 }
 
-async function whatIsLeft(servers: readonly SimServer[], ask: Ask): Promise<readonly string[]> {
+async function whatIsLeft(servers: readonly SimServer[], ask: SendS3): Promise<readonly string[]> {
   const all = await listVersions('', ask, PAGE)
   if (all === undefined) return ['rule: no server lists the versions']
   const late = all.filter(({ path }) => path.startsWith(PREFIX))

@@ -9,15 +9,15 @@ import type { Stage } from '../run-case.ts'
 
 /** Above the inline limit. Smaller objects are stored in the metadata, which other checks cover. */
 const SIZE_BYTES = 66_000
-const LOOK_MS = 50
-const SAFE_COPIES = 2
+const POLL_MS = 50
+const SAFE_REPLICAS = 2
 /** How long after all servers but one were drained a replica's deletion is still excused. */
 const EMPTIED_MS = 10_000
 /** Size of the checksum at the start of a chunk. */
 const CHECK_BYTES = 4
 const CHUNK = /\/files\/.*\/[0-9a-f]{32}-\d+$/
 
-export interface Kept {
+export interface DurabilityCheck {
   readonly count: number
   readonly problems: readonly string[]
   /** Returns the path and body for an object of this name. */
@@ -31,22 +31,22 @@ export interface Kept {
  * `holders` maps servers with a replica to their disk's loss count at that time. `taken` counts replicas destroyed by
  * faults since there were last enough.
  */
-type Copies = { readonly holders: Map<SimServer, number>; taken: number }
+type ChunkReplicas = { readonly holders: Map<SimServer, number>; taken: number }
 
-export function createKept({ simulation, cluster }: Pick<Stage, 'simulation' | 'cluster'>): Kept {
+export function createDurabilityCheck({ simulation, cluster }: Pick<Stage, 'simulation' | 'cluster'>): DurabilityCheck {
   /** Chunks per object. An unacknowledged attempt may have left an extra one, collected later. */
-  const objects = new Map<string, ReadonlyMap<string, Copies>>()
+  const objects = new Map<string, ReadonlyMap<string, ChunkReplicas>>()
   const problems: string[] = []
   let isStopped = false
   let emptiedMs = Number.NEGATIVE_INFINITY
 
-  const look = (name: string, chunks: ReadonlyMap<string, Copies>): void => {
+  const look = (name: string, chunks: ReadonlyMap<string, ChunkReplicas>): void => {
     let most = 0
     for (const [path, copies] of chunks) {
       count(cluster.servers, path, copies, simulation.nowMs - emptiedMs <= EMPTIED_MS)
       most = Math.max(most, copies.holders.size + copies.taken)
     }
-    if (most >= SAFE_COPIES) return
+    if (most >= SAFE_REPLICAS) return
     objects.delete(name)
     const left = Array.from(chunks.values()).flatMap(({ holders }) => Array.from(holders.keys(), (one) => one.name))
     const where = left.length === 0 ? 'on no disk' : `only on the disk of ${left.join()}`
@@ -56,11 +56,11 @@ export function createKept({ simulation, cluster }: Pick<Stage, 'simulation' | '
   }
   const lookAgain = (): void => {
     if (isStopped) return
-    if (cluster.ableServers() < SAFE_COPIES) emptiedMs = simulation.nowMs
+    if (cluster.ableServers() < SAFE_REPLICAS) emptiedMs = simulation.nowMs
     for (const [name, chunks] of objects) look(name, chunks)
-    simulation.at(simulation.nowMs + LOOK_MS, lookAgain)
+    simulation.at(simulation.nowMs + POLL_MS, lookAgain)
   }
-  simulation.at(LOOK_MS, lookAgain)
+  simulation.at(POLL_MS, lookAgain)
 
   return {
     get count() {
@@ -92,7 +92,7 @@ function chunksOf(servers: readonly SimServer[], name: string): readonly string[
 }
 
 /** Updates a chunk's replica count. `isExcused`: no server was eligible for a second replica, so one is enough. */
-function count(servers: readonly SimServer[], path: string, copies: Copies, isExcused: boolean): void {
+function count(servers: readonly SimServer[], path: string, copies: ChunkReplicas, isExcused: boolean): void {
   const { holders } = copies
   for (const server of servers) {
     const { disk } = server.process
@@ -103,6 +103,6 @@ function count(servers: readonly SimServer[], path: string, copies: Copies, isEx
     holders.delete(server)
     if (disk.losses > before || isExcused) copies.taken++
   }
-  if (holders.size >= SAFE_COPIES) copies.taken = 0
-  else if (isExcused && holders.size > 0) copies.taken = Math.max(copies.taken, SAFE_COPIES - holders.size)
+  if (holders.size >= SAFE_REPLICAS) copies.taken = 0
+  else if (isExcused && holders.size > 0) copies.taken = Math.max(copies.taken, SAFE_REPLICAS - holders.size)
 }

@@ -4,13 +4,13 @@
  * new keys.
  */
 import type { Client } from '../../client/index.ts'
-import type { Ask } from './files-asking.ts'
+import type { SendS3 } from './files-asking.ts'
 import { nameOf } from './files-asking.ts'
-import { type RightTime, SLACK_MS } from './files-clocks.ts'
-import type { FilesAnswer } from './files-client.ts'
+import { type ClockAccuracy, SLACK_MS } from './files-clocks.ts'
+import type { SimS3Response } from './files-client.ts'
 import { contentOf } from './files-register.ts'
 import { type Listed, listVersions, shown } from './files-versions.ts'
-import type { Turn } from './sketch.ts'
+import type { OperationContext } from './sketch.ts'
 
 /** S3's version id for objects written while versioning is off. */
 const NULL = 'null'
@@ -18,14 +18,14 @@ const NAMES = ['a', 'a/b'] as const
 const EVER_MS = 1e9
 
 /** A delete marker has no ETag. `fromMs` and `toMs` are the request's start and completion. */
-export type PastVersion = {
+export type ModelVersion = {
   readonly id: string
   readonly etag: string | undefined
   readonly fromMs: number
   readonly toMs: number
 }
 /** An object's versions, newest first. */
-export type History = readonly PastVersion[]
+export type History = readonly ModelVersion[]
 
 type Own = {
   readonly prefix: string
@@ -33,16 +33,16 @@ type Own = {
   readonly files: Map<string, readonly History[]>
 }
 
-export interface PastFiles {
+export interface VersionHistoryCheck {
   readonly problems: readonly string[]
-  access(turn: Turn, ask: Ask): Promise<void>
+  access(turn: OperationContext, ask: SendS3): Promise<void>
   /** Rechecks all objects' versions. */
-  compareAll(ask: Ask): Promise<void>
+  compareAll(ask: SendS3): Promise<void>
 }
 
-const isNull = ({ id }: PastVersion): boolean => id === NULL
+const isNull = ({ id }: ModelVersion): boolean => id === NULL
 /** Adds a version. A new null version replaces the previous one. */
-export const withNew = (history: History, version: PastVersion): History => [
+export const withNew = (history: History, version: ModelVersion): History => [
   version,
   ...(isNull(version) ? history.filter((one) => !isNull(one)) : history),
 ]
@@ -51,7 +51,7 @@ export const withNew = (history: History, version: PastVersion): History => [
  * Possible histories after an undelete, depending on when the latest data version was deleted. `earliest` and `latest`
  * bound the cutoff time that the server used.
  */
-export function putBack(history: History, [earliest, latest]: readonly [number, number]): readonly History[] {
+export function afterUndelete(history: History, [earliest, latest]: readonly [number, number]): readonly History[] {
   const at = history.findIndex(({ etag }) => etag !== undefined)
   const deletion = history[at - 1]
   if (deletion === undefined || deletion.toMs < earliest) return [history]
@@ -62,21 +62,21 @@ const isSame = (history: History, listed: readonly Listed[]): boolean =>
   history.length === listed.length &&
   history.every(({ id, etag }, at) => id === listed[at]?.id && etag === listed[at].etag)
 
-export function createPast(time: RightTime): PastFiles {
+export function createVersionHistoryCheck(time: ClockAccuracy): VersionHistoryCheck {
   const problems: string[] = []
   const clients = new Map<string, Own>()
   let begun = 0
   /** Whether versioning was ever enabled. It can then only be suspended. */
   let hasKept = false
 
-  const ownOf = (turn: Turn): Own => {
+  const ownOf = (turn: OperationContext): Own => {
     const name = nameOf(turn)
     const own = clients.get(name) ?? { prefix: `past/${name}/${++begun}/`, files: new Map() }
     clients.set(name, own)
     return own
   }
 
-  const compare = async ({ prefix, files }: Own, ask: Ask): Promise<void> => {
+  const compare = async ({ prefix, files }: Own, ask: SendS3): Promise<void> => {
     const listed = await listVersions(prefix, ask)
     if (listed === undefined) return
     for (const name of NAMES) {
@@ -98,7 +98,7 @@ export function createPast(time: RightTime): PastFiles {
     void files.set(name, (files.get(name) ?? [[]]).flatMap(by))
 
   /** Sends a PUT or DELETE and returns its effect on the version history. */
-  const send = async (turn: Turn, path: string, method: 'PUT' | 'DELETE', ask: Ask) => {
+  const send = async (turn: OperationContext, path: string, method: 'PUT' | 'DELETE', ask: SendS3) => {
     const fromMs = turn.passedMs()
     const answer = await ask({ method, path, ...(method === 'PUT' && { body: contentOf(turn.id) }) })
     if (answer.status >= 300) return (history: History) => [history]
@@ -114,16 +114,16 @@ export function createPast(time: RightTime): PastFiles {
     }
   }
 
-  const remove = async (own: Own, name: string, some: History, ask: Ask): Promise<void> => {
+  const remove = async (own: Own, name: string, some: History, ask: SendS3): Promise<void> => {
     const path = own.prefix + name
-    const answers: readonly FilesAnswer[] = await Promise.all(
+    const answers: readonly SimS3Response[] = await Promise.all(
       some.map(async ({ id }) => ask({ method: 'DELETE', path: `${path}?versionId=${id}` })),
     )
     const gone = new Set(some.flatMap(({ id }, at) => (answers[at]?.status === 204 ? [id] : [])))
     return change(own, name, (history) => [history.filter(({ id }) => !gone.has(id))])
   }
 
-  const undelete = async (turn: Turn, client: Client, { prefix }: Own) => {
+  const undelete = async (turn: OperationContext, client: Client, { prefix }: Own) => {
     const withinMs = turn.fraction(6) < 0.5 ? EVER_MS : turn.fraction(7) * 4_000
     const fromMs = turn.passedMs()
     await client.buckets.undelete('photos', withinMs, { prefix })
@@ -131,10 +131,10 @@ export function createPast(time: RightTime): PastFiles {
     const since = isKnown
       ? ([fromMs - withinMs - SLACK_MS, turn.passedMs() - withinMs + SLACK_MS] as const)
       : ([Number.NEGATIVE_INFINITY, Number.POSITIVE_INFINITY] as const)
-    return (history: History): readonly History[] => putBack(history, since)
+    return (history: History): readonly History[] => afterUndelete(history, since)
   }
 
-  const act = async (turn: Turn, own: Own, ask: Ask): Promise<void> => {
+  const act = async (turn: OperationContext, own: Own, ask: SendS3): Promise<void> => {
     const name = NAMES[turn.integer(2, NAMES.length)] ?? 'a'
     const path = own.prefix + name
     const [history = []] = own.files.get(name) ?? []

@@ -3,10 +3,10 @@
  * every read can be verified.
  */
 import { crc32, equalBytes, utf8 } from '../../platform/base/index.ts'
-import type { Ask } from './files-asking.ts'
-import type { FilesAnswer, FilesRequest } from './files-client.ts'
+import type { SendS3 } from './files-asking.ts'
+import type { SimS3Response, SimS3Request } from './files-client.ts'
 import { createRecord, type Record } from './record.ts'
-import type { Turn } from './sketch.ts'
+import type { OperationContext } from './sketch.ts'
 
 /** Operations per client on each object. */
 const EACH = 12
@@ -21,7 +21,7 @@ export interface FileRegisters {
   /** Reads that returned bytes that were never written. */
   readonly problems: readonly string[]
   /** Performs one random operation. */
-  access(turn: Turn, ask: Ask): Promise<void>
+  access(turn: OperationContext, ask: SendS3): Promise<void>
 }
 
 /** The body for a given write id. */
@@ -35,19 +35,23 @@ export function createRegisters(): FileRegisters {
   const problems: string[] = []
   const newest = new Map<string, SeenFile>()
 
-  const write = (path: string, by: string, fields: FilesRequest['fields'] = {}): FilesRequest => ({
+  const write = (path: string, by: string, fields: SimS3Request['fields'] = {}): SimS3Request => ({
     method: 'PUT',
     path,
     body: contentOf(by),
     fields: { ...fields, [WRITTEN_BY]: by },
   })
 
-  const note = (path: string, by: string, { fields }: FilesAnswer): void => {
+  const note = (path: string, by: string, { fields }: SimS3Response): void => {
     const etag = fields.get('etag')
     if (etag !== undefined) newest.set(path, { by, etag })
   }
 
-  const read = async ({ fraction }: Turn, path: string, ask: Ask): Promise<string | null | undefined> => {
+  const read = async (
+    { fraction }: OperationContext,
+    path: string,
+    ask: SendS3,
+  ): Promise<string | null | undefined> => {
     const from = fraction(5) < 0.3 ? Math.floor(fraction(6) * 50) : undefined
     const range = from === undefined ? {} : { range: `bytes=${from}-` }
     const answer = await ask({ method: 'GET', path, fields: range })
@@ -62,7 +66,12 @@ export function createRegisters(): FileRegisters {
   }
 
   /** Conditionally replaces the last observed object, or only its metadata. */
-  const replaceSeen = async (turn: Turn, path: string, { by, etag }: SeenFile, ask: Ask): Promise<void> => {
+  const replaceSeen = async (
+    turn: OperationContext,
+    path: string,
+    { by, etag }: SeenFile,
+    ask: SendS3,
+  ): Promise<void> => {
     const { id, fraction } = turn
     if (fraction(4) < 0.3) {
       const copy = { 'x-amz-copy-source': `/photos/${path}`, 'x-amz-metadata-directive': 'REPLACE' }

@@ -5,17 +5,17 @@
  */
 import { equalBytes } from '../../platform/base/index.ts'
 import { readXml } from '../../objects/s3/index.ts'
-import type { Ask } from './files-asking.ts'
-import type { FilesAnswer, FilesRequest } from './files-client.ts'
+import type { SendS3 } from './files-asking.ts'
+import type { SimS3Response, SimS3Request } from './files-client.ts'
 
 export interface KeptVersions {
   readonly count: number
   readonly problems: readonly string[]
   /** Sends a request and records the version it created. */
-  send(request: FilesRequest, ask: Ask): Promise<FilesAnswer>
+  send(request: SimS3Request, ask: SendS3): Promise<SimS3Response>
   /** Verifies one recorded version, selected by `fraction`. */
-  look(fraction: number, ask: Ask): Promise<void>
-  lookAtAll(ask: Ask): Promise<void>
+  look(fraction: number, ask: SendS3): Promise<void>
+  lookAtAll(ask: SendS3): Promise<void>
 }
 
 type NotedVersion = { readonly path: string; readonly id: string; readonly body: Uint8Array }
@@ -26,7 +26,7 @@ export function createVersions(): KeptVersions {
   /** Latest acknowledged version id per key, which sorts lowest. */
   const newest = new Map<string, string>()
 
-  const read = async ({ path, id, body }: NotedVersion, ask: Ask): Promise<void> => {
+  const read = async ({ path, id, body }: NotedVersion, ask: SendS3): Promise<void> => {
     const answer = await ask({ method: 'GET', path: `${path}?versionId=${id}` })
     const isThere = answer.status === 200 && equalBytes(answer.body, body)
     // A 403 is inconclusive: a server with clock skew rejects the signature.
@@ -61,7 +61,7 @@ export function createVersions(): KeptVersions {
   }
 }
 
-export const switching = (isOn: boolean): FilesRequest => ({
+export const setVersioning = (isOn: boolean): SimS3Request => ({
   method: 'PUT',
   path: '?versioning',
   body: new TextEncoder().encode(
@@ -85,7 +85,7 @@ const PAGE = 4
 /** Lists all object versions under a prefix. Resolves with undefined if a request is rejected. */
 export async function listVersions(
   prefix: string,
-  ask: Ask,
+  ask: SendS3,
   most: number = PAGE,
 ): Promise<readonly Listed[] | undefined> {
   const found: Listed[] = []

@@ -14,18 +14,18 @@ import type { Stage } from '../run-case.ts'
 import type { Fault } from '../faults/fault.ts'
 import type { Scenario, Workload } from '../scenario.ts'
 import { drawsOf } from '../sim/draws.ts'
-import { type Asker, type Asking, askOnce, askSurely, BUCKET, nameOf } from './files-asking.ts'
-import { openBucket, type FilesAnswer, type FilesRequest } from './files-client.ts'
+import { type Requester, type S3Context, sendOnce, sendWithRetries, BUCKET, nameOf } from './files-asking.ts'
+import { openBucket, type SimS3Response, type SimS3Request } from './files-client.ts'
 import { watchClocks } from './files-clocks.ts'
-import { judgeCopies } from './files-copies.ts'
-import { createEnded, DAY_MS, type EndedFiles } from './files-ended.ts'
+import { checkBlobRepair } from './files-copies.ts'
+import { createLifecycleCheck, DAY_MS, type LifecycleCheck } from './files-ended.ts'
 import { EPOCH_MS } from '../sim/clock.ts'
-import { createKept, type Kept } from './files-kept.ts'
-import { createPast, type PastFiles } from './files-past.ts'
+import { createDurabilityCheck, type DurabilityCheck } from './files-kept.ts'
+import { createVersionHistoryCheck, type VersionHistoryCheck } from './files-past.ts'
 import { createRegisters, type FileRegisters } from './files-register.ts'
-import { createVersions, type KeptVersions, switching } from './files-versions.ts'
-import { judgeRecord } from './record.ts'
-import type { Sketch, Turn } from './sketch.ts'
+import { createVersions, type KeptVersions, setVersioning } from './files-versions.ts'
+import { checkRecord } from './record.ts'
+import type { ScenarioTemplate, OperationContext } from './sketch.ts'
 import { scenarioFrom } from './sketch.ts'
 import { drawWithSpaces } from './space-plan.ts'
 
@@ -36,26 +36,26 @@ const KEEPING = 3
 
 type Race = { readonly winners: string[]; readonly racers: Set<string>; losers: number }
 
-type State = Asking & {
+type State = S3Context & {
   readonly stage: Stage
   readonly registers: FileRegisters
   readonly races: Map<string, Race>
   /** Each client's last acknowledged write. */
   readonly newest: Map<string, string | undefined>
-  readonly kept: Kept
+  readonly kept: DurabilityCheck
   readonly versions: KeptVersions
-  readonly past: PastFiles
-  readonly ended: EndedFiles
+  readonly past: VersionHistoryCheck
+  readonly ended: LifecycleCheck
   readonly problems: string[]
 }
 
-const keeps = ({ seed }: Pick<Stage, 'seed'>): boolean => seed % 5 < KEEPING
+const usesVersioning = ({ seed }: Pick<Stage, 'seed'>): boolean => seed % 5 < KEEPING
 
 /** Sends a request with retries, and records any version it creates. */
-const surely = async (state: State, asker: Asker, request: FilesRequest): Promise<FilesAnswer> =>
-  state.versions.send(request, async (one) => askSurely(state, asker, one))
+const surely = async (state: State, asker: Requester, request: SimS3Request): Promise<SimS3Response> =>
+  state.versions.send(request, async (one) => sendWithRetries(state, asker, one))
 
-async function race(state: State, turn: Turn): Promise<void> {
+async function race(state: State, turn: OperationContext): Promise<void> {
   const path = `lock/${Math.floor(turn.passedMs() / RACE_MS)}`
   const own: Race = state.races.get(path) ?? { winners: [], racers: new Set(), losers: 0 }
   state.races.set(path, own)
@@ -67,12 +67,12 @@ async function race(state: State, turn: Turn): Promise<void> {
   else if (status === 412) own.losers++
 }
 
-async function replaceOwn(state: State, turn: Turn): Promise<void> {
+async function replaceOwn(state: State, turn: OperationContext): Promise<void> {
   const { newest, problems } = state
   const name = nameOf(turn)
   const path = `own/${name}`
   const isDeletion = turn.fraction(2) < 0.2
-  const asked: FilesRequest = isDeletion ? { method: 'DELETE', path } : { method: 'PUT', path, body: utf8(turn.id) }
+  const asked: SimS3Request = isDeletion ? { method: 'DELETE', path } : { method: 'PUT', path, body: utf8(turn.id) }
   const { status } = await surely(state, turn, asked)
   if (status >= 300) return
   newest.set(name, isDeletion ? undefined : turn.id)
@@ -84,22 +84,22 @@ async function replaceOwn(state: State, turn: Turn): Promise<void> {
 }
 
 /** Performs a random versioning or lifecycle operation. */
-async function useVersions(state: State, turn: Turn): Promise<void> {
+async function useVersions(state: State, turn: OperationContext): Promise<void> {
   const { versions, past, ended } = state
   const which = turn.fraction(1)
-  const ask = async (request: FilesRequest): Promise<FilesAnswer> => askSurely(state, turn, request)
-  if (which < 0.12) return void (await askOnce(state, turn, 0, switching(turn.fraction(2) < 0.6)))
+  const ask = async (request: SimS3Request): Promise<SimS3Response> => sendWithRetries(state, turn, request)
+  if (which < 0.12) return void (await sendOnce(state, turn, 0, setVersioning(turn.fraction(2) < 0.6)))
   if (which < 0.25) return ended.access(turn, ask)
   return which < 0.4 ? versions.look(turn.fraction(2), ask) : past.access(turn, ask)
 }
 
-async function keep(state: State, turn: Turn): Promise<void> {
+async function keep(state: State, turn: OperationContext): Promise<void> {
   const { path, body } = state.kept.draft(turn.id)
   const { status } = await surely(state, turn, { method: 'PUT', path, body })
   if (status === 200) state.kept.answered(turn.id)
 }
 
-function judgeRaces(races: State['races']): readonly string[] {
+function checkRaces(races: State['races']): readonly string[] {
   return Array.from(races).flatMap(([path, { winners, racers, losers }]) => {
     if (winners.length > 1) return [`lock: ${winners.join(' and ')} have both created ${path}`]
     return losers > 0 && losers === racers.size ? [`lock: none of ${losers} clients has created ${path}`] : []
@@ -107,11 +107,11 @@ function judgeRaces(races: State['races']): readonly string[] {
 }
 
 const timed = (time: ReturnType<typeof watchClocks>): Pick<State, 'past' | 'ended'> => ({
-  past: createPast(time),
-  ended: createEnded(time),
+  past: createVersionHistoryCheck(time),
+  ended: createLifecycleCheck(time),
 })
 
-const SKETCH: Sketch<State, readonly [stage: Stage]> = {
+const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
   name: 'files',
   summary: 'clients keep files through S3’s API: reads are linearizable, one creator wins, and nothing old comes back',
   server: { tuning: { files: { dayMs: DAY_MS } } },
@@ -120,7 +120,7 @@ const SKETCH: Sketch<State, readonly [stage: Stage]> = {
     registers: createRegisters(),
     races: new Map(),
     newest: new Map(),
-    kept: createKept(stage),
+    kept: createDurabilityCheck(stage),
     versions: createVersions(),
     problems: [],
     signer: { id: '', secret: '' },
@@ -128,26 +128,28 @@ const SKETCH: Sketch<State, readonly [stage: Stage]> = {
   }),
   async prepare(client, state, sleep) {
     state.signer = await openBucket(client, BUCKET, sleep)
-    if (keeps(state.stage))
-      await state.ended.prepare(async (rule) => askSurely(state, { id: 'prepare-1', integer: () => 0, sleep }, rule))
+    if (usesVersioning(state.stage))
+      await state.ended.prepare(async (rule) =>
+        sendWithRetries(state, { id: 'prepare-1', integer: () => 0, sleep }, rule),
+      )
   },
   async act(turn, state) {
     const which = turn.fraction(0)
     if (which < 0.15) return race(state, turn)
     if (which < 0.35) return replaceOwn(state, turn)
     if (which < 0.4) return keep(state, turn)
-    if (which < 0.7 && keeps(state.stage)) return useVersions(state, turn)
+    if (which < 0.7 && usesVersioning(state.stage)) return useVersions(state, turn)
     return state.registers.access(turn, async (request) =>
-      state.versions.send(request, async (one) => askOnce(state, turn, 0, one)),
+      state.versions.send(request, async (one) => sendOnce(state, turn, 0, one)),
     )
   },
   async settle(client, state, sleep, servers) {
     const { stage, kept, past, ended, versions, problems } = state
-    problems.push(...(await judgeCopies(client, servers, { seed: stage.seed, sleep })))
+    problems.push(...(await checkBlobRepair(client, servers, { seed: stage.seed, sleep })))
     kept.stop()
-    if (!keeps(stage)) return
-    const ask = async (one: FilesRequest): Promise<FilesAnswer> =>
-      askSurely(state, { id: 'settle-1', integer: () => 0, sleep }, one)
+    if (!usesVersioning(stage)) return
+    const ask = async (one: SimS3Request): Promise<SimS3Response> =>
+      sendWithRetries(state, { id: 'settle-1', integer: () => 0, sleep }, one)
     const { simulation } = stage
     const asker = simulation.process('settle')
     // Reset all wall clocks, because servers reject S3 requests with too much clock skew.
@@ -158,20 +160,20 @@ const SKETCH: Sketch<State, readonly [stage: Stage]> = {
     await past.compareAll(ask)
   },
   lines: ({ registers }) => registers.record.lines,
-  judge: ({ registers, races, kept, versions, past, ended, problems }) => [
+  check: ({ registers, races, kept, versions, past, ended, problems }) => [
     ...problems,
     ...versions.problems,
     ...past.problems,
     ...ended.problems,
     ...kept.problems,
     ...registers.problems,
-    ...judgeRaces(races),
-    ...judgeRecord('linearizable', registers.record, 'cas-register'),
+    ...checkRaces(races),
+    ...checkRecord('linearizable', registers.record, 'cas-register'),
   ],
   tally: ({ races, kept, versions }) => ({ races: races.size, kept: kept.count, versions: versions.count }),
 }
 
-const drawn = scenarioFrom(SKETCH)
+const drawn = scenarioFrom(TEMPLATE)
 
 /** A wall clock jump of days, possibly on the object metadata's leader. Lifecycle rules must ignore it. */
 function wrongClock(seed: number, { servers, durationMs }: Workload): Fault {
@@ -188,7 +190,7 @@ export const FILES: Scenario = {
   ...drawn,
   draw(seed, changes) {
     const given = drawWithSpaces(drawn, seed, changes ?? {})
-    if (!keeps(given)) return given
+    if (!usesVersioning(given)) return given
     return { ...given, plan: [...given.plan, wrongClock(seed, given.workload)].sort((a, b) => a.atMs - b.atMs) }
   },
 }

@@ -8,11 +8,11 @@ import type { SimServer } from '../cluster.ts'
 import type { Stage } from '../run-case.ts'
 
 /** Time limit for address changes to propagate and for servers to reconnect. */
-const PATIENCE_MS = 15_000
-const ASK_EVERY_MS = 100
+const WAIT_LIMIT_MS = 15_000
+const POLL_INTERVAL_MS = 100
 const CALL_MS = 2_000
 
-export async function judgeFoundAgain(stage: Stage, servers: readonly SimServer[]): Promise<readonly string[]> {
+export async function checkAddressPersistence(stage: Stage, servers: readonly SimServer[]): Promise<readonly string[]> {
   const { simulation } = stage
   const known = await awaitAddresses(stage, servers, 'everything was mended')
   if (known.length > 0) return known
@@ -22,7 +22,7 @@ export async function judgeFoundAgain(stage: Stage, servers: readonly SimServer[
     })),
   )
   for (const server of servers) server.crash({ keepWrites: true, silent: false })
-  await simulation.sleep(ASK_EVERY_MS)
+  await simulation.sleep(POLL_INTERVAL_MS)
   for (const server of servers) server.start()
   const found = await awaitAddresses(stage, servers, 'all started again with their first lists')
   for (const undo of undos) undo?.()
@@ -35,12 +35,12 @@ async function awaitAddresses(
   servers: readonly SimServer[],
   since: string,
 ): Promise<readonly string[]> {
-  const endMs = simulation.nowMs + PATIENCE_MS
+  const endMs = simulation.nowMs + WAIT_LIMIT_MS
   for (;;) {
     const wrong = (await Promise.all(servers.map(async (server) => misplaced(simulation, server, servers)))).flat()
     if (wrong.length === 0) return []
-    if (simulation.nowMs >= endMs) return wrong.map((what) => `addresses: ${PATIENCE_MS} ms after ${since}, ${what}`)
-    await simulation.sleep(ASK_EVERY_MS)
+    if (simulation.nowMs >= endMs) return wrong.map((what) => `addresses: ${WAIT_LIMIT_MS} ms after ${since}, ${what}`)
+    await simulation.sleep(POLL_INTERVAL_MS)
   }
 }
 

@@ -9,13 +9,13 @@ import type { Fault } from '../faults/fault.ts'
 import { judgePatience, problemsOf, type Wait } from '../checkers/index.ts'
 import type { Stage } from '../run-case.ts'
 import type { Scenario } from '../scenario.ts'
-import { scenarioFrom, type Sketch } from './sketch.ts'
+import { scenarioFrom, type ScenarioTemplate } from './sketch.ts'
 
 const SIZES = [3, 3, 5] as const
 const SHAPE = { clients: 4, durationMs: 10_000 } as const
-const FIRST_CUT_MS = 1_500
+const FIRST_PARTITION_MS = 1_500
 /** Partition length: enough to expose a call that blocks until it heals. Connections hang without a reset. */
-const CUT_MS = 2_700
+const PARTITION_MS = 2_700
 const PAUSE_MS = 100
 /** Fraction of calls from new clients, which do not know the leader yet. */
 const FRESH = 0.5
@@ -31,7 +31,7 @@ const CALLS: Readonly<Record<string, (client: Client, id: string) => Promise<unk
 }
 const NAMES = Object.keys(CALLS)
 
-const SKETCH: Sketch<State, readonly [stage: Stage]> = {
+const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
   name: 'half-cut',
   summary: 'two servers do not hear each other, and the others hear both: no client that knows them all waits for long',
   begin: (stage) => ({ stage, waits: [] }),
@@ -61,25 +61,29 @@ const SKETCH: Sketch<State, readonly [stage: Stage]> = {
   async settle(client) {
     await client.put('key', 'settled')
   },
-  judge: ({ waits }) => problemsOf(judgePatience(waits)),
+  check: ({ waits }) => problemsOf(judgePatience(waits)),
   tally: ({ waits }) => ({ led: waits.filter(({ isLed }) => isLed).length }),
 }
 
-export const HALF_CUT: Scenario = {
-  ...scenarioFrom(SKETCH),
+export const PARTIAL_PARTITION: Scenario = {
+  ...scenarioFrom(TEMPLATE),
   draw(seed, changes) {
     const workload = { ...SHAPE, servers: SIZES[seed % SIZES.length] as number, ...changes }
     const draws = drawsOf(seed, 'half-cut', 'pairs')
     const { servers, durationMs } = workload
     const plan: Fault[] = []
-    for (let atMs = FIRST_CUT_MS, item = 0; atMs + CUT_MS <= durationMs; atMs += CUT_MS + PAUSE_MS, item += 2) {
+    for (
+      let atMs = FIRST_PARTITION_MS, item = 0;
+      atMs + PARTITION_MS <= durationMs;
+      atMs += PARTITION_MS + PAUSE_MS, item += 2
+    ) {
       const other = draws.integer(item, servers)
       // Usually include the leader, because that leaves the other server unable to serve.
       const one = draws.fraction(item + 1) < 0.8 ? 'leader' : (other + 1) % servers
       plan.push({
         kind: 'cut-pair',
         atMs,
-        untilMs: atMs + CUT_MS,
+        untilMs: atMs + PARTITION_MS,
         params: { one, other, direction: 'both', mode: 'hold' },
       })
     }

@@ -11,10 +11,10 @@ import { drawCase, type Scenario } from '../scenario.ts'
 
 const TTL_SECONDS = 2
 const SHAPE = { servers: 3, clients: 4, durationMs: 8_000 } as const
-const MENDED_MS = 1_000
+const AFTER_HEAL_MS = 1_000
 /** A client that waits longer than this is killed while waiting. */
-const LONGEST_WAIT_MS = 3_000
-const LONGEST_AFTER_MS = 40
+const MAX_WAIT_MS = 3_000
+const MAX_CRASH_DELAY_MS = 40
 /** Time limit, after healing, to acquire each resource that dead clients held. */
 const SETTLE_MS = 20_000
 
@@ -23,7 +23,7 @@ type State = { readonly stage: Stage; readonly held: Hold[]; readonly pushed: Se
 /** Acquires a resource, passes its fencing token to `hold`, and calls one of its methods. */
 type Action = (client: Client, id: string, hold: (token: number) => void) => Promise<unknown>
 
-const options = { ttlSeconds: TTL_SECONDS, timeoutMs: LONGEST_WAIT_MS } as const
+const options = { ttlSeconds: TTL_SECONDS, timeoutMs: MAX_WAIT_MS } as const
 const result = (client: Client, id: string) => client.with({ codec: codecs.text, prefix: 'result/' }).op.put(id, 'done')
 
 const ACTIONS: Readonly<Record<string, Action>> = {
@@ -72,7 +72,7 @@ const ACTIONS: Readonly<Record<string, Action>> = {
   },
 }
 
-export const HOLDERS: Scenario = {
+export const CLIENT_CRASHES: Scenario = {
   name: 'holders',
   summary:
     'clients die as they call something of a lock, an election or a job: the next ones get it, and each job is done',
@@ -84,8 +84,8 @@ export const HOLDERS: Scenario = {
         clients: several(given.workload.clients, 'holder', async (name, i) =>
           work(state, name, drawsOf(stage.seed, 'holder', String(i))),
         ),
-        mendedMs: MENDED_MS,
-        settle: async () => inherit(state),
+        mendedMs: AFTER_HEAL_MS,
+        settle: async () => checkReleased(state),
         judge: () => ({
           answered: state.held.length,
           tally: { deaths: state.deaths },
@@ -107,11 +107,11 @@ async function work(state: State, name: string, draws: Draws): Promise<void> {
     const item = n * 8
     await simulation.sleep(draws.fraction(item) * 100)
     if (!stage.does(name, n)) continue
-    const client = connect(stage, name, LONGEST_WAIT_MS)
+    const client = connect(stage, name, MAX_WAIT_MS)
     const id = `${name}-${n}`
     const queue = client.queue('queue', codecs.text)
     const push = queue.push(id, { id }).then(() => pushed.add(id))
-    await Promise.race([push.catch(passOver), simulation.sleep(LONGEST_WAIT_MS)])
+    await Promise.race([push.catch(passOver), simulation.sleep(MAX_WAIT_MS)])
     const act = actions[draws.integer(item + 1, actions.length)] as Action
     await new Promise<void>((resolve) => {
       const hold = (token: number): void => {
@@ -122,9 +122,9 @@ async function work(state: State, name: string, draws: Draws): Promise<void> {
       void act(client, id, hold)
         .catch(passOver)
         .then(() => resolve())
-      void simulation.sleep(2 * LONGEST_WAIT_MS).then(resolve)
+      void simulation.sleep(2 * MAX_WAIT_MS).then(resolve)
     })
-    await simulation.sleep(draws.fraction(item + 2) ** 2 * LONGEST_AFTER_MS)
+    await simulation.sleep(draws.fraction(item + 2) ** 2 * MAX_CRASH_DELAY_MS)
     die(state, name, draws.fraction(item + 3) < 0.5)
   }
 }
@@ -141,7 +141,7 @@ function passOver(error: unknown): void {
 }
 
 /** Checks that all resources of dead clients are free again and that every pushed job completes. */
-async function inherit({ stage, held, pushed }: State): Promise<void> {
+async function checkReleased({ stage, held, pushed }: State): Promise<void> {
   const client = connect(stage, 'heir', SETTLE_MS)
   const heir = { ttlSeconds: TTL_SECONDS, timeoutMs: SETTLE_MS } as const
   const get = async (what: string, take: () => Promise<void>): Promise<void> => {

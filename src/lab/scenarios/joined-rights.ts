@@ -5,8 +5,8 @@
  */
 import { utf8 } from '../../platform/base/index.ts'
 import type { Client, Right } from '../../client/index.ts'
-import type { Turn } from './sketch.ts'
-import { callerAt, drawServer, outcomeOf, processOf, type Rights, TEAM } from './users-of-space.ts'
+import type { OperationContext } from './sketch.ts'
+import { callerAt, drawServer, outcomeOf, processOf, type AuthState, TEAM } from './users-of-space.ts'
 
 /** Number of distinct keys, each ending in one digit; ranges start and end at them. */
 const PLACES = 8
@@ -36,7 +36,10 @@ const ATTEMPTS: readonly RightCall[] = [
   },
 ]
 
-export async function useJoinedRights(turn: Turn, { stage, problems, refused }: Rights): Promise<void> {
+export async function useOverlappingPermissions(
+  turn: OperationContext,
+  { stage, problems, refused }: AuthState,
+): Promise<void> {
   const { client, id } = turn
   const space = turn.fraction(1) < 0.5 ? TEAM : undefined
   const { users } = space === undefined ? client : client.space(space)
@@ -89,7 +92,7 @@ function covers(given: readonly Given[], need: 'read' | 'write', { from, to }: R
 }
 
 /** Random source for one change and its calls. Draws are scarce, so each yields several small integers. */
-function rangesOf(turn: Turn, change: number): { integer(below: number): number; range(): Range } {
+function rangesOf(turn: OperationContext, change: number): { integer(below: number): number; range(): Range } {
   let left = Math.floor(turn.fraction(10 + change * DRAWS) * 2 ** 52)
   let more = 1
   const integer = (below: number): number => {

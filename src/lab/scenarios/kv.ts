@@ -21,7 +21,7 @@ import { runCase, several, type Stage } from '../run-case.ts'
 import { drawCase, type Scenario } from '../scenario.ts'
 import type { SimServer } from '../cluster.ts'
 import type { ServerOptions } from '../../cluster/member/index.ts'
-import { trustSome } from './trust.ts'
+import { maybeUseLeaseReads } from './trust.ts'
 
 /** Small bounds, so that a short run compacts its log, rotates segments and sends snapshots. */
 const SMALL = { checkpointBytes: 8_192, checkpointDelayMs: 300, segmentBytes: 65_536 } as const
@@ -30,12 +30,12 @@ const KEPT_ENTRIES = [64, 8] as const
 /** With 800 ms the server times out before its client does, and must report the outcome correctly. */
 const REQUEST_TIMEOUTS_MS = [7_000, 800] as const
 /** Maximum value padding in bytes. Large values make multi-sector writes that a crash can tear. */
-const LONGEST_PADDINGS = [0, 6_000] as const
+const MAX_PADDINGS = [0, 6_000] as const
 const RETENTION_MS = 2_000
-const COMPARE_MS = 700
+const HASH_CHECK_MS = 700
 const SETTLE_MS = 15_000
 /** How long clients keep running after all faults have healed. */
-const MENDED_MS = 2_500
+const AFTER_HEAL_MS = 2_500
 const CLIENT_TIMEOUT_MS = 3_000
 const READER_TIMEOUT_MS = 1_000
 const READER_PAUSE_MS = 80
@@ -58,7 +58,9 @@ export const KV: Scenario = {
   summary:
     'one to seven servers, clients that read, write, delete and compare-and-set: linearizable, alive, equal at the end',
   draw: (seed, changes) =>
-    trustSome(drawCase(seed, { servers: oneOf(SIZES, seed), clients: CLIENTS, durationMs: 10_000, ...changes })),
+    maybeUseLeaseReads(
+      drawCase(seed, { servers: oneOf(SIZES, seed), clients: CLIENTS, durationMs: 10_000, ...changes }),
+    ),
   run: runKv(),
 }
 
@@ -66,7 +68,7 @@ export const MEMBERS: Scenario = {
   name: 'members',
   summary: 'one to five servers whose members come, go and are replaced meanwhile: as kv',
   draw: (seed, changes) =>
-    trustSome(
+    maybeUseLeaseReads(
       drawCase(
         seed,
         { servers: oneOf(CHANGED_SIZES, seed), clients: CLIENTS, durationMs: 7_000, ...changes },
@@ -83,7 +85,7 @@ function oneOf(sizes: readonly number[], seed: number): number {
 
 /** `atEnd` is an optional final check on the healed servers, which returns its problems. */
 export function runKv(
-  characterOf: (seed: Seed) => Character = drawCharacter,
+  settingsOf: (seed: Seed) => RunSettings = drawRunSettings,
   atEnd?: (stage: Stage, members: readonly SimServer[]) => Promise<readonly string[]>,
 ): Scenario['run'] {
   return async (given, doors) => {
@@ -95,21 +97,21 @@ export function runKv(
       mendedMs,
       ballast = 0,
       space,
-    } = characterOf(given.seed)
+    } = settingsOf(given.seed)
     const server = {
       electionTimeoutMs,
       requestTimeoutMs,
       tuning,
       // Also exercise auto-compaction and the periodic hash check of replicas.
       autoCompaction: { mode: 'periodic', retentionMs: RETENTION_MS },
-      corruptCheckMs: COMPARE_MS,
+      corruptCheckMs: HASH_CHECK_MS,
     } as const
     return runCase(given, doors, server, (stage) => {
       const { seed, simulation, cluster, problems } = stage
       const history = createHistory(() => simulation.nowMs)
       const { trustsClocks } = given.workload
       const keysOf = (client: Client): Client => (space === undefined ? client : client.space(space))
-      const table: Table = { stage, history, longestPadding, trustsClocks, keysOf }
+      const table: ClientContext = { stage, history, longestPadding, trustsClocks, keysOf }
       const readers = cluster.servers.map(
         (server) => [`reader-${server.name}`, async () => readFrom(table, server)] as const,
       )
@@ -129,7 +131,7 @@ export function runKv(
         },
         judge() {
           const operations = history.operations()
-          const evidence = judge(operations)
+          const evidence = checkHistory(operations)
           const problems = problemsOf(evidence)
           return { answered: history.answered, problems, history: operations, evidence }
         },
@@ -139,7 +141,7 @@ export function runKv(
 }
 
 /** State shared by a run's clients. */
-type Table = Recording & {
+type ClientContext = Recording & {
   readonly stage: Stage
   /** Scopes a client to the space under test. */
   readonly keysOf: (client: Client) => Client
@@ -148,7 +150,7 @@ type Table = Recording & {
 /** Maximum operations listed in a problem message. */
 const SHOWN = 6
 
-function judge(operations: readonly Operation[]): readonly Evidence<Operation>[] {
+function checkHistory(operations: readonly Operation[]): readonly Evidence<Operation>[] {
   const found = [...judgeRevisions(operations)]
   const verdict = checkLinearizable(operations)
   if (verdict.verdict === 'unknown') {
@@ -170,7 +172,7 @@ function describe({ client, call, outcome, invoked, completed }: Operation): str
 }
 
 /** A client's main loop: pause, then one random operation. */
-async function work(table: Table, endpoints: readonly string[], name: string, draws: Draws): Promise<void> {
+async function work(table: ClientContext, endpoints: readonly string[], name: string, draws: Draws): Promise<void> {
   const { stage } = table
   const { simulation } = stage
   const first = draws.integer(0, endpoints.length)
@@ -231,7 +233,7 @@ async function load(stage: Stage, count: number): Promise<void> {
 }
 
 /** Reads from a single server, even while it is partitioned or down, to catch stale reads. */
-async function readFrom(table: Table, server: SimServer): Promise<void> {
+async function readFrom(table: ClientContext, server: SimServer): Promise<void> {
   const { stage } = table
   const { seed, simulation } = stage
   const name = `reader-${server.name}`
@@ -252,7 +254,7 @@ async function readFrom(table: Table, server: SimServer): Promise<void> {
 }
 
 /** Settings that vary per seed. */
-export type Character = {
+export type RunSettings = {
   readonly electionTimeoutMs: number
   readonly requestTimeoutMs: number
   /** Maximum padding per value, in bytes. */
@@ -267,23 +269,23 @@ export type Character = {
 }
 
 /** Draws a seed's timeouts, log retention and value sizes. */
-function drawCharacter(seed: Seed): Character {
+function drawRunSettings(seed: Seed): RunSettings {
   const draws = drawsOf(seed, 'character', 'cluster')
   const one = <T>(item: number, choices: readonly T[]): T => choices[draws.integer(item, choices.length)] as T
   const ballast = one(4, BALLASTS)
   return {
     electionTimeoutMs: one(0, ELECTION_TIMEOUTS_MS),
     requestTimeoutMs: one(3, REQUEST_TIMEOUTS_MS),
-    longestPadding: one(2, LONGEST_PADDINGS),
+    longestPadding: one(2, MAX_PADDINGS),
     ballast,
     // Checkpoint less often with filler keys, since each checkpoint writes megabytes.
     tuning: { ...SMALL, keepEntries: one(1, KEPT_ENTRIES), ...(ballast > 0 && { checkpointDelayMs: 1_000 }) },
-    mendedMs: MENDED_MS,
+    mendedMs: AFTER_HEAL_MS,
   }
 }
 
 /** Checks that after healing, every server serves reads and writes and has the same contents. */
-async function settle(table: Table, servers: readonly SimServer[]): Promise<readonly string[]> {
+async function settle(table: ClientContext, servers: readonly SimServer[]): Promise<readonly string[]> {
   const problems: string[] = []
   const { world } = table.stage.simulation.process('settle')
   const replicas: Replica[] = []

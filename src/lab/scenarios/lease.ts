@@ -53,7 +53,7 @@ const KEPT_KEY = 'kept'
 const KEPT: ReadonlySet<string> = new Set([KEPT_KEY])
 /** Time limit for electing a leader after healing. */
 const SETTLE_MS = 6_000
-const LONGEST_TTL = 6
+const MAX_TTL_SECONDS = 6
 /** Deletes a lease's keys one per turn, with checkpoints in between, so that a crash can interrupt the deletion. */
 const TUNING = {
   keepEntries: 64,
@@ -71,7 +71,7 @@ export const LEASE: Scenario = {
   async run(given, doors) {
     const character = drawsOf(given.seed, 'leases', 'character')
     const electionTimeoutMs = ELECTION_TIMEOUTS_MS[character.integer(0, ELECTION_TIMEOUTS_MS.length)] as number
-    const goneMs = (LONGEST_TTL * 1_000 + electionTimeoutMs) / SLOWEST_CLOCK + SETTLE_MS
+    const goneMs = (MAX_TTL_SECONDS * 1_000 + electionTimeoutMs) / SLOWEST_CLOCK + SETTLE_MS
     return runCase(given, doors, { electionTimeoutMs, tuning: TUNING }, (stage) => {
       const { seed, simulation, cluster } = stage
       const state: State = { stage, held: [], told: new Map() }
@@ -101,7 +101,7 @@ export const LEASE: Scenario = {
         judge() {
           const { found, ends } = judgeLeaseKeys(state.told, KEPT)
           stage.problems.push(...problemsOf(found))
-          judgeTimes(state, ends)
+          checkExpiryTimes(state, ends)
           const { held } = state
           const tally = {
             expired: held.filter(({ lease, isRevoked }) => ends.has(lease.id) && !isRevoked).length,
@@ -147,7 +147,7 @@ async function hold(name: string, draws: Draws, state: State): Promise<void> {
     await simulation.sleep(draws.fraction(item + 7) * 300)
     if (!stage.does(name, n)) continue
     try {
-      const lease = await client.grantLease(1 + draws.integer(item, LONGEST_TTL), {
+      const lease = await client.grantLease(1 + draws.integer(item, MAX_TTL_SECONDS), {
         keepAlive: draws.fraction(item + 1) < 0.8,
       })
       const held: Held = {
@@ -204,7 +204,7 @@ async function keep(client: Client, held: Held, draws: Draws, item: number, stat
     await simulation.sleep(200 + draws.fraction(item + 8) * 600)
     try {
       const times = await client.leaseTimeToLive(held.lease.id)
-      if (times === undefined) early(held, simulation.nowMs, 'the cluster says that it is gone', state)
+      if (times === undefined) checkNotEarly(held, simulation.nowMs, 'the cluster says that it is gone', state)
     } catch (error) {
       if (!(error instanceof SkeinError)) throw error
     }
@@ -223,11 +223,11 @@ async function sample(held: Held, state: State): Promise<void> {
     await simulation.sleep(SAMPLE_MS)
   }
   const why = signal.reason instanceof SkeinError ? signal.reason.message : String(signal.reason)
-  if (why.endsWith('is gone')) early(held, simulation.nowMs, 'it could not be kept alive', state)
+  if (why.endsWith('is gone')) checkNotEarly(held, simulation.nowMs, 'it could not be kept alive', state)
 }
 
 /** Reports a problem if the lease, gone by `atMs` as `what` shows, expired early. */
-function early(
+function checkNotEarly(
   { lease, holder, ttlMs, validUntilMs, isRevoked }: Held,
   atMs: number,
   what: string,
@@ -252,9 +252,9 @@ async function follow(simulation: Simulation, client: Client, state: State): Pro
   }
 }
 
-function judgeTimes(state: State, ends: ReadonlyMap<bigint, number>): void {
+function checkExpiryTimes(state: State, ends: ReadonlyMap<bigint, number>): void {
   for (const held of state.held) {
     const atMs = ends.get(held.lease.id)
-    if (atMs !== undefined) early(held, atMs, 'its keys were seen to vanish', state)
+    if (atMs !== undefined) checkNotEarly(held, atMs, 'its keys were seen to vanish', state)
   }
 }

@@ -7,11 +7,11 @@ import type { Client } from '../../client/index.ts'
 import type { Stage } from '../run-case.ts'
 import type { Scenario } from '../scenario.ts'
 import { drawCase } from '../scenario.ts'
-import type { Sketch, Turn } from './sketch.ts'
+import type { ScenarioTemplate, OperationContext } from './sketch.ts'
 import { scenarioFrom } from './sketch.ts'
-import { createSurely, drawWithSpaces } from './space-plan.ts'
-import { awaitRest } from './space-rest.ts'
-import { cutSomewhere, endOfCuts } from './wide-cuts.ts'
+import { createSpaceWithRetries, drawWithSpaces } from './space-plan.ts'
+import { awaitStablePlacement } from './space-rest.ts'
+import { splitRandomShard, awaitSplits } from './wide-cuts.ts'
 
 const SERVERS = 5
 const CLIENTS = 4
@@ -20,8 +20,8 @@ const DURATION_MS = 8_000
 const CHANGES_MS = [150, 900] as const
 /** Downtime after which a server's replicas are re-created elsewhere. */
 const REPLACE_AFTER_MS = 1_000
-const WIDE = 'users'
-const CUTS: readonly string[] = ['h/', 'q/']
+const SHARDED = 'users'
+const SPLIT_KEYS: readonly string[] = ['h/', 'q/']
 /** The permanent spaces and their replication factors. */
 const STAYING: ReadonlyMap<string, number> = new Map([
   ['pair', 2],
@@ -35,35 +35,35 @@ const PARTS = 0.02
 
 type State = { readonly stage: Stage; readonly made: Set<string>; readonly problems: string[] }
 
-const SKETCH: Sketch<State, readonly [stage: Stage]> = {
+const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
   name: 'leaving',
   summary: 'servers are replaced, removed and drained while spaces are made, moved and cut: each keeps its majority',
   server: { replaceAfterMs: REPLACE_AFTER_MS },
   begin: (stage) => ({ stage, made: new Set(STAYING.keys()), problems: [] }),
   async prepare(client, _state, sleep) {
-    for (const [name, copies] of STAYING) await createSurely(client, name, { copies }, sleep)
-    await untilMade(async () => client.spaces.createWide(WIDE, { cuts: CUTS }), sleep)
+    for (const [name, copies] of STAYING) await createSpaceWithRetries(client, name, { copies }, sleep)
+    await untilMade(async () => client.spaces.createWide(SHARDED, { cuts: SPLIT_KEYS }), sleep)
   },
   async act(turn, { made }) {
     const kind = turn.fraction(20)
-    if (kind < MOVES) return changeCopies(turn)
+    if (kind < MOVES) return changeReplicas(turn)
     if (kind < MOVES + MADE) {
       const name = `of-${turn.id}`
       await turn.client.spaces.create(name, { copies: 1 + turn.integer(21, 3) })
       return void made.add(name)
     }
-    if (kind < MOVES + MADE + PARTS) return cutSomewhere(turn, WIDE)
+    if (kind < MOVES + MADE + PARTS) return splitRandomShard(turn, SHARDED)
     const names = Array.from(made)
     await turn.client
       .space(names[turn.integer(22, names.length)] ?? 'three')
       .put(`key/${turn.integer(23, 20)}`, turn.id)
   },
   async settle(client, { stage, made, problems }, sleep) {
-    problems.push(...(await endOfCuts(client, WIDE, () => stage.simulation.nowMs, sleep)))
-    problems.push(...(await awaitRest(client, sleep)))
+    problems.push(...(await awaitSplits(client, SHARDED, () => stage.simulation.nowMs, sleep)))
+    problems.push(...(await awaitStablePlacement(client, sleep)))
     for (const name of made) await client.space(name).put('last', 'one')
   },
-  judge: ({ problems }) => problems,
+  check: ({ problems }) => problems,
 }
 
 async function untilMade(make: () => Promise<unknown>, sleep: (ms: number) => Promise<void>): Promise<void> {
@@ -80,7 +80,7 @@ async function untilMade(make: () => Promise<unknown>, sleep: (ms: number) => Pr
 }
 
 /** Changes a permanent space's replication factor, or moves one of its replicas. */
-async function changeCopies({ client, fraction, integer }: Turn): Promise<void> {
+async function changeReplicas({ client, fraction, integer }: OperationContext): Promise<void> {
   const names = Array.from(STAYING.keys())
   const name = names[integer(24, names.length)] ?? 'three'
   if (fraction(25) < 0.3) return void (await client.spaces.resize(name, 2 + integer(26, 3)))
@@ -99,7 +99,7 @@ async function routeOf(
   return [copies[choose(copies.length)]?.memberId, others[choose(others.length)]?.memberId]
 }
 
-const drawn = scenarioFrom(SKETCH)
+const drawn = scenarioFrom(TEMPLATE)
 
 export const LEAVING: Scenario = {
   ...drawn,

@@ -4,7 +4,7 @@
  */
 import type { Client, RateLimiter, View } from '../../client/index.ts'
 import { codecs } from '../../client/index.ts'
-import { isUnknown, type Sketch } from './sketch.ts'
+import { isUnknownOutcome, type ScenarioTemplate } from './sketch.ts'
 
 /**
  * `allowed` counts admitted calls, `maybe` those in flight or unknown. `refusedAt` is their lowest sum at a rejection.
@@ -26,7 +26,7 @@ const limiterOf = (client: Client): RateLimiter =>
 
 const effectsOf = (client: Client): View<string> => client.with({ codec: codecs.text, prefix: 'effects/' })
 
-export const LIMIT_OF_RATE: Sketch<State> = {
+export const RATE_LIMIT: ScenarioTemplate<State> = {
   name: 'limit',
   summary: 'many ask for calls under a rate limit: as many are let through as it allows',
   begin: () => ({ allowed: 0, maybe: 0, refusedAt: undefined, answers: new Map(), problems: [] }),
@@ -44,7 +44,7 @@ export const LIMIT_OF_RATE: Sketch<State> = {
       if (allowed) state.allowed++
       else state.refusedAt = Math.min(state.refusedAt ?? LIMIT, state.allowed + state.maybe)
     } catch (error) {
-      if (!isUnknown(error)) state.maybe--
+      if (!isUnknownOutcome(error)) state.maybe--
       throw error
     }
   },
@@ -61,7 +61,7 @@ export const LIMIT_OF_RATE: Sketch<State> = {
       state.allowed++
     }
   },
-  judge: ({ allowed, maybe, refusedAt, problems }) => [
+  check: ({ allowed, maybe, refusedAt, problems }) => [
     ...problems,
     ...(allowed > LIMIT ? [`limit-over: ${allowed} calls were let through, and ${LIMIT} are allowed`] : []),
     ...(allowed + maybe < LIMIT

@@ -29,10 +29,10 @@ const TTL_SECONDS = 2
 const CONTENDED = 'lock'
 const GUARDED_KEY = 'guarded'
 /** Key range of the lock's wait queue, including the holder. */
-const LINE = `${CONTENDED}/`
-const LINE_END = `${CONTENDED}0`
+const WAIT_QUEUE = `${CONTENDED}/`
+const WAIT_QUEUE_END = `${CONTENDED}0`
 /** Maximum delay of a guarded write; longer than the lease TTL. */
-const LONGEST_WRITE_MS = 12_000
+const MAX_WRITE_DELAY_MS = 12_000
 const SETTLE_MS = 30_000
 
 /** Changes to the lock's wait queue and writes to the guarded key, in revision order. */
@@ -57,7 +57,8 @@ type State = {
 export const LOCK: Scenario = {
   name: 'lock',
   summary: 'three servers, workers that lose a lock and write all the same: what compares fencing tokens refuses it',
-  draw: (seed, changes) => withCuts(drawCase(seed, { servers: 3, clients: 3, durationMs: 12_000, ...changes })),
+  draw: (seed, changes) =>
+    withHolderPartitions(drawCase(seed, { servers: 3, clients: 3, durationMs: 12_000, ...changes })),
   run: async (given, doors) =>
     runCase(given, doors, { electionTimeoutMs: 300 }, (stage) => {
       const state: State = {
@@ -84,14 +85,14 @@ export const LOCK: Scenario = {
         judge() {
           const { holds, losses, overlaps, hadBy } = state
           const tally = { losses, overlaps, fenced: told.writes.length }
-          return { answered: holds, tally, problems: judgeLock(hadBy, told) }
+          return { answered: holds, tally, problems: checkLock(hadBy, told) }
         },
       }
     }),
 }
 
 /** Checks the holders' fencing tokens, and the guarded writes against the wait queue. */
-export function judgeLock(hadBy: readonly Hold[], { line, writes }: StoreHistory): readonly string[] {
+export function checkLock(hadBy: readonly Hold[], { line, writes }: StoreHistory): readonly string[] {
   const tokens = writes.map(({ token }) => token)
   return [
     ...problemsOf(judgeTokens(hadBy)),
@@ -101,7 +102,7 @@ export function judgeLock(hadBy: readonly Hold[], { line, writes }: StoreHistory
 }
 
 /** Adds faults that partition the lock holder for longer than its lease TTL. */
-function withCuts(drawn: Case): Case {
+function withHolderPartitions(drawn: Case): Case {
   const { seed, plan, workload } = drawn
   const draws = drawsOf(seed, 'cut', 'holder')
   const faults: Fault[] = [...plan]
@@ -141,7 +142,7 @@ async function work(name: string, draws: Draws, state: State): Promise<void> {
         for (let i = 1; i <= writes && !lock.signal.aborted; i++) {
           // Delay most writes after the first, so that the lock can be lost while one is in flight.
           const isLate = i > 1 && draws.fraction(item + i) < 0.7
-          await simulation.sleep(isLate ? draws.fraction(item + 10 + i) * LONGEST_WRITE_MS : 5)
+          await simulation.sleep(isLate ? draws.fraction(item + 10 + i) * MAX_WRITE_DELAY_MS : 5)
           if (lock.token < state.newest) state.overlaps++
           state.newest = Math.max(state.newest, lock.token)
           const write = view.op.put(GUARDED_KEY, String(lock.token))
@@ -190,12 +191,16 @@ async function historyOf({ stage }: State): Promise<StoreHistory> {
   const writes: FencedWrite[] = []
   if (last === undefined) return { line, writes }
   // One watch covers both ranges, so that it can stop at the last write.
-  for await (const { revision, events } of client.watch({ key: GUARDED_KEY, rangeEnd: LINE_END, startRevision: 1 })) {
+  for await (const { revision, events } of client.watch({
+    key: GUARDED_KEY,
+    rangeEnd: WAIT_QUEUE_END,
+    startRevision: 1,
+  })) {
     for (const { type, kv } of events) {
       const key = strictText(kv.key) ?? ''
       if (key === GUARDED_KEY) writes.push({ revision: kv.modRevision, token: Number(strictText(kv.value)) })
       // Ignore other keys in the range, which faults wrote.
-      else if (key.startsWith(LINE)) line.push({ revision: kv.modRevision, key, isThere: type === 'put' })
+      else if (key.startsWith(WAIT_QUEUE)) line.push({ revision: kv.modRevision, key, isThere: type === 'put' })
     }
     if (revision >= last) break
   }

@@ -1,11 +1,11 @@
 /** Compares the chunks on all servers' disks with the application's objects. Each object is one chunk. */
-import { DEFAULT_COPIES, SAFE_COPIES, text } from '../../platform/base/index.ts'
+import { DEFAULT_REPLICAS, MIN_SAFE_REPLICAS, text } from '../../platform/base/index.ts'
 import type { SimServer } from '../cluster.ts'
-import { FILE_BYTES, type Stock } from './many-files-stock.ts'
+import { FILE_BYTES, type BucketModel } from './many-files-stock.ts'
 
 const CHUNK = /\/files\/.*\/[0-9a-f]{32}-0$/
 
-export interface StockOnDisks {
+export interface DiskChecks {
   /** Reports objects that would not survive the loss of one server. */
   unsafe(): readonly string[]
   /** Reports under- or over-replicated objects, and orphaned chunks. */
@@ -14,7 +14,7 @@ export interface StockOnDisks {
   wholeOn(server: SimServer): readonly string[]
 }
 
-export function watchDisks(servers: readonly SimServer[], { files }: Pick<Stock, 'files'>): StockOnDisks {
+export function watchDisks(servers: readonly SimServer[], { files }: Pick<BucketModel, 'files'>): DiskChecks {
   /** Chunk contents by path, which is the same on all servers. */
   const contents = new Map<string, string>()
 
@@ -42,10 +42,10 @@ export function watchDisks(servers: readonly SimServer[], { files }: Pick<Stock,
 
   return {
     unsafe: () =>
-      filesWith(count(), (disks) => disks < SAFE_COPIES).map((some) => `outlives: one loss could take ${some}`),
+      filesWith(count(), (disks) => disks < MIN_SAFE_REPLICAS).map((some) => `outlives: one loss could take ${some}`),
     untidy() {
       const copies = count()
-      const wrong = filesWith(copies, (disks) => disks !== DEFAULT_COPIES)
+      const wrong = filesWith(copies, (disks) => disks !== DEFAULT_REPLICAS)
       return [
         ...wrong.map((some) => `copies: the number of copies is wrong for ${some}`),
         ...(copies.size > files.size
@@ -54,6 +54,6 @@ export function watchDisks(servers: readonly SimServer[], { files }: Pick<Stock,
       ]
     },
     wholeOn: ({ process: { disk } }) =>
-      Array.from(count()).flatMap(([path, disks]) => (disks >= DEFAULT_COPIES && disk.isDurable(path) ? [path] : [])),
+      Array.from(count()).flatMap(([path, disks]) => (disks >= DEFAULT_REPLICAS && disk.isDurable(path) ? [path] : [])),
   }
 }

@@ -2,8 +2,8 @@
 import { equalBytes, utf8 } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
 import { readXml } from '../../objects/s3/index.ts'
-import { type Asking, askSurely } from './files-asking.ts'
-import type { FilesAnswer, FilesRequest } from './files-client.ts'
+import { type S3Context, sendWithRetries } from './files-asking.ts'
+import type { SimS3Response, SimS3Request } from './files-client.ts'
 
 /** Name of the application's simulated machine. */
 export const APPLICATION = 'application'
@@ -11,21 +11,21 @@ export const APPLICATION = 'application'
 export const FILE_BYTES = 32
 const AT_ONCE = 16
 /** Prefix of objects that expire at the first midnight. It sorts last, so the lifecycle scan must page far. */
-const PASSING = 'passing/'
+const EXPIRING_PREFIX = 'passing/'
 const PASSING_SHARE = 0.1
 /** Target page count of a listing, unless S3's page size limit forces more. */
 const PAGES = 20
 
-const RULE: FilesRequest = {
+const RULE: SimS3Request = {
   method: 'PUT',
   path: '?lifecycle',
   body: utf8(
-    `<LifecycleConfiguration><Rule><Status>Enabled</Status><Filter><Prefix>${PASSING}</Prefix></Filter>` +
+    `<LifecycleConfiguration><Rule><Status>Enabled</Status><Filter><Prefix>${EXPIRING_PREFIX}</Prefix></Filter>` +
       '<Expiration><Date>2026-01-02T00:00:00Z</Date></Expiration></Rule></LifecycleConfiguration>',
   ),
 }
 
-export interface Stock {
+export interface BucketModel {
   /** Expected content by object key. An object is absent while being changed. */
   readonly files: ReadonlyMap<string, string>
   readonly answered: number
@@ -38,8 +38,8 @@ export interface Stock {
   compare(client: Client, members: readonly bigint[]): Promise<void>
 }
 
-export type StockContext = {
-  readonly asking: Asking
+export type BucketModelContext = {
+  readonly asking: S3Context
   readonly draw: () => number
   readonly problems: Pick<string[], 'push'>
 }
@@ -53,16 +53,20 @@ async function forEach<T>(items: readonly T[], work: (item: T) => Promise<void>)
   await Promise.all(Array.from({ length: AT_ONCE }, worker))
 }
 
-export function createStock({ asking, draw, problems }: StockContext): Stock {
+export function createBucketModel({ asking, draw, problems }: BucketModelContext): BucketModel {
   const files = new Map<string, string>()
   const sleep = async (ms: number): Promise<void> => asking.stage.simulation.sleep(ms)
   let requests = 0
 
-  const ask = async (request: FilesRequest): Promise<FilesAnswer> => {
+  const ask = async (request: SimS3Request): Promise<SimS3Response> => {
     const number = requests++
-    return askSurely(asking, { id: `${APPLICATION}-${number}`, integer: (_, below) => number % below, sleep }, request)
+    return sendWithRetries(
+      asking,
+      { id: `${APPLICATION}-${number}`, integer: (_, below) => number % below, sleep },
+      request,
+    )
   }
-  const write = async (request: FilesRequest): Promise<void> => {
+  const write = async (request: SimS3Request): Promise<void> => {
     const { status } = await ask(request)
     if (status >= 300) problems.push(`alive: ${request.method} ${request.path} is refused with ${status}`)
   }
@@ -88,11 +92,14 @@ export function createStock({ asking, draw, problems }: StockContext): Stock {
     },
     async fill(count) {
       await write(RULE)
-      const names = Array.from({ length: count }, (_, i) => `${i < count * PASSING_SHARE ? PASSING : 'kept/'}${i}`)
+      const names = Array.from(
+        { length: count },
+        (_, i) => `${i < count * PASSING_SHARE ? EXPIRING_PREFIX : 'kept/'}${i}`,
+      )
       await forEach(names, put)
     },
     async change(count) {
-      const names = Array.from(files.keys()).filter((name) => !name.startsWith(PASSING))
+      const names = Array.from(files.keys()).filter((name) => !name.startsWith(EXPIRING_PREFIX))
       const chosen = new Set(Array.from({ length: count }, () => names[Math.floor(draw() * names.length)] ?? ''))
       await forEach(Array.from(chosen), async (path) => {
         files.delete(path)
@@ -100,7 +107,7 @@ export function createStock({ asking, draw, problems }: StockContext): Stock {
       })
     },
     passMidnight() {
-      for (const name of files.keys()) if (name.startsWith(PASSING)) files.delete(name)
+      for (const name of files.keys()) if (name.startsWith(EXPIRING_PREFIX)) files.delete(name)
     },
     async compare(client, members) {
       expectAll('the listing', await list(ask, Math.ceil(files.size / PAGES)))
@@ -121,7 +128,7 @@ export function createStock({ asking, draw, problems }: StockContext): Stock {
   }
 }
 
-async function list(ask: (request: FilesRequest) => Promise<FilesAnswer>, most: number): Promise<readonly string[]> {
+async function list(ask: (request: SimS3Request) => Promise<SimS3Response>, most: number): Promise<readonly string[]> {
   const names: string[] = []
   for (let more = ''; ;) {
     const xml = readXml((await ask({ method: 'GET', path: `?list-type=2&max-keys=${most}${more}` })).body)

@@ -7,17 +7,17 @@
  * 100,000 objects are too slow for a campaign, so object count and page size are scaled down together. Clocks leap
  * between events, so the scenario runs its own simulation.
  */
-import { DEFAULT_COPIES, SkeinError } from '../../platform/base/index.ts'
+import { DEFAULT_REPLICAS, SkeinError } from '../../platform/base/index.ts'
 import { type Client, connectClient } from '../../client/index.ts'
 import { createSimCluster, type SimCluster, type SimServer } from '../cluster.ts'
-import { broken, unended } from '../problems.ts'
+import { unexpectedCrashes, describeAbortedRun } from '../problems.ts'
 import type { Scenario } from '../scenario.ts'
 import { drawsOf } from '../sim/draws.ts'
 import { type Simulation, simulationOf } from '../sim/simulation.ts'
 import { BUCKET } from './files-asking.ts'
 import { openBucket } from './files-client.ts'
-import { type StockOnDisks, watchDisks } from './many-files-disks.ts'
-import { APPLICATION, createStock, FILE_BYTES, type Stock } from './many-files-stock.ts'
+import { type DiskChecks, watchDisks } from './many-files-disks.ts'
+import { APPLICATION, createBucketModel, FILE_BYTES, type BucketModel } from './many-files-stock.ts'
 
 const HOUR_MS = 3_600_000
 const DAY_MS = 24 * HOUR_MS
@@ -26,12 +26,12 @@ const ROUNDS = 4
 const SERVERS = 4
 const ELECTION_TIMEOUT_MS = 2_000
 const TIMEOUT_MS = 30_000
-const LOOK_MS = 250
+const POLL_MS = 250
 /** From this object count on, the production page size is used. */
 const REAL_FILES = 40_000
 /** Objects per record of page size, so that a few hundred objects span about as many pages as 100,000 do. */
 const FILES_FOR_RECORD = 400
-const LEAST_PAGE = 2
+const MIN_PAGE_RECORDS = 2
 /** Fraction of objects changed per round, and of its chunks that one disk loses. */
 const CHANGED_SHARE = 0.08
 const LOST_SHARE = 0.05
@@ -48,13 +48,13 @@ type State = {
   readonly problems: string[]
   readonly tally: { files: number; restarts: number; moved: number; lost: number; hours: number }
 }
-type Day = State & { readonly client: Client; readonly stock: Stock; readonly disks: StockOnDisks }
+type Day = State & { readonly client: Client; readonly stock: BucketModel; readonly disks: DiskChecks }
 
 /** Time for background work between two clock leaps. */
 const pauseOf = ({ count }: Pick<State, 'count'>): number => 3 * ELECTION_TIMEOUT_MS + count
 
 async function untilAllRun({ simulation, cluster }: State): Promise<void> {
-  while (cluster.leader() === undefined || cluster.servers.some(({ up }) => !up)) await simulation.sleep(LOOK_MS)
+  while (cluster.leader() === undefined || cluster.servers.some(({ up }) => !up)) await simulation.sleep(POLL_MS)
 }
 
 function leap({ simulation, cluster, tally }: State, byMs: number): void {
@@ -89,7 +89,7 @@ async function drain(day: Day, server: SimServer, undo: boolean): Promise<void> 
       return void (await day.client.spaces.drain(server.member?.id, { undo }))
     } catch (error) {
       if (!(error instanceof SkeinError)) throw error
-      await day.simulation.sleep(LOOK_MS)
+      await day.simulation.sleep(POLL_MS)
     }
   }
 }
@@ -135,12 +135,12 @@ async function miscounted({ client, stock }: Day): Promise<readonly string[]> {
   const { servers } = await client.buckets.check()
   const parts = servers.reduce((sum, server) => sum + server.parts, 0)
   const bytes = servers.reduce((sum, server) => sum + server.bytes, 0)
-  const wanted = stock.files.size * DEFAULT_COPIES
+  const wanted = stock.files.size * DEFAULT_REPLICAS
   if (parts === wanted && bytes === wanted * FILE_BYTES) return []
   return [`counted: the servers have ${wanted} copies of ${FILE_BYTES} bytes, and count ${parts} with ${bytes} bytes`]
 }
 
-async function judge(day: Day): Promise<void> {
+async function checkFinalState(day: Day): Promise<void> {
   const { cluster, client, stock, disks, problems } = day
   for (let passedMs = 0; ; passedMs += TIDY_LEAP_MS) {
     await watch(day)
@@ -162,12 +162,12 @@ async function play(state: State): Promise<number> {
     timeoutMs: TIMEOUT_MS,
   })
   const signer = await openBucket(client, BUCKET, async (ms) => simulation.sleep(ms))
-  const stock = createStock({ asking: { stage: state, signer }, draw: () => draw('application'), problems })
+  const stock = createBucketModel({ asking: { stage: state, signer }, draw: () => draw('application'), problems })
   const day = { ...state, client, stock, disks: watchDisks(cluster.servers, stock) }
   await stock.fill(count)
   tally.files = stock.files.size
   await passDay(day)
-  await judge(day)
+  await checkFinalState(day)
   client.close()
   return stock.answered
 }
@@ -184,7 +184,7 @@ export const manyFiles = (count: number): Scenario => ({
   }),
   async run({ seed, workload }, doors) {
     const simulation = simulationOf({ seed, ...doors })
-    const pageRecords = Math.max(LEAST_PAGE, Math.round(count / FILES_FOR_RECORD))
+    const pageRecords = Math.max(MIN_PAGE_RECORDS, Math.round(count / FILES_FOR_RECORD))
     const cluster = createSimCluster(simulation, workload.servers, {
       electionTimeoutMs: ELECTION_TIMEOUT_MS,
       tuning: { files: { inlineBytes: FILE_BYTES - 1, ...(count < REAL_FILES && { pageRecords }) } },
@@ -205,11 +205,13 @@ export const manyFiles = (count: number): Scenario => ({
         limits,
       )
     } catch (error) {
-      problems.push(unended(error))
+      problems.push(describeAbortedRun(error))
     }
     return {
       traceHash: simulation.traceHash(),
-      problems: [...new Set([...cluster.problems, ...problems.slice(0, SHOWN_PROBLEMS), ...broken(simulation)])],
+      problems: [
+        ...new Set([...cluster.problems, ...problems.slice(0, SHOWN_PROBLEMS), ...unexpectedCrashes(simulation)]),
+      ],
       operations: ['application:1'],
       faults: {},
       answered,

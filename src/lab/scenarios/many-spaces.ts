@@ -6,12 +6,12 @@ import type { Client } from '../../client/index.ts'
 import type { Scenario } from '../scenario.ts'
 import type { Record } from './record.ts'
 import { REGISTER } from './register.ts'
-import type { Sketch } from './sketch.ts'
+import type { ScenarioTemplate } from './sketch.ts'
 import { scenarioFrom } from './sketch.ts'
-import type { SpaceLives } from './space-lives.ts'
-import { createSpaceLives } from './space-lives.ts'
-import { createSurely, drawWithSpaces } from './space-plan.ts'
-import { awaitFigures, awaitRest } from './space-rest.ts'
+import type { SpaceGenerations } from './space-lives.ts'
+import { createSpaceGenerations } from './space-lives.ts'
+import { createSpaceWithRetries, drawWithSpaces } from './space-plan.ts'
+import { awaitSizeMetrics, awaitStablePlacement } from './space-rest.ts'
 
 const SERVERS = 6
 const NAMES = ['one', 'two'] as const
@@ -23,23 +23,23 @@ const REPLACE_AFTER_MS = 2_000
 type State = {
   readonly records: ReadonlyMap<string, Record>
   /** Each client's short-lived spaces, by client name. */
-  readonly lives: Map<string, SpaceLives>
+  readonly lives: Map<string, SpaceGenerations>
   readonly problems: string[]
 }
 
-const SKETCH: Sketch<State> = {
+const TEMPLATE: ScenarioTemplate<State> = {
   name: 'spaces',
   summary:
     'six servers and several spaces that stay, or come and go: each linearizable, with all of its copies at the end',
   server: { replaceAfterMs: REPLACE_AFTER_MS },
   begin: () => ({ records: new Map(NAMES.map((name) => [name, REGISTER.begin()])), lives: new Map(), problems: [] }),
   async prepare(client, _state, sleep) {
-    for (const name of NAMES) await createSurely(client, name, {}, sleep)
+    for (const name of NAMES) await createSpaceWithRetries(client, name, {}, sleep)
   },
   async act(turn, { records, lives }) {
     if (turn.fraction(20) < LIVES) {
       const owner = turn.id.slice(0, turn.id.lastIndexOf('-'))
-      const own = lives.get(owner) ?? createSpaceLives(`of-${owner}`)
+      const own = lives.get(owner) ?? createSpaceGenerations(`of-${owner}`)
       lives.set(owner, own)
       return own.act(turn)
     }
@@ -49,22 +49,22 @@ const SKETCH: Sketch<State> = {
   },
   async settle(client, { records, lives, problems }, sleep, servers) {
     for (const [name, record] of records) await REGISTER.settle(client.space(name), record, sleep, servers)
-    problems.push(...(await awaitRest(client, sleep)))
-    problems.push(...(await awaitFigures(client, sleep)))
+    problems.push(...(await awaitStablePlacement(client, sleep)))
+    problems.push(...(await awaitSizeMetrics(client, sleep)))
     const leader = (await client.spaces.list()).find(({ name }) => name === NAMES[0])?.leader
     const victim = servers.find(({ running }) => running?.memberId === leader)
     if (problems.length === 0 && victim !== undefined && servers.length > 2) {
       victim.crash()
-      problems.push(...(await awaitRest(client, sleep, victim.name)))
+      problems.push(...(await awaitStablePlacement(client, sleep, victim.name)))
       for (const name of NAMES)
         if (!(await hasLastWrite(client, name))) problems.push(`space-lost: ${name} lost a write`)
       victim.start()
-      problems.push(...(await awaitRest(client, sleep)))
+      problems.push(...(await awaitStablePlacement(client, sleep)))
     }
     for (const own of lives.values()) await own.settle(client)
   },
-  judge: ({ records, lives, problems }) => [
-    ...[...records].flatMap(([name, record]) => REGISTER.judge(record).map((problem) => `${problem} (space ${name})`)),
+  check: ({ records, lives, problems }) => [
+    ...[...records].flatMap(([name, record]) => REGISTER.check(record).map((problem) => `${problem} (space ${name})`)),
     ...[...lives.values()].flatMap((own) => own.problems),
     ...problems,
   ],
@@ -74,7 +74,7 @@ const SKETCH: Sketch<State> = {
 const hasLastWrite = async (client: Client, name: string): Promise<boolean> =>
   (await client.space(name).get('register/last')) !== undefined
 
-const drawn = scenarioFrom(SKETCH)
+const drawn = scenarioFrom(TEMPLATE)
 
 export const SPACES: Scenario = {
   ...drawn,

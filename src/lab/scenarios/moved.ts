@@ -9,14 +9,14 @@ import { MEMBER_KINDS } from '../faults/members.ts'
 import { FAULT_KINDS } from '../faults/kinds.ts'
 import { drawPlan } from '../faults/plan.ts'
 import type { Scenario } from '../scenario.ts'
-import { judgeFoundAgain } from './found-again.ts'
+import { checkAddressPersistence } from './found-again.ts'
 import { runKv } from './kv.ts'
 
 const SIZES = [3, 5, 3, 1] as const
 const SHAPE = { clients: 3, durationMs: 6_000 } as const
 const FIRST_FAULT_MS = 1_500
 const GAPS_MS = [400, 1_500] as const
-const LONGEST_DOWN_MS = 1_500
+const MAX_DOWNTIME_MS = 1_500
 /** No server replacements: a new server must stay at the address announced to the cluster. */
 const WITHOUT: ReadonlySet<FaultKind> = new Set(
   FAULT_KINDS.filter((kind) => kind in LOSS_KINDS || kind in MEMBER_KINDS),
@@ -33,7 +33,7 @@ export const MOVED: Scenario = {
     const plan = [...others, ...movesOf(seed, servers, durationMs)].sort((a, b) => a.atMs - b.atMs)
     return { seed, plan, workload }
   },
-  run: runKv(undefined, judgeFoundAgain),
+  run: runKv(undefined, checkAddressPersistence),
 }
 
 function movesOf(seed: number, servers: number, untilMs: number): FaultPlan {
@@ -46,7 +46,7 @@ function movesOf(seed: number, servers: number, untilMs: number): FaultPlan {
     // Two in five address changes affect all servers.
     const count = draws.fraction(item + 2) < 0.4 ? servers : 1 + draws.integer(item + 2, servers)
     const targets = Array.from({ length: count }, (_, i): Target => (first + i) % servers)
-    const downMs = Math.round(draws.fraction(item + 3) ** 2 * LONGEST_DOWN_MS)
+    const downMs = Math.round(draws.fraction(item + 3) ** 2 * MAX_DOWNTIME_MS)
     moves.push({ kind: 'move', atMs, params: { targets, downMs } })
   }
 }

@@ -5,9 +5,9 @@
 import { codecs } from '../../client/index.ts'
 import type { AvailableSpace, Client, WideSpace } from '../../client/index.ts'
 import type { SimServer } from '../cluster.ts'
-import type { Turn } from './sketch.ts'
-import { createSurely } from './space-plan.ts'
-import { callerAt, type CallOutcome, drawServer, outcomeOf, processOf, type Rights, TEAM } from './users-of-space.ts'
+import type { OperationContext } from './sketch.ts'
+import { createSpaceWithRetries } from './space-plan.ts'
+import { callerAt, type CallOutcome, drawServer, outcomeOf, processOf, type AuthState, TEAM } from './users-of-space.ts'
 
 type Access = 'read' | 'write'
 type TriedCall<Space> = {
@@ -91,8 +91,8 @@ const KINDS: readonly Kind[] = [
  * Creates the spaces and one user per permission. The strong space has its own users; the others use those of
  * `default`.
  */
-export async function openNarrow(client: Client, sleep: (ms: number) => Promise<void>): Promise<void> {
-  await createSurely(client, CARTS, { kind: 'available', copies: 2 }, sleep)
+export async function createRestrictedUsers(client: Client, sleep: (ms: number) => Promise<void>): Promise<void> {
+  await createSpaceWithRetries(client, CARTS, { kind: 'available', copies: 2 }, sleep)
   await client.spaces.createWide(PEOPLE, { copies: 2 })
   const team = client.space(TEAM)
   for (const may of USERS) {
@@ -106,25 +106,25 @@ export async function openNarrow(client: Client, sleep: (ms: number) => Promise<
   }
 }
 
-export async function useNarrowRight(turn: Turn, rights: Rights): Promise<void> {
+export async function callAsRestrictedUser(turn: OperationContext, rights: AuthState): Promise<void> {
   const may = USERS[turn.integer(1, USERS.length)] as Access
   const kind = KINDS[turn.integer(2, KINDS.length)] as Kind
   const attempt = kind.attempts[turn.integer(3, kind.attempts.length)] as TriedCall<Client>
   const token = await loginOf(turn.client, kind, may)
   const visit = { process: processOf(turn), server: drawServer(rights.stage, turn, 4), token, may }
   // A lagging server may not know a permission yet, so rejections are tolerated here.
-  await judge(rights, visit, kind, attempt, false)
+  await checkCall(rights, visit, kind, attempt, false)
 }
 
 /** Tries every call as both users on each server after healing. */
-export async function judgeNarrow(rights: Rights, servers: readonly SimServer[]): Promise<void> {
+export async function checkRestrictedUsers(rights: AuthState, servers: readonly SimServer[]): Promise<void> {
   const root = callerAt(rights.stage, 'settle', servers[0] as SimServer, { certificate: 'root' })
   for (const kind of KINDS)
     for (const may of USERS) {
       const token = await loginOf(root, kind, may)
       for (const server of servers)
         for (const attempt of kind.attempts)
-          await judge(rights, { process: 'settle', server, token, may }, kind, attempt, true)
+          await checkCall(rights, { process: 'settle', server, token, may }, kind, attempt, true)
     }
   root.close()
 }
@@ -139,8 +139,8 @@ type BoundedUser = {
   readonly may: Access
 }
 
-async function judge(
-  { stage, problems, refused }: Rights,
+async function checkCall(
+  { stage, problems, refused }: AuthState,
   { process, server, token, may }: BoundedUser,
   { space }: Kind,
   { what, needs, call }: TriedCall<Client>,

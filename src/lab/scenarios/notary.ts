@@ -4,29 +4,36 @@
  */
 import { crc32, SkeinError, utf8 } from '../../platform/base/index.ts'
 import { type Client, connectClient } from '../../client/index.ts'
-import { beginTree, follow, type Journal, oldestRevision, openJournal, readTreeNote } from '../../ops/notary/index.ts'
+import {
+  beginTree,
+  follow,
+  type Journal,
+  oldestRevision,
+  openJournal,
+  readTreeMetadata,
+} from '../../ops/notary/index.ts'
 import { hashOfChange, noteKey } from '../../ops/proof/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { Stage } from '../run-case.ts'
 import { type Draws, drawsOf } from '../sim/draws.ts'
 import type { Scenario } from '../scenario.ts'
-import { lateAfter } from './lateness.ts'
-import { type Sketch, scenarioFrom, type Turn } from './sketch.ts'
+import { deadlineAfter } from './lateness.ts'
+import { type ScenarioTemplate, scenarioFrom, type OperationContext } from './sketch.ts'
 
 const DIRECTORY = 'tree'
 const KEYS = 5
 const DELETED = 0.15
 const TIMEOUT_MS = 3_000
 /** Maximum durations of the phases with free space and with a full disk. */
-const ROOM_MS = 1_500
+const FREE_SPACE_MS = 1_500
 const FULL_MS = 2_500
-const MOST_SPARE_BYTES = 2_048
+const MAX_FREE_BYTES = 2_048
 const COPYING = 0.3
-const LONGEST_LIFE_MS = 3_000
-const LONGEST_DOWN_MS = 300
+const MAX_UPTIME_MS = 3_000
+const MAX_DOWNTIME_MS = 300
 const RETRY_MS = 500
-const LOOK_MS = 100
-const PATIENCE_MS = 25_000
+const POLL_MS = 100
+const WAIT_LIMIT_MS = 25_000
 
 /** A fake signer; signatures only need to be deterministic. */
 const SIGNATURE = {
@@ -48,14 +55,14 @@ type State = {
   isSpared: boolean
 }
 
-async function write({ client, id, fraction, integer }: Turn): Promise<void> {
+async function write({ client, id, fraction, integer }: OperationContext): Promise<void> {
   const key = `k${integer(0, KEYS)}`
   if (fraction(1) < DELETED) await client.deleteRange({ prefix: key })
   else await client.put(key, id)
 }
 
 /** Records a published checkpoint, and checks it against earlier ones of the same size. */
-function giveOut(state: State, { checkpoint, size }: Journal): void {
+function recordCheckpoint(state: State, { checkpoint, size }: Journal): void {
   const [, told = '', root = ''] = checkpoint.split('\n')
   const before = state.roots.get(told) ?? root
   state.roots.set(told, root)
@@ -64,7 +71,7 @@ function giveOut(state: State, { checkpoint, size }: Journal): void {
 }
 
 async function open(state: State, { disk }: World, first: number): Promise<Journal> {
-  const begun = await readTreeNote(disk, DIRECTORY)
+  const begun = await readTreeMetadata(disk, DIRECTORY)
   const note = begun ?? ({ format: 1, origin: SIGNATURE.key.name, space: 'default', first } as const)
   if (begun === undefined) {
     await new Promise<void>((resolve) => disk.makeDirectory(DIRECTORY, () => resolve()))
@@ -73,7 +80,7 @@ async function open(state: State, { disk }: World, first: number): Promise<Journ
   const journal = await openJournal(disk, DIRECTORY, note, SIGNATURE)
   if (journal.size < state.signed)
     state.problems.push(`notary: ${state.signed} changes were signed, and ${journal.size} are left`)
-  giveOut(state, journal)
+  recordCheckpoint(state, journal)
   return journal
 }
 
@@ -88,7 +95,7 @@ async function live(state: State, world: World, first: number): Promise<never> {
     try {
       if (journal === undefined || journal.failed) journal = await open(state, world, first)
       state.journal = journal
-      const onSigned = (): void => journal && giveOut(state, journal)
+      const onSigned = (): void => journal && recordCheckpoint(state, journal)
       await follow({ client, journal, clock, signal, onSigned, onDiskFull() {} })
     } catch (error) {
       if (!(error instanceof SkeinError)) throw error
@@ -108,10 +115,10 @@ async function killNowAndThen(state: State, first: number): Promise<void> {
   for (; ; state.lives++) {
     const item = state.lives * 4
     void live(state, notary.world, first)
-    await simulation.sleep(draws.fraction(item) * LONGEST_LIFE_MS)
+    await simulation.sleep(draws.fraction(item) * MAX_UPTIME_MS)
     if (state.isSpared) return
     notary.crash({ keepWrites: draws.fraction(item + 1) < 0.5 })
-    await simulation.sleep(draws.fraction(item + 2) * LONGEST_DOWN_MS)
+    await simulation.sleep(draws.fraction(item + 2) * MAX_DOWNTIME_MS)
     notary.restart()
   }
 }
@@ -121,8 +128,8 @@ async function fillNowAndThen(state: State): Promise<void> {
   const { disk } = simulation.process('notary')
   const draws = drawsOf(seed, 'notary', 'disk')
   for (let item = 0; !state.isSpared; item += 4) {
-    await simulation.sleep(draws.fraction(item) * ROOM_MS)
-    const spareBytes = Math.floor(draws.fraction(item + 1) ** 4 * MOST_SPARE_BYTES)
+    await simulation.sleep(draws.fraction(item) * FREE_SPACE_MS)
+    const spareBytes = Math.floor(draws.fraction(item + 1) ** 4 * MAX_FREE_BYTES)
     const copiesOnWrite = draws.fraction(item + 2) < COPYING
     const end = disk.impair({ capacityBytes: disk.usedBytes + spareBytes, copiesOnWrite })
     await simulation.sleep(draws.fraction(item + 3) * FULL_MS)
@@ -152,7 +159,7 @@ async function compare(client: Client, { journal }: State, last: number): Promis
   return [`notary: change ${at} of ${there.length} is not among the ${signed.length} that were signed`]
 }
 
-const SKETCH: Sketch<State, readonly [stage: Stage]> = {
+const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
   name: 'notary',
   summary: 'a notary on a disk that is full now and then is killed again and again, and signs exactly what was written',
   begin: (stage) => ({
@@ -176,12 +183,12 @@ const SKETCH: Sketch<State, readonly [stage: Stage]> = {
     state.isSpared = true
     const { header } = await client.put('last', 'last')
     const last = header?.revision ?? 0
-    const isLate = lateAfter(PATIENCE_MS, sleep)
-    while ((state.journal?.revision ?? 0) < last && !isLate()) await sleep(LOOK_MS)
+    const isLate = deadlineAfter(WAIT_LIMIT_MS, sleep)
+    while ((state.journal?.revision ?? 0) < last && !isLate()) await sleep(POLL_MS)
     state.problems.push(...(await compare(client, state, last)))
   },
-  judge: ({ problems }) => problems,
+  check: ({ problems }) => problems,
   tally: ({ signed, lives, full }) => ({ signed, lives, full }),
 }
 
-export const NOTARY: Scenario = scenarioFrom(SKETCH)
+export const NOTARY: Scenario = scenarioFrom(TEMPLATE)

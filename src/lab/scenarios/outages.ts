@@ -6,10 +6,10 @@ import { SkeinError } from '../../platform/base/index.ts'
 import { type Client, codecs, connectClient } from '../../client/index.ts'
 import { drawsOf } from '../sim/draws.ts'
 import { type Outage, OUTAGES } from '../outages.ts'
-import { PLANETS } from '../planets.ts'
+import { TOPOLOGIES } from '../planets.ts'
 import { runCase, several, type Stage } from '../run-case.ts'
 import type { Scenario } from '../scenario.ts'
-import { isUnknown } from './sketch.ts'
+import { isUnknownOutcome } from './sketch.ts'
 
 /**
  * Campaigns vary each outage's start and shorten it, as bugs show at its start or end. By `EARLIEST_MS` the first
@@ -18,12 +18,12 @@ import { isUnknown } from './sketch.ts'
 const EARLIEST_MS = 5_000
 const LATEST_MS = 9_000
 const SHORTEST_MS = 3_000
-const LONGEST_MS = 30_000
+const MAX_DURATION_MS = 30_000
 /** How long clients keep running after the outage. */
 const AFTER_MS = 5_000
 const PAUSE_MS = 200
 const FRESH = 0.5
-const ASK_EVERY_MS = 50
+const POLL_INTERVAL_MS = 50
 const SETTLE_MS = 30_000
 /** Maximum lost writes to report, since one bug often loses many. */
 const SHOWN = 3
@@ -39,7 +39,7 @@ type SeenWrites = {
   leaderChanges: number
 }
 
-export const OUTAGES_PLAYED: Scenario = {
+export const OUTAGE_REPLAYS: Scenario = {
   name: 'outages',
   summary: 'servers stop hearing each other as in famous outages: no acknowledged write is lost, and no leader in vain',
   leastServers: 3,
@@ -47,12 +47,12 @@ export const OUTAGES_PLAYED: Scenario = {
     const { plan, workload } = OUTAGES[seed % OUTAGES.length] as Outage
     const draws = drawsOf(seed, 'outages', 'plan')
     const atMs = EARLIEST_MS + draws.integer(0, LATEST_MS - EARLIEST_MS)
-    const untilMs = atMs + SHORTEST_MS + Math.round(draws.fraction(1) ** 2 * (LONGEST_MS - SHORTEST_MS))
+    const untilMs = atMs + SHORTEST_MS + Math.round(draws.fraction(1) ** 2 * (MAX_DURATION_MS - SHORTEST_MS))
     const moved = plan.map((fault) => Object.assign({}, fault, { atMs, untilMs }))
     return { seed, plan: moved, workload: { ...workload, durationMs: untilMs + AFTER_MS, ...changes } }
   },
   async run(given, doors) {
-    const { electionTimeoutMs } = PLANETS[given.workload.planet ?? 'lan']
+    const { electionTimeoutMs } = TOPOLOGIES[given.workload.planet ?? 'lan']
     // In a partial partition the leader keeps its quorum, so it must not be deposed.
     const keepsLeader = given.plan.every(({ kind }) => kind === 'cut-pair')
     const faultMs = Math.min(given.workload.durationMs, ...given.plan.map(({ atMs }) => atMs))
@@ -94,7 +94,7 @@ async function letFirstLead({ simulation, cluster, workloadEndMs }: Stage, seen:
   const first = cluster.servers[0]
   const client = connectClient(simulation.process('operator').world, { endpoints: cluster.endpoints })
   while (cluster.leader() !== first) {
-    await simulation.sleep(ASK_EVERY_MS)
+    await simulation.sleep(POLL_INTERVAL_MS)
     const id = first?.running?.memberId
     if (id === undefined || cluster.leader() === undefined) continue
     // A rejected leader transfer is retried.
@@ -127,7 +127,7 @@ async function write(stage: Stage, name: string, seen: SeenWrites, faultMs: numb
       seen.acknowledged.push(key)
     } catch (error) {
       if (!(error instanceof SkeinError)) throw error
-      if (simulation.nowMs < workloadEndMs) seen[isUnknown(error) ? 'unknown' : 'refused']++
+      if (simulation.nowMs < workloadEndMs) seen[isUnknownOutcome(error) ? 'unknown' : 'refused']++
     } finally {
       if (client !== steady) client.close()
     }

@@ -3,13 +3,13 @@
  * continuously; a space is in an outage while none of them succeeds.
  */
 import { SkeinError } from '../../platform/base/index.ts'
-import { askForText, type Client, connectClient } from '../../client/index.ts'
-import { joinPast, storyOf } from '../../ops/health/index.ts'
+import { httpGetText, type Client, connectClient } from '../../client/index.ts'
+import { mergeHistories, incidentReportOf } from '../../ops/health/index.ts'
 import { type Interval, judgeOutages } from '../checkers/index.ts'
-import { HISTORY_OF_SERVER, type HistoryAnswer } from '../../protocol/wire/index.ts'
+import { EVENT_HISTORY_PATH, type EventHistoryResponse } from '../../protocol/wire/index.ts'
 import type { SimServer } from '../cluster.ts'
 import type { Fault, FaultKind } from '../faults/fault.ts'
-import { PLANETS } from '../planets.ts'
+import { TOPOLOGIES } from '../planets.ts'
 import { runCase, type Stage } from '../run-case.ts'
 import { drawCase, type Scenario } from '../scenario.ts'
 import { EPOCH_MS } from '../sim/clock.ts'
@@ -21,12 +21,12 @@ const SIZES = [3, 5, 3] as const
 const SPACES = ['default', 'orders', 'carts'] as const
 const AVAILABLE = 'carts'
 const DURATION_MS = 12_000
-const MENDED_MS = 3_000
+const AFTER_HEAL_MS = 3_000
 const PAUSE_MS = 50
 const CALL_MS = 1_000
 const ASK_MS = 5_000
-const MOST_BYTES = 16 * 1024 * 1024
-const LEAST_MS = 1_000
+const MAX_BYTES = 16 * 1024 * 1024
+const MIN_OUTAGE_MS = 1_000
 const MARGIN_MS = 300
 
 /**
@@ -61,36 +61,36 @@ function withWrongClock(seed: number, plan: readonly Fault[]): readonly Fault[] 
 }
 
 /** Time for a server to relearn the event history from its peers after a power loss. */
-const TOLD_AGAIN_MS = 2_000
+const RESYNC_MS = 2_000
 
 /**
  * Allows only one power loss at a time, because the event history is replicated but never fsynced. Other crashes become
  * process kills.
  */
-function withPower(plan: readonly Fault[], servers: number): readonly Fault[] {
+function limitPowerLosses(plan: readonly Fault[], servers: number): readonly Fault[] {
   let wholeMs = 0
   return plan.map((fault) => {
     if (fault.kind !== 'crash' && fault.kind !== 'crash-in-recovery') return fault
     const { params, atMs, untilMs } = fault
     const isAlone = servers > 1 && atMs >= wholeMs && !('targets' in params && params.targets.length > 1)
     const keepWrites = params.keepWrites || !isAlone
-    if (!keepWrites) wholeMs = (untilMs ?? atMs) + TOLD_AGAIN_MS
+    if (!keepWrites) wholeMs = (untilMs ?? atMs) + RESYNC_MS
     return { ...fault, params: { ...params, keepWrites } } as Fault
   })
 }
 
-export const PAST: Scenario = {
+export const OUTAGE_HISTORY: Scenario = {
   name: 'past',
   summary: 'servers tell when nothing could be written: each outage that clients saw, and no other',
   draw(seed, changes) {
     const workload = { servers: SIZES[seed % SIZES.length] as number, clients: 1, durationMs: DURATION_MS, ...changes }
     const drawn = drawCase(seed, workload, NEVER)
     const hasWrongClock = seed % CLOCK_CASES === 0 && drawn.workload.servers >= 3
-    const plan = hasWrongClock ? withWrongClock(seed, drawn.plan) : withPower(drawn.plan, drawn.workload.servers)
+    const plan = hasWrongClock ? withWrongClock(seed, drawn.plan) : limitPowerLosses(drawn.plan, drawn.workload.servers)
     return { ...drawn, plan }
   },
   async run(given, doors) {
-    const { electionTimeoutMs } = PLANETS[given.workload.planet ?? 'lan']
+    const { electionTimeoutMs } = TOPOLOGIES[given.workload.planet ?? 'lan']
     return runCase(given, doors, { electionTimeoutMs }, (stage) => {
       const tried = [...stage.cluster.servers]
       const seen = SPACES.map((space): WitnessNotes => ({ space, tried, acknowledgedMs: [], unseenMs: [] }))
@@ -101,12 +101,12 @@ export const PAST: Scenario = {
             seen.map((notes) => [`witness-${server.name}-${notes.space}`, async () => write(stage, server, notes)]),
           ),
         ),
-        mendedMs: MENDED_MS,
+        mendedMs: AFTER_HEAL_MS,
         async settle(members) {
           told = await outagesAccordingTo(stage, members)
         },
         judge() {
-          const limits = { leastMs: LEAST_MS, marginMs: MARGIN_MS, toleranceMs: 1_000 + electionTimeoutMs }
+          const limits = { leastMs: MIN_OUTAGE_MS, marginMs: MARGIN_MS, toleranceMs: 1_000 + electionTimeoutMs }
           const problems = seen.flatMap(({ space, acknowledgedMs, unseenMs }) =>
             judgeOutages({ acknowledgedMs, unseenMs, told: told.get(space) ?? [], ...limits }).map(
               (problem) => `${problem} (${space})`,
@@ -182,14 +182,14 @@ async function outagesAccordingTo(
 ): Promise<ReadonlyMap<string, readonly Interval[]>> {
   const { world } = simulation.process('reader')
   const answers = members.map(async ({ name, address }) => {
-    const text = await askForText(world, { address, path: HISTORY_OF_SERVER, timeoutMs: ASK_MS, maxBytes: MOST_BYTES })
-    return [name, text === undefined ? undefined : (JSON.parse(text) as HistoryAnswer)] as const
+    const text = await httpGetText(world, { address, path: EVENT_HISTORY_PATH, timeoutMs: ASK_MS, maxBytes: MAX_BYTES })
+    return [name, text === undefined ? undefined : (JSON.parse(text) as EventHistoryResponse)] as const
   })
   const told = new Map(await Promise.all(answers))
   for (const [name, answer] of told)
     if (answer === undefined) problems.push(`silent: ${name} tells nothing of its past`)
-  const past = joinPast(told, simulation.nowMs)
-  const gaps = storyOf(past).outages.flatMap((outage) => outage.gaps)
+  const past = mergeHistories(told, simulation.nowMs)
+  const gaps = incidentReportOf(past).outages.flatMap((outage) => outage.gaps)
   const inSpace = (name: string): readonly Interval[] =>
     gaps
       .filter(({ spaces }) => spaces.some((number) => past.spaces.get(number)?.name === name))

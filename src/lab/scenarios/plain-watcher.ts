@@ -10,7 +10,7 @@ import type { WatchSegment } from '../checkers/index.ts'
 
 const DIAL_MS = 1_000
 
-export type PlainWatch = {
+export type RawWatch = {
   /** All events received, in order. */
   readonly segment: WatchSegment
   /** The revision from which to resume. */
@@ -21,7 +21,7 @@ export type PlainWatch = {
 }
 
 /** Watches the key range [`k`, `l`) from revision `from`. */
-export function watchPlainly(world: World, address: string, watcher: string, from: number): PlainWatch {
+export function openRawWatch(world: World, address: string, watcher: string, from: number): RawWatch {
   const connection = createServerConnection(world, address, undefined, DIAL_MS)
   const decode = createWatchDecoder()
   const segment: WatchSegment = { watcher, from, events: [], batchEnds: new Set() }

@@ -5,7 +5,7 @@
  */
 import { type Client, codecs, type Job, type JobQueue } from '../../client/index.ts'
 import { SkeinError } from '../../platform/base/index.ts'
-import type { Sketch, Turn } from './sketch.ts'
+import type { ScenarioTemplate, OperationContext } from './sketch.ts'
 
 type PushedOptions = { readonly notBeforeMs: number; readonly attempts: number }
 
@@ -21,12 +21,12 @@ type State = {
   readonly dead: Set<string>
 }
 
-const LONGEST_DELAY_MS = 2_000
-const MOST_ATTEMPTS = 3
+const MAX_DELAY_MS = 2_000
+const MAX_ATTEMPTS = 3
 /** Tolerance for a client's estimate of cluster time, due to network latency and clock drift. */
 const INEXACT_MS = 700
 /** Timeout of the final worker's take, while jobs are still leased or delayed. */
-const PATIENCE_MS = 1_000
+const WAIT_LIMIT_MS = 1_000
 
 const queueOf = (client: Client): JobQueue<string> => client.queue('jobs', codecs.text)
 
@@ -35,18 +35,21 @@ async function complete(client: Client, job: Job<string>): Promise<void> {
   await job.complete(client.with({ codec: codecs.text }).op.put(`result/${job.value}`, String(job.token)))
 }
 
-async function push({ client, id, fraction, integer, passedMs, aheadMs }: Turn, state: State): Promise<void> {
+async function push(
+  { client, id, fraction, integer, passedMs, aheadMs }: OperationContext,
+  state: State,
+): Promise<void> {
   const { asked, acknowledged } = state
   state.aheadMs.push(aheadMs())
-  const delayMs = fraction(1) < 0.3 ? integer(2, LONGEST_DELAY_MS) : 0
-  const attempts = fraction(3) < 0.5 ? 1 + integer(4, MOST_ATTEMPTS) : Number.POSITIVE_INFINITY
+  const delayMs = fraction(1) < 0.3 ? integer(2, MAX_DELAY_MS) : 0
+  const attempts = fraction(3) < 0.5 ? 1 + integer(4, MAX_ATTEMPTS) : Number.POSITIVE_INFINITY
   const said = Number.isFinite(attempts) ? { attempts, backoffMs: 100 } : {}
   asked.set(id, { notBeforeMs: delayMs === 0 ? 0 : passedMs() + delayMs, attempts })
   await queueOf(client).push(id, { ...said, ...(delayMs > 0 && { delayMs }) })
   acknowledged.add(id)
 }
 
-export const QUEUE: Sketch<State> = {
+export const QUEUE: ScenarioTemplate<State> = {
   name: 'queue',
   summary: 'jobs are pushed and done by whoever is free: each that was acknowledged is completed, and once',
   begin: () => ({
@@ -72,7 +75,7 @@ export const QUEUE: Sketch<State> = {
       const { waiting, active, delayed } = await queue.counts()
       if (waiting + active + delayed === 0) break
       try {
-        await complete(client, await queue.take({ ttlSeconds: 5, timeoutMs: PATIENCE_MS }))
+        await complete(client, await queue.take({ ttlSeconds: 5, timeoutMs: WAIT_LIMIT_MS }))
       } catch (error) {
         // A dead worker keeps its job until its lease expires.
         if (!(error instanceof SkeinError && error.code === 'timed-out' && error.retryable)) throw error
@@ -82,7 +85,7 @@ export const QUEUE: Sketch<State> = {
     const written = client.with({ codec: codecs.text, prefix: 'result/' })
     for await (const { key, version } of written.scan()) results.set(key, version)
   },
-  judge({ asked, acknowledged, aheadMs, begun, results, dead }) {
+  check({ asked, acknowledged, aheadMs, begun, results, dead }) {
     // If most servers' clocks leap, delayed jobs may legitimately start early by that much.
     const leapsMs = aheadMs.length > 0 ? Math.max(...aheadMs) - Math.min(...aheadMs) : 0
     const mostEarlyMs = INEXACT_MS + leapsMs

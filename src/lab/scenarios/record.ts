@@ -1,16 +1,16 @@
 /** Records client operations as a history in the `skein` line format, for the lab's checkers or external ones. */
 import { checkHistory, type CheckHistoryOptions, type ModelName } from '../checkers/index.ts'
-import { isUnknown } from './sketch.ts'
+import { isUnknownOutcome } from './sketch.ts'
 
 export interface Record {
   /**
    * Records the invocation and completion of `ask`. A result of undefined means that the operation definitely failed.
    */
-  run(operation: Asked, ask: () => Promise<unknown>): Promise<void>
+  run(operation: Invocation, ask: () => Promise<unknown>): Promise<void>
   readonly lines: readonly string[]
 }
 
-export type Asked = {
+export type Invocation = {
   /** The logical process, which has one operation in flight at a time. */
   readonly process: string
   readonly f: string
@@ -32,7 +32,7 @@ export function createRecord(): Record {
         const said = await ask()
         note(said === undefined ? 'fail' : 'ok', said ?? asked.value)
       } catch (error) {
-        note(!isRead && isUnknown(error) ? 'info' : 'fail', asked.value)
+        note(!isRead && isUnknownOutcome(error) ? 'info' : 'fail', asked.value)
         throw error
       }
     },
@@ -43,7 +43,7 @@ export function createRecord(): Record {
  * Checks a history against a model and prefixes problems with `check`. An undecided result fails too: the workload
  * should keep histories small.
  */
-export function judgeRecord(
+export function checkRecord(
   check: string,
   { lines }: Record,
   model: ModelName,

@@ -4,8 +4,8 @@
  */
 import type { View } from '../../client/index.ts'
 import { codecs } from '../../client/index.ts'
-import { createRecord, judgeRecord, type Record } from './record.ts'
-import type { Sketch, Turn } from './sketch.ts'
+import { createRecord, checkRecord, type Record } from './record.ts'
+import type { ScenarioTemplate, OperationContext } from './sketch.ts'
 
 const VALUES = 5
 /** Operations per client on each register. More make the linearizability check slower. */
@@ -16,7 +16,7 @@ export type Registers = Pick<View<number>, 'get' | 'put' | 'when' | 'op' | 'txn'
 
 /** Performs a random read, write or compare-and-set on the key. */
 export async function useRegister(
-  { id, fraction, integer }: Pick<Turn, 'id' | 'fraction' | 'integer'>,
+  { id, fraction, integer }: Pick<OperationContext, 'id' | 'fraction' | 'integer'>,
   view: Registers,
   key: string,
   record: Record,
@@ -41,7 +41,7 @@ export async function useRegister(
   })
 }
 
-export const REGISTER: Sketch<Record> = {
+export const REGISTER: ScenarioTemplate<Record> = {
   name: 'register',
   summary: 'clients read, write and compare-and-set a few small values: linearizable',
   begin: createRecord,
@@ -54,5 +54,5 @@ export const REGISTER: Sketch<Record> = {
     ),
   settle: async (client) => void (await client.put('register/last', '0')),
   lines: ({ lines }) => lines,
-  judge: (record) => judgeRecord('linearizable', record, 'cas-register'),
+  check: (record) => checkRecord('linearizable', record, 'cas-register'),
 }

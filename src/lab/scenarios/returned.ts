@@ -7,7 +7,7 @@ import type { Fault, FaultPlan } from '../faults/fault.ts'
 import { withMildFaults } from '../faults/mild.ts'
 import type { Scenario } from '../scenario.ts'
 import { type Draws, drawsOf, type Seed } from '../sim/draws.ts'
-import { type Character, runKv } from './kv.ts'
+import { type RunSettings, runKv } from './kv.ts'
 
 const SHAPE = { servers: 5, clients: 2, durationMs: 4_000, mayJoin: true } as const
 /** By then the cluster has a leader. */
@@ -30,7 +30,7 @@ export const RETURNED: Scenario = {
     const plan = withMildFaults([...removal(draws, removed, others), damage(draws, damaged)], seed, workload)
     return { seed, plan, workload }
   },
-  run: runKv(characterOf),
+  run: runKv(settingsOf),
 }
 
 function removal(draws: Draws, target: number, others: readonly number[]): FaultPlan {
@@ -55,7 +55,7 @@ function damage(draws: Draws, target: number): Fault {
   return { kind: 'flipped-bits', atMs, untilMs: atMs + 500, params }
 }
 
-function characterOf(seed: Seed): Character {
+function settingsOf(seed: Seed): RunSettings {
   return {
     electionTimeoutMs: 150,
     requestTimeoutMs: 7_000,

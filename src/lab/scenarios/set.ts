@@ -3,7 +3,7 @@
  * never added. This detects lost writes, late writes and stale reads.
  */
 import { type Client, codecs } from '../../client/index.ts'
-import type { Sketch } from './sketch.ts'
+import type { ScenarioTemplate } from './sketch.ts'
 
 /** `owed`: elements acknowledged when the read started. `asked`: elements attempted when it completed. */
 type Read = Readonly<Record<'owed' | 'found' | 'asked', ReadonlySet<string>>> & { readonly by: string }
@@ -20,7 +20,7 @@ async function read(client: Client, by: string, { asked, acknowledged, reads }: 
 const missing = (these: ReadonlySet<string>, from: ReadonlySet<string>): readonly string[] =>
   [...these].filter((element) => !from.has(element))
 
-export const SET: Sketch<State> = {
+export const SET: ScenarioTemplate<State> = {
   name: 'set',
   summary: 'elements are added and all are read: none that was acknowledged is missing from a later read',
   begin: () => ({ asked: new Set(), acknowledged: new Set(), reads: [] }),
@@ -31,7 +31,7 @@ export const SET: Sketch<State> = {
     state.acknowledged.add(id)
   },
   settle: (client, state) => read(client, 'settle', state),
-  judge: ({ reads }) =>
+  check: ({ reads }) =>
     reads.flatMap(({ by, owed, found, asked }) => [
       ...missing(owed, found).map((one) => `set-lost: ${by} does not see ${one}, added before it looked`),
       ...missing(found, asked).map((one) => `set-strange: ${by} sees ${one}, which nobody added`),

@@ -7,12 +7,12 @@ import { type Client, connectClient } from '../../client/index.ts'
 import type { ServerOptions } from '../../cluster/member/index.ts'
 import { type Draws, drawsOf } from '../sim/draws.ts'
 import type { SimServer } from '../cluster.ts'
-import { drawPlanet, PLANETS } from '../planets.ts'
+import { drawTopology, TOPOLOGIES } from '../planets.ts'
 import { runCase, several, type Stage } from '../run-case.ts'
 import { drawCase, type Scenario } from '../scenario.ts'
 
 /** Context of one client operation. */
-export type Turn = {
+export type OperationContext = {
   readonly client: Client
   /** Operation id, unique in a run, such as `client2-17`. */
   readonly id: string
@@ -33,7 +33,7 @@ export type Turn = {
 }
 
 /** A scenario template. `Given` is the argument list of `begin`. */
-export type Sketch<State, Given extends readonly unknown[] = readonly []> = {
+export type ScenarioTemplate<State, Given extends readonly unknown[] = readonly []> = {
   readonly name: string
   readonly summary: string
   /** Options for all servers, optionally per seed. */
@@ -43,7 +43,7 @@ export type Sketch<State, Given extends readonly unknown[] = readonly []> = {
   /** Runs once, before the first operation. */
   prepare?(client: Client, state: State, sleep: (ms: number) => Promise<void>): Promise<void>
   /** Performs one operation. On failure it records the possible outcomes and rethrows the client's error. */
-  act(turn: Turn, state: State): Promise<void>
+  act(turn: OperationContext, state: State): Promise<void>
   /** Runs after all faults have healed; calls must succeed. All `servers` are up, and must be left up. */
   settle(
     client: Client,
@@ -52,7 +52,7 @@ export type Sketch<State, Given extends readonly unknown[] = readonly []> = {
     servers: readonly SimServer[],
   ): Promise<void>
   /** Returns the problems found, each prefixed with a check name, as in `sum: …`. */
-  judge(state: State): readonly string[]
+  check(state: State): readonly string[]
   /** Counters with which tests verify that a run exercised something. */
   tally?(state: State): Readonly<Record<string, number>>
   /** Returns the client history in the `skein` line format, if recorded. */
@@ -62,27 +62,27 @@ export type Sketch<State, Given extends readonly unknown[] = readonly []> = {
 const SIZES = [3, 3, 5, 3] as const
 const CLIENTS = 4
 const DURATION_MS = 8_000
-const LONGEST_PAUSE_MS = 150
-const MENDED_MS = 2_000
+const MAX_PAUSE_MS = 150
+const AFTER_HEAL_MS = 2_000
 const TIMEOUT_MS = 3_000
 const SETTLE_MS = 30_000
 const ITEMS = 32
-const ASK_EVERY_MS = 20
+const POLL_INTERVAL_MS = 20
 /** Maximum problems to report, since one bug often shows many times. */
 const SHOWN_PROBLEMS = 5
 
-export function scenarioFrom<State>(sketch: Sketch<State, readonly [stage: Stage]>): Scenario {
+export function scenarioFrom<State>(sketch: ScenarioTemplate<State, readonly [stage: Stage]>): Scenario {
   const { name, summary } = sketch
   return {
     name,
     summary,
     draw(seed, changes) {
       const servers = SIZES[seed % SIZES.length] as number
-      const planet = drawPlanet(seed)
+      const planet = drawTopology(seed)
       return drawCase(seed, { servers, clients: CLIENTS, durationMs: DURATION_MS, planet, ...changes })
     },
     run: async (given, doors) => {
-      const { electionTimeoutMs } = PLANETS[given.workload.planet ?? 'lan']
+      const { electionTimeoutMs } = TOPOLOGIES[given.workload.planet ?? 'lan']
       const own = typeof sketch.server === 'function' ? sketch.server(given.seed) : sketch.server
       return runCase(given, doors, { electionTimeoutMs, ...own }, (stage) => {
         const state = sketch.begin(stage)
@@ -96,11 +96,11 @@ export function scenarioFrom<State>(sketch: Sketch<State, readonly [stage: Stage
             const count = await work(stage, own, draws, (turn) => sketch.act(turn, state))
             answered += count
           }),
-          mendedMs: MENDED_MS,
+          mendedMs: AFTER_HEAL_MS,
           settle: async (servers) => settle(stage, (client) => sketch.settle(client, state, sleep, servers)),
           judge() {
             const lines = sketch.lines?.(state)
-            const problems = sketch.judge(state).slice(0, SHOWN_PROBLEMS)
+            const problems = sketch.check(state).slice(0, SHOWN_PROBLEMS)
             return { answered, problems, tally: sketch.tally?.(state) ?? {}, ...(lines && { lines }) }
           },
         }
@@ -114,26 +114,31 @@ function once(stage: Stage, prepare: (client: Client) => Promise<void>): () => P
   let prepared: Promise<void> | undefined
   const begin = async (): Promise<void> => {
     const { simulation, cluster } = stage
-    while (cluster.leader() === undefined && stage.running) await simulation.sleep(ASK_EVERY_MS)
+    while (cluster.leader() === undefined && stage.running) await simulation.sleep(POLL_INTERVAL_MS)
     await settle(stage, prepare)
   }
   return () => (prepared ??= begin())
 }
 
-function middleClock(servers: readonly SimServer[]): number {
+function medianClock(servers: readonly SimServer[]): number {
   const clocks = servers.map(({ process }) => process.world.clock.wallMs()).toSorted((a, b) => a - b)
   return clocks[Math.floor(clocks.length / 2)] ?? 0
 }
 
 /** Runs one client until the run stops, and returns its number of successful operations. */
-async function work(stage: Stage, name: string, draws: Draws, act: (turn: Turn) => Promise<void>): Promise<number> {
+async function work(
+  stage: Stage,
+  name: string,
+  draws: Draws,
+  act: (turn: OperationContext) => Promise<void>,
+): Promise<number> {
   const { simulation, cluster } = stage
   const { world } = simulation.process(name)
   const client = connectClient(world, { ...cluster.access, endpoints: cluster.endpoints, timeoutMs: TIMEOUT_MS })
   let answered = 0
   for (let number = 1; stage.running; number++) {
     const fraction = (item: number): number => draws.fraction(number * ITEMS + item)
-    await simulation.sleep(fraction(ITEMS - 1) * LONGEST_PAUSE_MS)
+    await simulation.sleep(fraction(ITEMS - 1) * MAX_PAUSE_MS)
     if (!stage.does(name, number)) continue
     try {
       await act({
@@ -145,7 +150,7 @@ async function work(stage: Stage, name: string, draws: Draws, act: (turn: Turn) 
         sleep: (ms) => simulation.sleep(ms),
         wallMs: () => world.clock.wallMs(),
         passedMs: () => simulation.nowMs,
-        aheadMs: () => middleClock(cluster.servers) - simulation.nowMs,
+        aheadMs: () => medianClock(cluster.servers) - simulation.nowMs,
       })
       answered++
     } catch (error) {
@@ -169,6 +174,6 @@ async function settle({ simulation, cluster, problems }: Stage, act: (client: Cl
 }
 
 /** Whether the error leaves the outcome unknown: the operation may have taken effect, or may yet. */
-export function isUnknown(error: unknown): boolean {
+export function isUnknownOutcome(error: unknown): boolean {
   return error instanceof SkeinError && (error.code === 'outcome-unknown' || error.code === 'timed-out')
 }

@@ -13,7 +13,7 @@ const WITH_ABSENCE = 0.6
 const WITH_DRAIN = 0.5
 const WITH_LOSS = 0.3
 /** Maximum crashes aimed at the steps of a replica move. */
-const MOST_INTERRUPTIONS = 4
+const MAX_INTERRUPTIONS = 4
 const STEPS: readonly Moment[] = ['regroups', 'regrouped', 'joint', 'gives-state', 'takes-state']
 const DOWN_MS = 1_000
 /** Random draws per planned crash. */
@@ -44,7 +44,7 @@ export function drawSpaceFaults(seed: number, servers: number, untilMs: number):
       params: { target: draws.integer(11, servers) },
     })
   }
-  const count = draws.integer(12, MOST_INTERRUPTIONS + 1)
+  const count = draws.integer(12, MAX_INTERRUPTIONS + 1)
   return [...faults, ...Array.from({ length: count }, (_, i) => interruption(draws, 13 + i * DRAWS, atMs))]
 }
 

@@ -5,21 +5,21 @@
  */
 import { SkeinError, text, utf8 } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
-import { isUnknown } from './sketch.ts'
-import type { Turn } from './sketch.ts'
+import { isUnknownOutcome } from './sketch.ts'
+import type { OperationContext } from './sketch.ts'
 
 const KEY = 'value'
-const MOST_COPIES = 4
+const MAX_REPLICAS = 4
 
-export interface SpaceLives {
+export interface SpaceGenerations {
   /** Randomly creates, writes, reads, moves, resizes or deletes the space. Client errors are rethrown. */
-  act(turn: Turn): Promise<void>
+  act(turn: OperationContext): Promise<void>
   /** Final read after healing. */
   settle(client: Client): Promise<void>
   readonly problems: readonly string[]
 }
 
-export function createSpaceLives(name: string): SpaceLives {
+export function createSpaceGenerations(name: string): SpaceGenerations {
   const problems: string[] = []
   /** Writes with an unknown outcome. They may take effect at any time, even in a later generation. */
   const open = new Set<string>()
@@ -28,7 +28,7 @@ export function createSpaceLives(name: string): SpaceLives {
   let stage: 'absent' | 'present' | 'ending' = 'absent'
   let acknowledged: string | undefined
   /** Cluster id of the space's current generation. */
-  let life: bigint | undefined
+  let generation: bigint | undefined
 
   const create = async (client: Client, copies: number): Promise<void> => {
     // An earlier attempt with an unknown outcome may have created it.
@@ -36,7 +36,7 @@ export function createSpaceLives(name: string): SpaceLives {
     const known = made ?? (await client.spaces.list()).find((space) => space.name === name)
     stage = 'present'
     acknowledged = undefined
-    life = known?.clusterId
+    generation = known?.clusterId
   }
 
   const remove = async (client: Client): Promise<void> => {
@@ -44,7 +44,7 @@ export function createSpaceLives(name: string): SpaceLives {
     try {
       await client.spaces.delete(name).catch(except('space-unknown'))
     } catch (error) {
-      if (isUnknown(error)) mayVanish = true
+      if (isUnknownOutcome(error)) mayVanish = true
       throw error
     }
     stage = 'absent'
@@ -53,9 +53,9 @@ export function createSpaceLives(name: string): SpaceLives {
   const put = async (client: Client, value: string): Promise<void> => {
     try {
       const { header } = await client.space(name).put(KEY, value)
-      if (header?.clusterId === life) acknowledged = value
+      if (header?.clusterId === generation) acknowledged = value
     } catch (error) {
-      if (isUnknown(error)) open.add(value)
+      if (isUnknownOutcome(error)) open.add(value)
       throw told(error)
     }
   }
@@ -67,7 +67,7 @@ export function createSpaceLives(name: string): SpaceLives {
       .catch((error: unknown) => {
         throw told(error)
       })
-    const isEarlier = header?.clusterId !== life
+    const isEarlier = header?.clusterId !== generation
     if (isEarlier && isMended) problems.push(`space-content: ${name} is answered for by a life that was deleted`)
     if (isEarlier) return
     const [found] = kvs
@@ -77,7 +77,7 @@ export function createSpaceLives(name: string): SpaceLives {
   }
 
   /** Moves a replica to a server without one, if there is any. */
-  const move = async (client: Client, integer: Turn['integer']): Promise<void> => {
+  const move = async (client: Client, integer: OperationContext['integer']): Promise<void> => {
     const [home, ...spaces] = await client.spaces.list()
     const copies = spaces.find((space) => space.name === name)?.copies ?? []
     const others = home?.copies.filter(({ memberId }) => copies.every((copy) => copy.memberId !== memberId)) ?? []
@@ -95,10 +95,10 @@ export function createSpaceLives(name: string): SpaceLives {
   return {
     problems,
     async act({ client, id, fraction, integer }) {
-      if (stage === 'absent') return create(client, 1 + integer(0, MOST_COPIES))
+      if (stage === 'absent') return create(client, 1 + integer(0, MAX_REPLICAS))
       if (stage === 'ending' || fraction(1) < 0.15) return remove(client)
       if (fraction(1) < 0.25) return move(client, integer)
-      if (fraction(1) < 0.35) return void (await client.spaces.resize(name, 1 + integer(0, MOST_COPIES)))
+      if (fraction(1) < 0.35) return void (await client.spaces.resize(name, 1 + integer(0, MAX_REPLICAS)))
       return fraction(2) < 0.5 ? put(client, id) : get(client)
     },
     async settle(client) {

@@ -2,7 +2,7 @@
 import { SkeinError } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
 import type { Fault } from '../faults/fault.ts'
-import { drawPlanet } from '../planets.ts'
+import { drawTopology } from '../planets.ts'
 import type { Case, Scenario, Workload } from '../scenario.ts'
 import { drawSpaceFaults } from './space-faults.ts'
 
@@ -16,7 +16,7 @@ const later = (fault: Fault, byMs: number): Fault => ({
 })
 
 export function drawWithSpaces(drawn: Pick<Scenario, 'draw'>, seed: number, changes: Partial<Workload>): Case {
-  const planet = drawPlanet(seed)
+  const planet = drawTopology(seed)
   // Skip Mars: creating a space needs every server's feature level, which would take minutes.
   const given = drawn.draw(seed, { planet: planet === 'mars' ? 'lan' : planet, ...changes })
   const { servers, durationMs } = given.workload
@@ -32,7 +32,7 @@ const RETRY_MS = 100
  * Creates a space, retrying through early faults. It fails until every server has been heard from, and an attempt with
  * an unknown outcome may have succeeded.
  */
-export async function createSurely(
+export async function createSpaceWithRetries(
   client: Client,
   name: string,
   options: Parameters<Client['spaces']['create']>[1],

@@ -3,24 +3,24 @@
  * access `default`'s keys and users. Every attempt must be denied.
  */
 import type { Client } from '../../client/index.ts'
-import type { Turn } from './sketch.ts'
-import { callerAt, drawServer, outcomeOf, processOf, type Rights, RULER, TEAM } from './users-of-space.ts'
+import type { OperationContext } from './sketch.ts'
+import { callerAt, drawServer, outcomeOf, processOf, type AuthState, SPACE_ROOT, TEAM } from './users-of-space.ts'
 
 /** A member that is never started. */
 const STRANGER = { peerUrls: ['https://nobody:2379'], isLearner: true } as const
 const KEY = 'of default'
 
-type Trespass = {
+type Escalation = {
   readonly what: string
   /** True if the call is cluster-wide even when addressed to the space. */
   readonly isForCluster: boolean
   call(client: Client, server: { readonly address: string; readonly id: bigint }): Promise<unknown>
 }
 
-const cluster = (what: string, call: Trespass['call']): Trespass => ({ what, isForCluster: true, call })
-const other = (what: string, call: Trespass['call']): Trespass => ({ what, isForCluster: false, call })
+const cluster = (what: string, call: Escalation['call']): Escalation => ({ what, isForCluster: true, call })
+const other = (what: string, call: Escalation['call']): Escalation => ({ what, isForCluster: false, call })
 
-const ATTEMPTS: readonly Trespass[] = [
+const ATTEMPTS: readonly Escalation[] = [
   cluster('add a member', (client) => client.memberAdd(STRANGER)),
   cluster('remove a member', (client, { id }) => client.memberRemove(id)),
   cluster('change the address of a member', (client, { id }) => client.memberUpdate({ id, ...STRANGER })),
@@ -39,10 +39,13 @@ const ATTEMPTS: readonly Trespass[] = [
   other('open default to everybody', (client) => client.users.disable()),
 ]
 
-export async function trespass(turn: Turn, { stage, problems, refused }: Rights): Promise<void> {
+export async function attemptEscalation(
+  turn: OperationContext,
+  { stage, problems, refused }: AuthState,
+): Promise<void> {
   const server = drawServer(stage, turn, 1)
-  const attempt = ATTEMPTS[turn.integer(2, ATTEMPTS.length)] as Trespass
-  const token = await turn.client.space(TEAM).users.login(RULER.name, RULER.password)
+  const attempt = ATTEMPTS[turn.integer(2, ATTEMPTS.length)] as Escalation
+  const token = await turn.client.space(TEAM).users.login(SPACE_ROOT.name, SPACE_ROOT.password)
   const space = attempt.isForCluster && turn.fraction(3) < 0.5 ? TEAM : undefined
   const ruler = callerAt(stage, processOf(turn), server, { token, ...(space && { space }) })
   const target = stage.cluster.servers[turn.integer(4, stage.cluster.servers.length)]

@@ -11,7 +11,7 @@ const EVERY = 7
 /** Clock rates. The fastest is 22% above the slowest; `LIMITS.raft.maxDriftPpm` allows 25%. */
 const RATES = [0.9, 1, 1.1] as const
 
-export function trustSome(drawn: Case): Case {
+export function maybeUseLeaseReads(drawn: Case): Case {
   const { seed, plan, workload } = drawn
   const { trustsClocks = seed % EVERY === 0 } = workload
   if (!trustsClocks) return drawn

@@ -8,15 +8,15 @@ import type { FaultKind } from '../faults/fault.ts'
 import { drawPlan } from '../faults/plan.ts'
 import type { Stage } from '../run-case.ts'
 import type { Scenario } from '../scenario.ts'
-import { callAsSomebody, judgeCallers, openKeepers } from './callers.ts'
-import { useEndedLogin } from './ended-logins.ts'
-import { judgeNarrow, openNarrow, useNarrowRight } from './narrow-rights.ts'
-import type { Sketch } from './sketch.ts'
+import { callAsRandomUser, checkCallers, openKeepers } from './callers.ts'
+import { useRevokedToken } from './ended-logins.ts'
+import { checkRestrictedUsers, createRestrictedUsers, callAsRestrictedUser } from './narrow-rights.ts'
+import type { ScenarioTemplate } from './sketch.ts'
 import { scenarioFrom } from './sketch.ts'
-import { useJoinedRights } from './joined-rights.ts'
-import { createSurely } from './space-plan.ts'
-import { trespass } from './trespass.ts'
-import { MACHINES, RULER, type Rights, TEAM } from './users-of-space.ts'
+import { useOverlappingPermissions } from './joined-rights.ts'
+import { createSpaceWithRetries } from './space-plan.ts'
+import { attemptEscalation } from './trespass.ts'
+import { MACHINES, SPACE_ROOT, type AuthState, TEAM } from './users-of-space.ts'
 
 const SHAPE = { servers: 4, clients: 4, durationMs: 6_000 } as const
 const COPIES = 2
@@ -37,7 +37,7 @@ const WEIGHTS: Readonly<Partial<Record<FaultKind, number>>> = {
   'late-messages': 1,
 }
 
-const SKETCH: Sketch<Rights, readonly [stage: Stage]> = {
+const TEMPLATE: ScenarioTemplate<AuthState, readonly [stage: Stage]> = {
   name: 'users',
   summary:
     'four servers whose spaces have users: nobody does what another one may, whatever server is asked and whoever was who before',
@@ -48,31 +48,31 @@ const SKETCH: Sketch<Rights, readonly [stage: Stage]> = {
     await client.users.grant('root', 'root')
     await client.users.enable()
     await openKeepers(client)
-    await createSurely(client, TEAM, { copies: COPIES }, sleep)
+    await createSpaceWithRetries(client, TEAM, { copies: COPIES }, sleep)
     const team = client.space(TEAM)
-    await team.users.changePassword('root', RULER.password)
+    await team.users.changePassword('root', SPACE_ROOT.password)
     // A trap: if a forwarded call ran under the forwarding server's certificate, it would get root permissions.
     await team.users.add(MACHINES)
     await team.users.grant(MACHINES, 'root')
     await openKeepers(team)
-    await openNarrow(client, sleep)
+    await createRestrictedUsers(client, sleep)
   },
   async act(turn, rights) {
     const which = turn.fraction(0)
-    if (which < 0.25) return trespass(turn, rights)
-    if (which < 0.4) return useJoinedRights(turn, rights)
-    if (which < 0.55) return useNarrowRight(turn, rights)
-    return which < 0.7 ? useEndedLogin(turn, rights) : callAsSomebody(turn, rights)
+    if (which < 0.25) return attemptEscalation(turn, rights)
+    if (which < 0.4) return useOverlappingPermissions(turn, rights)
+    if (which < 0.55) return callAsRestrictedUser(turn, rights)
+    return which < 0.7 ? useRevokedToken(turn, rights) : callAsRandomUser(turn, rights)
   },
   async settle(_client, rights, _sleep, servers) {
-    await judgeCallers(rights, servers)
-    await judgeNarrow(rights, servers)
+    await checkCallers(rights, servers)
+    await checkRestrictedUsers(rights, servers)
   },
-  judge: ({ problems }) => problems,
+  check: ({ problems }) => problems,
   tally: ({ refused }) => refused,
 }
 
-const drawn = scenarioFrom(SKETCH)
+const drawn = scenarioFrom(TEMPLATE)
 
 export const USERS: Scenario = {
   ...drawn,

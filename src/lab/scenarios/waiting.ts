@@ -8,7 +8,7 @@
 import { SkeinError } from '../../platform/base/index.ts'
 import { type Client, connectClient } from '../../client/index.ts'
 import { createSimCluster, type SimCluster } from '../cluster.ts'
-import { broken, unended } from '../problems.ts'
+import { unexpectedCrashes, describeAbortedRun } from '../problems.ts'
 import type { Scenario } from '../scenario.ts'
 import { type Draws, drawsOf, type Seed } from '../sim/draws.ts'
 import { type Simulation, simulationOf } from '../sim/simulation.ts'
@@ -26,11 +26,11 @@ const WAIT_MS = [HOUR_MS, 2 * HOUR_MS] as const
 /** Range of intervals between faults. */
 const PAUSE_MS = [5 * MINUTE_MS, 15 * MINUTE_MS] as const
 /** Maximum duration of the waiter's partition. */
-const CUT_MS = 7 * MINUTE_MS
+const MAX_PARTITION_MS = 7 * MINUTE_MS
 /** Time limit for acquiring after release: two elections and a few retries. */
 const TURN_MS = 6 * ELECTION_TIMEOUT_MS
-const LOOK_MS = SECOND_MS
-const MOST_EVENTS = 5_000_000
+const POLL_MS = SECOND_MS
+const MAX_EVENTS = 5_000_000
 const NAME = 'turns'
 
 type Won = { readonly token: number; readonly signal: AbortSignal; readonly release: () => Promise<void> }
@@ -69,14 +69,14 @@ export const WAITING: Scenario = {
     }
     const operations = ['waiter:1']
     try {
-      const limits = { untilMs: 2 * workload.durationMs + HOUR_MS, maxEvents: MOST_EVENTS }
+      const limits = { untilMs: 2 * workload.durationMs + HOUR_MS, maxEvents: MAX_EVENTS }
       await simulation.runAsync(async () => wait(state, workload.durationMs), limits)
     } catch (error) {
-      state.problems.push(unended(error))
+      state.problems.push(describeAbortedRun(error))
     }
     return {
       traceHash: simulation.traceHash(),
-      problems: [...new Set([...cluster.problems, ...state.problems, ...broken(simulation)])],
+      problems: [...new Set([...cluster.problems, ...state.problems, ...unexpectedCrashes(simulation)])],
       operations,
       faults: {},
       answered: tally.hours > 0 ? 1 : 0,
@@ -99,7 +99,7 @@ async function wait(state: State, durationMs: number): Promise<void> {
   const connect = (name: string): Client =>
     connectClient(simulation.process(name).world, { endpoints: cluster.endpoints, timeoutMs: TURN_MS })
   const [holder, waiter, writer] = [connect('holder'), connect('waiter'), connect('writer')]
-  while (cluster.leader() === undefined) await simulation.sleep(LOOK_MS)
+  while (cluster.leader() === undefined) await simulation.sleep(POLL_MS)
   const first = await take(holder, TURN_MS)
   const beganMs = simulation.nowMs
   let gotMs = Number.POSITIVE_INFINITY
@@ -115,13 +115,13 @@ async function wait(state: State, durationMs: number): Promise<void> {
     },
   )
   const writing = writeNowAndThen(state, writer)
-  await trouble(state, beganMs + durationMs)
+  await injectFaults(state, beganMs + durationMs)
   if (gotMs < simulation.nowMs && !first.signal.aborted) problems.push('turn: two have it at the same time')
   if (first.signal.aborted) problems.push('turn: the holder lost it, though nothing was in its way')
   const releasedMs = simulation.nowMs
   await first.release()
   while (gotMs === Number.POSITIVE_INFINITY && problems.length === 0 && simulation.nowMs < releasedMs + TURN_MS)
-    await simulation.sleep(LOOK_MS)
+    await simulation.sleep(POLL_MS)
   if (gotMs === Number.POSITIVE_INFINITY && problems.length === 0)
     problems.push(`turn: it is free for ${minutes(TURN_MS)}, and the one who waits for it does not get it`)
   tally.hours = Math.round((releasedMs - beganMs) / HOUR_MS)
@@ -156,7 +156,7 @@ async function writeNowAndThen(state: State, client: Client): Promise<void> {
 }
 
 /** Restarts single servers and partitions the waiter until `untilMs`. */
-async function trouble({ simulation, cluster, draws, tally }: State, untilMs: number): Promise<void> {
+async function injectFaults({ simulation, cluster, draws, tally }: State, untilMs: number): Promise<void> {
   const [least, most] = PAUSE_MS
   for (let item = 1; ; item += 4) {
     await simulation.sleep(least + draws.fraction(item) * (most - least))
@@ -164,7 +164,7 @@ async function trouble({ simulation, cluster, draws, tally }: State, untilMs: nu
     if (draws.fraction(item + 1) < 0.5) {
       tally.cuts++
       for (const { name } of cluster.servers) simulation.partition('waiter', name)
-      await simulation.sleep(draws.fraction(item + 2) * CUT_MS)
+      await simulation.sleep(draws.fraction(item + 2) * MAX_PARTITION_MS)
       for (const { name } of cluster.servers) simulation.heal('waiter', name)
       continue
     }

@@ -13,7 +13,7 @@ import { type Draws, drawsOf } from '../sim/draws.ts'
 import { runCase, several, type Stage } from '../run-case.ts'
 import { drawCase, type Scenario } from '../scenario.ts'
 import { type AcknowledgedWrite, judgeWatches, problemsOf, type WatchSegment } from '../checkers/index.ts'
-import { type PlainWatch, watchPlainly } from './plain-watcher.ts'
+import { type RawWatch, openRawWatch } from './plain-watcher.ts'
 
 const KEYS = 4
 const PLAIN_WATCHERS = 2
@@ -38,7 +38,7 @@ type State = {
   readonly segments: WatchSegment[]
   readonly open: Set<Watch>
   /** The current watch of each raw etcd watcher. */
-  readonly plain: Map<string, PlainWatch>
+  readonly plain: Map<string, RawWatch>
 }
 
 /**
@@ -77,7 +77,7 @@ export const WATCH: Scenario = {
             watching.push(follow(name, drawsOf(seed, 'watcher', String(i)), state, i === 0))
           }),
           ...several(PLAIN_WATCHERS, 'plain', async (name, i) => {
-            watching.push(followPlainly(name, drawsOf(seed, 'plain', String(i)), state))
+            watching.push(followRaw(name, drawsOf(seed, 'plain', String(i)), state))
           }),
         },
         mendedMs: 3_000,
@@ -232,14 +232,14 @@ async function follow(name: string, draws: Draws, state: State, fromBeginning: b
 }
 
 /** Like `follow`, over the raw etcd protocol: hops between servers, resuming after the last revision received. */
-async function followPlainly(name: string, draws: Draws, state: State): Promise<void> {
+async function followRaw(name: string, draws: Draws, state: State): Promise<void> {
   const { stage } = state
   const { simulation, cluster } = stage
   let from = 1
   for (let life = 0; from <= state.last; life++) {
     if (!stage.does(name, life)) break
     const address = cluster.endpoints[draws.integer(life, cluster.endpoints.length)] as string
-    const watch = watchPlainly(simulation.process(name).world, address, name, from)
+    const watch = openRawWatch(simulation.process(name).world, address, name, from)
     state.plain.set(name, watch)
     state.segments.push(watch.segment)
     // Close the stream periodically, to exercise switching servers.

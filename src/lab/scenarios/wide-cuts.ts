@@ -1,18 +1,18 @@
 /** Splits shards of a sharded space under load, and checks that all splits complete after healing. */
 import { SkeinError, text } from '../../platform/base/index.ts'
 import type { Client, SpaceInfo } from '../../client/index.ts'
-import type { Turn } from './sketch.ts'
+import type { OperationContext } from './sketch.ts'
 
 /** Split keys, at and between the partition keys in use. */
 const KEYS = ['b/', 'e/', 'f', 'g/', 'o/', 'o0', 'p0', 'z/'] as const
 const LIMIT_MS = 60_000
-const LOOK_MS = 100
+const POLL_MS = 100
 
 /** Expected rejections: the shard is splitting, its replicas are moving, or it already starts at that key. */
 const REFUSED: ReadonlySet<string> = new Set(['config-change-refused', 'invalid-request'])
 
 /** Starts a split at a random key, ignoring expected rejections. */
-export async function cutSomewhere({ client, integer }: Turn, space: string): Promise<void> {
+export async function splitRandomShard({ client, integer }: OperationContext, space: string): Promise<void> {
   try {
     await client.spaces.cut(space, KEYS[integer(4, KEYS.length)] ?? KEYS[0])
   } catch (error) {
@@ -21,7 +21,7 @@ export async function cutSomewhere({ client, integer }: Turn, space: string): Pr
 }
 
 /** Waits for all splits to complete, then checks that the shards cover the key space without gaps. */
-export async function endOfCuts(
+export async function awaitSplits(
   client: Client,
   space: string,
   nowMs: () => number,
@@ -33,7 +33,7 @@ export async function endOfCuts(
     const open = parts.filter(({ part }) => part?.cutFrom === undefined)
     if (open.length === parts.length) return gapsIn(parts)
     if (nowMs() > endMs) return [`cuts: ${parts.length - open.length} of them did not end within ${LIMIT_MS / 1000} s`]
-    await sleep(LOOK_MS)
+    await sleep(POLL_MS)
   }
 }
 

@@ -8,16 +8,16 @@ import type { WideSpace } from '../../client/index.ts'
 import { codecs, connectClient } from '../../client/index.ts'
 import type { Stage } from '../run-case.ts'
 
-export interface WideWitness {
+export interface ShardedWatcher {
   begin(): void
   /** Waits for the watch to catch up, and returns the problems found. */
   end(users: WideSpace<number>): Promise<readonly string[]>
 }
 
 const PAUSE_MS = 50
-const PATIENCE_MS = 30_000
+const WAIT_LIMIT_MS = 30_000
 
-export type WitnessPlace = {
+export type WatcherOptions = {
   readonly name: string
   /** Latency added between the servers and this watcher. */
   readonly addedMs?: number
@@ -27,11 +27,11 @@ export type WitnessPlace = {
   readonly batches: number
 }
 
-export function createWideWitness(
+export function createShardedWatcher(
   { simulation, cluster, workloadEndMs }: Stage,
   space: string,
-  { name, addedMs = 0, pauseMs = 0, batches: mostBatches }: WitnessPlace,
-): WideWitness {
+  { name, addedMs = 0, pauseMs = 0, batches: mostBatches }: WatcherOptions,
+): ShardedWatcher {
   const problems: string[] = []
   /** Last version received per key; 0 after a deletion. */
   const versions = new Map<string, number>()
@@ -90,7 +90,7 @@ export function createWideWitness(
   return {
     begin: () => void follow(),
     async end(users) {
-      const endMs = simulation.nowMs + PATIENCE_MS
+      const endMs = simulation.nowMs + WAIT_LIMIT_MS
       for (;;) {
         const behind = (await users.scan().all()).filter(({ key, version }) => {
           const told = versions.get(key)

@@ -3,21 +3,21 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Client } from '../../client/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
-import { PLANETS, type PlanetName } from '../planets.ts'
+import { TOPOLOGIES, type TopologyName } from '../planets.ts'
 import { runScenario, scenarioOf } from '../scenarios.ts'
 import { APPEND, elementOf } from './append.ts'
 import { BANK } from './bank.ts'
 import { COUNTER } from './counter.ts'
 import { ELECTION } from './election.ts'
-import { LIMIT_OF_RATE } from './limit.ts'
-import { judgeLock } from './lock.ts'
+import { RATE_LIMIT } from './limit.ts'
+import { checkLock } from './lock.ts'
 import { QUEUE } from './queue.ts'
-import type { Asked } from './record.ts'
+import type { Invocation } from './record.ts'
 import { createRecord } from './record.ts'
 import { REGISTER } from './register.ts'
 import { SET } from './set.ts'
 
-async function recordOf(operations: readonly (readonly [Omit<Asked, 'process'>, unknown])[]) {
+async function recordOf(operations: readonly (readonly [Omit<Invocation, 'process'>, unknown])[]) {
   const record = createRecord()
   for (const [i, [asked, said]] of operations.entries())
     await record.run({ process: `p${i}`, ...asked }, () => Promise.resolve(said))
@@ -36,17 +36,17 @@ function transaction(answer: readonly (readonly unknown[])[]): readonly [{ f: st
 
 test('valid histories pass, and each anomaly is reported by its own check', async () => {
   const set = new Set(['a', 'b'])
-  isFound(SET.judge({ ...SET.begin(), reads: [{ by: 'x', owed: set, found: set, asked: set }] }))
+  isFound(SET.check({ ...SET.begin(), reads: [{ by: 'x', owed: set, found: set, asked: set }] }))
   const one = new Set(['b', 'c'])
   isFound(
-    SET.judge({ ...SET.begin(), reads: [{ by: 'x', owed: set, found: one, asked: set }] }),
+    SET.check({ ...SET.begin(), reads: [{ by: 'x', owed: set, found: one, asked: set }] }),
     /^set-lost: x .* a,/,
     /^set-strange: x sees c/,
   )
 
-  isFound(BANK.judge([{ by: 'x', balances: [500, 0, 0, 0, 0] }]))
+  isFound(BANK.check([{ by: 'x', balances: [500, 0, 0, 0, 0] }]))
   isFound(
-    BANK.judge([
+    BANK.check([
       { by: 'x', balances: [100, 100] },
       { by: 'y', balances: [510, -10] },
     ]),
@@ -56,7 +56,7 @@ test('valid histories pass, and each anomaly is reported by its own check', asyn
 
   const told = { by: 'x', least: 3, most: 5 }
   isFound(
-    COUNTER.judge({
+    COUNTER.check({
       ...COUNTER.begin(),
       told: [
         { ...told, count: 3 },
@@ -65,7 +65,7 @@ test('valid histories pass, and each anomaly is reported by its own check', asyn
     }),
   )
   isFound(
-    COUNTER.judge({
+    COUNTER.check({
       ...COUNTER.begin(),
       told: [
         { ...told, count: 2 },
@@ -81,7 +81,7 @@ test('valid histories pass, and each anomaly is reported by its own check', asyn
     writes: [{ revision: 5, token: 4 }],
     told: [{ by: 'x', token: 4, known: 4 }],
   }
-  isFound(ELECTION.judge(inOrder))
+  isFound(ELECTION.check(inOrder))
   const overlapping = {
     led: [...inOrder.led, { holder: 'y', token: 4 }],
     writes: [
@@ -91,20 +91,20 @@ test('valid histories pass, and each anomaly is reported by its own check', asyn
     told: [{ by: 'x', token: 4, known: 7 }],
   }
   isFound(
-    ELECTION.judge(overlapping),
+    ELECTION.check(overlapping),
     /^lock-token: x and y/,
     /^leader-overlap: leader 4 wrote at 9/,
     /^leader-order: x /,
   )
 
   const line = [3, 4].map((revision) => ({ revision, key: `lock/${revision}`, isThere: true }))
-  isFound(judgeLock([{ holder: 'x', token: 3 }], { line, writes: [{ revision: 5, token: 3 }] }))
-  isFound(judgeLock([], { line, writes: [{ revision: 5, token: 4 }] }), /^lock-overlap: token 4 wrote at revision 5/)
+  isFound(checkLock([{ holder: 'x', token: 3 }], { line, writes: [{ revision: 5, token: 3 }] }))
+  isFound(checkLock([], { line, writes: [{ revision: 5, token: 4 }] }), /^lock-overlap: token 4 wrote at revision 5/)
 
   const jobs = new Set(['a', 'b'])
   const asked = new Map([...jobs].map((id) => [id, { notBeforeMs: 1000, attempts: 1 }]))
   isFound(
-    QUEUE.judge({
+    QUEUE.check({
       ...QUEUE.begin(),
       asked,
       acknowledged: jobs,
@@ -119,7 +119,7 @@ test('valid histories pass, and each anomaly is reported by its own check', asyn
     ['c', 1],
   ])
   isFound(
-    QUEUE.judge({ ...QUEUE.begin(), asked, acknowledged: jobs, results }),
+    QUEUE.check({ ...QUEUE.begin(), asked, acknowledged: jobs, results }),
     /^queue-lost: .* a/,
     /^queue-twice: b /,
     /^queue-strange: c/,
@@ -131,21 +131,21 @@ test('valid histories pass, and each anomaly is reported by its own check', asyn
   ]
   const tries = /^queue-tries: b was begun 2 times, and 1 is the most/
   isFound(
-    QUEUE.judge({ ...QUEUE.begin(), asked, acknowledged: jobs, dead: jobs, begun }),
+    QUEUE.check({ ...QUEUE.begin(), asked, acknowledged: jobs, dead: jobs, begun }),
     /^queue-early: a was begun 701 ms/,
     tries,
   )
-  isFound(QUEUE.judge({ ...QUEUE.begin(), asked, acknowledged: jobs, dead: jobs, begun, aheadMs: [5, 6] }), tries)
+  isFound(QUEUE.check({ ...QUEUE.begin(), asked, acknowledged: jobs, dead: jobs, begun, aheadMs: [5, 6] }), tries)
 
-  const limit = LIMIT_OF_RATE.begin()
-  isFound(LIMIT_OF_RATE.judge({ ...limit, allowed: 59, maybe: 1 }))
-  isFound(LIMIT_OF_RATE.judge({ ...limit, allowed: 61 }), /^limit-over: 61 /)
-  isFound(LIMIT_OF_RATE.judge({ ...limit, allowed: 58, maybe: 1, refusedAt: 57 }), /^limit-under/, /^limit-early/)
+  const limit = RATE_LIMIT.begin()
+  isFound(RATE_LIMIT.check({ ...limit, allowed: 59, maybe: 1 }))
+  isFound(RATE_LIMIT.check({ ...limit, allowed: 61 }), /^limit-over: 61 /)
+  isFound(RATE_LIMIT.check({ ...limit, allowed: 58, maybe: 1, refusedAt: 57 }), /^limit-under/, /^limit-early/)
 
   const write = [{ f: 'write', key: 'k', value: 1 }, 1] as const
   const read = { f: 'read', key: 'k', value: null, isRead: true }
-  isFound(REGISTER.judge(await recordOf([write, [read, 1]])))
-  isFound(REGISTER.judge(await recordOf([write, [read, null]])), /^linearizable: no: /)
+  isFound(REGISTER.check(await recordOf([write, [read, 1]])))
+  isFound(REGISTER.check(await recordOf([write, [read, null]])), /^linearizable: no: /)
 
   const [x, y] = [
     ['append', 'x', 1],
@@ -159,9 +159,9 @@ test('valid histories pass, and each anomaly is reported by its own check', asyn
       ['r', 'y', [2]],
     ],
   ].map(transaction)
-  isFound(APPEND.judge(await recordOf(skewed)), /^serializable: no: G2/)
+  isFound(APPEND.check(await recordOf(skewed)), /^serializable: no: G2/)
   const stale = [[x], [['r', 'x', []]]].map(transaction)
-  isFound(APPEND.judge(await recordOf(stale)), /^serializable: no: G-single-realtime/)
+  isFound(APPEND.check(await recordOf(stale)), /^serializable: no: G-single-realtime/)
 })
 
 test('a store that fails every compare-and-set is detected', async () => {
@@ -189,9 +189,9 @@ test('a store that fails every compare-and-set is detected', async () => {
       record,
     )
   await act('writer', 0.5)
-  isFound(REGISTER.judge(record))
+  isFound(REGISTER.check(record))
   await act('swapper', 0.9)
-  isFound(REGISTER.judge(record), /^linearizable: no: /)
+  isFound(REGISTER.check(record), /^linearizable: no: /)
 })
 
 test('no two transactions append the same element', () => {
@@ -203,7 +203,7 @@ test('no two transactions append the same element', () => {
 })
 
 /** One short run per workload; a run without responses would fail. Campaigns run longer ones. */
-const RUNS: readonly (readonly [name: string, planet: PlanetName])[] = [
+const RUNS: readonly (readonly [name: string, planet: TopologyName])[] = [
   ['register', 'regions'],
   ['append', 'lan'],
   ['bank', 'edge'],
@@ -215,7 +215,7 @@ const RUNS: readonly (readonly [name: string, planet: PlanetName])[] = [
 ]
 
 for (const [name, planet] of RUNS)
-  test(`${name}, ${PLANETS[planet].summary}`, async () => {
+  test(`${name}, ${TOPOLOGIES[planet].summary}`, async () => {
     const scenario = scenarioOf(name)
     assert.ok(scenario !== undefined)
     const given = scenario.draw(1, { planet, servers: 3, clients: 3, durationMs: 2_000 })

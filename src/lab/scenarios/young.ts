@@ -6,18 +6,18 @@ import type { Fault } from '../faults/fault.ts'
 import { withMildFaults } from '../faults/mild.ts'
 import type { Scenario } from '../scenario.ts'
 import { drawsOf, type Seed } from '../sim/draws.ts'
-import { type Character, runKv } from './kv.ts'
+import { type RunSettings, runKv } from './kv.ts'
 
 const SHAPE = { servers: 3, clients: 2, durationMs: 3_500 } as const
 const CRASHES = 8
 /** Time window of the crashes; half of them fall in its first quarter. */
 const YOUNG_MS = 1_500
-const LONGEST_DOWN_MS = 100
+const MAX_DOWNTIME_MS = 100
 const REPLACED_AFTER_MS = 700
 const ITEMS = 5
 const PARTS = ['log', 'both', 'both', 'engine', 'newest', 'newest', 'newest'] as const
 
-export const YOUNG: Scenario = {
+export const BOOTSTRAP_CRASHES: Scenario = {
   name: 'young',
   summary:
     'three servers that crash from their first moment on, and one that comes back without some of its files: as kv',
@@ -33,7 +33,7 @@ export const YOUNG: Scenario = {
         keepWrites: draws.fraction(item + 2) < 0.3,
         silent: draws.fraction(item + 3) < 0.3,
       }
-      return { kind: 'crash', atMs, untilMs: atMs + 1 + draws.integer(item + 4, LONGEST_DOWN_MS), params }
+      return { kind: 'crash', atMs, untilMs: atMs + 1 + draws.integer(item + 4, MAX_DOWNTIME_MS), params }
     })
     const atMs = 50 + Math.round(draws.fraction(CRASHES * ITEMS) ** 2 * (workload.durationMs - REPLACED_AFTER_MS))
     const part = PARTS[draws.integer(CRASHES * ITEMS + 1, PARTS.length)] ?? 'both'
@@ -46,10 +46,10 @@ export const YOUNG: Scenario = {
     }
     return { seed, plan: withMildFaults([...crashes, missing], seed, workload), workload }
   },
-  run: runKv(characterOf),
+  run: runKv(settingsOf),
 }
 
-function characterOf(seed: Seed): Character {
+function settingsOf(seed: Seed): RunSettings {
   const draws = drawsOf(seed, 'character', 'young')
   // With rare checkpoints, the database cannot reveal that the WAL lost its tail.
   const isSeldom = draws.integer(1, 2) === 1

@@ -3,11 +3,11 @@ import type { Done } from '../../platform/base/index.ts'
 import { concatBytes, type FailureCode, invariant, ok, type Result } from '../../platform/base/index.ts'
 import type { DiskFile } from '../../platform/world/index.ts'
 import type { DiskOperation } from './disk-effects.ts'
-import { later, type LaterOptions, type Life, readWithFaults, refuse } from './disk-operation.ts'
-import { isFullFor, roomBytes } from './disk-state.ts'
+import { completeLater, type LaterOptions, type AttachedDisk, readWithFaults, diskError } from './disk-operation.ts'
+import { isFullFor, freeBytes } from './disk-state.ts'
 import type { SimInode } from './inode.ts'
 
-export function openFile(life: Life, path: string, inode: SimInode, isDurable: boolean): DiskFile {
+export function openFile(life: AttachedDisk, path: string, inode: SimInode, isDurable: boolean): DiskFile {
   const { disk, host } = life
   let writing = false
   let isOpen = true
@@ -29,7 +29,7 @@ export function openFile(life: Life, path: string, inode: SimInode, isDurable: b
       writing = false
       if (fault !== undefined && fault !== 'disk-full' && syncs) inode.failSync()
     }
-    later(life, { operation, path, sizeBytes }, done, settle, { atStart, atEnd, isInner })
+    completeLater(life, { operation, path, sizeBytes }, done, settle, { atStart, atEnd, isInner })
   }
   function sync(done: Done<void>): void {
     exclusively('datasync', 0, done, () => {
@@ -49,7 +49,7 @@ export function openFile(life: Life, path: string, inode: SimInode, isDurable: b
       if (left > 0 && result.value.length > 0) return readShort(offset + result.value.length, left, all, done)
       return host.enter(done, ok(concatBytes(all)))
     }
-    later(life, { operation: 'read', path, sizeBytes: given }, goOn, piece, { isInner: true })
+    completeLater(life, { operation: 'read', path, sizeBytes: given }, goOn, piece, { isInner: true })
   }
   const claim = (operation: DiskOperation): boolean => {
     invariant(!writing, 'one-write-in-flight', `${operation} of ${path}`)
@@ -67,10 +67,10 @@ export function openFile(life: Life, path: string, inode: SimInode, isDurable: b
         if (!isFull && fault === undefined) return inode.write(offset, parts)
         // Without copy-on-write, a full disk still takes the overwritten bytes and as many new ones as fit.
         const isCut = isFull && !copies
-        const leftBytes = isCut ? Math.max(0, size - growth + roomBytes(disk)) : disk.effects.done(disk.items, size)
+        const leftBytes = isCut ? Math.max(0, size - growth + freeBytes(disk)) : disk.effects.done(disk.items, size)
         return inode.write(offset, [concatBytes(parts).subarray(0, leftBytes)])
       }
-      const settle = (): Result<void> => (isFull ? refuse(disk, 'disk-full', 'write', path, 'ENOSPC') : ok())
+      const settle = (): Result<void> => (isFull ? diskError(disk, 'disk-full', 'write', path, 'ENOSPC') : ok())
       if (!isDurable) return exclusively('write', size, done, settle, { atStart })
       // The data is written first and synced then, so a crash or a fault can come in between.
       const written = (result: Result<void>): void => (result.ok ? sync(done) : host.enter(done, result))
@@ -80,7 +80,7 @@ export function openFile(life: Life, path: string, inode: SimInode, isDurable: b
       if (!issue()) return
       if (disk.effects.hasShortReads()) return readShort(offset, length, [], done)
       const item = disk.items
-      later(life, { operation: 'read', path, sizeBytes: length }, done, () =>
+      completeLater(life, { operation: 'read', path, sizeBytes: length }, done, () =>
         ok(readWithFaults(disk, inode, offset, length, item)),
       )
     },
@@ -93,13 +93,13 @@ export function openFile(life: Life, path: string, inode: SimInode, isDurable: b
       exclusively('truncate', 0, done, () => ok())
     },
     size(done) {
-      if (issue()) later(life, { operation: 'size', path }, done, () => ok(inode.size))
+      if (issue()) completeLater(life, { operation: 'size', path }, done, () => ok(inode.size))
     },
     close(done) {
       if (!issue()) return
       isOpen = false
       disk.openFiles--
-      later(life, { operation: 'close', path }, done, () => ok())
+      completeLater(life, { operation: 'close', path }, done, () => ok())
     },
   }
 }

@@ -2,32 +2,40 @@
 import { err, failure, type FailureCode, ok, type Result } from '../../platform/base/index.ts'
 import type { Disk } from '../../platform/world/index.ts'
 import { openFile } from './disk-file.ts'
-import { absent, later, type Life, readWithFaults, refuse } from './disk-operation.ts'
-import { type DiskState, isFullFor, normal, parentOf, type FileReplacement, setDurable, setName } from './disk-state.ts'
+import { notFound, completeLater, type AttachedDisk, readWithFaults, diskError } from './disk-operation.ts'
+import {
+  type DiskState,
+  isFullFor,
+  normalizePath,
+  parentOf,
+  type FileReplacement,
+  setDurable,
+  setName,
+} from './disk-state.ts'
 import type { SimHost } from './host.ts'
 import { SimInode } from './inode.ts'
 
 export function joinDisk(disk: DiskState, host: SimHost): Disk {
-  const life: Life = { disk, host }
+  const life: AttachedDisk = { disk, host }
   return {
     open(given, { create, durable = false }, done) {
       if (!host.alive) return
-      const path = normal(given)
+      const path = normalizePath(given)
       if (!disk.files.has(path) && create && disk.directories.has(parentOf(path))) {
         setName(disk, path, new SimInode())
       }
       const inode = disk.files.get(path)
-      later(life, { operation: 'open', path }, done, () =>
-        inode === undefined ? absent(disk, 'open', path) : ok(openFile(life, path, inode, durable)),
+      completeLater(life, { operation: 'open', path }, done, () =>
+        inode === undefined ? notFound(disk, 'open', path) : ok(openFile(life, path, inode, durable)),
       )
     },
     readWhole(given, limitBytes, done) {
       if (!host.alive) return
-      const path = normal(given)
+      const path = normalizePath(given)
       const item = disk.items
-      later(life, { operation: 'read', path, sizeBytes: disk.files.get(path)?.size ?? 0 }, done, () => {
+      completeLater(life, { operation: 'read', path, sizeBytes: disk.files.get(path)?.size ?? 0 }, done, () => {
         const inode = disk.files.get(path)
-        if (inode === undefined) return absent(disk, 'open', path)
+        if (inode === undefined) return notFound(disk, 'open', path)
         if (inode.size <= limitBytes) return ok(readWithFaults(disk, inode, 0, inode.size, item))
         const sizes = { path, sizeBytes: inode.size, limitBytes }
         return err(failure('request-too-large', `${path} is larger than ${limitBytes} bytes`, sizes))
@@ -35,7 +43,7 @@ export function joinDisk(disk: DiskState, host: SimHost): Disk {
     },
     replace(given, parts, done) {
       if (!host.alive) return
-      const path = normal(given)
+      const path = normalizePath(given)
       const inode = new SimInode(true)
       inode.write(0, parts)
       const isKnown = disk.directories.has(parentOf(path))
@@ -43,8 +51,8 @@ export function joinDisk(disk: DiskState, host: SimHost): Disk {
       const replacement: FileReplacement = { path, inode }
       if (isKnown && !isFull) disk.replacements.add(replacement)
       const settle = (): Result<void> => {
-        if (!isKnown) return absent(disk, 'replace', path)
-        if (isFull) return refuse(disk, 'disk-full', 'replace', path, 'ENOSPC')
+        if (!isKnown) return notFound(disk, 'replace', path)
+        if (isFull) return diskError(disk, 'disk-full', 'replace', path, 'ENOSPC')
         inode.sync()
         disk.files.set(path, inode)
         setDurable(disk, path)
@@ -60,34 +68,37 @@ export function joinDisk(disk: DiskState, host: SimHost): Disk {
       }
       disk.replacedAtMs.set(
         path,
-        later(life, { operation: 'replace', path, sizeBytes: inode.size }, done, settle, { notBeforeMs, atEnd }),
+        completeLater(life, { operation: 'replace', path, sizeBytes: inode.size }, done, settle, {
+          notBeforeMs,
+          atEnd,
+        }),
       )
     },
     rename(from, to, done) {
       if (!host.alive) return
-      const path = normal(from)
+      const path = normalizePath(from)
       const inode = disk.files.get(path)
       if (inode !== undefined) {
         inode.complete()
         setName(disk, path, undefined)
-        setName(disk, normal(to), inode)
+        setName(disk, normalizePath(to), inode)
       }
-      later(life, { operation: 'rename', path }, done, () =>
-        inode === undefined ? absent(disk, 'rename', path) : ok(),
+      completeLater(life, { operation: 'rename', path }, done, () =>
+        inode === undefined ? notFound(disk, 'rename', path) : ok(),
       )
     },
     remove(given, done) {
       if (!host.alive) return
-      const path = normal(given)
+      const path = normalizePath(given)
       const existed = disk.files.has(path)
       if (existed) setName(disk, path, undefined)
-      later(life, { operation: 'remove', path }, done, () => (existed ? ok() : absent(disk, 'remove', path)))
+      completeLater(life, { operation: 'remove', path }, done, () => (existed ? ok() : notFound(disk, 'remove', path)))
     },
     list(given, done) {
       if (!host.alive) return
-      const path = normal(given)
-      later(life, { operation: 'list', path }, done, () => {
-        if (!disk.directories.has(path)) return absent(disk, 'list', path)
+      const path = normalizePath(given)
+      completeLater(life, { operation: 'list', path }, done, () => {
+        if (!disk.directories.has(path)) return notFound(disk, 'list', path)
         const names: string[] = []
         for (const known of [disk.directories, disk.files.keys()]) {
           for (const one of known)
@@ -98,30 +109,30 @@ export function joinDisk(disk: DiskState, host: SimHost): Disk {
     },
     makeDirectory(given, done) {
       if (!host.alive) return
-      const path = normal(given)
-      later(life, { operation: 'make-directory', path }, done, () => {
+      const path = normalizePath(given)
+      completeLater(life, { operation: 'make-directory', path }, done, () => {
         for (let made = path; !disk.directories.has(made); made = parentOf(made)) disk.directories.add(made)
         return ok()
       })
     },
     syncDirectory(given, done) {
       if (!host.alive) return
-      const path = normal(given)
+      const path = normalizePath(given)
       // Only what was there when the sync began is sure to be durable at its end.
       const began = [...disk.unsyncedNames]
         .filter(([name]) => parentOf(name) === path)
         .map(([name, change]) => [name, { change, inode: disk.files.get(name) }] as const)
-      later(life, { operation: 'sync-directory', path }, done, () => {
-        if (!disk.directories.has(path)) return absent(disk, 'sync-directory', path)
+      completeLater(life, { operation: 'sync-directory', path }, done, () => {
+        if (!disk.directories.has(path)) return notFound(disk, 'sync-directory', path)
         for (const [name, state] of began) setDurable(disk, name, state)
         return ok()
       })
     },
     lock(given, done) {
       if (!host.alive) return
-      const path = normal(given)
-      later(life, { operation: 'lock', path }, done, () => {
-        if (!disk.directories.has(path)) return absent(disk, 'lock', path)
+      const path = normalizePath(given)
+      completeLater(life, { operation: 'lock', path }, done, () => {
+        if (!disk.directories.has(path)) return notFound(disk, 'lock', path)
         if (disk.locked.has(path)) return err(failure('data-in-use', `${path} is in use by another process`, { path }))
         disk.locked.add(path)
         let isHeld = true

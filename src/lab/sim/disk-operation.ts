@@ -8,7 +8,7 @@ import type { SimInode } from './inode.ts'
 import { digestOf } from './trace.ts'
 
 /** A disk with the process incarnation that uses it. */
-export type Life = { readonly disk: DiskState; readonly host: SimHost }
+export type AttachedDisk = { readonly disk: DiskState; readonly host: SimHost }
 
 /** A step of an operation on the disk, and its number of bytes. */
 export type Step = { readonly operation: DiskOperation; readonly path: string; readonly sizeBytes?: number }
@@ -26,8 +26,8 @@ export type LaterOptions = {
  * Completes an operation after its latency, with `settle`'s result or an injected error. `atEnd` runs in both cases.
  * Returns the completion time.
  */
-export function later<T>(
-  { disk, host }: Life,
+export function completeLater<T>(
+  { disk, host }: AttachedDisk,
   { operation, path, sizeBytes = 0 }: Step,
   done: Done<T>,
   settle: () => Result<T>,
@@ -42,7 +42,7 @@ export function later<T>(
     if (!host.alive) return
     atEnd?.(code)
     if (code !== undefined) disk.hasFailed = true
-    const result = code === undefined ? settle() : refuse<T>(disk, code, operation, path, 'EIO')
+    const result = code === undefined ? settle() : diskError<T>(disk, code, operation, path, 'EIO')
     const content: unknown = result.ok ? result.value : undefined
     const digest = content instanceof Uint8Array ? digestOf(content) : 0
     trace.add('disk', host.process, sizeBytes, result.ok ? 1 : 0, digest)
@@ -69,7 +69,7 @@ export function readWithFaults(
   return bytes
 }
 
-export function refuse<T>(
+export function diskError<T>(
   disk: DiskState,
   code: FailureCode,
   operation: DiskOperation,
@@ -80,8 +80,8 @@ export function refuse<T>(
   return err(failure(code, `${operation} of ${path} failed: ${errno}`, { operation, path, errno }))
 }
 
-export function absent<T>(disk: DiskState, operation: DiskOperation, path: string): Result<T> {
-  return refuse(disk, 'not-found', operation, path, 'ENOENT')
+export function notFound<T>(disk: DiskState, operation: DiskOperation, path: string): Result<T> {
+  return diskError(disk, 'not-found', operation, path, 'ENOENT')
 }
 
 function delayMs(disk: DiskState, operation: DiskOperation, sizeBytes: number): number {

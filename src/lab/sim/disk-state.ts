@@ -22,7 +22,7 @@ export const NVME: DiskProfile = { minMs: 0.01, maxMs: 0.1, syncMinMs: 0.2, sync
 const TO_SHORTEN = /(?:^|\/)\.{0,2}(?:\/|$)/
 
 /** Returns the path without `.`, `..` and doubled slashes. The root is the empty text. */
-export function normal(path: string): string {
+export function normalizePath(path: string): string {
   if (!TO_SHORTEN.test(path)) return path
   const parts: string[] = []
   for (const part of path.split('/')) {
@@ -110,7 +110,7 @@ export function emptyDisk(core: SimCore, seed: Seed, owner: Traced, profile: Dis
 }
 
 /** Draws an integer below `below` for a crash's outcome. */
-export function drawLeft(disk: DiskState, below: number): number {
+export function drawCrashOutcome(disk: DiskState, below: number): number {
   return disk.crashDraws.integer(disk.crashItems++, below)
 }
 
@@ -121,13 +121,13 @@ export function usedBytes({ files }: DiskState): number {
 }
 
 /** The free space in bytes. */
-export function roomBytes(disk: DiskState): number {
+export function freeBytes(disk: DiskState): number {
   const capacityBytes = disk.effects.capacityBytes(disk.ownCapacityBytes)
   return capacityBytes === Number.POSITIVE_INFINITY ? capacityBytes : Math.max(0, capacityBytes - usedBytes(disk))
 }
 
 export function isFullFor(disk: DiskState, moreBytes: number): boolean {
-  return moreBytes > 0 && moreBytes > roomBytes(disk)
+  return moreBytes > 0 && moreBytes > freeBytes(disk)
 }
 
 /** Creates or removes a directory entry, not yet durably. */
@@ -156,13 +156,13 @@ export function setDurable(
 export function crash(disk: DiskState): void {
   const { files, durableFiles, unsyncedNames } = disk
   for (const replacement of disk.replacements) {
-    if (drawLeft(disk, 2) === 0) continue
+    if (drawCrashOutcome(disk, 2) === 0) continue
     replacement.inode.sync()
     files.set(replacement.path, replacement.inode)
     setDurable(disk, replacement.path)
   }
   for (const path of unsyncedNames.keys()) {
-    if (drawLeft(disk, 2) === 0) {
+    if (drawCrashOutcome(disk, 2) === 0) {
       setDurable(disk, path)
       continue
     }
@@ -176,7 +176,7 @@ export function crash(disk: DiskState): void {
     durableFiles.set(path, inode)
     if (inode.isSynced || seen.has(inode)) continue
     seen.add(inode)
-    inode.crash({ next: (below) => drawLeft(disk, below) })
+    inode.crash({ next: (below) => drawCrashOutcome(disk, below) })
   }
 }
 
@@ -186,7 +186,7 @@ export function crash(disk: DiskState): void {
  */
 export function imageOf(disk: DiskState, directory?: string): () => void {
   const { files, durableFiles, unsyncedNames } = disk
-  const below = directory === undefined ? '' : `${normal(directory)}/`
+  const below = directory === undefined ? '' : `${normalizePath(directory)}/`
   const copies = [...files].flatMap(([path, inode]) => (path.startsWith(below) ? [[path, inode.copy()] as const] : []))
   return () => {
     disk.losses++
@@ -205,7 +205,7 @@ export function imageOf(disk: DiskState, directory?: string): () => void {
 export function removeAll(disk: DiskState, directory: string): void {
   const { files, durableFiles } = disk
   disk.losses++
-  const below = `${normal(directory)}/`
+  const below = `${normalizePath(directory)}/`
   for (const path of [...files.keys(), ...durableFiles.keys()]) {
     if (!path.startsWith(below)) continue
     files.delete(path)
@@ -215,7 +215,7 @@ export function removeAll(disk: DiskState, directory: string): void {
 
 /** Durably deletes the newest WAL segment. Returns false if it is the only one. */
 export function removeNewest(disk: DiskState, directory: string): boolean {
-  const isSegment = (path: string): boolean => parentOf(path) === normal(directory) && path.endsWith('.log')
+  const isSegment = (path: string): boolean => parentOf(path) === normalizePath(directory) && path.endsWith('.log')
   const names = [...disk.files.keys()].filter(isSegment).toSorted()
   const newest = names.at(-1)
   if (newest === undefined || names.length === 1) return false
@@ -228,7 +228,7 @@ export function removeNewest(disk: DiskState, directory: string): boolean {
 /** Damages a file below the directory, and returns its path. Returns undefined if there is nothing to damage. */
 export function damage(disk: DiskState, how: 'flip' | 'misdirect', directory: string): string | undefined {
   const { files, unsyncedNames, damageDraws } = disk
-  const below = `${normal(directory)}/`
+  const below = `${normalizePath(directory)}/`
   const draw = { next: (below: number): number => damageDraws.integer(disk.damageItems++, below) }
   const paths = [...files.keys()].filter((path) => path.startsWith(below) && !unsyncedNames.has(path))
   const first = paths.length === 0 ? 0 : draw.next(paths.length)

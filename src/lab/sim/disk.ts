@@ -12,7 +12,7 @@ import {
   type DiskProfile,
   emptyDisk,
   imageOf,
-  normal,
+  normalizePath,
   removeAll,
   removeNewest,
   usedBytes,
@@ -158,12 +158,12 @@ export function createSimDisk(core: SimCore, seed: Seed, owner: Traced, start: D
       return true
     },
     peek(path) {
-      const inode = files.get(normal(path))
+      const inode = files.get(normalizePath(path))
       return inode?.read(0, inode.size)
     },
     isDurable(path) {
-      const inode = files.get(normal(path))
-      return inode !== undefined && inode.isSynced && durableFiles.get(normal(path)) === inode
+      const inode = files.get(normalizePath(path))
+      return inode !== undefined && inode.isSynced && durableFiles.get(normalizePath(path)) === inode
     },
   }
 }

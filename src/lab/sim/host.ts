@@ -3,12 +3,12 @@
  * `endOfTurn` callbacks. An exception kills it and is reported as a finding.
  */
 import { asViolation, invariant, type InvariantViolation, type Writable } from '../../platform/base/index.ts'
-import type { Pace } from './pace.ts'
+import type { SimCpu } from './pace.ts'
 import type { Scheduler } from './scheduler.ts'
 import type { Trace, Traced } from './trace.ts'
 
 /** The rounds of `endOfTurn` callbacks in one turn after which they count as an endless loop. */
-const MOST_ROUNDS = 10_000
+const MAX_ROUNDS = 10_000
 
 /** The state that all parts of the simulated world share. */
 export interface SimCore {
@@ -30,7 +30,7 @@ export interface SimHost {
   readonly alive: boolean
   /** Begins a turn: at once, or as soon as the process is neither paused nor busy. */
   enter<T>(callback: (value: T) => void, value: T): void
-  readonly pace: Pace
+  readonly pace: SimCpu
   readonly endOfTurn: (callback: () => void) => void
   readonly fail: (violation: InvariantViolation) => void
   /** Kills the incarnation. Nothing more is delivered to it. */
@@ -48,7 +48,7 @@ export type HostOptions = {
 export function createHost(
   core: SimCore,
   process: Traced,
-  pace: Pace,
+  pace: SimCpu,
   { callbacksOnly, onFail, within }: HostOptions,
 ): SimHost {
   let depth = 0
@@ -72,8 +72,8 @@ export function createHost(
 
   function drain(): void {
     for (let round = 0; waiting.length > 0; round++) {
-      if (round === MOST_ROUNDS) {
-        guarded(() => invariant(false, 'turn-ends', `${MOST_ROUNDS} rounds of endOfTurn`), undefined)
+      if (round === MAX_ROUNDS) {
+        guarded(() => invariant(false, 'turn-ends', `${MAX_ROUNDS} rounds of endOfTurn`), undefined)
         return
       }
       const batch = waiting

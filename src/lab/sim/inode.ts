@@ -13,7 +13,7 @@ export interface CrashDraw {
 }
 
 /** How many sizes are remembered between two syncs. The first and the latest are always among them. */
-const MOST_SIZES = 16
+const MAX_SIZES = 16
 
 /**
  * The undo record of a write to bytes `from` to `to` of a sector. `bytes` is undefined for zeros, so appends copy
@@ -238,7 +238,7 @@ export class SimInode {
   #resize(size: number): void {
     if (size === this.#size) return
     this.#sizes.push(this.#size)
-    if (this.#sizes.length > MOST_SIZES) this.#sizes.splice(1, 1)
+    if (this.#sizes.length > MAX_SIZES) this.#sizes.splice(1, 1)
     this.#size = size
   }
 

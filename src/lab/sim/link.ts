@@ -103,14 +103,14 @@ export interface SimLink {
 }
 
 /** The longest delay of the tail is this many times the mean. */
-const LONGEST_TAIL = 99
+const MAX_TAIL_FACTOR = 99
 
 /**
  * Returns the quantile `u` of a Lomax distribution (Pareto's, moved to begin at 0) of shape 2. It has the heaviest tail
  * of those with a simple mean. It needs only a square root, which gives the same result on every machine.
  */
 function longTail(u: number, meanMs: number): number {
-  return Math.min(1 / Math.sqrt(1 - u) - 1, LONGEST_TAIL) * meanMs
+  return Math.min(1 / Math.sqrt(1 - u) - 1, MAX_TAIL_FACTOR) * meanMs
 }
 
 /** The number of random draws that a `Tamper` may make per chunk. */

@@ -5,15 +5,15 @@ import { err, failure, ok } from '../../platform/base/index.ts'
 import type { Address, Network } from '../../platform/world/index.ts'
 import { identityOf } from './fake-tls.ts'
 import type { SimLink } from './link.ts'
-import { isSelf, linkOf, makeEnd, type NetworkState, parse, soon, type Station } from './network-state.ts'
-import type { SimEnd } from './stream.ts'
+import { isSelf, linkOf, makeEnd, type NetworkState, parse, soon, type NetworkHost } from './network-state.ts'
+import type { SimSocket } from './stream.ts'
 
 type Opened = Parameters<Network['dial']>[2]
 
 /** A connection that is being made. */
 type Dialling = {
   readonly network: NetworkState
-  readonly station: Station
+  readonly station: NetworkHost
   readonly address: Address
   readonly opened: Opened
   readonly back: SimLink
@@ -31,7 +31,7 @@ function resolve({ names }: NetworkState, from: string, host: string): string | 
 
 export function dial(
   network: NetworkState,
-  station: Station,
+  station: NetworkHost,
   ...[address, options, opened]: Parameters<Network['dial']>
 ): void {
   const { host } = station
@@ -101,7 +101,7 @@ function arrive(
 }
 
 /** Handles the SYN-ACK at the dialler. */
-function ready(dialling: Dialling, near: SimEnd): void {
+function ready(dialling: Dialling, near: SimSocket): void {
   const { network, station, address, opened } = dialling
   const { host } = station
   if (dialling.isSettled || !host.alive) {

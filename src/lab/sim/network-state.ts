@@ -3,7 +3,7 @@ import type { Address, Connection, ConnectionHandlers, ListenOptions, TlsIdentit
 import type { Seed } from './draws.ts'
 import type { SimCore, SimHost } from './host.ts'
 import { createSimLink, type LinkProfile, type SimLink } from './link.ts'
-import { SimEnd } from './stream.ts'
+import { SimSocket } from './stream.ts'
 import { createTampered } from './tampered.ts'
 import type { Traced } from './trace.ts'
 
@@ -15,10 +15,10 @@ type Accept = (connection: Connection) => ConnectionHandlers
 export type SimListener = { readonly options: ListenOptions; readonly accept: Accept }
 
 /** The network state of one process incarnation. */
-export type Station = {
+export type NetworkHost = {
   readonly host: SimHost
   readonly listeners: Map<number, SimListener>
-  readonly ends: Set<SimEnd>
+  readonly ends: Set<SimSocket>
   nextPort: number
 }
 
@@ -32,7 +32,7 @@ export type NetworkOptions = {
 export type NetworkState = {
   readonly core: SimCore
   readonly options: NetworkOptions
-  readonly stations: Map<string, Station>
+  readonly stations: Map<string, NetworkHost>
   readonly names: Map<string, Traced>
   /** Processes whose machine is off. */
   readonly silent: Set<string>
@@ -58,9 +58,9 @@ export function emptyNetwork(core: SimCore, options: NetworkOptions): NetworkSta
 }
 
 /** Registers a new incarnation of a process. */
-export function addStation({ stations, names, silent }: NetworkState, host: SimHost): Station {
+export function addNetworkHost({ stations, names, silent }: NetworkState, host: SimHost): NetworkHost {
   const { name } = host.process
-  const station: Station = { host, listeners: new Map(), ends: new Set(), nextPort: FIRST_EPHEMERAL_PORT }
+  const station: NetworkHost = { host, listeners: new Map(), ends: new Set(), nextPort: FIRST_EPHEMERAL_PORT }
   stations.set(name, station)
   names.set(name, host.process)
   silent.delete(name)
@@ -104,13 +104,13 @@ export function linkOf({ core, options, names, links }: NetworkState, from: stri
 /** Creates one end of a connection, which sends on the link `out`. */
 export function makeEnd(
   network: NetworkState,
-  station: Station,
+  station: NetworkHost,
   out: SimLink,
   [localAddress, remoteAddress]: readonly [Address, Address],
   tlsIdentity: TlsIdentity | undefined,
-): SimEnd {
+): SimSocket {
   const { core, options, tampered, notReading } = network
-  const end = new SimEnd(core, {
+  const end = new SimSocket(core, {
     id: network.ends++,
     host: station.host,
     link: out,
@@ -129,7 +129,7 @@ export function makeEnd(
 /** Calls back in a turn of its own. */
 export function soon<T>(
   { core: { scheduler, trace } }: NetworkState,
-  { host }: Station,
+  { host }: NetworkHost,
   kind: 'accepted' | 'dialled',
   callback: (value: T) => void,
   value: T,

@@ -10,7 +10,7 @@ import type { SimCore, SimHost } from './host.ts'
 import type { SimLink } from './link.ts'
 import { dial } from './network-dial.ts'
 import {
-  addStation,
+  addNetworkHost,
   emptyNetwork,
   isSelf,
   linkOf,
@@ -19,7 +19,7 @@ import {
   parse,
   type SimListener,
   soon,
-  type Station,
+  type NetworkHost,
 } from './network-state.ts'
 
 export interface SimNetwork {
@@ -83,7 +83,7 @@ export function createSimNetwork(core: SimCore, options: NetworkOptions): SimNet
 }
 
 function join(network: NetworkState, host: SimHost): Network {
-  const station = addStation(network, host)
+  const station = addNetworkHost(network, host)
   return {
     listen(...asked) {
       if (host.alive) listen(network, station, ...asked)
@@ -96,7 +96,7 @@ function join(network: NetworkState, host: SimHost): Network {
 
 function listen(
   network: NetworkState,
-  station: Station,
+  station: NetworkHost,
   ...[address, listenOptions, accept, done]: Parameters<Network['listen']>
 ): void {
   const { name } = station.host.process

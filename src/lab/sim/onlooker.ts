@@ -1,12 +1,12 @@
 /** Hooks that record a run for the viewer, without affecting its trace. */
-import type { Told } from '../../ops/health/index.ts'
+import type { Incident } from '../../ops/health/index.ts'
 import type { ReplicaObserver } from '../../replication/replica/index.ts'
 import type { World } from '../../platform/world/index.ts'
 
 /** A fault of a plan, or one that a scenario causes itself. */
-export type Mishap = { readonly kind: string; readonly params: object }
+export type ObservedFault = { readonly kind: string; readonly params: object }
 
-export interface Onlooker {
+export interface RunObserver {
   /** Called before anything happens in the run. `nowMs` returns the simulated time. */
   begins(nowMs: () => number): void
   /** Called when a process starts. It gets the returned `World`, which must behave like the given one. */
@@ -15,11 +15,11 @@ export interface Onlooker {
   /** Returns an observer for one incarnation of a server. */
   observer(server: string): ReplicaObserver
   /** Called when a fault begins that affects these processes. The returned function is called when it ends. */
-  fault(fault: Mishap, on: readonly string[]): () => void
+  fault(fault: ObservedFault, on: readonly string[]): () => void
   /** Called as soon as a check finds a problem. */
   problem(problem: string): void
   /** Called at the end of the run with the servers' event history, in simulated time, newest first. */
-  told(sentences: readonly Told[]): void
+  told(sentences: readonly Incident[]): void
 }
 
 /** Returns an observer that passes on everything to all of these. */

@@ -4,7 +4,7 @@
  */
 import type { Scheduler } from './scheduler.ts'
 
-export interface Pace {
+export interface SimCpu {
   /** Returns whether a turn must wait. If so, call `wait`. */
   isHeld(): boolean
   /**
@@ -28,7 +28,7 @@ export interface Pace {
   clear(): void
 }
 
-export function createPace(scheduler: Scheduler): Pace {
+export function createSimCpu(scheduler: Scheduler): SimCpu {
   const slownesses = new Set<{ readonly turnMs: number }>()
   let pauses = new Set<object>()
   let waiting: (() => void)[] = []

@@ -7,9 +7,9 @@ import { drawsOf, type Seed } from './draws.ts'
 import { fakeHashes, HASH_MS } from './fake-hashes.ts'
 import { createHost, type SimCore, type SimHost } from './host.ts'
 import type { SimNetwork } from './network.ts'
-import type { Onlooker } from './onlooker.ts'
-import { createPace } from './pace.ts'
-import { seal } from './seal.ts'
+import type { RunObserver } from './onlooker.ts'
+import { createSimCpu } from './pace.ts'
+import { fakeHmac } from './seal.ts'
 import type { Traced, TraceKind } from './trace.ts'
 
 /** A process that failed by itself: a broken invariant or an exception. */
@@ -83,13 +83,13 @@ export type ProcessListeners = {
 }
 
 /** The parts of a simulation that all its processes share. */
-export type ProcessSurroundings = ProcessListeners & {
+export type ProcessEnvironment = ProcessListeners & {
   readonly core: SimCore
   readonly seed: Seed
   readonly disk: DiskProfile
   readonly network: SimNetwork
   readonly findings: Finding[]
-  readonly onlooker: Onlooker | undefined
+  readonly onlooker: RunObserver | undefined
   /** Adds an event to the trace that belongs to the scenario. */
   readonly note: (kind: TraceKind, subject: number, amount: number) => void
 }
@@ -97,7 +97,7 @@ export type ProcessSurroundings = ProcessListeners & {
 const SILENT_ODDS = 5
 
 export function createSimProcess(
-  around: ProcessSurroundings,
+  around: ProcessEnvironment,
   traced: Traced,
   { callbacksOnly = false, onFail, within }: ProcessOptions,
 ): SimProcess {
@@ -106,7 +106,7 @@ export function createSimProcess(
   const { name } = traced
   const disk = createSimDisk(core, seed, traced, around.disk)
   const clock = createClockState(core)
-  const pace = createPace(scheduler)
+  const pace = createSimCpu(scheduler)
   const chance = drawsOf(seed, 'process', name)
   const random = drawsOf(seed, 'random', name)
   let items = 0
@@ -139,11 +139,11 @@ export function createSimProcess(
     host = createHost(core, traced, pace, {
       callbacksOnly,
       onFail: failed,
-      within: within && ((turn) => within(life, turn)),
+      within: within && ((turn) => within(incarnation, turn)),
     })
     const { endOfTurn, fail } = host
     const { onLog, onProbe } = around
-    const life: World = {
+    const incarnation: World = {
       clock: createSimClock(core, host, clock),
       network: network.join(host),
       disk: disk.join(host),
@@ -155,14 +155,14 @@ export function createSimProcess(
           return bytes
         },
       },
-      passwords: fakeHashes((done) => void life.clock.setTimer(HASH_MS, done)),
+      passwords: fakeHashes((done) => void incarnation.clock.setTimer(HASH_MS, done)),
       diagnostics: {
         enabled: () => onLog !== undefined,
         log: (level, event, fields) => onLog?.(name, scheduler.nowMs, level, event, fields),
       },
       endOfTurn,
       checksum: crc32,
-      authenticate: seal,
+      authenticate: fakeHmac,
       diskSpace: () => ({
         freeBytes: Math.max(0, disk.capacityBytes - disk.usedBytes),
         sizeBytes: disk.capacityBytes,
@@ -170,7 +170,7 @@ export function createSimProcess(
       ...(onProbe && { probe: onProbe }),
       fail,
     }
-    world = onlooker?.lives(name, life) ?? life
+    world = onlooker?.lives(name, incarnation) ?? incarnation
     return world
   }
   begin()

@@ -25,14 +25,14 @@ export interface Scheduler {
   advance(atMs: number): void
 }
 
-const FEWEST_TO_REBUILD = 1024
+const MIN_CANCELLED_TO_REBUILD = 1024
 
 function before(left: SimEvent, right: SimEvent): boolean {
   return left.atMs < right.atMs || (left.atMs === right.atMs && left.order < right.order)
 }
 
 /** Restores the heap below `from`. */
-function sink(heap: SimEvent[], from: number): void {
+function siftDown(heap: SimEvent[], from: number): void {
   const size = heap.length
   // The casts are safe, because every index is checked against the size.
   const moved = heap[from] as SimEvent
@@ -48,7 +48,7 @@ function sink(heap: SimEvent[], from: number): void {
   heap[at] = moved
 }
 
-function rise(heap: SimEvent[], from: number): void {
+function siftUp(heap: SimEvent[], from: number): void {
   const moved = heap[from] as SimEvent
   let at = from
   while (at > 0) {
@@ -71,7 +71,7 @@ export function createScheduler(): Scheduler {
     if (first === undefined || last === undefined) return undefined
     if (heap.length > 0) {
       heap[0] = last
-      sink(heap, 0)
+      siftDown(heap, 0)
     }
     return first
   }
@@ -85,7 +85,7 @@ export function createScheduler(): Scheduler {
 
   function rebuild(): void {
     heap = heap.filter((event) => event.run !== undefined)
-    for (let at = (heap.length >> 1) - 1; at >= 0; at--) sink(heap, at)
+    for (let at = (heap.length >> 1) - 1; at >= 0; at--) siftDown(heap, at)
     cancelled = 0
   }
 
@@ -94,14 +94,14 @@ export function createScheduler(): Scheduler {
     at(atMs, run) {
       const event: SimEvent = { atMs: atMs > scheduler.nowMs ? atMs : scheduler.nowMs, order: order++, run }
       heap.push(event)
-      rise(heap, heap.length - 1)
+      siftUp(heap, heap.length - 1)
       return event
     },
     cancel(event) {
       if (event.run === undefined) return
       event.run = undefined
       cancelled++
-      if (cancelled > FEWEST_TO_REBUILD && cancelled * 2 > heap.length) rebuild()
+      if (cancelled > MIN_CANCELLED_TO_REBUILD && cancelled * 2 > heap.length) rebuild()
     },
     nextMs() {
       dropCancelled()

@@ -4,9 +4,9 @@
  */
 
 /** The tag length that peer links compare. */
-const SEAL_BYTES = 16
+const TAG_BYTES = 16
 
-export function seal(key: Uint8Array, parts: readonly Uint8Array[]): Uint8Array {
+export function fakeHmac(key: Uint8Array, parts: readonly Uint8Array[]): Uint8Array {
   // Kept inline: 32-bit values shared between functions would be boxed, allocating on each update.
   let a = 0x243f6a88
   let b = 0x13198a2e
@@ -32,9 +32,9 @@ export function seal(key: Uint8Array, parts: readonly Uint8Array[]): Uint8Array 
     a ^= a >>> 16
     b = (Math.imul(b ^ rest, 0x27d4eb2f) + a) | 0
   }
-  const made = new Uint8Array(SEAL_BYTES)
-  for (let i = 0; i < SEAL_BYTES; i++) {
-    const lane = i < SEAL_BYTES / 2 ? a : b
+  const made = new Uint8Array(TAG_BYTES)
+  for (let i = 0; i < TAG_BYTES; i++) {
+    const lane = i < TAG_BYTES / 2 ? a : b
     made[i] = lane >>> (8 * (i & 3))
   }
   return made

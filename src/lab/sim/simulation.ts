@@ -7,7 +7,7 @@ import type { Address } from '../../platform/world/index.ts'
 import { type Draws, drawsOf, type Seed } from './draws.ts'
 import { type DiskProfile, NVME } from './disk.ts'
 import type { SimCore } from './host.ts'
-import type { Onlooker } from './onlooker.ts'
+import type { RunObserver } from './onlooker.ts'
 import { LAN, type LinkProfile, type SimLink } from './link.ts'
 import { createSimNetwork } from './network.ts'
 import {
@@ -15,7 +15,7 @@ import {
   type Finding,
   type ProcessListeners,
   type ProcessOptions,
-  type ProcessSurroundings,
+  type ProcessEnvironment,
   type SimProcess,
 } from './process.ts'
 import { createScheduler } from './scheduler.ts'
@@ -35,7 +35,7 @@ export type SimulationOptions = ProcessListeners & {
    */
   readonly yieldMacrotask?: () => Promise<void>
   /** Observes the run, to show it afterwards. */
-  readonly onlooker?: Onlooker
+  readonly onlooker?: RunObserver
   /** Called with each event of the trace. */
   readonly onEvent?: (event: TraceEvent) => void
 }
@@ -66,7 +66,7 @@ export interface Simulation {
   readonly nowMs: number
   readonly events: number
   readonly findings: readonly Finding[]
-  readonly onlooker: Onlooker | undefined
+  readonly onlooker: RunObserver | undefined
   /** Returns the process of this name. The first call starts it. */
   process(name: string, options?: ProcessOptions): SimProcess
   /** Runs a step of the scenario, such as a fault, at this time. */
@@ -146,7 +146,7 @@ export function createSimulation(options: SimulationOptions): Simulation {
     trace.add(kind, scenario, subject, amount, 0)
   }
 
-  const around: ProcessSurroundings = {
+  const around: ProcessEnvironment = {
     ...options,
     core,
     disk: options.disk ?? NVME,

@@ -17,7 +17,7 @@ const WRITE_LIMIT_BYTES = 256 * 1024
  * How many bytes may be on their way or unread at the other side. In real systems the socket buffers set this bound.
  */
 const WINDOW_BYTES = 256 * 1024
-const LARGEST_SEGMENT_BYTES = 64 * 1024
+const MAX_SEGMENT_BYTES = 64 * 1024
 const LINGER_MS = 2000
 const END: Uint8Array = new Uint8Array(0)
 
@@ -29,7 +29,7 @@ type Segment = {
   joinNext: boolean
 }
 
-export type EndOptions = {
+export type SocketOptions = {
   readonly id: number
   readonly host: SimHost
   /** The link from this end to the other. */
@@ -40,23 +40,23 @@ export type EndOptions = {
   /** How long this end waits for a silent other side before the connection counts as lost. */
   readonly giveUpMs: number
   /** Called when this socket is fully closed. */
-  readonly onGone: (end: SimEnd) => void
+  readonly onGone: (end: SimSocket) => void
   /** Returns whether the process takes anything out of its buffers. */
   readonly isReading: () => boolean
   /**
    * Called when a fault changes bytes from this end on their way. `sentBytes` is how many had been sent before them.
    */
-  readonly onTampered: (end: SimEnd, sentBytes: number) => void
+  readonly onTampered: (end: SimSocket, sentBytes: number) => void
 }
 
-export class SimEnd implements Connection {
+export class SimSocket implements Connection {
   readonly localAddress: string
   readonly remoteAddress: string
   readonly tlsIdentity: TlsIdentity | undefined
   readonly host: SimHost
   readonly link: SimLink
   /** The network sets the other end before anything happens. */
-  other: SimEnd | undefined
+  other: SimSocket | undefined
   /** The first bytes of the side that dialled, which always speaks first. */
   opening: Uint8Array = END
   sentBytes = 0
@@ -68,7 +68,7 @@ export class SimEnd implements Connection {
   /** True once this socket has closed. Further data is answered with a reset. */
   gone = false
   readonly #core: SimCore
-  readonly #options: EndOptions
+  readonly #options: SocketOptions
   #queue: Uint8Array[] = []
   #bufferedBytes = 0
   #onTheWay: Segment[] = []
@@ -91,7 +91,7 @@ export class SimEnd implements Connection {
   #linger: SimEvent | undefined
   #ackScheduled = false
 
-  constructor(core: SimCore, options: EndOptions) {
+  constructor(core: SimCore, options: SocketOptions) {
     this.#core = core
     this.#options = options
     this.host = options.host
@@ -222,7 +222,7 @@ export class SimEnd implements Connection {
   #transmit(): void {
     while (this.#queue.length > 0 && this.#unreadBytes < WINDOW_BYTES) {
       const first = this.#queue[0] as Uint8Array
-      const room = Math.min(WINDOW_BYTES - this.#unreadBytes, LARGEST_SEGMENT_BYTES)
+      const room = Math.min(WINDOW_BYTES - this.#unreadBytes, MAX_SEGMENT_BYTES)
       if (first.length <= room) {
         this.#queue.shift()
         this.#send(first, false)
@@ -332,7 +332,7 @@ export class SimEnd implements Connection {
   }
 
   /** Called when bytes reach a machine that does not know the connection. */
-  #unanswered(other: SimEnd): void {
+  #unanswered(other: SimSocket): void {
     this.#onTheWay = []
     this.#due = 0
     if (this.gone) return

@@ -4,7 +4,7 @@
  */
 
 /** An upper bound on the peer handshake. Later corruption closes the connection without a rejection. */
-const BEGINNING_BYTES = 1_024
+const HANDSHAKE_BYTES = 1_024
 /** An upper bound on the time from corruption to rejection, even with delays and slow clocks. */
 const REMEMBERED_MS = 10_000
 
@@ -23,7 +23,7 @@ export function createTampered(): TamperedEnds {
   const isOf = (process: string, address: string): boolean => address.startsWith(`${process}:`)
   return {
     note({ localAddress, remoteAddress }, sentBytes, nowMs) {
-      if (sentBytes >= BEGINNING_BYTES) return
+      if (sentBytes >= HANDSHAKE_BYTES) return
       changed = changed.filter(({ atMs }) => nowMs - atMs <= REMEMBERED_MS)
       changed.push({ localAddress, remoteAddress, atMs: nowMs, excusedAt: new Set() })
     },

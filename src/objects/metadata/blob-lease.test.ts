@@ -1,27 +1,27 @@
 /** Tests the lifetime of blob upload leases. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { KnownLease } from '../../client/leases/lease-stream.ts'
+import type { TrackedLease } from '../../client/leases/lease-stream.ts'
 import { createSimulation } from '../../lab/index.ts'
-import type { TakenLease } from './blob-lease.ts'
+import type { LeaseRef } from './blob-lease.ts'
 import { createBlobLeases } from './blob-lease.ts'
 
 /** `kept` holds the leases being renewed, every 15 seconds while the space is reachable. */
 function begin() {
   const simulation = createSimulation({ seed: 1 })
   const { world } = simulation.process('a')
-  const kept = new Map<bigint, KnownLease>()
+  const kept = new Map<bigint, TrackedLease>()
   const stage = {
     isReached: true,
     kept: () => Array.from(kept.keys()),
     pass(ms: number) {
       for (const endMs = simulation.nowMs + ms; simulation.nowMs < endMs;) {
         simulation.run({ untilMs: Math.min(endMs, simulation.nowMs + 15_000) })
-        if (stage.isReached) for (const { onKept } of kept.values()) onKept?.(world.clock.monotonicMs())
+        if (stage.isReached) for (const { onRenewed: onKept } of kept.values()) onKept?.(world.clock.monotonicMs())
       }
     },
-    take(): TakenLease | undefined {
-      let taken: TakenLease | undefined
+    take(): LeaseRef | undefined {
+      let taken: LeaseRef | undefined
       leases.take(world.clock.monotonicMs() + 1_000, (lease) => void (taken = lease))
       return taken
     },

@@ -3,39 +3,39 @@
  * garbage-collected. Uploads share a lease, because each lease costs Raft log entries.
  */
 import type { World } from '../../platform/world/index.ts'
-import type { FilesSpace } from './files-space.ts'
+import type { MetadataSpace } from './files-space.ts'
 
 const LEASE_MS = 60_000
 const RENEW_MS = 15_000
 /** New uploads get a new lease after this time, so that records leaked by a live server expire eventually. */
-const SHARED_MS = 600_000
+const MAX_SHARED_MS = 600_000
 
-export type TakenLease = {
+export type LeaseRef = {
   readonly id: bigint
   /** Drops this reference to the lease. Idempotent. */
   readonly release: () => void
   /** Returns another reference to the lease, to be released separately. */
-  readonly share: () => TakenLease
+  readonly share: () => LeaseRef
   /** Whether a new upload may start under the lease. */
   readonly isFresh: () => boolean
 }
 
 export interface BlobLeases {
   /** Calls back with a lease that is kept alive until released, or undefined if none could be granted. */
-  take(untilMs: number, done: (lease: TakenLease | undefined) => void): void
+  take(untilMs: number, done: (lease: LeaseRef | undefined) => void): void
 }
 
 type Lease = { readonly id: bigint; readonly grantedMs: number; renewedMs: number; users: number }
 
 export function createBlobLeases(
   { clock }: Pick<World, 'clock'>,
-  files: Pick<FilesSpace, 'grantLease' | 'leases'>,
+  files: Pick<MetadataSpace, 'grantLease' | 'leases'>,
 ): BlobLeases {
   /** The lease for new uploads. */
   let newest: Lease | undefined
-  let waiting: ((lease: TakenLease | undefined) => void)[] = []
+  let waiting: ((lease: LeaseRef | undefined) => void)[] = []
 
-  const keep = (lease: Lease): void => {
+  const keepAlive = (lease: Lease): void => {
     const { id, renewedMs } = lease
     files.leases.add({
       id,
@@ -47,13 +47,13 @@ export function createBlobLeases(
       isKept: true,
       // Uploads under a lost lease fail when they commit.
       lose: () => void (lease.renewedMs = Number.NEGATIVE_INFINITY),
-      onKept: (askedMs) => void (lease.renewedMs = askedMs),
+      onRenewed: (requestedMs) => void (lease.renewedMs = requestedMs),
     })
   }
 
-  const share = (lease: Lease): TakenLease => {
+  const share = (lease: Lease): LeaseRef => {
     let isTaken = true
-    if (lease.users++ === 0) keep(lease)
+    if (lease.users++ === 0) keepAlive(lease)
     return {
       id: lease.id,
       release() {
@@ -68,7 +68,7 @@ export function createBlobLeases(
   /** A lease that has missed its keep-alives may expire soon, so it takes no new uploads. */
   const isFresh = ({ grantedMs, renewedMs }: Lease): boolean => {
     const nowMs = clock.monotonicMs()
-    return nowMs - renewedMs < RENEW_MS * 2 && nowMs - grantedMs < SHARED_MS
+    return nowMs - renewedMs < RENEW_MS * 2 && nowMs - grantedMs < MAX_SHARED_MS
   }
 
   return {
@@ -76,13 +76,13 @@ export function createBlobLeases(
       if (newest !== undefined && isFresh(newest)) return done(share(newest))
       waiting.push(done)
       if (waiting.length > 1) return undefined
-      const askedMs = clock.monotonicMs()
+      const requestedMs = clock.monotonicMs()
       return files.grantLease(LEASE_MS / 1_000, untilMs, (id) => {
-        const granted = id === undefined ? undefined : { id, grantedMs: askedMs, renewedMs: askedMs, users: 0 }
+        const granted = id === undefined ? undefined : { id, grantedMs: requestedMs, renewedMs: requestedMs, users: 0 }
         newest = granted ?? newest
-        const told = waiting
+        const waiters = waiting
         waiting = []
-        for (const tell of told) tell(granted === undefined ? undefined : share(granted))
+        for (const waiter of waiters) waiter(granted === undefined ? undefined : share(granted))
       })
     },
   }

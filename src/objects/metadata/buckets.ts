@@ -19,49 +19,49 @@ const BUCKET: MessageCodec<BucketRecord> = message<BucketRecord>('Bucket', () =>
 export const decodeBucket: MessageCodec<BucketRecord>['decode'] = BUCKET.decode
 export const encodeBucket: MessageCodec<BucketRecord>['encode'] = BUCKET.encode
 
-export const KEEPING = { never: 0, on: 1, off: 2 } as const
+export const VERSIONING = { never: 0, on: 1, off: 2 } as const
 
 /** The key of a versioned bucket. It sorts directly after the unversioned key. */
-export const keptBucketKey = (bucket: string): Uint8Array => fromLatin1(`${BUCKETS}${bucket}\0`)
-const behindBoth = (bucket: string): Uint8Array => fromLatin1(`${BUCKETS}${bucket}\0\0`)
+export const versionedBucketKey = (bucket: string): Uint8Array => fromLatin1(`${BUCKETS}${bucket}\0`)
+const bucketRangeEnd = (bucket: string): Uint8Array => fromLatin1(`${BUCKETS}${bucket}\0\0`)
 
-export const bucketRange = (bucket: string): RangeRequest => range(bucketKey(bucket), behindBoth(bucket))
+export const bucketRange = (bucket: string): RangeRequest => range(bucketKey(bucket), bucketRangeEnd(bucket))
 export const bucketExists = (bucket: string): Compare => ({
   ...exists(bucketKey(bucket)),
-  rangeEnd: behindBoth(bucket),
+  rangeEnd: bucketRangeEnd(bucket),
 })
 export const bucketIsMissing = (bucket: string): Compare => ({
   ...unchanged(bucketKey(bucket), 0),
-  rangeEnd: behindBoth(bucket),
+  rangeEnd: bucketRangeEnd(bucket),
 })
 /** A txn compare that holds if versioning was never enabled on the bucket. */
-export const neverKept = (bucket: string): Compare => unchanged(keptBucketKey(bucket), 0)
+export const neverVersioned = (bucket: string): Compare => unchanged(versionedBucketKey(bucket), 0)
 
-export const bucketIn = (stored: Uint8Array): string => latin1(stored).slice(BUCKETS.length).replace('\0', '')
+export const bucketNameOf = (stored: Uint8Array): string => latin1(stored).slice(BUCKETS.length).replace('\0', '')
 
 /** A bucket's versioning state. `revision` is the mod revision of the bucket record. */
-export type Keeping = { readonly isOn: boolean; readonly revision: number; readonly createdMs: number }
+export type VersioningState = { readonly isOn: boolean; readonly revision: number; readonly createdMs: number }
 
 /** Parses the response to `bucketRange`. Returns undefined if versioning was never enabled. */
-export function keepingIn(bucket: RangeResponse | undefined): Keeping | undefined {
+export function parseVersioning(bucket: RangeResponse | undefined): VersioningState | undefined {
   // A delayed request from an older server may have recreated the bucket under its unversioned key.
   const stored = bucket?.kvs.at(-1)
   if (stored === undefined || stored.key.at(-1) !== 0) return undefined
   const record = decodeBucket(stored.value)
-  const { versions, createdMs } = record.ok ? record.value : { versions: KEEPING.on, createdMs: 0 }
-  return { isOn: versions !== KEEPING.off, revision: stored.modRevision, createdMs }
+  const { versions, createdMs } = record.ok ? record.value : { versions: VERSIONING.on, createdMs: 0 }
+  return { isOn: versions !== VERSIONING.off, revision: stored.modRevision, createdMs }
 }
 
 /** A bucket under restore has the usual record, under a key starting with `e` (`objects/s3/saving/closed-bucket.ts`). */
-export function closedKey(key: Uint8Array): Uint8Array {
+export function restoringKey(key: Uint8Array): Uint8Array {
   const own = key.slice()
   own.set(fromLatin1('e'))
   return own
 }
-const closed = <T extends { readonly key: Uint8Array; readonly rangeEnd: Uint8Array }>(one: T): T => ({
+const restoring = <T extends { readonly key: Uint8Array; readonly rangeEnd: Uint8Array }>(one: T): T => ({
   ...one,
-  key: closedKey(one.key),
-  rangeEnd: closedKey(one.rangeEnd),
+  key: restoringKey(one.key),
+  rangeEnd: restoringKey(one.rangeEnd),
 })
-export const closedBucketRange = (bucket: string): RangeRequest => closed(bucketRange(bucket))
-export const closedBucketIsMissing = (bucket: string): Compare => closed(bucketIsMissing(bucket))
+export const restoringBucketRange = (bucket: string): RangeRequest => restoring(bucketRange(bucket))
+export const restoringBucketIsMissing = (bucket: string): Compare => restoring(bucketIsMissing(bucket))

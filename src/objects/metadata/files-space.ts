@@ -5,23 +5,23 @@
 import { failure } from '../../platform/base/index.ts'
 import type { LeaseStream, StreamServers } from '../../client/index.ts'
 import { createLeaseStream, createWatchStreams } from '../../client/index.ts'
-import type { InnerCalls, Outer } from '../../api/etcd/index.ts'
+import type { InnerCalls, CallContext } from '../../api/etcd/index.ts'
 import type { Metadata } from '../../protocol/http/index.ts'
 import { decodeLeaseGrantResponse, encodeLeaseGrantRequest } from '../../protocol/etcd/index.ts'
-import { FILES_SPACE, SPACE_METADATA } from '../../protocol/wire/index.ts'
+import { OBJECT_METADATA_SPACE, SPACE_METADATA } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import type { Follower, FollowingContext } from './follow.ts'
-import { follow } from './follow.ts'
-import type { FilesStore } from './store.ts'
-import { under } from './transactions.ts'
+import type { PrefixWatcher, PrefixWatchContext } from './follow.ts'
+import { watchPrefix } from './follow.ts'
+import type { MetadataStore } from './store.ts'
+import { prefixRange } from './transactions.ts'
 
-export type FilesSpace = Pick<FilesStore, 'read' | 'commit'> & {
+export type MetadataSpace = Pick<MetadataStore, 'read' | 'commit'> & {
   /** Whether this server knows that the space exists. */
   readonly exists: () => boolean
   /** Reads a prefix. `header` holds the revision of the read. The response is undefined on failure. */
-  readonly range: FollowingContext['read']
+  readonly range: PrefixWatchContext['read']
   /** Lists a prefix, then watches it. Returns a function that cancels the watch. */
-  readonly follow: (follower: Follower) => () => void
+  readonly follow: (follower: PrefixWatcher) => () => void
   /** Calls back with the id of a new lease, or undefined on failure. */
   readonly grantLease: (seconds: number, untilMs: number, done: (id: bigint | undefined) => void) => void
   /** The lease keep-alive stream. */
@@ -29,21 +29,21 @@ export type FilesSpace = Pick<FilesStore, 'read' | 'commit'> & {
   readonly close: () => void
 }
 
-export type FilesSpaceContext = Pick<FollowingContext, 'tasks' | 'exists'> & {
+export type MetadataSpaceContext = Pick<PrefixWatchContext, 'tasks' | 'exists'> & {
   readonly world: World
-  readonly store: FilesStore
+  readonly store: MetadataStore
   readonly calls: InnerCalls
   readonly token: () => string
 }
 
-export function createFilesSpace(context: FilesSpaceContext): FilesSpace {
+export function createMetadataSpace(context: MetadataSpaceContext): MetadataSpace {
   const { world, tasks, store, calls, token, exists } = context
   const metadata = (): Metadata =>
     new Map([
-      [SPACE_METADATA, FILES_SPACE],
+      [SPACE_METADATA, OBJECT_METADATA_SPACE],
       ['token', token()],
     ])
-  const outer = (deadlineMs: number): Outer => ({
+  const outer = (deadlineMs: number): CallContext => ({
     metadata: metadata(),
     commonName: undefined,
     deadlineMs,
@@ -52,14 +52,14 @@ export function createFilesSpace(context: FilesSpaceContext): FilesSpace {
   const streams = streamsOver(world, calls, metadata)
   const watches = createWatchStreams(streams)
   const leases = createLeaseStream(streams)
-  const range: FilesSpace['range'] = (prefix, untilMs, done, most) =>
-    calls.range(outer(untilMs), under(prefix, most), done, () => done(undefined))
+  const range: MetadataSpace['range'] = (prefix, untilMs, done, limit) =>
+    calls.range(outer(untilMs), prefixRange(prefix, limit), done, () => done(undefined))
   return {
     exists,
     read: store.read,
     commit: store.commit,
     range,
-    follow: (follower) => follow({ world, tasks, watches, exists, read: range }, follower),
+    follow: (follower) => watchPrefix({ world, tasks, watches, exists, read: range }, follower),
     grantLease: (seconds, untilMs, done) =>
       calls.ask(
         outer(untilMs),

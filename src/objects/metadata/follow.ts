@@ -2,29 +2,33 @@
 import { err, failure, fromLatin1, ok } from '../../platform/base/index.ts'
 import type { Watcher, WatchStreams } from '../../client/index.ts'
 import type { KeyValue, RangeResponse } from '../../protocol/etcd/index.ts'
-import type { EndStep, Tasks } from '../../platform/tasks/index.ts'
+import type { StepDone, Tasks } from '../../platform/tasks/index.ts'
 import { UNTIL_WOKEN } from '../../platform/tasks/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import { behind } from './records.ts'
+import { latin1PrefixEnd } from './records.ts'
 
-const PATIENCE_MS = 10_000
-const PAUSES = { firstMs: 500, longestMs: 2_000 } as const
+const TIMEOUT_MS = 10_000
+const BACKOFF = { firstMs: 500, longestMs: 2_000 } as const
 
 /** A watch event. `stored` has no value after a delete. `before` is the previous value, unless compacted. */
-export type Change = { readonly stored: KeyValue; readonly isDeleted: boolean; readonly before: KeyValue | undefined }
-
-export type Follower = {
-  readonly prefix: string
-  /** The maximum number of records passed to `onRead`. Default: unlimited. */
-  readonly most?: number
-  /** Called with the initial listing, and again whenever events may have been missed. */
-  readonly onRead: (stored: readonly KeyValue[]) => void
-  readonly onChange: (change: Change) => void
-  /** Reports whether the watch is connected. Events missed while disconnected are delivered later. */
-  readonly onHearing?: (isHearing: boolean) => void
+export type WatchChange = {
+  readonly stored: KeyValue
+  readonly isDeleted: boolean
+  readonly before: KeyValue | undefined
 }
 
-export type FollowingContext = {
+export type PrefixWatcher = {
+  readonly prefix: string
+  /** The maximum number of records passed to `onRead`. Default: unlimited. */
+  readonly limit?: number
+  /** Called with the initial listing, and again whenever events may have been missed. */
+  readonly onRead: (stored: readonly KeyValue[]) => void
+  readonly onChange: (change: WatchChange) => void
+  /** Reports whether the watch is connected. Events missed while disconnected are delivered later. */
+  readonly onConnected?: (isConnected: boolean) => void
+}
+
+export type PrefixWatchContext = {
   readonly world: Pick<World, 'clock'>
   readonly tasks: Tasks
   /** Watch streams that resume on another server from the last revision seen. */
@@ -41,9 +45,12 @@ export type FollowingContext = {
 const DELETED = 1
 
 /** Returns a function that cancels the watch. */
-export function follow({ world, tasks, watches, exists, read }: FollowingContext, follower: Follower): () => void {
-  const { prefix, most, onRead, onChange, onHearing = () => {} } = follower
-  const range = { key: fromLatin1(prefix), rangeEnd: fromLatin1(behind(prefix)) }
+export function watchPrefix(
+  { world, tasks, watches, exists, read }: PrefixWatchContext,
+  subscriber: PrefixWatcher,
+): () => void {
+  const { prefix, limit: most, onRead, onChange, onConnected = () => {} } = subscriber
+  const range = { key: fromLatin1(prefix), rangeEnd: fromLatin1(latin1PrefixEnd(prefix)) }
   let next = 0
   let stop: (() => void) | undefined
 
@@ -57,7 +64,7 @@ export function follow({ world, tasks, watches, exists, read }: FollowingContext
       watchId: 0,
       fragment: false,
     }),
-    onCreated: () => onHearing(true),
+    onCreated: () => onConnected(true),
     onResponse({ events, header }) {
       if (events.length === 0 && header !== undefined) next = Math.max(next, header.revision + 1)
       for (const { type, kv, prevKv } of events) {
@@ -66,17 +73,17 @@ export function follow({ world, tasks, watches, exists, read }: FollowingContext
         onChange({ stored: kv, isDeleted: type === DELETED, before: prevKv })
       }
     },
-    onLost: () => onHearing(false),
+    onLost: () => onConnected(false),
     /** The next revision was compacted, or the space was recreated: list again. */
     onRefused() {
-      onHearing(false)
-      world.clock.setTimer(PAUSES.firstMs, reading.wake)
+      onConnected(false)
+      world.clock.setTimer(BACKOFF.firstMs, reading.wake)
     },
     onClosed() {},
   }
-  const step = (ended: EndStep): void => {
+  const step = (ended: StepDone): void => {
     if (!exists()) return ended()
-    const heard = (answer: RangeResponse | undefined): void => {
+    const onListed = (answer: RangeResponse | undefined): void => {
       if (answer === undefined) return ended(err(failure('no-leader', 'object metadata (.files) could not be read')))
       next = (answer.header?.revision ?? 0) + 1
       onRead(answer.kvs)
@@ -84,9 +91,9 @@ export function follow({ world, tasks, watches, exists, read }: FollowingContext
       stop = () => subscription.close()
       return ended(ok(), UNTIL_WOKEN)
     }
-    return read(prefix, world.clock.monotonicMs() + PATIENCE_MS, heard, most)
+    return read(prefix, world.clock.monotonicMs() + TIMEOUT_MS, onListed, most)
   }
-  const reading = tasks.begin({ name: 'read-records-of-files', everyMs: PAUSES.firstMs, pauses: PAUSES, step })
+  const reading = tasks.begin({ name: 'read-records-of-files', everyMs: BACKOFF.firstMs, backoff: BACKOFF, step })
   reading.wake()
   return () => {
     reading.end()

@@ -1,8 +1,8 @@
 /** Types for reporting the replication health of blobs. */
-import type { FilesServer } from '../../protocol/wire/index.ts'
+import type { ServerBlobStats } from '../../protocol/wire/index.ts'
 
-export type FilesHealth = {
-  readonly servers: readonly FilesServer[]
+export type BlobHealth = {
+  readonly servers: readonly ServerBlobStats[]
   /** Unreachable members. */
   readonly away: ReadonlySet<bigint>
   /** Placement groups that would have no complete replica left. */
@@ -11,8 +11,8 @@ export type FilesHealth = {
 }
 
 /** Reports blob health as if the servers in `without` were lost. Calls back with undefined if it is unknown. */
-export type InspectFiles = (
+export type InspectBlobs = (
   without: readonly bigint[],
   untilMs: number,
-  done: (health: FilesHealth | undefined) => void,
+  done: (health: BlobHealth | undefined) => void,
 ) => void

@@ -5,34 +5,42 @@
  * numbers are stable, so servers of every version can decode the records. Never: knows the S3 API, or which servers
  * store blobs.
  */
-export type { FilesHealth, InspectFiles } from './health.ts'
-export type { Change, Follower } from './follow.ts'
-export type { Keeping } from './buckets.ts'
+export type { BlobHealth, InspectBlobs } from './health.ts'
+export type { WatchChange, PrefixWatcher } from './follow.ts'
+export type { VersioningState } from './buckets.ts'
 export {
   bucketExists,
-  bucketIn,
+  bucketNameOf,
   bucketIsMissing,
   bucketRange,
-  closedBucketIsMissing,
-  closedBucketRange,
-  closedKey,
+  restoringBucketIsMissing,
+  restoringBucketRange,
+  restoringKey,
   decodeBucket,
   encodeBucket,
-  KEEPING,
-  keepingIn,
-  keptBucketKey,
-  neverKept,
+  VERSIONING,
+  parseVersioning,
+  versionedBucketKey,
+  neverVersioned,
 } from './buckets.ts'
-export type { FilesSpace, FilesSpaceContext } from './files-space.ts'
-export { createFilesSpace } from './files-space.ts'
-export { joinReads } from './joined-reads.ts'
-export type { BlobLeases, TakenLease } from './blob-lease.ts'
+export type { MetadataSpace, MetadataSpaceContext } from './files-space.ts'
+export { createMetadataSpace } from './files-space.ts'
+export { batchReads } from './joined-reads.ts'
+export type { BlobLeases, LeaseRef } from './blob-lease.ts'
 export { createBlobLeases } from './blob-lease.ts'
-export type { BucketRight, LostBlob, ObjectHead, BlobList, PlainHead, StoredField, StoredBlob } from './records.ts'
+export type {
+  BucketPermission,
+  LostBlob,
+  ObjectHead,
+  BlobList,
+  UnversionedHead,
+  StoredHeader,
+  StoredBlob,
+} from './records.ts'
 export {
   ACCESS_KEYS,
   accessKeyKey,
-  behind,
+  latin1PrefixEnd,
   bucketKey,
   BUCKETS,
   contentKey,
@@ -52,61 +60,61 @@ export {
   grantPrefix,
   headKey,
   headPrefix,
-  holdKey,
-  HOLDS,
+  pinKey,
+  PINS,
   LAST_BACKUP_KEY,
   REPLICAS_PINNED_KEY,
   listKey,
-  LISTS,
+  BLOB_LISTS,
   LOST_BLOBS,
   lostKey,
   lostPrefix,
   NO_VERSION,
   BLOB_RECORDS,
   blobKey,
-  SHARD_RECORDS,
-  shardKey,
-  shardPrefix,
-  STORED_FIELD,
-  VALUES,
+  GROUP_RECORDS,
+  placementGroupKey,
+  groupBlobPrefix,
+  STORED_HEADER,
+  INLINE_CONTENT,
   STORED_BLOB,
 } from './records.ts'
-export type { FilesStore, SpaceStore } from './store.ts'
+export type { MetadataStore, SpaceStore } from './store.ts'
 export { createStore, rangesOf } from './store.ts'
 export {
-  deleting,
-  deletingUnder,
+  deleteOp,
+  deletePrefixOp,
   exists,
   isEmpty,
-  isFirst,
-  notSince,
-  notSinceUnder,
-  putting,
+  isFirstVersion,
+  notModifiedSince,
+  prefixNotModifiedSince,
+  putOp,
   range,
   readAt,
-  reading,
+  rangeOp,
   unchanged,
-  under,
+  prefixRange,
 } from './transactions.ts'
-export type { ContentNames } from './versions.ts'
+export type { ContentKeys } from './versions.ts'
 export {
-  BEHIND_IDS,
-  contentNames,
+  MAX_VERSION_ID,
+  contentKeys,
   escapedName,
-  FIRST_ID,
+  FIRST_VERSION_ID,
   isNullVersion,
   isVersionId,
   markerKey,
   markerPrefix,
-  MARKERS,
-  NAMED_LISTS,
-  NAMED_VALUES,
-  OLD_VERSIONS,
-  oldNullKey,
-  oldPrefix,
-  versionAfter,
-  versionIn,
+  DELETE_MARKERS,
+  VERSION_BLOB_LISTS,
+  VERSION_CONTENT,
+  NONCURRENT_VERSIONS,
+  noncurrentNullKey,
+  noncurrentPrefix,
+  nextVersionId,
+  parseVersionKey,
   versionKey,
-  versionPlace,
-  versionsOf,
+  versionSortKey,
+  objectVersionsPrefix,
 } from './versions.ts'

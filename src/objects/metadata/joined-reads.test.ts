@@ -6,8 +6,8 @@ import { latin1, utf8 } from '../../platform/base/index.ts'
 import { SEED } from '../../platform/base/property-seed.testkit.ts'
 import { createSimulation } from '../../lab/index.ts'
 import type { RangeResponse } from '../../protocol/etcd/index.ts'
-import type { FilesSpace } from './files-space.ts'
-import { joinReads } from './joined-reads.ts'
+import type { MetadataSpace } from './files-space.ts'
+import { batchReads } from './joined-reads.ts'
 import { range } from './transactions.ts'
 
 /** A transaction has at most this many operations. */
@@ -21,7 +21,7 @@ test('each caller gets its own responses, from sequential transactions within th
       const simulation = createSimulation({ seed: 1 })
       const { world } = simulation.process('a')
       let [running, reads, answered] = [0, 0, 0]
-      const read = joinReads(world, (ranges, untilMs, done) => {
+      const read = batchReads(world, (ranges, untilMs, done) => {
         assert.equal(++running, 1)
         assert.ok(ranges.length <= MOST && untilMs > simulation.nowMs)
         const isFailing = ++reads === failing
@@ -58,5 +58,5 @@ test('each caller gets its own responses, from sequential transactions within th
   )
 })
 
-type Answers = Parameters<Parameters<FilesSpace['read']>[2]>[0]
+type Answers = Parameters<Parameters<MetadataSpace['read']>[2]>[0]
 const LOST: Answers = { ok: false, error: { code: 'ServiceUnavailable', message: '' } }

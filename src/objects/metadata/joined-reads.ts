@@ -6,19 +6,19 @@
 import { ok } from '../../platform/base/index.ts'
 import type { RangeRequest } from '../../protocol/etcd/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import type { FilesSpace } from './files-space.ts'
+import type { MetadataSpace } from './files-space.ts'
 
 /** A transaction has at most 128 operations. */
-const MOST_RANGES = 128
+const MAX_RANGES = 128
 
-type Read = FilesSpace['read']
+type Read = MetadataSpace['read']
 type Waiting = {
   readonly ranges: readonly RangeRequest[]
   readonly untilMs: number
   readonly done: Parameters<Read>[2]
 }
 
-export function joinReads({ endOfTurn }: Pick<World, 'endOfTurn'>, read: Read): Read {
+export function batchReads({ endOfTurn }: Pick<World, 'endOfTurn'>, read: Read): Read {
   const waiting: Waiting[] = []
   let isBusy = false
 
@@ -26,15 +26,15 @@ export function joinReads({ endOfTurn }: Pick<World, 'endOfTurn'>, read: Read): 
     if (isBusy || waiting.length === 0) return
     const ranges: RangeRequest[] = []
     let count = 0
-    while (count === 0 || ranges.length + (waiting[count]?.ranges.length ?? MOST_RANGES) <= MOST_RANGES)
+    while (count === 0 || ranges.length + (waiting[count]?.ranges.length ?? MAX_RANGES) <= MAX_RANGES)
       ranges.push(...(waiting[count++]?.ranges ?? []))
-    const asked = waiting.splice(0, count)
+    const batch = waiting.splice(0, count)
     isBusy = true
-    read(ranges, Math.max(...asked.map(({ untilMs }) => untilMs)), (answers) => {
+    read(ranges, Math.max(...batch.map(({ untilMs }) => untilMs)), (answers) => {
       isBusy = false
       endOfTurn(next)
       let from = 0
-      for (const { ranges: own, done } of asked) {
+      for (const { ranges: own, done } of batch) {
         done(answers.ok ? ok(answers.value.slice(from, from + own.length)) : answers)
         from += own.length
       }

@@ -32,18 +32,18 @@ import {
 } from '../../protocol/etcd/index.ts'
 
 /** An HTTP header stored with an object. The value is Latin-1, one character per byte. */
-export type StoredField = { readonly name: string; readonly value: string }
+export type StoredHeader = { readonly name: string; readonly value: string }
 
-export type PlainHead = {
+export type UnversionedHead = {
   readonly sizeBytes: number
   /** The MD5 of the content in hex. */
   readonly etag: string
   readonly modifiedMs: number
-  readonly fields: readonly StoredField[]
+  readonly fields: readonly StoredHeader[]
   /** The client's id for the request that wrote the object, if any. Retries carry the same id. */
   readonly invocation: string
 }
-export type ObjectHead = PlainHead & VersionFields
+export type ObjectHead = UnversionedHead & VersionFields
 
 /** Versioning metadata. Objects written before versioning was enabled have none. */
 export type VersionFields = {
@@ -58,7 +58,7 @@ export type VersionFields = {
   readonly isByRule: boolean
 }
 
-export const STORED_FIELD: MessageCodec<StoredField> = message<StoredField>(
+export const STORED_HEADER: MessageCodec<StoredHeader> = message<StoredHeader>(
   'StoredField',
   () => ({ name: '', value: '' }),
   {
@@ -82,7 +82,7 @@ const OBJECT_HEAD: MessageCodec<ObjectHead> = message<ObjectHead>(
     sizeBytes: uint64Field(1),
     etag: stringField(2),
     modifiedMs: uint64Field(3),
-    fields: repeatedField(4, STORED_FIELD),
+    fields: repeatedField(4, STORED_HEADER),
     invocation: stringField(5),
     version: stringField(6),
     isNull: boolField(7),
@@ -94,7 +94,7 @@ const OBJECT_HEAD: MessageCodec<ObjectHead> = message<ObjectHead>(
 
 export const decodeObjectHead: MessageCodec<ObjectHead>['decode'] = OBJECT_HEAD.decode
 /** Omitted version fields default to those of an unversioned object. */
-export const encodeObjectHead = (head: PlainHead & Partial<VersionFields>): Uint8Array =>
+export const encodeObjectHead = (head: UnversionedHead & Partial<VersionFields>): Uint8Array =>
   OBJECT_HEAD.encode({ ...NO_VERSION, ...head })
 
 export type StoredBlob = BlobName & { readonly sizeBytes: number }
@@ -162,37 +162,37 @@ export const ACCESS_KEYS = 'k/'
 export const bucketKey = (bucket: string): Uint8Array => fromLatin1(`${BUCKETS}${bucket}`)
 export const accessKeyKey = (id: string): Uint8Array => fromLatin1(`${ACCESS_KEYS}${id}`)
 
-export type BucketRight = 'read' | 'write'
+export type BucketPermission = 'read' | 'write'
 export const grantPrefix = (bucket: string): string => `a/${bucket}/`
-export const grantKey = (bucket: string, right: BucketRight, user: number): Uint8Array =>
+export const grantKey = (bucket: string, right: BucketPermission, user: number): Uint8Array =>
   fromLatin1(`${grantPrefix(bucket)}${right}/${user}`)
 
 export const headPrefix = (bucket: string): string => `o/${bucket}/`
 export const headKey = (bucket: string, key: string): Uint8Array => fromLatin1(`${headPrefix(bucket)}${key}`)
-export const VALUES = 'd/'
-export const contentKey = (bucket: string, key: string): Uint8Array => fromLatin1(`${VALUES}${bucket}/${key}`)
-export const LISTS = 'l/'
-export const listKey = (bucket: string, key: string): Uint8Array => fromLatin1(`${LISTS}${bucket}/${key}`)
-const nameOfShard = (shard: number): string => shard.toString(16).padStart(2, '0')
-export const SHARD_RECORDS = 's/'
-export const shardKey = (shard: number): Uint8Array => fromLatin1(`${SHARD_RECORDS}${nameOfShard(shard)}`)
+export const INLINE_CONTENT = 'd/'
+export const contentKey = (bucket: string, key: string): Uint8Array => fromLatin1(`${INLINE_CONTENT}${bucket}/${key}`)
+export const BLOB_LISTS = 'l/'
+export const listKey = (bucket: string, key: string): Uint8Array => fromLatin1(`${BLOB_LISTS}${bucket}/${key}`)
+const groupHex = (shard: number): string => shard.toString(16).padStart(2, '0')
+export const GROUP_RECORDS = 's/'
+export const placementGroupKey = (shard: number): Uint8Array => fromLatin1(`${GROUP_RECORDS}${groupHex(shard)}`)
 export const BLOB_RECORDS = 'c/'
-export const shardPrefix = (shard: number): string => `${BLOB_RECORDS}${nameOfShard(shard)}/`
-export const blobKey = ({ shard, id }: BlobName): Uint8Array => fromLatin1(`${shardPrefix(shard)}${id}`)
+export const groupBlobPrefix = (shard: number): string => `${BLOB_RECORDS}${groupHex(shard)}/`
+export const blobKey = ({ shard, id }: BlobName): Uint8Array => fromLatin1(`${groupBlobPrefix(shard)}${id}`)
 export const LOST_BLOBS = 'm/'
-export const lostPrefix = (shard: number): string => `${LOST_BLOBS}${nameOfShard(shard)}/`
+export const lostPrefix = (shard: number): string => `${LOST_BLOBS}${groupHex(shard)}/`
 export const lostKey = ({ shard, id }: BlobName): Uint8Array => fromLatin1(`${lostPrefix(shard)}${id}`)
 export const GARBAGE = 'g/'
 export const garbageKey = ({ id }: BlobName): Uint8Array => fromLatin1(`${GARBAGE}${id}`)
 
-export const HOLDS = 'h/'
-export const holdKey = (id: string): Uint8Array => fromLatin1(`${HOLDS}${id}`)
+export const PINS = 'h/'
+export const pinKey = (id: string): Uint8Array => fromLatin1(`${PINS}${id}`)
 
 export const LAST_BACKUP_KEY: Uint8Array = fromLatin1('t/backup')
 export const REPLICAS_PINNED_KEY: Uint8Array = fromLatin1('t/replicas')
 
 /** Returns the exclusive range end for a prefix, or the empty string if there is none. */
-export function behind(prefix: string): string {
+export function latin1PrefixEnd(prefix: string): string {
   let length = prefix.length
   while (length > 0 && prefix.charCodeAt(length - 1) === 0xff) length--
   if (length === 0) return ''

@@ -35,7 +35,7 @@ test('a write is not retried after its client disconnects', async (t) => {
   const store = createStore({ world, calls, token: () => '' })
   const untilMs = world.clock.monotonicMs() + 60_000
   const code = await new Promise((resolve) =>
-    store.commit(NOTHING, { untilMs, isGone: () => isGone }, (result) => resolve(result.ok || result.error.code)),
+    store.commit(NOTHING, { untilMs, isCancelled: () => isGone }, (result) => resolve(result.ok || result.error.code)),
   )
   assert.deepEqual([attempts, code], [3, 'ServiceUnavailable'])
 })

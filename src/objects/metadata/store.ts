@@ -16,18 +16,18 @@ import type { DescribeResponse } from '../../protocol/wire/index.ts'
 import {
   decodeDescribeResponse,
   DESCRIBE_PATH,
-  FILES_SPACE,
+  OBJECT_METADATA_SPACE,
   FREES_METADATA,
   SPACE_METADATA,
 } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import { reading } from './transactions.ts'
+import { rangeOp } from './transactions.ts'
 
 /** The delay between retries. An election takes about ten times as long. */
-const PAUSE_MS = 100
+const RETRY_DELAY_MS = 100
 
 /** S3 clients receive these codes and messages unchanged. */
-export type StoreProblem = {
+export type StoreError = {
   readonly code: 'InsufficientStorage' | 'InternalError' | 'InvalidAccessKeyId' | 'ServiceUnavailable' | 'SlowDown'
   readonly message: string
   /** The transaction may have been committed, or may still be. */
@@ -40,29 +40,29 @@ export type StoreProblem = {
  */
 export type Frees = boolean | 'later'
 
-export type Patience = {
+export type CommitOptions = {
   readonly untilMs: number
   /** Whether the caller has disconnected. Retries then stop, because they could overwrite the client's newer write. */
-  readonly isGone?: () => boolean
+  readonly isCancelled?: () => boolean
   /** Lets the transaction succeed at a full quota even though it contains puts. */
   readonly frees?: Frees
 }
 
-export type SpaceStore<Trouble = StoreProblem> = {
+export type SpaceStore<Trouble = StoreError> = {
   /** Reads all ranges at one revision. */
   readonly read: (
     ranges: readonly RangeRequest[],
     untilMs: number,
     done: Done<readonly RangeResponse[], Trouble>,
   ) => void
-  readonly commit: (request: TxnRequest, patience: Patience, done: Done<TxnResponse, Trouble>) => void
+  readonly commit: (request: TxnRequest, options: CommitOptions, done: Done<TxnResponse, Trouble>) => void
   /** Returns the highest revision that this server has seen. Every later write gets a higher one. */
   readonly revision: () => number
 }
 
-export type FilesStore = SpaceStore & {
+export type MetadataStore = SpaceStore & {
   /** Calls back with the space's generation id, which changes if the space is recreated. */
-  readonly life: (untilMs: number, done: Done<bigint, StoreProblem>) => void
+  readonly life: (untilMs: number, done: Done<bigint, StoreError>) => void
 }
 
 export type StoreContext = {
@@ -72,45 +72,45 @@ export type StoreContext = {
   readonly token: () => string
 }
 
-export function createStore({ world, calls, token }: StoreContext): FilesStore {
+export function createStore({ world, calls, token }: StoreContext): MetadataStore {
   const sessions = createSessions(world)
   /** The space's generation and a log position, from which session ids are derived. */
   let server: DescribeResponse | undefined
   let newest = 0
 
-  const hear = ({ header }: TxnResponse): void => {
+  const observeRevision = ({ header }: TxnResponse): void => {
     newest = Math.max(newest, header?.revision ?? 0)
   }
 
   const outer = (untilMs: number, session: Metadata = NO_SESSION): Parameters<InnerCalls['txn']>[0] => ({
-    metadata: new Map([[SPACE_METADATA, FILES_SPACE], ['token', token()], ...session]),
+    metadata: new Map([[SPACE_METADATA, OBJECT_METADATA_SPACE], ['token', token()], ...session]),
     commonName: undefined,
     deadlineMs: untilMs,
     cancelled: false,
   })
 
   /** Retries `attempt` after transient failures until the deadline, or until the caller disconnects. */
-  const persist = <T>(
-    patience: Patience,
-    done: Done<T, StoreProblem>,
+  const withRetries = <T>(
+    options: CommitOptions,
+    done: Done<T, StoreError>,
     attempt: (answered: (answer: T) => void, failed: (status: GrpcStatus) => void) => void,
   ): void =>
     attempt(
       (answer) => done({ ok: true, value: answer }),
       (status) => {
-        if (!isPassing(status) || world.clock.monotonicMs() + PAUSE_MS >= patience.untilMs)
-          return done(problemOf(status))
-        return void world.clock.setTimer(PAUSE_MS, () => {
-          if (patience.isGone?.() === true) done(problemOf(status))
-          else persist(patience, done, attempt)
+        if (!isTransient(status) || world.clock.monotonicMs() + RETRY_DELAY_MS >= options.untilMs)
+          return done(storeErrorOf(status))
+        return void world.clock.setTimer(RETRY_DELAY_MS, () => {
+          if (options.isCancelled?.() === true) done(storeErrorOf(status))
+          else withRetries(options, done, attempt)
         })
       },
     )
 
-  const describe = (patience: Patience, done: Done<DescribeResponse, StoreProblem>): void => {
+  const describe = (options: CommitOptions, done: Done<DescribeResponse, StoreError>): void => {
     if (server !== undefined) return done(ok(server))
-    return persist<DescribeResponse>(patience, done, (answered, failed) =>
-      calls.ask(outer(patience.untilMs), DESCRIBE_PATH, EMPTY, {
+    return withRetries<DescribeResponse>(options, done, (answered, failed) =>
+      calls.ask(outer(options.untilMs), DESCRIBE_PATH, EMPTY, {
         decode: decodeDescribeResponse,
         done(answer) {
           server = answer
@@ -124,29 +124,28 @@ export function createStore({ world, calls, token }: StoreContext): FilesStore {
   const write = (
     request: TxnRequest,
     slot: SessionSlot,
-    patience: Patience,
-    done: Done<TxnResponse, StoreProblem>,
+    options: CommitOptions,
+    done: Done<TxnResponse, StoreError>,
   ): void => {
     const { session, sequence } = slot
     const metadata = new Map([
       ['skein-session', session.id],
       ['skein-seq', String(sequence)],
-      ...(patience.frees ? ([[FREES_METADATA, patience.frees === 'later' ? 'later' : 'now']] as const) : []),
+      ...(options.frees ? ([[FREES_METADATA, options.frees === 'later' ? 'later' : 'now']] as const) : []),
     ])
     let attempts = 0
     let isStale = false
     let mayHaveEffect = false
-    const ended: Done<TxnResponse, StoreProblem> = (result) => {
+    const ended: Done<TxnResponse, StoreError> = (result) => {
       sessions.settle(slot)
-      if (result.ok) hear(result.value)
+      if (result.ok) observeRevision(result.value)
       // A session rejected on the first attempt has written nothing, so retrying under a new one is safe.
-      if (isStale && attempts === 1 && world.clock.monotonicMs() < patience.untilMs)
-        store.commit(request, patience, done)
+      if (isStale && attempts === 1 && world.clock.monotonicMs() < options.untilMs) store.commit(request, options, done)
       else done(!result.ok && mayHaveEffect ? err({ ...result.error, mayHaveEffect }) : result)
     }
-    persist<TxnResponse>(patience, ended, (answered, failed) => {
+    withRetries<TxnResponse>(options, ended, (answered, failed) => {
       attempts++
-      calls.txn(outer(patience.untilMs, metadata), request, answered, (status) => {
+      calls.txn(outer(options.untilMs, metadata), request, answered, (status) => {
         mayHaveEffect ||= UNCERTAIN.has(codeOf(status))
         isStale = codeOf(status) === 'session-stale'
         if (isStale) {
@@ -158,23 +157,23 @@ export function createStore({ world, calls, token }: StoreContext): FilesStore {
     })
   }
 
-  const store: FilesStore = {
+  const store: MetadataStore = {
     life: (untilMs, done) => describe({ untilMs }, (answer) => done(answer.ok ? ok(answer.value.clusterId) : answer)),
     read: (ranges, untilMs, done) =>
-      persist<TxnResponse>(
+      withRetries<TxnResponse>(
         { untilMs },
         (result) => {
-          if (result.ok) hear(result.value)
+          if (result.ok) observeRevision(result.value)
           done(result.ok ? ok(rangesOf(result.value)) : result)
         },
         (answered, failed) =>
-          calls.txn(outer(untilMs), { compare: [], success: ranges.map(reading), failure: [] }, answered, failed),
+          calls.txn(outer(untilMs), { compare: [], success: ranges.map(rangeOp), failure: [] }, answered, failed),
       ),
-    commit: (request, patience, done) =>
-      describe(patience, (described) => {
+    commit: (request, options, done) =>
+      describe(options, (described) => {
         if (!described.ok) return done(described)
         const slot = sessions.take(described.value)
-        return slot === undefined ? done(TOO_MUCH) : write(request, slot, patience, done)
+        return slot === undefined ? done(SLOW_DOWN) : write(request, slot, options, done)
       }),
     revision: () => newest,
   }
@@ -182,8 +181,8 @@ export function createStore({ world, calls, token }: StoreContext): FilesStore {
 }
 
 const NO_SESSION: Readonly<Metadata> = new Map()
-const problem = (code: StoreProblem['code'], message: string): Err<StoreProblem> => err({ code, message })
-const TOO_MUCH = problem('SlowDown', 'Too many objects are written at once: try again.')
+const problem = (code: StoreError['code'], message: string): Err<StoreError> => err({ code, message })
+const SLOW_DOWN = problem('SlowDown', 'Too many objects are written at once: try again.')
 
 export function rangesOf({ responses }: TxnResponse): readonly RangeResponse[] {
   return responses.flatMap((response) => (response.type === 'range' ? [response.range] : []))
@@ -192,7 +191,7 @@ export function rangesOf({ responses }: TxnResponse): readonly RangeResponse[] {
 const codeOf = (status: GrpcStatus): string | undefined => status.metadata?.get('skein-code')
 
 /** Transient errors: they clear after an election, or once the servers learn of the space. */
-const PASSING: ReadonlySet<string | undefined> = new Set([
+const TRANSIENT: ReadonlySet<string | undefined> = new Set([
   'no-leader',
   'not-leader',
   'timed-out',
@@ -204,24 +203,24 @@ const PASSING: ReadonlySet<string | undefined> = new Set([
 
 const UNCERTAIN: ReadonlySet<string | undefined> = new Set(['timed-out', 'outcome-unknown', 'connection-lost'])
 
-const isPassing = (status: GrpcStatus): boolean => PASSING.has(codeOf(status))
+const isTransient = (status: GrpcStatus): boolean => TRANSIENT.has(codeOf(status))
 
 function reasonOf({ metadata, message }: GrpcStatus): string {
   const detail = metadata?.get('skein-detail')
   return detail === undefined ? message.replace(/^skein: /, '') : decodeGrpcMessage(detail)
 }
 
-function problemOf(status: GrpcStatus): Result<never, StoreProblem> {
+function storeErrorOf(status: GrpcStatus): Result<never, StoreError> {
   const code = codeOf(status)
   if (code === 'space-unknown') return problem('InvalidAccessKeyId', 'This cluster has no access keys yet.')
-  if (code === 'too-many-requests') return TOO_MUCH
+  if (code === 'too-many-requests') return SLOW_DOWN
   if (code === 'quota-exceeded' || code === 'disk-full')
     return problem('InsufficientStorage', 'The cluster has no room for this: delete objects, or raise its quota.')
   if (code === 'stopping') return problem('ServiceUnavailable', 'The server is shutting down: try again.')
-  if (isPassing(status))
+  if (isTransient(status))
     return problem(
       'ServiceUnavailable',
-      `Object metadata (${FILES_SPACE}) is unavailable: ${reasonOf(status)}. Try again.`,
+      `Object metadata (${OBJECT_METADATA_SPACE}) is unavailable: ${reasonOf(status)}. Try again.`,
     )
   return problem('InternalError', status.message)
 }

@@ -16,13 +16,13 @@
  */
 import { fromLatin1 } from '../../platform/base/index.ts'
 import type { ObjectHead } from './records.ts'
-import { LISTS, VALUES } from './records.ts'
+import { BLOB_LISTS, INLINE_CONTENT } from './records.ts'
 
-export const OLD_VERSIONS = 'v/'
-export const NAMED_VALUES = 'w/'
-export const NAMED_LISTS = 'x/'
-export const OLD_NULLS = 'y/'
-export const MARKERS = 'z/'
+export const NONCURRENT_VERSIONS = 'v/'
+export const VERSION_CONTENT = 'w/'
+export const VERSION_BLOB_LISTS = 'x/'
+export const NONCURRENT_NULLS = 'y/'
+export const DELETE_MARKERS = 'z/'
 
 const SEPARATOR = '\0\u0001'
 /** Escapes zero bytes, so that an object key plus version suffix sorts before the next object key. */
@@ -33,9 +33,9 @@ const NUMBER_DIGITS = 8
 const LAST_NUMBER = 0xffff_ffff
 
 /** Sorts after every version id. */
-export const BEHIND_IDS: string = 'f'.repeat(ID_DIGITS)
+export const MAX_VERSION_ID: string = 'f'.repeat(ID_DIGITS)
 /** The version id given to an object that predates versioning, once it becomes noncurrent. */
-export const FIRST_ID: string = 'f'.repeat(NUMBER_DIGITS).padEnd(ID_DIGITS, '0')
+export const FIRST_VERSION_ID: string = 'f'.repeat(NUMBER_DIGITS).padEnd(ID_DIGITS, '0')
 
 export const isVersionId = (text: string): boolean => /^[0-9a-f]{24}$/.test(text)
 
@@ -43,7 +43,7 @@ export const isVersionId = (text: string): boolean => /^[0-9a-f]{24}$/.test(text
  * Returns the version id that follows `before` (empty if there is none, or it predates versioning). Newer ids sort
  * first. Ids are never reused, even after all versions of an object are deleted.
  */
-export function versionAfter(before: string, random: string): string {
+export function nextVersionId(before: string, random: string): string {
   const left = before === '' ? LAST_NUMBER : Number.parseInt(before.slice(0, NUMBER_DIGITS), 16)
   const own = Math.max(0, left - 1)
     .toString(16)
@@ -57,29 +57,31 @@ type Version = Pick<ObjectHead, 'version' | 'isNull'>
 export const isNullVersion = ({ version, isNull }: Version): boolean => isNull || version === ''
 
 /** The two keys that can hold a version's content: inline, or as a blob list. */
-export type ContentNames = { readonly value: string; readonly list: string }
+export type ContentKeys = { readonly value: string; readonly list: string }
 
 /** Returns the content keys of any version, current or not. `name` is `BUCKET/KEY`. All readers must use this. */
-export function contentNames(name: string, head: Version): ContentNames {
-  if (isNullVersion(head)) return { value: VALUES + name, list: LISTS + name }
-  const own = versionPlace(name, head.version)
-  return { value: NAMED_VALUES + own, list: NAMED_LISTS + own }
+export function contentKeys(name: string, head: Version): ContentKeys {
+  if (isNullVersion(head)) return { value: INLINE_CONTENT + name, list: BLOB_LISTS + name }
+  const own = versionSortKey(name, head.version)
+  return { value: VERSION_CONTENT + own, list: VERSION_BLOB_LISTS + own }
 }
 
 /** A version's sort key within its bucket: by object key, then newest first. */
-export const versionPlace = (name: string, id: string): string => escapedName(name) + SEPARATOR + id
+export const versionSortKey = (name: string, id: string): string => escapedName(name) + SEPARATOR + id
 
-export const oldPrefix = (bucket: string): string => `${OLD_VERSIONS}${bucket}/`
+export const noncurrentPrefix = (bucket: string): string => `${NONCURRENT_VERSIONS}${bucket}/`
 /** The key prefix of an object's noncurrent versions. */
-export const versionsOf = (bucket: string, key: string): string => oldPrefix(bucket) + versionPlace(key, '')
+export const objectVersionsPrefix = (bucket: string, key: string): string =>
+  noncurrentPrefix(bucket) + versionSortKey(key, '')
 export const versionKey = (bucket: string, key: string, id: string): Uint8Array =>
-  fromLatin1(versionsOf(bucket, key) + id)
-export const markerPrefix = (bucket: string): string => `${MARKERS}${bucket}/`
+  fromLatin1(objectVersionsPrefix(bucket, key) + id)
+export const markerPrefix = (bucket: string): string => `${DELETE_MARKERS}${bucket}/`
 export const markerKey = (bucket: string, key: string): Uint8Array => fromLatin1(markerPrefix(bucket) + key)
-export const oldNullKey = (bucket: string, key: string): Uint8Array => fromLatin1(`${OLD_NULLS}${bucket}/${key}`)
+export const noncurrentNullKey = (bucket: string, key: string): Uint8Array =>
+  fromLatin1(`${NONCURRENT_NULLS}${bucket}/${key}`)
 
 /** Splits the key of a noncurrent version or its content, without its prefix, into name and version id. */
-export function versionIn(name: string): { readonly name: string; readonly id: string } {
+export function parseVersionKey(name: string): { readonly name: string; readonly id: string } {
   const end = name.length - ID_DIGITS
   return { name: name.slice(0, end - SEPARATOR.length).replaceAll('\0\u00ff', '\0'), id: name.slice(end) }
 }

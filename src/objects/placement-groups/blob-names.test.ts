@@ -4,9 +4,9 @@ import { test } from 'node:test'
 import { failure, latin1, ok } from '../../platform/base/index.ts'
 import { createSimulation } from '../../lab/index.ts'
 import type { TxnRequest } from '../../protocol/etcd/index.ts'
-import type { NamedBlob } from './blob-names.ts'
-import { createBlobNames } from './blob-names.ts'
-import type { TakenLease } from '../metadata/index.ts'
+import type { ReservedBlob } from './blob-names.ts'
+import { createBlobAllocator } from './blob-names.ts'
+import type { LeaseRef } from '../metadata/index.ts'
 
 const COMMIT_MS = 5
 
@@ -22,18 +22,18 @@ function begin() {
     isReached: true,
     good: (_shard: number): boolean => true,
     pass: (ms: number) => void simulation.run({ untilMs: simulation.nowMs + ms }),
-    ask: (told: (named: NamedBlob | undefined) => void): void => names.take(told),
+    ask: (told: (named: ReservedBlob | undefined) => void): void => names.take(told),
     /** Takes a blob id, and returns how long that took. */
-    take(): { readonly tookMs: number; readonly named: NamedBlob | undefined } {
+    take(): { readonly tookMs: number; readonly named: ReservedBlob | undefined } {
       const beganMs = simulation.nowMs
-      let told: { readonly tookMs: number; readonly named: NamedBlob | undefined } | undefined
+      let told: { readonly tookMs: number; readonly named: ReservedBlob | undefined } | undefined
       names.take((named) => (told = { tookMs: simulation.nowMs - beganMs, named }))
       assert.equal(told, undefined, 'nothing is called back before the function has returned')
       stage.pass(100)
       return told ?? assert.fail()
     },
   }
-  const lease = (): TakenLease => {
+  const lease = (): LeaseRef => {
     stage.users++
     return { id: 1n, release: () => void stage.users--, share: lease, isFresh: () => stage.isFresh }
   }
@@ -50,9 +50,9 @@ function begin() {
     world.clock.setTimer(COMMIT_MS, () => done(result))
   }
   let shard = 0
-  const names = createBlobNames({
+  const names = createBlobAllocator({
     world,
-    files: { commit } as unknown as Parameters<typeof createBlobNames>[0]['files'],
+    files: { commit } as unknown as Parameters<typeof createBlobAllocator>[0]['files'],
     leases: { take: (_untilMs, done) => done(lease()) },
     choice: { choose: () => shard++ % 256, isGood: (number) => stage.good(number) },
   })

@@ -6,67 +6,71 @@ import { toHex } from '../../platform/base/index.ts'
 import type { BlobName } from '../../storage/blobs/index.ts'
 import type { RequestOp } from '../../protocol/etcd/index.ts'
 import type { Timer, World } from '../../platform/world/index.ts'
-import type { ShardChoice } from './shard-choice.ts'
-import type { FilesSpace, BlobLeases, TakenLease } from '../metadata/index.ts'
-import { deleting, encodeBlobRecord, isFirst, blobKey, putting } from '../metadata/index.ts'
+import type { GroupChooser } from './shard-choice.ts'
+import type { MetadataSpace, BlobLeases, LeaseRef } from '../metadata/index.ts'
+import { deleteOp, encodeBlobRecord, isFirstVersion, blobKey, putOp } from '../metadata/index.ts'
 
 const ID_BYTES = 16
-const PATIENCE_MS = 15_000
+const TIMEOUT_MS = 15_000
 /** Reserved blob ids that stay unused this long are released. */
 const IDLE_MS = 10_000
 /** The maximum size of the pool of reserved blob ids. */
-const MOST_READY = 16
+const MAX_READY = 16
 /** A transaction has at most 128 operations. */
-const MOST_AT_ONCE = 64
+const MAX_BATCH = 64
 
 /** A reserved blob, whose record lives as long as the lease. The taker must release the lease. */
-export type NamedBlob = { readonly blob: BlobName; readonly lease: TakenLease }
+export type ReservedBlob = { readonly blob: BlobName; readonly lease: LeaseRef }
 
-export interface BlobNames {
+export interface BlobAllocator {
   /** Calls back with a reserved blob, or undefined if no record can be written now. */
   take(done: NameCallback): void
   /** Deletes the records of uncommitted blobs, retrying until it succeeds: their shared lease may live on for long. */
   giveUp(blobs: readonly BlobName[]): void
 }
 
-type NameCallback = (named: NamedBlob | undefined) => void
+type NameCallback = (named: ReservedBlob | undefined) => void
 
-export type BlobNamesContext = {
+export type BlobAllocatorContext = {
   readonly world: Pick<World, 'clock' | 'random' | 'endOfTurn'>
-  readonly files: Pick<FilesSpace, 'commit'>
+  readonly files: Pick<MetadataSpace, 'commit'>
   readonly leases: BlobLeases
-  readonly choice: Pick<ShardChoice, 'choose' | 'isGood'>
+  readonly choice: Pick<GroupChooser, 'choose' | 'isGood'>
 }
 
 /**
  * Deletes a blob's record if it is uncommitted (version 1). A nested txn, so that one missing record does not fail the
  * batch.
  */
-function deletingUnkept(blob: BlobName): RequestOp {
+function deleteUncommittedOp(blob: BlobName): RequestOp {
   const key = blobKey(blob)
-  return { type: 'txn', txn: { compare: [isFirst(key)], success: [deleting(key)], failure: [] } }
+  return { type: 'txn', txn: { compare: [isFirstVersion(key)], success: [deleteOp(key)], failure: [] } }
 }
 
-export function createBlobNames({ world, files, leases, choice }: BlobNamesContext): BlobNames {
+export function createBlobAllocator({ world, files, leases, choice }: BlobAllocatorContext): BlobAllocator {
   const { clock, random } = world
-  let ready: readonly NamedBlob[] = []
+  let ready: readonly ReservedBlob[] = []
   let waiting: readonly NameCallback[] = []
   let isReserving = false
   /** Blob ids taken since the idle timer was set. */
   let taken = 0
   let idle: Timer | undefined
-  const untilMs = (): number => clock.monotonicMs() + PATIENCE_MS
+  const untilMs = (): number => clock.monotonicMs() + TIMEOUT_MS
 
-  const forget = (names: readonly NamedBlob[]): void => {
+  const forget = (names: readonly ReservedBlob[]): void => {
     if (names.length === 0) return
     for (const { lease } of names) lease.release()
     giveUp(names.map(({ blob }) => blob))
   }
 
   const giveUp = (blobs: readonly BlobName[]): void =>
-    files.commit({ compare: [], success: blobs.map(deletingUnkept), failure: [] }, { untilMs: untilMs() }, (result) => {
-      if (!result.ok) clock.setTimer(PATIENCE_MS, () => giveUp(blobs))
-    })
+    files.commit(
+      { compare: [], success: blobs.map(deleteUncommittedOp), failure: [] },
+      { untilMs: untilMs() },
+      (result) => {
+        if (!result.ok) clock.setTimer(TIMEOUT_MS, () => giveUp(blobs))
+      },
+    )
 
   const watchIdle = (): void => {
     idle ??= clock.setTimer(IDLE_MS, () => {
@@ -80,7 +84,7 @@ export function createBlobNames({ world, files, leases, choice }: BlobNamesConte
   }
 
   /** Hands reserved blobs to waiters, in FIFO order. */
-  const serve = (names: readonly NamedBlob[]): void => {
+  const serve = (names: readonly ReservedBlob[]): void => {
     const served = waiting.slice(0, names.length)
     waiting = waiting.slice(names.length)
     ready = [...ready, ...names.slice(served.length)]
@@ -89,10 +93,10 @@ export function createBlobNames({ world, files, leases, choice }: BlobNamesConte
 
   /** Reserves a blob for each waiting upload, plus some ahead if uploads are frequent. */
   const reserve = (): void => {
-    const ahead = Math.min(taken - 1, MOST_READY)
+    const ahead = Math.min(taken - 1, MAX_READY)
     if (isReserving || (waiting.length === 0 && ready.length * 2 >= ahead)) return
     isReserving = true
-    const count = Math.min(MOST_AT_ONCE, waiting.length + Math.max(0, ahead - ready.length))
+    const count = Math.min(MAX_BATCH, waiting.length + Math.max(0, ahead - ready.length))
     const asked = waiting.length
     const fail = (): void => {
       isReserving = false
@@ -110,7 +114,7 @@ export function createBlobNames({ world, files, leases, choice }: BlobNamesConte
       }))
       lease.release()
       if (names.length === 0) return fail()
-      const success = names.map(({ blob }) => putting(blobKey(blob), encodeBlobRecord({ sizeBytes: 0 }), lease.id))
+      const success = names.map(({ blob }) => putOp(blobKey(blob), encodeBlobRecord({ sizeBytes: 0 }), lease.id))
       return files.commit({ compare: [], success, failure: [] }, { untilMs: untilMs() }, (result) => {
         if (!result.ok) {
           // The commit may have succeeded although its response was lost.

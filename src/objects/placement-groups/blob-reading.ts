@@ -1,27 +1,27 @@
 /** Reads a blob from one replica, and fails over to another at the same offset if it is corrupt or missing. */
 import type { Done, Failure } from '../../platform/base/index.ts'
 import { err, failure } from '../../platform/base/index.ts'
-import type { BlobName, BlobReading } from '../../storage/blobs/index.ts'
+import type { BlobName, BlobReader } from '../../storage/blobs/index.ts'
 
 /** A replica to read from. `onFailure` is called if a read from it fails. */
 export type Source = {
-  readonly read: (blob: BlobName, from: number, to: number) => BlobReading
+  readonly read: (blob: BlobName, from: number, to: number) => BlobReader
   readonly onFailure: (why: Failure) => void
 }
 
 /** Error codes that mean the data is lost on that replica. `disk-failed` is an unreadable sector. */
-const GONE: ReadonlySet<string> = new Set(['not-found', 'data-corrupt', 'disk-failed'])
+const DATA_LOSS_CODES: ReadonlySet<string> = new Set(['not-found', 'data-corrupt', 'disk-failed'])
 
 /** Whether the replica definitely lacks the data. After other failures it may still have it. */
-export const isGone = ({ code }: Failure): boolean => GONE.has(code)
+export const isDataLoss = ({ code }: Failure): boolean => DATA_LOSS_CODES.has(code)
 
 /**
  * A failed replica is retried once another has read past the bad offset, so a blob is readable if each block is intact
- * somewhere. The final error satisfies `isGone` only if every replica's error does.
+ * somewhere. The final error satisfies `isDataLoss` only if every replica's error does.
  */
-export function readCopies(blob: BlobName, from: number, to: number, sources: readonly Source[]): BlobReading {
+export function readReplicas(blob: BlobName, from: number, to: number, sources: readonly Source[]): BlobReader {
   let at = from
-  let current: { readonly source: Source; readonly reading: BlobReading } | undefined
+  let current: { readonly source: Source; readonly reading: BlobReader } | undefined
   const failedAt = new Map<Source, number>()
   let why: Failure | undefined
 
@@ -43,7 +43,7 @@ export function readCopies(blob: BlobName, from: number, to: number, sources: re
       reading.close()
       current = undefined
       failedAt.set(source, at)
-      if (why === undefined || isGone(why)) why = result.error
+      if (why === undefined || isDataLoss(why)) why = result.error
       source.onFailure(result.error)
       return read(done)
     })

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { memberId } from '../../platform/base/index.ts'
 import type { BlobEvents, BlobWriter } from '../../storage/blobs/index.ts'
-import type { BlobUploading } from './blob-upload.ts'
+import type { ReplicatedUpload } from './blob-upload.ts'
 import { createBlobUpload } from './blob-upload.ts'
 
 const BLOB = { shard: 1, id: '0'.repeat(32) }
@@ -13,7 +13,7 @@ const PIECE_BYTES = 10
 type Copy = { heard?: BlobEvents; finish?: () => void; isDropped: boolean }
 
 type Stage = {
-  readonly upload: BlobUploading
+  readonly upload: ReplicatedUpload
   readonly copies: readonly Copy[]
   readonly pass: (ms: number) => void
   readonly heard: string[]
@@ -22,7 +22,7 @@ type Stage = {
 }
 
 /** `onRoom` is called whenever the upload can accept more data. */
-function begin(onRoom: (upload: BlobUploading) => void = () => {}): Stage {
+function begin(onRoom: (upload: ReplicatedUpload) => void = () => {}): Stage {
   let nowMs = 0
   const timers = new Map<object, { readonly atMs: number; readonly run: () => void }>()
   const heard: string[] = []
@@ -33,7 +33,7 @@ function begin(onRoom: (upload: BlobUploading) => void = () => {}): Stage {
       return timer
     },
   }
-  const upload: BlobUploading = createBlobUpload(
+  const upload: ReplicatedUpload = createBlobUpload(
     { clock },
     {
       onRoom() {

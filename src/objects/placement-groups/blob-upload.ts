@@ -6,13 +6,13 @@ import type { Failure, MemberId } from '../../platform/base/index.ts'
 import { failure } from '../../platform/base/index.ts'
 import type { BlobEvents, BlobName, BlobWriter } from '../../storage/blobs/index.ts'
 import type { Clock, Timer } from '../../platform/world/index.ts'
-import type { Pieces } from './pieces.ts'
-import { createPieces } from './pieces.ts'
+import type { Coalescer } from './pieces.ts'
+import { createCoalescer } from './pieces.ts'
 
 /** A replica that stalls this long is dropped from the upload, if enough others remain. */
 const STALL_MS = 5_000
 /** An upload that makes no progress for this long fails, so that the client can retry on other servers. */
-const PATIENCE_MS = 60_000
+const TIMEOUT_MS = 60_000
 
 /**
  * A replica to write to. A server that leaves the placement group and rejoins gets a new `id`: its data was deleted.
@@ -32,17 +32,17 @@ export const PIECE_BYTES = 262_144
  * Whether a blob is durable, given the replicas that have it (`having`) and those that have or are still receiving it
  * (`going`). Can change if the placement group moves during the upload.
  */
-export type IsEnough = (having: readonly MemberId[], going: readonly MemberId[]) => boolean
-type Copy = { readonly target: Target; writer: BlobWriter | undefined; isFull: boolean; isDone: boolean }
+export type IsDurable = (having: readonly MemberId[], going: readonly MemberId[]) => boolean
+type ReplicaWrite = { readonly target: Target; writer: BlobWriter | undefined; isFull: boolean; isDone: boolean }
 
-export interface BlobUploading extends Omit<BlobWriter, 'finish'> {
+export interface ReplicatedUpload extends Omit<BlobWriter, 'finish'> {
   /**
    * Ends the input. `done` gets the replicas with the complete blob. `isSafe` is false if the placement group has
    * moved, and the caller must then re-replicate the blob.
    */
   finish(done: (copies: readonly MemberId[], isSafe: boolean) => void): void
   /** Starts writing to the replicas. Earlier writes are buffered until then. */
-  open(blob: BlobName, targets: readonly Target[], isEnough: IsEnough, pieceBytes?: number): void
+  open(blob: BlobName, targets: readonly Target[], isEnough: IsDurable, pieceBytes?: number): void
   /** Fails an upload that could not be opened. */
   fail(why: Failure): void
 }
@@ -50,21 +50,21 @@ export interface BlobUploading extends Omit<BlobWriter, 'finish'> {
 export function createBlobUpload(
   { clock }: { readonly clock: Pick<Clock, 'setTimer'> },
   { onRoom, onFailure }: BlobEvents,
-): BlobUploading {
-  let copies: readonly Copy[] | undefined
-  let isEnough: IsEnough = () => false
+): ReplicatedUpload {
+  let copies: readonly ReplicaWrite[] | undefined
+  let isEnough: IsDurable = () => false
   let early: Uint8Array[] = []
   let earlyBytes = 0
-  let pieces: Pieces | undefined
+  let pieces: Coalescer | undefined
   let isFull = false
   let isOver = false
-  let finished: Parameters<BlobUploading['finish']>[0] | undefined
+  let finished: Parameters<ReplicatedUpload['finish']>[0] | undefined
   let stalled: Timer | undefined
 
-  const active = (): readonly Copy[] => copies?.filter(({ writer }) => writer !== undefined) ?? []
-  const idsOf = (some: readonly Copy[]): readonly MemberId[] => some.map(({ target }) => target.id)
+  const active = (): readonly ReplicaWrite[] => copies?.filter(({ writer }) => writer !== undefined) ?? []
+  const idsOf = (some: readonly ReplicaWrite[]): readonly MemberId[] => some.map(({ target }) => target.id)
   /** Whether these replicas alone can make the blob durable. */
-  const areEnough = (some: readonly Copy[]): boolean => isEnough(idsOf(some), idsOf(some))
+  const areEnough = (some: readonly ReplicaWrite[]): boolean => isEnough(idsOf(some), idsOf(some))
 
   const stop = (): void => {
     isOver = true
@@ -76,7 +76,7 @@ export function createBlobUpload(
   const fail = (why: Failure): void => {
     if (isOver) return
     stop()
-    for (const copy of active()) copy.writer?.drop()
+    for (const replica of active()) replica.writer?.drop()
     onFailure(why)
   }
   /** Completes the upload once enough replicas have the blob. The others finish in the background. */
@@ -88,49 +88,49 @@ export function createBlobUpload(
     stop()
     finished(idsOf(ready), isSafe)
   }
-  const leaveBehind = (copy: Copy, why: Failure): void => {
-    copy.writer = undefined
+  const dropReplica = (replica: ReplicaWrite, why: Failure): void => {
+    replica.writer = undefined
     if (isOver) return
     if (!areEnough(active())) return fail(why)
-    goOn()
+    resume()
     conclude()
   }
   /** A stalled replica blocks the others, so drop it after a timeout if enough remain. */
   const watchStall = (stalledMs: number = STALL_MS): void => {
     stalled?.cancel()
     stalled = clock.setTimer(STALL_MS, () => {
-      const slow = active().filter((copy) => copy.isFull)
+      const slow = active().filter((replica) => replica.isFull)
       // If all replicas are stalled, none can be singled out as the slow one.
       const late = slow.length === active().length ? [] : slow
-      for (const copy of late) {
-        if (isOver || !areEnough(active().filter((one) => one !== copy))) continue
-        copy.writer?.drop()
-        leaveBehind(copy, STALLED)
+      for (const replica of late) {
+        if (isOver || !areEnough(active().filter((one) => one !== replica))) continue
+        replica.writer?.drop()
+        dropReplica(replica, STALLED)
       }
       if (isOver || !isFull) return undefined
-      return stalledMs < PATIENCE_MS ? watchStall(stalledMs + STALL_MS) : fail(STALLED)
+      return stalledMs < TIMEOUT_MS ? watchStall(stalledMs + STALL_MS) : fail(STALLED)
     })
   }
-  const goOn = (): void => {
-    if (!isFull || active().some((copy) => copy.isFull)) return
+  const resume = (): void => {
+    if (!isFull || active().some((replica) => replica.isFull)) return
     isFull = false
     if (finished !== undefined) return
     stalled?.cancel()
     onRoom()
   }
   const send = (bytes: Uint8Array): void => {
-    for (const copy of active()) if (copy.writer?.write(bytes) === false) copy.isFull = true
-    if (!active().some((copy) => copy.isFull)) return
+    for (const replica of active()) if (replica.writer?.write(bytes) === false) replica.isFull = true
+    if (!active().some((replica) => replica.isFull)) return
     if (!isFull) watchStall()
     isFull = true
   }
   const finishAll = (): void => {
     pieces?.end()
     stalled?.cancel()
-    stalled = clock.setTimer(PATIENCE_MS, () => fail(STALLED))
-    for (const copy of active())
-      copy.writer?.finish(() => {
-        copy.isDone = true
+    stalled = clock.setTimer(TIMEOUT_MS, () => fail(STALLED))
+    for (const replica of active())
+      replica.writer?.finish(() => {
+        replica.isDone = true
         conclude()
       })
   }
@@ -143,30 +143,30 @@ export function createBlobUpload(
         Math.max(0, ...active().map(({ writer }) => writer?.waitingBytes ?? 0))
       )
     },
-    open(blob, targets, judge, pieceBytes = PIECE_BYTES) {
+    open(blob, targets, durabilityCheck, pieceBytes = PIECE_BYTES) {
       if (isOver) return undefined
-      isEnough = judge
+      isEnough = durabilityCheck
       const ids = targets.map(({ id }) => id)
       if (!isEnough(ids, ids)) return fail(TOO_FEW)
       copies = targets.map((target) => {
-        const copy: Copy = { target, writer: undefined, isFull: false, isDone: false }
-        copy.writer = target.begin(blob, {
+        const replica: ReplicaWrite = { target, writer: undefined, isFull: false, isDone: false }
+        replica.writer = target.begin(blob, {
           onRoom() {
-            copy.isFull = false
-            goOn()
+            replica.isFull = false
+            resume()
           },
-          onFailure: (why) => leaveBehind(copy, why),
+          onFailure: (why) => dropReplica(replica, why),
         })
-        return copy
+        return replica
       })
-      pieces = createPieces(pieceBytes, send)
+      pieces = createCoalescer(pieceBytes, send)
       const first = early
       early = []
       earlyBytes = 0
       for (const bytes of first) pieces.push(bytes)
       if (finished !== undefined) return finishAll()
       if (first.length === 0) return undefined
-      if (active().some((copy) => copy.isFull)) return watchStall()
+      if (active().some((replica) => replica.isFull)) return watchStall()
       isFull = false
       return onRoom()
     },
@@ -189,7 +189,7 @@ export function createBlobUpload(
     drop() {
       if (isOver) return
       stop()
-      for (const copy of active()) copy.writer?.drop()
+      for (const replica of active()) replica.writer?.drop()
     },
   }
 }

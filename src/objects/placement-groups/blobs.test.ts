@@ -8,11 +8,11 @@ import type { World } from '../../platform/world/index.ts'
 import type { BlobsContext } from './blobs.ts'
 import { createBlobs } from './blobs.ts'
 import { memoryFiles } from './fake-space.testkit.ts'
-import type { Shard } from './records.ts'
+import type { PlacementGroup } from './records.ts'
 
 /** Placement groups are on servers 1, 2 and 3, or on 3, 4 and 5. */
 const serversOf = (shard: number): readonly bigint[] => (shard % 2 === 0 ? [1n, 2n, 3n] : [3n, 4n, 5n])
-const shardOf = (number: number): Shard => ({
+const shardOf = (number: number): PlacementGroup => ({
   number,
   revision: 7,
   copies: serversOf(number).map((server) => ({

@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict'
 import type { FaultPlan } from '../../lab/index.ts'
 import { startNemesis } from '../../lab/index.ts'
-import { areEqual, contentOf, story, until } from './story.testkit.ts'
+import { areEqual, contentOf, clusterTest, until } from './story.testkit.ts'
 
 const NAMES = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h'] as const
 
-story('bits flipped in transit between servers are neither stored nor served', { seed: 21 }, async (b) => {
+clusterTest('bits flipped in transit between servers are neither stored nor served', { seed: 21 }, async (b) => {
   const { simulation, cluster } = b
   const endMs = simulation.nowMs + 60_000
   const plan: FaultPlan = [0, 1, 2].map((target) => ({

@@ -6,26 +6,26 @@
  */
 import type { Done } from '../../platform/base/index.ts'
 import { ok } from '../../platform/base/index.ts'
-import type { ChunkName, ChunkStore, BlobName, Turnstile } from '../../storage/blobs/index.ts'
-import type { Missing } from './fetching.ts'
+import type { ChunkName, ChunkStore, BlobName, Semaphore } from '../../storage/blobs/index.ts'
+import type { MissingChunk } from './fetching.ts'
 import { missingOf } from './fetching.ts'
-import type { BlobState, BlobNote } from './lost-blobs.ts'
-import type { MendingContext } from './mending.ts'
-import { mend } from './mending.ts'
-import { findDamage } from './scrubbing.ts'
-import type { ReadingContext, ReadPages, ShardBlobs } from './shard-reading.ts'
-import type { ShardRecord } from './records.ts'
-import { readShard } from './shard-reading.ts'
+import type { BlobState, BlobInfo } from './lost-blobs.ts'
+import type { RepairContext } from './mending.ts'
+import { repairBlob } from './mending.ts'
+import { verifyBlob } from './scrubbing.ts'
+import type { GroupScanContext, ReadPages, GroupBlobs } from './shard-reading.ts'
+import type { PlacementGroupRecord } from './records.ts'
+import { readGroup } from './shard-reading.ts'
 import type { World } from '../../platform/world/index.ts'
 
-export type ComparisonContext = MendingContext & ReadingContext & { readonly world: World }
+export type AntiEntropyContext = RepairContext & GroupScanContext & { readonly world: World }
 /** Limits how many placement groups are repaired concurrently. */
-type InTurn = { readonly inTurn: Turnstile }
+type RepairLimit = { readonly inTurn: Semaphore }
 
 /** The result of an anti-entropy pass over one placement group. */
-export type ComparisonResult = {
+export type AntiEntropyResult = {
   /** The replica set at the time of the pass. */
-  readonly copies: ShardRecord['copies']
+  readonly copies: PlacementGroupRecord['copies']
   /** The number and total size of the blobs that belong on this disk. */
   readonly blobs: number
   readonly bytes: number
@@ -39,7 +39,7 @@ export type ComparisonResult = {
   readonly mended: number
 }
 
-export const EMPTY_SHARD: Omit<ComparisonResult, 'copies'> = {
+export const EMPTY_GROUP: Omit<AntiEntropyResult, 'copies'> = {
   blobs: 0,
   bytes: 0,
   pages: [],
@@ -48,19 +48,19 @@ export const EMPTY_SHARD: Omit<ComparisonResult, 'copies'> = {
   mended: 0,
 }
 
-export function compareShard(
-  context: ComparisonContext & InTurn,
+export function reconcileGroup(
+  context: AntiEntropyContext & RepairLimit,
   chunks: ChunkStore,
   shard: number,
-  done: Done<ComparisonResult>,
+  done: Done<AntiEntropyResult>,
 ): void {
   chunks.list(shard, (listed) => {
     if (!listed.ok) return done(listed)
-    return readShard(context, shard, (read) => {
+    return readGroup(context, shard, (read) => {
       if (!read.ok) return done(read)
       const { blobs, isHere, pages } = read.value
       // A former replica keeps blobs that are marked lost, until the current replicas have recovered them.
-      const isWanted = (note: BlobNote | undefined): boolean =>
+      const isWanted = (note: BlobInfo | undefined): boolean =>
         note !== undefined && (isHere || note.lost !== undefined)
       // Spare uploads that began before this server left the placement group, so that clients need not resend them.
       const isComing = (blob: BlobName): boolean => blobs.has(blob.id) && chunks.stateOf(blob) === 'coming'
@@ -68,8 +68,8 @@ export function compareShard(
       return removeAll(chunks, surplus, (removed) => {
         if (!removed.ok) return done(removed)
         const { copies } = read.value.shard
-        if (!isHere) return done(ok({ copies, ...EMPTY_SHARD }))
-        return mendAll(context, chunks, { shard, read: read.value, listed: listed.value }, (mended) => {
+        if (!isHere) return done(ok({ copies, ...EMPTY_GROUP }))
+        return repairAll(context, chunks, { shard, read: read.value, listed: listed.value }, (mended) => {
           // A record of size 0 is a blob still being written.
           const sizes = Array.from(blobs.values(), ({ sizeBytes }) => sizeBytes).filter((sizeBytes) => sizeBytes > 0)
           const bytes = sizes.reduce((sum, sizeBytes) => sum + sizeBytes, 0)
@@ -80,18 +80,18 @@ export function compareShard(
   })
 }
 
-type ShardInventory = { readonly shard: number; readonly read: ShardBlobs; readonly listed: readonly ChunkName[] }
+type GroupInventory = { readonly shard: number; readonly read: GroupBlobs; readonly listed: readonly ChunkName[] }
 
 /** Repairs the placement group's incomplete blobs sequentially, within the concurrency limit. */
-function mendAll(
-  context: ComparisonContext & InTurn,
+function repairAll(
+  context: AntiEntropyContext & RepairLimit,
   chunks: ChunkStore,
-  { shard, read, listed }: ShardInventory,
-  done: (mended: Pick<ComparisonResult, 'late' | 'lost' | 'mended'>) => void,
+  { shard, read, listed }: GroupInventory,
+  done: (mended: Pick<AntiEntropyResult, 'late' | 'lost' | 'mended'>) => void,
 ): void {
   const here = new Map<string, Set<number>>()
   for (const { blob, number } of listed) here.set(blob.id, (here.get(blob.id) ?? new Set()).add(number))
-  const incomplete = Array.from(read.blobs, ([id, note]): { asked: BlobState; missing: readonly Missing[] } => {
+  const incomplete = Array.from(read.blobs, ([id, note]): { asked: BlobState; missing: readonly MissingChunk[] } => {
     const blob = { shard, id }
     const missing = missingOf({ blob, sizeBytes: note.sizeBytes }, chunks, here.get(id))
     return { asked: { blob, note, shard: read.shard }, missing }
@@ -99,21 +99,21 @@ function mendAll(
   // On a full disk, fetching would fail repeatedly. Lost blobs are still checked: they may be intact here.
   const possible = chunks.hasRoom() ? incomplete : incomplete.filter(({ asked }) => asked.note.lost !== undefined)
   const counts = { whole: 0, late: incomplete.length - possible.length, lost: 0 }
-  const tell = (): void => done({ late: counts.late, lost: counts.lost, mended: counts.whole })
-  const mendFrom = (at: number, ended: () => void): void => {
+  const report = (): void => done({ late: counts.late, lost: counts.lost, mended: counts.whole })
+  const repairFrom = (at: number, ended: () => void): void => {
     const one = possible[at]
     if (one === undefined) return ended()
-    const go = (missing: readonly Missing[]): void =>
-      mend(context, chunks, { asked: one.asked, missing }, (outcome) => {
+    const go = (missing: readonly MissingChunk[]): void =>
+      repairBlob(context, chunks, { asked: one.asked, missing }, (outcome) => {
         counts[outcome]++
-        mendFrom(at + 1, ended)
+        repairFrom(at + 1, ended)
       })
     // For a lost blob, verify the local chunks too: one that exists may be corrupt.
     if (one.asked.note.lost === undefined) return go(one.missing)
-    return findDamage(context.world, chunks, { blob: one.asked.blob, sizeBytes: one.asked.note.sizeBytes }, go)
+    return verifyBlob(context.world, chunks, { blob: one.asked.blob, sizeBytes: one.asked.note.sizeBytes }, go)
   }
-  if (possible.length === 0) return tell()
-  return context.inTurn<void>((ended) => mendFrom(0, () => ended(ok())), tell)
+  if (possible.length === 0) return report()
+  return context.inTurn<void>((ended) => repairFrom(0, () => ended(ok())), report)
 }
 
 function removeAll(chunks: ChunkStore, surplus: readonly ChunkName[], done: Done<void>): void {

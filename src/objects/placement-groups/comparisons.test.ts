@@ -2,13 +2,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY, err, failure, type FailureCode, memberId, ok } from '../../platform/base/index.ts'
-import { type BlobName, type ChunkName, type ChunkStore, SHARDS } from '../../storage/blobs/index.ts'
-import { blobKey, encodeBlobRecord, encodeLostBlob, lostKey, shardKey } from '../metadata/index.ts'
+import { type BlobName, type ChunkName, type ChunkStore, PLACEMENT_GROUPS } from '../../storage/blobs/index.ts'
+import { blobKey, encodeBlobRecord, encodeLostBlob, lostKey, placementGroupKey } from '../metadata/index.ts'
 import { createTasks } from '../../platform/tasks/index.ts'
-import { type ComparisonsContext, createComparisons } from './comparisons.ts'
+import { type SchedulerContext, createAntiEntropyScheduler } from './comparisons.ts'
 import { createDeletions } from './deletions.ts'
 import { copyOn, memoryFiles } from './fake-space.testkit.ts'
-import { encodeShard } from './records.ts'
+import { encodePlacementGroup } from './records.ts'
 import { scrub } from './scrubbing.ts'
 
 const DAY_MS = 86_400_000
@@ -19,7 +19,7 @@ const blobOf = (letter: string, shard = 0): BlobName => ({ shard, id: letter.rep
 function begin() {
   const { around, files } = memoryFiles()
   for (let shard = 0; shard <= 40; shard++)
-    around.plant(shardKey(shard), encodeShard({ copies: [copyOn(shard < 40 ? 1 : 3), copyOn(2)] }))
+    around.plant(placementGroupKey(shard), encodePlacementGroup({ copies: [copyOn(shard < 40 ? 1 : 3), copyOn(2)] }))
   const stage = {
     here: [] as ChunkName[],
     /** Injected faults: the peers' error code, and the local disk call that fails. */
@@ -56,7 +56,7 @@ function begin() {
       drop() {},
     }),
   }
-  const comparisons = createComparisons({
+  const comparisons = createAntiEntropyScheduler({
     world: around.world,
     self: SELF,
     files,
@@ -71,7 +71,7 @@ function begin() {
     onBegin() {},
     onCompared: (_shard, { blobs, bytes, late, lost, mended }) =>
       stage.told.push([blobs, bytes, late, lost, mended].join(' ')),
-  } satisfies ComparisonsContext)
+  } satisfies SchedulerContext)
   const record = (blob: BlobName, sizeBytes: number): void =>
     around.plant(blobKey(blob), encodeBlobRecord({ sizeBytes }))
   return { around, files, stage, chunks: chunks as ChunkStore, comparisons, record }
@@ -91,7 +91,7 @@ test('anti-entropy reruns 30 seconds after a problem, rarely for lost blobs, and
     record(blobOf('b'), 0)
     stage.here.push({ blob: blobOf('f'), number: 0 })
     Object.assign(stage, trouble)
-    around.onQuestion = () => void (stage.deleted += Number('deletes' in trouble))
+    around.onRequest = () => void (stage.deleted += Number('deletes' in trouble))
     for (let i = 0; i < 2; i++) comparisons.begin(0)
     around.pass(700_000)
     assert.deepEqual([stage.listed.slice(0, 3), stage.told[0]], [seconds.map((at) => `0 at ${at}`), told])
@@ -112,7 +112,7 @@ test('anti-entropy reruns 30 seconds after a problem, rarely for lost blobs, and
 test('dozens of groups are checked concurrently, and one that falls due meanwhile is checked again', () => {
   const { around, stage, comparisons } = begin()
   const begun: number[] = []
-  around.onQuestion = () => {
+  around.onRequest = () => {
     if (begun.push(stage.listed.length) === 1) comparisons.begin(0)
   }
   for (let shard = 0; shard < 40; shard++) comparisons.begin(shard)
@@ -140,7 +140,7 @@ test('a failed chunk removal is reported, and only recent deletions are remember
     stage.fails = fails
     deletions.note(blobOf('a', 5))
     const failed: number[] = []
-    for (let i = 0; i < 2; i++) deletions.carryOut((shard) => failed.push(shard))
+    for (let i = 0; i < 2; i++) deletions.flush((shard) => failed.push(shard))
     assert.deepEqual([failed, stage.here.length], fails === '' ? [[], 0] : [[5], 2])
     if (fails !== '') continue
     for (let i = 0; i < 20_000; i++) deletions.note({ shard: 1, id: `${i}` })
@@ -157,12 +157,19 @@ test('a failed chunk removal is reported, and only recent deletions are remember
 
 test('the scrubber reads each committed local blob once a month, even if a response is lost', () => {
   const { around, files, record } = begin()
-  for (let shard = 41; shard < SHARDS; shard++) around.plant(shardKey(shard), encodeShard({ copies: [copyOn(1)] }))
-  const blobs = [blobOf('a', 128), blobOf('b', 128), blobOf('a', SHARDS - 1), blobOf('a', 0), blobOf('a', 127)]
+  for (let shard = 41; shard < PLACEMENT_GROUPS; shard++)
+    around.plant(placementGroupKey(shard), encodePlacementGroup({ copies: [copyOn(1)] }))
+  const blobs = [
+    blobOf('a', 128),
+    blobOf('b', 128),
+    blobOf('a', PLACEMENT_GROUPS - 1),
+    blobOf('a', 0),
+    blobOf('a', 127),
+  ]
   for (const blob of [...blobs, blobOf('a', 40)]) record(blob, 1)
   record(blobOf('c', 0), 0)
   let questions = 0
-  around.onQuestion = () => (questions++ === 0 ? 'lost before' : 'answered')
+  around.onRequest = () => (questions++ === 0 ? 'lost before' : 'answered')
   const checked: BlobName[] = []
   const { world } = around
   scrub({

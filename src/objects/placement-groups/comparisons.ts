@@ -3,20 +3,20 @@
  * reads. Only a few are repaired at once, to limit network and disk load.
  */
 import type { ChunkStore } from '../../storage/blobs/index.ts'
-import { createTurnstile } from '../../storage/blobs/index.ts'
-import type { ComparisonResult, ComparisonContext } from './comparison.ts'
-import { compareShard } from './comparison.ts'
-import { FETCHES_AT_ONCE } from './fetching.ts'
-import { joinReads } from '../metadata/index.ts'
+import { createSemaphore } from '../../storage/blobs/index.ts'
+import type { AntiEntropyResult, AntiEntropyContext } from './comparison.ts'
+import { reconcileGroup } from './comparison.ts'
+import { MAX_CONCURRENT_FETCHES } from './fetching.ts'
+import { batchReads } from '../metadata/index.ts'
 
-const AT_ONCE = 32
+const MAX_CONCURRENT = 32
 const DAY_MS = 86_400_000
 /** The retry delay for a placement group with incomplete blobs. */
-const AGAIN_MS = 30_000
+const RETRY_MS = 30_000
 /** The retry delay for lost blobs: the operator may bring an old disk back. */
-const LOST_AGAIN_MS = 600_000
+const LOST_RETRY_MS = 600_000
 
-export interface Comparisons {
+export interface AntiEntropyScheduler {
   /** Schedules an anti-entropy pass for the placement group now. */
   begin(shard: number): void
   /** Schedules an anti-entropy pass for the placement group in 30 seconds. */
@@ -24,22 +24,22 @@ export interface Comparisons {
   close(): void
 }
 
-export type ComparisonsContext = ComparisonContext & {
+export type SchedulerContext = AntiEntropyContext & {
   readonly chunks: ChunkStore
   /** Returns all placement groups, for the daily pass. */
   readonly all: () => readonly number[]
   /** Counts blob deletions in the placement group. A fetch that races a deletion leaves an orphan. */
   readonly deletions: (shard: number) => number
   readonly onBegin: (shard: number) => void
-  readonly onCompared: (shard: number, compared: ComparisonResult) => void
+  readonly onCompared: (shard: number, compared: AntiEntropyResult) => void
 }
 
-export function createComparisons(given: ComparisonsContext): Comparisons {
+export function createAntiEntropyScheduler(given: SchedulerContext): AntiEntropyScheduler {
   const { world, files, chunks, all, deletions, onBegin, onCompared } = given
   const context = {
     ...given,
-    files: { ...files, read: joinReads(world, files.read) },
-    inTurn: createTurnstile(FETCHES_AT_ONCE),
+    files: { ...files, read: batchReads(world, files.read) },
+    inTurn: createSemaphore(MAX_CONCURRENT_FETCHES),
   }
   /** Placement groups due for anti-entropy, in FIFO order. */
   const due = new Set<number>()
@@ -68,7 +68,7 @@ export function createComparisons(given: ComparisonsContext): Comparisons {
 
   const next = (): void => {
     for (const shard of due) {
-      if (isClosed || comparing.size === AT_ONCE) return
+      if (isClosed || comparing.size === MAX_CONCURRENT) return
       if (comparing.has(shard)) continue
       due.delete(shard)
       comparing.add(shard)
@@ -79,19 +79,19 @@ export function createComparisons(given: ComparisonsContext): Comparisons {
   const compare = (shard: number): void => {
     const deleted = deletions(shard)
     onBegin(shard)
-    compareShard(context, chunks, shard, (result) => {
+    reconcileGroup(context, chunks, shard, (result) => {
       comparing.delete(shard)
       if (isClosed) return
       world.endOfTurn(next)
-      if (!result.ok) return later(shard, AGAIN_MS)
+      if (!result.ok) return later(shard, RETRY_MS)
       const compared = result.value
       const lostBefore = lost.get(shard) ?? 0
       lost.set(shard, compared.lost)
       onCompared(shard, compared)
-      if (compared.late > 0) later(shard, AGAIN_MS)
+      if (compared.late > 0) later(shard, RETRY_MS)
       // Recheck a new loss soon: disk errors can be transient.
-      else if (compared.lost > 0) later(shard, compared.lost > lostBefore ? AGAIN_MS : LOST_AGAIN_MS)
-      else if (compared.mended > 0 && deletions(shard) !== deleted) later(shard, AGAIN_MS)
+      else if (compared.lost > 0) later(shard, compared.lost > lostBefore ? RETRY_MS : LOST_RETRY_MS)
+      else if (compared.mended > 0 && deletions(shard) !== deleted) later(shard, RETRY_MS)
     })
   }
 
@@ -102,5 +102,5 @@ export function createComparisons(given: ComparisonsContext): Comparisons {
     })
   daily()
 
-  return { begin, beginLater: (shard) => later(shard, AGAIN_MS), close: () => void (isClosed = true) }
+  return { begin, beginLater: (shard) => later(shard, RETRY_MS), close: () => void (isClosed = true) }
 }

@@ -2,7 +2,7 @@
 import type { ChunkStore, BlobName } from '../../storage/blobs/index.ts'
 
 /** How many deleted blob ids are remembered, to catch late arrivals. Daily anti-entropy catches the rest. */
-const MOST_KNOWN = 20_000
+const MAX_REMEMBERED = 20_000
 
 export interface Deletions {
   /** Queues a blob whose record was deleted. */
@@ -12,7 +12,7 @@ export interface Deletions {
   /** Counts blob deletions in the placement group. A fetch that races a deletion leaves an orphan. */
   countOf(shard: number): number
   /** Removes the queued blobs from disk. `onFailure` is called for placement groups in which chunks may remain. */
-  carryOut(onFailure: (shard: number) => void): void
+  flush(onFailure: (shard: number) => void): void
 }
 
 export function createDeletions(chunks: ChunkStore): Deletions {
@@ -25,11 +25,11 @@ export function createDeletions(chunks: ChunkStore): Deletions {
       counts.set(shard, (counts.get(shard) ?? 0) + 1)
       known.add(id)
       const [oldest] = known
-      if (known.size > MOST_KNOWN && oldest !== undefined) known.delete(oldest)
+      if (known.size > MAX_REMEMBERED && oldest !== undefined) known.delete(oldest)
     },
     has: ({ id }) => known.has(id),
     countOf: (shard) => counts.get(shard) ?? 0,
-    carryOut(onFailure) {
+    flush(onFailure) {
       const now = waiting
       waiting = new Map()
       for (const [shard, ids] of now) removeBlobs(chunks, shard, ids, () => onFailure(shard))

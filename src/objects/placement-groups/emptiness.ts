@@ -4,22 +4,22 @@
  */
 import type { MemberId } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import type { ShardRecord } from './records.ts'
-import { decodeShard } from './records.ts'
-import type { FilesSpace } from '../metadata/index.ts'
-import { SHARD_RECORDS } from '../metadata/index.ts'
+import type { PlacementGroupRecord } from './records.ts'
+import { decodePlacementGroup } from './records.ts'
+import type { MetadataSpace } from '../metadata/index.ts'
+import { GROUP_RECORDS } from '../metadata/index.ts'
 
-const PATIENCE_MS = 10_000
+const TIMEOUT_MS = 10_000
 /** How long an "empty" result stays valid. A leaving server gets no new replicas. */
 const EMPTY_MS = 5_000
 
-export const hasCopyOn = ({ copies }: ShardRecord, server: MemberId): boolean =>
+export const hasReplicaOn = ({ copies }: PlacementGroupRecord, server: MemberId): boolean =>
   copies.some((copy) => copy.server === server)
 
 /** `isOn` reports whether the cached placement map has a replica on the server. */
-export function createEmptiness(
+export function createDrainCheck(
   { clock, endOfTurn }: Pick<World, 'clock' | 'endOfTurn'>,
-  files: Pick<FilesSpace, 'exists' | 'range'>,
+  files: Pick<MetadataSpace, 'exists' | 'range'>,
   isOn: (server: MemberId) => boolean,
 ): (server: MemberId) => boolean {
   /** For each server, the start time of the last read that found it empty. */
@@ -31,13 +31,13 @@ export function createEmptiness(
     if (asking.has(server)) return
     asking.add(server)
     const askedMs = clock.monotonicMs()
-    const untilMs = askedMs + PATIENCE_MS
+    const untilMs = askedMs + TIMEOUT_MS
     // The caller may be in the middle of a turn.
     endOfTurn(() =>
-      files.range(SHARD_RECORDS, untilMs, (answer) => {
+      files.range(GROUP_RECORDS, untilMs, (answer) => {
         asking.delete(server)
-        const records = answer?.kvs.map(({ value }) => decodeShard(value))
-        const isEmpty = records?.every((record) => record.ok && !hasCopyOn(record.value, server)) === true
+        const records = answer?.kvs.map(({ value }) => decodePlacementGroup(value))
+        const isEmpty = records?.every((record) => record.ok && !hasReplicaOn(record.value, server)) === true
         if (isEmpty) emptyMs.set(server, askedMs)
         else emptyMs.delete(server)
       }),

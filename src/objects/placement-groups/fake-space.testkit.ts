@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict'
 import { latin1, memberId, ok } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
-import { type FilesSpace, under } from '../metadata/index.ts'
-import { Surroundings } from '../s3/surroundings.testkit.ts'
-import type { ShardCopy } from './records.ts'
+import { type MetadataSpace, prefixRange } from '../metadata/index.ts'
+import { FakeEnvironment } from '../s3/surroundings.testkit.ts'
+import type { GroupReplica } from './records.ts'
 
-export const copyOn = (server: number, state: ShardCopy['state'] = 'stays'): ShardCopy => ({
+export const copyOn = (server: number, state: GroupReplica['state'] = 'stays'): GroupReplica => ({
   id: memberId(BigInt(server + 100)),
   server: memberId(BigInt(server)),
   state,
@@ -15,17 +15,17 @@ export const copyOn = (server: number, state: ShardCopy['state'] = 'stays'): Sha
 })
 
 /** An in-memory metadata space and clock, which assert deadlines and transaction limits. */
-export function memoryFiles(): { readonly around: Surroundings; readonly files: FilesSpace } {
-  const around = new Surroundings()
-  const files: Partial<FilesSpace> = {
-    ...(around.store as Pick<FilesSpace, 'read' | 'commit'>),
+export function memoryFiles(): { readonly around: FakeEnvironment; readonly files: MetadataSpace } {
+  const around = new FakeEnvironment()
+  const files: Partial<MetadataSpace> = {
+    ...(around.store as Pick<MetadataSpace, 'read' | 'commit'>),
     exists: () => true,
     range: (prefix, untilMs, done) =>
-      around.store.read([under(prefix)], untilMs, (read) =>
+      around.store.read([prefixRange(prefix)], untilMs, (read) =>
         done(read.ok ? (read.value[0] ?? assert.fail()) : undefined),
       ),
   }
-  return { around, files: files as FilesSpace }
+  return { around, files: files as MetadataSpace }
 }
 
 export const storedAs = (key: Uint8Array, value: Uint8Array): KeyValue => {
@@ -34,7 +34,7 @@ export const storedAs = (key: Uint8Array, value: Uint8Array): KeyValue => {
 }
 
 export const readingOf =
-  (kvs: readonly KeyValue[]): FilesSpace['read'] =>
+  (kvs: readonly KeyValue[]): MetadataSpace['read'] =>
   (ranges, _untilMs, done) =>
     done(
       ok(

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY, err, failure, ok } from '../../platform/base/index.ts'
-import type { BlobReading } from '../../storage/blobs/index.ts'
-import { createChunkStore, createTurnstile } from '../../storage/blobs/index.ts'
+import type { BlobReader } from '../../storage/blobs/index.ts'
+import { createChunkStore, createSemaphore } from '../../storage/blobs/index.ts'
 import { createSimulation } from '../../lab/index.ts'
-import { fetchAll, FETCHES_AT_ONCE, missingOf } from './fetching.ts'
+import { fetchAll, MAX_CONCURRENT_FETCHES, missingOf } from './fetching.ts'
 
 const ANSWER_MS = 50
 const LOST = err(failure('connection-lost', 'the server has gone'))
@@ -16,7 +16,7 @@ test('chunk fetches are bounded in concurrency and complete, for many blobs and 
   const { world, disk } = simulation.process('a')
   let underWay = 0
   let most = 0
-  const readAnywhere = (_blob: unknown, from: number, to: number): BlobReading => {
+  const readAnywhere = (_blob: unknown, from: number, to: number): BlobReader => {
     let left = new Uint8Array(to - from).fill(from / SIZES.chunkBytes)
     most = Math.max(most, ++underWay)
     return {
@@ -39,15 +39,18 @@ test('chunk fetches are bounded in concurrency and complete, for many blobs and 
   const missing = [...blobs, long].flatMap((one) => missingOf(one, chunks, undefined))
   let tookMs = 0
   const beganMs = simulation.nowMs
-  fetchAll({ readAnywhere, inLine: createTurnstile(FETCHES_AT_ONCE) }, chunks, missing, (unfetched) => {
+  fetchAll({ readAnywhere, inLine: createSemaphore(MAX_CONCURRENT_FETCHES) }, chunks, missing, (unfetched) => {
     assert.deepEqual(unfetched, { lost: [], late: [] })
     tookMs = simulation.nowMs - beganMs
   })
   simulation.run({ untilMs: simulation.nowMs + 60_000 })
   assert.equal(disk.files().length, missing.length)
-  assert.equal(most, FETCHES_AT_ONCE)
+  assert.equal(most, MAX_CONCURRENT_FETCHES)
   const alone = missing.length * 2 * ANSWER_MS
-  assert.ok(tookMs > 0 && tookMs < (alone / FETCHES_AT_ONCE) * 1.5, `${tookMs} ms instead of ${alone} ms one by one`)
+  assert.ok(
+    tookMs > 0 && tookMs < (alone / MAX_CONCURRENT_FETCHES) * 1.5,
+    `${tookMs} ms instead of ${alone} ms one by one`,
+  )
 })
 
 test('a fetch that fails midway leaves nothing behind, and can be retried', () => {
@@ -57,13 +60,13 @@ test('a fetch that fails midway leaves nothing behind, and can be retried', () =
   const blob = { shard: 1, id: '1'.repeat(32) }
   const missing = missingOf({ blob, sizeBytes: 2_048 }, chunks, undefined)
   let isWell = false
-  const readAnywhere = (_blob: unknown, from: number, to: number): BlobReading => {
+  const readAnywhere = (_blob: unknown, from: number, to: number): BlobReader => {
     const answers = [ok(new Uint8Array(1_024)), isWell ? ok(new Uint8Array(to - from - 1_024)) : LOST, ok(EMPTY)]
     return { next: (done) => world.endOfTurn(() => done(answers.shift() ?? LOST)), close() {} }
   }
   const fetched = (): number => {
     let left = -1
-    fetchAll({ readAnywhere, inLine: createTurnstile(1) }, chunks, missing, ({ late }) => (left = late.length))
+    fetchAll({ readAnywhere, inLine: createSemaphore(1) }, chunks, missing, ({ late }) => (left = late.length))
     simulation.run({ untilMs: simulation.nowMs + 1_000 })
     return left
   }

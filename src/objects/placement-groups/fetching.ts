@@ -1,36 +1,36 @@
 /** Fetches missing or corrupt chunks from other servers. */
 import type { Result } from '../../platform/base/index.ts'
 import { ok } from '../../platform/base/index.ts'
-import type { ChunkName, ChunkStore, BlobName, BlobReading, BlobWriter, Turnstile } from '../../storage/blobs/index.ts'
-import { isGone } from './blob-reading.ts'
+import type { ChunkName, ChunkStore, BlobName, BlobReader, BlobWriter, Semaphore } from '../../storage/blobs/index.ts'
+import { isDataLoss } from './blob-reading.ts'
 
 export type SizedBlob = { readonly blob: BlobName; readonly sizeBytes: number }
 /** A chunk and its byte range within the blob. */
-export type Missing = { readonly chunk: ChunkName; readonly from: number; readonly to: number }
+export type MissingChunk = { readonly chunk: ChunkName; readonly from: number; readonly to: number }
 
 /** Chunks that could not be fetched: `lost` ones are intact on no server, `late` ones may be available later. */
-export type Unfetched = { readonly lost: readonly Missing[]; readonly late: readonly Missing[] }
+export type Unfetched = { readonly lost: readonly MissingChunk[]; readonly late: readonly MissingChunk[] }
 
 export type FetchingContext = {
   /** Reads a blob from all servers that may have it. */
-  readonly readAnywhere: (blob: BlobName, from: number, to: number) => BlobReading
+  readonly readAnywhere: (blob: BlobName, from: number, to: number) => BlobReader
   /** Limits concurrent chunk fetches across all callers. */
-  readonly inLine: Turnstile
+  readonly inLine: Semaphore
 }
 
 /**
  * Concurrent chunk fetches. One alone would be latency-bound. More would cost up to 1 MB each, and compete with
  * clients.
  */
-export const FETCHES_AT_ONCE = 4
+export const MAX_CONCURRENT_FETCHES = 4
 
 /** Returns a blob's chunks that are not in `numbers`. A blob still being written has size 0, and so no chunks. */
 export function missingOf(
   { blob, sizeBytes }: SizedBlob,
   { chunkBytes }: Pick<ChunkStore, 'chunkBytes'>,
   numbers: ReadonlySet<number> | undefined,
-): readonly Missing[] {
-  const missing: Missing[] = []
+): readonly MissingChunk[] {
+  const missing: MissingChunk[] = []
   for (let number = 0; number * chunkBytes < sizeBytes; number++) {
     if (numbers?.has(number) === true) continue
     const from = number * chunkBytes
@@ -43,11 +43,12 @@ export function missingOf(
 export function fetchAll(
   context: FetchingContext,
   chunks: ChunkStore,
-  missing: readonly Missing[],
+  missing: readonly MissingChunk[],
   done: (unfetched: Unfetched) => void,
 ): void {
-  const outcomes = new Map<Missing, FetchOutcome>()
-  const having = (outcome: FetchOutcome): readonly Missing[] => missing.filter((one) => outcomes.get(one) === outcome)
+  const outcomes = new Map<MissingChunk, FetchOutcome>()
+  const having = (outcome: FetchOutcome): readonly MissingChunk[] =>
+    missing.filter((one) => outcomes.get(one) === outcome)
   const end = (): void => done({ lost: having('lost'), late: having('late') })
   if (missing.length === 0) return end()
   for (const one of missing)
@@ -66,7 +67,7 @@ type FetchOutcome = 'here' | 'lost' | 'late'
 function fetchChunk(
   { readAnywhere }: FetchingContext,
   chunks: ChunkStore,
-  { chunk, from, to }: Missing,
+  { chunk, from, to }: MissingChunk,
   done: (outcome: FetchOutcome) => void,
 ): void {
   const reading = readAnywhere(chunk.blob, from, to)
@@ -75,18 +76,18 @@ function fetchChunk(
   const take = (read: Result<Uint8Array>): void => {
     if (!read.ok) {
       writer?.drop()
-      return done(isGone(read.error) ? 'lost' : 'late')
+      return done(isDataLoss(read.error) ? 'lost' : 'late')
     }
     writer ??= chunks.restore(chunk, {
-      onRoom: goOn,
+      onRoom: readNext,
       onFailure() {
         reading.close()
         done('late')
       },
     })
     if (read.value.length === 0) return writer.finish(() => done('here'))
-    return writer.write(read.value) ? goOn() : undefined
+    return writer.write(read.value) ? readNext() : undefined
   }
-  const goOn = (): void => reading.next(take)
-  goOn()
+  const readNext = (): void => reading.next(take)
+  readNext()
 }

@@ -2,22 +2,22 @@
 import assert from 'node:assert/strict'
 import { connectClient } from '../../client/index.ts'
 import type { SimServer } from '../../lab/index.ts'
-import type { Bench } from './story.testkit.ts'
-import { contentOf, filesOf, story, until } from './story.testkit.ts'
+import type { Harness } from './story.testkit.ts'
+import { contentOf, filesOf, clusterTest, until } from './story.testkit.ts'
 
 const NAMES = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h']
 /** Other data on the disk, sized so that the 5% reserved for the database suffices for the test. */
 const BALLAST_BYTES = 64 * 1_048_576
 
 /** Shrinks the disk so that only this many bytes remain for blobs. */
-async function leaveRoom({ simulation }: Bench, { process }: SimServer, roomBytes: number): Promise<void> {
+async function leaveRoom({ simulation }: Harness, { process }: SimServer, roomBytes: number): Promise<void> {
   const ballast = new Uint8Array(BALLAST_BYTES)
   await simulation.call((done) => process.world.disk.replace('ballast', [ballast], done))
   process.disk.capacityBytes = (process.disk.usedBytes + roomBytes) / 0.95
 }
 
 /** Drains the server, and resolves once it has no replicas. */
-async function drain(b: Bench, going: SimServer): Promise<void> {
+async function drain(b: Harness, going: SimServer): Promise<void> {
   const client = connectClient(b.simulation.process('operator').world, {
     endpoints: b.cluster.endpoints,
     timeoutMs: 30_000,
@@ -34,14 +34,14 @@ async function drain(b: Bench, going: SimServer): Promise<void> {
 }
 
 /** Returns how many disks hold each chunk. */
-function disksOf({ cluster }: Bench): readonly number[] {
+function disksOf({ cluster }: Harness): readonly number[] {
   const counts = new Map<string, number>()
   for (const file of cluster.servers.flatMap(filesOf)) counts.set(file, (counts.get(file) ?? 0) + 1)
   return Array.from(new Set(counts.values()))
 }
 
 /** Drains a server while another has only `roomBytes` free for blobs. */
-const emptied = async (b: Bench, roomBytes: number): Promise<void> => {
+const emptied = async (b: Harness, roomBytes: number): Promise<void> => {
   const { cluster } = b
   const contents = NAMES.map((_, salt) => contentOf(40_000, salt))
   for (const [at, name] of NAMES.entries())
@@ -67,10 +67,10 @@ const emptied = async (b: Bench, roomBytes: number): Promise<void> => {
 }
 
 const CLUSTER = { servers: 4, seed: 31 } as const
-story('a server is drained although another is full', CLUSTER, async (b) => emptied(b, 0))
-story('a server is drained although another is nearly full', CLUSTER, async (b) => emptied(b, 100_000))
+clusterTest('a server is drained although another is full', CLUSTER, async (b) => emptied(b, 0))
+clusterTest('a server is drained although another is nearly full', CLUSTER, async (b) => emptied(b, 100_000))
 
-story(
+clusterTest(
   'an object’s last two replicas stay on drained servers until another has space',
   { servers: 4, seed: 32 },
   async (b) => {

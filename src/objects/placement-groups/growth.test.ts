@@ -1,12 +1,12 @@
 /** Tests blob replication while a single-server cluster grows. */
 import assert from 'node:assert/strict'
-import { areEqual, contentOf, filesOf, story, until } from './story.testkit.ts'
+import { areEqual, contentOf, filesOf, clusterTest, until } from './story.testkit.ts'
 
 /** Longer than it takes to detect an unreachable server. */
 const LONGEST_REFUSAL_MS = 10_000
 const SIZE = 3_000
 
-story(
+clusterTest(
   'a single-server cluster accepts uploads while it grows, and soon stores each on two disks',
   { servers: 1, seed: 21 },
   async (b) => {

@@ -2,8 +2,8 @@
 import type { ChunkStore, BlobName, BlobWriter } from '../../storage/blobs/index.ts'
 
 /** `onWritten` is called when a blob or a repaired chunk is on disk. */
-export function hearWrites(chunks: ChunkStore, onWritten: (blob: BlobName) => void): ChunkStore {
-  const heard = (blob: BlobName, writer: BlobWriter): BlobWriter => ({
+export function observeWrites(chunks: ChunkStore, onWritten: (blob: BlobName) => void): ChunkStore {
+  const observed = (blob: BlobName, writer: BlobWriter): BlobWriter => ({
     get waitingBytes() {
       return writer.waitingBytes
     },
@@ -17,7 +17,7 @@ export function hearWrites(chunks: ChunkStore, onWritten: (blob: BlobName) => vo
   })
   return {
     ...chunks,
-    begin: (blob, events) => heard(blob, chunks.begin(blob, events)),
-    restore: (chunk, events) => heard(chunk.blob, chunks.restore(chunk, events)),
+    begin: (blob, events) => observed(blob, chunks.begin(blob, events)),
+    restore: (chunk, events) => observed(chunk.blob, chunks.restore(chunk, events)),
   }
 }

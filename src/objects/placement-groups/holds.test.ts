@@ -2,13 +2,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { latin1, ok } from '../../platform/base/index.ts'
-import { HOLDS } from '../metadata/index.ts'
+import { PINS } from '../metadata/index.ts'
 import { createSimulation } from '../../lab/index.ts'
 import type { Compare, KeyValue } from '../../protocol/etcd/index.ts'
 import { createTasks } from '../../platform/tasks/index.ts'
 import { storedAs, readingOf } from './fake-space.testkit.ts'
-import type { HoldsContext } from './holds.ts'
-import { endHolds } from './holds.ts'
+import type { PinExpiryContext } from './holds.ts'
+import { expirePins } from './holds.ts'
 
 const MINUTE_MS = 60_000
 const PLENTY_BYTES = 1e12
@@ -21,30 +21,30 @@ function begin(names: readonly string[]) {
   const state = { leads: true, roomBytes: PLENTY_BYTES, beforeCommit: (): void => undefined }
   let revision = 10
   const renew = (name: string): void => {
-    const key = new TextEncoder().encode(`${HOLDS}${name}`)
+    const key = new TextEncoder().encode(`${PINS}${name}`)
     holds.set(name, { ...storedAs(key, new Uint8Array()), modRevision: ++revision })
   }
   for (const name of names) renew(name)
   const isMet = ({ key, operand }: Compare): boolean => {
-    const { modRevision = 0 } = holds.get(latin1(key).slice(HOLDS.length)) ?? {}
+    const { modRevision = 0 } = holds.get(latin1(key).slice(PINS.length)) ?? {}
     return operand?.type === 'mod' && operand.revision === modRevision
   }
-  const files: Pick<HoldsContext['files'], 'read' | 'commit'> = {
+  const files: Pick<PinExpiryContext['files'], 'read' | 'commit'> = {
     read: (ranges, untilMs, done) => readingOf([...holds.values()])(ranges, untilMs, done),
     commit({ compare, success }, _patience, done) {
       state.beforeCommit()
       const succeeded = compare.every(isMet)
       if (succeeded)
         for (const one of success)
-          if (one.type === 'deleteRange') holds.delete(latin1(one.deleteRange.key).slice(HOLDS.length))
+          if (one.type === 'deleteRange') holds.delete(latin1(one.deleteRange.key).slice(PINS.length))
       done(ok({ succeeded, responses: [] }))
     },
   }
   const tasks = createTasks(world)
-  endHolds({
+  expirePins({
     world,
     tasks,
-    files: files as HoldsContext['files'],
+    files: files as PinExpiryContext['files'],
     leads: () => state.leads,
     leastRoomBytes: (done) => done(state.roomBytes),
   }).wake()

@@ -3,40 +3,40 @@
  * deleted after its creation (`s3/saving/holds.ts`).
  */
 import { fromLatin1, latin1, ok, whenAll } from '../../platform/base/index.ts'
-import { deleting, HOLDS, unchanged, under } from '../metadata/index.ts'
-import type { EndStep, Task } from '../../platform/tasks/index.ts'
+import { deleteOp, PINS, unchanged, prefixRange } from '../metadata/index.ts'
+import type { StepDone, Task } from '../../platform/tasks/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { GarbageContext } from './garbage.ts'
 
-const LOOK_MS = 30_000
-const PATIENCE_MS = 15_000
+const POLL_MS = 30_000
+const TIMEOUT_MS = 15_000
 /** A pin expires after this long without renewal. Live pins are renewed several times a minute. */
 const ABANDONED_MS = 180_000
 /**
  * All pins are dropped if a server has less free space than this: uploads matter more than a backup, which can restart.
  */
-const LEAST_ROOM_BYTES = 1_073_741_824
+const MIN_FREE_BYTES = 1_073_741_824
 
-export type HoldsContext = Omit<GarbageContext, 'world'> & {
+export type PinExpiryContext = Omit<GarbageContext, 'world'> & {
   readonly world: Pick<World, 'clock' | 'diagnostics'>
   /** Calls back with the free space of the fullest server. */
   readonly leastRoomBytes: (done: (bytes: number) => void) => void
 }
 
 /** A pin's mod revision, and when this server first saw that revision. */
-type SeenHold = { readonly modRevision: number; readonly sinceMs: number }
+type SeenPin = { readonly modRevision: number; readonly sinceMs: number }
 
-export function endHolds({ world, tasks, files, leads, leastRoomBytes }: HoldsContext): Task {
+export function expirePins({ world, tasks, files, leads, leastRoomBytes }: PinExpiryContext): Task {
   const { clock, diagnostics } = world
-  let seen: ReadonlyMap<string, SeenHold> = new Map()
+  let seen: ReadonlyMap<string, SeenPin> = new Map()
 
-  const step = (ended: EndStep): void => {
+  const step = (ended: StepDone): void => {
     if (!leads()) {
       seen = new Map()
       return ended()
     }
-    const untilMs = clock.monotonicMs() + PATIENCE_MS
-    return files.read([under(HOLDS)], untilMs, (answers) => {
+    const untilMs = clock.monotonicMs() + TIMEOUT_MS
+    return files.read([prefixRange(PINS)], untilMs, (answers) => {
       if (!answers.ok) return ended(answers)
       const nowMs = clock.monotonicMs()
       seen = new Map(
@@ -47,7 +47,7 @@ export function endHolds({ world, tasks, files, leads, leastRoomBytes }: HoldsCo
       )
       if (seen.size === 0) return ended()
       return leastRoomBytes((roomBytes) => {
-        const isFull = roomBytes < LEAST_ROOM_BYTES
+        const isFull = roomBytes < MIN_FREE_BYTES
         const over = Array.from(seen).filter(([, { sinceMs }]) => isFull || nowMs - sinceMs >= ABANDONED_MS)
         if (isFull) diagnostics.log('warn', 'backup-ended-for-room', { roomBytes })
         const done = whenAll(over.length, ended)
@@ -55,12 +55,12 @@ export function endHolds({ world, tasks, files, leads, leastRoomBytes }: HoldsCo
           const key = fromLatin1(name)
           // The pin may have been renewed concurrently.
           const compare = isFull ? [] : [unchanged(key, modRevision)]
-          files.commit({ compare, success: [deleting(key)], failure: [] }, { untilMs }, (deleted) =>
+          files.commit({ compare, success: [deleteOp(key)], failure: [] }, { untilMs }, (deleted) =>
             done(deleted.ok ? ok() : deleted),
           )
         }
       })
     })
   }
-  return tasks.begin({ name: 'end-holds', everyMs: LOOK_MS, step })
+  return tasks.begin({ name: 'end-holds', everyMs: POLL_MS, step })
 }

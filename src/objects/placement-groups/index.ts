@@ -7,6 +7,6 @@
  * unreferenced ones are garbage-collected; (4) all of this is automatic and resumes after a crash at any point. Never:
  * knows object keys or permissions. Source: Ghemawat et al., "The Google File System" (SOSP 2003), sections 4.3 to 5.2.
  */
-export type { Shards } from './shards.ts'
-export type { ShardsFigures } from './figures.ts'
-export { createShards } from './shards.ts'
+export type { BlobStorage } from './shards.ts'
+export type { BlobMetrics } from './figures.ts'
+export { createBlobStorage } from './shards.ts'

@@ -2,21 +2,21 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { memberId } from '../../platform/base/index.ts'
-import type { FilesHealth } from '../metadata/index.ts'
-import { shardKey } from '../metadata/index.ts'
-import type { CopyPhase, ShardTallies, ShardTally } from '../../protocol/wire/index.ts'
+import type { BlobHealth } from '../metadata/index.ts'
+import { placementGroupKey } from '../metadata/index.ts'
+import type { ReplicaPhase, BlobStatsResponse, PlacementGroupStats } from '../../protocol/wire/index.ts'
 import { storedAs } from './fake-space.testkit.ts'
 import type { InspectionContext } from './inspection.ts'
 import { createInspection } from './inspection.ts'
-import type { ShardCopy } from './records.ts'
-import { encodeShard } from './records.ts'
+import type { GroupReplica } from './records.ts'
+import { encodePlacementGroup } from './records.ts'
 
 const NOW_MS = 5_000
-const copyOn = (server: number, state: CopyPhase = 'stays'): ShardCopy => {
+const copyOn = (server: number, state: ReplicaPhase = 'stays'): GroupReplica => {
   const id = memberId(BigInt(server))
   return { id, server: id, state, reason: 'created' }
 }
-const tally = (shard: number, told: Partial<ShardTally> = {}): ShardTally => ({
+const tally = (shard: number, told: Partial<PlacementGroupStats> = {}): PlacementGroupStats => ({
   shard,
   blobs: 2,
   bytes: 70,
@@ -29,22 +29,26 @@ type Told = {
   readonly awayMs?: number
   readonly isSilent?: boolean
   readonly roomBytes?: number
-  readonly shards?: readonly ShardTally[]
+  readonly shards?: readonly PlacementGroupStats[]
 }
 
 /** Runs the inspection on the first server, which polls the others. */
-function inspect(servers: readonly Told[], shards: readonly (readonly ShardCopy[])[], without: readonly bigint[] = []) {
+function inspect(
+  servers: readonly Told[],
+  shards: readonly (readonly GroupReplica[])[],
+  without: readonly bigint[] = [],
+) {
   const asked: number[] = []
-  const tallies = ({ roomBytes = 1e9, shards: known = [] }: Told): ShardTallies => ({
+  const tallies = ({ roomBytes = 1e9, shards: known = [] }: Told): BlobStatsResponse => ({
     roomAndOne: roomBytes + 1,
     shards: known,
   })
-  const health: (FilesHealth | undefined)[] = []
+  const health: (BlobHealth | undefined)[] = []
   createInspection({
     self: memberId(1n),
     places: () => servers.map(({ awayMs = 0 }, i) => ({ server: memberId(BigInt(i + 1)), awayMs, address: i + 1 })),
     ownTallies: () => tallies(servers[0] ?? {}),
-    askTallies(address: number, _untilMs: number, done: (told: ShardTallies | undefined) => void) {
+    askTallies(address: number, _untilMs: number, done: (told: BlobStatsResponse | undefined) => void) {
       asked.push(address)
       const told = servers[address - 1] ?? {}
       done(told.isSilent === true ? undefined : tallies(told))
@@ -53,7 +57,9 @@ function inspect(servers: readonly Told[], shards: readonly (readonly ShardCopy[
     files: {
       exists: () => true,
       range: (_prefix: string, _untilMs: number, done: (answer: unknown) => void) =>
-        done({ kvs: shards.map((copies, shard) => storedAs(shardKey(shard), encodeShard({ copies }))) }),
+        done({
+          kvs: shards.map((copies, shard) => storedAs(placementGroupKey(shard), encodePlacementGroup({ copies }))),
+        }),
     },
     expected: () => servers.length,
   } as unknown as InspectionContext)(without, NOW_MS + 1_000, (told) => void health.push(told))

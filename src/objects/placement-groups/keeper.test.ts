@@ -3,23 +3,23 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { FailureCode, Result } from '../../platform/base/index.ts'
 import { EMPTY, err, failure, latin1, memberId, ok } from '../../platform/base/index.ts'
-import type { ChunkStore, BlobReading, BlobWriter } from '../../storage/blobs/index.ts'
+import type { ChunkStore, BlobReader, BlobWriter } from '../../storage/blobs/index.ts'
 import { createChunkStore, SIZES } from '../../storage/blobs/index.ts'
 import { createSimulation } from '../../lab/index.ts'
 import type { TxnRequest } from '../../protocol/etcd/index.ts'
-import { hearWrites } from './heard-writes.ts'
-import type { Keeper, KeeperContext } from './keeper.ts'
+import { observeWrites } from './heard-writes.ts'
+import type { Reconciler, ReconcilerContext } from './keeper.ts'
 import { createTasks } from '../../platform/tasks/index.ts'
-import { createKeeper } from './keeper.ts'
-import type { ShardCopy, ShardRecord } from './records.ts'
+import { createReconciler } from './keeper.ts'
+import type { GroupReplica, PlacementGroupRecord } from './records.ts'
 import { readingOf, storedAs } from './fake-space.testkit.ts'
-import { encodeShard, isConcerned, neededCopies, settled } from './records.ts'
-import { encodeBlobRecord, lostKey, blobKey, shardKey } from '../metadata/index.ts'
+import { encodePlacementGroup, needsAntiEntropy, requiredReplicas, afterVerified } from './records.ts'
+import { encodeBlobRecord, lostKey, blobKey, placementGroupKey } from '../metadata/index.ts'
 
 const SELF = memberId(1n)
 const BLOB = { shard: 5, id: 'a'.repeat(32) }
 
-const copy = (server: bigint, state: ShardCopy['state'], isChecked: boolean = false): ShardCopy => ({
+const copy = (server: bigint, state: GroupReplica['state'], isChecked: boolean = false): GroupReplica => ({
   id: memberId(server + 100n),
   server: memberId(server),
   state,
@@ -30,18 +30,18 @@ const copy = (server: bigint, state: ShardCopy['state'], isChecked: boolean = fa
 const JOINING = [copy(1n, 'joining'), copy(2n, 'leaving'), copy(3n, 'stays')]
 
 /** This server joins a placement group with one blob. `other` sets how peers respond to reads of it. */
-function bench(copies: readonly ShardCopy[] = JOINING): {
+function bench(copies: readonly GroupReplica[] = JOINING): {
   readonly run: (ms: number) => void
   readonly states: readonly string[]
   readonly commits: readonly TxnRequest[]
-  readonly keeper: Keeper
+  readonly keeper: Reconciler
   readonly chunks: ChunkStore
   /** The paths of all files on this disk. */
   readonly files: () => readonly string[]
   /** Flips a bit in a local file. */
   readonly flip: () => void
   /** Changes the placement group's replica set. */
-  readonly move: (copies: readonly ShardCopy[]) => void
+  readonly move: (copies: readonly GroupReplica[]) => void
   other: FailureCode | Uint8Array
   /** How often peers were asked for the blob. */
   asked: number
@@ -54,9 +54,9 @@ function bench(copies: readonly ShardCopy[] = JOINING): {
 } {
   const simulation = createSimulation({ seed: 1 })
   const { world, disk } = simulation.process('a')
-  const record: ShardRecord = { copies }
+  const record: PlacementGroupRecord = { copies }
   const kvs = [
-    storedAs(shardKey(BLOB.shard), encodeShard(record)),
+    storedAs(placementGroupKey(BLOB.shard), encodePlacementGroup(record)),
     storedAs(blobKey(BLOB), encodeBlobRecord({ sizeBytes: 3 })),
   ]
   const states: string[] = []
@@ -64,7 +64,7 @@ function bench(copies: readonly ShardCopy[] = JOINING): {
   const own = { run: (ms: number) => void simulation.run({ untilMs: simulation.nowMs + ms }), states, commits }
   const given = { other: EMPTY as FailureCode | Uint8Array, hasRoom: true, isReached: true }
   const result = { ...own, ...given, asked: 0, reads: 0 }
-  const read = (): BlobReading => {
+  const read = (): BlobReader => {
     let left = result.other
     result.asked++
     return {
@@ -79,7 +79,7 @@ function bench(copies: readonly ShardCopy[] = JOINING): {
     }
   }
   let shard = { ...record, number: BLOB.shard, revision: 7 }
-  const files: Pick<KeeperContext['files'], 'read' | 'commit'> = {
+  const files: Pick<ReconcilerContext['files'], 'read' | 'commit'> = {
     // A stale metadata replica does not have the blob's record yet.
     read(ranges, untilMs, done) {
       result.reads++
@@ -99,21 +99,21 @@ function bench(copies: readonly ShardCopy[] = JOINING): {
     map: {
       get: () => shard,
       all: () => [shard],
-      change(_shard: unknown, copies: readonly ShardCopy[], done: (answered: Result<void>) => void) {
+      change(_shard: unknown, copies: readonly GroupReplica[], done: (answered: Result<void>) => void) {
         if (result.isReached) states.push(copies.map(({ state }) => state).join())
         done(result.isReached ? ok() : err(failure('no-leader', 'nobody answers')))
       },
     },
     chunks: createChunkStore(world, 'files', SIZES, () => (result.hasRoom ? 100 : 0)),
-  } as unknown as KeeperContext
-  const keeper = createKeeper(context)
+  } as unknown as ReconcilerContext
+  const keeper = createReconciler(context)
   keeper.compareAll()
   const paths = (): readonly string[] => disk.files().map(({ path }) => path)
   const flip = (): void => assert.notEqual(disk.damage('flip', 'files'), undefined)
-  const move = (moved: readonly ShardCopy[]): void => {
+  const move = (moved: readonly GroupReplica[]): void => {
     const before = shard
     shard = { ...shard, copies: moved }
-    kvs[0] = storedAs(shardKey(BLOB.shard), encodeShard(shard))
+    kvs[0] = storedAs(placementGroupKey(BLOB.shard), encodePlacementGroup(shard))
     keeper.onShard(shard, before)
   }
   return Object.assign(result, { keeper, chunks: context.chunks, files: paths, flip, move })
@@ -141,7 +141,7 @@ test('a chunk is not deleted because a stale metadata replica lacks its record',
 test('a blob that arrives after this server left its placement group is removed', () => {
   const b = bench([copy(2n, 'stays'), copy(3n, 'stays')])
   b.run(20_000)
-  const chunks = hearWrites(b.chunks, b.keeper.onWritten)
+  const chunks = observeWrites(b.chunks, b.keeper.onWritten)
   const writer = chunks.begin(BLOB, { onRoom() {}, onFailure() {} })
   writer.write(Uint8Array.of(1, 2, 3))
   let files: readonly string[] = []
@@ -155,7 +155,7 @@ test('a blob whose record was deleted is removed, whether in progress or arrivin
     const b = bench([copy(1n, 'stays'), copy(2n, 'stays'), copy(3n, 'stays')])
     b.other = Uint8Array.of(1, 2, 3)
     b.run(20_000)
-    const chunks = hearWrites(b.chunks, b.keeper.onWritten)
+    const chunks = observeWrites(b.chunks, b.keeper.onWritten)
     const deleted = { ...BLOB, id: 'b'.repeat(32) }
     const heard: string[] = []
     const begin = (): BlobWriter =>
@@ -237,7 +237,7 @@ function noteLoss(why: FailureCode): void {
   // The compares guard against a server receiving the blob, or leaving the group, after it was asked.
   assert.deepEqual(commit?.compare.map(({ key }) => latin1(key)).slice(0, 2), [
     latin1(blobKey(BLOB)),
-    latin1(shardKey(5)),
+    latin1(placementGroupKey(5)),
   ])
   assert.deepEqual(b.states, ['stays,leaving,stays'])
 }
@@ -273,9 +273,9 @@ test('a miss on a blob still being written does not trigger anti-entropy', () =>
 
 test('a blob needs two disks, and a replica is removed only after two others are verified', () => {
   const copies = [copy(1n, 'stays'), copy(2n, 'stays'), copy(3n, 'stays')]
-  assert.deepEqual([neededCopies({ copies }), neededCopies({ copies: copies.slice(0, 1) })], [2, 1])
+  assert.deepEqual([requiredReplicas({ copies }), requiredReplicas({ copies: copies.slice(0, 1) })], [2, 1])
   const leaving = [copy(1n, 'stays'), copy(2n, 'leaving'), copy(3n, 'stays')]
-  const first = settled({ copies: leaving }, SELF)
+  const first = afterVerified({ copies: leaving }, SELF)
   assert.deepEqual(
     first?.map(({ state, isChecked }) => [state, isChecked]),
     [
@@ -285,7 +285,7 @@ test('a blob needs two disks, and a replica is removed only after two others are
     ],
   )
   assert.deepEqual(
-    settled({ copies: first ?? [] }, memberId(3n))?.map(({ server }) => server),
+    afterVerified({ copies: first ?? [] }, memberId(3n))?.map(({ server }) => server),
     [1n, 3n],
   )
 })
@@ -307,8 +307,8 @@ test('a move triggers anti-entropy only on the servers that it affects', () => {
   const moving = [copy(1n, 'stays'), copy(2n, 'leaving'), copy(3n, 'stays'), copy(4n, 'joining')]
   const joined = [copy(1n, 'stays'), copy(2n, 'leaving'), copy(3n, 'stays'), copy(4n, 'stays')]
   const after = [copy(1n, 'stays'), copy(3n, 'stays'), copy(4n, 'stays')]
-  const concerned = (now: readonly ShardCopy[], old: readonly ShardCopy[]): readonly bigint[] =>
-    [1n, 2n, 3n, 4n, 5n].filter((server) => isConcerned({ copies: now }, { copies: old }, memberId(server)))
+  const concerned = (now: readonly GroupReplica[], old: readonly GroupReplica[]): readonly bigint[] =>
+    [1n, 2n, 3n, 4n, 5n].filter((server) => needsAntiEntropy({ copies: now }, { copies: old }, memberId(server)))
   assert.deepEqual(
     [concerned(moving, before), concerned(joined, moving), concerned(after, joined)],
     [[4n], [1n, 3n, 4n], [2n]],

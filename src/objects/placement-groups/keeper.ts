@@ -7,25 +7,25 @@
  */
 import { latin1 } from '../../platform/base/index.ts'
 import type { ChunkStore, BlobName } from '../../storage/blobs/index.ts'
-import { createTurnstile } from '../../storage/blobs/index.ts'
+import { createSemaphore } from '../../storage/blobs/index.ts'
 import type { Tasks } from '../../platform/tasks/index.ts'
 import type { Timer } from '../../platform/world/index.ts'
-import type { ComparisonContext } from './comparison.ts'
-import { EMPTY_SHARD } from './comparison.ts'
-import { createComparisons } from './comparisons.ts'
+import type { AntiEntropyContext } from './comparison.ts'
+import { EMPTY_GROUP } from './comparison.ts'
+import { createAntiEntropyScheduler } from './comparisons.ts'
 import { createDeletions } from './deletions.ts'
 import type { SizedBlob } from './fetching.ts'
-import { fetchAll, FETCHES_AT_ONCE, missingOf } from './fetching.ts'
+import { fetchAll, MAX_CONCURRENT_FETCHES, missingOf } from './fetching.ts'
 import type { BlobState } from './lost-blobs.ts'
-import { mend } from './mending.ts'
-import type { Shard, ShardRecord } from './records.ts'
-import { isConcerned, nameOf, settled } from './records.ts'
-import { findDamage, scrub } from './scrubbing.ts'
-import type { ShardMap } from './shard-map.ts'
-import { readNote } from './shard-reading.ts'
-import type { Tallies } from './tally.ts'
-import { createTallies } from './tally.ts'
-import type { Change } from '../metadata/index.ts'
+import { repairBlob } from './mending.ts'
+import type { PlacementGroup, PlacementGroupRecord } from './records.ts'
+import { needsAntiEntropy, fingerprintOf, afterVerified } from './records.ts'
+import { verifyBlob, scrub } from './scrubbing.ts'
+import type { PlacementMap } from './shard-map.ts'
+import { readBlobState } from './shard-reading.ts'
+import type { GroupStatsTable } from './tally.ts'
+import { createGroupStats } from './tally.ts'
+import type { WatchChange } from '../metadata/index.ts'
 import { decodeBlobRecord, BLOB_RECORDS } from '../metadata/index.ts'
 
 /** Watch events are batched for this long, which lets a slightly slow upload arrive without a fetch. */
@@ -34,17 +34,17 @@ const COLLECT_MS = 5_000
 /** Counts of corrupt chunks found and repaired. */
 export type Damage = { readonly found: number; readonly mended: number }
 
-export interface Keeper {
-  readonly tallies: Pick<Tallies, 'get'>
+export interface Reconciler {
+  readonly tallies: Pick<GroupStatsTable, 'get'>
   readonly damage: Damage
   /** Handles a watch event for a blob record. */
-  onBlob(change: Change): void
+  onBlob(change: WatchChange): void
   /** Called when a blob or one of its chunks has been written locally. */
   onWritten(blob: BlobName): void
   /** Called for a newly created placement group. */
   begin(shard: number): void
   /** Called when a placement group's replica set changes. */
-  onShard(shard: Shard, before: ShardRecord): void
+  onShard(shard: PlacementGroup, before: PlacementGroupRecord): void
   /** Runs anti-entropy on all placement groups, because watch events may have been missed. */
   compareAll(): void
   /** Verifies a local blob that is suspected to be corrupt, and repairs its bad chunks. */
@@ -54,17 +54,17 @@ export interface Keeper {
   close(): void
 }
 
-export type KeeperContext = Omit<ComparisonContext, 'inLine'> & {
+export type ReconcilerContext = Omit<AntiEntropyContext, 'inLine'> & {
   readonly tasks: Tasks
-  readonly map: ShardMap
+  readonly map: PlacementMap
   readonly chunks: ChunkStore
   readonly scrubMs?: number
 }
 
-export function createKeeper(given: KeeperContext): Keeper {
-  const context = { ...given, inLine: createTurnstile(FETCHES_AT_ONCE) }
+export function createReconciler(given: ReconcilerContext): Reconciler {
+  const context = { ...given, inLine: createSemaphore(MAX_CONCURRENT_FETCHES) }
   const { world, self, map, chunks } = context
-  const tallies = createTallies()
+  const tallies = createGroupStats()
   const damage = { found: 0, mended: 0 }
   let written = new Map<string, SizedBlob>()
   const deletions = createDeletions(chunks)
@@ -77,22 +77,22 @@ export function createKeeper(given: KeeperContext): Keeper {
   let isClosed = false
   let collecting: Timer | undefined
 
-  const isHere = (shard: ShardRecord | undefined): boolean =>
+  const isHere = (shard: PlacementGroupRecord | undefined): boolean =>
     shard?.copies.some(({ server }) => server === self) === true
 
   /** Reports the local replica as complete, if a move is waiting for that. Returns false if it is not known to be. */
-  const say = (number: number): boolean => {
+  const reportComplete = (number: number): boolean => {
     const shard = map.get(number)
-    if (shard === undefined || !isHere(shard) || whole.get(number) !== nameOf(shard)) return false
-    const copies = settled(shard, self)
+    if (shard === undefined || !isHere(shard) || whole.get(number) !== fingerprintOf(shard)) return false
+    const copies = afterVerified(shard, self)
     if (copies !== undefined)
       map.change(shard, copies, (answered) => {
-        if (!answered.ok) comparisons.beginLater(number)
+        if (!answered.ok) antiEntropy.beginLater(number)
       })
     return true
   }
 
-  const comparisons = createComparisons({
+  const antiEntropy = createAntiEntropyScheduler({
     ...context,
     all: () => map.all().map(({ number }) => number),
     deletions: deletions.countOf,
@@ -102,11 +102,11 @@ export function createKeeper(given: KeeperContext): Keeper {
       tallies.set(number, isHere(compared) && isHere(map.get(number)) ? compared : undefined)
       whole.delete(number)
       if (compared.late > 0) return
-      whole.set(number, nameOf(compared))
-      say(number)
+      whole.set(number, fingerprintOf(compared))
+      reportComplete(number)
     },
   })
-  const compare = comparisons.begin
+  const compare = antiEntropy.begin
 
   const collect = (): void => {
     collecting ??= world.clock.setTimer(COLLECT_MS, () => {
@@ -124,7 +124,7 @@ export function createKeeper(given: KeeperContext): Keeper {
         for (const [shard, deleted] of shards)
           if (left.has(shard) || deletions.countOf(shard) !== deleted) compare(shard)
       })
-      deletions.carryOut(compare)
+      deletions.flush(compare)
     })
   }
 
@@ -132,12 +132,12 @@ export function createKeeper(given: KeeperContext): Keeper {
     const { blob, note } = asked
     if (checking.has(blob.id) || isClosed) return done()
     checking.add(blob.id)
-    return findDamage(world, chunks, { blob, sizeBytes: note.sizeBytes }, (missing, damaged) => {
+    return verifyBlob(world, chunks, { blob, sizeBytes: note.sizeBytes }, (missing, damaged) => {
       if (missing.length === 0) {
         checking.delete(blob.id)
         return done()
       }
-      return mend(context, chunks, { asked, missing }, (outcome) => {
+      return repairBlob(context, chunks, { asked, missing }, (outcome) => {
         checking.delete(blob.id)
         // Do not count corruption that cannot be repaired yet: it will be found again.
         if (outcome !== 'late') damage.found += damaged
@@ -176,21 +176,21 @@ export function createKeeper(given: KeeperContext): Keeper {
       const now = map.get(blob.shard)
       if (deletions.has(blob)) compare(blob.shard)
       // Delay the cleanup: the sender may still copy the blob from here to its new placement group.
-      else if (now !== undefined && !isHere(now)) comparisons.beginLater(blob.shard)
+      else if (now !== undefined && !isHere(now)) antiEntropy.beginLater(blob.shard)
     },
     begin(shard) {
       if (early.has(shard)) compare(shard)
-      else if (isHere(map.get(shard))) tallies.set(shard, EMPTY_SHARD)
+      else if (isHere(map.get(shard))) tallies.set(shard, EMPTY_GROUP)
     },
     onShard(shard, before) {
       // Skip anti-entropy if the change needs nothing from this server, or its replica is already known complete.
-      if (isConcerned(shard, before, self) && !say(shard.number)) compare(shard.number)
+      if (needsAntiEntropy(shard, before, self) && !reportComplete(shard.number)) compare(shard.number)
     },
     compareAll() {
       for (const { number } of map.all()) compare(number)
     },
     check: (blob) =>
-      readNote(context, blob, (asked) => {
+      readBlobState(context, blob, (asked) => {
         // Skip blobs marked lost: peers that ask each other for one would keep rediscovering its corruption.
         if (asked !== undefined && asked.note.lost === undefined) repair(asked, () => {})
       }),
@@ -200,12 +200,12 @@ export function createKeeper(given: KeeperContext): Keeper {
       // Blobs are often read while the slowest replica is still being written.
       if (isLost || chunks.stateOf(blob) === 'coming') return
       // The blob may just have been deleted. The delayed pass is debounced, so repeated misses add no work.
-      if (isHere(map.get(blob.shard))) comparisons.beginLater(blob.shard)
+      if (isHere(map.get(blob.shard))) antiEntropy.beginLater(blob.shard)
     },
     close() {
       isClosed = true
       checks.end()
-      comparisons.close()
+      antiEntropy.close()
     },
   }
 }

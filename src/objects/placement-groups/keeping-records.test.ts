@@ -2,31 +2,31 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { err, failure, memberId, ok, type Result, utf8 } from '../../platform/base/index.ts'
-import { SHARDS } from '../../storage/blobs/index.ts'
+import { PLACEMENT_GROUPS } from '../../storage/blobs/index.ts'
 import * as records from '../metadata/index.ts'
 import { createTasks } from '../../platform/tasks/index.ts'
 import { copyOn, memoryFiles, storedAs } from './fake-space.testkit.ts'
-import { addUp } from './figures.ts'
+import { collectMetrics } from './figures.ts'
 import { collectGarbage } from './garbage.ts'
-import { type BlobState, noteLoss, noteReturn } from './lost-blobs.ts'
-import { createOwnClock } from './own-clock.ts'
-import { encodeShard } from './records.ts'
-import { createShardMap, type ShardMapContext } from './shard-map.ts'
-import { readNote, readShard, type ShardBlobs } from './shard-reading.ts'
+import { type BlobState, recordLoss, recordRecovery } from './lost-blobs.ts'
+import { createClosableClock } from './own-clock.ts'
+import { encodePlacementGroup } from './records.ts'
+import { createPlacementMap, type PlacementMapContext } from './shard-map.ts'
+import { readBlobState, readGroup, type GroupBlobs } from './shard-reading.ts'
 
 const SELF = memberId(1n)
 const blobOf = (number: number) => ({ shard: 3, id: String(number).padStart(32, '0'), sizeBytes: 9 })
 const BLOB = { shard: 3, id: blobOf(0).id }
 const shardOn = (...servers: readonly number[]): Uint8Array =>
-  encodeShard({ copies: servers.map((one) => copyOn(one)) })
+  encodePlacementGroup({ copies: servers.map((one) => copyOn(one)) })
 const placesOf = (...servers: readonly number[]) =>
   servers.map((one) => ({ server: memberId(BigInt(one)), address: `${one}`, awayMs: 0 })) as unknown as ReturnType<
-    ShardMapContext['places']
+    PlacementMapContext['places']
   >
 
 function withBlobs(count: number): ReturnType<typeof memoryFiles> {
   const { around, files } = memoryFiles()
-  around.plant(records.shardKey(3), shardOn(1, 2, 3))
+  around.plant(records.placementGroupKey(3), shardOn(1, 2, 3))
   for (let i = 0; i < count; i++) {
     around.plant(records.blobKey(blobOf(i)), records.encodeBlobRecord({ sizeBytes: 9 }))
     if (i % 2 === 1) around.plant(records.lostKey(blobOf(i)), records.encodeLostBlob({ lostBytes: i, wholeOn: [] }))
@@ -39,13 +39,13 @@ test('a group scan returns all blobs and loss markers, with the final replica se
     for (const at of [0, 1, 2]) {
       const { around, files } = withBlobs(502)
       let questions = 0
-      around.onQuestion = () => {
+      around.onRequest = () => {
         if (questions++ !== at || event === 'none') return 'answered'
-        around.plant(records.shardKey(3), event === 'damaged' ? Uint8Array.of(0xff) : shardOn(2, 3, 4))
+        around.plant(records.placementGroupKey(3), event === 'damaged' ? Uint8Array.of(0xff) : shardOn(2, 3, 4))
         return event === 'lost' ? 'lost before' : 'answered'
       }
-      const told: Result<ShardBlobs>[] = []
-      readShard({ world: around.world, self: SELF, files }, 3, (read) => told.push(read))
+      const told: Result<GroupBlobs>[] = []
+      readGroup({ world: around.world, self: SELF, files }, 3, (read) => told.push(read))
       around.settle()
       const [read = assert.fail(), ...more] = told
       assert.deepEqual([read.ok, more], [event === 'none' || event === 'moves', []])
@@ -69,7 +69,7 @@ test('a loss marker is written only if the records are unchanged, and stays unti
     assert.equal(told.length, 1)
     return told[0] as T
   }
-  const state = (blob = BLOB): BlobState | undefined => once((done) => readNote(contextOf(1), blob, done))
+  const state = (blob = BLOB): BlobState | undefined => once((done) => readBlobState(contextOf(1), blob, done))
   /** Without `lostBytes`, reports that the server has recovered the blob. */
   const note = (server: number, lostBytes?: number, between = (): void => {}): string => {
     const asked = state() ?? assert.fail()
@@ -77,10 +77,10 @@ test('a loss marker is written only if the records are unchanged, and stays unti
     const before = around.store.revision()
     const isNoted = once<boolean>((done) =>
       lostBytes === undefined
-        ? noteReturn(contextOf(server), asked, done)
-        : noteLoss(contextOf(server), asked, lostBytes, done),
+        ? recordRecovery(contextOf(server), asked, done)
+        : recordLoss(contextOf(server), asked, lostBytes, done),
     )
-    around.onQuestion = () => {}
+    around.onRequest = () => {}
     const { lost } = state()?.note ?? {}
     return isNoted
       ? `${lost?.lostBytes} on ${lost?.wholeOn.join()}${before === around.store.revision() ? ' as before' : ''}`
@@ -88,9 +88,9 @@ test('a loss marker is written only if the records are unchanged, and stays unti
   }
   assert.equal(note(1), 'undefined on undefined as before')
   for (const between of [
-    () => around.plant(records.shardKey(3), shardOn(1, 2, 3)),
+    () => around.plant(records.placementGroupKey(3), shardOn(1, 2, 3)),
     () => around.plant(records.blobKey(BLOB), records.encodeBlobRecord({ sizeBytes: 9 })),
-    () => void (around.onQuestion = () => 'lost before'),
+    () => void (around.onRequest = () => 'lost before'),
     () => around.plant(records.lostKey(BLOB), records.encodeLostBlob({ lostBytes: 1, wholeOn: [9n] })),
   ])
     assert.equal(note(1, 5, between), 'refused')
@@ -99,7 +99,7 @@ test('a loss marker is written only if the records are unchanged, and stays unti
     ['5 on 9', '5 on 9 as before', '5 on 1', '5 on 1 as before', '5 on ', '5 on 2', 'undefined on undefined'],
   )
   assert.deepEqual([state(blobOf(7)), state({ ...BLOB, shard: 4 })], [undefined, undefined])
-  around.onQuestion = () => 'lost before'
+  around.onRequest = () => 'lost before'
   assert.equal(state(), undefined)
 })
 
@@ -120,7 +120,7 @@ test('an object with many blobs is fully freed after ten minutes under one leade
     leads = true
     assert.deepEqual(leftAfter(659_999), [151, 75, 1])
     let questions = 0
-    around.onQuestion = () => (questions++ === lost ? 'lost before' : 'answered')
+    around.onRequest = () => (questions++ === lost ? 'lost before' : 'answered')
     assert.deepEqual(leftAfter(lost === 'none' ? 1 : 60_000), [1, 0, 0])
     // A garbage entry that reappears under the same key gets a full grace period again.
     around.pass(60_000)
@@ -130,12 +130,12 @@ test('an object with many blobs is fully freed after ten minutes under one leade
 })
 
 /** A placement map whose watch events the test controls. */
-function mapOf(servers: readonly number[], more: Partial<ShardMapContext> = {}) {
+function mapOf(servers: readonly number[], more: Partial<PlacementMapContext> = {}) {
   const { around, files } = memoryFiles()
   const heard: string[] = []
-  const followers = new Set<records.Follower>()
-  const follow = (follower: records.Follower) => (followers.add(follower), () => void followers.delete(follower))
-  const map = createShardMap({
+  const followers = new Set<records.PrefixWatcher>()
+  const follow = (follower: records.PrefixWatcher) => (followers.add(follower), () => void followers.delete(follower))
+  const map = createPlacementMap({
     world: around.world,
     files: { ...files, follow },
     places: () => placesOf(...servers),
@@ -152,14 +152,14 @@ function mapOf(servers: readonly number[], more: Partial<ShardMapContext> = {}) 
 test('the first upload creates all placement groups once, evenly spread, or fails with the reason', () => {
   const older = {
     need: (_what, _untilMs, done) => done(err(failure('unimplemented', 'older'))),
-  } as Partial<ShardMapContext>
+  } as Partial<PlacementMapContext>
   for (const [servers, more, code] of [
     [[], {}, 'no-leader'],
     [[1], older, 'unimplemented'],
     [[1], {}, 'no-leader'],
   ] as const) {
     const { around, heard, followers, whenMade } = mapOf(servers, more)
-    around.onQuestion = () => 'lost before'
+    around.onRequest = () => 'lost before'
     whenMade()
     for (const { onRead } of followers) onRead([])
     around.settle()
@@ -169,7 +169,7 @@ test('the first upload creates all placement groups once, evenly spread, or fail
   }
   const { around, map, heard, followers, whenMade } = mapOf([1, 2, 3, 4])
   let questions = 0
-  around.onQuestion = () => void questions++
+  around.onRequest = () => void questions++
   for (let i = 0; i < 2; i++) whenMade()
   around.settle()
   const [follower = assert.fail(), ...others] = followers
@@ -181,7 +181,7 @@ test('the first upload creates all placement groups once, evenly spread, or fail
   for (const [key, value] of around.space.under('s/'))
     follower.onChange({ stored: storedAs(utf8(key), value), isDeleted: false, before: undefined })
   whenMade()
-  assert.deepEqual(heard.slice(SHARDS), [`new ${SHARDS - 1}`, 'made', 'made', 'made', 'made'])
+  assert.deepEqual(heard.slice(PLACEMENT_GROUPS), [`new ${PLACEMENT_GROUPS - 1}`, 'made', 'made', 'made', 'made'])
   const copies = map.all().flatMap((shard) => shard.copies)
   assert.deepEqual(
     [1n, 2n, 3n, 4n].map((id) => copies.filter(({ server }) => server === id).length),
@@ -191,14 +191,14 @@ test('the first upload creates all placement groups once, evenly spread, or fail
 
 test('the placement map ignores older records, and reports a server as empty only while its watch is connected', () => {
   const { around, map, heard, followers } = mapOf([])
-  const at = (modRevision: number, value: Uint8Array) => ({ ...storedAs(records.shardKey(17), value), modRevision })
+  const at = (modRevision: number, value: Uint8Array) => ({ ...storedAs(records.placementGroupKey(17), value), modRevision })
   const isOn = (): readonly boolean[] => [1n, 2n].map((id) => map.isOn(memberId(id)))
   assert.deepEqual(isOn(), [true, true])
   around.settle()
   const [follower = assert.fail()] = followers
   follower.onRead([at(5, shardOn(1))])
   assert.deepEqual(isOn(), [true, true])
-  follower.onHearing?.(true)
+  follower.onConnected?.(true)
   for (const [stored, isDeleted] of [
     [at(5, shardOn(2)), false],
     [at(6, shardOn(2)), true],
@@ -206,7 +206,7 @@ test('the placement map ignores older records, and reports a server as empty onl
   ] as const)
     follower.onChange({ stored, isDeleted, before: undefined })
   assert.deepEqual(isOn(), [true, false])
-  follower.onRead([at(7, shardOn(2, 3)), { ...at(7, shardOn(3)), key: records.shardKey(1) }])
+  follower.onRead([at(7, shardOn(2, 3)), { ...at(7, shardOn(3)), key: records.placementGroupKey(1) }])
   assert.deepEqual(
     [isOn(), heard],
     [
@@ -215,7 +215,7 @@ test('the placement map ignores older records, and reports a server as empty onl
     ],
   )
   map.close()
-  map.look()
+  map.start()
   assert.equal(followers.size, 0)
 })
 
@@ -232,12 +232,12 @@ test('metrics sum over placement groups, and count blobs with unreachable or inc
   const places = () => Array.from(placesOf(1, 2, 3), (place, at) => ({ ...place, awayMs: at === 2 ? 1 : 0 }))
   const context = { self: SELF, places, expected: () => 2 }
   const damage = { found: 2, mended: 1 }
-  assert.deepEqual(addUp(map, { tallies: { get }, damage }, context), {
+  assert.deepEqual(collectMetrics(map, { tallies: { get }, damage }, context), {
     stored: { blobs: 111, bytes: 15, late: 6, lost: 3, thin: 110, uncheckedShards: 1 },
     weakest: { number: 1, margin: 0 },
     damage,
   })
-  assert.deepEqual(addUp(map, undefined, context), {
+  assert.deepEqual(collectMetrics(map, undefined, context), {
     stored: { blobs: 0, bytes: 0, late: 0, lost: 0, thin: 0, uncheckedShards: 4 },
     weakest: { number: 1, margin: 0 },
     damage: { found: 0, mended: 0 },
@@ -246,7 +246,7 @@ test('metrics sum over placement groups, and count blobs with unreachable or inc
 
 test('a closed clock fires no timers and does not keep the process alive', () => {
   const { around } = memoryFiles()
-  const { clock, close } = createOwnClock(around.world.clock)
+  const { clock, close } = createClosableClock(around.world.clock)
   const ran: number[] = []
   const timers = [1, 2, 3].map((ms) => clock.setTimer(ms, () => ran.push(ms)))
   timers[1]?.cancel()

@@ -3,39 +3,46 @@ import assert from 'node:assert/strict'
 import { text, utf8 } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
 import { connectClient } from '../../client/index.ts'
-import { FILES_SPACE } from '../../protocol/wire/index.ts'
+import { OBJECT_METADATA_SPACE } from '../../protocol/wire/index.ts'
 import type { SimServer } from '../../lab/index.ts'
-import type { Bench } from './story.testkit.ts'
-import { contentOf, filesOf, story, until } from './story.testkit.ts'
+import type { Harness } from './story.testkit.ts'
+import { contentOf, filesOf, clusterTest, until } from './story.testkit.ts'
 
-const operatorOf = ({ simulation, cluster }: Bench): Client =>
+const operatorOf = ({ simulation, cluster }: Harness): Client =>
   connectClient(simulation.process('operator').world, { endpoints: cluster.endpoints, timeoutMs: 30_000 })
 const idOf = (server: SimServer): bigint => server.running?.memberId ?? assert.fail(`${server.name} is down`)
 
-story('a replaced server stays a member until its objects are on three others', { servers: 4, seed: 31 }, async (b) => {
-  const client = operatorOf(b)
-  for (let salt = 0; salt < 8; salt++)
-    assert.equal((await b.ask(0, { method: 'PUT', path: `/photos/${salt}`, body: contentOf(2_000, salt) })).status, 200)
-  await until(b, 'three replicas', () => b.cluster.servers.flatMap(filesOf).length === 24)
-  // This server has no replica of the metadata, so only its blobs can keep it in the cluster.
-  const checks = await Promise.all(b.cluster.servers.map((one) => client.buckets.check({ without: [idOf(one)] })))
-  const old = b.cluster.servers[checks.findIndex(({ nameCopies, nameCopiesLeft }) => nameCopiesLeft === nameCopies)]
-  assert.ok(old !== undefined && filesOf(old).length > 0)
-  const [replaces, chunks] = [idOf(old), filesOf(old)]
-  await client.memberAdd({ peerUrls: ['http://N1:2379'], replaces })
-  b.cluster.join('N1')
-  const endMs = b.simulation.nowMs + 120_000
-  while ((await client.memberList()).members.some(({ id }) => id === replaces)) {
-    assert.ok(b.simulation.nowMs < endMs, 'the replaced server never leaves')
-    await b.simulation.sleep(20)
-  }
-  const elsewhere = b.cluster.servers.filter((server) => server !== old).flatMap(filesOf)
-  for (const chunk of chunks) assert.equal(elsewhere.filter((one) => one === chunk).length, 3, chunk)
-  client.close()
-})
+clusterTest(
+  'a replaced server stays a member until its objects are on three others',
+  { servers: 4, seed: 31 },
+  async (b) => {
+    const client = operatorOf(b)
+    for (let salt = 0; salt < 8; salt++)
+      assert.equal(
+        (await b.ask(0, { method: 'PUT', path: `/photos/${salt}`, body: contentOf(2_000, salt) })).status,
+        200,
+      )
+    await until(b, 'three replicas', () => b.cluster.servers.flatMap(filesOf).length === 24)
+    // This server has no replica of the metadata, so only its blobs can keep it in the cluster.
+    const checks = await Promise.all(b.cluster.servers.map((one) => client.buckets.check({ without: [idOf(one)] })))
+    const old = b.cluster.servers[checks.findIndex(({ nameCopies, nameCopiesLeft }) => nameCopiesLeft === nameCopies)]
+    assert.ok(old !== undefined && filesOf(old).length > 0)
+    const [replaces, chunks] = [idOf(old), filesOf(old)]
+    await client.memberAdd({ peerUrls: ['http://N1:2379'], replaces })
+    b.cluster.join('N1')
+    const endMs = b.simulation.nowMs + 120_000
+    while ((await client.memberList()).members.some(({ id }) => id === replaces)) {
+      assert.ok(b.simulation.nowMs < endMs, 'the replaced server never leaves')
+      await b.simulation.sleep(20)
+    }
+    const elsewhere = b.cluster.servers.filter((server) => server !== old).flatMap(filesOf)
+    for (const chunk of chunks) assert.equal(elsewhere.filter((one) => one === chunk).length, 3, chunk)
+    client.close()
+  },
+)
 
 /** Drains two of the three servers that receive a slow upload, and takes all three away once it is acknowledged. */
-async function uploadWhileDraining(b: Bench, path: string, body: Uint8Array): Promise<void> {
+async function uploadWhileDraining(b: Harness, path: string, body: Uint8Array): Promise<void> {
   const client = operatorOf(b)
   const { servers } = b.cluster
   let status: number | undefined
@@ -48,7 +55,7 @@ async function uploadWhileDraining(b: Bench, path: string, body: Uint8Array): Pr
   // Draining is idempotent, and only its response lists the object space.
   const holdsBlobs = async (): Promise<boolean> =>
     (await client.spaces.drain(ids[0] ?? 0n)).spaces.some(
-      ({ name, copies }) => name === FILES_SPACE && copies.some(({ memberId }) => ids.includes(memberId)),
+      ({ name, copies }) => name === OBJECT_METADATA_SPACE && copies.some(({ memberId }) => ids.includes(memberId)),
     )
   assert.ok(await holdsBlobs())
   while (await holdsBlobs()) {
@@ -66,12 +73,12 @@ async function uploadWhileDraining(b: Bench, path: string, body: Uint8Array): Pr
 
 const BODY = contentOf(100_000, 1)
 
-story('an object survives the drain of its receivers', { servers: 5, seed: 32 }, async (b) => {
+clusterTest('an object survives the drain of its receivers', { servers: 5, seed: 32 }, async (b) => {
   await uploadWhileDraining(b, '/photos/a', BODY)
   assert.deepEqual((await b.ask(0, { method: 'GET', path: '/photos/a' })).body, BODY)
 })
 
-story('a part survives the drain of its receivers', { servers: 5, seed: 33 }, async (b) => {
+clusterTest('a part survives the drain of its receivers', { servers: 5, seed: 33 }, async (b) => {
   const found = async (name: string, method: string, path: string): Promise<string> =>
     new RegExp(`<${name}>(.*?)</`).exec(text((await b.ask(0, { method, path })).body))?.[1] ?? assert.fail(name)
   const path = `/photos/a?uploadId=${await found('UploadId', 'POST', '/photos/a?uploads')}`

@@ -4,15 +4,15 @@ import { test } from 'node:test'
 import type { MemberId } from '../../platform/base/index.ts'
 import { err, failure, memberId, ok } from '../../platform/base/index.ts'
 import type { ChunkStore } from '../../storage/blobs/index.ts'
-import { createChunkStore, SHARDS } from '../../storage/blobs/index.ts'
+import { createChunkStore, PLACEMENT_GROUPS } from '../../storage/blobs/index.ts'
 import { createSimulation } from '../../lab/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
 import { readingOf, storedAs } from './fake-space.testkit.ts'
-import { encodeShard } from './records.ts'
-import type { ShardsContext } from './shards.ts'
+import { encodePlacementGroup } from './records.ts'
+import type { BlobStorageContext } from './shards.ts'
 import { createTasks } from '../../platform/tasks/index.ts'
-import { createShards } from './shards.ts'
-import { encodeBlobRecord, blobKey, shardKey } from '../metadata/index.ts'
+import { createBlobStorage } from './shards.ts'
+import { encodeBlobRecord, blobKey, placementGroupKey } from '../metadata/index.ts'
 
 const SELF: MemberId = memberId(1n)
 const NO_LEADER = err(failure('no-leader', 'nobody leads'))
@@ -22,8 +22,11 @@ test('a server deletes no blobs of another generation of the metadata space', ()
   const simulation = createSimulation({ seed: 1 })
   const { world, disk } = simulation.process('a')
   const run = (): void => void simulation.run({ untilMs: simulation.nowMs + 20_000 })
-  const shards = Array.from({ length: SHARDS }, (_, shard) =>
-    storedAs(shardKey(shard), encodeShard({ copies: [{ id: SELF, server: SELF, state: 'stays', reason: 'created' }] })),
+  const shards = Array.from({ length: PLACEMENT_GROUPS }, (_, shard) =>
+    storedAs(
+      placementGroupKey(shard),
+      encodePlacementGroup({ copies: [{ id: SELF, server: SELF, state: 'stays', reason: 'created' }] }),
+    ),
   )
 
   /** Starts a server in one generation of the space. */
@@ -54,7 +57,7 @@ test('a server deletes no blobs of another generation of the metadata space', ()
       followers: [],
       openChunks: (name: string) => (opened = createChunkStore(world, `files/${name}`)),
     }
-    const running = createShards(context as unknown as ShardsContext)
+    const running = createBlobStorage(context as unknown as BlobStorageContext)
     running.look()
     run()
     return { chunks: () => opened as ChunkStore, stop: running.close }

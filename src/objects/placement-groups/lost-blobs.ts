@@ -5,39 +5,39 @@
 import type { MemberId } from '../../platform/base/index.ts'
 import type { BlobName } from '../../storage/blobs/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import type { ShardRecord } from './records.ts'
-import { neededCopies, wholeCopies } from './records.ts'
-import type { LostBlob, FilesSpace } from '../metadata/index.ts'
-import { deleting, encodeLostBlob, lostKey, blobKey, putting, shardKey, unchanged } from '../metadata/index.ts'
+import type { PlacementGroupRecord } from './records.ts'
+import { requiredReplicas, completeReplicas } from './records.ts'
+import type { LostBlob, MetadataSpace } from '../metadata/index.ts'
+import { deleteOp, encodeLostBlob, lostKey, blobKey, putOp, placementGroupKey, unchanged } from '../metadata/index.ts'
 
-const PATIENCE_MS = 15_000
+const TIMEOUT_MS = 15_000
 
 /** A blob's record and its loss marker, if any, each with its mod revision. */
-export type BlobNote = {
+export type BlobInfo = {
   readonly sizeBytes: number
   readonly revision: number
   readonly lost: (LostBlob & { readonly revision: number }) | undefined
 }
 
-export type NotingContext = {
+export type LossContext = {
   readonly world: Pick<World, 'clock'>
   readonly self: MemberId
-  readonly files: Pick<FilesSpace, 'commit'>
+  readonly files: Pick<MetadataSpace, 'commit'>
 }
 
 /** The records of a blob and its placement group, as read before asking the servers for the blob. */
 export type BlobState = {
   readonly blob: BlobName
-  readonly note: BlobNote
-  readonly shard: ShardRecord & { readonly revision: number }
+  readonly note: BlobInfo
+  readonly shard: PlacementGroupRecord & { readonly revision: number }
 }
 
 /**
  * Records how many bytes of the blob are lost. `done` gets false if the blob or its placement group changed meanwhile:
  * a server may have been asked before it received the blob.
  */
-export function noteLoss(
-  context: NotingContext,
+export function recordLoss(
+  context: LossContext,
   asked: BlobState,
   lostBytes: number,
   done: (isNoted: boolean) => void,
@@ -50,19 +50,19 @@ export function noteLoss(
 }
 
 /** Records that this server has recovered a lost blob. The loss marker is deleted once enough replicas have it. */
-export function noteReturn(context: NotingContext, asked: BlobState, done: (isNoted: boolean) => void): void {
+export function recordRecovery(context: LossContext, asked: BlobState, done: (isNoted: boolean) => void): void {
   const { self } = context
   const { note, shard } = asked
   if (note.lost === undefined) return done(true)
-  const whole = wholeCopies(shard).map(({ server }) => server)
+  const whole = completeReplicas(shard).map(({ server }) => server)
   const others = note.lost.wholeOn.filter((server) => server !== self && whole.some((one) => one === server))
-  const isSafe = others.length + 1 >= neededCopies(shard)
+  const isSafe = others.length + 1 >= requiredReplicas(shard)
   if (!isSafe && note.lost.wholeOn.includes(self)) return done(true)
   return change(context, asked, isSafe ? undefined : { ...note.lost, wholeOn: [...others, self] }, done)
 }
 
 function change(
-  { world, files }: NotingContext,
+  { world, files }: LossContext,
   { blob, note, shard }: BlobState,
   lost: LostBlob | undefined,
   done: (isNoted: boolean) => void,
@@ -70,13 +70,13 @@ function change(
   const request = {
     compare: [
       unchanged(blobKey(blob), note.revision),
-      unchanged(shardKey(blob.shard), shard.revision),
+      unchanged(placementGroupKey(blob.shard), shard.revision),
       unchanged(lostKey(blob), note.lost?.revision ?? 0),
     ],
-    success: [lost === undefined ? deleting(lostKey(blob)) : putting(lostKey(blob), encodeLostBlob(lost))],
+    success: [lost === undefined ? deleteOp(lostKey(blob)) : putOp(lostKey(blob), encodeLostBlob(lost))],
     failure: [],
   }
-  files.commit(request, { untilMs: world.clock.monotonicMs() + PATIENCE_MS }, (result) =>
+  files.commit(request, { untilMs: world.clock.monotonicMs() + TIMEOUT_MS }, (result) =>
     done(result.ok && result.value.succeeded),
   )
 }

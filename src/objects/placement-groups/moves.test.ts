@@ -5,18 +5,20 @@ import fc from 'fast-check'
 import type { MemberId, Result } from '../../platform/base/index.ts'
 import { groupId, memberId, ok } from '../../platform/base/index.ts'
 import { SEED } from '../../platform/base/property-seed.testkit.ts'
-import { SHARDS } from '../../storage/blobs/index.ts'
+import { PLACEMENT_GROUPS } from '../../storage/blobs/index.ts'
 import { createSimulation } from '../../lab/index.ts'
 import { createTasks } from '../../platform/tasks/index.ts'
-import { moveShards } from './moves.ts'
-import type { Shard, ShardRecord } from './records.ts'
-import type { Rooms } from './rooms.ts'
-import { isConcerned, isSafe, nameOf, settled, takingCopies, unchecked } from './records.ts'
-import { planMoves, type Plan, type Site } from '../../cluster/placement/index.ts'
+import { rebalanceGroups } from './moves.ts'
+import type { PlacementGroup, PlacementGroupRecord } from './records.ts'
+import type { CapacityTracker } from './rooms.ts'
+import { needsAntiEntropy, isDurable, fingerprintOf, afterVerified, writableReplicas, unchecked } from './records.ts'
+import { planMoves, type Plan, type PlacementServer } from '../../cluster/placement/index.ts'
 
-const ENDLESS: Pick<Rooms, 'ask'> = { ask: (done) => done({ of: () => Number.POSITIVE_INFINITY, sizeOf: () => 0 }) }
+const ENDLESS: Pick<CapacityTracker, 'ask'> = {
+  ask: (done) => done({ of: () => Number.POSITIVE_INFINITY, sizeOf: () => 0 }),
+}
 const SERVERS = [1n, 2n, 3n, 4n].map(memberId)
-const site = (server: MemberId, more: Partial<Site> = {}): Site => ({
+const site = (server: MemberId, more: Partial<PlacementServer> = {}): PlacementServer => ({
   server,
   awayMs: 0,
   isDrained: false,
@@ -28,7 +30,7 @@ const site = (server: MemberId, more: Partial<Site> = {}): Site => ({
 
 let ids = 0n
 const drawId = (): MemberId => memberId(++ids)
-const planFor = (sites: readonly Site[], shards: readonly Shard[]): readonly Plan[] => {
+const planFor = (sites: readonly PlacementServer[], shards: readonly PlacementGroup[]): readonly Plan[] => {
   const spaces = shards.map(({ number, copies }) => ({
     number: groupId(number),
     name: '',
@@ -40,7 +42,7 @@ const planFor = (sites: readonly Site[], shards: readonly Shard[]): readonly Pla
   const rules = { ageMs: () => 0, replaceAfterMs: 60_000, isLed: () => true, mostMoves: 64, mayReturn: true }
   return planMoves({ sites, spaces, drawId, ...rules }, shards.length)
 }
-const whole = (...servers: readonly MemberId[]): ShardRecord => ({
+const whole = (...servers: readonly MemberId[]): PlacementGroupRecord => ({
   copies: servers.map((server) => ({ id: drawId(), server, state: 'stays', reason: 'created' })),
 })
 
@@ -48,7 +50,7 @@ test('all moves off a server that is in every placement group start at once', ()
   const simulation = createSimulation({ seed: 1 })
   const { world } = simulation.process('a')
   const [, , going] = SERVERS as [MemberId, MemberId, MemberId]
-  const shards = Array.from({ length: SHARDS }, (_, number) => ({
+  const shards = Array.from({ length: PLACEMENT_GROUPS }, (_, number) => ({
     ...whole(...SERVERS.slice(0, 3)),
     number,
     revision: 1,
@@ -57,7 +59,11 @@ test('all moves off a server that is in every placement group start at once', ()
   const map = {
     all: () => shards,
     get: (number: number) => shards[number],
-    change({ number, revision }: Shard, copies: ShardRecord['copies'], done: (result: Result<void>) => void) {
+    change(
+      { number, revision }: PlacementGroup,
+      copies: PlacementGroupRecord['copies'],
+      done: (result: Result<void>) => void,
+    ) {
       writes++
       // Cross-region write latency.
       world.clock.setTimer(170, () => {
@@ -68,10 +74,13 @@ test('all moves off a server that is in every placement group start at once', ()
   }
   const sites = SERVERS.slice(0, 3).map((server) => site(server, { isDrained: server === going }))
   const tasks = createTasks(world)
-  moveShards({ world, tasks, map, leads: () => true, rooms: ENDLESS, plan: () => planFor(sites, shards) })
+  rebalanceGroups({ world, tasks, map, leads: () => true, rooms: ENDLESS, plan: () => planFor(sites, shards) })
   simulation.run({ untilMs: simulation.nowMs + 1_000 })
   tasks.close()
-  assert.deepEqual([writes, shards.filter(({ copies }) => copies[2]?.state === 'leaving').length], [SHARDS, SHARDS])
+  assert.deepEqual(
+    [writes, shards.filter(({ copies }) => copies[2]?.state === 'leaving').length],
+    [PLACEMENT_GROUPS, PLACEMENT_GROUPS],
+  )
 })
 
 /** `server` is 0-based. A server's anti-entropy pass and its report of the result are separate steps. */
@@ -81,7 +90,7 @@ type Step =
 
 /** A model with one placement group. At most one server is drained, and one is down long enough to be replaced. */
 class Model {
-  readonly shard: { copies: ShardRecord['copies'] } = { copies: whole(...SERVERS.slice(0, 3)).copies }
+  readonly shard: { copies: PlacementGroupRecord['copies'] } = { copies: whole(...SERVERS.slice(0, 3)).copies }
   readonly disks = new Map<MemberId, Set<number>>(SERVERS.map((server) => [server, new Set()]))
   readonly found = new Map<MemberId, string>()
   blobs = 0
@@ -111,10 +120,10 @@ class Model {
 
   /** Writes a blob, skipping the slowest replica if it is not needed. */
   write(): void {
-    const able = takingCopies(this.shard).filter(({ server }) => server !== this.away)
+    const able = writableReplicas(this.shard).filter(({ server }) => server !== this.away)
     const having = able.length > 2 ? able.filter((_, at) => at !== this.blobs % able.length) : able
-    const idsOf = (copies: ShardRecord['copies']): readonly MemberId[] => copies.map(({ id }) => id)
-    if (!isSafe(this.shard, idsOf(having), () => idsOf(able))) return
+    const idsOf = (copies: PlacementGroupRecord['copies']): readonly MemberId[] => copies.map(({ id }) => id)
+    if (!isDurable(this.shard, idsOf(having), () => idsOf(able))) return
     for (const { server } of having) this.disks.get(server)?.add(this.blobs)
     this.blobs++
   }
@@ -128,12 +137,12 @@ class Model {
       if (!isReached) return undefined
       disk.add(blob)
     }
-    return void this.found.set(server, nameOf(this.shard))
+    return void this.found.set(server, fingerprintOf(this.shard))
   }
 
   say(server: MemberId): void {
-    if (this.found.get(server) === nameOf(this.shard))
-      this.shard.copies = settled(this.shard, server) ?? this.shard.copies
+    if (this.found.get(server) === fingerprintOf(this.shard))
+      this.shard.copies = afterVerified(this.shard, server) ?? this.shard.copies
   }
 
   /** Asserts that each blob is on two disks. */
@@ -176,7 +185,7 @@ test('for any order of drains, failures and returns, each blob is on two disks, 
       )
       for (const [server, disk] of model.disks)
         assert.equal(disk.size, copies.some((copy) => copy.server === server) ? model.blobs : 0)
-      assert.ok(copies.every(({ server }) => !isConcerned(model.shard, model.shard, server)))
+      assert.ok(copies.every(({ server }) => !needsAntiEntropy(model.shard, model.shard, server)))
     }),
     { seed: SEED, numRuns: 500 },
   )

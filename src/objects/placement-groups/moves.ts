@@ -3,45 +3,45 @@
  * planned in bulk, because a server may be in all 256 groups, and each round replans from the current state.
  */
 import type { MemberId } from '../../platform/base/index.ts'
-import { groupId, ok, whenAll, DEFAULT_COPIES } from '../../platform/base/index.ts'
+import { groupId, ok, whenAll, DEFAULT_REPLICAS } from '../../platform/base/index.ts'
 import type { SpaceRecord } from '../../protocol/wire/index.ts'
-import type { EndStep, Task, Tasks } from '../../platform/tasks/index.ts'
+import type { StepDone, Task, Tasks } from '../../platform/tasks/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import type { Rooms } from './rooms.ts'
-import type { ShardMap } from './shard-map.ts'
-import { type Shard, unchecked } from './records.ts'
-import type { Plan, Room } from '../../cluster/placement/index.ts'
+import type { CapacityTracker } from './rooms.ts'
+import type { PlacementMap } from './shard-map.ts'
+import { type PlacementGroup, unchecked } from './records.ts'
+import type { Plan, Capacity } from '../../cluster/placement/index.ts'
 
-const LOOK_MS = 2_000
+const POLL_MS = 2_000
 /** The poll interval while replicas are moving, so that the next moves start promptly. */
 const MOVING_MS = 200
 /** How often free space is polled when nothing is moving. Replicas are moved off full disks. */
-const ROOM_MS = 30_000
+const CAPACITY_POLL_MS = 30_000
 /** The delay after a change, enough for the watch to deliver it before the next round. */
-const MOMENT_MS = 50
+const WATCH_DELAY_MS = 50
 
-export type MovesContext = {
+export type RebalancerContext = {
   readonly world: Pick<World, 'clock'>
   readonly tasks: Tasks
-  readonly map: Pick<ShardMap, 'all' | 'get' | 'change'>
+  readonly map: Pick<PlacementMap, 'all' | 'get' | 'change'>
   readonly leads: () => boolean
-  readonly rooms: Pick<Rooms, 'ask'>
+  readonly rooms: Pick<CapacityTracker, 'ask'>
   /** Plans the next replica changes. `ageMs` returns how long a replica has been in its replica set. */
-  readonly plan: (spaces: readonly SpaceRecord[], ageMs: (copy: MemberId) => number, room?: Room) => readonly Plan[]
+  readonly plan: (spaces: readonly SpaceRecord[], ageMs: (copy: MemberId) => number, room?: Capacity) => readonly Plan[]
 }
 
-export function moveShards({ world, tasks, map, leads, rooms, plan }: MovesContext): Task {
+export function rebalanceGroups({ world, tasks, map, leads, rooms, plan }: RebalancerContext): Task {
   const { clock } = world
   const listedMs = new Map<MemberId, number>()
-  let noted: readonly Shard[] = []
+  let noted: readonly PlacementGroup[] = []
   let askedMs = Number.NEGATIVE_INFINITY
 
-  const planned = (room?: Room): readonly Plan[] => {
+  const planned = (room?: Capacity): readonly Plan[] => {
     const now = clock.monotonicMs()
     const spaces = map.all().map(({ number, revision, copies }) => ({
       number: groupId(number),
       name: '',
-      wanted: DEFAULT_COPIES,
+      wanted: DEFAULT_REPLICAS,
       version: revision,
       copies,
       founders: [],
@@ -49,7 +49,7 @@ export function moveShards({ world, tasks, map, leads, rooms, plan }: MovesConte
     return plan(spaces, (copy) => now - (listedMs.get(copy) ?? now), room)
   }
 
-  const noteListed = (shards: readonly Shard[], now: number): void => {
+  const noteListed = (shards: readonly PlacementGroup[], now: number): void => {
     // Fast path: every server runs this every two seconds, and the records rarely change.
     if (shards.length === noted.length && shards.every((shard, at) => shard === noted[at])) return
     noted = shards
@@ -59,20 +59,20 @@ export function moveShards({ world, tasks, map, leads, rooms, plan }: MovesConte
     for (const id of listedMs.keys()) if (!listed.has(id)) listedMs.delete(id)
   }
 
-  const step = (ended: EndStep): void => {
+  const step = (ended: StepDone): void => {
     const shards = map.all()
     const now = clock.monotonicMs()
     noteListed(shards, now)
     if (!leads()) return ended()
     const isMoving = shards.some(({ copies }) => copies.some(({ state }) => state === 'joining'))
-    if (!isMoving && planned().length === 0 && now < askedMs + ROOM_MS) return ended()
+    if (!isMoving && planned().length === 0 && now < askedMs + CAPACITY_POLL_MS) return ended()
     askedMs = now
-    return rooms.ask((room) => carryOut(planned(room), isMoving, ended))
+    return rooms.ask((room) => applyPlans(planned(room), isMoving, ended))
   }
 
-  const carryOut = (plans: readonly Plan[], isMoving: boolean, ended: EndStep): void => {
-    if (plans.length === 0) return ended(ok(), isMoving ? MOVING_MS : LOOK_MS)
-    const done = whenAll(plans.length, (result) => ended(result, MOMENT_MS))
+  const applyPlans = (plans: readonly Plan[], isMoving: boolean, ended: StepDone): void => {
+    if (plans.length === 0) return ended(ok(), isMoving ? MOVING_MS : POLL_MS)
+    const done = whenAll(plans.length, (result) => ended(result, WATCH_DELAY_MS))
     for (const { space, copies } of plans) {
       const shard = map.get(space.number)
       // A new replica set invalidates earlier completeness checks.
@@ -82,7 +82,7 @@ export function moveShards({ world, tasks, map, leads, rooms, plan }: MovesConte
     return undefined
   }
 
-  const moving = tasks.begin({ name: 'move-files', everyMs: LOOK_MS, step })
+  const moving = tasks.begin({ name: 'move-files', everyMs: POLL_MS, step })
   moving.wake()
   return moving
 }

@@ -1,14 +1,14 @@
 /** Tests uploads whose placement group moves before they finish. */
 import assert from 'node:assert/strict'
 import { connectClient } from '../../client/index.ts'
-import type { Bench } from './story.testkit.ts'
-import { contentOf, story, until } from './story.testkit.ts'
+import type { Harness } from './story.testkit.ts'
+import { contentOf, clusterTest, until } from './story.testkit.ts'
 
 const UPLOADS = 8
 const SIZE_BYTES = 130_000
 
 /** Drains a server, then undrains it. */
-async function passBy({ simulation, cluster }: Bench, server: number): Promise<void> {
+async function passBy({ simulation, cluster }: Harness, server: number): Promise<void> {
   const { world } = simulation.process('operator')
   const client = connectClient(world, { endpoints: cluster.endpoints, timeoutMs: 30_000 })
   const id = cluster.servers[server]?.running?.memberId ?? 0n
@@ -23,7 +23,7 @@ async function passBy({ simulation, cluster }: Bench, server: number): Promise<v
   client.close()
 }
 
-story(
+clusterTest(
   'an upload succeeds although its placement group has left the servers that received it',
   { servers: 4, seed: 21 },
   async (b) => {

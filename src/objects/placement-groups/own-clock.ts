@@ -1,9 +1,9 @@
 /** A clock whose timers can all be cancelled at once, so that none keeps a stopped process alive. */
 import type { Clock, Timer } from '../../platform/world/index.ts'
 
-export type OwnClock = { readonly clock: Clock; readonly close: () => void }
+export type ClosableClock = { readonly clock: Clock; readonly close: () => void }
 
-export function createOwnClock(clock: Clock): OwnClock {
+export function createClosableClock(clock: Clock): ClosableClock {
   const timers = new Set<Timer>()
   let isClosed = false
   return {

@@ -3,10 +3,10 @@
  */
 import type { Failure } from '../../platform/base/index.ts'
 import { EMPTY, err, failure, ok } from '../../platform/base/index.ts'
-import type { BlobEvents, BlobName, BlobReading, BlobWriter } from '../../storage/blobs/index.ts'
-import type { Ended, OpenStream, ServerConnection } from '../../client/index.ts'
-import type { ShardTallies } from '../../protocol/wire/index.ts'
-import { CHUNKS_PATHS, decodeShardTallies, encodeBlobRange } from '../../protocol/wire/index.ts'
+import type { BlobEvents, BlobName, BlobReader, BlobWriter } from '../../storage/blobs/index.ts'
+import type { CallResult, OpenStream, ServerConnection } from '../../client/index.ts'
+import type { BlobStatsResponse } from '../../protocol/wire/index.ts'
+import { BLOB_PATHS, decodeBlobStatsResponse, encodeBlobRange } from '../../protocol/wire/index.ts'
 import type { Address, World } from '../../platform/world/index.ts'
 
 /** The write deadline is long enough for a 5 GiB blob. PING detects dead peers much sooner. */
@@ -17,9 +17,9 @@ const MAX_WAITING_BYTES = 524_288
 
 export type Peers = {
   readonly write: (server: Address, blob: BlobName, heard: BlobEvents) => BlobWriter
-  readonly read: (server: Address, blob: BlobName, from: number, to: number) => BlobReading
+  readonly read: (server: Address, blob: BlobName, from: number, to: number) => BlobReader
   /** Fetches a server's statistics per placement group. Calls back with undefined on failure or timeout. */
-  readonly tallies: (server: Address, untilMs: number, done: (told: ShardTallies | undefined) => void) => void
+  readonly tallies: (server: Address, untilMs: number, done: (told: BlobStatsResponse | undefined) => void) => void
 }
 
 export type PeersContext = {
@@ -57,7 +57,7 @@ export function createPeers({ world, token, lineTo }: PeersContext): Peers {
         if (finished === undefined) onRoom()
       }
       const cancel = connection.stream(
-        { path: CHUNKS_PATHS.write, metadata: metadata(), deadlineMs: world.clock.monotonicMs() + WRITE_MS },
+        { path: BLOB_PATHS.write, metadata: metadata(), deadlineMs: world.clock.monotonicMs() + WRITE_MS },
         (opened) => {
           stream = opened
           opened.send(encodeBlobRange({ ...blob, from: 0, to: 0 }))
@@ -124,7 +124,7 @@ export function createPeers({ world, token, lineTo }: PeersContext): Peers {
           settle = own
           abandon = connection.call(
             {
-              path: CHUNKS_PATHS.read,
+              path: BLOB_PATHS.read,
               metadata,
               message: encodeBlobRange({ ...blob, from: at, to }),
               deadlineMs: world.clock.monotonicMs() + READ_MS,
@@ -148,12 +148,12 @@ export function createPeers({ world, token, lineTo }: PeersContext): Peers {
     tallies(server, untilMs, done) {
       const ask = (isFirst: boolean): void => {
         const { connection, release } = lineTo(server)
-        const request = { path: CHUNKS_PATHS.tallies, metadata, message: EMPTY, deadlineMs: untilMs }
+        const request = { path: BLOB_PATHS.tallies, metadata, message: EMPTY, deadlineMs: untilMs }
         connection.call(request, ({ message, outcome }) => {
           release()
           // Retry once: after a peer reboots, only the next call reveals that the old connection is dead.
           if (isFirst && outcome === 'unknown' && world.clock.monotonicMs() < untilMs) return ask(false)
-          const told = message === undefined ? undefined : decodeShardTallies(message)
+          const told = message === undefined ? undefined : decodeBlobStatsResponse(message)
           return done(told?.ok === true ? told.value : undefined)
         })
       }
@@ -162,7 +162,7 @@ export function createPeers({ world, token, lineTo }: PeersContext): Peers {
   }
 }
 
-function failureOf(server: Address, { status, outcome }: Ended): Failure {
+function failureOf(server: Address, { status, outcome }: CallResult): Failure {
   const code = status.metadata?.get('skein-code')
   if (code === 'disk-full' || code === 'not-found' || code === 'data-corrupt' || code === 'disk-failed')
     return failure(code, `${server}: ${status.message}`)

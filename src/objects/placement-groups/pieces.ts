@@ -1,7 +1,7 @@
 /** Coalesces a byte stream into fixed-size buffers. */
 import { EMPTY } from '../../platform/base/index.ts'
 
-export interface Pieces {
+export interface Coalescer {
   /** Bytes buffered in the incomplete piece. */
   readonly waitingBytes: number
   push(bytes: Uint8Array): void
@@ -10,7 +10,7 @@ export interface Pieces {
   clear(): void
 }
 
-export function createPieces(sizeBytes: number, take: (piece: Uint8Array) => void): Pieces {
+export function createCoalescer(sizeBytes: number, take: (piece: Uint8Array) => void): Coalescer {
   let piece = EMPTY
   let filledBytes = 0
   const clear = (): void => {

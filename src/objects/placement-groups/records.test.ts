@@ -3,12 +3,12 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { MemberId } from '../../platform/base/index.ts'
 import { memberId, toHex } from '../../platform/base/index.ts'
-import type { ShardCopy, ShardRecord } from './records.ts'
-import { decodeShard, encodeShard, isSafe } from './records.ts'
+import type { GroupReplica, PlacementGroupRecord } from './records.ts'
+import { decodePlacementGroup, encodePlacementGroup, isDurable } from './records.ts'
 
 const idsOf = (...ids: readonly bigint[]): readonly MemberId[] => ids.map(memberId)
 /** Replica 1 is on server 1, and so on. */
-const record = (...states: readonly ShardCopy['state'][]): ShardRecord => ({
+const record = (...states: readonly GroupReplica['state'][]): PlacementGroupRecord => ({
   copies: states.map((state, at) => {
     const id = memberId(BigInt(at + 1))
     return { id, server: id, state, reason: 'created' }
@@ -17,9 +17,10 @@ const record = (...states: readonly ShardCopy['state'][]): ShardRecord => ({
 
 test('while a single-server cluster grows, a blob needs a second disk as soon as there is one', () => {
   const growing = record('stays', 'joining', 'joining')
-  const judge = (having: readonly MemberId[], able: readonly MemberId[]): boolean => isSafe(growing, having, () => able)
+  const judge = (having: readonly MemberId[], able: readonly MemberId[]): boolean =>
+    isDurable(growing, having, () => able)
   assert.equal(
-    isSafe(record('stays'), idsOf(1n), () => idsOf(1n)),
+    isDurable(record('stays'), idsOf(1n), () => idsOf(1n)),
     true,
   )
   assert.equal(judge(idsOf(1n), idsOf(1n, 2n)), false)
@@ -32,23 +33,23 @@ test('while a single-server cluster grows, a blob needs a second disk as soon as
 test('with two complete replicas one disk is never enough, and a joining replica can be the second', () => {
   const moving = record('stays', 'leaving', 'joining')
   assert.equal(
-    isSafe(moving, idsOf(1n), () => idsOf(1n)),
+    isDurable(moving, idsOf(1n), () => idsOf(1n)),
     false,
   )
   assert.equal(
-    isSafe(moving, idsOf(1n, 3n), () => idsOf(1n, 3n)),
+    isDurable(moving, idsOf(1n, 3n), () => idsOf(1n, 3n)),
     true,
   )
   // A leaving replica whose successor has joined does not count: later blobs on it are never copied.
   assert.equal(
-    isSafe(record('stays', 'leaving', 'stays'), idsOf(1n, 2n), () => idsOf(1n, 2n)),
+    isDurable(record('stays', 'leaving', 'stays'), idsOf(1n, 2n), () => idsOf(1n, 2n)),
     false,
   )
 })
 
 test('the placement group encoding matches earlier releases', () => {
   const copy = { id: memberId(3n), server: memberId(4n), state: 'joining', reason: 'created', isChecked: true } as const
-  const written = encodeShard({ copies: [copy] })
+  const written = encodePlacementGroup({ copies: [copy] })
   assert.equal(toHex(written), '0a18080310041a076a6f696e696e672207637265617465642801')
-  assert.deepEqual(decodeShard(written), { ok: true, value: { copies: [copy] } })
+  assert.deepEqual(decodePlacementGroup(written), { ok: true, value: { copies: [copy] } })
 })

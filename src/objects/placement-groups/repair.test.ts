@@ -3,25 +3,25 @@ import assert from 'node:assert/strict'
 import type { Client, FilesCheck } from '../../client/index.ts'
 import { connectClient } from '../../client/index.ts'
 import type { SimServer } from '../../lab/index.ts'
-import type { Bench } from './story.testkit.ts'
-import { areEqual, contentOf, filesOf, story, until } from './story.testkit.ts'
+import type { Harness } from './story.testkit.ts'
+import { areEqual, contentOf, filesOf, clusterTest, until } from './story.testkit.ts'
 
 const pathsOf = ({ process }: SimServer): readonly string[] =>
   process.disk.files().flatMap(({ path }) => (path.includes('/files/') ? [path] : []))
 
-const put = async (b: Bench, name: string, salt: number): Promise<Uint8Array> => {
+const put = async (b: Harness, name: string, salt: number): Promise<Uint8Array> => {
   const body = contentOf(40_000, salt)
   assert.equal((await b.ask(0, { method: 'PUT', path: `/photos/${name}`, body })).status, 200)
   return body
 }
 
-const remove = (b: Bench, { process }: SimServer, path: string): Promise<unknown> =>
+const remove = (b: Harness, { process }: SimServer, path: string): Promise<unknown> =>
   b.simulation.call((done) => process.world.disk.remove(path, done))
 
-const write = (b: Bench, { process }: SimServer, path: string, bytes: Uint8Array): Promise<unknown> =>
+const write = (b: Harness, { process }: SimServer, path: string, bytes: Uint8Array): Promise<unknown> =>
   b.simulation.call((done) => process.world.disk.replace(path, [bytes], done))
 
-async function withClient<T>(b: Bench, run: (client: Client) => Promise<T>): Promise<T> {
+async function withClient<T>(b: Harness, run: (client: Client) => Promise<T>): Promise<T> {
   const client = connectClient(b.simulation.process('operator').world, {
     endpoints: b.cluster.endpoints,
     timeoutMs: 30_000,
@@ -32,13 +32,13 @@ async function withClient<T>(b: Bench, run: (client: Client) => Promise<T>): Pro
 }
 
 const idOf = (server: SimServer | undefined): bigint => server?.running?.memberId ?? 0n
-const drainOf = (b: Bench, server: SimServer): Promise<unknown> =>
+const drainOf = (b: Harness, server: SimServer): Promise<unknown> =>
   withClient(b, (client) => client.spaces.drain(idOf(server)))
 
-const checked = (b: Bench, without: readonly SimServer[] = []): Promise<FilesCheck> =>
+const checked = (b: Harness, without: readonly SimServer[] = []): Promise<FilesCheck> =>
   withClient(b, (client) => client.buckets.check({ without: without.map(idOf) }))
 
-story('a check reports what would be lost without given servers', { servers: 4, seed: 14 }, async (b) => {
+clusterTest('a check reports what would be lost without given servers', { servers: 4, seed: 14 }, async (b) => {
   await put(b, 'first', 1)
   await until(b, 'three copies', () => b.cluster.servers.filter((server) => filesOf(server).length === 3).length === 3)
   const having = b.cluster.servers.filter((server) => filesOf(server).length > 0)
@@ -54,7 +54,7 @@ story('a check reports what would be lost without given servers', { servers: 4, 
   assert.deepEqual(elsewhere.files, [])
 })
 
-story('a check does not count an unreachable server', { seed: 14 }, async (b) => {
+clusterTest('a check does not count an unreachable server', { seed: 14 }, async (b) => {
   await put(b, 'first', 1)
   await until(b, 'three copies', () => areEqual(b))
   const [first, second] = b.cluster.servers as readonly [SimServer, SimServer]
@@ -66,7 +66,7 @@ story('a check does not count an unreachable server', { seed: 14 }, async (b) =>
   assert.equal((await check()).nameCopiesLeft, 1)
 })
 
-story('scrubbing finds and repairs flipped bits', { seed: 11, scrubMs: 60_000 }, async (b) => {
+clusterTest('scrubbing finds and repairs flipped bits', { seed: 11, scrubMs: 60_000 }, async (b) => {
   const content = await put(b, 'first', 1)
   await until(b, 'three copies', () => areEqual(b))
   const [first, , third] = b.cluster.servers as readonly [SimServer, SimServer, SimServer]
@@ -78,7 +78,7 @@ story('scrubbing finds and repairs flipped bits', { seed: 11, scrubMs: 60_000 },
   assert.deepEqual((await b.ask(2, { method: 'GET', path: '/photos/first' })).body, content)
 })
 
-story('draining a server loses no data', { servers: 4, seed: 12 }, async (b) => {
+clusterTest('draining a server loses no data', { servers: 4, seed: 12 }, async (b) => {
   const names = ['a', 'b', 'c', 'd', 'e', 'f']
   const contents: Uint8Array[] = []
   for (const [salt, name] of names.entries()) contents.push(await put(b, name, salt))
@@ -94,7 +94,7 @@ story('draining a server loses no data', { servers: 4, seed: 12 }, async (b) => 
     assert.deepEqual((await b.ask(asked, { method: 'GET', path: `/photos/${name}` })).body, contents[at])
 })
 
-story(
+clusterTest(
   'a blob lost on all servers is reported, blocks nothing, and recovers when its data returns',
   { servers: 4, seed: 13 },
   async (b) => {
@@ -143,7 +143,7 @@ story(
 const isWell = ({ files, servers, missing }: FilesCheck): boolean =>
   files.length + missing === 0 && servers.every(({ isAway, late, unchecked }) => !isAway && late + unchecked === 0)
 
-story('a replaced server’s blobs count as missing until its replacement has them', { seed: 16 }, async (b) => {
+clusterTest('a replaced server’s blobs count as missing until its replacement has them', { seed: 16 }, async (b) => {
   await put(b, 'first', 1)
   await until(b, 'three copies', () => areEqual(b))
   const gone = b.cluster.servers.findLast((server) => server !== b.cluster.leader()) as SimServer
@@ -168,7 +168,7 @@ story('a replaced server’s blobs count as missing until its replacement has th
   assert.ok(isWhole(), 'all is said to be well before the new server has the files')
 })
 
-story('after a full restart no replica counts as complete before anti-entropy', { seed: 17 }, async (b) => {
+clusterTest('after a full restart no replica counts as complete before anti-entropy', { seed: 17 }, async (b) => {
   await put(b, 'first', 1)
   await until(b, 'three copies', () => areEqual(b))
   const [first] = b.cluster.servers as readonly [SimServer]
@@ -185,7 +185,7 @@ story('after a full restart no replica counts as complete before anti-entropy', 
   assert.ok(answers.length > 0 && !answers.includes(true), answers.join())
 })
 
-story('a server with a wrong clock keeps storing blobs', { seed: 15 }, async (b) => {
+clusterTest('a server with a wrong clock keeps storing blobs', { seed: 15 }, async (b) => {
   b.cluster.servers[1]?.process.clock.jumpWall(2_000_000)
   await put(b, 'first', 1)
   await until(b, 'three copies', () => areEqual(b))

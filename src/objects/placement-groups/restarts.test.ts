@@ -1,9 +1,9 @@
 /** Tests how peers report a server that has rebooted. */
 import assert from 'node:assert/strict'
 import { connectClient } from '../../client/index.ts'
-import { areEqual, contentOf, story, until } from './story.testkit.ts'
+import { areEqual, contentOf, clusterTest, until } from './story.testkit.ts'
 
-story('a server that is back after a power loss is not reported as unreachable', { seed: 1 }, async (b) => {
+clusterTest('a server that is back after a power loss is not reported as unreachable', { seed: 1 }, async (b) => {
   const { simulation, cluster } = b
   await b.ask(0, { method: 'PUT', path: '/photos/a', body: contentOf(2_000, 1) })
   await until(b, 'three copies', () => areEqual(b))

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { groupId, memberId } from '../../platform/base/index.ts'
-import type { Room } from '../../cluster/placement/index.ts'
-import type { ShardTallies } from '../../protocol/wire/index.ts'
-import type { RoomsContext } from './rooms.ts'
-import { createRooms } from './rooms.ts'
+import type { Capacity } from '../../cluster/placement/index.ts'
+import type { BlobStatsResponse } from '../../protocol/wire/index.ts'
+import type { CapacityContext } from './rooms.ts'
+import { createCapacityTracker } from './rooms.ts'
 
 const server = (number: number) => memberId(BigInt(number))
 
@@ -22,34 +22,34 @@ function begin() {
     /** The servers and replica states of the only placement group. */
     copies: [[1, 'stays']] as (readonly [number, string])[],
   }
-  const tallies = (number: number): ShardTallies | undefined => {
+  const tallies = (number: number): BlobStatsResponse | undefined => {
     const room = state.room.get(number)
     const tally = { shard: 7, blobs: 1, bytes: 100 + number, late: 0, lost: 0 }
     return room === undefined ? undefined : { roomAndOne: Number.isFinite(room) ? room + 1 : 0, shards: [tally] }
   }
   const shard = () => ({ number: 7, copies: state.copies.map(([on, phase]) => ({ server: server(on), state: phase })) })
-  const rooms = createRooms({
+  const rooms = createCapacityTracker({
     world: { clock: { monotonicMs: () => state.nowMs } },
     map: { all: () => [shard()], get: (number: number) => (number === 7 ? shard() : undefined) },
     self: server(1),
     places: () => [1, 2, 3].map((number) => ({ server: server(number), awayMs: 0, address: number })),
     ownTallies: () => tallies(1),
-    askTallies(address: number, untilMs: number, done: (told: ShardTallies | undefined) => void) {
+    askTallies(address: number, untilMs: number, done: (told: BlobStatsResponse | undefined) => void) {
       // The poll timeout must be short, because it blocks rebalancing.
       assert.ok(untilMs > state.nowMs && untilMs <= state.nowMs + 2_000)
       state.asked++
       done(tallies(address))
     },
-  } as unknown as RoomsContext)
-  const ask = (): Room => {
-    const told: Room[] = []
+  } as unknown as CapacityContext)
+  const ask = (): Capacity => {
+    const told: Capacity[] = []
     rooms.ask((room) => void told.push(room))
     assert.ok(told[0] !== undefined && told.length === 1)
     return told[0]
   }
   const leastBytes = (): number => {
     const told: number[] = []
-    rooms.askLeast((bytes) => void told.push(bytes))
+    rooms.minFreeBytes((bytes) => void told.push(bytes))
     return told[0] ?? Number.NaN
   }
   return { state, ask, leastBytes }

@@ -1,31 +1,31 @@
 /** Scrubbing: reads every chunk once a month to find latent corruption, and repairs it from other replicas. */
 import type { Failure } from '../../platform/base/index.ts'
 import type { ChunkStore } from '../../storage/blobs/index.ts'
-import { SHARDS } from '../../storage/blobs/index.ts'
-import type { EndStep, Task, Tasks } from '../../platform/tasks/index.ts'
+import { PLACEMENT_GROUPS } from '../../storage/blobs/index.ts'
+import type { StepDone, Task, Tasks } from '../../platform/tasks/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import type { Missing, SizedBlob } from './fetching.ts'
+import type { MissingChunk, SizedBlob } from './fetching.ts'
 import { missingOf } from './fetching.ts'
 import type { BlobState } from './lost-blobs.ts'
-import type { ReadingContext } from './shard-reading.ts'
-import { readShard } from './shard-reading.ts'
+import type { GroupScanContext } from './shard-reading.ts'
+import { readGroup } from './shard-reading.ts'
 
 /** Throttle: after each chunk, the scrubber sleeps this many times as long as the read took. */
-const REST = 9
+const SLEEP_FACTOR = 9
 const SCRUB_MS = 30 * 86_400_000
 
 /**
  * Verifies every chunk of a blob. `done` gets the corrupt or absent chunks, and the number of corrupt ones. An absent
  * chunk may never have been fetched, so it does not count against the disk.
  */
-export function findDamage(
+export function verifyBlob(
   { clock }: Pick<World, 'clock'>,
   chunks: ChunkStore,
   blob: SizedBlob,
-  done: (missing: readonly Missing[], damaged: number) => void,
+  done: (missing: readonly MissingChunk[], damaged: number) => void,
 ): void {
   const all = missingOf(blob, chunks, undefined)
-  const missing: Missing[] = []
+  const missing: MissingChunk[] = []
   let damaged = 0
   const next = (at: number): void => {
     const one = all[at]
@@ -34,14 +34,18 @@ export function findDamage(
     return readThrough(chunks, one, (why) => {
       if (why !== undefined) missing.push(one)
       if (why !== undefined && why.code !== 'not-found') damaged++
-      clock.setTimer((clock.monotonicMs() - beganMs) * REST, () => next(at + 1))
+      clock.setTimer((clock.monotonicMs() - beganMs) * SLEEP_FACTOR, () => next(at + 1))
     })
   }
   next(0)
 }
 
 /** `done` gets undefined if the chunk is intact. */
-function readThrough(chunks: ChunkStore, { chunk, from, to }: Missing, done: (why: Failure | undefined) => void): void {
+function readThrough(
+  chunks: ChunkStore,
+  { chunk, from, to }: MissingChunk,
+  done: (why: Failure | undefined) => void,
+): void {
   const reading = chunks.read(chunk.blob, from, to)
   const next = (): void =>
     reading.next((read) => {
@@ -51,7 +55,7 @@ function readThrough(chunks: ChunkStore, { chunk, from, to }: Missing, done: (wh
   next()
 }
 
-export type ScrubbingContext = ReadingContext & {
+export type ScrubbingContext = GroupScanContext & {
   readonly world: Pick<World, 'clock' | 'random'>
   readonly tasks: Tasks
   /** The duration of one full scrub cycle. */
@@ -63,19 +67,19 @@ export type ScrubbingContext = ReadingContext & {
 /** Scrubs placement groups in order from a random start, so that a server that restarts often still covers them all. */
 export function scrub(context: ScrubbingContext): Task {
   const { world, tasks, scrubMs = SCRUB_MS, check } = context
-  let shard = Math.floor(world.random.fraction() * SHARDS)
-  const step = (ended: EndStep): void =>
-    readShard(context, shard, (read) => {
+  let shard = Math.floor(world.random.fraction() * PLACEMENT_GROUPS)
+  const step = (ended: StepDone): void =>
+    readGroup(context, shard, (read) => {
       if (!read.ok) return ended(read)
       const blobs = read.value.isHere ? Array.from(read.value.blobs).filter(([, { sizeBytes }]) => sizeBytes > 0) : []
       const next = (at: number): void => {
         const [id, note] = blobs[at] ?? []
         if (id !== undefined && note !== undefined)
           return check({ blob: { shard, id }, note, shard: read.value.shard }, () => next(at + 1))
-        shard = (shard + 1) % SHARDS
+        shard = (shard + 1) % PLACEMENT_GROUPS
         return ended()
       }
       return next(0)
     })
-  return tasks.begin({ name: 'check-files', everyMs: scrubMs / SHARDS, step })
+  return tasks.begin({ name: 'check-files', everyMs: scrubMs / PLACEMENT_GROUPS, step })
 }

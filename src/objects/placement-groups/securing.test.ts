@@ -5,14 +5,14 @@ import { concatBytes, EMPTY, latin1, memberId, ok } from '../../platform/base/in
 import type { BlobName, BlobWriter, WrittenBlob } from '../../storage/blobs/index.ts'
 import { createChunkStore } from '../../storage/blobs/index.ts'
 import type { SpaceStore } from '../metadata/index.ts'
-import { encodeBlobRecord, blobKey, shardKey } from '../metadata/index.ts'
+import { encodeBlobRecord, blobKey, placementGroupKey } from '../metadata/index.ts'
 import { createSimulation } from '../../lab/index.ts'
 import type { TxnRequest } from '../../protocol/etcd/index.ts'
 import { readingOf, storedAs } from './fake-space.testkit.ts'
 import type { BlobsContext } from './blobs.ts'
 import { createBlobs } from './blobs.ts'
-import type { Shard } from './records.ts'
-import { encodeShard } from './records.ts'
+import type { PlacementGroup } from './records.ts'
+import { encodePlacementGroup } from './records.ts'
 
 const CONTENT = Uint8Array.of(1, 2, 3, 4, 5)
 /** `readingOf` gives this revision to all records. */
@@ -25,7 +25,7 @@ const WRITTEN: WrittenBlob = {
   shardRevision: 5,
 }
 
-const shardOn = (number: number, servers: readonly bigint[]): Shard => ({
+const shardOn = (number: number, servers: readonly bigint[]): PlacementGroup => ({
   number,
   revision: REVISION,
   copies: servers.map((server) => ({
@@ -43,7 +43,7 @@ function secure(blob: WrittenBlob, servers: readonly bigint[], hasRecord: boolea
   const simulation = createSimulation({ seed: 1 })
   const { world } = simulation.process('a')
   const records = [
-    storedAs(shardKey(blob.shard), encodeShard(shardOn(blob.shard, servers))),
+    storedAs(placementGroupKey(blob.shard), encodePlacementGroup(shardOn(blob.shard, servers))),
     ...(hasRecord ? [storedAs(blobKey(blob), encodeBlobRecord({ sizeBytes: 0 }))] : []),
   ]
   const givenUp: string[] = []

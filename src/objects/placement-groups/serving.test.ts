@@ -5,7 +5,7 @@ import type { BlobName } from '../../storage/blobs/index.ts'
 import { createChunkStore } from '../../storage/blobs/index.ts'
 import { createSimulation } from '../../lab/index.ts'
 import type { StreamHandler, UnaryHandler } from '../../api/listener/index.ts'
-import { CHUNKS_PATHS, encodeBlobRange } from '../../protocol/wire/index.ts'
+import { BLOB_PATHS, encodeBlobRange } from '../../protocol/wire/index.ts'
 import { chunkServices } from './serving.ts'
 
 const BLOB = { shard: 3, id: 'b'.repeat(32) }
@@ -27,7 +27,7 @@ test('a peer’s read of a corrupt or missing blob notifies the local server', (
   })
   const read = (blob: BlobName): string => {
     let answer = ''
-    unary.get(CHUNKS_PATHS.read)?.(encodeBlobRange({ ...blob, from: 0, to: SIZE_BYTES }), {
+    unary.get(BLOB_PATHS.read)?.(encodeBlobRange({ ...blob, from: 0, to: SIZE_BYTES }), {
       metadata: new Map(),
       deadlineMs: Number.POSITIVE_INFINITY,
       cancelled: false,
@@ -83,7 +83,7 @@ test('only cluster members may read, write and count blobs, and only with valid 
     simulation.run({ until: () => answer !== undefined })
     return answer ?? assert.fail('no answer')
   }
-  const { write, read, tallies } = CHUNKS_PATHS
+  const { write, read, tallies } = BLOB_PATHS
   for (const path of [write, read, tallies]) assert.equal(ask(path, BLOB, 'other'), 'permission-denied', path)
   for (const blob of [
     { ...BLOB, shard: 256 },

@@ -4,11 +4,11 @@ import { test } from 'node:test'
 import { latin1, memberId, ok } from '../../platform/base/index.ts'
 import { createSimulation } from '../../lab/index.ts'
 import type { RequestOp } from '../../protocol/etcd/index.ts'
-import type { Shard } from './records.ts'
+import type { PlacementGroup } from './records.ts'
 import { createChanges } from './shard-changes.ts'
 
 const id = memberId(1n)
-const shard = (number: number): Shard => ({
+const shard = (number: number): PlacementGroup => ({
   number,
   revision: 7,
   copies: [{ id, server: id, state: 'stays', reason: 'created' }],

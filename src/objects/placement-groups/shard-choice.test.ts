@@ -3,14 +3,14 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { memberId } from '../../platform/base/index.ts'
 import { createSimulation } from '../../lab/index.ts'
-import type { Shard } from './records.ts'
-import type { ShardChoiceContext } from './shard-choice.ts'
-import { createShardChoice } from './shard-choice.ts'
+import type { PlacementGroup } from './records.ts'
+import type { GroupChooserContext } from './shard-choice.ts'
+import { createGroupChooser } from './shard-choice.ts'
 
 const server = (number: number) => memberId(BigInt(number + 1))
 /** Placement group N has replicas on servers N, N + 1 and N + 2, modulo 5. */
 const serversOf = (shard: number): readonly number[] => [0, 1, 2].map((at) => (shard + at) % 5)
-const shardOf = (number: number): Shard => ({
+const shardOf = (number: number): PlacementGroup => ({
   number,
   revision: 1,
   copies: serversOf(number).map((on) => ({ id: server(on), server: server(on), state: 'stays', reason: 'created' })),
@@ -22,7 +22,7 @@ function begin(unable: Readonly<Record<number, object>>) {
     Object.assign({ server: server(on), address: on, awayMs: 0, isFull: false }, unable[on]),
   )
   const context = { world: simulation.process('a').world, self: server(0), map: { get: shardOf }, places: () => places }
-  const choice = createShardChoice(context as unknown as ShardChoiceContext)
+  const choice = createGroupChooser(context as unknown as GroupChooserContext)
   /** The servers of the chosen placement groups. */
   const chosen = (): readonly number[] => {
     const shards = Array.from({ length: 40 }, () => choice.choose())

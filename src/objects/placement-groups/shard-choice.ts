@@ -1,11 +1,11 @@
 /** Chooses placement groups for new blobs, preferring those whose servers are all reachable and have free space. */
 import type { MemberId } from '../../platform/base/index.ts'
-import { SHARDS } from '../../storage/blobs/index.ts'
-import type { ServerPlace } from '../../cluster/placement/index.ts'
+import { PLACEMENT_GROUPS } from '../../storage/blobs/index.ts'
+import type { AddressedServer } from '../../cluster/placement/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import type { Shard } from './records.ts'
-import { isSafe } from './records.ts'
-import type { ShardMap } from './shard-map.ts'
+import type { PlacementGroup } from './records.ts'
+import { isDurable } from './records.ts'
+import type { PlacementMap } from './shard-map.ts'
 
 /** How many random placement groups are sampled to find a fully reachable one. */
 const TRIES = 16
@@ -15,14 +15,14 @@ const TRIES = 16
  */
 const FULL_MS = 60_000
 
-export type ShardChoiceContext = {
+export type GroupChooserContext = {
   readonly world: Pick<World, 'clock' | 'random'>
   readonly self: MemberId
-  readonly map: Pick<ShardMap, 'get'>
-  readonly places: () => readonly ServerPlace[]
+  readonly map: Pick<PlacementMap, 'get'>
+  readonly places: () => readonly AddressedServer[]
 }
 
-export interface ShardChoice {
+export interface GroupChooser {
   /** Returns a placement group that can take a blob now, or undefined. */
   choose(): number | undefined
   /** Whether a previously chosen placement group is still as good as a fresh choice. */
@@ -32,23 +32,23 @@ export interface ShardChoice {
 }
 
 /** Returns the servers that are reachable and not full. */
-export function reachedNow({ self, places }: Pick<ShardChoiceContext, 'self' | 'places'>): ReadonlySet<MemberId> {
-  const isReached = ({ server, address, awayMs, isFull }: ServerPlace): boolean =>
+export function writableServers({ self, places }: Pick<GroupChooserContext, 'self' | 'places'>): ReadonlySet<MemberId> {
+  const isReached = ({ server, address, awayMs, isFull }: AddressedServer): boolean =>
     awayMs === 0 && !isFull && (address !== undefined || server === self)
   return new Set(places().flatMap((place) => (isReached(place) ? [place.server] : [])))
 }
 
 /** Counts the group's replicas that are not on these servers. Infinity if the rest cannot make a blob durable. */
-function missingOn(shard: Shard | undefined, servers: ReadonlySet<MemberId>): number {
+function missingOn(shard: PlacementGroup | undefined, servers: ReadonlySet<MemberId>): number {
   if (shard === undefined) return Number.POSITIVE_INFINITY
   const able = shard.copies.flatMap(({ id, server }) => (servers.has(server) ? [id] : []))
-  return isSafe(shard, able, () => able) ? shard.copies.length - able.length : Number.POSITIVE_INFINITY
+  return isDurable(shard, able, () => able) ? shard.copies.length - able.length : Number.POSITIVE_INFINITY
 }
 
 /** `missing` is infinity if no sampled placement group can make a blob durable. */
 type Choice = { readonly shard: number; readonly missing: number; readonly servers: ReadonlySet<MemberId> }
 
-export function createShardChoice(context: ShardChoiceContext): ShardChoice {
+export function createGroupChooser(context: GroupChooserContext): GroupChooser {
   const { world, map } = context
   /** Until when each server counts as full. */
   const fullUntilMs = new Map<MemberId, number>()
@@ -56,14 +56,14 @@ export function createShardChoice(context: ShardChoiceContext): ShardChoice {
   const chooseFrom = (servers: ReadonlySet<MemberId>): Choice => {
     let best: Choice = { shard: 0, missing: Number.POSITIVE_INFINITY, servers }
     for (let i = 0; i < TRIES && best.missing > 0; i++) {
-      const shard = Math.floor(world.random.fraction() * SHARDS)
+      const shard = Math.floor(world.random.fraction() * PLACEMENT_GROUPS)
       const missing = missingOn(map.get(shard), servers)
       if (missing < best.missing) best = { shard, missing, servers }
     }
     return best
   }
   const find = (): Choice => {
-    const reached = reachedNow(context)
+    const reached = writableServers(context)
     const nowMs = world.clock.monotonicMs()
     const roomy = chooseFrom(new Set(Array.from(reached).filter((server) => (fullUntilMs.get(server) ?? 0) <= nowMs)))
     // If too few servers have free space, use full ones too, so that the client gets `disk-full`.

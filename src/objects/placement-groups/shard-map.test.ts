@@ -5,15 +5,15 @@ import { memberId } from '../../platform/base/index.ts'
 import { createSimulation } from '../../lab/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import { encodeShard } from './records.ts'
-import type { ShardMap } from './shard-map.ts'
-import { createShardMap } from './shard-map.ts'
-import type { Follower } from '../metadata/index.ts'
-import { shardKey } from '../metadata/index.ts'
+import { encodePlacementGroup } from './records.ts'
+import type { PlacementMap } from './shard-map.ts'
+import { createPlacementMap } from './shard-map.ts'
+import type { PrefixWatcher } from '../metadata/index.ts'
+import { placementGroupKey } from '../metadata/index.ts'
 
 const recordOf = (revision: number, servers: readonly number[]): KeyValue => ({
-  key: shardKey(0),
-  value: encodeShard({
+  key: placementGroupKey(0),
+  value: encodePlacementGroup({
     copies: servers.map((server) => ({
       id: memberId(BigInt(100 + server)),
       server: memberId(BigInt(server)),
@@ -29,8 +29,8 @@ const recordOf = (revision: number, servers: readonly number[]): KeyValue => ({
 
 type Stage = { record: KeyValue; isReached: boolean }
 
-const mapOf = (world: World, stage: Stage): ShardMap =>
-  createShardMap({
+const mapOf = (world: World, stage: Stage): PlacementMap =>
+  createPlacementMap({
     world,
     files: {
       exists: () => true,
@@ -38,12 +38,12 @@ const mapOf = (world: World, stage: Stage): ShardMap =>
         void world.clock.setTimer(5, () =>
           done(stage.isReached ? { kvs: [stage.record], more: false, count: 1 } : undefined),
         ),
-      follow({ onRead, onHearing }: Follower) {
+      follow({ onRead, onConnected: onHearing }: PrefixWatcher) {
         onRead([stage.record])
         onHearing?.(true)
         return () => {}
       },
-    } as unknown as Parameters<typeof createShardMap>[0]['files'],
+    } as unknown as Parameters<typeof createPlacementMap>[0]['files'],
     places: () => [],
     need() {},
     onChange() {},
@@ -58,7 +58,7 @@ test('a server counts as empty only after a fresh read, even if the watch is sta
   const map = mapOf(world, stage)
   const four = memberId(4n)
   const pass = (ms: number): void => void simulation.run({ untilMs: simulation.nowMs + ms })
-  map.look()
+  map.start()
   pass(100)
   assert.deepEqual([map.isOn(four), map.mayBeOn(four)], [false, true])
   pass(100)
@@ -80,7 +80,7 @@ test('a server that still has replicas does not block another from leaving', () 
   const simulation = createSimulation({ seed: 1 })
   const map = mapOf(simulation.process('a').world, { record: recordOf(5, [1, 2, 3]), isReached: true })
   const [three, four] = [memberId(3n), memberId(4n)]
-  map.look()
+  map.start()
   // The leader polls all leaving servers repeatedly, in the same order.
   const ask = (): readonly boolean[] => [map.mayBeOn(three), map.mayBeOn(four)]
   for (let i = 0; i < 3; i++) {

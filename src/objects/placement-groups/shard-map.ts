@@ -2,30 +2,30 @@
  * The placement map: a watched cache of each placement group's replica set. Creates the records before the first blob
  * is written.
  */
-import type { LeveledFunction, MemberId, Result } from '../../platform/base/index.ts'
-import { err, failure, latin1, ok, DEFAULT_COPIES } from '../../platform/base/index.ts'
-import { SHARDS } from '../../storage/blobs/index.ts'
+import type { GatedFeature, MemberId, Result } from '../../platform/base/index.ts'
+import { err, failure, latin1, ok, DEFAULT_REPLICAS } from '../../platform/base/index.ts'
+import { PLACEMENT_GROUPS } from '../../storage/blobs/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
-import { createEmptiness, hasCopyOn } from './emptiness.ts'
-import type { Shard, ShardRecord } from './records.ts'
-import { decodeShard, encodeShard } from './records.ts'
-import type { ChangeShard } from './shard-changes.ts'
+import { createDrainCheck, hasReplicaOn } from './emptiness.ts'
+import type { PlacementGroup, PlacementGroupRecord } from './records.ts'
+import { decodePlacementGroup, encodePlacementGroup } from './records.ts'
+import type { ChangeReplicas } from './shard-changes.ts'
 import { createChanges } from './shard-changes.ts'
-import type { ServerPlace } from '../../cluster/placement/index.ts'
-import { drawCopyId, placeNew } from '../../cluster/placement/index.ts'
+import type { AddressedServer } from '../../cluster/placement/index.ts'
+import { randomReplicaId, placeNew } from '../../cluster/placement/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import type { FilesSpace } from '../metadata/index.ts'
-import { putting, SHARD_RECORDS, shardKey, unchanged } from '../metadata/index.ts'
+import type { MetadataSpace } from '../metadata/index.ts'
+import { putOp, GROUP_RECORDS, placementGroupKey, unchanged } from '../metadata/index.ts'
 
 /** A transaction has at most 128 operations. */
-const AT_ONCE = 64
-const PATIENCE_MS = 10_000
+const MAX_BATCH = 64
+const TIMEOUT_MS = 10_000
 
-export interface ShardMap {
+export interface PlacementMap {
   /** Starts the watch, if the object metadata space exists. */
-  look(): void
-  get(shard: number): Shard | undefined
-  all(): readonly Shard[]
+  start(): void
+  get(shard: number): PlacementGroup | undefined
+  all(): readonly PlacementGroup[]
   /** Whether the cached map has a replica on the server. Conservatively true while the watch is down. */
   isOn(server: MemberId): boolean
   /**
@@ -35,43 +35,51 @@ export interface ShardMap {
   mayBeOn(server: MemberId): boolean
   /** Calls back once all placement group records exist, creating them if needed. */
   whenMade(done: (result: Result<void>) => void): void
-  readonly change: ChangeShard
+  readonly change: ChangeReplicas
   close(): void
 }
 
-export type ShardMapContext = {
+export type PlacementMapContext = {
   readonly world: World
-  readonly files: FilesSpace
-  readonly places: () => readonly ServerPlace[]
-  readonly need: (what: LeveledFunction, deadlineMs: number, done: (result: Result<void>) => void) => void
+  readonly files: MetadataSpace
+  readonly places: () => readonly AddressedServer[]
+  readonly need: (what: GatedFeature, deadlineMs: number, done: (result: Result<void>) => void) => void
   /** Called when a known placement group changes. */
-  readonly onChange: (shard: Shard, before: ShardRecord) => void
+  readonly onChange: (shard: PlacementGroup, before: PlacementGroupRecord) => void
   /** Called for a placement group created after the initial load. */
-  readonly onNew: (shard: Shard) => void
+  readonly onNew: (shard: PlacementGroup) => void
   /** Called after the initial load, and after each reload that follows missed watch events. */
   readonly onLoad: () => void
 }
 
-export function createShardMap({ world, files, places, need, onChange, onNew, onLoad }: ShardMapContext): ShardMap {
-  const shards = new Map<number, Shard>()
+export function createPlacementMap({
+  world,
+  files,
+  places,
+  need,
+  onChange,
+  onNew,
+  onLoad,
+}: PlacementMapContext): PlacementMap {
+  const shards = new Map<number, PlacementGroup>()
   /** Whether the initial load is complete. */
   let isRead = false
-  let isHearing = false
+  let isWatching = false
   let waiting: ((result: Result<void>) => void)[] = []
   let isMaking = false
   let isClosed = false
   let stop: (() => void) | undefined
-  const untilMs = (): number => world.clock.monotonicMs() + PATIENCE_MS
+  const untilMs = (): number => world.clock.monotonicMs() + TIMEOUT_MS
 
-  const tell = (result: Result<void>): void => {
-    const told = waiting
+  const notify = (result: Result<void>): void => {
+    const waiters = waiting
     waiting = []
-    for (const done of told) done(result)
+    for (const done of waiters) done(result)
   }
 
   const take = (stored: KeyValue): void => {
-    const number = Number.parseInt(latin1(stored.key).slice(SHARD_RECORDS.length), 16)
-    const record = decodeShard(stored.value)
+    const number = Number.parseInt(latin1(stored.key).slice(GROUP_RECORDS.length), 16)
+    const record = decodePlacementGroup(stored.value)
     if (!record.ok || (shards.get(number)?.revision ?? 0) >= stored.modRevision) return
     const shard = { ...record.value, number, revision: stored.modRevision }
     const before = shards.get(number)
@@ -83,7 +91,7 @@ export function createShardMap({ world, files, places, need, onChange, onNew, on
   const look = (): void => {
     if (stop !== undefined || isClosed || !files.exists()) return
     stop = files.follow({
-      prefix: SHARD_RECORDS,
+      prefix: GROUP_RECORDS,
       onRead(stored) {
         isRead = false
         for (const one of stored) take(one)
@@ -95,12 +103,12 @@ export function createShardMap({ world, files, places, need, onChange, onNew, on
         if (!isDeleted) take(stored)
         settle()
       },
-      onHearing: (hears) => void (isHearing = hears),
+      onConnected: (hears) => void (isWatching = hears),
     })
   }
 
   const settle = (): void => {
-    if (shards.size === SHARDS) tell(ok())
+    if (shards.size === PLACEMENT_GROUPS) notify(ok())
     else if (waiting.length > 0) make()
   }
 
@@ -110,26 +118,28 @@ export function createShardMap({ world, files, places, need, onChange, onNew, on
     isMaking = true
     const ended = (result: Result<void>): void => {
       isMaking = false
-      if (!result.ok) tell(result)
+      if (!result.ok) notify(result)
     }
     need('chunks', untilMs(), (allowed) => {
       if (!allowed.ok) return ended(allowed)
-      const missing = Array.from({ length: SHARDS }, (_, shard) => shard).filter((shard) => !shards.has(shard))
+      const missing = Array.from({ length: PLACEMENT_GROUPS }, (_, shard) => shard).filter(
+        (shard) => !shards.has(shard),
+      )
       return makeSome(missing, Array.from(shards.values()), ended)
     })
   }
 
   const makeSome = (
     missing: readonly number[],
-    known: readonly ShardRecord[],
+    known: readonly PlacementGroupRecord[],
     done: (result: Result<void>) => void,
   ): void => {
-    const now = missing.slice(0, AT_ONCE)
+    const now = missing.slice(0, MAX_BATCH)
     if (now.length === 0) return done(ok())
     const all = Array.from(known)
     for (let i = 0; i < now.length; i++) {
-      const copies = placeNew(DEFAULT_COPIES, places(), all).map((server) => ({
-        id: drawCopyId(world),
+      const copies = placeNew(DEFAULT_REPLICAS, places(), all).map((server) => ({
+        id: randomReplicaId(world),
         server,
         state: 'stays' as const,
         reason: 'created' as const,
@@ -138,32 +148,34 @@ export function createShardMap({ world, files, places, need, onChange, onNew, on
       all.push({ copies })
     }
     const request = {
-      compare: now.map((shard) => unchanged(shardKey(shard), 0)),
-      success: now.map((shard, at) => putting(shardKey(shard), encodeShard(all[known.length + at] as ShardRecord))),
+      compare: now.map((shard) => unchanged(placementGroupKey(shard), 0)),
+      success: now.map((shard, at) =>
+        putOp(placementGroupKey(shard), encodePlacementGroup(all[known.length + at] as PlacementGroupRecord)),
+      ),
       failure: [],
     }
     return files.commit(request, { untilMs: untilMs() }, (made) => {
       if (!made.ok) return done(err(failure('no-leader', made.error.message)))
-      return makeSome(missing.slice(AT_ONCE), all, done)
+      return makeSome(missing.slice(MAX_BATCH), all, done)
     })
   }
 
-  const all = (): readonly Shard[] => Array.from(shards.values())
+  const all = (): readonly PlacementGroup[] => Array.from(shards.values())
 
   const isOn = (server: MemberId): boolean => {
-    if (isRead && isHearing) return all().some((shard) => hasCopyOn(shard, server))
+    if (isRead && isWatching) return all().some((shard) => hasReplicaOn(shard, server))
     world.endOfTurn(look)
     return files.exists()
   }
 
   return {
-    look,
+    start: look,
     get: (shard) => shards.get(shard),
     all,
     isOn,
-    mayBeOn: createEmptiness(world, files, isOn),
+    mayBeOn: createDrainCheck(world, files, isOn),
     whenMade(done) {
-      if (shards.size === SHARDS) return done(ok())
+      if (shards.size === PLACEMENT_GROUPS) return done(ok())
       waiting.push(done)
       look()
       return settle()

@@ -4,30 +4,30 @@ import { err, failure, fromLatin1, latin1, ok } from '../../platform/base/index.
 import type { BlobName } from '../../storage/blobs/index.ts'
 import type { KeyValue, RangeResponse } from '../../protocol/etcd/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import type { BlobState, BlobNote } from './lost-blobs.ts'
-import type { ShardRecord } from './records.ts'
-import { decodeShard } from './records.ts'
-import type { FilesSpace } from '../metadata/index.ts'
+import type { BlobState, BlobInfo } from './lost-blobs.ts'
+import type { PlacementGroupRecord } from './records.ts'
+import { decodePlacementGroup } from './records.ts'
+import type { MetadataSpace } from '../metadata/index.ts'
 import {
-  behind,
+  latin1PrefixEnd,
   decodeLostBlob,
   decodeBlobRecord,
   lostKey,
   lostPrefix,
   blobKey,
   range,
-  shardKey,
-  shardPrefix,
+  placementGroupKey,
+  groupBlobPrefix,
 } from '../metadata/index.ts'
 
-const PATIENCE_MS = 15_000
+const TIMEOUT_MS = 15_000
 /** The page size. It is small because dozens of placement groups are read concurrently. */
 const PAGE = 250
 
-export type ReadingContext = {
+export type GroupScanContext = {
   readonly world: Pick<World, 'clock'>
   readonly self: MemberId
-  readonly files: Pick<FilesSpace, 'read'>
+  readonly files: Pick<MetadataSpace, 'read'>
   /** The page size of metadata scans. Tests lower it to exercise pagination. */
   readonly pageRecords?: number | undefined
 }
@@ -36,10 +36,10 @@ export type ReadingContext = {
 export type ReadPages = readonly { readonly after: string; readonly revision: number }[]
 
 /** A placement group's blobs, by id. `isHere` is whether this server is a replica. */
-export type ShardBlobs = {
-  readonly shard: ShardRecord & { readonly revision: number }
+export type GroupBlobs = {
+  readonly shard: PlacementGroupRecord & { readonly revision: number }
   readonly isHere: boolean
-  readonly blobs: ReadonlyMap<string, BlobNote>
+  readonly blobs: ReadonlyMap<string, BlobInfo>
   readonly pages: ReadPages
 }
 
@@ -49,26 +49,28 @@ type RecordKind = { readonly prefix: string; readonly take: (id: string, stored:
 type PageStart = { readonly kind: RecordKind; readonly from: string }
 
 /** Reads all blob records and loss markers of a placement group. */
-export function readShard(context: ReadingContext, number: number, done: Done<ShardBlobs>): void {
+export function readGroup(context: GroupScanContext, number: number, done: Done<GroupBlobs>): void {
   const { world, self, files, pageRecords = PAGE } = context
-  const records = new Map<string, Omit<BlobNote, 'lost'>>()
-  const lost = new Map<string, BlobNote['lost']>()
+  const records = new Map<string, Omit<BlobInfo, 'lost'>>()
+  const lost = new Map<string, BlobInfo['lost']>()
   const read: ReadPages[number][] = []
-  const blobs: RecordKind = { prefix: shardPrefix(number), take: (id, stored) => records.set(id, blobIn(stored)) }
+  const blobs: RecordKind = { prefix: groupBlobPrefix(number), take: (id, stored) => records.set(id, blobIn(stored)) }
   const losses: RecordKind = { prefix: lostPrefix(number), take: (id, stored) => lost.set(id, lossIn(stored)) }
 
   /** Reads the next page of each unfinished scan. */
   const page = (open: readonly PageStart[], revision: number): void => {
-    const pages = open.map(({ kind, from }) => range(fromLatin1(from), fromLatin1(behind(kind.prefix)), pageRecords))
-    const ranges = [range(shardKey(number)), ...pages]
-    return files.read(ranges, world.clock.monotonicMs() + PATIENCE_MS, (answers) => {
+    const pages = open.map(({ kind, from }) =>
+      range(fromLatin1(from), fromLatin1(latin1PrefixEnd(kind.prefix)), pageRecords),
+    )
+    const ranges = [range(placementGroupKey(number)), ...pages]
+    return files.read(ranges, world.clock.monotonicMs() + TIMEOUT_MS, (answers) => {
       if (!answers.ok) return done(err(failure('no-leader', answers.error.message)))
       const [first, ...others] = answers.value
-      const shard = shardIn(first)
+      const shard = groupIn(first)
       // Without the placement group's record, ownership is unknown: fail, so that nothing is deleted.
       if (shard === undefined) return done(err(failure('not-found', `nothing is known of the shard ${number}`)))
       // The replica set changed during the scan, so start over.
-      if (revision !== 0 && revision !== shard.revision) return readShard(context, number, done)
+      if (revision !== 0 && revision !== shard.revision) return readGroup(context, number, done)
       const left = open.flatMap(({ kind, from }, at): readonly PageStart[] => {
         // A page starts at the previous page's last id plus a zero byte.
         if (kind === blobs)
@@ -90,16 +92,16 @@ export function readShard(context: ReadingContext, number: number, done: Done<Sh
 }
 
 /** Reads one blob's records. Calls back with undefined if there are none or the read fails. */
-export function readNote(
-  { world, files }: ReadingContext,
+export function readBlobState(
+  { world, files }: GroupScanContext,
   blob: BlobName,
   done: (asked: BlobState | undefined) => void,
 ): void {
-  const ranges = [range(shardKey(blob.shard)), range(blobKey(blob)), range(lostKey(blob))]
-  files.read(ranges, world.clock.monotonicMs() + PATIENCE_MS, (answers) => {
+  const ranges = [range(placementGroupKey(blob.shard)), range(blobKey(blob)), range(lostKey(blob))]
+  files.read(ranges, world.clock.monotonicMs() + TIMEOUT_MS, (answers) => {
     if (!answers.ok) return done(undefined)
     const [first, record, lost] = answers.value
-    const shard = shardIn(first)
+    const shard = groupIn(first)
     const [stored] = record?.kvs ?? []
     const [loss] = lost?.kvs ?? []
     if (shard === undefined || stored === undefined) return done(undefined)
@@ -108,18 +110,18 @@ export function readNote(
 }
 
 /** Decodes a placement group record from a range response. */
-export function shardIn(answer: RangeResponse | undefined): ShardBlobs['shard'] | undefined {
+export function groupIn(answer: RangeResponse | undefined): GroupBlobs['shard'] | undefined {
   const [stored] = answer?.kvs ?? []
-  const record = stored === undefined ? undefined : decodeShard(stored.value)
+  const record = stored === undefined ? undefined : decodePlacementGroup(stored.value)
   return stored !== undefined && record?.ok === true ? { ...record.value, revision: stored.modRevision } : undefined
 }
 
-function blobIn({ value, modRevision }: KeyValue): Omit<BlobNote, 'lost'> {
+function blobIn({ value, modRevision }: KeyValue): Omit<BlobInfo, 'lost'> {
   const blob = decodeBlobRecord(value)
   return { sizeBytes: blob.ok ? blob.value.sizeBytes : 0, revision: modRevision }
 }
 
-function lossIn({ value, modRevision }: KeyValue): NonNullable<BlobNote['lost']> {
+function lossIn({ value, modRevision }: KeyValue): NonNullable<BlobInfo['lost']> {
   const loss = decodeLostBlob(value)
   return { ...(loss.ok ? loss.value : { lostBytes: 0, wholeOn: [] }), revision: modRevision }
 }

@@ -3,9 +3,9 @@ import assert from 'node:assert/strict'
 import { SkeinError } from '../../platform/base/index.ts'
 import { connectClient } from '../../client/index.ts'
 import type { SimServer } from '../../lab/index.ts'
-import { areEqual, contentOf, filesOf, story, until } from './story.testkit.ts'
+import { areEqual, contentOf, filesOf, clusterTest, until } from './story.testkit.ts'
 
-story(
+clusterTest(
   'a large object is replicated to every disk, serves any range, and is freed after deletion',
   { seed: 1 },
   async (b) => {
@@ -26,7 +26,7 @@ story(
   },
 )
 
-story('a returning server catches up, and a corrupt replica is repaired', { seed: 2 }, async (b) => {
+clusterTest('a returning server catches up, and a corrupt replica is repaired', { seed: 2 }, async (b) => {
   const content = contentOf(50_000, 3)
   const [, , third] = b.cluster.servers as readonly [SimServer, SimServer, SimServer]
   assert.equal((await b.ask(0, { method: 'PUT', path: '/photos/first', body: content })).status, 200)
@@ -40,19 +40,23 @@ story('a returning server catches up, and a corrupt replica is repaired', { seed
   await until(b, 'a whole copy', () => !third.process.disk.isDamaged)
 })
 
-story('an upload whose server dies leaks nothing, and a download survives a server failure', { seed: 3 }, async (b) => {
-  const content = contentOf(120_000, 4)
-  const [first, second] = b.cluster.servers as readonly [SimServer, SimServer, SimServer]
-  const slow = b.ask(0, { method: 'PUT', path: '/photos/cut', body: content, pauseMs: 100 })
-  await until(b, 'some chunks', () => filesOf(second).length > 1)
-  first.crash()
-  assert.equal((await slow).status, 0)
-  first.start()
-  await until(b, 'no files', () => b.cluster.servers.every((server) => filesOf(server).length === 0), 300_000)
-  assert.equal((await b.ask(1, { method: 'GET', path: '/photos/cut' })).status, 404)
-})
+clusterTest(
+  'an upload whose server dies leaks nothing, and a download survives a server failure',
+  { seed: 3 },
+  async (b) => {
+    const content = contentOf(120_000, 4)
+    const [first, second] = b.cluster.servers as readonly [SimServer, SimServer, SimServer]
+    const slow = b.ask(0, { method: 'PUT', path: '/photos/cut', body: content, pauseMs: 100 })
+    await until(b, 'some chunks', () => filesOf(second).length > 1)
+    first.crash()
+    assert.equal((await slow).status, 0)
+    first.start()
+    await until(b, 'no files', () => b.cluster.servers.every((server) => filesOf(server).length === 0), 300_000)
+    assert.equal((await b.ask(1, { method: 'GET', path: '/photos/cut' })).status, 404)
+  },
+)
 
-story('a server leaves the cluster only after its blobs have moved', { servers: 4, seed: 4 }, async (b) => {
+clusterTest('a server leaves the cluster only after its blobs have moved', { servers: 4, seed: 4 }, async (b) => {
   const { simulation, cluster } = b
   assert.equal((await b.ask(0, { method: 'PUT', path: '/photos/large', body: contentOf(40_000, 5) })).status, 200)
   const having = (): readonly SimServer[] => cluster.servers.filter((server) => filesOf(server).length === 3)
@@ -77,7 +81,7 @@ story('a server leaves the cluster only after its blobs have moved', { servers: 
   client.close()
 })
 
-story('an upload may take minutes, even after others were rejected', { seed: 5 }, async (b) => {
+clusterTest('an upload may take minutes, even after others were rejected', { seed: 5 }, async (b) => {
   const { simulation, cluster } = b
   const [, second, third] = cluster.servers as readonly [SimServer, SimServer, SimServer]
   const put = { method: 'PUT', path: '/photos/large', body: contentOf(20_000, 6) }
@@ -96,7 +100,7 @@ story('an upload may take minutes, even after others were rejected', { seed: 5 }
   assert.deepEqual((await b.ask(1, { method: 'GET', path: '/photos/slow' })).body, body)
 })
 
-story('a server with a wrong clock accepts uploads like the others', { seed: 6 }, async (b) => {
+clusterTest('a server with a wrong clock accepts uploads like the others', { seed: 6 }, async (b) => {
   const put = { method: 'PUT', path: '/photos/large', body: contentOf(20_000, 8) }
   // Servers exchange clock readings every ten seconds.
   await b.simulation.sleep(12_000)

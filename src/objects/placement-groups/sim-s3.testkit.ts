@@ -20,7 +20,7 @@ export type SimS3Request = {
 
 export type AccessKey = { readonly id: string; readonly secret: string }
 
-const PATIENCE_MS = 60_000
+const TIMEOUT_MS = 60_000
 
 /** Resolves with status 0 if the connection closes before a response. */
 export function askS3(
@@ -34,12 +34,12 @@ export function askS3(
     fields = {},
     pieceBytes = 4096,
     pauseMs = 0,
-    patienceMs = PATIENCE_MS,
+    patienceMs = TIMEOUT_MS,
   }: SimS3Request,
 ): Promise<SimS3Answer> {
   const head = headOf(world.clock.wallMs(), address, key, { method, path, body, fields })
   return new Promise((resolve) => {
-    world.network.dial(address, { timeoutMs: PATIENCE_MS }, (opened) => {
+    world.network.dial(address, { timeoutMs: TIMEOUT_MS }, (opened) => {
       if (!opened.ok) {
         resolve({ status: 0, body: new Uint8Array(0), isWhole: false })
         return undefined

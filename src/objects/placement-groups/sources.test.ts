@@ -5,12 +5,12 @@ import fc from 'fast-check'
 import type { FailureCode } from '../../platform/base/index.ts'
 import { concatBytes, err, failure, memberId, ok } from '../../platform/base/index.ts'
 import { SEED } from '../../platform/base/property-seed.testkit.ts'
-import type { ChunkStore, BlobReading } from '../../storage/blobs/index.ts'
-import type { ServerPlace } from '../../cluster/placement/index.ts'
+import type { ChunkStore, BlobReader } from '../../storage/blobs/index.ts'
+import type { AddressedServer } from '../../cluster/placement/index.ts'
 import type { Source } from './blob-reading.ts'
-import { isGone, readCopies } from './blob-reading.ts'
-import type { ShardCopy } from './records.ts'
-import { everySource, othersWith } from './sources.ts'
+import { isDataLoss, readReplicas } from './blob-reading.ts'
+import type { GroupReplica } from './records.ts'
+import { repairSources, remoteReplicas } from './sources.ts'
 
 const BLOB = { shard: 1, id: 'a'.repeat(32) }
 const CONTENT = Uint8Array.from({ length: 12 }, (_, at) => at + 1)
@@ -18,7 +18,7 @@ const CONTENT = Uint8Array.from({ length: 12 }, (_, at) => at + 1)
 /** A replica that fails with `code` at the offsets in `lacks`. */
 type Copy = { readonly lacks: ReadonlySet<number>; readonly code: FailureCode; readonly pieceBytes: number }
 
-function reading({ lacks, code, pieceBytes }: Copy, from: number, to: number): BlobReading {
+function reading({ lacks, code, pieceBytes }: Copy, from: number, to: number): BlobReader {
   let at = from
   let isOver = false
   return {
@@ -40,7 +40,7 @@ function reading({ lacks, code, pieceBytes }: Copy, from: number, to: number): B
 function readAll(sources: readonly Source[], from: number, to: number): Uint8Array | FailureCode {
   const blobs: Uint8Array[] = []
   let failed: FailureCode | undefined
-  const whole = readCopies(BLOB, from, to, sources)
+  const whole = readReplicas(BLOB, from, to, sources)
   const next = (): void =>
     whole.next((read) => {
       if (!read.ok) failed = read.error.code
@@ -73,8 +73,8 @@ test('a blob is readable if each byte is intact on some replica, and lost only i
         (at) => at >= from && at < to && copies.every(({ lacks }) => lacks.has(at)),
       )
       if (missing === undefined) return assert.deepEqual(read, CONTENT.slice(from, to))
-      const isLost = copies.every(({ code }) => isGone(failure(code, '')))
-      assert.equal(typeof read === 'string' && isGone(failure(read, '')), isLost)
+      const isLost = copies.every(({ code }) => isDataLoss(failure(code, '')))
+      assert.equal(typeof read === 'string' && isDataLoss(failure(read, '')), isLost)
       assert.equal(told.size, copies.length, 'each copy that was asked in vain is heard of')
     }),
     { seed: SEED },
@@ -83,7 +83,7 @@ test('a blob is readable if each byte is intact on some replica, and lost only i
 
 const SELF = 1n
 type Stage = {
-  readonly copies: Readonly<Record<string, ShardCopy['state']>>
+  readonly copies: Readonly<Record<string, GroupReplica['state']>>
   /** How long each server has been unreachable. Servers not listed are unknown. */
   readonly awayMs: Readonly<Record<string, number>>
   /** Servers that appear reachable but do not respond. */
@@ -93,7 +93,7 @@ type Stage = {
 /** Asks all repair sources for a blob that no server has. */
 function judged({ copies, awayMs, silent = [] }: Stage): { readonly code: unknown; readonly asked: readonly string[] } {
   const asked: string[] = []
-  const answer = (server: string): BlobReading => ({
+  const answer = (server: string): BlobReader => ({
     next(done) {
       asked.push(server)
       done(err(failure(silent.includes(server) ? 'connection-lost' : 'not-found', server)))
@@ -108,13 +108,13 @@ function judged({ copies, awayMs, silent = [] }: Stage): { readonly code: unknow
     peers: { read: (address: string) => answer(address) },
     places: () =>
       Object.entries(awayMs).map(
-        ([server, away]) => ({ server: memberId(BigInt(server)), address: server, awayMs: away }) as ServerPlace,
+        ([server, away]) => ({ server: memberId(BigInt(server)), address: server, awayMs: away }) as AddressedServer,
       ),
-  } as unknown as Parameters<typeof everySource>[0]
+  } as unknown as Parameters<typeof repairSources>[0]
   const own = { read: () => answer('1') } as unknown as ChunkStore
-  const code = readAll(everySource(context, own, BLOB, 0), 0, 3)
+  const code = readAll(repairSources(context, own, BLOB, 0), 0, 3)
   asked.sort()
-  const others = othersWith(context, BLOB).length
+  const others = remoteReplicas(context, BLOB).length
   assert.equal(others, Object.keys(awayMs).filter((server) => server !== '1' && server in copies).length)
   return { code, asked }
 }

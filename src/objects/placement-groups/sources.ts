@@ -1,13 +1,13 @@
 /** Chooses the servers to read a blob from, and decides which unreachable ones may still have it. */
 import type { MemberId } from '../../platform/base/index.ts'
 import { err, failure } from '../../platform/base/index.ts'
-import type { ChunkStore, BlobName, BlobReading } from '../../storage/blobs/index.ts'
-import type { ServerPlace } from '../../cluster/placement/index.ts'
+import type { ChunkStore, BlobName, BlobReader } from '../../storage/blobs/index.ts'
+import type { AddressedServer } from '../../cluster/placement/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { Source } from './blob-reading.ts'
 import type { Peers } from './peers.ts'
-import type { ShardCopy } from './records.ts'
-import type { ShardMap } from './shard-map.ts'
+import type { GroupReplica } from './records.ts'
+import type { PlacementMap } from './shard-map.ts'
 
 /** Repair does not wait for a leaving replica that has been down this long. A restart takes less. */
 const GONE_MS = 60_000
@@ -15,13 +15,13 @@ const GONE_MS = 60_000
 export type SourcesContext = {
   readonly world: Pick<World, 'endOfTurn'>
   readonly self: MemberId
-  readonly map: Pick<ShardMap, 'get'>
+  readonly map: Pick<PlacementMap, 'get'>
   readonly peers: Pick<Peers, 'read'>
-  readonly places: () => readonly ServerPlace[]
+  readonly places: () => readonly AddressedServer[]
 }
 
 /** The blob's remote replicas, reachable ones first. */
-export function othersWith({ self, places, peers, map }: SourcesContext, blob: BlobName): readonly Source[] {
+export function remoteReplicas({ self, places, peers, map }: SourcesContext, blob: BlobName): readonly Source[] {
   const copies = map.get(blob.shard)?.copies
   return places()
     .flatMap(({ server, address, awayMs }) => {
@@ -37,7 +37,7 @@ export function othersWith({ self, places, peers, map }: SourcesContext, blob: B
  * lost only if all of them lack it, which cannot be concluded while a replica is unreachable. The first source rotates
  * by `chunk`, to spread the load.
  */
-export function everySource(
+export function repairSources(
   context: SourcesContext,
   chunks: ChunkStore,
   blob: BlobName,
@@ -46,20 +46,20 @@ export function everySource(
   const { world, self, places, peers, map } = context
   const servers = places()
   const copies = map.get(blob.shard)?.copies ?? []
-  const placeOf = (id: MemberId): ServerPlace | undefined => servers.find(({ server }) => server === id)
-  const isReached = (place: ServerPlace | undefined): boolean => place?.address !== undefined && place.awayMs === 0
+  const placeOf = (id: MemberId): AddressedServer | undefined => servers.find(({ server }) => server === id)
+  const isReached = (place: AddressedServer | undefined): boolean => place?.address !== undefined && place.awayMs === 0
   const own = sourceOf(chunks.read)
   const awaited = copies
     .filter(
       (copy) => copy.server !== self && !isReached(placeOf(copy.server)) && isExpected(copy, placeOf(copy.server)),
     )
-    .map(({ server }) => sourceOf(() => silent(world, server)))
+    .map(({ server }) => sourceOf(() => unreachableReader(world, server)))
   const reached = servers.flatMap((place): { source: Source; isListed: boolean }[] => {
     const { server, address } = place
     if (server === self || address === undefined || !isReached(place)) return []
     const isListed = copies.some((copy) => copy.server === server)
     const read: Source['read'] = (name, from, to) => peers.read(address, name, from, to)
-    return [{ source: sourceOf(isListed ? read : ignoringSilence(read)), isListed }]
+    return [{ source: sourceOf(isListed ? read : failureAsNotFound(read)), isListed }]
   })
   const inOrder = reached.filter(({ isListed }) => isListed)
   const first = (Number.parseInt(blob.id.slice(0, 8), 16) + Math.floor(chunk)) % Math.max(1, inOrder.length)
@@ -71,13 +71,13 @@ export function everySource(
 const sourceOf = (read: Source['read']): Source => ({ read, onFailure() {} })
 
 /** Whether an unreachable replica is likely to return. */
-const isExpected = ({ state }: ShardCopy, place: ServerPlace | undefined): boolean =>
+const isExpected = ({ state }: GroupReplica, place: AddressedServer | undefined): boolean =>
   state !== 'leaving' || (place !== undefined && place.awayMs <= GONE_MS)
 
 /**
  * Treats any failure of a non-replica as not-found: it is unlikely to have the blob, so repair does not wait for it.
  */
-const ignoringSilence =
+const failureAsNotFound =
   (read: Source['read']): Source['read'] =>
   (blob, from, to) => {
     const reading = read(blob, from, to)
@@ -89,7 +89,7 @@ const ignoringSilence =
 
 const ABSENT = err(failure('not-found', 'this server has no copy of the shard'))
 
-function silent({ endOfTurn }: Pick<World, 'endOfTurn'>, server: MemberId): BlobReading {
+function unreachableReader({ endOfTurn }: Pick<World, 'endOfTurn'>, server: MemberId): BlobReader {
   let isClosed = false
   return {
     next: (done) =>

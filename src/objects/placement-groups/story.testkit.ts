@@ -9,10 +9,10 @@ import type { SimS3Answer, SimS3Request } from './sim-s3.testkit.ts'
 import { askS3 } from './sim-s3.testkit.ts'
 
 /** SKEIN_TELL=1 prints what the servers log. */
-const TELLS = process.env['SKEIN_TELL'] !== undefined
+const PRINTS_LOGS = process.env['SKEIN_TELL'] !== undefined
 const SIZES = { inlineBytes: 1024, chunkBytes: 16_384, blockBytes: 1024 }
 
-export type Bench = {
+export type Harness = {
   readonly simulation: Simulation
   readonly cluster: SimCluster
   /** The names of the events that the servers have logged. */
@@ -23,7 +23,7 @@ export type Bench = {
 export const contentOf = (sizeBytes: number, salt: number): Uint8Array =>
   Uint8Array.from({ length: sizeBytes }, (_, at) => (at * 31 + (at >> 8) * 7 + salt) & 0xff)
 
-export function story(
+export function clusterTest(
   name: string,
   {
     servers = 3,
@@ -31,17 +31,17 @@ export function story(
     quotaBytes,
     ...files
   }: { servers?: number; seed: number; quotaBytes?: number; scrubMs?: number; dayMs?: number },
-  tell: (b: Bench) => Promise<void>,
+  run: (b: Harness) => Promise<void>,
 ): void {
   test(name, async () => {
     const events: string[] = []
     const simulation = createSimulation({
       seed,
       yieldMacrotask,
-      onFinding: (finding) => void (TELLS && console.log(finding)),
+      onFinding: (finding) => void (PRINTS_LOGS && console.log(finding)),
       onLog(process, atMs, _level, event, fields) {
         events.push(event)
-        if (TELLS) console.log(atMs.toFixed(1), process, event, fields)
+        if (PRINTS_LOGS) console.log(atMs.toFixed(1), process, event, fields)
       },
     })
     const cluster = createSimCluster(simulation, servers, {
@@ -55,7 +55,7 @@ export function story(
       await client.buckets.create('photos')
       const key = await client.accessKeys.create()
       client.close()
-      await tell({
+      await run({
         simulation,
         cluster,
         events,
@@ -66,7 +66,7 @@ export function story(
   })
 }
 
-export async function until(b: Bench, what: string, condition: () => boolean, limitMs = 120_000): Promise<void> {
+export async function until(b: Harness, what: string, condition: () => boolean, limitMs = 120_000): Promise<void> {
   const endMs = b.simulation.nowMs + limitMs
   while (!condition()) {
     assert.ok(
@@ -86,7 +86,7 @@ export const filesOf = (server: SimServer): readonly string[] =>
     .sort()
 
 /** Whether all servers have the same chunks, and at least one. */
-export const areEqual = ({ cluster }: Bench): boolean => {
+export const areEqual = ({ cluster }: Harness): boolean => {
   const [first = [], ...others] = cluster.servers.map(filesOf)
   return first.length > 0 && others.every((files) => files.join() === first.join())
 }

@@ -1,34 +1,38 @@
 /** Polls all servers for their blob statistics and free space. */
 import type { MemberId } from '../../platform/base/index.ts'
 import { whenAll } from '../../platform/base/index.ts'
-import type { ServerPlace } from '../../cluster/placement/index.ts'
-import type { ShardTallies } from '../../protocol/wire/index.ts'
+import type { AddressedServer } from '../../cluster/placement/index.ts'
+import type { BlobStatsResponse } from '../../protocol/wire/index.ts'
 import type { Address } from '../../platform/world/index.ts'
 
 export type SurveyContext = {
   readonly self: MemberId
-  readonly places: () => readonly ServerPlace[]
-  readonly ownTallies: () => ShardTallies
+  readonly places: () => readonly AddressedServer[]
+  readonly ownTallies: () => BlobStatsResponse
   /** Calls back with undefined if the server does not respond. */
-  readonly askTallies: (server: Address, untilMs: number, done: (told: ShardTallies | undefined) => void) => void
+  readonly askTallies: (
+    server: Address,
+    untilMs: number,
+    done: (reported: BlobStatsResponse | undefined) => void,
+  ) => void
 }
 
 /** Poll results by server. Servers that did not respond are absent. */
-export type Survey = ReadonlyMap<MemberId, ShardTallies>
+export type Survey = ReadonlyMap<MemberId, BlobStatsResponse>
 
-export function askAll(
+export function pollAll(
   { self, places, ownTallies, askTallies }: SurveyContext,
   untilMs: number,
-  done: (told: Survey) => void,
+  done: (reported: Survey) => void,
 ): void {
-  const told = new Map([[self, ownTallies()]])
+  const reported = new Map([[self, ownTallies()]])
   const others = places().filter(({ server, awayMs }) => server !== self && awayMs === 0)
-  const answered = whenAll(others.length, () => done(told))
+  const answered = whenAll(others.length, () => done(reported))
   for (const { server, address } of others) {
     if (address === undefined) answered()
     else
       askTallies(address, untilMs, (tallies) => {
-        if (tallies !== undefined) told.set(server, tallies)
+        if (tallies !== undefined) reported.set(server, tallies)
         answered()
       })
   }

@@ -10,7 +10,7 @@ import { createSimulation } from '../../lab/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
 import { createDeletions } from './deletions.ts'
 import { storedAs } from './fake-space.testkit.ts'
-import { createTallies, type Tally } from './tally.ts'
+import { createGroupStats, type GroupStats } from './tally.ts'
 
 const SIZES = { chunkBytes: 40, blockBytes: 10 }
 const blobOf = (number: number): BlobName => ({ shard: number % 2, id: String(number).repeat(32) })
@@ -22,7 +22,7 @@ test('incrementally updated statistics match a fresh anti-entropy pass', () => {
   const change = fc.record({ blob: fc.nat(5), sizeBytes: fc.constantFrom(undefined, 0, 0, 7, 300) })
   fc.assert(
     fc.property(fc.array(change, { maxLength: 40 }), fc.nat(40), (changes, comparedAt) => {
-      const tallies = createTallies()
+      const tallies = createGroupStats()
       const records = new Map<number, number>()
       for (const [at, { blob, sizeBytes }] of changes.entries()) {
         const own = Array.from(records).filter(([other]) => other % 2 === 0)
@@ -50,11 +50,11 @@ test('each change is counted once, however scan pages and watch events interleav
       const [began = 0, first = 0, second = 0] = times
       const sizeAt = (blob: number, revision: number): number | undefined =>
         changes.slice(0, revision).findLast((one) => one.blob === blob)?.sizeBytes
-      const count = (revisionOf: (blob: number) => number): Tally => {
+      const count = (revisionOf: (blob: number) => number): GroupStats => {
         const sizes = [0, 1, 2, 3, 4, 5].map((blob) => sizeAt(blob, revisionOf(blob)) ?? 0).filter((size) => size > 0)
         return { blobs: sizes.length, bytes: sizes.reduce((sum, size) => sum + size, 0), late: 0, lost: 0 }
       }
-      const tallies = createTallies()
+      const tallies = createGroupStats()
       const hear = (from: number, to: number): void => {
         for (const [at, { blob, sizeBytes }] of Array.from(changes.entries()).slice(from, to)) {
           const [before, after] = [recordOf(blob, sizeAt(blob, at)), recordOf(blob, sizeBytes)]
@@ -96,7 +96,7 @@ test('deleted blobs are removed whether complete or in progress, and all others 
     simulation.run({ untilMs: simulation.nowMs + seed * 0.4 })
     const gone = numbers.filter((number) => (seed >> (number % 5)) % 2 === 1)
     for (const number of gone) deletions.note(blobOf(number))
-    deletions.carryOut(() => assert.fail('the disk works'))
+    deletions.flush(() => assert.fail('the disk works'))
     simulation.run()
     const left = new Set(disk.files().map(({ path }) => path.slice('files/00/'.length)))
     const stay = numbers.filter((number) => !gone.includes(number))

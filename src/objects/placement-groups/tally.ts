@@ -3,12 +3,12 @@
  * or lag a pass, so revisions decide which events the pass already counted.
  */
 import type { KeyValue } from '../../protocol/etcd/index.ts'
-import type { ComparisonResult } from './comparison.ts'
+import type { AntiEntropyResult } from './comparison.ts'
 import type { ReadPages } from './shard-reading.ts'
 import { decodeBlobRecord } from '../metadata/index.ts'
 
 /** `blobs` and `bytes`: what belongs on this disk. `late`: blobs incomplete here. `lost`: blobs complete nowhere. */
-export type Tally = Pick<ComparisonResult, 'blobs' | 'bytes' | 'late' | 'lost'>
+export type GroupStats = Pick<AntiEntropyResult, 'blobs' | 'bytes' | 'late' | 'lost'>
 
 /** A blob record before and after a revision. */
 export type BlobChange = {
@@ -18,26 +18,26 @@ export type BlobChange = {
   readonly after: KeyValue | undefined
 }
 
-export interface Tallies {
+export interface GroupStatsTable {
   /** Marks the start of an anti-entropy pass. Later changes are buffered, because the pass may miss them. */
   begin(shard: number): void
   /** Stores the result of a pass: undefined if this server is not a replica. */
-  set(shard: number, compared: (Tally & Pick<ComparisonResult, 'pages'>) | undefined): void
+  set(shard: number, compared: (GroupStats & Pick<AntiEntropyResult, 'pages'>) | undefined): void
   change(shard: number, change: BlobChange): void
   /** Undefined if the placement group has had no anti-entropy pass since startup. */
-  get(shard: number): Tally | undefined
+  get(shard: number): GroupStats | undefined
 }
 
 /** The effect of one blob change on the counts. */
-type Difference = Pick<BlobChange, 'id' | 'revision'> & Pick<Tally, 'blobs' | 'bytes'>
+type Difference = Pick<BlobChange, 'id' | 'revision'> & Pick<GroupStats, 'blobs' | 'bytes'>
 
 const sizeOf = (record: KeyValue | undefined): number => {
   const blob = record === undefined ? undefined : decodeBlobRecord(record.value)
   return blob?.ok === true ? blob.value.sizeBytes : 0
 }
 
-export function createTallies(): Tallies {
-  const shards = new Map<number, { readonly tally: Tally; readonly pages: ReadPages }>()
+export function createGroupStats(): GroupStatsTable {
+  const shards = new Map<number, { readonly tally: GroupStats; readonly pages: ReadPages }>()
   /** Changes to each placement group since its current anti-entropy pass began. */
   const meanwhile = new Map<number, Difference[]>()
 

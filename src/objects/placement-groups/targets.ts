@@ -1,24 +1,24 @@
 /** Resolves the replicas that a new blob is written to. */
 import type { MemberId } from '../../platform/base/index.ts'
 import type { ChunkStore } from '../../storage/blobs/index.ts'
-import type { ServerPlace } from '../../cluster/placement/index.ts'
+import type { AddressedServer } from '../../cluster/placement/index.ts'
 import type { Target } from './blob-upload.ts'
 import type { Peers } from './peers.ts'
-import type { ShardRecord } from './records.ts'
-import { takingCopies } from './records.ts'
-import type { ShardChoice } from './shard-choice.ts'
+import type { PlacementGroupRecord } from './records.ts'
+import { writableReplicas } from './records.ts'
+import type { GroupChooser } from './shard-choice.ts'
 
 export type TargetsContext = {
   readonly self: MemberId
-  readonly places: () => readonly ServerPlace[]
+  readonly places: () => readonly AddressedServer[]
   readonly peers: Pick<Peers, 'write'>
 }
 
 /** Returns the placement group's reachable replicas. `own` is the local chunk store, if it is open. */
 export function targetsOf(
   { self, places, peers }: TargetsContext,
-  { onFull }: Pick<ShardChoice, 'onFull'>,
-  shard: ShardRecord,
+  { onFull }: Pick<GroupChooser, 'onFull'>,
+  shard: PlacementGroupRecord,
   own: Pick<ChunkStore, 'begin'> | undefined,
 ): readonly Target[] {
   const noting =
@@ -31,7 +31,7 @@ export function targetsOf(
           heard.onFailure(why)
         },
       })
-  return takingCopies(shard).flatMap(({ id, server }): Target[] => {
+  return writableReplicas(shard).flatMap(({ id, server }): Target[] => {
     if (server === self) return own === undefined ? [] : [{ id, begin: noting(self, own.begin) }]
     const place = places().find((one) => one.server === server)
     if (place?.address === undefined || place.awayMs > 0) return []

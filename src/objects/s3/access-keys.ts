@@ -10,16 +10,16 @@
  */
 import type { Done } from '../../platform/base/index.ts'
 import { latin1, ok } from '../../platform/base/index.ts'
-import type { Problem } from './problem.ts'
-import type { Context } from './service-types.ts'
+import type { S3Error } from './problem.ts'
+import type { OperationContext } from './service-types.ts'
 import {
   ACCESS_KEYS,
   accessKeyKey,
   decodeCreation,
   encodeCreation,
-  deleting,
-  putting,
-  under,
+  deleteOp,
+  putOp,
+  prefixRange,
 } from '../metadata/index.ts'
 
 /** Access key id prefixes. Ids have 20 characters like AWS's, which some clients check. */
@@ -38,14 +38,14 @@ export function accessKeyId(owner: KeyOwner, random: Uint8Array): string {
   return (start + Array.from(random, (byte) => LETTERS[byte & 31]).join('')).slice(0, ID_CHARACTERS)
 }
 
-const PLAIN = 'SKEIN'
-const OF_ADDRESS = `${PLAIN}D`
+const ID_PREFIX = 'SKEIN'
+const DOWNLOAD_PREFIX = `${ID_PREFIX}D`
 
 /** Returns an access key id for a download URL that a server presigns for this owner. */
-export const addressId = (owner: KeyOwner, random: Uint8Array): string =>
-  (OF_ADDRESS + accessKeyId(owner, random).slice(PLAIN.length)).slice(0, ID_CHARACTERS)
+export const downloadKeyId = (owner: KeyOwner, random: Uint8Array): string =>
+  (DOWNLOAD_PREFIX + accessKeyId(owner, random).slice(ID_PREFIX.length)).slice(0, ID_CHARACTERS)
 
-export const isOfAddress = (id: string): boolean => id.startsWith(OF_ADDRESS)
+export const isDownloadKeyId = (id: string): boolean => id.startsWith(DOWNLOAD_PREFIX)
 
 /** Whether the id has the format of a Skein access key id. */
 export const isKeyId = (id: string): boolean => /^SKEIN[ARU][A-Z2-7]{14}$/.test(id)
@@ -56,7 +56,7 @@ function digitsOf(user: number): string {
 }
 
 export function ownerOf(id: string): KeyOwner {
-  if (isOfAddress(id)) return ownerOf(PLAIN + id.slice(OF_ADDRESS.length))
+  if (isDownloadKeyId(id)) return ownerOf(ID_PREFIX + id.slice(DOWNLOAD_PREFIX.length))
   if (id.startsWith(KINDS.root)) return 'root'
   if (!id.startsWith(KINDS.user)) return 'open'
   const digits = id.slice(KINDS.user.length, KINDS.user.length + NUMBER_CHARACTERS)
@@ -64,33 +64,33 @@ export function ownerOf(id: string): KeyOwner {
 }
 
 export function addKey(
-  { store, clock }: Pick<Context, 'store' | 'clock'>,
+  { store, clock }: Pick<OperationContext, 'store' | 'clock'>,
   id: string,
   untilMs: number,
-  done: Done<AccessKey, Problem>,
+  done: Done<AccessKey, S3Error>,
 ): void {
   const key = { id, createdMs: Math.floor(clock.wallMs()) }
-  const request = { compare: [], success: [putting(accessKeyKey(id), encodeCreation(key))], failure: [] }
+  const request = { compare: [], success: [putOp(accessKeyKey(id), encodeCreation(key))], failure: [] }
   store.commit(request, { untilMs }, (result) => done(result.ok ? ok(key) : result))
 }
 
 /** Deletes an access key. This takes effect at once, because every S3 request reads the key's record. */
 export function revokeKey(
-  { store }: Pick<Context, 'store'>,
+  { store }: Pick<OperationContext, 'store'>,
   id: string,
   untilMs: number,
-  done: Done<void, Problem>,
+  done: Done<void, S3Error>,
 ): void {
-  const request = { compare: [], success: [deleting(accessKeyKey(id))], failure: [] }
+  const request = { compare: [], success: [deleteOp(accessKeyKey(id))], failure: [] }
   store.commit(request, { untilMs }, (result) => done(result.ok ? ok() : result))
 }
 
 export function listKeys(
-  { store }: Pick<Context, 'store'>,
+  { store }: Pick<OperationContext, 'store'>,
   untilMs: number,
-  done: Done<readonly AccessKey[], Problem>,
+  done: Done<readonly AccessKey[], S3Error>,
 ): void {
-  store.read([under(ACCESS_KEYS)], untilMs, (answers) => {
+  store.read([prefixRange(ACCESS_KEYS)], untilMs, (answers) => {
     if (!answers.ok) return done(answers)
     return done(
       ok(

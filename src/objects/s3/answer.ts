@@ -1,32 +1,32 @@
 /** Builds S3 responses: XML bodies, errors, and the headers stored with an object. */
 import type { Result } from '../../platform/base/index.ts'
 import { EMPTY } from '../../platform/base/index.ts'
-import type { BlobReading } from '../../storage/blobs/index.ts'
+import type { BlobReader } from '../../storage/blobs/index.ts'
 import type { HttpReply } from '../../protocol/http/index.ts'
-import type { Ask } from './ask.ts'
-import { checksumFields, PREFIX } from './checksum-names.ts'
-import type { Problem } from './problem.ts'
+import type { S3Request } from './ask.ts'
+import { checksumHeaders, CHECKSUM_PREFIX } from './checksum-names.ts'
+import type { S3Error } from './problem.ts'
 import { STATUS_OF } from './problem.ts'
 import { httpDate } from './times.ts'
 import type { Tree } from './xml.ts'
 import { xmlOf } from './xml.ts'
-import type { ObjectHead, StoredField } from '../metadata/index.ts'
+import type { ObjectHead, StoredHeader } from '../metadata/index.ts'
 
-export type Fields = NonNullable<HttpReply['fields']>
+export type HeaderList = NonNullable<HttpReply['fields']>
 /** A response. Content too large for `body` is streamed from `content`, with its length in `lengthBytes`. */
-export type Answer = HttpReply & { readonly content?: BlobReading }
+export type S3Response = HttpReply & { readonly content?: BlobReader }
 /** Sends the response. Call it once. */
-export type Reply = (answer: Result<Answer, Problem>) => void
+export type Reply = (answer: Result<S3Response, S3Error>) => void
 
-export function xmlAnswer(root: string, tree: Tree): HttpReply {
+export function xmlResponse(root: string, tree: Tree): HttpReply {
   return { status: 200, contentType: 'application/xml', body: xmlOf(root, tree) }
 }
 
-export function emptyAnswer(status: number, fields: Fields = []): HttpReply {
+export function emptyResponse(status: number, fields: HeaderList = []): HttpReply {
   return { status, contentType: '', body: EMPTY, fields }
 }
 
-export function errorAnswer({ code, message, fields = [] }: Problem, path: string, requestId: string): HttpReply {
+export function errorResponse({ code, message, fields = [] }: S3Error, path: string, requestId: string): HttpReply {
   const tree: Tree = [
     ['Code', code],
     ['Message', message],
@@ -37,24 +37,24 @@ export function errorAnswer({ code, message, fields = [] }: Problem, path: strin
 }
 
 /** Headers that are stored with an object and returned on reads. */
-const KEPT = /^(?:cache-control|content-(?:disposition|encoding|language|type)|expires|x-amz-meta-.+)$/
+const STORED_HEADERS = /^(?:cache-control|content-(?:disposition|encoding|language|type)|expires|x-amz-meta-.+)$/
 const MAX_METADATA_BYTES = 8192
 
 /** Returns the headers to store with an object, or undefined if they are too large. */
-export function storedFields({ fields }: Pick<Ask, 'fields'>): readonly StoredField[] | undefined {
-  const kept: StoredField[] = []
+export function headersToStore({ fields }: Pick<S3Request, 'fields'>): readonly StoredHeader[] | undefined {
+  const kept: StoredHeader[] = []
   let sizeBytes = 0
   for (const [name, given] of fields) {
-    if (!KEPT.test(name)) continue
+    if (!STORED_HEADERS.test(name)) continue
     // `aws-chunked` describes the request body, not the object, and has already been decoded.
-    const value = name === 'content-encoding' ? withoutFraming(given) : given
+    const value = name === 'content-encoding' ? withoutAwsChunked(given) : given
     if (value !== '' || name.startsWith('x-amz-meta-')) kept.push({ name, value })
     sizeBytes += name.length + value.length
   }
   return sizeBytes <= MAX_METADATA_BYTES ? kept : undefined
 }
 
-function withoutFraming(encodings: string): string {
+function withoutAwsChunked(encodings: string): string {
   return encodings
     .split(',')
     .map((one) => one.trim())
@@ -63,11 +63,11 @@ function withoutFraming(encodings: string): string {
 }
 
 /** Returns the object's response headers for GET and HEAD. */
-export function objectFields(head: ObjectHead, { fields, parameters }: Ask): Fields {
+export function objectHeaders(head: ObjectHead, { fields, parameters }: S3Request): HeaderList {
   const wantsChecksums = fields.get('x-amz-checksum-mode')?.toUpperCase() === 'ENABLED' && !fields.has('range')
   const own = [
-    ...head.fields.filter(({ name }) => name !== 'content-type' && !name.startsWith(PREFIX)),
-    ...(wantsChecksums ? checksumFields(head.fields) : []),
+    ...head.fields.filter(({ name }) => name !== 'content-type' && !name.startsWith(CHECKSUM_PREFIX)),
+    ...(wantsChecksums ? checksumHeaders(head.fields) : []),
   ].map(({ name, value }) => [name, parameters.get(`response-${name}`) ?? value] as const)
   const added = ['cache-control', 'content-disposition', 'content-encoding', 'content-language', 'expires'].flatMap(
     (name) => {
@@ -84,7 +84,7 @@ export function objectFields(head: ObjectHead, { fields, parameters }: Ask): Fie
   ]
 }
 
-export function contentTypeOf(head: ObjectHead, { parameters }: Ask): string {
+export function contentTypeOf(head: ObjectHead, { parameters }: S3Request): string {
   const stored = head.fields.find(({ name }) => name === 'content-type')?.value
   return parameters.get('response-content-type') ?? stored ?? 'binary/octet-stream'
 }

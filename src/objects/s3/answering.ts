@@ -3,20 +3,20 @@ import { toHex } from '../../platform/base/index.ts'
 import type { HttpExchange, HttpReply, HttpRequest } from '../../protocol/http/index.ts'
 import type { HttpOutput } from '../../api/listener/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import type { Answer, Reply } from './answer.ts'
-import { errorAnswer } from './answer.ts'
-import { forPages } from './cors.ts'
-import type { Sending } from './sending.ts'
+import type { S3Response, Reply } from './answer.ts'
+import { errorResponse } from './answer.ts'
+import { corsHeaders } from './cors.ts'
+import type { ContentSender } from './sending.ts'
 import { sendContent } from './sending.ts'
 import { httpDate } from './times.ts'
 
-export type Answering = Sending & { readonly reply: Reply }
+export type Responder = ContentSender & { readonly reply: Reply }
 
 /**
  * Prevents stored XSS: HTML opened through a presigned URL would share the console's origin. The CSP sandbox gives it
  * an opaque origin. Scripts, forms, popups (also sandboxed), dialogs, printing and downloads still work.
  */
-const APART = [
+const SANDBOX_CSP = [
   'content-security-policy',
   'sandbox allow-scripts allow-forms allow-popups allow-modals allow-downloads',
 ] as const
@@ -25,24 +25,26 @@ const APART = [
  * PDFs are exempt: browsers do not render them in a sandbox, and their scripts cannot reach the server. So is a 304,
  * which would add the policy to a cached PDF. Other cached responses already have it.
  */
-const isApart = ({ status, contentType }: Pick<Answer, 'status' | 'contentType'>): boolean =>
+const needsSandbox = ({ status, contentType }: Pick<S3Response, 'status' | 'contentType'>): boolean =>
   status !== 304 && contentType !== 'application/pdf'
 
-export function replying(world: World, { method, path }: HttpRequest, out: HttpOutput): Answering {
+export function createResponder(world: World, { method, path }: HttpRequest, out: HttpOutput): Responder {
   const requestId = toHex(world.random.bytes(8)).toUpperCase()
-  let sending: Sending | undefined
+  let sending: ContentSender | undefined
   let isStopped = false
   return {
     reply(answer) {
-      const reply: Answer = answer.ok ? answer.value : errorAnswer(answer.error, path.replace(/\?.*$/, ''), requestId)
+      const reply: S3Response = answer.ok
+        ? answer.value
+        : errorResponse(answer.error, path.replace(/\?.*$/, ''), requestId)
       const own = [
         ...(reply.fields ?? []),
-        ...(isApart(reply) ? [APART] : []),
+        ...(needsSandbox(reply) ? [SANDBOX_CSP] : []),
         // AWS SDKs use this header to correct clock skew.
         ['date', httpDate(world.clock.wallMs())],
         ['x-amz-request-id', requestId],
       ] as const
-      const fields = method === 'OPTIONS' ? own : [...own, ...forPages(own)]
+      const fields = method === 'OPTIONS' ? own : [...own, ...corsHeaders(own)]
       if (reply.content !== undefined) {
         // The client disconnected before the response: do not read the content.
         if (isStopped) return reply.content.close()
@@ -67,7 +69,7 @@ export function replying(world: World, { method, path }: HttpRequest, out: HttpO
 const lengthOf = ({ lengthBytes, body }: HttpReply): number => lengthBytes ?? body.length
 
 /** Responds without reading the request body. The response is deferred until the request has been accepted. */
-export function answered(world: World, reply: Reply, answer: Parameters<Reply>[0]): HttpExchange {
+export function respondEarly(world: World, reply: Reply, answer: Parameters<Reply>[0]): HttpExchange {
   let isGone = false
   world.endOfTurn(() => {
     if (!isGone) reply(answer)

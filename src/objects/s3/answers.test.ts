@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto'
 import { test } from 'node:test'
 import { failure, utf8 } from '../../platform/base/index.ts'
 import { STATUS_OF } from './problem.ts'
-import { HOST, type Sent, Service, switching, textsIn } from './service.testkit.ts'
+import { HOST, type TestRequest, Service, versioningBody, textsIn } from './service.testkit.ts'
 import { presignedPath, signedFields } from './signing.ts'
 import { NOON_MS } from './surroundings.testkit.ts'
 
@@ -13,7 +13,7 @@ const digest = (name: string, body: string, as: 'hex' | 'base64'): string => cre
 const TAG = `"${digest('md5', TEXT, 'hex')}"`
 const dateOf = (seconds: number): string => new Date(NOON_MS + seconds * 1_000).toUTCString()
 
-function withCat(fields: Sent['fields'] = {}): Service {
+function withCat(fields: TestRequest['fields'] = {}): Service {
   const service = Service.withBucket()
   service.pass(999)
   service.must('PUT /photos/cat', { body: TEXT, fields })
@@ -110,9 +110,9 @@ test('an object is returned with its stored headers, unless the request override
 
 test('an invalid request gets its error code, changes nothing and leaks no blob', () => {
   const service = withCat()
-  const metadata = (sizeBytes: number): Sent['fields'] => ({ 'x-amz-meta-a': 'a'.repeat(sizeBytes - 12) })
+  const metadata = (sizeBytes: number): TestRequest['fields'] => ({ 'x-amz-meta-a': 'a'.repeat(sizeBytes - 12) })
   const copy = { 'x-amz-copy-source': '/photos/cat' }
-  const deleting = (inner: string): Sent => ({ body: `<Delete>${inner}</Delete>` })
+  const deleting = (inner: string): TestRequest => ({ body: `<Delete>${inner}</Delete>` })
   const key = '<Object><Key>cat</Key></Object>'
   service.must('PUT /photos/full', { fields: metadata(8192) ?? {} })
   service.must('POST /photos?delete', deleting(key.replace('cat', 'dog').repeat(1000)))
@@ -160,7 +160,7 @@ test('an invalid request gets its error code, changes nothing and leaks no blob'
     ]),
     ['POST /photos?delete', '400 MalformedXML', { body: `<Keep>${key}</Keep>` }],
     ['POST /photos?delete', '501 NotImplemented', deleting(key.replace('</O', '<ETag>a</ETag></O'))],
-    ...[switching('On'), { body: '<' }, { body: '<A><Status>Enabled</Status></A>' }].map((one) => [
+    ...[versioningBody('On'), { body: '<' }, { body: '<A><Status>Enabled</Status></A>' }].map((one) => [
       'PUT /photos?versioning',
       '400 MalformedXML',
       one,
@@ -177,7 +177,7 @@ test('an invalid request gets its error code, changes nothing and leaks no blob'
     ['GET /photos?replication', '404 ReplicationConfigurationNotFoundError'],
     ['GET /photos?encryption', '404 ServerSideEncryptionConfigurationNotFoundError'],
     ['GET /photos?object-lock', '404 ObjectLockConfigurationNotFoundError'],
-  ] as readonly (readonly [string, string, Sent?])[])
+  ] as readonly (readonly [string, string, TestRequest?])[])
     assert.equal(service.ask(line, sent).outcome, outcome, line)
   assert.deepEqual([service.space.under(''), service.refusedUploads], [before, []])
   for (const [code, status] of Object.entries(STATUS_OF)) assert.ok(status >= 400 && status <= 507, code)
@@ -257,7 +257,7 @@ test('a virtual-hosted bucket must exist, and an unrecognized host creates and l
       [one, 'GET /?versions', '404 NoSuchBucket'],
       [one, 'PUT /dog', '404 NoSuchBucket', { body: new Uint8Array(65_537) }],
     ]),
-  ] as readonly (readonly [string, string, string, Sent?])[])
+  ] as readonly (readonly [string, string, string, TestRequest?])[])
     assert.equal(service.ask(line, { ...sent, fields: { host } }).outcome, outcome, `${host} ${line}`)
   assert.deepEqual(textsIn(service.must('GET /'), 'Buckets/Bucket/Name'), ['films', 'photos'])
 })
@@ -295,8 +295,8 @@ test('disk errors are reported and counted, and never look like a complete objec
   service.must('PUT /photos/small', { body: '01234567' })
   service.plant(utf8('d/photos/small'), utf8('0123'))
   assert.equal(service.ask('GET /photos/small').outcome, '500 InternalError')
-  service.troubles.versions = failure('unimplemented', 'a server is older')
-  assert.equal(service.ask('PUT /photos?versioning', switching('Enabled')).outcome, '501 NotImplemented')
+  service.failures.versions = failure('unimplemented', 'a server is older')
+  assert.equal(service.ask('PUT /photos?versioning', versioningBody('Enabled')).outcome, '501 NotImplemented')
 })
 
 test('a client that disconnects or stalls is dropped without leaks', () => {
@@ -315,7 +315,7 @@ test('a client that disconnects or stalls is dropped without leaks', () => {
       service.settle()
       assert.equal(seen.ends.length, goes === 'never' ? 1 : told, `${line} ${goes}`)
       if (goes === 'never' && line === 'GET /photos/cat') assert.deepEqual(seen.ends, ['abort'])
-      assert.deepEqual([service.timers, service.readings, service.counts.figures().open], [0, 0, 0], `${line} ${goes}`)
+      assert.deepEqual([service.timers, service.readings, service.counts.metrics().open], [0, 0, 0], `${line} ${goes}`)
     }
   assert.equal(service.space.under('o/').length, 1)
 })
@@ -331,15 +331,15 @@ test('a body at the minimum rate never times out, and does not count as server l
       exchange.onBody(new Uint8Array(sizeBytes ?? 0).fill(32))
       service.pass(20_000)
     }
-    exchange.onBody(utf8(String(switching('Enabled').body)))
+    exchange.onBody(utf8(String(versioningBody('Enabled').body)))
     exchange.onBodyEnd()
     service.nowMs += 3
     service.settle()
     assert.equal(seen.heads[0]?.status, status)
-    if (status === 200) assert.equal(service.counts.figures().operations.get('other')?.seconds.sum, 0.003)
+    if (status === 200) assert.equal(service.counts.metrics().operations.get('other')?.seconds.sum, 0.003)
   }
   service.ask('HEAD /photos/cat')
-  const ended = [...service.counts.figures().operations].map(([name, one]) => [name, Object.fromEntries(one.ended)])
+  const ended = [...service.counts.metrics().operations].map(([name, one]) => [name, Object.fromEntries(one.ended)])
   assert.deepEqual(Object.fromEntries(ended), {
     GetObject: { OK: 0 },
     PutObject: { OK: 0 },
@@ -351,9 +351,10 @@ test('a body at the minimum rate never times out, and does not count as server l
 test('responses carry the ids of written, copied and deleted versions', () => {
   const service = withCat()
   const status = (): readonly string[] => textsIn(service.must('GET /photos?versioning'), 'Status')
-  const idOf = (line: string, sent?: Sent): string | undefined => service.ask(line, sent).fields['x-amz-version-id']
+  const idOf = (line: string, sent?: TestRequest): string | undefined =>
+    service.ask(line, sent).fields['x-amz-version-id']
   assert.deepEqual([status(), idOf('GET /photos/cat')], [[], undefined])
-  service.must('PUT /photos?versioning', switching('Enabled'))
+  service.must('PUT /photos?versioning', versioningBody('Enabled'))
   assert.deepEqual([status(), idOf('GET /photos/cat')], [['Enabled'], 'null'])
   const second = idOf('PUT /photos/cat', { body: 'second' })
   const back = service.must('PUT /photos/cat', { fields: { 'x-amz-copy-source': '/photos/cat?versionId=null' } }).fields
@@ -384,6 +385,6 @@ test('responses carry the ids of written, copied and deleted versions', () => {
   assert.equal(service.space.under('z/').length, 120)
   const zeros = (count: number): string => service.ask(`PUT /photos/${'%00'.repeat(count)}`).outcome
   assert.deepEqual([zeros(391), zeros(392)], ['200', '400 KeyTooLongError'])
-  service.must('PUT /photos?versioning', switching('Suspended'))
+  service.must('PUT /photos?versioning', versioningBody('Suspended'))
   assert.deepEqual([status(), idOf('PUT /photos/cat')], [['Suspended'], undefined])
 })

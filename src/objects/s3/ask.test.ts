@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { utf8 } from '../../platform/base/index.ts'
-import { nameOf, placeOf } from './ask.ts'
+import { decodeKey, parseObjectPath } from './ask.ts'
 
 test('an object key is the rest of the path, up to 1,024 bytes of UTF-8', () => {
   const read = (path: string): string => {
-    const place = placeOf(path)
-    return place.ok ? `${place.value.bucket} ${nameOf(place.value.key)}` : place.error.code
+    const place = parseObjectPath(path)
+    return place.ok ? `${place.value.bucket} ${decodeKey(place.value.key)}` : place.error.code
   }
   assert.deepEqual(
     ['/photos', '/photos/', '/photos/2026//a/', '/photos/a%2Fb%20c', '/photos/%C3%A4', '/photos/%FF'].map(read),

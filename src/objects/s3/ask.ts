@@ -4,12 +4,12 @@ import { fromLatin1, latin1, ok, strictText, text } from '../../platform/base/in
 import type { HttpRequest } from '../../protocol/http/index.ts'
 import type { Clock } from '../../platform/world/index.ts'
 import { percentDecoded } from './percent.ts'
-import type { Problem } from './problem.ts'
-import { problem } from './problem.ts'
+import type { S3Error } from './problem.ts'
+import { s3Error } from './problem.ts'
 import type { Target } from './signature.ts'
-import type { BucketRight } from '../metadata/index.ts'
+import type { BucketPermission } from '../metadata/index.ts'
 
-export type Ask = {
+export type S3Request = {
   readonly method: string
   /** Empty for service-level requests such as ListBuckets. */
   readonly bucket: string
@@ -27,75 +27,78 @@ export type Ask = {
   /** The user whose bucket permissions apply. Undefined if the access key is unrestricted. */
   readonly user: number | undefined
   /** The bucket permission that the request needs. */
-  readonly right: BucketRight
+  readonly right: BucketPermission
   /** The deadline, on the monotonic clock. */
   readonly untilMs: number
   /** Whether the client has disconnected. */
-  readonly isGone?: () => boolean
+  readonly isCancelled?: () => boolean
 }
 
 /** A placeholder access key for server-initiated requests. No client can use it: its secret is never issued. */
-export const BY_SERVER = '\0'
+export const INTERNAL_ACCESS_KEY = '\0'
 
 /** Builds a server-initiated request, optionally on behalf of a user without an access key. */
-export const serverAsk = (about: Pick<Ask, 'bucket' | 'key' | 'user' | 'untilMs'>): Ask => ({
+export const internalRequest = (about: Pick<S3Request, 'bucket' | 'key' | 'user' | 'untilMs'>): S3Request => ({
   ...about,
   method: 'POST',
   origin: '',
   path: '',
   parameters: new Map(),
   fields: new Map(),
-  accessKey: BY_SERVER,
+  accessKey: INTERNAL_ACCESS_KEY,
   right: 'write',
 })
 
 /** The timeout of one operation: longer than an election, and much shorter than client timeouts. */
-export const PATIENCE_MS = 15_000
+export const OPERATION_TIMEOUT_MS = 15_000
 
 /** Restarts the request's timeout, so that time spent transferring content does not count. */
-export function renewed({ clock }: { readonly clock: Pick<Clock, 'monotonicMs'> }, ask: Ask): Ask {
-  return { ...ask, untilMs: clock.monotonicMs() + PATIENCE_MS }
+export function withFreshDeadline(
+  { clock }: { readonly clock: Pick<Clock, 'monotonicMs'> },
+  req: S3Request,
+): S3Request {
+  return { ...req, untilMs: clock.monotonicMs() + OPERATION_TIMEOUT_MS }
 }
 
-const BAD_FIELD = problem('InvalidArgument', 'A parameter has characters that no header can have.')
+const BAD_HEADER = s3Error('InvalidArgument', 'A parameter has characters that no header can have.')
 /** Source: RFC 9110 section 5.6.2. */
-const FIELD_NAME = /^[!#$%&'*+.^_`|~0-9a-z-]+$/
+const HEADER_NAME = /^[!#$%&'*+.^_`|~0-9a-z-]+$/
 /**
  * Query parameters not treated as headers: the SigV4 ones, and checksums. A presigner cannot know the body, and some
  * SDKs put the checksum of an empty one there.
  */
-const NO_FIELD =
+const NOT_A_HEADER =
   /^x-amz-(?:algorithm|content-sha256|credential|date|expires|security-token|signature|signedheaders|checksum-(?!(?:algorithm|mode|type)$).*)$/
 /** The maximum object key length, as in S3. */
 export const MAX_KEY_BYTES = 1024
 /** Zero bytes in an object key are escaped as two bytes, and the store limits the escaped length. */
 const MAX_ZEROS = 700
 
-export function askOf(
+export function parseRequest(
   request: HttpRequest,
   target: Target,
   hasTls: boolean,
-  { accessKey, user, untilMs }: Pick<Ask, 'accessKey' | 'user' | 'untilMs'>,
-): Result<Ask, Problem> {
-  const place = placeOf(target.path)
+  { accessKey, user, untilMs }: Pick<S3Request, 'accessKey' | 'user' | 'untilMs'>,
+): Result<S3Request, S3Error> {
+  const place = parseObjectPath(target.path)
   if (!place.ok) return place
   const parameters = new Map<string, string>()
   const fields = new Map(request.fields)
   for (const [name, value] of target.parameters) {
     const own = latin1(name)
     if (request.method === 'DELETE' && (parameters.get(own) ?? text(value)) !== text(value))
-      return problem('InvalidArgument', `The parameter ${own} has two different values.`)
+      return s3Error('InvalidArgument', `The parameter ${own} has two different values.`)
     // `response-*` parameters override response headers.
     const isField = own.startsWith('response-')
-    if (isField && /[^\t -~\u0080-\u00ff]/.test(latin1(value))) return BAD_FIELD
+    if (isField && /[^\t -~\u0080-\u00ff]/.test(latin1(value))) return BAD_HEADER
     parameters.set(own, isField ? latin1(value) : text(value))
     // Presigners move `x-amz-*` headers into the query.
     const field = own.toLowerCase()
-    if (!field.startsWith('x-amz-') || NO_FIELD.test(field)) continue
-    if (!FIELD_NAME.test(field)) return BAD_FIELD
+    if (!field.startsWith('x-amz-') || NOT_A_HEADER.test(field)) continue
+    if (!HEADER_NAME.test(field)) return BAD_HEADER
     fields.set(field, latin1(value))
   }
-  if (Array.from(fields.values()).some((value) => /[^\t -~\u0080-\u00ff]/.test(value))) return BAD_FIELD
+  if (Array.from(fields.values()).some((value) => /[^\t -~\u0080-\u00ff]/.test(value))) return BAD_HEADER
   const { method } = request
   const right = method === 'GET' || method === 'HEAD' ? 'read' : 'write'
   const origin = originOf(fields, hasTls)
@@ -104,35 +107,35 @@ export function askOf(
 }
 
 /** A TLS-terminating proxy reports the scheme in `x-forwarded-proto`. */
-function originOf(fields: Ask['fields'], hasTls: boolean): string {
+function originOf(fields: S3Request['fields'], hasTls: boolean): string {
   const [, proxied] = /^\s*(https?)\b/i.exec(fields.get('x-forwarded-proto') ?? '') ?? []
   return `${proxied?.toLowerCase() ?? (hasTls ? 'https' : 'http')}://${fields.get('host') ?? ''}`
 }
 
 /** Reinterprets the request as virtual-hosted-style: the whole path is the object key. */
-export function withBucket(ask: Ask, bucket: string): Result<Ask, Problem> {
-  const key = keyOf(ask.path.slice(1))
-  return key.ok ? ok({ ...ask, bucket, key: key.value }) : key
+export function withBucket(req: S3Request, bucket: string): Result<S3Request, S3Error> {
+  const key = keyOf(req.path.slice(1))
+  return key.ok ? ok({ ...req, bucket, key: key.value }) : key
 }
 
 /** Parses `/BUCKET/KEY`. The object key is not normalized. */
-export function placeOf(path: string): Result<Pick<Ask, 'bucket' | 'key'>, Problem> {
+export function parseObjectPath(path: string): Result<Pick<S3Request, 'bucket' | 'key'>, S3Error> {
   const [, name = '', encoded = ''] = /^\/*([^/]*)\/?([^]*)$/.exec(path) ?? []
   const key = keyOf(encoded)
   return key.ok ? ok({ bucket: latin1(percentDecoded(name)), key: key.value }) : key
 }
 
-function keyOf(encoded: string): Result<string, Problem> {
+function keyOf(encoded: string): Result<string, S3Error> {
   const bytes = percentDecoded(encoded)
   const key = latin1(bytes)
-  if (strictText(bytes) === undefined) return problem('InvalidArgument', 'The name of an object must be UTF-8.')
+  if (strictText(bytes) === undefined) return s3Error('InvalidArgument', 'The name of an object must be UTF-8.')
   if (bytes.length > MAX_KEY_BYTES || key.split('\0').length > MAX_ZEROS)
-    return problem('KeyTooLongError', `The name of an object has at most ${MAX_KEY_BYTES} bytes.`)
+    return s3Error('KeyTooLongError', `The name of an object has at most ${MAX_KEY_BYTES} bytes.`)
   return ok(key)
 }
 
 /** Decodes a Latin-1 object key as UTF-8. */
-export const nameOf = (key: string): string => text(fromLatin1(key))
+export const decodeKey = (key: string): string => text(fromLatin1(key))
 
 /** Applies S3's bucket naming rules, so that the name is portable to AWS and valid in a host name. */
 export function isBucketName(name: string): boolean {

@@ -6,7 +6,7 @@ import { createBucket, makeBucket, removeBucket } from './buckets.ts'
 import { addGrant } from './grants.ts'
 import { MemorySpace } from './memory-space.testkit.ts'
 import { encodeUpload, uploadKey } from './uploads/records.ts'
-import { putting } from '../metadata/index.ts'
+import { putOp } from '../metadata/index.ts'
 
 test('deleting a bucket name with a slash leaves the enclosing bucket unchanged', () => {
   const space = new MemorySpace()
@@ -20,7 +20,7 @@ test('deleting a bucket name with a slash leaves the enclosing bucket unchanged'
   assert.ok(now((done) => makeBucket(context, { bucket: 'photos', untilMs: 0 }, done)))
   assert.ok(now((done) => addGrant(context, { bucket: 'photos', user: 5, grant: 'readwrite' }, 0, done)))
   const upload = encodeUpload({ createdMs: 1000, fields: [], etag: '', algorithm: '', checksumType: '', version: '' })
-  const begun = putting(uploadKey('photos', '2026/film', 'f'.repeat(32)), upload)
+  const begun = putOp(uploadKey('photos', '2026/film', 'f'.repeat(32)), upload)
   assert.ok(now((done) => space.store.commit({ compare: [], success: [begun], failure: [] }, { untilMs: 0 }, done)))
   const before = space.under('')
   for (const bucket of ['photos/read', 'photos/write', 'photos/2026'])
@@ -38,9 +38,9 @@ test('a possible PutObject to an unrecognized host never creates a bucket', () =
     const space = new MemorySpace()
     const context = { store: space.store, clock: { wallMs: () => 1000, monotonicMs: () => 0 } }
     const fields = new Map(field === undefined ? [] : [[field, '1']])
-    const ask = { bucket: 'photos', fields, untilMs: 0, user: undefined, ...(isHostUnclear && { isHostUnclear }) }
+    const req = { bucket: 'photos', fields, untilMs: 0, user: undefined, ...(isHostUnclear && { isHostUnclear }) }
     const codes: string[] = []
-    createBucket(context as never, ask as never, { bytes: utf8(body) } as never, (answer) =>
+    createBucket(context as never, req as never, { bytes: utf8(body) } as never, (answer) =>
       codes.push(answer.ok ? 'made' : answer.error.code),
     )
     space.settle()

@@ -1,44 +1,44 @@
 /** Bucket-level S3 operations. */
 import type { Done, Result } from '../../platform/base/index.ts'
 import { EMPTY, fromBase64, fromLatin1, latin1, ok, toBase64 } from '../../platform/base/index.ts'
-import { emptyAnswer, xmlAnswer } from './answer.ts'
-import type { Ask } from './ask.ts'
+import { emptyResponse, xmlResponse } from './answer.ts'
+import type { S3Request } from './ask.ts'
 import { isBucketName } from './ask.ts'
 import { NO_BUCKET, readableBy } from './grants.ts'
-import { guardRanges, judgeGuards, NO_KEY } from './guard.ts'
+import { guardRanges, checkGuards, NO_KEY } from './guard.ts'
 import { OWNER } from './listing-answers.ts'
-import type { Problem } from './problem.ts'
-import { problem } from './problem.ts'
-import type { BodyOperation, Context, Operation } from './service-types.ts'
+import type { S3Error } from './problem.ts'
+import { s3Error } from './problem.ts'
+import type { BodyOperation, OperationContext, Operation } from './service-types.ts'
 import { isoDate } from './times.ts'
 import { countsKey } from './rules/counts.ts'
 import { dayKey, rulesKey } from './rules/keys.ts'
-import { endUploads } from './uploads/ending.ts'
+import { removeUploads } from './uploads/ending.ts'
 import { uploadPrefix } from './uploads/records.ts'
 import type { Tree } from './xml.ts'
 import { readXml } from './xml.ts'
 import type { Store } from './store.ts'
 import {
   accessKeyKey,
-  bucketIn,
+  bucketNameOf,
   bucketIsMissing,
   bucketKey,
   BUCKETS,
   decodeBucket,
   encodeBucket,
-  closedBucketIsMissing,
+  restoringBucketIsMissing,
   grantPrefix,
   headPrefix,
-  keptBucketKey,
+  versionedBucketKey,
   markerPrefix,
-  oldPrefix,
-  deleting,
-  deletingUnder,
+  noncurrentPrefix,
+  deleteOp,
+  deletePrefixOp,
   exists,
   isEmpty,
-  putting,
+  putOp,
   range,
-  under,
+  prefixRange,
 } from '../metadata/index.ts'
 
 export type Bucket = { readonly name: string; readonly createdMs: number }
@@ -47,10 +47,10 @@ export type Bucket = { readonly name: string; readonly createdMs: number }
 export function readBuckets(
   store: Store,
   { accessKey, untilMs }: { readonly accessKey?: string; readonly untilMs: number },
-  done: Done<readonly Bucket[], Problem>,
+  done: Done<readonly Bucket[], S3Error>,
 ): void {
   const guards = accessKey === undefined ? [] : [range(accessKeyKey(accessKey))]
-  store.read([under(BUCKETS), ...guards], untilMs, (answers) => {
+  store.read([prefixRange(BUCKETS), ...guards], untilMs, (answers) => {
     if (!answers.ok) return done(answers)
     const [buckets, key] = answers.value
     if (accessKey !== undefined && key?.kvs.length !== 1) return done(NO_KEY)
@@ -58,7 +58,7 @@ export function readBuckets(
       ok(
         // Deduplicate: a delayed request from an older server may have recreated a versioned bucket under its old key.
         Array.from(
-          new Map((buckets?.kvs ?? []).map((stored) => [bucketIn(stored.key), stored.value])),
+          new Map((buckets?.kvs ?? []).map((stored) => [bucketNameOf(stored.key), stored.value])),
           ([name, value]) => {
             const made = decodeBucket(value)
             return { name, createdMs: made.ok ? made.value.createdMs : 0 }
@@ -71,20 +71,20 @@ export function readBuckets(
 
 /** Creates a bucket. Idempotent. */
 export function makeBucket(
-  { store, clock }: Pick<Context, 'store' | 'clock'>,
-  { bucket, accessKey, untilMs }: Pick<Ask, 'bucket' | 'untilMs'> & { readonly accessKey?: string },
-  done: Done<void, Problem>,
+  { store, clock }: Pick<OperationContext, 'store' | 'clock'>,
+  { bucket, accessKey, untilMs }: Pick<S3Request, 'bucket' | 'untilMs'> & { readonly accessKey?: string },
+  done: Done<void, S3Error>,
 ): void {
   if (!isBucketName(bucket)) {
     const rule =
       '3 to 63 lower-case letters, digits, dots and hyphens, with a letter or digit at both ends of each part'
-    return done(problem('InvalidBucketName', `${JSON.stringify(bucket)} is no name of a bucket: it needs ${rule}.`))
+    return done(s3Error('InvalidBucketName', `${JSON.stringify(bucket)} is no name of a bucket: it needs ${rule}.`))
   }
   const guards = accessKey === undefined ? [] : [exists(accessKeyKey(accessKey))]
   const request = {
     // A bucket under restore counts as existing.
-    compare: [...guards, bucketIsMissing(bucket), closedBucketIsMissing(bucket)],
-    success: [putting(bucketKey(bucket), encodeBucket({ createdMs: Math.floor(clock.wallMs()), versions: 0 }))],
+    compare: [...guards, bucketIsMissing(bucket), restoringBucketIsMissing(bucket)],
+    success: [putOp(bucketKey(bucket), encodeBucket({ createdMs: Math.floor(clock.wallMs()), versions: 0 }))],
     failure: [],
   }
   return store.commit(request, { untilMs }, (result) => {
@@ -98,26 +98,26 @@ export function makeBucket(
 
 /** Deletes a bucket that has no objects or versions, aborts its multipart uploads and removes its grants. */
 export function removeBucket(
-  { store }: Pick<Context, 'store'>,
-  { bucket, untilMs }: Pick<Ask, 'bucket' | 'untilMs'>,
-  done: Done<void, Problem>,
+  { store }: Pick<OperationContext, 'store'>,
+  { bucket, untilMs }: Pick<S3Request, 'bucket' | 'untilMs'>,
+  done: Done<void, S3Error>,
 ): void {
   // A name with a slash would match another bucket's key prefix, and delete its uploads or grants.
   if (bucket.includes('/')) return done(NO_BUCKET)
-  const prefixes = [headPrefix(bucket), markerPrefix(bucket), oldPrefix(bucket)]
+  const prefixes = [headPrefix(bucket), markerPrefix(bucket), noncurrentPrefix(bucket)]
   // Check for emptiness first: the transaction's range compares would scan every key of a non-empty bucket.
-  const first = prefixes.map((prefix) => under(prefix, 1))
+  const first = prefixes.map((prefix) => prefixRange(prefix, 1))
   store.read(first, untilMs, (answers) => {
     if (!answers.ok) return done(answers)
     const [objects, ...others] = answers.value.map(({ kvs }) => kvs.length)
     if (objects !== 0) return done(notEmpty(bucket))
     if (others.some((count) => count > 0)) return done(hasVersions(bucket))
     const uploads = uploadPrefix(bucket)
-    return endUploads(store, { prefix: uploads, isOver: () => true, untilMs: () => untilMs }, (ended) => {
+    return removeUploads(store, { prefix: uploads, isOver: () => true, untilMs: () => untilMs }, (ended) => {
       if (!ended.ok) return done(ended)
       const compare = [...prefixes, uploads].map(isEmpty)
-      const own = [bucketKey, keptBucketKey, rulesKey, dayKey, countsKey].map((keyOf) => deleting(keyOf(bucket)))
-      const success = [...own, deletingUnder(grantPrefix(bucket))]
+      const own = [bucketKey, versionedBucketKey, rulesKey, dayKey, countsKey].map((keyOf) => deleteOp(keyOf(bucket)))
+      const success = [...own, deletePrefixOp(grantPrefix(bucket))]
       return store.commit({ compare, success, failure: [] }, { untilMs }, (result) => {
         if (!result.ok) done(result)
         else done(result.value.succeeded ? ok() : notEmpty(bucket))
@@ -126,32 +126,32 @@ export function removeBucket(
   })
 }
 
-const notEmpty = (bucket: string): Result<never, Problem> =>
-  problem(
+const notEmpty = (bucket: string): Result<never, S3Error> =>
+  s3Error(
     'BucketNotEmpty',
     `The bucket has objects: delete them first, for example with aws s3 rm --recursive s3://${bucket}`,
   )
 
-const hasVersions = (bucket: string): Result<never, Problem> =>
-  problem(
+const hasVersions = (bucket: string): Result<never, S3Error> =>
+  s3Error(
     'BucketNotEmpty',
     `The bucket has old versions or delete markers: delete them first, for example with rclone purge REMOTE:${bucket}`,
   )
 
 /** The default and maximum page size of a paginated ListBuckets. */
-const MOST_LISTED = 10_000
+const MAX_BUCKETS_LISTED = 10_000
 
 export const listBuckets: Operation = ({ store }, { accessKey, user, untilMs, parameters }, reply) => {
-  const most = parameters.get('max-buckets') ?? String(MOST_LISTED)
-  if (!/^\d{1,5}$/.test(most) || Number(most) < 1 || Number(most) > MOST_LISTED)
-    return reply(problem('InvalidArgument', `max-buckets must be a number from 1 to ${MOST_LISTED}.`))
+  const most = parameters.get('max-buckets') ?? String(MAX_BUCKETS_LISTED)
+  if (!/^\d{1,5}$/.test(most) || Number(most) < 1 || Number(most) > MAX_BUCKETS_LISTED)
+    return reply(s3Error('InvalidArgument', `max-buckets must be a number from 1 to ${MAX_BUCKETS_LISTED}.`))
   const token = parameters.get('continuation-token')
   const before = token === undefined ? EMPTY : fromBase64(token)
   if (before === undefined)
-    return reply(problem('InvalidArgument', 'The continuation token is not one of this server.'))
+    return reply(s3Error('InvalidArgument', 'The continuation token is not one of this server.'))
   const prefix = parameters.get('prefix')
   const isPaged = ['max-buckets', 'continuation-token', 'prefix', 'bucket-region'].some((name) => parameters.has(name))
-  const answer = (buckets: Result<readonly Bucket[], Problem>): void => {
+  const answer = (buckets: Result<readonly Bucket[], S3Error>): void => {
     if (!buckets.ok) return reply(buckets)
     const left = buckets.value.filter(({ name }) => name > latin1(before) && name.startsWith(prefix ?? ''))
     const page = isPaged ? left.slice(0, Number(most)) : left
@@ -169,7 +169,7 @@ export const listBuckets: Operation = ({ store }, { accessKey, user, untilMs, pa
       ['ContinuationToken', last === undefined ? undefined : toBase64(fromLatin1(last.name))],
       ['Prefix', prefix],
     ]
-    return reply(ok(xmlAnswer('ListAllMyBucketsResult', tree)))
+    return reply(ok(xmlResponse('ListAllMyBucketsResult', tree)))
   }
   readBuckets(store, { accessKey, untilMs }, (buckets) => {
     if (!buckets.ok || user === undefined) return answer(buckets)
@@ -177,70 +177,70 @@ export const listBuckets: Operation = ({ store }, { accessKey, user, untilMs, pa
   })
 }
 
-const ONLY_ROOT = problem('AccessDenied', 'Only root may create and delete buckets.')
+const ONLY_ROOT = s3Error('AccessDenied', 'Only root may create and delete buckets.')
 
 /** The error for a request whose bucket is neither in the path nor in a recognized host name. */
-export const NO_BUCKET_NAMED: Result<never, Problem> = problem(
+export const NO_BUCKET_NAMED: Result<never, S3Error> = s3Error(
   'NoSuchBucket',
   'The request names no bucket that exists. If your program puts the bucket into the host name, set it to path style, or start the servers with --http-host and the name behind the bucket.',
 )
 
 /** Matches headers that only object requests have. */
-const OF_OBJECTS = /^x-amz-(?:checksum-|copy-source$|meta-)/
+const OBJECT_HEADERS = /^x-amz-(?:checksum-|copy-source$|meta-)/
 
 /**
  * Distinguishes CreateBucket from a virtual-hosted-style PutObject to an unrecognized host. The body of a real
  * CreateBucket only names a region, which is ignored.
  */
-function isForBucket({ fields, isHostUnclear }: Ask, body: Uint8Array): boolean {
+function isCreateBucket({ fields, isHostUnclear }: S3Request, body: Uint8Array): boolean {
   if (isHostUnclear !== true) return true
-  if (body.length === 0) return !Array.from(fields.keys()).some((name) => OF_OBJECTS.test(name))
+  if (body.length === 0) return !Array.from(fields.keys()).some((name) => OBJECT_HEADERS.test(name))
   const xml = readXml(body)
   return xml.ok && xml.value.name === 'CreateBucketConfiguration'
 }
 
-export const createBucket: BodyOperation = (context, ask, { bytes }, reply) => {
-  if (!isForBucket(ask, bytes)) return reply(NO_BUCKET_NAMED)
-  const answer = (made: Result<unknown, Problem>): void =>
-    reply(made.ok ? ok(emptyAnswer(200, [['location', `/${ask.bucket}`]])) : made)
-  if (ask.user === undefined) return makeBucket(context, ask, answer)
+export const createBucket: BodyOperation = (context, req, { bytes }, reply) => {
+  if (!isCreateBucket(req, bytes)) return reply(NO_BUCKET_NAMED)
+  const answer = (made: Result<unknown, S3Error>): void =>
+    reply(made.ok ? ok(emptyResponse(200, [['location', `/${req.bucket}`]])) : made)
+  if (req.user === undefined) return makeBucket(context, req, answer)
   // Many clients call CreateBucket before each use, so it succeeds for non-root users if the bucket exists.
-  return headBucket(context, { ...ask, right: 'read' }, (known) =>
+  return headBucket(context, { ...req, right: 'read' }, (known) =>
     answer(!known.ok && known.error.code === 'NoSuchBucket' ? ONLY_ROOT : known),
   )
 }
 
 /** Returns an operation with a fixed response, which checks only the bucket and the caller's access. */
-function inBucket(answer: Parameters<Parameters<Operation>[2]>[0]): Operation {
-  return ({ store }, ask, reply) =>
-    store.read(guardRanges(ask), ask.untilMs, (answers) => {
-      const rest = answers.ok ? judgeGuards(ask, answers.value) : answers
+function fixedResponse(answer: Parameters<Parameters<Operation>[2]>[0]): Operation {
+  return ({ store }, req, reply) =>
+    store.read(guardRanges(req), req.untilMs, (answers) => {
+      const rest = answers.ok ? checkGuards(req, answers.value) : answers
       reply(rest.ok ? answer : rest)
     })
 }
 
-export const headBucket: Operation = inBucket(ok(emptyAnswer(200)))
+export const headBucket: Operation = fixedResponse(ok(emptyResponse(200)))
 
-export const deleteBucket: Operation = (context, ask, reply) =>
-  headBucket(context, ask, (known) => {
-    if (!known.ok || ask.user !== undefined) return reply(known.ok ? ONLY_ROOT : known)
-    return removeBucket(context, ask, (removed) => reply(removed.ok ? ok(emptyAnswer(204)) : removed))
+export const deleteBucket: Operation = (context, req, reply) =>
+  headBucket(context, req, (known) => {
+    if (!known.ok || req.user !== undefined) return reply(known.ok ? ONLY_ROOT : known)
+    return removeBucket(context, req, (removed) => reply(removed.ok ? ok(emptyResponse(204)) : removed))
   })
 
 /** An empty location means us-east-1, a region for which every client can sign. */
-export const bucketLocation: Operation = inBucket(ok(xmlAnswer('LocationConstraint', [])))
+export const bucketLocation: Operation = fixedResponse(ok(xmlResponse('LocationConstraint', [])))
 
 /** Clients probe these settings before using a bucket, and read the error code as "not configured". */
-export const noReplication: Operation = inBucket(
-  problem('ReplicationConfigurationNotFoundError', 'The bucket is not copied to another one.'),
+export const noReplication: Operation = fixedResponse(
+  s3Error('ReplicationConfigurationNotFoundError', 'The bucket is not copied to another one.'),
 )
-export const noEncryption: Operation = inBucket(
-  problem('ServerSideEncryptionConfigurationNotFoundError', 'Servers do not encrypt objects.'),
+export const noEncryption: Operation = fixedResponse(
+  s3Error('ServerSideEncryptionConfigurationNotFoundError', 'Servers do not encrypt objects.'),
 )
-export const noLocks: Operation = inBucket(
-  problem('ObjectLockConfigurationNotFoundError', 'Objects of the bucket cannot be locked.'),
+export const noLocks: Operation = fixedResponse(
+  s3Error('ObjectLockConfigurationNotFoundError', 'Objects of the bucket cannot be locked.'),
 )
-export const noTags: Operation = inBucket(problem('NoSuchTagSet', 'Buckets have no tags.'))
+export const noTags: Operation = fixedResponse(s3Error('NoSuchTagSet', 'Buckets have no tags.'))
 
 const ACL: Readonly<Tree> = [
   ['Owner', OWNER],
@@ -258,5 +258,5 @@ const ACL: Readonly<Tree> = [
     ],
   ],
 ]
-export const accessControl: Operation = inBucket(ok(xmlAnswer('AccessControlPolicy', ACL)))
-export const objectTagging: Operation = inBucket(ok(xmlAnswer('Tagging', [['TagSet', []]])))
+export const accessControl: Operation = fixedResponse(ok(xmlResponse('AccessControlPolicy', ACL)))
+export const objectTagging: Operation = fixedResponse(ok(xmlResponse('Tagging', [['TagSet', []]])))

@@ -3,24 +3,24 @@
  * write is tried optimistically, and fails on a versioned bucket.
  */
 import type { Done } from '../../platform/base/index.ts'
-import { renewed } from './ask.ts'
-import type { Problem } from './problem.ts'
-import type { Context } from './service-types.ts'
-import { addVersion, PLAIN } from './versions/writing.ts'
-import type { Change, Written } from './writing.ts'
-import { changePlain, KEPT, OUTDATED } from './writing.ts'
+import { withFreshDeadline } from './ask.ts'
+import type { S3Error } from './problem.ts'
+import type { OperationContext } from './service-types.ts'
+import { addVersion, UNVERSIONED } from './versions/writing.ts'
+import type { ObjectWrite, WriteResult } from './writing.ts'
+import { writeUnversioned, VERSIONED, OUTDATED } from './writing.ts'
 
 /**
  * Applies the write, re-evaluating preconditions after a conflict. If the new blob's placement group has moved,
  * re-replicates the blob first, so that the client need not upload it again.
  */
-export function changeObject(context: Context, change: Change, done: Done<Written, Problem>): void {
-  const { ask, content } = change
-  decide(context, change, (result) => {
+export function writeObject(context: OperationContext, change: ObjectWrite, done: Done<WriteResult, S3Error>): void {
+  const { ask: req, content } = change
+  routeWrite(context, change, (result) => {
     const isUsed = result.ok && result.value.isNew
     if (isUsed || content === undefined || !('written' in content)) return done(result)
     const { blobs, clock } = context
-    const isGone = (): boolean => ask.isGone?.() === true
+    const isGone = (): boolean => req.isCancelled?.() === true
     if (result !== OUTDATED || isGone()) {
       blobs.giveUp(content.written)
       return done(result)
@@ -29,28 +29,28 @@ export function changeObject(context: Context, change: Change, done: Done<Writte
       if (written === undefined) return done(result)
       // Do not retry for a disconnected client: it may have written something newer through another server.
       if (!isGone())
-        return changeObject(context, { ...change, ask: renewed({ clock }, ask), content: { written } }, done)
+        return writeObject(context, { ...change, ask: withFreshDeadline({ clock }, req), content: { written } }, done)
       blobs.giveUp(written)
       return done(result)
     })
   })
 }
 
-function decide(context: Context, change: Change, done: Done<Written, Problem>): void {
+function routeWrite(context: OperationContext, change: ObjectWrite, done: Done<WriteResult, S3Error>): void {
   const { kept, lines } = context
   const { bucket, key } = change.ask
   if (kept.has(bucket))
     return lines.enter(`${bucket}/${key}`, (leave) =>
       addVersion(context, change, (result) => {
         leave()
-        if (result !== PLAIN) return done(result)
+        if (result !== UNVERSIONED) return done(result)
         kept.delete(bucket)
-        return decide(context, change, done)
+        return routeWrite(context, change, done)
       }),
     )
-  return changePlain(context, change, (result) => {
-    if (result !== KEPT) return done(result)
+  return writeUnversioned(context, change, (result) => {
+    if (result !== VERSIONED) return done(result)
     kept.add(bucket)
-    return decide(context, change, done)
+    return routeWrite(context, change, done)
   })
 }

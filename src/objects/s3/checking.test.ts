@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { fromLatin1, latin1, ok } from '../../platform/base/index.ts'
-import { contentNames, encodeBlobList, encodeLostBlob, lostKey, putting } from '../metadata/index.ts'
+import { contentKeys, encodeBlobList, encodeLostBlob, lostKey, putOp } from '../metadata/index.ts'
 import type { UnaryHandler } from '../../api/listener/index.ts'
 import type { CheckFilesResponse } from '../../protocol/wire/index.ts'
 import { decodeCheckFilesResponse, encodeCheckFilesRequest } from '../../protocol/wire/index.ts'
-import type { CheckingContext } from './checking.ts'
+import type { CheckObjectsContext } from './checking.ts'
 import { checkHandler } from './checking.ts'
 import { MemorySpace } from './memory-space.testkit.ts'
 
@@ -23,10 +23,10 @@ function spaceWithFiles(): MemorySpace {
   const space = new MemorySpace()
   const success = Array.from({ length: OBJECTS }, (_, at) => {
     const blob = { shard: at % 2 === 0 ? ENDANGERED : 6, id: String(at).padStart(32, '0'), sizeBytes: 10 }
-    const lost = at % 1000 === 1 ? [putting(lostKey(blob), encodeLostBlob({ lostBytes: 1, wholeOn: [] }))] : []
+    const lost = at % 1000 === 1 ? [putOp(lostKey(blob), encodeLostBlob({ lostBytes: 1, wholeOn: [] }))] : []
     // Some objects have a per-version blob list.
-    const { list } = contentNames(nameOf(at), { version: at % 5 === 0 ? VERSION : '', isNull: false })
-    return [putting(fromLatin1(list), encodeBlobList({ blobs: [blob] })), ...lost]
+    const { list } = contentKeys(nameOf(at), { version: at % 5 === 0 ? VERSION : '', isNull: false })
+    return [putOp(fromLatin1(list), encodeBlobList({ blobs: [blob] })), ...lost]
   }).flat()
   space.store.commit({ compare: [], success, failure: [] }, { untilMs: 0 }, () => {})
   space.settle()
@@ -37,7 +37,7 @@ test('every lost or at-risk object is reported once, in pages that meet their de
   const space = spaceWithFiles()
   let nowMs = 1_000_000
   let takesMs = 0
-  const context: CheckingContext = {
+  const context: CheckObjectsContext = {
     world: { clock: { monotonicMs: () => nowMs, wallMs: () => 0, setTimer: () => assert.fail() } },
     store: {
       read(ranges, untilMs, done) {
@@ -52,7 +52,7 @@ test('every lost or at-risk object is reported once, in pages that meet their de
     missingNameCopies: () => 0,
     refresh: (_untilMs, done) => done(ok()),
   }
-  const ask = (bucket: string, after: Uint8Array): CheckFilesResponse => {
+  const req = (bucket: string, after: Uint8Array): CheckFilesResponse => {
     let answer: Uint8Array | undefined
     const call = {
       deadlineMs: nowMs + 60_000,
@@ -77,7 +77,7 @@ test('every lost or at-risk object is reported once, in pages that meet their de
     let after: Uint8Array = new Uint8Array()
     do {
       const beganMs = nowMs
-      const { files, next, nameCopies, nameCopiesLeft } = ask(within, after)
+      const { files, next, nameCopies, nameCopiesLeft } = req(within, after)
       assert.ok(files.length <= 1_100 && nowMs - beganMs < 3_000, `${files.length} files in ${nowMs - beganMs} ms`)
       assert.deepEqual([nameCopies, nameCopiesLeft], [3, 1])
       for (const { bucket, key, lostBytes, version } of files) {

@@ -3,30 +3,30 @@ import type { Done, Result } from '../../platform/base/index.ts'
 import { EMPTY, fromLatin1, latin1, ok } from '../../platform/base/index.ts'
 import { toStatus } from '../../api/etcd/index.ts'
 import type { UnaryHandler } from '../../api/listener/index.ts'
-import type { CheckFilesRequest, CheckFilesResponse, FilesServer, LostFile } from '../../protocol/wire/index.ts'
+import type { CheckFilesRequest, CheckFilesResponse, ServerBlobStats, LostObject } from '../../protocol/wire/index.ts'
 import { decodeCheckFilesRequest, encodeCheckFilesResponse } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { failureOf } from './handlers.ts'
-import type { Problem } from './problem.ts'
-import { problem } from './problem.ts'
-import type { FilesHealth, InspectFiles } from '../metadata/index.ts'
-import type { Context } from './service-types.ts'
+import type { S3Error } from './problem.ts'
+import { s3Error } from './problem.ts'
+import type { BlobHealth, InspectBlobs } from '../metadata/index.ts'
+import type { OperationContext } from './service-types.ts'
 import type { Store } from './store.ts'
 import {
-  behind,
+  latin1PrefixEnd,
   decodeLostBlob,
   decodeBlobList,
-  LISTS,
+  BLOB_LISTS,
   LOST_BLOBS,
-  NAMED_LISTS,
+  VERSION_BLOB_LISTS,
   range,
-  versionIn,
+  parseVersionKey,
 } from '../metadata/index.ts'
 
-export type CheckingContext = Pick<Context, 'pageRecords'> & {
+export type CheckObjectsContext = Pick<OperationContext, 'pageRecords'> & {
   readonly world: Pick<World, 'clock'>
   readonly store: Pick<Store, 'read'>
-  readonly inspect: InspectFiles
+  readonly inspect: InspectBlobs
   /** The members with a replica of the object metadata space, which includes inline objects. */
   readonly nameCopies: () => readonly bigint[]
   /** How many replicas the object metadata space is missing. */
@@ -35,21 +35,21 @@ export type CheckingContext = Pick<Context, 'pageRecords'> & {
   readonly refresh: (untilMs: number, done: (fresh: Result<void>) => void) => void
 }
 
-const PATIENCE_MS = 10_000
+const TIMEOUT_MS = 10_000
 const PAGE = 100
 const LOST_PAGE = 1_000
 /** Limits on the size and duration of one response. The caller paginates. */
-const MOST_PAGES = 10
-const LONGEST_MS = 2_000
+const MAX_PAGES = 10
+const MAX_SCAN_MS = 2_000
 
 export const checkHandler =
-  (context: CheckingContext): UnaryHandler =>
+  (context: CheckObjectsContext): UnaryHandler =>
   (message, call) => {
     const request = decodeCheckFilesRequest(message)
     if (!request.ok) return call.fail(toStatus(request.error))
-    const untilMs = Math.min(call.deadlineMs, context.world.clock.monotonicMs() + PATIENCE_MS)
+    const untilMs = Math.min(call.deadlineMs, context.world.clock.monotonicMs() + TIMEOUT_MS)
     const check = (): void =>
-      checkFiles(context, request.value, untilMs, (checked) => {
+      checkObjects(context, request.value, untilMs, (checked) => {
         if (checked.ok) call.respond([encodeCheckFilesResponse(checked.value)])
         else call.fail(toStatus(failureOf(checked.error)))
       })
@@ -58,49 +58,58 @@ export const checkHandler =
     return context.refresh(untilMs, (fresh) => (fresh.ok ? check() : call.fail(toStatus(fresh.error))))
   }
 
-function checkFiles(
-  context: CheckingContext,
+function checkObjects(
+  context: CheckObjectsContext,
   { without, after, bucket }: CheckFilesRequest,
   untilMs: number,
-  done: Done<CheckFilesResponse, Problem>,
+  done: Done<CheckFilesResponse, S3Error>,
 ): void {
   const names = context.nameCopies()
   // No bucket has been created yet.
   if (names.length === 0)
     return done(ok({ files: [], next: EMPTY, servers: [], nameCopies: 0, nameCopiesLeft: 0, missing: 0 }))
   return context.inspect(without, untilMs, (health) => {
-    if (health === undefined) return done(UNREACHED)
+    if (health === undefined) return done(METADATA_UNAVAILABLE)
     const { endangered, away } = health
     // An unreachable member may never return, so its replica does not count.
     const left = names.filter((id) => !without.includes(id) && !away.has(id))
     const named = { nameCopies: names.length, nameCopiesLeft: left.length }
     // Missing metadata replicas count in addition to missing blob replicas.
     const counts = { ...named, missing: health.missing + context.missingNameCopies() }
-    const servers = [...health.servers, ...awayWithNames(names, health)]
+    const servers = [...health.servers, ...unreachableMetadataServers(names, health)]
     return readLost(context, untilMs, (lost) => {
       if (!lost.ok) return done(lost)
       if (lost.value.size === 0 && endangered.size === 0)
         return done(ok({ files: [], next: EMPTY, servers, ...counts }))
-      return findFiles(context, { lost: lost.value, endangered, bucket, after: latin1(after), untilMs }, (found) =>
-        done(found.ok ? ok({ ...found.value, servers, ...counts }) : found),
+      return findAffectedObjects(
+        context,
+        { lost: lost.value, endangered, bucket, after: latin1(after), untilMs },
+        (found) => done(found.ok ? ok({ ...found.value, servers, ...counts }) : found),
       )
     })
   })
 }
 
 /** Unreachable members that hold only metadata. They are reported too: inline objects are under-replicated. */
-const awayWithNames = (names: readonly bigint[], { servers, away }: FilesHealth): readonly FilesServer[] =>
+const unreachableMetadataServers = (
+  names: readonly bigint[],
+  { servers, away }: BlobHealth,
+): readonly ServerBlobStats[] =>
   names
     .filter((id) => away.has(id) && servers.every(({ memberId }) => memberId !== id))
     .map((memberId) => ({ memberId, isAway: true, parts: 0, bytes: 0, late: 0, unchecked: 0, isFull: false }))
 
-const UNREACHED = problem('ServiceUnavailable', 'Object metadata (.files) could not be read: try again.')
+const METADATA_UNAVAILABLE = s3Error('ServiceUnavailable', 'Object metadata (.files) could not be read: try again.')
 
 /** Reads the number of lost bytes of each damaged blob, by blob id. */
-function readLost({ store }: CheckingContext, untilMs: number, done: Done<ReadonlyMap<string, number>, Problem>): void {
+function readLost(
+  { store }: CheckObjectsContext,
+  untilMs: number,
+  done: Done<ReadonlyMap<string, number>, S3Error>,
+): void {
   const lost = new Map<string, number>()
   const page = (from: string): void =>
-    store.read([range(fromLatin1(from), fromLatin1(behind(LOST_BLOBS)), LOST_PAGE)], untilMs, (answers) => {
+    store.read([range(fromLatin1(from), fromLatin1(latin1PrefixEnd(LOST_BLOBS)), LOST_PAGE)], untilMs, (answers) => {
       if (!answers.ok) return done(answers)
       const stored = answers.value[0]?.kvs ?? []
       for (const { key, value } of stored) {
@@ -122,19 +131,19 @@ type Search = {
 }
 
 /** The key prefixes of blob lists: for null versions, and for all other versions. */
-const ALL_LISTS = [LISTS, NAMED_LISTS] as const
+const ALL_LISTS = [BLOB_LISTS, VERSION_BLOB_LISTS] as const
 
 /** Scans the blob lists of all objects, because there is no index from blob to object. */
-function findFiles(
-  { world: { clock }, store, pageRecords = PAGE }: CheckingContext,
+function findAffectedObjects(
+  { world: { clock }, store, pageRecords = PAGE }: CheckObjectsContext,
   { lost, endangered, bucket: within, after, untilMs }: Search,
-  done: Done<Pick<CheckFilesResponse, 'files' | 'next'>, Problem>,
+  done: Done<Pick<CheckFilesResponse, 'files' | 'next'>, S3Error>,
 ): void {
-  const files: LostFile[] = []
+  const files: LostObject[] = []
   const prefixes = ALL_LISTS.map((lists) => (within === '' ? lists : `${lists}${within}/`))
-  const endMs = Math.min(untilMs, clock.monotonicMs() + LONGEST_MS)
+  const endMs = Math.min(untilMs, clock.monotonicMs() + MAX_SCAN_MS)
   const page = (prefix: string, at: string): void =>
-    store.read([range(fromLatin1(at), fromLatin1(behind(prefix)), pageRecords)], untilMs, (answers) => {
+    store.read([range(fromLatin1(at), fromLatin1(latin1PrefixEnd(prefix)), pageRecords)], untilMs, (answers) => {
       if (!answers.ok) return done(answers)
       const stored = answers.value[0]?.kvs ?? []
       for (const { key, value } of stored) {
@@ -142,8 +151,8 @@ function findFiles(
         const blobs = list.ok ? list.value.blobs : []
         const lostBytes = blobs.reduce((sum, { id }) => sum + (lost.get(id) ?? 0), 0)
         if (lostBytes === 0 && !blobs.some(({ shard }) => endangered.has(shard))) continue
-        const listed = latin1(key).slice(LISTS.length)
-        const { name: path, id } = prefix.startsWith(LISTS) ? { name: listed, id: '' } : versionIn(listed)
+        const listed = latin1(key).slice(BLOB_LISTS.length)
+        const { name: path, id } = prefix.startsWith(BLOB_LISTS) ? { name: listed, id: '' } : parseVersionKey(listed)
         const [, bucket = '', name = ''] = /^([^/]*)\/([^]*)$/.exec(path) ?? []
         const sizeBytes = blobs.reduce((sum, blob) => sum + blob.sizeBytes, 0)
         files.push({ bucket, key: fromLatin1(name), sizeBytes, lostBytes, version: id })
@@ -153,12 +162,12 @@ function findFiles(
       const following = isOver ? prefixes[prefixes.indexOf(prefix) + 1] : prefix
       if (following === undefined) return done(ok({ files, next: EMPTY }))
       const next = isOver ? following : `${latin1(last.key)}\0`
-      if (files.length >= MOST_PAGES * pageRecords || clock.monotonicMs() >= endMs)
+      if (files.length >= MAX_PAGES * pageRecords || clock.monotonicMs() >= endMs)
         return done(ok({ files, next: fromLatin1(next) }))
       return page(following, next)
     })
   // The caller's cursor is used only if it points into the blob lists.
-  const [first = LISTS] = prefixes
+  const [first = BLOB_LISTS] = prefixes
   const begun = prefixes.find((prefix) => after.startsWith(prefix))
   page(begun ?? first, begun === undefined ? first : after)
 }

@@ -6,8 +6,8 @@ import fc from 'fast-check'
 import type { Result } from '../../platform/base/index.ts'
 import { concatBytes, text, utf8 } from '../../platform/base/index.ts'
 import { SEED } from '../../platform/base/property-seed.testkit.ts'
-import { checkFraming, unframe } from './chunked.ts'
-import type { Problem } from './problem.ts'
+import { checkFraming, createChunkedDecoder } from './chunked.ts'
+import type { S3Error } from './problem.ts'
 import type { Signature } from './signature.ts'
 
 type Opened = { readonly content: Uint8Array; readonly trailers: ReadonlyMap<string, string> }
@@ -55,9 +55,9 @@ const TRAILED_BODY = signedBody(
   TRAILER,
 )
 /** Decodes the body, fed in slices of `pieceBytes`. */
-const unframed = (body: Uint8Array, signature: Signature, pieceBytes = body.length): Result<Opened, Problem> => {
+const unframed = (body: Uint8Array, signature: Signature, pieceBytes = body.length): Result<Opened, S3Error> => {
   const content: Uint8Array[] = []
-  const unframing = unframe(
+  const unframing = createChunkedDecoder(
     signature,
     SECRET,
     () => sha256.create(),
@@ -124,7 +124,7 @@ test('a single chunk may be 4 GiB or larger', () => {
   const piece = new Uint8Array(268_435_456)
   const pieces = 4_294_967_296 / piece.length
   let sizeBytes = 0
-  const unframing = unframe(
+  const unframing = createChunkedDecoder(
     UNSIGNED,
     SECRET,
     () => sha256.create(),

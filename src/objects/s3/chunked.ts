@@ -6,10 +6,10 @@
 import type { Result } from '../../platform/base/index.ts'
 import { latin1, ok, toHex, utf8 } from '../../platform/base/index.ts'
 import type { Hasher } from '../../platform/world/index.ts'
-import type { Problem } from './problem.ts'
-import { problem } from './problem.ts'
+import type { S3Error } from './problem.ts'
+import { s3Error } from './problem.ts'
 import type { Signature } from './signature.ts'
-import { equalText, sign, signingKey } from './signature.ts'
+import { constantTimeEqual, sign, signingKey } from './signature.ts'
 
 type Framing = { readonly isSigned: boolean; readonly hasTrailer: boolean }
 
@@ -24,42 +24,42 @@ const SIGNED_CHUNK = 'AWS4-HMAC-SHA256-PAYLOAD'
 const SIGNED_TRAILER = 'AWS4-HMAC-SHA256-TRAILER'
 const TRAILER_SIGNATURE = 'x-amz-trailer-signature'
 const LF = 10
-const LONGEST_LINE = 1024
-const MOST_TRAILERS = 16
+const MAX_LINE_BYTES = 1024
+const MAX_TRAILERS = 16
 /** minio-go sends an extra empty line after the checksum trailer, before the signature or the final line. */
-const MOST_EMPTY_LINES = 2
+const MAX_EMPTY_LINES = 2
 
-export function isFramed(payload: string): boolean {
+export function isAwsChunked(payload: string): boolean {
   return payload.startsWith('STREAMING-')
 }
 
 /** A chunk's data is emitted before its signature is verified: do not commit it until `end` succeeds. */
-export interface Unframing {
-  push(bytes: Uint8Array): Result<void, Problem>
+export interface BodyDecoder {
+  push(bytes: Uint8Array): Result<void, S3Error>
   /** Returns the trailers. */
-  end(): Result<ReadonlyMap<string, string>, Problem>
+  end(): Result<ReadonlyMap<string, string>, S3Error>
 }
 
 /** Rejects unsupported `STREAMING-*` payload types. */
-export function checkFraming(payload: string): Result<void, Problem> {
-  if (!isFramed(payload) || KINDS.has(payload)) return ok()
-  return problem('NotImplemented', `Bodies of the kind ${payload} are not served here.`)
+export function checkFraming(payload: string): Result<void, S3Error> {
+  if (!isAwsChunked(payload) || KINDS.has(payload)) return ok()
+  return s3Error('NotImplemented', `Bodies of the kind ${payload} are not served here.`)
 }
 
 /** The signature must have passed `checkFraming`. `sha256` creates a hasher. */
-export function unframe(
+export function createChunkedDecoder(
   signature: Signature,
   secret: string,
   sha256: () => Hasher,
   onContent: (bytes: Uint8Array) => void,
-): Unframing {
+): BodyDecoder {
   const kind = KINDS.get(signature.payload) ?? { isSigned: true, hasTrailer: true }
-  return new Unframer(kind, new Chain(signature, secret), sha256, onContent)
+  return new ChunkedDecoder(kind, new SignatureChain(signature, secret), sha256, onContent)
 }
 
-class Unframer implements Unframing {
+class ChunkedDecoder implements BodyDecoder {
   readonly #kind: Framing
-  readonly #chain: Chain
+  readonly #chain: SignatureChain
   readonly #sha256: () => Hasher
   readonly #onContent: (bytes: Uint8Array) => void
   /** The parser state: the token expected next. */
@@ -73,14 +73,14 @@ class Unframer implements Unframing {
   /** The number of empty lines since the last chunk. */
   #emptyLines = 0
 
-  constructor(kind: Framing, chain: Chain, sha256: () => Hasher, onContent: (bytes: Uint8Array) => void) {
+  constructor(kind: Framing, chain: SignatureChain, sha256: () => Hasher, onContent: (bytes: Uint8Array) => void) {
     this.#kind = kind
     this.#chain = chain
     this.#sha256 = sha256
     this.#onContent = onContent
   }
 
-  push(bytes: Uint8Array): Result<void, Problem> {
+  push(bytes: Uint8Array): Result<void, S3Error> {
     let at = 0
     while (at < bytes.length) {
       if (this.#next === 'bytes') {
@@ -97,7 +97,7 @@ class Unframer implements Unframing {
       if (this.#next === 'nothing') return malformed('something follows its end')
       const end = bytes.indexOf(LF, at)
       this.#line += latin1(bytes, end === -1 ? bytes.length : end, at)
-      if (this.#line.length > LONGEST_LINE) return malformed('a line is too long')
+      if (this.#line.length > MAX_LINE_BYTES) return malformed('a line is too long')
       if (end === -1) break
       at = end + 1
       const line = this.#line.endsWith('\r') ? this.#line.slice(0, -1) : this.#line
@@ -108,11 +108,11 @@ class Unframer implements Unframing {
     return ok()
   }
 
-  end(): Result<ReadonlyMap<string, string>, Problem> {
+  end(): Result<ReadonlyMap<string, string>, S3Error> {
     // Some clients omit the final empty line, and most send only one.
     if (this.#next === 'trailer' && this.#line === '') this.#next = 'nothing'
     if (this.#next === 'trailer') return malformed('the fields after the last chunk are malformed')
-    if (this.#next !== 'nothing') return problem('IncompleteBody', 'The body ends before its last chunk.')
+    if (this.#next !== 'nothing') return s3Error('IncompleteBody', 'The body ends before its last chunk.')
     const signed = this.#trailers.get(TRAILER_SIGNATURE)
     this.#trailers.delete(TRAILER_SIGNATURE)
     if (this.#kind.isSigned && this.#kind.hasTrailer) {
@@ -124,15 +124,15 @@ class Unframer implements Unframing {
     return ok(this.#trailers)
   }
 
-  #take(line: string): Result<void, Problem> {
+  #take(line: string): Result<void, S3Error> {
     if (this.#next === 'line end') {
       this.#next = 'size'
       return line === '' ? ok() : malformed('a chunk is longer than its size')
     }
     if (this.#next === 'trailer') {
       const at = line.indexOf(':')
-      if (line === '') this.#next = ++this.#emptyLines < MOST_EMPTY_LINES ? 'trailer' : 'nothing'
-      else if (at < 1 || this.#trailers.size >= MOST_TRAILERS)
+      if (line === '') this.#next = ++this.#emptyLines < MAX_EMPTY_LINES ? 'trailer' : 'nothing'
+      else if (at < 1 || this.#trailers.size >= MAX_TRAILERS)
         return malformed('the fields after the last chunk are malformed')
       else this.#trailers.set(line.slice(0, at).trim().toLowerCase(), line.slice(at + 1).trim())
       return ok()
@@ -159,16 +159,16 @@ class Unframer implements Unframing {
   }
 }
 
-function malformed(why: string): Result<never, Problem> {
-  return problem('InvalidRequest', `The body is not aws-chunked: ${why}.`)
+function malformed(why: string): Result<never, S3Error> {
+  return s3Error('InvalidRequest', `The body is not aws-chunked: ${why}.`)
 }
 
-function forged(): Result<never, Problem> {
-  return problem('SignatureDoesNotMatch', 'The signature of a chunk does not fit its bytes.')
+function forged(): Result<never, S3Error> {
+  return s3Error('SignatureDoesNotMatch', 'The signature of a chunk does not fit its bytes.')
 }
 
 /** Verifies chunk signatures. Each covers the previous one, so chunks cannot be dropped or reordered. */
-class Chain {
+class SignatureChain {
   readonly #signature: Signature
   readonly #key: Uint8Array
   #last: string
@@ -183,6 +183,6 @@ class Chain {
     const { time, scope } = this.#signature
     const right = sign(this.#key, [algorithm, time, scope, this.#last, ...hashes])
     this.#last = right
-    return equalText(right, signed)
+    return constantTimeEqual(right, signed)
   }
 }

@@ -2,14 +2,14 @@
 import assert from 'node:assert/strict'
 import { concatBytes, crc32, ok } from '../../platform/base/index.ts'
 import type { Blobs, WrittenBlob } from '../../storage/blobs/index.ts'
-import type { Answer } from './answer.ts'
+import type { S3Response } from './answer.ts'
 import { digestsOf } from './digests.ts'
 import { knowsVersions, MemorySpace } from './memory-space.testkit.ts'
-import type { Context } from './service-types.ts'
+import type { OperationContext } from './service-types.ts'
 
 export function contentSpace(): {
   readonly space: MemorySpace
-  readonly context: Context
+  readonly context: OperationContext
   readonly blob: (bytes: Uint8Array) => WrittenBlob
 } {
   const space = new MemorySpace()
@@ -43,7 +43,7 @@ export function contentSpace(): {
       }
     },
   }
-  const context: Context = {
+  const context: OperationContext = {
     store: space.store,
     blobs,
     clock: { wallMs: () => 1000, monotonicMs: () => 0 },
@@ -55,7 +55,7 @@ export function contentSpace(): {
 }
 
 /** Reads a response's whole body. */
-export function contentIn({ body, content }: Pick<Answer, 'body' | 'content'>): Uint8Array {
+export function contentIn({ body, content }: Pick<S3Response, 'body' | 'content'>): Uint8Array {
   const pieces = [body]
   const readOn = (): void =>
     content?.next((read) => {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { crc32, utf8 } from '../../platform/base/index.ts'
-import { checkPayload, comparing } from './content.ts'
+import { checkPayload, createBodyVerifier } from './content.ts'
 import { digestsOf } from './digests.ts'
 
 /** The SHA-256 of `hello`. */
@@ -10,7 +10,7 @@ const HELLO = '2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824'
 const FRAMED = 'STREAMING-UNSIGNED-PAYLOAD-TRAILER'
 
 /** Returns the stored checksums, or the error code. */
-function judged(payload: string, body: string, fields: Readonly<Record<string, string>> = {}, needed?: 'crc32') {
+function checked(payload: string, body: string, fields: Readonly<Record<string, string>> = {}, needed?: 'crc32') {
   const signature = {
     payload,
     keyId: '',
@@ -21,7 +21,7 @@ function judged(payload: string, body: string, fields: Readonly<Record<string, s
     signedFields: [],
     signature: '',
   }
-  const comparison = comparing(
+  const comparison = createBodyVerifier(
     { fields: new Map(Object.entries(fields)) },
     { signature, secret: '' },
     digestsOf({ checksum: crc32 }),
@@ -35,8 +35,8 @@ function judged(payload: string, body: string, fields: Readonly<Record<string, s
 test('the payload hash is verified case-insensitively, and invalid values are rejected', () => {
   for (const payload of [HELLO, HELLO.toUpperCase()]) {
     assert.equal(checkPayload({ payload }).ok, true)
-    assert.deepEqual(judged(payload, 'hello'), [])
-    assert.equal(judged(payload, 'hallo'), 'XAmzContentSHA256Mismatch')
+    assert.deepEqual(checked(payload, 'hello'), [])
+    assert.equal(checked(payload, 'hallo'), 'XAmzContentSHA256Mismatch')
   }
   for (const payload of ['', 'none', HELLO.slice(1), 'unsigned-payload', 'STREAMING-SOMETHING'])
     assert.equal(checkPayload({ payload }).ok, false, payload)
@@ -44,16 +44,16 @@ test('the payload hash is verified case-insensitively, and invalid values are re
 
 test('an announced checksum trailer must be present and correct', () => {
   const fields = { 'x-amz-trailer': 'x-amz-checksum-crc32' }
-  assert.deepEqual(judged(FRAMED, '5\r\nhello\r\n0\r\nx-amz-checksum-crc32:NhCmhg==\r\n\r\n', fields), ['NhCmhg=='])
-  assert.equal(judged(FRAMED, '5\r\nhello\r\n0\r\nx-amz-checksum-crc32:AAAAAA==\r\n\r\n', fields), 'BadDigest')
-  assert.equal(judged(FRAMED, '5\r\nhello\r\n0\r\n\r\n', fields), 'InvalidRequest')
+  assert.deepEqual(checked(FRAMED, '5\r\nhello\r\n0\r\nx-amz-checksum-crc32:NhCmhg==\r\n\r\n', fields), ['NhCmhg=='])
+  assert.equal(checked(FRAMED, '5\r\nhello\r\n0\r\nx-amz-checksum-crc32:AAAAAA==\r\n\r\n', fields), 'BadDigest')
+  assert.equal(checked(FRAMED, '5\r\nhello\r\n0\r\n\r\n', fields), 'InvalidRequest')
   // An unannounced checksum trailer is rejected, because it would go unverified.
-  assert.equal(judged(FRAMED, '5\r\nhello\r\n0\r\nx-amz-checksum-crc32:AAAAAA==\r\n\r\n'), 'InvalidRequest')
+  assert.equal(checked(FRAMED, '5\r\nhello\r\n0\r\nx-amz-checksum-crc32:AAAAAA==\r\n\r\n'), 'InvalidRequest')
   // Other trailers are ignored.
-  assert.deepEqual(judged(FRAMED, '5\r\nhello\r\n0\r\nx-note:1\r\n\r\n'), [])
+  assert.deepEqual(checked(FRAMED, '5\r\nhello\r\n0\r\nx-note:1\r\n\r\n'), [])
 })
 
 test('a multipart upload’s checksum is computed if the client sends none', () => {
-  assert.deepEqual(judged(HELLO, 'hello', {}, 'crc32'), ['NhCmhg=='])
-  assert.equal(judged(HELLO, 'hello', { 'x-amz-checksum-crc32': 'AAAAAA==' }, 'crc32'), 'BadDigest')
+  assert.deepEqual(checked(HELLO, 'hello', {}, 'crc32'), ['NhCmhg=='])
+  assert.equal(checked(HELLO, 'hello', { 'x-amz-checksum-crc32': 'AAAAAA==' }, 'crc32'), 'BadDigest')
 })

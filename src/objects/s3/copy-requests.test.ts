@@ -2,16 +2,16 @@
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { test } from 'node:test'
-import { type Sent, Service, switching, textsIn } from './service.testkit.ts'
+import { type TestRequest, Service, versioningBody, textsIn } from './service.testkit.ts'
 
-const from = (source: string, fields: Sent['fields'] = {}): Sent => ({
+const from = (source: string, fields: TestRequest['fields'] = {}): TestRequest => ({
   fields: { 'x-amz-copy-source': source, ...fields },
 })
 const digest = (algorithm: string, body: string): string => createHash(algorithm).update(body).digest('base64')
 
 function bucketWith(versioning: string | undefined): Service {
   const service = Service.withBucket()
-  if (versioning !== undefined) service.must('PUT /photos?versioning', switching(versioning))
+  if (versioning !== undefined) service.must('PUT /photos?versioning', versioningBody(versioning))
   return service
 }
 
@@ -71,7 +71,8 @@ test('a copy gets the requested checksum, or else that of its source', () => {
 test('a copy with an unknown checksum or metadata directive is rejected', () => {
   const service = Service.withBucket()
   service.must('PUT /photos/a')
-  const outcome = (fields: Sent['fields']): string => service.ask('PUT /photos/b', from('photos/a', fields)).outcome
+  const outcome = (fields: TestRequest['fields']): string =>
+    service.ask('PUT /photos/b', from('photos/a', fields)).outcome
   assert.equal(outcome({ 'x-amz-checksum-algorithm': 'MD4' }), '400 InvalidRequest')
   assert.equal(outcome({ 'x-amz-metadata-directive': 'REPLAC' }), '400 InvalidArgument')
   assert.equal(service.ask('HEAD /photos/b').outcome, '404')
@@ -89,7 +90,7 @@ test('a copy onto itself never undoes a concurrent write or deletion', () => {
           for (let at = 0, questions = 1; at < questions; at++) {
             const service = new Service(start)
             let asked = 0
-            service.onQuestion = () => {
+            service.onRequest = () => {
               if (asked++ !== at) return
               const other = new Service(service, service.space)
               if (written === undefined) other.must('DELETE /photos/a')
@@ -98,7 +99,7 @@ test('a copy onto itself never undoes a concurrent write or deletion', () => {
             service.ask('PUT /photos/a', from('photos/a', fields))
             if (asked <= at) break
             questions++
-            service.onQuestion = () => {}
+            service.onRequest = () => {}
             const { outcome, text } = service.ask('GET /photos/a')
             assert.equal(outcome === '404 NoSuchKey' ? undefined : text, written, `${versioning} ${body} ${at}`)
           }

@@ -1,25 +1,25 @@
 /** Parses `x-amz-copy-source`: a URL-encoded `BUCKET/KEY`, optionally followed by `?versionId=ID`. */
 import type { Result } from '../../platform/base/index.ts'
 import { latin1, ok } from '../../platform/base/index.ts'
-import type { Ask } from './ask.ts'
-import { placeOf } from './ask.ts'
+import type { S3Request } from './ask.ts'
+import { parseObjectPath } from './ask.ts'
 import { percentDecoded } from './percent.ts'
-import type { Problem } from './problem.ts'
-import { problem } from './problem.ts'
+import type { S3Error } from './problem.ts'
+import { s3Error } from './problem.ts'
 
 export type CopySource = {
   /** The objects that the header can mean. The first that exists is the source. */
-  readonly places: readonly Pick<Ask, 'bucket' | 'key'>[]
+  readonly places: readonly Pick<S3Request, 'bucket' | 'key'>[]
   readonly version: string | undefined
 }
 
 /** Clients that encode the whole path in one piece also encode its slashes. */
 const SOURCE = /^(?:\/|%2[Ff])*([^/?%]+)(\/|%2[Ff])([^?]+)(?:\?versionId=([^&]*))?$/
 
-export function parseCopySource(header: string): Result<CopySource, Problem> {
+export function parseCopySource(header: string): Result<CopySource, S3Error> {
   const [, bucket, separator, key = '', version = ''] = SOURCE.exec(header) ?? []
   if (bucket === undefined)
-    return problem(
+    return s3Error(
       'InvalidArgument',
       'x-amz-copy-source must be a URL-encoded BUCKET/KEY, with ?versionId=ID or without.',
     )
@@ -28,7 +28,7 @@ export function parseCopySource(header: string): Result<CopySource, Problem> {
   const spaced = key.replaceAll('+', ' ')
   const places: CopySource['places'][number][] = []
   for (const one of new Set(separator === '/' ? [key, spaced] : [spaced])) {
-    const place = placeOf(`/${bucket}/${one}`)
+    const place = parseObjectPath(`/${bucket}/${one}`)
     if (!place.ok) return place
     places.push(place.value)
   }

@@ -3,32 +3,32 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { crc32, latin1, utf8 } from '../../platform/base/index.ts'
 import type { BlobName } from '../../storage/blobs/index.ts'
-import type { Answer } from './answer.ts'
-import type { Ask } from './ask.ts'
+import type { S3Response } from './answer.ts'
+import type { S3Request } from './ask.ts'
 import { makeBucket } from './buckets.ts'
 import { copyObject } from './copying.ts'
 import { digestsOf } from './digests.ts'
 import { knowsVersions, MemorySpace } from './memory-space.testkit.ts'
-import { copyContent, readValue } from './object-reading.ts'
+import { copyContent, readInline } from './object-reading.ts'
 import { putObject } from './objects.ts'
-import type { Problem } from './problem.ts'
-import type { Context } from './service-types.ts'
-import { decodeBlobList, blobKey, shardKey, deleting, putting } from '../metadata/index.ts'
+import type { S3Error } from './problem.ts'
+import type { OperationContext } from './service-types.ts'
+import { decodeBlobList, blobKey, placementGroupKey, deleteOp, putOp } from '../metadata/index.ts'
 
 type Told = number | string
 type Reply = (
-  answer: { readonly ok: true; readonly value: Answer } | { readonly ok: false; readonly error: Problem },
+  answer: { readonly ok: true; readonly value: S3Response } | { readonly ok: false; readonly error: S3Error },
 ) => void
 
 function bench(): {
   readonly space: MemorySpace
-  readonly context: Context
-  readonly ask: (fields?: Readonly<Record<string, string>>) => Ask
+  readonly context: OperationContext
+  readonly ask: (fields?: Readonly<Record<string, string>>) => S3Request
   readonly now: (run: (reply: Reply) => void) => Told
 } {
   const space = new MemorySpace()
   const { store, blobs } = space
-  const context: Context = {
+  const context: OperationContext = {
     store,
     blobs,
     clock: { wallMs: () => 1000, monotonicMs: () => 0 },
@@ -37,17 +37,17 @@ function bench(): {
     ...knowsVersions(),
   }
   const rest = { method: 'PUT', origin: '', path: '', user: undefined, right: 'write', parameters: new Map() } as const
-  const ask = (fields = {}): Ask => {
+  const req = (fields = {}): S3Request => {
     const own = { bucket: 'photos', key: 'a', accessKey: 'KEY', untilMs: 0 }
     return { ...rest, ...own, fields: new Map(Object.entries(fields)) }
   }
-  store.commit({ compare: [], success: [putting(utf8('k/KEY'), utf8(''))], failure: [] }, { untilMs: 0 }, () => {})
-  makeBucket(context, ask(), () => {})
+  store.commit({ compare: [], success: [putOp(utf8('k/KEY'), utf8(''))], failure: [] }, { untilMs: 0 }, () => {})
+  makeBucket(context, req(), () => {})
   space.settle()
   return {
     space,
     context,
-    ask,
+    ask: req,
     now(run) {
       let told: Told = 'no answer'
       run((answer) => (told = answer.ok ? answer.value.status : answer.error.code))
@@ -91,7 +91,7 @@ test('a copy whose client has disconnected does not overwrite a newer write', ()
   const revisions = [0]
   const store = { ...b.space.store, revision: () => revisions.shift() ?? b.space.store.revision() }
   const copy = (isGone: boolean): Told =>
-    b.now((reply) => copyObject({ ...b.context, store }, { ...target, isGone: () => isGone }, reply))
+    b.now((reply) => copyObject({ ...b.context, store }, { ...target, isCancelled: () => isGone }, reply))
   assert.equal(copy(true), 'SlowDown')
   assert.deepEqual(blobsUnder(b, 'l/photos/b'), [])
   revisions.push(0)
@@ -106,11 +106,11 @@ test('an object never references a blob whose record is gone or whose placement 
     b.space.settle()
   }
   const late = b.space.blob()
-  change([deleting(blobKey(late))])
+  change([deleteOp(blobKey(late))])
   assert.notEqual(put(b, late), 200)
   const moved = b.space.blob()
   b.space.canCopy = false
-  change([putting(shardKey(moved.shard), utf8(''))])
+  change([putOp(placementGroupKey(moved.shard), utf8(''))])
   assert.notEqual(put(b, moved), 200)
   assert.deepEqual([blobsUnder(b, 'l/'), b.space.under('c/')], [[], []])
 })
@@ -119,7 +119,7 @@ test('an object is stored even if its blob must be re-replicated just before the
   const b = bench()
   const moved = b.space.blob()
   b.space.store.commit(
-    { compare: [], success: [putting(shardKey(moved.shard), utf8(''))], failure: [] },
+    { compare: [], success: [putOp(placementGroupKey(moved.shard), utf8(''))], failure: [] },
     { untilMs: 0 },
     () => {},
   )
@@ -143,6 +143,6 @@ test('short content is copied exactly once, even if the writer completes immedia
     finish: (done: (written: typeof blob) => void) => done(blob),
     drop: () => assert.fail('the content can be read'),
   }
-  copyContent({ blobs: { begin: () => writer } }, readValue(utf8('cat')), (copy) => void (copied = copy))
+  copyContent({ blobs: { begin: () => writer } }, readInline(utf8('cat')), (copy) => void (copied = copy))
   assert.deepEqual([latin1(Uint8Array.from(taken)), copied], ['cat', { ok: true, value: blob }])
 })

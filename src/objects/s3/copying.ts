@@ -1,113 +1,113 @@
 /** CopyObject, and the source lookup that it shares with UploadPartCopy. */
 import type { Result } from '../../platform/base/index.ts'
 import { ok, toBase64, toHex } from '../../platform/base/index.ts'
-import type { Answer, Fields } from './answer.ts'
-import { storedFields, xmlAnswer } from './answer.ts'
-import type { Ask } from './ask.ts'
-import { renewed } from './ask.ts'
-import { changeObject } from './changing.ts'
+import type { S3Response, HeaderList } from './answer.ts'
+import { headersToStore, xmlResponse } from './answer.ts'
+import type { S3Request } from './ask.ts'
+import { withFreshDeadline } from './ask.ts'
+import { writeObject } from './changing.ts'
 import type { ChecksumName } from './checksum-names.ts'
-import { checksumFields, CHECKSUMS, PREFIX, TYPE } from './checksum-names.ts'
-import { judgeRead } from './conditions.ts'
+import { checksumHeaders, CHECKSUMS, CHECKSUM_PREFIX, CHECKSUM_TYPE } from './checksum-names.ts'
+import { checkReadPreconditions } from './conditions.ts'
 import type { CopySource } from './copy-source.ts'
 import { parseCopySource } from './copy-source.ts'
 import type { Digests } from './digests.ts'
 import type { FoundObject } from './found-object.ts'
 import { contentOf, findObject } from './found-object.ts'
 import { copyContent } from './object-reading.ts'
-import type { Problem } from './problem.ts'
-import { problem } from './problem.ts'
-import type { Context, Operation } from './service-types.ts'
+import type { S3Error } from './problem.ts'
+import { s3Error } from './problem.ts'
+import type { OperationContext, Operation } from './service-types.ts'
 import { isoDate } from './times.ts'
-import { checksumElements, declaredIn } from './uploads/checksums.ts'
-import { newVersionFields } from './versions/names.ts'
-import type { Change, Written } from './writing.ts'
-import { CHANGED, invocationOf, isOwn } from './writing.ts'
-import type { ObjectHead, StoredField } from '../metadata/index.ts'
+import { checksumElements, parseDeclaredChecksum } from './uploads/checksums.ts'
+import { newVersionHeaders } from './versions/names.ts'
+import type { ObjectWrite, WriteResult } from './writing.ts'
+import { CHANGED, invocationOf, isOwnWrite } from './writing.ts'
+import type { ObjectHead, StoredHeader } from '../metadata/index.ts'
 
 export type Source = FoundObject & {
-  readonly from: Pick<Ask, 'bucket' | 'key'>
+  readonly from: Pick<S3Request, 'bucket' | 'key'>
   /** Whether `x-amz-copy-source` has a `versionId`. */
   readonly isNamed: boolean
 }
 
 /** Reads the object named by `x-amz-copy-source`, and checks the source preconditions. */
 export function readSource(
-  { store }: Pick<Context, 'store'>,
-  ask: Ask,
-  done: (source: Result<Source, Problem>) => void,
+  { store }: Pick<OperationContext, 'store'>,
+  req: S3Request,
+  done: (source: Result<Source, S3Error>) => void,
 ): void {
-  const named = parseCopySource(ask.fields.get('x-amz-copy-source') ?? '')
+  const named = parseCopySource(req.fields.get('x-amz-copy-source') ?? '')
   if (!named.ok) return done(named)
   const { version } = named.value
   const find = ([place, ...others]: CopySource['places']): void => {
     if (place === undefined) return done(NO_SOURCE)
-    const from = { ...ask, ...place, right: 'read' } as const
+    const from = { ...req, ...place, right: 'read' } as const
     return findObject({ store }, from, { version, withBytes: true }, (found) => {
       if (!found.ok) {
         const { code } = found.error
         return code === 'NoSuchKey' || (code === 'NoSuchVersion' && others.length > 0) ? find(others) : done(found)
       }
-      const judged = judgeRead(ask, found.value.head, 'x-amz-copy-source-')
-      if (!judged.ok || judged.value === 'not changed')
-        return done(problem('PreconditionFailed', 'The source of the copy does not meet the conditions.'))
+      const checked = checkReadPreconditions(req, found.value.head, 'x-amz-copy-source-')
+      if (!checked.ok || checked.value === 'not changed')
+        return done(s3Error('PreconditionFailed', 'The source of the copy does not meet the conditions.'))
       return done(ok({ ...found.value, from, isNamed: version !== undefined }))
     })
   }
   return find(named.value.places)
 }
 
-const NO_SOURCE = problem('NoSuchKey', 'The source of the copy does not exist.')
+const NO_SOURCE = s3Error('NoSuchKey', 'The source of the copy does not exist.')
 
-export const sourceFields = ({ version }: Pick<Source, 'version'>): Fields =>
+export const copySourceHeaders = ({ version }: Pick<Source, 'version'>): HeaderList =>
   version === undefined ? [] : [['x-amz-copy-source-version-id', version]]
 
-export const copyObject: Operation = (context, ask, reply) =>
-  readSource(context, ask, (source) => {
+export const copyObject: Operation = (context, req, reply) =>
+  readSource(context, req, (source) => {
     if (!source.ok) return reply(source)
     const { from, head: old, seen, bytes, version, isNamed } = source.value
-    const directive = ask.fields.get('x-amz-metadata-directive')?.toUpperCase() || 'COPY'
+    const directive = req.fields.get('x-amz-metadata-directive')?.toUpperCase() || 'COPY'
     if (directive !== 'COPY' && directive !== 'REPLACE')
-      return reply(problem('InvalidArgument', 'x-amz-metadata-directive must be COPY or REPLACE.'))
+      return reply(s3Error('InvalidArgument', 'x-amz-metadata-directive must be COPY or REPLACE.'))
     const replaces = directive === 'REPLACE'
-    const declared = declaredIn(ask)
+    const declared = parseDeclaredChecksum(req)
     if (!declared.ok) return reply(declared)
     const algorithm = CHECKSUMS.find((name) => name === declared.value.algorithm)
-    const isSelf = from.bucket === ask.bucket && from.key === ask.key
+    const isSelf = from.bucket === req.bucket && from.key === req.key
     // A self-copy with a version id is allowed: that is how S3 users restore a noncurrent version.
     if (isSelf && !replaces && !isNamed && algorithm === undefined)
-      return reply(problem('InvalidRequest', 'A copy of an object onto itself must replace its metadata or checksum.'))
-    const own = storedFields(ask)
-    if (own === undefined) return reply(problem('MetadataTooLarge', 'The metadata of an object has at most 8 KiB.'))
-    const metadata = replaces ? own : old.fields.filter(({ name }) => !name.startsWith(PREFIX))
+      return reply(s3Error('InvalidRequest', 'A copy of an object onto itself must replace its metadata or checksum.'))
+    const own = headersToStore(req)
+    if (own === undefined) return reply(s3Error('MetadataTooLarge', 'The metadata of an object has at most 8 KiB.'))
+    const metadata = replaces ? own : old.fields.filter(({ name }) => !name.startsWith(CHECKSUM_PREFIX))
     // Versions never share content, because each can be deleted independently.
     const keepsContent = isSelf && version === undefined && algorithm === undefined
-    const copying = keepsContent ? describedAs(old) : describing(context.digests, old, algorithm)
+    const copying = keepsContent ? inheritedChecksums(old) : createCopyHasher(context.digests, old, algorithm)
     // A copy of the current version onto itself is atomic: it must not undo a concurrent write or deletion.
     const basis = isSelf && old.replacedMs === 0 ? { basis: seen } : {}
-    const finish = (copied: Result<Partial<Change>, Problem>): void => {
+    const finish = (copied: Result<Partial<ObjectWrite>, S3Error>): void => {
       if (!copied.ok) return reply(copied)
       const { etag, checksums } = copying.end()
       const modifiedMs = Math.floor(context.clock.wallMs())
       const fields = [...metadata, ...checksums]
-      const head = { sizeBytes: old.sizeBytes, etag, fields, modifiedMs, invocation: invocationOf(ask) }
-      const answerFor = (written: Written): Answer => ({
-        ...xmlAnswer('CopyObjectResult', [
+      const head = { sizeBytes: old.sizeBytes, etag, fields, modifiedMs, invocation: invocationOf(req) }
+      const answerFor = (written: WriteResult): S3Response => ({
+        ...xmlResponse('CopyObjectResult', [
           ['LastModified', isoDate(written.modifiedMs ?? modifiedMs)],
           ['ETag', `"${etag}"`],
-          ...checksumElements(checksumFields(checksums)),
+          ...checksumElements(checksumHeaders(checksums)),
         ]),
         fields: [
-          ...sourceFields(source.value),
-          ...newVersionFields(written),
-          ...context.rules.fieldsFor(ask, { ...head, ...written }),
+          ...copySourceHeaders(source.value),
+          ...newVersionHeaders(written),
+          ...context.rules.expirationHeaders(req, { ...head, ...written }),
         ],
       })
       // Copying large content may have used up the timeout.
-      const now = renewed(context, ask)
-      return changeObject(context, { ask: now, head, isDone: isOwn(head), ...basis, ...copied.value }, (done) => {
+      const now = withFreshDeadline(context, req)
+      return writeObject(context, { ask: now, head, isDone: isOwnWrite(head), ...basis, ...copied.value }, (done) => {
         // Do not retry after the client has disconnected: the copy could overwrite a newer write.
-        if (done === CHANGED && ask.isGone?.() !== true) copyObject(context, now, reply)
+        if (done === CHANGED && req.isCancelled?.() !== true) copyObject(context, now, reply)
         else reply(done.ok ? ok(answerFor(done.value)) : done)
       })
     }
@@ -124,27 +124,27 @@ export const copyObject: Operation = (context, ask, reply) =>
     )
   })
 
-type CopyChecksums = { readonly etag: string; readonly checksums: readonly StoredField[] }
+type CopyChecksums = { readonly etag: string; readonly checksums: readonly StoredHeader[] }
 /** Hashes content while it is copied, to produce the copy's ETag and checksums. */
 type CopyHasher = { readonly update: (bytes: Uint8Array) => void; readonly end: () => CopyChecksums }
 
-const describedAs = ({ etag, fields }: ObjectHead): CopyHasher => ({
+const inheritedChecksums = ({ etag, fields }: ObjectHead): CopyHasher => ({
   update() {},
-  end: () => ({ etag, checksums: fields.filter(({ name }) => name.startsWith(PREFIX)) }),
+  end: () => ({ etag, checksums: fields.filter(({ name }) => name.startsWith(CHECKSUM_PREFIX)) }),
 })
 
 /**
  * The ETag and a composite checksum of a multipart object derive from its parts. Its copy has one part, so both are
  * computed again. A requested `algorithm` replaces the checksums of the source.
  */
-function describing(digests: Digests, head: ObjectHead, algorithm: ChecksumName | undefined): CopyHasher {
+function createCopyHasher(digests: Digests, head: ObjectHead, algorithm: ChecksumName | undefined): CopyHasher {
   const md5 = head.etag.includes('-') ? digests.md5() : undefined
-  if (md5 === undefined && algorithm === undefined) return describedAs(head)
-  const known = checksumFields(head.fields)
-  const isComposite = known.some(({ name, value }) => name === TYPE && value === 'COMPOSITE')
-  const inherited = CHECKSUMS.filter((name) => isComposite && known.some((one) => one.name === PREFIX + name))
+  if (md5 === undefined && algorithm === undefined) return inheritedChecksums(head)
+  const known = checksumHeaders(head.fields)
+  const isComposite = known.some(({ name, value }) => name === CHECKSUM_TYPE && value === 'COMPOSITE')
+  const inherited = CHECKSUMS.filter((name) => isComposite && known.some((one) => one.name === CHECKSUM_PREFIX + name))
   const computed = (algorithm === undefined ? inherited : [algorithm]).map((name) => ({
-    name: PREFIX + name,
+    name: CHECKSUM_PREFIX + name,
     hasher: digests[name](),
   }))
   return {

@@ -3,31 +3,31 @@
  * signature proves that the page was given an access key or a presigned URL. Source: WHATWG, "Fetch", section 3.2.
  */
 import type { HttpReply, HttpRequest } from '../../protocol/http/index.ts'
-import type { Fields } from './answer.ts'
-import { emptyAnswer } from './answer.ts'
+import type { HeaderList } from './answer.ts'
+import { emptyResponse } from './answer.ts'
 import { isSigned } from './signature.ts'
 
-const ASKED = 'access-control-request-headers'
-const ANYBODY = ['access-control-allow-origin', '*'] as const
+const REQUEST_HEADERS = 'access-control-request-headers'
+const ALLOW_ANY_ORIGIN = ['access-control-allow-origin', '*'] as const
 const A_DAY_S = 86_400
 
 /** Whether this is a CORS preflight for an S3 request. The preflight itself is not authenticated. */
 export function isPreflight(request: HttpRequest): boolean {
   const { method, fields } = request
   if (method !== 'OPTIONS' || !fields.has('access-control-request-method')) return false
-  return isSigned(request) || /(?:^|[ ,])x-amz-/i.test(fields.get(ASKED) ?? '')
+  return isSigned(request) || /(?:^|[ ,])x-amz-/i.test(fields.get(REQUEST_HEADERS) ?? '')
 }
 
 export function answerPreflight({ fields }: HttpRequest): HttpReply {
-  return emptyAnswer(200, [
-    ANYBODY,
+  return emptyResponse(200, [
+    ALLOW_ANY_ORIGIN,
     ['access-control-allow-methods', 'GET, HEAD, PUT, POST, DELETE'],
-    ['access-control-allow-headers', fields.get(ASKED) ?? ''],
+    ['access-control-allow-headers', fields.get(REQUEST_HEADERS) ?? ''],
     ['access-control-max-age', String(A_DAY_S)],
   ])
 }
 
 /** Returns the CORS headers. Every response has them, because a cache may serve it to another origin. */
-export function forPages(own: Fields): Fields {
-  return [ANYBODY, ['access-control-expose-headers', own.map(([name]) => name).join(', ')]]
+export function corsHeaders(own: HeaderList): HeaderList {
+  return [ALLOW_ANY_ORIGIN, ['access-control-expose-headers', own.map(([name]) => name).join(', ')]]
 }

@@ -20,7 +20,7 @@ export type PartCrc = { readonly crc: Uint8Array; readonly sizeBytes: number }
 
 export const isCrc = (name: string): name is CrcName => name in POLYNOMIALS
 
-export function joinCrcs(name: CrcName, parts: readonly PartCrc[]): Uint8Array {
+export function combineCrcs(name: CrcName, parts: readonly PartCrc[]): Uint8Array {
   const polynomial = POLYNOMIALS[name]
   // Cache the shift by size: nearly all parts of an upload have the same length.
   const known = new Map<number, Halves>()

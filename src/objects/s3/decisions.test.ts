@@ -3,11 +3,16 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import * as aws from '@aws-sdk/client-s3'
-import type { Ask } from './ask.ts'
-import { DECIDED, decisionOf } from './decisions.ts'
-import { operationOf } from './operations.ts'
+import type { S3Request } from './ask.ts'
+import { LISTED_NAMES, supportOf } from './decisions.ts'
+import { routeRequest } from './operations.ts'
 
-const askOf = (method: string, path: string, query: string, fields: Readonly<Record<string, string>> = {}): Ask => ({
+const askOf = (
+  method: string,
+  path: string,
+  query: string,
+  fields: Readonly<Record<string, string>> = {},
+): S3Request => ({
   method,
   bucket: 'photos',
   key: path.includes('{Key+}') ? 'cat' : '',
@@ -47,7 +52,7 @@ function knownOperations(): readonly Known[] {
 const isServed = ({ http: [method, target], names }: Known): boolean => {
   const [path = '', query = ''] = target.split('?')
   const needed = names.filter((name) => name === 'uploadId' || (name === 'partNumber' && method === 'PUT'))
-  return operationOf(askOf(method, path, [query, ...needed].join('&'))).ok
+  return routeRequest(askOf(method, path, [query, ...needed].join('&'))).ok
 }
 
 test('the support table lists every AWS header and parameter of the implemented operations', () => {
@@ -58,7 +63,7 @@ test('the support table lists every AWS header and parameter of the implemented 
     assert.ok(names.includes(name), name)
   assert.ok(!names.includes('PutObjectTagging') && !names.includes('GetBucketPolicy'))
   const open = served.flatMap(({ name, names: all }) =>
-    all.filter((one) => decisionOf(one) === undefined).map((one) => `${name}: ${one}`),
+    all.filter((one) => supportOf(one) === undefined).map((one) => `${name}: ${one}`),
   )
   assert.deepEqual(open, [])
 })
@@ -69,7 +74,7 @@ test('docs/files.md has the same list', () => {
   const wordsIn = (text: string): readonly string[] => Array.from(text.matchAll(/`([^`]+)`/g), ([, word = '']) => word)
   const [, , served = '', , taken = ''] = section.split('\n\n')
   const decided = (wanted: 'served' | 'taken'): readonly string[] =>
-    DECIDED.filter((name) => decisionOf(name) === wanted)
+    LISTED_NAMES.filter((name) => supportOf(name) === wanted)
   assert.deepEqual(wordsIn(served), decided('served'))
   assert.deepEqual(wordsIn(taken), decided('taken'))
   const rows = Array.from(section.matchAll(/^\| `([^`]+)` *\|([^|]*)\| *(.*?) *\|$/gm), ([, name, fits = '', set]) => [
@@ -77,8 +82,8 @@ test('docs/files.md has the same list', () => {
     wordsIn(fits),
     set,
   ])
-  const refusals = DECIDED.flatMap((name) => {
-    const decision = decisionOf(name)
+  const refusals = LISTED_NAMES.flatMap((name) => {
+    const decision = supportOf(name)
     return typeof decision === 'object' ? [[name, decision.fits ?? [], decision.set]] : []
   })
   assert.deepEqual(rows, refusals)

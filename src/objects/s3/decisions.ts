@@ -5,23 +5,25 @@
  */
 import type { Result } from '../../platform/base/index.ts'
 import { ok } from '../../platform/base/index.ts'
-import type { Ask } from './ask.ts'
-import { CHECKSUMS, PREFIX, trailersIn } from './checksum-names.ts'
-import type { Problem } from './problem.ts'
-import { problem } from './problem.ts'
+import type { S3Request } from './ask.ts'
+import { CHECKSUMS, CHECKSUM_PREFIX, trailersIn } from './checksum-names.ts'
+import type { S3Error } from './problem.ts'
+import { s3Error } from './problem.ts'
 
 /** `set` is the hint in the error. Values in `fits` match Skein's behaviour and are accepted, as is an empty value. */
-type Refusal = { readonly set: string; readonly fits?: readonly string[] }
-export type Decision = 'served' | 'taken' | Refusal
+type Unsupported = { readonly set: string; readonly fits?: readonly string[] }
+export type Support = 'served' | 'taken' | Unsupported
 
-const KEYS: Refusal = { set: 'set no key for the encryption, and encrypt before you send' }
-const KMS: Refusal = { set: 'set the encryption to AES256, which stands for that of the servers’ disks, or to none' }
-const LOCKS: Refusal = { set: 'set no lock, retention or hold' }
-const OWNER: Refusal = { set: 'set the expected owner to skein, or to none', fits: ['skein'] }
-const TAG: Refusal = { set: 'set a condition on the ETag instead (if-match), or none' }
+const KEYS: Unsupported = { set: 'set no key for the encryption, and encrypt before you send' }
+const KMS: Unsupported = {
+  set: 'set the encryption to AES256, which stands for that of the servers’ disks, or to none',
+}
+const LOCKS: Unsupported = { set: 'set no lock, retention or hold' }
+const OWNER: Unsupported = { set: 'set the expected owner to skein, or to none', fits: ['skein'] }
+const TAG: Unsupported = { set: 'set a condition on the ETag instead (if-match), or none' }
 
 /** A trailing `*` matches any name with that prefix that has no entry of its own. */
-const DECISIONS: Readonly<Record<string, Decision>> = {
+const SUPPORT: Readonly<Record<string, Support>> = {
   'cache-control': 'served',
   'content-disposition': 'served',
   'content-encoding': 'served',
@@ -42,7 +44,7 @@ const DECISIONS: Readonly<Record<string, Decision>> = {
   'x-amz-bucket-namespace': 'taken',
   'x-amz-bucket-object-lock-enabled': { ...LOCKS, fits: ['false'] },
   'x-amz-bypass-governance-retention': 'taken',
-  ...Object.fromEntries(CHECKSUMS.map((name) => [PREFIX + name, 'served' as const])),
+  ...Object.fromEntries(CHECKSUMS.map((name) => [CHECKSUM_PREFIX + name, 'served' as const])),
   'x-amz-checksum-algorithm': 'served',
   'x-amz-checksum-mode': 'served',
   'x-amz-checksum-type': 'served',
@@ -111,33 +113,36 @@ const DECISIONS: Readonly<Record<string, Decision>> = {
   'x-id': 'served',
 }
 
-const KNOWN: ReadonlyMap<string, Decision> = new Map(Object.entries(DECISIONS))
-const BEGINNINGS = Array.from(KNOWN).flatMap(([name, decision]) =>
+const KNOWN: ReadonlyMap<string, Support> = new Map(Object.entries(SUPPORT))
+const WILDCARDS = Array.from(KNOWN).flatMap(([name, decision]) =>
   name.endsWith('*') ? [[name.slice(0, -1), decision] as const] : [],
 )
 
 /** All header and parameter names in the support table. */
-export const DECIDED: readonly string[] = [...KNOWN.keys()]
+export const LISTED_NAMES: readonly string[] = [...KNOWN.keys()]
 
 /** Looks up a header or parameter in the support table. Returns undefined if it is not listed. */
-export function decisionOf(name: string): Decision | undefined {
+export function supportOf(name: string): Support | undefined {
   const plain = name.toLowerCase()
-  return KNOWN.get(name) ?? KNOWN.get(plain) ?? BEGINNINGS.find(([beginning]) => plain.startsWith(beginning))?.[1]
+  return KNOWN.get(name) ?? KNOWN.get(plain) ?? WILDCARDS.find(([beginning]) => plain.startsWith(beginning))?.[1]
 }
 
 /** Whether a query parameter is part of the signature, or a header carried by a presigned URL. */
-export const isField = (parameter: string): boolean => /^x-/i.test(parameter)
+export const isHeaderParameter = (parameter: string): boolean => /^x-/i.test(parameter)
 
 /** Rejects a request with an unsupported header, parameter or value. */
-export function checkDecisions({ fields, parameters }: Pick<Ask, 'fields' | 'parameters'>): Result<void, Problem> {
+export function checkSupported({
+  fields,
+  parameters,
+}: Pick<S3Request, 'fields' | 'parameters'>): Result<void, S3Error> {
   // Headers in a presigned URL's query have already been merged into `fields`.
-  const own = Array.from(parameters).filter(([name]) => !isField(name))
+  const own = Array.from(parameters).filter(([name]) => !isHeaderParameter(name))
   const announced = trailersIn({ fields }).map((name) => [name, 'announced'] as const)
   for (const [name, value] of [...fields, ...own, ...announced]) {
-    const decision = decisionOf(name)
+    const decision = supportOf(name)
     if (typeof decision !== 'object' || value === '') continue
     if (decision.fits?.some((fitting) => fitting.toLowerCase() === value.toLowerCase()) === true) continue
-    return problem('NotImplemented', `The request has ${name}, which is not served like this: ${decision.set}.`)
+    return s3Error('NotImplemented', `The request has ${name}, which is not served like this: ${decision.set}.`)
   }
   return ok()
 }

@@ -3,13 +3,13 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { crc32, latin1, utf8 } from '../../platform/base/index.ts'
 import { encodeTxnRequest } from '../../protocol/etcd/index.ts'
-import type { Ask } from './ask.ts'
+import type { S3Request } from './ask.ts'
 import { deleteObjects } from './deleting-many.ts'
 import { digestsOf } from './digests.ts'
 import { knowsVersions, MemorySpace } from './memory-space.testkit.ts'
 import type { StoredBlob } from '../metadata/index.ts'
 import type { Store } from './store.ts'
-import { accessKeyKey, bucketKey, encodeBlobList, headKey, listKey, putting } from '../metadata/index.ts'
+import { accessKeyKey, bucketKey, encodeBlobList, headKey, listKey, putOp } from '../metadata/index.ts'
 
 /** The transaction size limit. */
 const MOST_BYTES = 1_572_864
@@ -24,7 +24,7 @@ test('objects with thousands of blobs are deleted within the transaction size li
     }))
   const keys = Array.from({ length: 40 }, (_, at) => `large-${at}`)
   const put = (key: Uint8Array, value: Uint8Array = new Uint8Array(1)): void => {
-    space.store.commit({ compare: [], success: [putting(key, value)], failure: [] }, { untilMs: 0 }, () => {})
+    space.store.commit({ compare: [], success: [putOp(key, value)], failure: [] }, { untilMs: 0 }, () => {})
     space.settle()
   }
   put(accessKeyKey('KEY'))
@@ -48,7 +48,7 @@ test('objects with thousands of blobs are deleted within the transaction size li
     digests: digestsOf({ checksum: crc32 }),
     ...knowsVersions(),
   }
-  const ask: Ask = {
+  const req: S3Request = {
     method: 'POST',
     bucket: 'photos',
     key: '',
@@ -64,7 +64,7 @@ test('objects with thousands of blobs are deleted within the transaction size li
   const bytes = utf8(`<Delete>${keys.map((key) => `<Object><Key>${key}</Key></Object>`).join('')}</Delete>`)
   const content = { bytes, blob: undefined, sizeBytes: bytes.length, etag: '', checksums: [] }
   let isDone = false
-  deleteObjects(context, ask, content, (answer) => {
+  deleteObjects(context, req, content, (answer) => {
     assert.ok(answer.ok && latin1(answer.value.body).includes('large-39'))
     isDone = true
   })

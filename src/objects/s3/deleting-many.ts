@@ -2,20 +2,20 @@
 import type { Done, Result } from '../../platform/base/index.ts'
 import { err, latin1, ok, utf8 } from '../../platform/base/index.ts'
 import type { RangeResponse, RequestOp } from '../../protocol/etcd/index.ts'
-import { xmlAnswer } from './answer.ts'
-import type { Ask } from './ask.ts'
+import { xmlResponse } from './answer.ts'
+import type { S3Request } from './ask.ts'
 import { isConditional } from './conditions.ts'
 import { deleteOne, EMPTY_VERSION } from './deleting.ts'
-import { guardCompares, guardRanges, judgeGuards, keepingOf, blobListOf } from './guard.ts'
-import type { Problem } from './problem.ts'
-import { problem, STATUS_OF } from './problem.ts'
-import type { BodyOperation, Context } from './service-types.ts'
-import type { Shape } from './xml-shape.ts'
-import { shapeProblem } from './xml-shape.ts'
+import { guardCompares, guardRanges, checkGuards, versioningOf, blobListOf } from './guard.ts'
+import type { S3Error } from './problem.ts'
+import { s3Error, STATUS_OF } from './problem.ts'
+import type { BodyOperation, OperationContext } from './service-types.ts'
+import type { XmlSchema } from './xml-shape.ts'
+import { schemaViolation } from './xml-shape.ts'
 import type { Tree } from './xml.ts'
 import { NULL_VERSION } from './versions/names.ts'
-import type { Written } from './writing.ts'
-import { asKnown, CHANGED, KEPT, TRIES } from './writing.ts'
+import type { WriteResult } from './writing.ts'
+import { revisionFence, CHANGED, VERSIONED, MAX_ATTEMPTS } from './writing.ts'
 import { childOf, readXml } from './xml.ts'
 import {
   contentKey,
@@ -23,29 +23,32 @@ import {
   garbageKey,
   headKey,
   listKey,
-  neverKept,
+  neverVersioned,
   rangesOf,
-  deleting,
-  putting,
+  deleteOp,
+  putOp,
   range,
-  reading,
+  rangeOp,
   unchanged,
 } from '../metadata/index.ts'
 
-const MOST = 1000
+const MAX_OBJECTS = 1000
 /** Objects per transaction: the limit is 128 operations, and each object needs up to four. */
-const AT_ONCE = 30
+const OBJECTS_PER_TXN = 30
 /** The concurrency limit when each deletion is its own transaction. */
-const OPEN_AT_ONCE = 50
+const MAX_CONCURRENT = 50
 /** A transaction is limited to 1.5 MiB and includes the deleted objects' blob lists, of up to 450 kB each. */
-const MOST_LIST_BYTES = 1_048_576
+const MAX_LIST_BYTES = 1_048_576
 
 /** Conditions such as `ETag` are rejected: ignoring one would delete an object that the client wants to keep. */
-const SHAPE: Shape = { children: { Delete: ['Object', 'Quiet'], Object: ['Key', 'VersionId'] }, repeated: ['Object'] }
+const SHAPE: XmlSchema = {
+  children: { Delete: ['Object', 'Quiet'], Object: ['Key', 'VersionId'] },
+  repeated: ['Object'],
+}
 
 type Deletion = { readonly key: string; readonly version: string | undefined }
 
-export const deleteObjects: BodyOperation = (context, ask, content, reply) => {
+export const deleteObjects: BodyOperation = (context, req, content, reply) => {
   const asked = readXml(content.bytes)
   if (!asked.ok) return reply(asked)
   const { name, children } = asked.value
@@ -54,33 +57,38 @@ export const deleteObjects: BodyOperation = (context, ask, content, reply) => {
     key: childOf(one, 'Key')?.text ?? '',
     version: childOf(one, 'VersionId')?.text.trim(),
   }))
-  if (name !== 'Delete' || deletions.length === 0 || deletions.length > MOST || deletions.some(({ key }) => key === ''))
-    return reply(problem('MalformedXML', `The body must be a Delete with 1 to ${MOST} objects and their keys.`))
-  const misshapen = shapeProblem(asked.value, SHAPE)
+  if (
+    name !== 'Delete' ||
+    deletions.length === 0 ||
+    deletions.length > MAX_OBJECTS ||
+    deletions.some(({ key }) => key === '')
+  )
+    return reply(s3Error('MalformedXML', `The body must be a Delete with 1 to ${MAX_OBJECTS} objects and their keys.`))
+  const misshapen = schemaViolation(asked.value, SHAPE)
   if (misshapen !== undefined) return reply(err(misshapen))
   if (deletions.some(({ version }) => version === '')) return reply(EMPTY_VERSION)
-  if (isConditional(ask) || ask.fields.has('if-unmodified-since'))
-    return reply(problem('NotImplemented', 'DeleteObjects takes no conditions: delete each object with If-Match.'))
+  if (isConditional(req) || req.fields.has('if-unmodified-since'))
+    return reply(s3Error('NotImplemented', 'DeleteObjects takes no conditions: delete each object with If-Match.'))
   const isQuiet = children.some((child) => child.name === 'Quiet' && child.text.trim() === 'true')
   const answer = (elements: Tree): void =>
-    reply(ok(xmlAnswer('DeleteResult', isQuiet ? elements.filter(([kind]) => kind === 'Error') : elements)))
+    reply(ok(xmlResponse('DeleteResult', isQuiet ? elements.filter(([kind]) => kind === 'Error') : elements)))
   const isPlain = deletions.every(({ version }) => version === undefined || version === NULL_VERSION)
-  if (context.kept.has(ask.bucket) || !isPlain) return deleteEach(context, ask, deletions, answer, reply)
+  if (context.kept.has(req.bucket) || !isPlain) return deleteEach(context, req, deletions, answer, reply)
   // A transaction must not change the same key twice.
   const different = Array.from(new Set(deletions.map(({ key }) => key)))
-  return deleteFrom(context, ask, different, (done) => {
-    if (done === KEPT) return deleteEach(context, ask, deletions, answer, reply)
+  return deleteFrom(context, req, different, (done) => {
+    if (done === VERSIONED) return deleteEach(context, req, deletions, answer, reply)
     return done.ok ? answer(deletions.map(({ key }) => ['Deleted', [['Key', key]]])) : reply(done)
   })
 }
 
 /** In a versioned bucket each deletion is its own transaction, because each touches different records. */
 function deleteEach(
-  context: Context,
-  ask: Ask,
+  context: OperationContext,
+  req: S3Request,
   deletions: readonly Deletion[],
   answer: (elements: Tree) => void,
-  fail: (why: Result<never, Problem>) => void,
+  fail: (why: Result<never, S3Error>) => void,
 ): void {
   const asked = new Map(deletions.map((one) => [`${one.version ?? ''} ${one.key}`, one]))
   // Delete the oldest versions (largest ids) first: deleting the current one would promote another each time.
@@ -91,7 +99,7 @@ function deleteEach(
     const deletion = isOver ? undefined : waiting.shift()
     if (deletion === undefined) return
     const key = latin1(utf8(deletion.key))
-    deleteOne(context, { ...ask, key }, deletion.version, (deleted) => {
+    deleteOne(context, { ...req, key }, deletion.version, (deleted) => {
       if (isOver) return undefined
       // A 5xx fails the whole request, which the client retries. Completed deletions are not rolled back.
       isOver = !deleted.ok && STATUS_OF[deleted.error.code] >= 500
@@ -101,10 +109,10 @@ function deleteEach(
       return open === 0 ? answer(elements) : next()
     })
   }
-  for (let i = 0; i < OPEN_AT_ONCE; i++) next()
+  for (let i = 0; i < MAX_CONCURRENT; i++) next()
 }
 
-function elementOf({ key, version }: Deletion, deleted: Result<Written, Problem>): Tree[number] {
+function elementOf({ key, version }: Deletion, deleted: Result<WriteResult, S3Error>): Tree[number] {
   const asked: Tree = [
     ['Key', key],
     ['VersionId', version],
@@ -124,56 +132,56 @@ type Attempt = {
 }
 
 function deleteFrom(
-  context: Context,
-  ask: Ask,
+  context: OperationContext,
+  req: S3Request,
   keys: readonly string[],
-  done: Done<void, Problem>,
-  { tries, lists }: Attempt = { tries: TRIES, lists: [] },
+  done: Done<void, S3Error>,
+  { tries, lists }: Attempt = { tries: MAX_ATTEMPTS, lists: [] },
 ): void {
-  const { bucket } = ask
-  const count = lists.length === 0 ? AT_ONCE : fitting(lists)
+  const { bucket } = req
+  const count = lists.length === 0 ? OBJECTS_PER_TXN : countThatFit(lists)
   const names = keys.slice(0, count).map((key) => latin1(utf8(key)))
   const heads = names.map((name) => headKey(bucket, name))
   const request = {
     compare: [
-      ...guardCompares(ask),
-      neverKept(bucket),
-      ...asKnown(context, heads, tries),
+      ...guardCompares(req),
+      neverVersioned(bucket),
+      ...revisionFence(context, heads, tries),
       ...names.map((name, at) => unchanged(listKey(bucket, name), lists[at]?.kvs[0]?.modRevision ?? 0)),
     ],
-    success: names.flatMap((name, at) => deletingObject(bucket, name, lists[at])),
-    failure: [...guardRanges(ask), ...names.map((name) => range(listKey(bucket, name)))].map(reading),
+    success: names.flatMap((name, at) => deleteObjectOps(bucket, name, lists[at])),
+    failure: [...guardRanges(req), ...names.map((name) => range(listKey(bucket, name)))].map(rangeOp),
   }
-  context.store.commit(request, { ...ask, frees: true }, (result) => {
+  context.store.commit(request, { ...req, frees: true }, (result) => {
     if (!result.ok) return done(result)
     if (result.value.succeeded)
-      return keys.length > count ? deleteFrom(context, ask, keys.slice(count), done) : done(ok())
+      return keys.length > count ? deleteFrom(context, req, keys.slice(count), done) : done(ok())
     const answers = rangesOf(result.value)
-    const rest = judgeGuards(ask, answers)
+    const rest = checkGuards(req, answers)
     if (!rest.ok) return done(rest)
-    if (keepingOf(answers) !== undefined) return done(KEPT)
-    if (ask.isGone?.() === true) return done(CHANGED)
-    return deleteFrom(context, ask, keys, done, { tries: tries - 1, lists: rest.value })
+    if (versioningOf(answers) !== undefined) return done(VERSIONED)
+    if (req.isCancelled?.() === true) return done(CHANGED)
+    return deleteFrom(context, req, keys, done, { tries: tries - 1, lists: rest.value })
   })
 }
 
 /** Returns how many of these objects fit in one transaction, at least one. */
-function fitting(lists: readonly RangeResponse[]): number {
+function countThatFit(lists: readonly RangeResponse[]): number {
   let [count, sizeBytes] = [0, 0]
   for (const { kvs } of lists) {
     sizeBytes += kvs[0]?.value.length ?? 0
-    if (count > 0 && sizeBytes > MOST_LIST_BYTES) break
+    if (count > 0 && sizeBytes > MAX_LIST_BYTES) break
     count++
   }
   return count
 }
 
-function deletingObject(bucket: string, name: string, list: RangeResponse | undefined): readonly RequestOp[] {
-  const both = [deleting(headKey(bucket, name)), deleting(contentKey(bucket, name))]
+function deleteObjectOps(bucket: string, name: string, list: RangeResponse | undefined): readonly RequestOp[] {
+  const both = [deleteOp(headKey(bucket, name)), deleteOp(contentKey(bucket, name))]
   if (list === undefined || list.kvs.length === 0) return both
   const found = blobListOf(list)
   const blobs = found.ok ? found.value.blobs : []
   const [first] = blobs
-  const freed = first === undefined ? [] : [putting(garbageKey(first), encodeBlobList({ blobs }))]
-  return [...both, deleting(listKey(bucket, name)), ...freed]
+  const freed = first === undefined ? [] : [putOp(garbageKey(first), encodeBlobList({ blobs }))]
+  return [...both, deleteOp(listKey(bucket, name)), ...freed]
 }

@@ -1,16 +1,16 @@
 /** Tests that ambiguous delete requests delete nothing. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type Sent, Service, switching } from './service.testkit.ts'
+import { type TestRequest, Service, versioningBody } from './service.testkit.ts'
 
-const many = (object: string, fields: Sent['fields'] = {}): Sent => ({
+const many = (object: string, fields: TestRequest['fields'] = {}): TestRequest => ({
   body: `<Delete><Object>${object}</Object></Delete>`,
   fields,
 })
 const LONG_AGO = { 'if-unmodified-since': 'Thu, 01 Jan 2015 00:00:00 GMT' }
 
 test('a deletion with an ambiguous key, version or condition is rejected', () => {
-  const rejected: readonly (readonly [line: string, sent: Sent, outcome: string])[] = [
+  const rejected: readonly (readonly [line: string, sent: TestRequest, outcome: string])[] = [
     ['DELETE /photos/a?versionId=', {}, '400 InvalidArgument'],
     ['DELETE /photos/a?versionId=1&versionId=null', {}, '400 InvalidArgument'],
     ['DELETE /photos/a', { fields: LONG_AGO }, '501 NotImplemented'],
@@ -26,11 +26,11 @@ test('a deletion with an ambiguous key, version or condition is rejected', () =>
       '501 NotImplemented',
     ],
     ['POST /photos?delete', many('<Key>a</Key>', { 'if-match': 'other' }), '501 NotImplemented'],
-    ['PUT /photos?versioning', switching('Suspended</Status><Status>Enabled'), '400 MalformedXML'],
+    ['PUT /photos?versioning', versioningBody('Suspended</Status><Status>Enabled'), '400 MalformedXML'],
   ]
   for (const keepsVersions of [false, true]) {
     const service = Service.withBucket()
-    if (keepsVersions) service.must('PUT /photos?versioning', switching('Enabled'))
+    if (keepsVersions) service.must('PUT /photos?versioning', versioningBody('Enabled'))
     for (const key of ['a', '%EF%BF%BD']) service.must(`PUT /photos/${key}`)
     const revision = service.store.revision()
     for (const [line, sent, outcome] of rejected)

@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY, failure, fromLatin1, text, toHex, utf8 } from '../../platform/base/index.ts'
-import { decodeObjectHead, encodeBucket, encodeCreation, encodeObjectHead, KEEPING } from '../metadata/index.ts'
+import { decodeObjectHead, encodeBucket, encodeCreation, encodeObjectHead, VERSIONING } from '../metadata/index.ts'
 import * as wire from '../../protocol/wire/index.ts'
-import { type Sent, Service, switching, textsIn, valueOf } from './service.testkit.ts'
+import { type TestRequest, Service, versioningBody, textsIn, valueOf } from './service.testkit.ts'
 
-const { FILES_PATHS, SAVING_PATHS } = wire
+const { FILES_PATHS, OBJECT_BACKUP_PATHS } = wire
 const MODES = ['never', 'Enabled', 'Suspended'] as const
 const LONG = 'a content in a blob'
 const HOLD = 'a'.repeat(32)
@@ -21,12 +21,12 @@ type Acts = Readonly<Record<string, Act>>
 function begin(mode: (typeof MODES)[number]): { readonly start: Service; readonly racing: Acts; readonly all: Acts } {
   const start = Service.withBucket(['ann'])
   const { etag: firstTag = '' } = start.must('PUT /photos/cat', { body: `${LONG}, the first` }).fields
-  if (mode !== 'never') start.must('PUT /photos?versioning', switching('Enabled'))
+  if (mode !== 'never') start.must('PUT /photos?versioning', versioningBody('Enabled'))
   const { 'x-amz-version-id': older = 'null' } = start.must('PUT /photos/cat', { body: `${LONG}, the second` }).fields
   const { 'x-amz-version-id': newest = 'null', etag = '' } = start.must('PUT /photos/cat', { body: LONG }).fields
   for (const name of ['dog', 'gone']) start.must(`PUT /photos/${name}`, { body: name })
   for (let i = 0; i < 2; i++) start.must('DELETE /photos/gone')
-  if (mode === 'Suspended') start.must('PUT /photos?versioning', switching(mode))
+  if (mode === 'Suspended') start.must('PUT /photos?versioning', versioningBody(mode))
   const upload = `/photos/cat?uploadId=${textsIn(start.must('POST /photos/cat?uploads'), 'UploadId').join()}`
   const { etag: partTag } = start.must(`PUT ${upload}&partNumber=1`, { body: 'part' }).fields
   start.must('PUT /photos?lifecycle', { body: RULES })
@@ -34,13 +34,13 @@ function begin(mode: (typeof MODES)[number]): { readonly start: Service; readonl
   start.must('POST /empty/a?uploads')
   start.entries('allow', { name: 'photos', user: 'ann', right: 1 })
   const reader = start.entries('createKey', { user: 'ann' })[0]?.name ?? ''
-  start.call(SAVING_PATHS.hold, wire.encodeHoldRequest({ id: HOLD, act: 'begin' }))
+  start.call(OBJECT_BACKUP_PATHS.hold, wire.encodePinRequest({ id: HOLD, act: 'begin' }))
   let count = 0
-  const s3 = (line: string, sent: Sent = {}): Act => {
+  const s3 = (line: string, sent: TestRequest = {}): Act => {
     const fields = { 'amz-sdk-invocation-id': `${count++}`, ...sent.fields }
     return (service) => service.ask(line, { ...sent, fields }).outcome
   }
-  const from = (source: string, more = {}): Sent => ({ fields: { 'x-amz-copy-source': source, ...more } })
+  const from = (source: string, more = {}): TestRequest => ({ fields: { 'x-amz-copy-source': source, ...more } })
   const parts = `<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>${partTag}</ETag></Part></CompleteMultipartUpload>`
   const racing: Acts = {
     'a short write': s3('PUT /photos/cat', { body: 'short' }),
@@ -54,7 +54,7 @@ function begin(mode: (typeof MODES)[number]): { readonly start: Service; readonl
     'the end of an upload': s3(`POST ${upload}`, { body: parts }),
     'another part': s3(`PUT ${upload}&partNumber=1`, { body: 'other part' }),
     'an abort': s3(`DELETE ${upload}`),
-    'a switch': s3('PUT /photos?versioning', switching(mode === 'Enabled' ? 'Suspended' : 'Enabled')),
+    'a switch': s3('PUT /photos?versioning', versioningBody(mode === 'Enabled' ? 'Suspended' : 'Enabled')),
   }
   const reads = ['/', '/photos', '/photos/dog', '/photos/cat?versionId=null', `/photos/cat?versionId=${older}`, upload]
   const settings = ['location', 'versioning', 'versions&delimiter=o&max-keys=9', 'lifecycle', 'uploads', 'acl']
@@ -96,7 +96,7 @@ const SAVED = {
   asks: false,
   head: encodeObjectHead({ sizeBytes: 5, etag: 'saved', modifiedMs: 1, fields: [], invocation: '' }),
 }
-const RECORD = encodeBucket({ createdMs: 1, versions: KEEPING.on })
+const RECORD = encodeBucket({ createdMs: 1, versions: VERSIONING.on })
 const BUCKET = { bucket: 'saved', record: RECORD, readers: ['ann'], writers: [], opens: false }
 
 function callsOf(key: string): Acts {
@@ -110,20 +110,20 @@ function callsOf(key: string): Acts {
     [FILES_PATHS.allow, named('photos', 'ann', 3)],
     [FILES_PATHS.allow, named('photos', 'ann', 0)],
     [FILES_PATHS.listUsers, named('photos')],
-    ...['on', 'off'].map((act) => [FILES_PATHS.keep, wire.encodeKeepRequest({ ...PLACE, act, days: 3 })] as const),
+    ...['on', 'off'].map((act) => [FILES_PATHS.keep, wire.encodeVersioningRequest({ ...PLACE, act, days: 3 })] as const),
     [FILES_PATHS.undelete, wire.encodeUndeleteRequest({ ...PLACE, withinMs: 9, isDryRun: false, withExpired: false })],
     [FILES_PATHS.list, wire.encodeListFilesRequest({ ...PLACE, most: 0 })],
     [FILES_PATHS.measure, wire.encodeMeasureRequest(PLACE)],
-    [SAVING_PATHS.hold, wire.encodeHoldRequest({ id: 'b'.repeat(32), act: 'begin' })],
-    [SAVING_PATHS.hold, wire.encodeHoldRequest({ id: HOLD, act: 'end' })],
-    [SAVING_PATHS.noteBackup, EMPTY],
+    [OBJECT_BACKUP_PATHS.hold, wire.encodePinRequest({ id: 'b'.repeat(32), act: 'begin' })],
+    [OBJECT_BACKUP_PATHS.hold, wire.encodePinRequest({ id: HOLD, act: 'end' })],
+    [OBJECT_BACKUP_PATHS.noteBackup, EMPTY],
     ...[{}, { asks: true }, { isOld: true }].map(
-      (wish) => [SAVING_PATHS.restoreFile, wire.encodeRestoreFileRequest({ ...SAVED, ...wish })] as const,
+      (wish) => [OBJECT_BACKUP_PATHS.restoreFile, wire.encodeRestoreObjectRequest({ ...SAVED, ...wish })] as const,
     ),
-    [SAVING_PATHS.restoreBucket, wire.encodeRestoreBucketRequest(BUCKET)],
-    [SAVING_PATHS.restoreBucket, wire.encodeRestoreBucketRequest({ ...BUCKET, opens: true })],
+    [OBJECT_BACKUP_PATHS.restoreBucket, wire.encodeRestoreBucketRequest(BUCKET)],
+    [OBJECT_BACKUP_PATHS.restoreBucket, wire.encodeRestoreBucketRequest({ ...BUCKET, opens: true })],
     [
-      SAVING_PATHS.restoreKey,
+      OBJECT_BACKUP_PATHS.restoreKey,
       wire.encodeRestoreKeyRequest({ id: key, record: encodeCreation({ createdMs: 1 }), user: 'ann' }),
     ],
   ]
@@ -152,7 +152,7 @@ function pictureOf(service: Service): string {
 /** Runs a request without faults, and returns its outcome and number of metadata requests. */
 function alone(service: Service, act: Act): { readonly outcome: string; readonly questions: number } {
   let questions = 0
-  service.onQuestion = () => void questions++
+  service.onRequest = () => void questions++
   const outcome = act(service)
   return { outcome, questions }
 }
@@ -168,7 +168,7 @@ for (const mode of MODES) {
       for (let lost = 0; lost < 2 * questions; lost++) {
         const service = new Service(start)
         let at = 0
-        service.onQuestion = () => (at++ === lost >> 1 ? (lost % 2 === 0 ? 'lost before' : 'lost after') : 'answered')
+        service.onRequest = () => (at++ === lost >> 1 ? (lost % 2 === 0 ? 'lost before' : 'lost after') : 'answered')
         const told = act(service)
         if (told !== outcome) assert.match(told, /^503 ServiceUnavailable$|^no-leader$/, `${name}, ${lost}`)
         if (told !== outcome) act(service)
@@ -197,7 +197,7 @@ for (const mode of MODES) {
           const service = new Service(start)
           const outcomes: string[] = []
           let at = 0
-          service.onQuestion = () => {
+          service.onRequest = () => {
             if (at++ === before) outcomes.push(`${otherName}: ${otherAct(new Service(service, service.space))}`)
           }
           outcomes.push(`${name}: ${act(service)}`)
@@ -235,11 +235,11 @@ test('a write whose client has disconnected terminates, and overwrites no newer 
       ['POST /photos?delete', many],
     ]) {
       const service = Service.withBucket()
-      if (mode === 'Enabled') service.must('PUT /photos?versioning', switching(mode))
+      if (mode === 'Enabled') service.must('PUT /photos?versioning', versioningBody(mode))
       service.must('PUT /photos/cat', { body: LONG })
       const { exchange, seen } = service.open(line ?? '')
-      service.onQuestion = () => {
-        service.onQuestion = () => {}
+      service.onRequest = () => {
+        service.onRequest = () => {}
         exchange.onCancel()
         new Service(service, service.space).must('PUT /photos/cat', { body: 'newer' })
       }
@@ -256,17 +256,17 @@ test('a malformed RPC message is rejected and changes nothing', () => {
   const { start } = begin('Enabled')
   const before = start.space.under('')
   for (const path of start.files.unary.keys())
-    if (path !== SAVING_PATHS.noteBackup) assert.equal(typeof start.call(path, Uint8Array.of(0xff)), 'string', path)
+    if (path !== OBJECT_BACKUP_PATHS.noteBackup) assert.equal(typeof start.call(path, Uint8Array.of(0xff)), 'string', path)
   assert.deepEqual(start.space.under(''), before)
 })
 
 test('a request fails without effect if a server dependency is unavailable', () => {
   const { start, all } = begin('Enabled')
   const before = start.space.under('')
-  const refused = (what: keyof Service['troubles']): readonly string[] => {
+  const refused = (what: keyof Service['failures']): readonly string[] => {
     const names = Object.entries(all).flatMap(([name, act]) => {
       const service = new Service(start)
-      service.troubles[what] = failure('no-leader', 'nobody leads')
+      service.failures[what] = failure('no-leader', 'nobody leads')
       if (!/^503|^no-leader/.test(act(service))) return []
       assert.deepEqual(service.space.under(''), before, name)
       return [name.replace(/^\/skein.*\/(\w+) \d+$/, '$1')]

@@ -4,7 +4,7 @@ import fc from 'fast-check'
 import { SEED } from '../../platform/base/property-seed.testkit.ts'
 import { crc32, latin1, text, toHex, utf8 } from '../../platform/base/index.ts'
 import type { Result } from '../../platform/base/index.ts'
-import type { Problem } from './problem.ts'
+import type { S3Error } from './problem.ts'
 import { isBucketName } from './ask.ts'
 import { digestsOf } from './digests.ts'
 import { parametersOf, percentDecoded, percentEncoded } from './percent.ts'
@@ -68,7 +68,7 @@ test('percent-encoding round-trips any bytes', () => {
 const CODES = fc.array(fc.oneof(fc.integer({ min: 0, max: 0xd7ff }), fc.integer({ min: 0xe000, max: 0x10ffff })))
 const TEXT = CODES.map((codes) => String.fromCodePoint(...codes))
 
-const codeOf = (result: Result<unknown, Problem>) => (result.ok ? undefined : result.error.code)
+const codeOf = (result: Result<unknown, S3Error>) => (result.ok ? undefined : result.error.code)
 
 /** Whether XML 1.0 allows a character, literally or as a reference. */
 const isXml = (code: number): boolean =>

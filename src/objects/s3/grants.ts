@@ -2,9 +2,9 @@
 import type { Done, Result } from '../../platform/base/index.ts'
 import { latin1, ok } from '../../platform/base/index.ts'
 import type { RequestOp } from '../../protocol/etcd/index.ts'
-import type { Problem } from './problem.ts'
-import { problem } from './problem.ts'
-import type { Context } from './service-types.ts'
+import type { S3Error } from './problem.ts'
+import { s3Error } from './problem.ts'
+import type { OperationContext } from './service-types.ts'
 import type { Store } from './store.ts'
 import {
   bucketExists,
@@ -12,28 +12,28 @@ import {
   encodeCreation,
   grantKey,
   grantPrefix,
-  deleting,
+  deleteOp,
   exists,
-  putting,
+  putOp,
   range,
-  under,
+  prefixRange,
 } from '../metadata/index.ts'
 
 /** There is no write-only permission, because S3 clients also read what they write. */
 export type Grant = 'read' | 'readwrite'
 
-export const NO_BUCKET: Result<never, Problem> = problem('NoSuchBucket', 'There is no such bucket.')
+export const NO_BUCKET: Result<never, S3Error> = s3Error('NoSuchBucket', 'There is no such bucket.')
 
-type Holder = { readonly bucket: string; readonly user: number }
+type Grantee = { readonly bucket: string; readonly user: number }
 
 /** Grants a user a permission on a bucket, replacing any earlier grant. */
 export function addGrant(
-  { store, clock }: Pick<Context, 'store' | 'clock'>,
-  { bucket, user, grant }: Holder & { readonly grant: Grant },
+  { store, clock }: Pick<OperationContext, 'store' | 'clock'>,
+  { bucket, user, grant }: Grantee & { readonly grant: Grant },
   untilMs: number,
-  done: Done<void, Problem>,
+  done: Done<void, S3Error>,
 ): void {
-  const success = granting({ bucket, user, grant }, clock)
+  const success = grantOps({ bucket, user, grant }, clock)
   store.commit({ compare: [bucketExists(bucket)], success, failure: [] }, { untilMs }, (result) => {
     if (!result.ok) done(result)
     else done(result.value.succeeded ? ok() : NO_BUCKET)
@@ -41,24 +41,24 @@ export function addGrant(
 }
 
 /** The transaction operations that write a grant. */
-export function granting(
-  { bucket, user, grant }: Holder & { readonly grant: Grant },
-  clock: Context['clock'],
+export function grantOps(
+  { bucket, user, grant }: Grantee & { readonly grant: Grant },
+  clock: OperationContext['clock'],
 ): readonly RequestOp[] {
   const value = encodeCreation({ createdMs: Math.floor(clock.wallMs()) })
   const [read, write] = keysOf({ bucket, user })
-  return [putting(read, value), grant === 'readwrite' ? putting(write, value) : deleting(write)]
+  return [putOp(read, value), grant === 'readwrite' ? putOp(write, value) : deleteOp(write)]
 }
 
 /** Revokes a user's grant on a bucket. The result is false if there was none. */
-export function removeGrant(store: Store, holder: Holder, untilMs: number, done: Done<boolean, Problem>): void {
+export function removeGrant(store: Store, holder: Grantee, untilMs: number, done: Done<boolean, S3Error>): void {
   const keys = keysOf(holder)
-  store.commit({ compare: [exists(keys[0])], success: keys.map(deleting), failure: [] }, { untilMs }, (result) =>
+  store.commit({ compare: [exists(keys[0])], success: keys.map(deleteOp), failure: [] }, { untilMs }, (result) =>
     done(result.ok ? ok(result.value.succeeded) : result),
   )
 }
 
-const keysOf = ({ bucket, user }: Holder): readonly [read: Uint8Array, write: Uint8Array] => [
+const keysOf = ({ bucket, user }: Grantee): readonly [read: Uint8Array, write: Uint8Array] => [
   grantKey(bucket, 'read', user),
   grantKey(bucket, 'write', user),
 ]
@@ -68,10 +68,10 @@ export function readGrants(
   store: Store,
   bucket: string,
   untilMs: number,
-  done: Done<ReadonlyMap<number, Grant>, Problem>,
+  done: Done<ReadonlyMap<number, Grant>, S3Error>,
 ): void {
   const prefix = grantPrefix(bucket)
-  store.read([bucketRange(bucket), under(prefix)], untilMs, (answers) => {
+  store.read([bucketRange(bucket), prefixRange(prefix)], untilMs, (answers) => {
     if (!answers.ok) return done(answers)
     const [found, grants] = answers.value
     if (found === undefined || found.kvs.length === 0) return done(NO_BUCKET)
@@ -86,21 +86,21 @@ export function readGrants(
 }
 
 /** A transaction has at most 128 operations. */
-const AT_ONCE = 100
+const BUCKETS_PER_TXN = 100
 
 /** Filters the buckets to those that the user may read. */
 export function readableBy<T extends { readonly name: string }>(
   store: Store,
   { user, buckets, untilMs }: { readonly user: number; readonly buckets: readonly T[]; readonly untilMs: number },
-  done: Done<readonly T[], Problem>,
+  done: Done<readonly T[], S3Error>,
 ): void {
-  const some = buckets.slice(0, AT_ONCE)
+  const some = buckets.slice(0, BUCKETS_PER_TXN)
   if (some.length === 0) return done(ok([]))
   const grants = some.map(({ name }) => range(grantKey(name, 'read', user)))
   return store.read(grants, untilMs, (answers) => {
     if (!answers.ok) return done(answers)
     const allowed = some.filter((_, at) => answers.value[at]?.kvs.length === 1)
-    const rest = { user, buckets: buckets.slice(AT_ONCE), untilMs }
+    const rest = { user, buckets: buckets.slice(BUCKETS_PER_TXN), untilMs }
     return readableBy(store, rest, (others) => done(others.ok ? ok([...allowed, ...others.value]) : others))
   })
 }

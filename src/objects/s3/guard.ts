@@ -5,12 +5,12 @@
 import type { Result } from '../../platform/base/index.ts'
 import { ok } from '../../platform/base/index.ts'
 import type { Compare, KeyValue, RangeRequest, RangeResponse } from '../../protocol/etcd/index.ts'
-import { isOfAddress } from './access-keys.ts'
-import type { Ask } from './ask.ts'
-import { BY_SERVER } from './ask.ts'
-import type { Problem } from './problem.ts'
-import { problem } from './problem.ts'
-import type { Keeping, ObjectHead, BlobList, StoredBlob } from '../metadata/index.ts'
+import { isDownloadKeyId } from './access-keys.ts'
+import type { S3Request } from './ask.ts'
+import { INTERNAL_ACCESS_KEY } from './ask.ts'
+import type { S3Error } from './problem.ts'
+import { s3Error } from './problem.ts'
+import type { VersioningState, ObjectHead, BlobList, StoredBlob } from '../metadata/index.ts'
 import {
   accessKeyKey,
   bucketExists,
@@ -19,56 +19,64 @@ import {
   decodeBlobList,
   grantKey,
   headKey,
-  keepingIn,
+  parseVersioning,
   listKey,
   exists,
   range,
 } from '../metadata/index.ts'
 
-type Who = Pick<Ask, 'accessKey' | 'bucket' | 'user' | 'right'>
+type Principal = Pick<S3Request, 'accessKey' | 'bucket' | 'user' | 'right'>
 
-const hasRecord = ({ accessKey }: Who): boolean => accessKey !== BY_SERVER && !isOfAddress(accessKey)
+const hasRecord = ({ accessKey }: Principal): boolean =>
+  accessKey !== INTERNAL_ACCESS_KEY && !isDownloadKeyId(accessKey)
 
-/** Returns the ranges to put first in a read, for `judgeGuards`. */
-export const guardRanges = (who: Who): readonly RangeRequest[] => {
-  const { accessKey, bucket, user, right } = who
+/** Returns the ranges to put first in a read, for `checkGuards`. */
+export const guardRanges = (principal: Principal): readonly RangeRequest[] => {
+  const { accessKey, bucket, user, right } = principal
   return [
-    hasRecord(who) ? range(accessKeyKey(accessKey)) : bucketRange(bucket),
+    hasRecord(principal) ? range(accessKeyKey(accessKey)) : bucketRange(bucket),
     bucketRange(bucket),
     ...(user === undefined ? [] : [range(grantKey(bucket, right, user))]),
   ]
 }
 
-export const guardCompares = (who: Who): readonly Compare[] => {
-  const { accessKey, bucket, user, right } = who
+export const guardCompares = (principal: Principal): readonly Compare[] => {
+  const { accessKey, bucket, user, right } = principal
   return [
-    ...(hasRecord(who) ? [exists(accessKeyKey(accessKey))] : []),
+    ...(hasRecord(principal) ? [exists(accessKeyKey(accessKey))] : []),
     bucketExists(bucket),
     ...(user === undefined ? [] : [exists(grantKey(bucket, right, user))]),
   ]
 }
 
 /** Returns the bucket's versioning state from the responses to `guardRanges`, or undefined if never enabled. */
-export const keepingOf = ([, bucket]: readonly RangeResponse[]): Keeping | undefined => keepingIn(bucket)
+export const versioningOf = ([, bucket]: readonly RangeResponse[]): VersioningState | undefined =>
+  parseVersioning(bucket)
 
 /** Checks the access key, bucket and grant, and returns the remaining range responses. */
-export function judgeGuards(who: Who, answers: readonly RangeResponse[]): Result<readonly RangeResponse[], Problem> {
-  const count = guardRanges(who).length
+export function checkGuards(
+  principal: Principal,
+  answers: readonly RangeResponse[],
+): Result<readonly RangeResponse[], S3Error> {
+  const count = guardRanges(principal).length
   const [key, bucket, grant] = answers.slice(0, count)
-  if (hasRecord(who) && key?.kvs.length !== 1) return NO_KEY
-  if (bucket === undefined || bucket.kvs.length === 0) return problem('NoSuchBucket', 'The bucket does not exist.')
-  if (who.user !== undefined && grant?.kvs.length !== 1)
-    return problem('AccessDenied', `The user of this access key may not ${who.right} the bucket ${who.bucket}.`)
+  if (hasRecord(principal) && key?.kvs.length !== 1) return NO_KEY
+  if (bucket === undefined || bucket.kvs.length === 0) return s3Error('NoSuchBucket', 'The bucket does not exist.')
+  if (principal.user !== undefined && grant?.kvs.length !== 1)
+    return s3Error(
+      'AccessDenied',
+      `The user of this access key may not ${principal.right} the bucket ${principal.bucket}.`,
+    )
   return ok(answers.slice(count))
 }
 
-export const NO_KEY: Result<never, Problem> = problem(
+export const NO_KEY: Result<never, S3Error> = s3Error(
   'InvalidAccessKeyId',
   'There is no such access key, or it was revoked.',
 )
 
 /** An object as it was read. `modRevision` is 0 if it does not exist. */
-export type SeenObject = {
+export type ObjectState = {
   readonly head: ObjectHead | undefined
   readonly modRevision: number
   /** Empty for an inline object. */
@@ -78,13 +86,13 @@ export type SeenObject = {
   readonly listRevision: number
 }
 
-/** The ranges whose responses `seenIn` parses. */
-export const objectRanges = ({ bucket, key }: Pick<Ask, 'bucket' | 'key'>): readonly RangeRequest[] => [
+/** The ranges whose responses `parseObjectState` parses. */
+export const objectRanges = ({ bucket, key }: Pick<S3Request, 'bucket' | 'key'>): readonly RangeRequest[] => [
   range(headKey(bucket, key)),
   range(listKey(bucket, key)),
 ]
 
-export function seenIn([head, list]: readonly RangeResponse[]): Result<SeenObject, Problem> {
+export function parseObjectState([head, list]: readonly RangeResponse[]): Result<ObjectState, S3Error> {
   const [stored] = head?.kvs ?? []
   const found = blobListOf(list)
   if (!found.ok) return found
@@ -96,15 +104,15 @@ export function seenIn([head, list]: readonly RangeResponse[]): Result<SeenObjec
 }
 
 /** Decodes a blob list. A missing record is an empty list. */
-export function blobListOf(list: RangeResponse | undefined): Result<BlobList, Problem> {
+export function blobListOf(list: RangeResponse | undefined): Result<BlobList, S3Error> {
   const [stored] = list?.kvs ?? []
   if (stored === undefined) return ok({ blobs: [], checksums: [] })
   const decoded = decodeBlobList(stored.value)
   if (decoded.ok) return decoded
-  return problem('InternalError', `The parts of an object cannot be read: ${decoded.error.message}`)
+  return s3Error('InternalError', `The parts of an object cannot be read: ${decoded.error.message}`)
 }
 
-export function headOf({ value }: Pick<KeyValue, 'value'>): Result<ObjectHead, Problem> {
+export function headOf({ value }: Pick<KeyValue, 'value'>): Result<ObjectHead, S3Error> {
   const head = decodeObjectHead(value)
-  return head.ok ? head : problem('InternalError', `The record of an object cannot be read: ${head.error.message}`)
+  return head.ok ? head : s3Error('InternalError', `The record of an object cannot be read: ${head.error.message}`)
 }

@@ -5,14 +5,14 @@ import { ok } from '../../platform/base/index.ts'
 import { createSimulation } from '../../lab/index.ts'
 import type { UnaryHandler } from '../../api/listener/index.ts'
 import { encodeFilesRequest, FILES_PATHS } from '../../protocol/wire/index.ts'
-import { filesHandlers } from './handlers.ts'
+import { adminHandlers } from './handlers.ts'
 import { MemorySpace, NO_USERS } from './memory-space.testkit.ts'
 
 test('only creating a bucket or access key creates the metadata space, and every RPC gets a response', () => {
   const { world } = createSimulation({ seed: 1 }).process('a')
   const space = new MemorySpace()
   let prepared = 0
-  const handlers = filesHandlers({
+  const handlers = adminHandlers({
     world,
     store: space.store,
     prepare(_untilMs, done) {

@@ -10,21 +10,21 @@ import {
   encodeFilesResponse,
   FILES_PATHS,
   NO_COUNTS,
-  numberOfRight,
-  rightOfNumber,
+  permissionToNumber,
+  permissionFromNumber,
 } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import type { FileUsers } from './access.ts'
+import type { S3Users } from './access.ts'
 import type { KeyOwner } from './access-keys.ts'
 import { accessKeyId, addKey, ID_RANDOM_BYTES, listKeys, ownerOf, revokeKey } from './access-keys.ts'
 import type { Bucket } from './buckets.ts'
 import { makeBucket, readBuckets, removeBucket } from './buckets.ts'
 import { addGrant, readableBy, readGrants, removeGrant } from './grants.ts'
-import type { Problem } from './problem.ts'
+import type { S3Error } from './problem.ts'
 import { countsIn, countsRange } from './rules/counts.ts'
 import type { Store } from './store.ts'
 
-const PATIENCE_MS = 10_000
+const TIMEOUT_MS = 10_000
 
 export type HandlersContext = {
   readonly world: World
@@ -32,32 +32,32 @@ export type HandlersContext = {
   /** Creates the object metadata space if it does not exist. */
   readonly prepare: (untilMs: number, done: (result: Result<void>) => void) => void
   readonly secretOf: (id: string) => string
-  readonly users: FileUsers
+  readonly users: S3Users
 }
 
 type FilesCall = FilesRequest & {
   readonly untilMs: number
   readonly call: Call
   /** Undefined if auth is disabled. */
-  readonly caller: ReturnType<FileUsers['callerOf']>
+  readonly caller: ReturnType<S3Users['callerOf']>
 }
-type Run = (context: HandlersContext, asked: FilesCall, done: Done<readonly FilesEntry[]>) => void
+type AdminOperation = (context: HandlersContext, asked: FilesCall, done: Done<readonly FilesEntry[]>) => void
 
-export function filesHandlers(context: HandlersContext): ReadonlyMap<string, UnaryHandler> {
+export function adminHandlers(context: HandlersContext): ReadonlyMap<string, UnaryHandler> {
   const { world, users } = context
   const handler =
-    (run: Run, makes: boolean): UnaryHandler =>
+    (run: AdminOperation, createsSpace: boolean): UnaryHandler =>
     (message, call) => {
       const request = decodeFilesRequest(message)
       if (!request.ok) return call.fail(toStatus(request.error))
-      const untilMs = Math.min(call.deadlineMs, world.clock.monotonicMs() + PATIENCE_MS)
+      const untilMs = Math.min(call.deadlineMs, world.clock.monotonicMs() + TIMEOUT_MS)
       const answer: Done<readonly FilesEntry[]> = (result) => {
         if (result.ok) call.respond([encodeFilesResponse({ entries: result.value })])
         else call.fail(toStatus(result.error))
       }
-      const ask = (): void => run(context, { ...request.value, untilMs, call, caller: users.callerOf(call) }, answer)
-      if (!makes) return ask()
-      return context.prepare(untilMs, (ready) => (ready.ok ? ask() : call.fail(toStatus(ready.error))))
+      const req = (): void => run(context, { ...request.value, untilMs, call, caller: users.callerOf(call) }, answer)
+      if (!createsSpace) return req()
+      return context.prepare(untilMs, (ready) => (ready.ok ? req() : call.fail(toStatus(ready.error))))
     }
   return new Map([
     [FILES_PATHS.createBucket, handler(createBucket, true)],
@@ -73,14 +73,14 @@ export function filesHandlers(context: HandlersContext): ReadonlyMap<string, Una
 
 const ENTRY: FilesEntry = { name: '', createdMs: 0, secret: '', user: '', right: 0, ...NO_COUNTS }
 
-const createBucket: Run = ({ world: { clock }, store }, { name, untilMs }, done) =>
-  makeBucket({ clock, store }, { bucket: name, untilMs }, nothing(done))
+const createBucket: AdminOperation = ({ world: { clock }, store }, { name, untilMs }, done) =>
+  makeBucket({ clock, store }, { bucket: name, untilMs }, emptyResult(done))
 
-const deleteBucket: Run = ({ store }, { name, untilMs }, done) =>
-  removeBucket({ store }, { bucket: name, untilMs }, nothing(done))
+const deleteBucket: AdminOperation = ({ store }, { name, untilMs }, done) =>
+  removeBucket({ store }, { bucket: name, untilMs }, emptyResult(done))
 
-const listBuckets: Run = ({ store, users }, { untilMs, caller }, done) => {
-  const tell = (buckets: Result<readonly Bucket[], Problem>): void => {
+const listBuckets: AdminOperation = ({ store, users }, { untilMs, caller }, done) => {
+  const respond = (buckets: Result<readonly Bucket[], S3Error>): void => {
     // Before the first bucket or access key, the object metadata space may not exist.
     if (!buckets.ok || buckets.value.length === 0) return done(listed(buckets, () => []))
     return store.read([countsRange], untilMs, (answers) => {
@@ -97,15 +97,15 @@ const listBuckets: Run = ({ store, users }, { untilMs, caller }, done) => {
     })
   }
   readBuckets(store, { untilMs }, (buckets) => {
-    if (!buckets.ok || caller === undefined || caller.isRoot) return tell(buckets)
+    if (!buckets.ok || caller === undefined || caller.isRoot) return respond(buckets)
     const user = users.numberOf(caller.name)
     // A user without a number has never had a grant.
-    if (user === undefined) return tell(ok([]))
-    return readableBy(store, { user, buckets: buckets.value, untilMs }, tell)
+    if (user === undefined) return respond(ok([]))
+    return readableBy(store, { user, buckets: buckets.value, untilMs }, respond)
   })
 }
 
-const createKey: Run = (context, asked, done) =>
+const createKey: AdminOperation = (context, asked, done) =>
   findOwner(context, asked, (owner) => {
     if (!owner.ok) return done(owner)
     const { world, store } = context
@@ -135,19 +135,19 @@ function findOwner(
 }
 
 /** Returns the name of an access key's owner: empty for root, undefined if the user was deleted. */
-function userNamed(users: FileUsers, id: string): string | undefined {
+function userNamed(users: S3Users, id: string): string | undefined {
   const owner = ownerOf(id)
   return typeof owner === 'number' ? users.nameOf(owner) : ''
 }
 
-const deleteKey: Run = ({ store, users }, { name: id, caller, untilMs }, done) => {
+const deleteKey: AdminOperation = ({ store, users }, { name: id, caller, untilMs }, done) => {
   const isAllowed = caller === undefined || caller.isRoot || userNamed(users, id) === caller.name
-  if (isAllowed) revokeKey({ store }, id, untilMs, nothing(done))
+  if (isAllowed) revokeKey({ store }, id, untilMs, emptyResult(done))
   else done(err(failure('permission-denied', `the user ${caller.name} may not revoke this access key`)))
 }
 
 /** Omits the access keys of deleted users, which no longer work. */
-const listAllKeys: Run = ({ store, users }, { caller, untilMs }, done) =>
+const listAllKeys: AdminOperation = ({ store, users }, { caller, untilMs }, done) =>
   listKeys({ store }, untilMs, (keys) =>
     done(
       listed(keys, ({ id, createdMs }) => {
@@ -158,8 +158,12 @@ const listAllKeys: Run = ({ store, users }, { caller, untilMs }, done) =>
     ),
   )
 
-const allow: Run = ({ world: { clock }, store, users }, { name: bucket, user: name, right, untilMs }, done) => {
-  const grant = rightOfNumber(right)
+const allow: AdminOperation = (
+  { world: { clock }, store, users },
+  { name: bucket, user: name, right, untilMs },
+  done,
+) => {
+  const grant = permissionFromNumber(right)
   if (grant === 'unknown' || grant === 'write')
     return done(err(failure('invalid-request', 'the right to a bucket is read or readwrite')))
   if (grant === undefined) {
@@ -172,29 +176,29 @@ const allow: Run = ({ world: { clock }, store, users }, { name: bucket, user: na
     })
   }
   return users.number(name, untilMs, (user) => {
-    if (user.ok) addGrant({ clock, store }, { bucket, user: user.value, grant }, untilMs, nothing(done))
+    if (user.ok) addGrant({ clock, store }, { bucket, user: user.value, grant }, untilMs, emptyResult(done))
     else done(user)
   })
 }
 
-const listUsers: Run = ({ store, users }, { name: bucket, untilMs }, done) =>
+const listUsers: AdminOperation = ({ store, users }, { name: bucket, untilMs }, done) =>
   readGrants(store, bucket, untilMs, (grants) => {
     if (!grants.ok) return done(err(failureOf(grants.error)))
     const entries = Array.from(grants.value).flatMap(([number, grant]) => {
       const name = users.nameOf(number)
-      return name === undefined ? [] : [{ ...ENTRY, name, right: numberOfRight(grant) }]
+      return name === undefined ? [] : [{ ...ENTRY, name, right: permissionToNumber(grant) }]
     })
     return done(ok(entries.sort((a, b) => (a.name < b.name ? -1 : 1))))
   })
 
-const nothing =
+const emptyResult =
   (done: Done<readonly FilesEntry[]>) =>
-  (result: Result<void, Problem>): void =>
+  (result: Result<void, S3Error>): void =>
     done(result.ok ? ok([]) : err(failureOf(result.error)))
 
 /** Treats a missing object metadata space (no bucket or access key created yet) as an empty list. */
 function listed<T>(
-  result: Result<readonly T[], Problem>,
+  result: Result<readonly T[], S3Error>,
   entriesOf: (one: T) => readonly FilesEntry[],
 ): Result<readonly FilesEntry[]> {
   if (result.ok) return ok(result.value.flatMap(entriesOf))
@@ -212,7 +216,7 @@ function randomFor({ random }: World, { metadata }: Call): Uint8Array {
 }
 
 /** Converts an S3 error to a Skein failure, for gRPC callers. */
-export function failureOf({ code, message, mayHaveEffect }: Problem): ReturnType<typeof failure> {
+export function failureOf({ code, message, mayHaveEffect }: S3Error): ReturnType<typeof failure> {
   // Any other code would tell the client that nothing happened, and it would retry on another server.
   if (mayHaveEffect === true) return failure('outcome-unknown', message)
   if (code === 'ServiceUnavailable') return failure('no-leader', message)

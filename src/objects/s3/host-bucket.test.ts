@@ -1,7 +1,7 @@
 /** Tests the parsing of virtual-hosted-style host names. `test/s3-hosts.test.ts` covers a real server. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { readHost } from './host-bucket.ts'
+import { classifyHost } from './host-bucket.ts'
 
 const KNOWN = ['127.0.0.1', '::1', '', 'Photos.example.com', 'example.com', 's3.example.com.', 'skein', 'db-1.skein']
 
@@ -21,7 +21,7 @@ test('the bucket is the part before the longest known host suffix', () => {
     ['films.127.0.0.1:7701', 'films'],
   ] as const)
     assert.deepEqual(
-      readHost(host, () => KNOWN),
+      classifyHost(host, () => KNOWN),
       { bucket },
       host,
     )
@@ -45,13 +45,13 @@ test('known hosts, IP addresses and single-label hosts name no bucket', () => {
     'notlocalhost',
   ])
     assert.equal(
-      readHost(host, () => KNOWN),
+      classifyHost(host, () => KNOWN),
       'cluster',
       host,
     )
   for (const host of ['films.example.org', 'filmsexample.com', 'localhost.example.org', 'films.notlocalhost'])
     assert.equal(
-      readHost(host, () => KNOWN),
+      classifyHost(host, () => KNOWN),
       'unknown',
       host,
     )

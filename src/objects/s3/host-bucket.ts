@@ -6,25 +6,25 @@
  */
 import type { Result } from '../../platform/base/index.ts'
 import { ok } from '../../platform/base/index.ts'
-import type { Ask } from './ask.ts'
+import type { S3Request } from './ask.ts'
 import { isBucketName } from './ask.ts'
 import { NO_KEY } from './guard.ts'
-import type { Problem } from './problem.ts'
-import { problem } from './problem.ts'
+import type { S3Error } from './problem.ts'
+import { s3Error } from './problem.ts'
 import type { Store } from './store.ts'
 import { accessKeyKey, bucketRange, range } from '../metadata/index.ts'
 
 /** Normalizes a host: lower case, no port, no trailing dot. */
-const plain = (host: string): string => host.toLowerCase().replace(/\.?(?::\d*)?$/, '')
+const normalizeHost = (host: string): string => host.toLowerCase().replace(/\.?(?::\d*)?$/, '')
 
 /** `cluster`: the host names no bucket. `unknown`: an unrecognized host, which may start with a bucket name. */
-export type HostMeaning = 'cluster' | 'unknown' | { readonly bucket: string }
+export type HostKind = 'cluster' | 'unknown' | { readonly bucket: string }
 
 /** Classifies a Host header by the longest known suffix. `known` is called lazily, because it scans all members. */
-export function readHost(host: string | undefined, known: () => readonly string[]): HostMeaning {
-  const asked = plain(host ?? '')
+export function classifyHost(host: string | undefined, known: () => readonly string[]): HostKind {
+  const asked = normalizeHost(host ?? '')
   if (!asked.includes('.') || /^(?:[\d.]+|\[.*)$/.test(asked)) return 'cluster'
-  const names = ['localhost', ...known().map(plain)].filter((name) => name !== '')
+  const names = ['localhost', ...known().map(normalizeHost)].filter((name) => name !== '')
   if (names.includes(asked)) return 'cluster'
   const ends = names.filter((name) => asked.endsWith(`.${name}`)).map((name) => name.length + 1)
   return ends.length === 0 ? 'unknown' : { bucket: asked.slice(0, -Math.max(...ends)) }
@@ -34,11 +34,11 @@ export function readHost(host: string | undefined, known: () => readonly string[
  * Calls back with the bucket if the request is virtual-hosted-style, or undefined if it is path-style. `ask` was parsed
  * as path-style, and `named` is the candidate bucket from the host.
  */
-export function judgeHost(
+export function resolveHostBucket(
   store: Store,
-  { method, bucket: first, accessKey, untilMs }: Ask,
+  { method, bucket: first, accessKey, untilMs }: S3Request,
   named: string,
-  done: (bucket: Result<string | undefined, Problem>) => void,
+  done: (bucket: Result<string | undefined, S3Error>) => void,
 ): void {
   // CreateBucket: the bucket does not exist yet.
   if (method === 'PUT' && first === '') return done(ok(named))
@@ -52,8 +52,8 @@ export function judgeHost(
   })
 }
 
-const twoBuckets = (named: string, first: string): Result<never, Problem> =>
-  problem(
+const twoBuckets = (named: string, first: string): Result<never, S3Error> =>
+  s3Error(
     'InvalidRequest',
     `The host names the bucket ${named}, and the path the bucket ${first}: set your program to path style, and its endpoint to a host without a bucket.`,
   )

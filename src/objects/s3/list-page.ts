@@ -6,9 +6,9 @@ import type { Element } from './xml.ts'
 import { readXml } from './xml.ts'
 
 /** `modified` is an ISO 8601 timestamp. */
-export type ListedFile = { readonly key: string; readonly sizeBytes: number; readonly modified: string }
+export type ListedObject = { readonly key: string; readonly sizeBytes: number; readonly modified: string }
 export type ListPage = {
-  readonly files: readonly ListedFile[]
+  readonly files: readonly ListedObject[]
   /** `CommonPrefixes`, if the request had a delimiter. */
   readonly folders: readonly string[]
   /** The continuation token. Undefined on the last page. */

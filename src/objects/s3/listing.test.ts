@@ -4,16 +4,16 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import { utf8 } from '../../platform/base/index.ts'
 import { SEED } from '../../platform/base/property-seed.testkit.ts'
-import type { Ask } from './ask.ts'
-import { PATIENCE_MS } from './ask.ts'
+import type { S3Request } from './ask.ts'
+import { OPERATION_TIMEOUT_MS } from './ask.ts'
 import type { Entry, ListingRequest } from './listing.ts'
 import { listObjects } from './listing.ts'
 import { MemorySpace } from './memory-space.testkit.ts'
-import { problem } from './problem.ts'
+import { s3Error } from './problem.ts'
 import type { Store } from './store.ts'
-import { bucketKey, encodeObjectHead, headKey, putting } from '../metadata/index.ts'
+import { bucketKey, encodeObjectHead, headKey, putOp } from '../metadata/index.ts'
 
-const ASK: Ask = {
+const ASK: S3Request = {
   method: 'GET',
   bucket: 'photos',
   key: '',
@@ -34,7 +34,7 @@ const HEAD = encodeObjectHead({ sizeBytes: 1, etag: 'e', modifiedMs: 1, fields: 
 function bucketWith(names: readonly string[], isBehind: boolean = false, readMs: number = 0) {
   const space = new MemorySpace()
   const keys = [utf8('k/KEY'), bucketKey('photos'), ...names.map((name) => headKey('photos', name))]
-  const success = keys.map((key) => putting(key, HEAD))
+  const success = keys.map((key) => putOp(key, HEAD))
   space.store.commit({ compare: [], success, failure: [] }, { untilMs: 0 }, () => {})
   space.settle()
   const counts = { reads: 0, read: 0 }
@@ -45,7 +45,7 @@ function bucketWith(names: readonly string[], isBehind: boolean = false, readMs:
     read(ranges, untilMs, done) {
       counts.reads++
       nowMs += readMs
-      if (isBehind && ranges.some(({ revision }) => revision > 0)) return done(problem('InternalError', 'too new'))
+      if (isBehind && ranges.some(({ revision }) => revision > 0)) return done(s3Error('InternalError', 'too new'))
       return space.store.read(ranges, untilMs, (answers) => {
         if (answers.ok) counts.read += answers.value.at(-1)?.kvs.length ?? 0
         done(answers)
@@ -56,16 +56,16 @@ function bucketWith(names: readonly string[], isBehind: boolean = false, readMs:
     const found: string[] = []
     for (let after: string | undefined = ''; after !== undefined;) {
       let page: { readonly entries: readonly Entry[]; readonly next: string | undefined } | undefined
-      const ask = { ...ASK, untilMs: nowMs + PATIENCE_MS }
+      const req = { ...ASK, untilMs: nowMs + OPERATION_TIMEOUT_MS }
       listObjects(
         { store, clock },
-        ask,
+        req,
         { ...wanted, after },
         (result) => (page = result.ok ? result.value : assert.fail()),
       )
       space.settle()
       assert.ok(page !== undefined && page.entries.length <= wanted.most)
-      assert.ok(nowMs < ask.untilMs, 'the answer is late')
+      assert.ok(nowMs < req.untilMs, 'the answer is late')
       found.push(...page.entries.map((entry) => ('group' in entry ? entry.group : entry.key)))
       after = page.next
     }

@@ -5,18 +5,18 @@
 import type { Done, Result } from '../../platform/base/index.ts'
 import { fromLatin1, latin1, ok } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
-import type { Ask } from './ask.ts'
-import { PATIENCE_MS } from './ask.ts'
-import { guardRanges, headOf, judgeGuards } from './guard.ts'
-import type { Problem } from './problem.ts'
-import type { Context } from './service-types.ts'
+import type { S3Request } from './ask.ts'
+import { OPERATION_TIMEOUT_MS } from './ask.ts'
+import { guardRanges, headOf, checkGuards } from './guard.ts'
+import type { S3Error } from './problem.ts'
+import type { OperationContext } from './service-types.ts'
 import type { ObjectHead } from '../metadata/index.ts'
-import { behind, headPrefix, range, readAt } from '../metadata/index.ts'
+import { latin1PrefixEnd, headPrefix, range, readAt } from '../metadata/index.ts'
 
 const MAX_READS = 1_000
 /** A page is truncated when this much time is left: reads may be slow, and after a timeout the client starts over. */
-const LEFT_MS = PATIENCE_MS / 2
-export const LEAST_SPAN = 2
+const DEADLINE_MARGIN_MS = OPERATION_TIMEOUT_MS / 2
+export const MIN_SPAN = 2
 
 export type ListingRequest = {
   readonly prefix: string
@@ -34,19 +34,19 @@ export type Page = {
   readonly next: string | undefined
 }
 
-export type ListingContext = Pick<Context, 'store' | 'clock'>
+export type ListingContext = Pick<OperationContext, 'store' | 'clock'>
 
 export function listObjects(
   context: ListingContext,
-  ask: Ask,
+  req: S3Request,
   wanted: ListingRequest,
-  done: Done<Page, Problem>,
+  done: Done<Page, S3Error>,
 ): void {
   const { prefix, after } = wanted
-  const groupBefore = groupOf(after, wanted)
-  const next = after === '' ? '' : groupBefore === after ? behind(after) : `${after}\0`
+  const groupBefore = commonPrefixOf(after, wanted)
+  const next = after === '' ? '' : groupBefore === after ? latin1PrefixEnd(after) : `${after}\0`
   const from = next > prefix ? next : prefix
-  readOn(context, ask, { wanted, entries: [], from, reads: 0, span: wanted.most + 1, revision: 0 }, done)
+  scan(context, req, { wanted, entries: [], from, reads: 0, span: wanted.most + 1, revision: 0 }, done)
 }
 
 type State = {
@@ -64,7 +64,7 @@ type State = {
 }
 
 /** Returns the key's common prefix, or undefined if the key is listed individually. */
-export function groupOf(
+export function commonPrefixOf(
   key: string,
   { prefix, delimiter }: Pick<ListingRequest, 'prefix' | 'delimiter'>,
 ): string | undefined {
@@ -73,38 +73,41 @@ export function groupOf(
   return at === -1 ? undefined : key.slice(0, at + delimiter.length)
 }
 
-function readOn(context: ListingContext, ask: Ask, state: State, done: Done<Page, Problem>): void {
+function scan(context: ListingContext, req: S3Request, state: State, done: Done<Page, S3Error>): void {
   const { store } = context
   const { wanted, entries, from, reads, span, revision } = state
-  const base = headPrefix(ask.bucket)
-  const end = behind(`${base}${wanted.prefix}`)
+  const base = headPrefix(req.bucket)
+  const end = latin1PrefixEnd(`${base}${wanted.prefix}`)
   const start = `${base}${from}`
   const known = entries.length
   // Read one extra key to learn whether the listing is truncated.
   const most = Math.min(span, wanted.most - known + 1)
   const objects = start < end ? [range(fromLatin1(start), fromLatin1(end), most)] : []
-  const ranges = [...guardRanges(ask), ...objects]
-  store.read(revision === 0 ? ranges : ranges.map((one) => readAt(one, revision)), ask.untilMs, (answers) => {
-    if (!answers.ok && revision > 0) return readOn(context, ask, { ...state, revision: 0 }, done)
-    const rest = answers.ok ? judgeGuards(ask, answers.value) : answers
+  const ranges = [...guardRanges(req), ...objects]
+  store.read(revision === 0 ? ranges : ranges.map((one) => readAt(one, revision)), req.untilMs, (answers) => {
+    if (!answers.ok && revision > 0) return scan(context, req, { ...state, revision: 0 }, done)
+    const rest = answers.ok ? checkGuards(req, answers.value) : answers
     if (!rest.ok) return done(rest)
     const [found] = rest.value
     const taken = take(found?.kvs ?? [], base.length, state)
     if (!taken.ok) return done(taken)
     const { isFull, next } = taken.value
-    if (isFull || (found?.more === true && isLong(context, ask, reads)))
+    if (isFull || (found?.more === true && isOverBudget(context, req, reads)))
       return done(ok({ entries, next: lastOf(entries) }))
     if (found?.more !== true) return done(ok({ entries, next: undefined }))
     // Size the next read by what this one yielded: under large common prefixes, most keys read are skipped.
-    const wider = Math.max(LEAST_SPAN, 2 * (entries.length - known))
+    const wider = Math.max(MIN_SPAN, 2 * (entries.length - known))
     const further = { from: next, reads: reads + 1, span: wider, revision: store.revision() }
-    return readOn(context, ask, { ...state, ...further }, done)
+    return scan(context, req, { ...state, ...further }, done)
   })
 }
 
 /** Whether a page has used up its reads or time, and must be truncated early. */
-export const isLong = ({ clock }: Pick<ListingContext, 'clock'>, { untilMs }: Ask, reads: number): boolean =>
-  reads >= MAX_READS || clock.monotonicMs() > untilMs - LEFT_MS
+export const isOverBudget = (
+  { clock }: Pick<ListingContext, 'clock'>,
+  { untilMs }: S3Request,
+  reads: number,
+): boolean => reads >= MAX_READS || clock.monotonicMs() > untilMs - DEADLINE_MARGIN_MS
 
 function lastOf(entries: readonly Entry[]): string {
   const last = entries.at(-1)
@@ -116,13 +119,13 @@ function take(
   kvs: readonly KeyValue[],
   skip: number,
   { wanted, entries, from }: State,
-): Result<{ readonly isFull: boolean; readonly next: string }, Problem> {
+): Result<{ readonly isFull: boolean; readonly next: string }, S3Error> {
   let next = from
   for (const stored of kvs) {
     const key = latin1(stored.key, stored.key.length, skip)
-    const group = groupOf(key, wanted)
+    const group = commonPrefixOf(key, wanted)
     const last = entries.at(-1)
-    next = group === undefined ? `${key}\0` : behind(group)
+    next = group === undefined ? `${key}\0` : latin1PrefixEnd(group)
     if (group !== undefined && last !== undefined && 'group' in last && last.group === group) continue
     if (entries.length >= wanted.most) return ok({ isFull: true, next })
     if (group !== undefined) {

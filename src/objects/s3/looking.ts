@@ -7,60 +7,60 @@ import { EMPTY, failure, fromLatin1, latin1 } from '../../platform/base/index.ts
 import { toStatus } from '../../api/etcd/index.ts'
 import type { Call, UnaryHandler } from '../../api/listener/index.ts'
 import {
-  decodeAddressRequest,
+  decodePresignRequest,
   decodeListFilesRequest,
   decodeMeasureRequest,
-  encodeAddressResponse,
+  encodePresignResponse,
   encodeListFilesResponse,
   encodeMeasureResponse,
   FILES_PATHS,
   type ListedEntry,
 } from '../../protocol/wire/index.ts'
-import type { FileUsers } from './access.ts'
-import { addressId, ID_RANDOM_BYTES, type KeyOwner } from './access-keys.ts'
-import { type Ask, serverAsk } from './ask.ts'
+import type { S3Users } from './access.ts'
+import { downloadKeyId, ID_RANDOM_BYTES, type KeyOwner } from './access-keys.ts'
+import { type S3Request, internalRequest } from './ask.ts'
 import { failureOf } from './handlers.ts'
 import { type Entry, listObjects } from './listing.ts'
 import { percentEncoded } from './percent.ts'
-import type { Context } from './service-types.ts'
+import type { OperationContext } from './service-types.ts'
 import { presignedPath } from './signing.ts'
 
-const PATIENCE_MS = 10_000
-const MOST_ENTRIES = 1_000
+const TIMEOUT_MS = 10_000
+const MAX_ENTRIES = 1_000
 const VALID_S = 60
 /** The time budget for one page of a size query. The caller paginates. */
-const MEASURED_MS = 300
+const MEASURE_BUDGET_MS = 300
 
-type LookingContext = Pick<Context, 'clock' | 'random' | 'store'> & {
-  readonly users: FileUsers
+type BrowseContext = Pick<OperationContext, 'clock' | 'random' | 'store'> & {
+  readonly users: S3Users
   readonly secretOf: (id: string) => string
 }
 
-export function lookingHandlers(context: LookingContext): ReadonlyMap<string, UnaryHandler> {
+export function browseHandlers(context: BrowseContext): ReadonlyMap<string, UnaryHandler> {
   const { clock, random, users, secretOf } = context
-  const untilOf = ({ deadlineMs }: Call): number => Math.min(deadlineMs, clock.monotonicMs() + PATIENCE_MS)
+  const untilOf = ({ deadlineMs }: Call): number => Math.min(deadlineMs, clock.monotonicMs() + TIMEOUT_MS)
 
   /** Returns undefined if the caller has never had a grant. */
-  const askFor = (bucket: string, call: Call): Ask | undefined => {
+  const requestFor = (bucket: string, call: Call): S3Request | undefined => {
     const caller = users.callerOf(call)
     const user = caller === undefined || caller.isRoot ? undefined : users.numberOf(caller.name)
     if (user === undefined && caller?.isRoot === false) return undefined
-    return { ...serverAsk({ bucket, key: '', user, untilMs: untilOf(call) }), right: 'read' }
+    return { ...internalRequest({ bucket, key: '', user, untilMs: untilOf(call) }), right: 'read' }
   }
 
   const list: UnaryHandler = (message, call) => {
     const request = decodeListFilesRequest(message)
     if (!request.ok) return call.fail(toStatus(request.error))
     const { bucket, prefix, after, most } = request.value
-    const ask = askFor(bucket, call)
-    if (ask === undefined) return call.fail(toStatus(NO_RIGHT))
+    const req = requestFor(bucket, call)
+    if (req === undefined) return call.fail(toStatus(NO_PERMISSION))
     const wanted = {
       prefix: latin1(prefix),
       delimiter: '/',
       after: latin1(after),
-      most: most === 0 ? MOST_ENTRIES : Math.min(most, MOST_ENTRIES),
+      most: most === 0 ? MAX_ENTRIES : Math.min(most, MAX_ENTRIES),
     }
-    return listObjects(context, ask, wanted, (page) => {
+    return listObjects(context, req, wanted, (page) => {
       if (!page.ok) return call.fail(toStatus(failureOf(page.error)))
       const { entries, next } = page.value
       const answer = { entries: entries.map(listedAs), next: next === undefined ? EMPTY : fromLatin1(next) }
@@ -72,28 +72,28 @@ export function lookingHandlers(context: LookingContext): ReadonlyMap<string, Un
     const request = decodeMeasureRequest(message)
     if (!request.ok) return call.fail(toStatus(request.error))
     const { bucket, prefix, after } = request.value
-    const ask = askFor(bucket, call)
-    if (ask === undefined) return call.fail(toStatus(NO_RIGHT))
-    const endMs = clock.monotonicMs() + MEASURED_MS
-    const goOn = (files: number, sizeBytes: number, from: string): void =>
-      listObjects(context, ask, { prefix: latin1(prefix), delimiter: '', after: from, most: MOST_ENTRIES }, (page) => {
+    const req = requestFor(bucket, call)
+    if (req === undefined) return call.fail(toStatus(NO_PERMISSION))
+    const endMs = clock.monotonicMs() + MEASURE_BUDGET_MS
+    const scan = (files: number, sizeBytes: number, from: string): void =>
+      listObjects(context, req, { prefix: latin1(prefix), delimiter: '', after: from, most: MAX_ENTRIES }, (page) => {
         if (!page.ok) return call.fail(toStatus(failureOf(page.error)))
         const { entries, next } = page.value
         const all = files + entries.length
         const bytes = entries.reduce((sum, one) => sum + ('head' in one ? one.head.sizeBytes : 0), sizeBytes)
-        if (next !== undefined && clock.monotonicMs() < endMs) return goOn(all, bytes, next)
+        if (next !== undefined && clock.monotonicMs() < endMs) return scan(all, bytes, next)
         const answer = { files: all, sizeBytes: bytes, next: next === undefined ? EMPTY : fromLatin1(next) }
         return call.respond([encodeMeasureResponse(answer)])
       })
-    return goOn(0, 0, latin1(after))
+    return scan(0, 0, latin1(after))
   }
 
   const address: UnaryHandler = (message, call) => {
-    const request = decodeAddressRequest(message)
+    const request = decodePresignRequest(message)
     if (!request.ok) return call.fail(toStatus(request.error))
     const { bucket, key, host } = request.value
     const answer = (owner: KeyOwner): void => {
-      const id = addressId(owner, random.bytes(ID_RANDOM_BYTES))
+      const id = downloadKeyId(owner, random.bytes(ID_RANDOM_BYTES))
       const path = `/${percentEncoded(fromLatin1(bucket))}/${percentEncoded(key, true)}`
       const name = key.subarray(key.lastIndexOf(SLASH) + 1)
       const parameters = {
@@ -102,7 +102,7 @@ export function lookingHandlers(context: LookingContext): ReadonlyMap<string, Un
       }
       const signer = { id, secret: secretOf(id) }
       const signed = presignedPath({ host, path, parameters, seconds: VALID_S }, signer, clock.wallMs())
-      return call.respond([encodeAddressResponse({ path: signed })])
+      return call.respond([encodePresignResponse({ path: signed })])
     }
     // Bucket permissions are checked when the presigned URL is used.
     const caller = users.callerOf(call)
@@ -120,7 +120,7 @@ export function lookingHandlers(context: LookingContext): ReadonlyMap<string, Un
 }
 
 const SLASH = 0x2f
-const NO_RIGHT: Failure = failure('permission-denied', 'only who may read a bucket can look into it')
+const NO_PERMISSION: Failure = failure('permission-denied', 'only who may read a bucket can look into it')
 
 function listedAs(entry: Entry): ListedEntry {
   if ('group' in entry) return { name: fromLatin1(entry.group), sizeBytes: 0, modifiedMs: 0 }

@@ -14,31 +14,31 @@ import type {
   TxnResponse,
 } from '../../protocol/etcd/index.ts'
 import { COMPARE_RESULT } from '../../protocol/etcd/index.ts'
-import type { FileUsers } from './access.ts'
-import { problem } from './problem.ts'
-import { rememberRules } from './rules/known-rules.ts'
-import type { Context } from './service-types.ts'
+import type { S3Users } from './access.ts'
+import { s3Error } from './problem.ts'
+import { createRuleCache } from './rules/known-rules.ts'
+import type { OperationContext } from './service-types.ts'
 import type { Store } from './store.ts'
-import { rememberKept } from './versions/kept-buckets.ts'
-import { createLines } from './versions/lines.ts'
-import { blobKey, shardKey } from '../metadata/index.ts'
+import { createVersionedBuckets } from './versions/kept-buckets.ts'
+import { createObjectLocks } from './versions/lines.ts'
+import { blobKey, placementGroupKey } from '../metadata/index.ts'
 
 /** A cluster with auth disabled. */
-export const NO_USERS: FileUsers = {
+export const NO_USERS: S3Users = {
   learn: (_untilMs, done) => done(ok()),
-  areNeeded: () => false,
+  isAuthEnabled: () => false,
   callerOf: () => undefined,
-  standingOf: () => 'gone',
+  statusOf: () => 'gone',
   nameOf: () => undefined,
   numberOf: () => undefined,
   number: (_name, _deadlineMs, done) => done({ ok: false, error: failure('invalid-request', 'there is no such user') }),
 }
 
 /** The versioning part of an operation's context, for a cluster whose feature level supports it. */
-export const knowsVersions = (): Pick<Context, 'kept' | 'lines' | 'rules' | 'dayMs' | 'needVersions'> => ({
-  kept: rememberKept(),
-  lines: createLines(),
-  rules: rememberRules(),
+export const knowsVersions = (): Pick<OperationContext, 'kept' | 'lines' | 'rules' | 'dayMs' | 'needVersions'> => ({
+  kept: createVersionedBuckets(),
+  lines: createObjectLocks(),
+  rules: createRuleCache(),
   dayMs: 86_400_000,
   needVersions: (_untilMs, done) => done(ok()),
 })
@@ -46,7 +46,7 @@ export const knowsVersions = (): Pick<Context, 'kept' | 'lines' | 'rules' | 'day
 type Stored = Pick<KeyValue, 'value' | 'createRevision' | 'modRevision' | 'version'>
 export type Fate = 'answered' | 'lost before' | 'lost after'
 
-const LOST = problem('ServiceUnavailable', 'lost')
+const LOST = s3Error('ServiceUnavailable', 'lost')
 
 export class MemorySpace {
   readonly #kvs = new Map<string, Stored>()
@@ -89,7 +89,12 @@ export class MemorySpace {
     }
     this.#drawn++
     this.#put(latin1(blobKey(blob)), new Uint8Array())
-    return { ...blob, sizeBytes, copies: [], shardRevision: this.#kvs.get(latin1(shardKey(0)))?.modRevision ?? 0 }
+    return {
+      ...blob,
+      sizeBytes,
+      copies: [],
+      shardRevision: this.#kvs.get(latin1(placementGroupKey(0)))?.modRevision ?? 0,
+    }
   }
 
   /** Clones the space, so that many trials can start from the same records. */

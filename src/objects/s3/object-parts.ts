@@ -1,24 +1,24 @@
 /** Maps the parts of a multipart object to byte ranges, for parallel downloads by `partNumber`. */
 import type { Result } from '../../platform/base/index.ts'
 import { ok } from '../../platform/base/index.ts'
-import type { Fields } from './answer.ts'
-import type { Ask } from './ask.ts'
-import { checksumFields, PREFIX } from './checksum-names.ts'
-import type { Slice } from './conditions.ts'
-import type { SeenObject } from './guard.ts'
-import type { Problem } from './problem.ts'
-import { problem } from './problem.ts'
+import type { HeaderList } from './answer.ts'
+import type { S3Request } from './ask.ts'
+import { checksumHeaders, CHECKSUM_PREFIX } from './checksum-names.ts'
+import type { ByteRange } from './conditions.ts'
+import type { ObjectState } from './guard.ts'
+import type { S3Error } from './problem.ts'
+import { s3Error } from './problem.ts'
 import { partNumberOf } from './uploads/numbers.ts'
-import type { ObjectHead, StoredField } from '../metadata/index.ts'
+import type { ObjectHead, StoredHeader } from '../metadata/index.ts'
 
 /** `checksum` uses the algorithm of the object's first checksum. */
-export type Piece = Slice & { readonly checksum: string | undefined }
+export type PartRange = ByteRange & { readonly checksum: string | undefined }
 
 /** Returns undefined unless the object came from a multipart upload. */
-export function piecesOf(
+export function partRangesOf(
   { etag }: Pick<ObjectHead, 'etag'>,
-  { blobs, partChecksums }: Pick<SeenObject, 'blobs' | 'partChecksums'>,
-): readonly Piece[] | undefined {
+  { blobs, partChecksums }: Pick<ObjectState, 'blobs' | 'partChecksums'>,
+): readonly PartRange[] | undefined {
   const [, count] = /-(\d+)$/.exec(etag) ?? []
   if (count === undefined) return undefined
   let at = 0
@@ -31,15 +31,19 @@ export function piecesOf(
 }
 
 /** `head` describes the part as if it were an object. */
-export type AskedPart = { readonly slice: Slice; readonly head: ObjectHead; readonly fields: Fields }
+export type RequestedPart = { readonly slice: ByteRange; readonly head: ObjectHead; readonly fields: HeaderList }
 
 /** Returns the part that `partNumber` asks for, or undefined if the request does not name one. */
-export function askedPart(ask: Ask, head: ObjectHead, seen: SeenObject): Result<AskedPart | undefined, Problem> {
-  if (!ask.parameters.has('partNumber')) return ok(undefined)
-  const number = partNumberOf(ask)
+export function requestedPart(
+  req: S3Request,
+  head: ObjectHead,
+  seen: ObjectState,
+): Result<RequestedPart | undefined, S3Error> {
+  if (!req.parameters.has('partNumber')) return ok(undefined)
+  const number = partNumberOf(req)
   if (!number.ok) return number
-  if (ask.fields.has('range')) return problem('InvalidRequest', 'A request can name a range or a part, but not both.')
-  const pieces = piecesOf(head, seen)
+  if (req.fields.has('range')) return s3Error('InvalidRequest', 'A request can name a range or a part, but not both.')
+  const pieces = partRangesOf(head, seen)
   const piece = pieces?.[number.value - 1]
   if (piece !== undefined)
     return ok({
@@ -50,15 +54,15 @@ export function askedPart(ask: Ask, head: ObjectHead, seen: SeenObject): Result<
   // A single-part object is its own part 1.
   if (pieces === undefined && number.value === 1)
     return ok({ slice: { from: 0, to: head.sizeBytes }, head, fields: [] })
-  return problem(
+  return s3Error(
     'InvalidPartNumber',
     `The object has no part ${number.value}, because it has only ${pieces?.length ?? 1}.`,
   )
 }
 
-function fieldsOf({ fields }: ObjectHead, { checksum }: Piece): readonly StoredField[] {
-  const [first, ...others] = checksumFields(fields)
+function fieldsOf({ fields }: ObjectHead, { checksum }: PartRange): readonly StoredHeader[] {
+  const [first, ...others] = checksumHeaders(fields)
   const own =
     first === undefined || checksum === undefined ? [] : [{ name: first.name, value: checksum }, ...others.slice(-1)]
-  return [...fields.filter(({ name }) => !name.startsWith(PREFIX)), ...own]
+  return [...fields.filter(({ name }) => !name.startsWith(CHECKSUM_PREFIX)), ...own]
 }

@@ -1,10 +1,10 @@
 /** Reads and copies object content, whether inline or in blobs. */
 import type { Result } from '../../platform/base/index.ts'
 import { EMPTY, ok } from '../../platform/base/index.ts'
-import type { BlobReading, Blobs, WrittenBlob } from '../../storage/blobs/index.ts'
+import type { BlobReader, Blobs, WrittenBlob } from '../../storage/blobs/index.ts'
 import { copyBlob } from '../../storage/blobs/index.ts'
-import type { Problem } from './problem.ts'
-import { problem } from './problem.ts'
+import type { S3Error } from './problem.ts'
+import { s3Error } from './problem.ts'
 import type { StoredBlob } from '../metadata/index.ts'
 
 /** Reads a byte range of an object. `blobs` is its complete blob list. */
@@ -12,7 +12,7 @@ export function readBlobs(
   store: Pick<Blobs, 'read'>,
   blobs: readonly StoredBlob[],
   { from, to }: { readonly from: number; readonly to: number },
-): BlobReading {
+): BlobReader {
   const left: { readonly blob: StoredBlob; readonly from: number; readonly to: number }[] = []
   let at = 0
   for (const blob of blobs) {
@@ -20,13 +20,13 @@ export function readBlobs(
     if (first < end) left.push({ blob, from: first, to: end })
     at += blob.sizeBytes
   }
-  let reading: BlobReading | undefined
+  let reading: BlobReader | undefined
   const open = (): void => {
     const next = left.shift()
     reading = next === undefined ? undefined : store.read(next.blob, next.from, next.to)
   }
   open()
-  const next: BlobReading['next'] = (done) => {
+  const next: BlobReader['next'] = (done) => {
     if (reading === undefined) return done(ok(EMPTY))
     return reading.next((read) => {
       if (!read.ok || read.value.length > 0) return done(read)
@@ -38,12 +38,12 @@ export function readBlobs(
 }
 
 const PROBLEMS = {
-  unreadable: problem('InternalError', 'The content of the object cannot be read.'),
-  unsaved: problem('ServiceUnavailable', 'The content could not be stored on enough disks: try again.'),
+  unreadable: s3Error('InternalError', 'The content of the object cannot be read.'),
+  unsaved: s3Error('ServiceUnavailable', 'The content could not be stored on enough disks: try again.'),
 } as const
 
 /** Wraps inline content in a reader. */
-export function readValue(bytes: Uint8Array): BlobReading {
+export function readInline(bytes: Uint8Array): BlobReader {
   let left = bytes
   return {
     next(done) {
@@ -58,8 +58,8 @@ export function readValue(bytes: Uint8Array): BlobReading {
 /** Copies a reader into one new blob. `onBytes` sees the same bytes. */
 export function copyContent(
   { blobs }: { readonly blobs: Pick<Blobs, 'begin'> },
-  reading: BlobReading,
-  done: (copy: Result<WrittenBlob, Problem>) => void,
+  reading: BlobReader,
+  done: (copy: Result<WrittenBlob, S3Error>) => void,
   onBytes?: (bytes: Uint8Array) => void,
 ): void {
   copyBlob(blobs.begin, reading, (copy) => done(copy.ok ? copy : PROBLEMS[copy.error]), onBytes)

@@ -9,7 +9,7 @@ import type { HttpOutput } from '../../api/listener/index.ts'
 import { openNodeWorld } from '../../platform/world/node/index.ts'
 import { createObjectService } from './objects-service.ts'
 import { createRequestCounts } from './request-figures.ts'
-import { rememberRules } from './rules/known-rules.ts'
+import { createRuleCache } from './rules/known-rules.ts'
 import { signedFields } from './signing.ts'
 import { NO_USERS } from './memory-space.testkit.ts'
 import type { Store } from './store.ts'
@@ -52,14 +52,14 @@ test('bodies of pending writes count towards the memory limit, even after their 
     users: NO_USERS,
     needVersions: (_untilMs, done) => done(ok()),
     dayMs: 86_400_000,
-    rules: rememberRules(),
+    rules: createRuleCache(),
     hosts: () => [],
     hasTls: false,
   })
   const statuses: number[] = []
   const out: HttpOutput = {
     reply: ({ status }) => void statuses.push(status),
-    askForBody() {},
+    sendContinue() {},
     begin() {},
     write: () => true,
     end() {},
@@ -85,9 +85,9 @@ test('bodies of pending writes count towards the memory limit, even after their 
   service.open(signedPut('/photos/a', { 'content-length': '5368709121' }), out)
   await setImmediate()
   assert.deepEqual(statuses, [503, 200, 400])
-  assert.equal(counts.figures().open, 1)
+  assert.equal(counts.metrics().open, 1)
   waiting[64]?.({ ok: true, value: { succeeded: true, responses: [] } })
-  const { open, receivedBytes, operations } = counts.figures()
+  const { open, receivedBytes, operations } = counts.metrics()
   const { ended, seconds } = operations.get('PutObject') ?? assert.fail()
   // Requests of disconnected clients are not counted.
   assert.deepEqual(Object.fromEntries(ended), { OK: 1, SlowDown: 1, EntityTooLarge: 1 })

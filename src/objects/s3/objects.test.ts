@@ -4,16 +4,16 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import { EMPTY, ok } from '../../platform/base/index.ts'
 import { SEED } from '../../platform/base/property-seed.testkit.ts'
-import { accessKeyKey, decodeBlobList, deleting, putting } from '../metadata/index.ts'
-import type { Answer } from './answer.ts'
-import type { Ask } from './ask.ts'
+import { accessKeyKey, decodeBlobList, deleteOp, putOp } from '../metadata/index.ts'
+import type { S3Response } from './answer.ts'
+import type { S3Request } from './ask.ts'
 import { makeBucket } from './buckets.ts'
 import { contentIn, contentSpace } from './content-space.testkit.ts'
 import { copyObject } from './copying.ts'
 import { addGrant, readGrants, removeGrant } from './grants.ts'
 import type { MemorySpace } from './memory-space.testkit.ts'
 import { deleteObject, getObject, putObject } from './objects.ts'
-import type { Problem } from './problem.ts'
+import type { S3Error } from './problem.ts'
 
 const BUCKETS = ['cats', 'dogs'] as const
 const KEYS = ['a', 'a/b'] as const
@@ -55,7 +55,7 @@ const step: fc.Arbitrary<Step> = fc.record({
   source: fc.record(place),
 })
 
-type Reply = { readonly ok: true; readonly value: Answer } | { readonly ok: false; readonly error: Problem }
+type Reply = { readonly ok: true; readonly value: S3Response } | { readonly ok: false; readonly error: S3Error }
 
 const nameOf = ({ bucket, key }: Place): string => `${bucket}/${key}`
 const reads = ({ type }: Step): boolean => type === 'get' || type === 'head'
@@ -117,14 +117,14 @@ class Trial {
   #made = 0
 
   constructor() {
-    this.#write(putting(accessKeyKey('KEY'), EMPTY))
+    this.#write(putOp(accessKeyKey('KEY'), EMPTY))
     for (const bucket of BUCKETS) this.#now((done) => makeBucket(this.#bench.context, { bucket, untilMs: 0 }, done))
   }
 
   step(one: Step): void {
     const { type } = one
     if (type === 'revoke' || type === 'restore') {
-      this.#write(type === 'revoke' ? deleting(accessKeyKey('KEY')) : putting(accessKeyKey('KEY'), EMPTY))
+      this.#write(type === 'revoke' ? deleteOp(accessKeyKey('KEY')) : putOp(accessKeyKey('KEY'), EMPTY))
       this.#model.hasKey = type === 'restore'
     } else if (type === 'grant' || type === 'withdraw') this.#allow(one, type === 'grant')
     else this.#request(one)
@@ -149,7 +149,7 @@ class Trial {
     return told[0] as T
   }
 
-  #write(operation: ReturnType<typeof deleting>): void {
+  #write(operation: ReturnType<typeof deleteOp>): void {
     const { store } = this.#bench.space
     this.#now((done) => store.commit({ compare: [], success: [operation], failure: [] }, { untilMs: 0 }, done))
   }
@@ -181,17 +181,17 @@ class Trial {
     else if (old !== undefined) checkContent(one, answer.value, old)
   }
 
-  #ask(one: Step, ask: Ask, { bytes, etag }: Stored): Reply {
+  #ask(one: Step, req: S3Request, { bytes, etag }: Stored): Reply {
     const { context, blob } = this.#bench
     return this.#now<Reply>((reply) => {
-      if (reads(one)) return getObject(context, ask, reply)
-      if (one.type === 'delete') return deleteObject(context, ask, reply)
-      if (copies(one)) return copyObject(context, ask, reply)
+      if (reads(one)) return getObject(context, req, reply)
+      if (one.type === 'delete') return deleteObject(context, req, reply)
+      if (copies(one)) return copyObject(context, req, reply)
       const rest = { sizeBytes: bytes.length, etag, checksums: [] }
       const isLong = bytes.length > INLINE_BYTES
       return putObject(
         context,
-        ask,
+        req,
         isLong ? { ...rest, bytes: EMPTY, blob: blob(bytes) } : { ...rest, bytes, blob: undefined },
         reply,
       )
@@ -199,7 +199,7 @@ class Trial {
   }
 }
 
-function askOf(one: Step, of: string, etag: string | undefined): Ask {
+function askOf(one: Step, of: string, etag: string | undefined): S3Request {
   const range = rangeOf(one)
   const fields: readonly (readonly [string, string])[] = copies(one)
     ? [
@@ -222,7 +222,7 @@ function askOf(one: Step, of: string, etag: string | undefined): Ask {
   }
 }
 
-function checkContent(one: Step, { fields = [], lengthBytes, body, content }: Answer, stored: Stored): void {
+function checkContent(one: Step, { fields = [], lengthBytes, body, content }: S3Response, stored: Stored): void {
   const [, from, to] = rangeOf(one) ?? ['', 0]
   const wanted = stored.bytes.slice(from, to)
   const told = new Map(fields)

@@ -13,7 +13,7 @@ import { copyObject } from './copying.ts'
 import { deleteObjects } from './deleting-many.ts'
 import { listAll } from './listing-answers.ts'
 import { deleteObject, getObject, putObject } from './objects.ts'
-import type { ChosenOperation } from './operations.ts'
+import type { Route } from './operations.ts'
 import { OTHER } from './request-figures.ts'
 import { completeUpload } from './uploads/completing.ts'
 import { listUploads } from './uploads/listing.ts'
@@ -21,7 +21,7 @@ import { copyPart, listParts, uploadPart } from './uploads/parts.ts'
 import { abortUpload, createUpload } from './uploads/uploads.ts'
 import { listAllVersions } from './versions/listing-answer.ts'
 
-const NAMES: ReadonlyMap<ChosenOperation['run'], string> = new Map<ChosenOperation['run'], string>([
+const NAMES: ReadonlyMap<Route['run'], string> = new Map<Route['run'], string>([
   [abortUpload, 'AbortMultipartUpload'],
   [accessControl, 'GetAcl'],
   [bucketLocation, 'GetBucketLocation'],
@@ -47,6 +47,6 @@ const NAMES: ReadonlyMap<ChosenOperation['run'], string> = new Map<ChosenOperati
 ])
 
 /** Bucket configuration calls are rare, and are all labelled `other`. */
-export function operationName({ run }: ChosenOperation, method: string): string {
+export function operationName({ run }: Route, method: string): string {
   return run === getObject && method === 'HEAD' ? 'HeadObject' : (NAMES.get(run) ?? OTHER)
 }

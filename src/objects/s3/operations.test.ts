@@ -8,18 +8,18 @@ import {
   accessKeyKey,
   bucketKey,
   contentKey,
-  deleting,
+  deleteOp,
   encodeCreation,
   encodeObjectHead,
   grantKey,
   headKey,
-  putting,
+  putOp,
 } from '../metadata/index.ts'
-import type { Ask } from './ask.ts'
+import type { S3Request } from './ask.ts'
 import { digestsOf } from './digests.ts'
 import { knowsVersions, MemorySpace } from './memory-space.testkit.ts'
-import { operationOf } from './operations.ts'
-import type { Context } from './service-types.ts'
+import { routeRequest } from './operations.ts'
+import type { OperationContext } from './service-types.ts'
 import { encodeUpload, uploadKey } from './uploads/records.ts'
 
 const USER = 5
@@ -74,7 +74,7 @@ const request = fc.record({
 })
 type Request = typeof request extends fc.Arbitrary<infer T> ? T : never
 
-function askOf({ selected: [method, selecting], place: [bucket = '', key = ''], ...rest }: Request): Ask {
+function askOf({ selected: [method, selecting], place: [bucket = '', key = ''], ...rest }: Request): S3Request {
   const { upload, partNumber, parameters, fields, who } = rest
   return {
     method,
@@ -97,23 +97,23 @@ function askOf({ selected: [method, selecting], place: [bucket = '', key = ''], 
 }
 
 /** A bucket with an object and an upload. */
-function begin(who: Request['who']): { readonly space: MemorySpace; readonly context: Context } {
+function begin(who: Request['who']): { readonly space: MemorySpace; readonly context: OperationContext } {
   const space = new MemorySpace()
   const head = encodeObjectHead({ sizeBytes: 3, etag: 'e', modifiedMs: 1, fields: [], invocation: '' })
   const upload = encodeUpload({ createdMs: 1, fields: [], etag: '', algorithm: '', checksumType: '', version: '' })
   const created = encodeCreation({ createdMs: 1 })
   const success = [
-    putting(accessKeyKey('KEY'), created),
-    putting(bucketKey('photos'), created),
-    putting(headKey('photos', 'a'), head),
-    putting(contentKey('photos', 'a'), utf8('cat')),
-    putting(uploadKey('photos', 'a', UPLOAD), upload),
-    ...(who === 'reader' ? [putting(grantKey('photos', 'read', USER), created)] : []),
-    ...(who === 'revoked' ? [deleting(accessKeyKey('KEY'))] : []),
+    putOp(accessKeyKey('KEY'), created),
+    putOp(bucketKey('photos'), created),
+    putOp(headKey('photos', 'a'), head),
+    putOp(contentKey('photos', 'a'), utf8('cat')),
+    putOp(uploadKey('photos', 'a', UPLOAD), upload),
+    ...(who === 'reader' ? [putOp(grantKey('photos', 'read', USER), created)] : []),
+    ...(who === 'revoked' ? [deleteOp(accessKeyKey('KEY'))] : []),
   ]
   space.store.commit({ compare: [], success, failure: [] }, { untilMs: 0 }, () => {})
   space.settle()
-  const context: Context = {
+  const context: OperationContext = {
     store: space.store,
     blobs: space.blobs,
     clock: { wallMs: () => 1000, monotonicMs: () => 0 },
@@ -134,8 +134,8 @@ test('every request gets one response, and no unauthorized read or write succeed
   const asked = new Set<string>()
   fc.assert(
     fc.property(request, (one) => {
-      const ask = askOf(one)
-      const chosen = operationOf(ask)
+      const req = askOf(one)
+      const chosen = routeRequest(req)
       if (!chosen.ok) return
       asked.add(chosen.value.run.name)
       const { space, context } = begin(one.who)
@@ -145,8 +145,8 @@ test('every request gets one response, and no unauthorized read or write succeed
       const content = { bytes, blob: undefined, sizeBytes: bytes.length, etag: 'e', checksums: [] }
       const told = (answer: { readonly ok: boolean; readonly value?: { readonly body: Uint8Array } }): void =>
         void answers.push(answer.ok ? latin1(answer.value?.body ?? new Uint8Array()) : 'refused')
-      if (chosen.value.body === 'none') chosen.value.run(context, ask, told)
-      else chosen.value.run(context, ask, content, told)
+      if (chosen.value.body === 'none') chosen.value.run(context, req, told)
+      else chosen.value.run(context, req, content, told)
       space.settle()
       assert.equal(answers.length, 1)
       if (one.who === 'root') return

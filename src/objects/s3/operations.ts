@@ -3,7 +3,7 @@
  */
 import type { Result } from '../../platform/base/index.ts'
 import { ok } from '../../platform/base/index.ts'
-import type { Ask } from './ask.ts'
+import type { S3Request } from './ask.ts'
 import { objectAttributes } from './attributes.ts'
 import {
   accessControl,
@@ -19,18 +19,18 @@ import {
   noTags,
   objectTagging,
 } from './buckets.ts'
-import { checkDecisions, decisionOf, isField } from './decisions.ts'
+import { checkSupported, supportOf, isHeaderParameter } from './decisions.ts'
 import { deleteObjects } from './deleting-many.ts'
 import { listAll } from './listing-answers.ts'
 import { copyObject } from './copying.ts'
 import { deleteObject, getObject, putObject } from './objects.ts'
-import type { Problem } from './problem.ts'
-import { problem } from './problem.ts'
+import type { S3Error } from './problem.ts'
+import { s3Error } from './problem.ts'
 import type { BodyOperation, Operation } from './service-types.ts'
 import { completeUpload } from './uploads/completing.ts'
 import { listUploads } from './uploads/listing.ts'
 import { copyPart, listParts, uploadPart } from './uploads/parts.ts'
-import { deleteRules, getRules, putRules } from './rules/settings.ts'
+import { deleteLifecycle, getLifecycle, putLifecycle } from './rules/settings.ts'
 import { listAllVersions } from './versions/listing-answer.ts'
 import { getVersioning, putVersioning } from './versions/settings.ts'
 import { abortUpload, createUpload } from './uploads/uploads.ts'
@@ -39,59 +39,59 @@ import { abortUpload, createUpload } from './uploads/uploads.ts'
  * An operation and its kind of body: `text` (XML), `content` (an object), `part` (a multipart part), `parts` (a part
  * list; checksum headers then describe the final object) or `configuration` (CreateBucket).
  */
-export type ChosenOperation =
+export type Route =
   | { readonly body: 'none'; readonly run: Operation }
   | { readonly body: 'text' | 'parts' | 'configuration' | 'content' | 'part'; readonly run: BodyOperation }
 
-const plain = (run: Operation): ChosenOperation => ({ body: 'none', run })
-const withText = (run: BodyOperation): ChosenOperation => ({ body: 'text', run })
-const withContent = (run: BodyOperation): ChosenOperation => ({ body: 'content', run })
+const withoutBody = (run: Operation): Route => ({ body: 'none', run })
+const withText = (run: BodyOperation): Route => ({ body: 'text', run })
+const withContent = (run: BodyOperation): Route => ({ body: 'content', run })
 
 /** The routing table, keyed by method, resource type and subresource parameters. */
-const OPERATIONS: ReadonlyMap<string, ChosenOperation> = new Map([
-  ['GET all', plain(listBuckets)],
-  ['GET bucket', plain(listAll)],
-  ['HEAD bucket', plain(headBucket)],
+const OPERATIONS: ReadonlyMap<string, Route> = new Map([
+  ['GET all', withoutBody(listBuckets)],
+  ['GET bucket', withoutBody(listAll)],
+  ['HEAD bucket', withoutBody(headBucket)],
   ['PUT bucket', { body: 'configuration', run: createBucket }],
-  ['DELETE bucket', plain(deleteBucket)],
-  ['GET bucket location', plain(bucketLocation)],
-  ['GET bucket versioning', plain(getVersioning)],
+  ['DELETE bucket', withoutBody(deleteBucket)],
+  ['GET bucket location', withoutBody(bucketLocation)],
+  ['GET bucket versioning', withoutBody(getVersioning)],
   ['PUT bucket versioning', withText(putVersioning)],
-  ['GET bucket versions', plain(listAllVersions)],
-  ['GET bucket acl', plain(accessControl)],
-  ['GET bucket lifecycle', plain(getRules)],
-  ['PUT bucket lifecycle', withText(putRules)],
-  ['DELETE bucket lifecycle', plain(deleteRules)],
-  ['GET bucket replication', plain(noReplication)],
-  ['GET bucket encryption', plain(noEncryption)],
-  ['GET bucket object-lock', plain(noLocks)],
-  ['GET bucket tagging', plain(noTags)],
+  ['GET bucket versions', withoutBody(listAllVersions)],
+  ['GET bucket acl', withoutBody(accessControl)],
+  ['GET bucket lifecycle', withoutBody(getLifecycle)],
+  ['PUT bucket lifecycle', withText(putLifecycle)],
+  ['DELETE bucket lifecycle', withoutBody(deleteLifecycle)],
+  ['GET bucket replication', withoutBody(noReplication)],
+  ['GET bucket encryption', withoutBody(noEncryption)],
+  ['GET bucket object-lock', withoutBody(noLocks)],
+  ['GET bucket tagging', withoutBody(noTags)],
   ['POST bucket delete', withText(deleteObjects)],
   ['PUT object', withContent(putObject)],
-  ['GET object', plain(getObject)],
-  ['HEAD object', plain(getObject)],
-  ['DELETE object', plain(deleteObject)],
-  ['POST object uploads', plain(createUpload)],
+  ['GET object', withoutBody(getObject)],
+  ['HEAD object', withoutBody(getObject)],
+  ['DELETE object', withoutBody(deleteObject)],
+  ['POST object uploads', withoutBody(createUpload)],
   ['PUT object partNumber uploadId', { body: 'part', run: uploadPart }],
-  ['GET object uploadId', plain(listParts)],
+  ['GET object uploadId', withoutBody(listParts)],
   ['POST object uploadId', { body: 'parts', run: completeUpload }],
-  ['DELETE object uploadId', plain(abortUpload)],
-  ['GET bucket uploads', plain(listUploads)],
-  ['GET object acl', plain(accessControl)],
-  ['GET object attributes', plain(objectAttributes)],
-  ['GET object tagging', plain(objectTagging)],
+  ['DELETE object uploadId', withoutBody(abortUpload)],
+  ['GET bucket uploads', withoutBody(listUploads)],
+  ['GET object acl', withoutBody(accessControl)],
+  ['GET object attributes', withoutBody(objectAttributes)],
+  ['GET object tagging', withoutBody(objectTagging)],
 ])
 
 /** Subresource parameters, which select an operation. */
-const SELECTING: ReadonlySet<string> = new Set(
+const SUBRESOURCES: ReadonlySet<string> = new Set(
   Array.from(OPERATIONS.keys()).flatMap((asked) => asked.split(' ').slice(2)),
 )
 
 /** Object operations, as AWS SDKs name them in the `x-id` parameter. */
-const ON_OBJECTS =
+const OBJECT_OPERATIONS =
   /^(?:AbortMultipartUpload|CopyObject|DeleteObject|GetObject|ListParts|PutObject|UploadPart|UploadPartCopy)$/
 /** Parameters that ListObjects has and ListBuckets does not. */
-const OF_LISTINGS: readonly string[] = [
+const LIST_OBJECTS_PARAMETERS: readonly string[] = [
   'list-type',
   'delimiter',
   'marker',
@@ -101,30 +101,32 @@ const OF_LISTINGS: readonly string[] = [
   'encoding-type',
 ]
 
-export function operationOf(ask: Ask): Result<ChosenOperation, Problem> {
-  const { method, bucket, key, parameters, fields } = ask
+export function routeRequest(req: S3Request): Result<Route, S3Error> {
+  const { method, bucket, key, parameters, fields } = req
   const isRead = method === 'GET' || method === 'HEAD'
   const meant = Array.from(parameters.keys()).filter((name) =>
-    SELECTING.has(name) ? name !== 'partNumber' || !isRead : !isField(name) && decisionOf(name) === undefined,
+    SUBRESOURCES.has(name)
+      ? name !== 'partNumber' || !isRead
+      : !isHeaderParameter(name) && supportOf(name) === undefined,
   )
   const about = bucket === '' ? 'all' : key === '' ? 'bucket' : 'object'
   const asked = [method, about, ...meant.sort()].join(' ')
   const found = OPERATIONS.get(asked)
   const needsBucket = found === undefined && OPERATIONS.has(asked.replace(' all', ' bucket'))
-  if (about !== 'object' && isMisplaced(ask, needsBucket)) return NO_BUCKET_NAMED
-  if (found === undefined) return problem('NotImplemented', `This operation is not served: ${asked}.`)
-  const decided = checkDecisions(ask)
+  if (about !== 'object' && isUnresolvedVirtualHost(req, needsBucket)) return NO_BUCKET_NAMED
+  if (found === undefined) return s3Error('NotImplemented', `This operation is not served: ${asked}.`)
+  const decided = checkSupported(req)
   if (!decided.ok) return decided
   if (!fields.has('x-amz-copy-source')) return ok(found)
-  return ok(found.body === 'part' ? plain(copyPart) : asked === 'PUT object' ? plain(copyObject) : found)
+  return ok(found.body === 'part' ? withoutBody(copyPart) : asked === 'PUT object' ? withoutBody(copyObject) : found)
 }
 
 /**
  * Detects a virtual-hosted-style request whose bucket was not recognized. Read as path-style, it would create or delete
  * a bucket named like the object, or return an empty listing.
  */
-function isMisplaced({ bucket, parameters, isHostUnclear }: Ask, needsBucket: boolean): boolean {
-  if (ON_OBJECTS.test(parameters.get('x-id') ?? '')) return true
+function isUnresolvedVirtualHost({ bucket, parameters, isHostUnclear }: S3Request, needsBucket: boolean): boolean {
+  if (OBJECT_OPERATIONS.test(parameters.get('x-id') ?? '')) return true
   if (isHostUnclear !== true) return false
-  return needsBucket || (bucket === '' && OF_LISTINGS.some((name) => parameters.has(name)))
+  return needsBucket || (bucket === '' && LIST_OBJECTS_PARAMETERS.some((name) => parameters.has(name)))
 }

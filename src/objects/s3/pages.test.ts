@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { utf8 } from '../../platform/base/index.ts'
 import { encodeObjectHead, headKey } from '../metadata/index.ts'
 import { readListPage } from './list-page.ts'
-import { type Heard, Service, switching, textsIn, valueOf } from './service.testkit.ts'
+import { type TestResponse, Service, versioningBody, textsIn, valueOf } from './service.testkit.ts'
 import { encodeUpload, uploadKey } from './uploads/records.ts'
 
 const NAMES = ['a', 'a b+', 'b/', 'b/1', 'b/2/x', 'c\u0001', 'd/1', 'ä']
@@ -19,7 +19,7 @@ const KINDS = [
 /** Each object has two versions and two multipart uploads. */
 function filled(): Service {
   const service = Service.withBucket()
-  service.must('PUT /photos?versioning', switching('Enabled'))
+  service.must('PUT /photos?versioning', versioningBody('Enabled'))
   for (const path of [...NAMES, ...NAMES].map((name) => `/photos/${encodeURIComponent(name)}`)) {
     service.must(`PUT ${path}`, { body: 'cat' })
     service.must(`POST ${path}?uploads`)
@@ -38,7 +38,7 @@ test('the pages of every listing are full, and have each entry once', () => {
       ['b/', '/', 1, false],
       ['b/', '', 99, true],
     ] as const) {
-      const read = (heard: Heard, path: string): readonly string[] =>
+      const read = (heard: TestResponse, path: string): readonly string[] =>
         textsIn(heard, path).map((one) => (isEncoded ? decodeURIComponent(one) : one))
       const query = `${kind}&prefix=${prefix}&delimiter=${delimiter}&${size}=${most}${isEncoded ? '&encoding-type=url' : ''}`
       const found: string[] = []
@@ -118,7 +118,7 @@ test('a listing starts after the given key, and includes owners on request', () 
 
 test('the listing parser round-trips keys, and rejects a truncated page without a token', () => {
   const service = filled()
-  const pageOf = (query: string): Heard =>
+  const pageOf = (query: string): TestResponse =>
     service.must(`GET /photos?list-type=2&encoding-type=url&delimiter=/&${query}`)
   const first = valueOf(readListPage(pageOf('max-keys=3').body))
   const modified = '2026-01-01T12:00:00.001Z'

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { EMPTY, text, utf8 } from '../../platform/base/index.ts'
 import type { Result } from '../../platform/base/index.ts'
 import * as wire from '../../protocol/wire/index.ts'
-import { HOST, Service, switching, textsIn, valueOf } from './service.testkit.ts'
+import { HOST, Service, versioningBody, textsIn, valueOf } from './service.testkit.ts'
 
 const { FILES_PATHS } = wire
 const [READ, WRITE, READWRITE] = [1, 2, 3]
@@ -16,7 +16,7 @@ function withUsers(): Service {
   const service = Service.withBucket(['writer', 'reader', 'stranger', 'admin'])
   service.entries('allow', { name: 'photos', user: 'writer', right: READWRITE })
   service.entries('allow', { name: 'photos', user: 'reader', right: READ })
-  service.must('PUT /photos?versioning', switching('Enabled'))
+  service.must('PUT /photos?versioning', versioningBody('Enabled'))
   service.must('PUT /photos/a/cat', { body: 'cat' })
   return service
 }
@@ -38,7 +38,7 @@ test('grants are enforced for access keys, RPCs and presigned URLs', () => {
     ['DELETE /photos/a/cat', writers],
     ['DELETE /photos/a/cat?versionId=null', roots],
     ['PUT /films', roots],
-    ['PUT /photos?versioning', roots, switching('Suspended')],
+    ['PUT /photos?versioning', roots, versioningBody('Suspended')],
     ['PUT /photos?lifecycle', roots, { body: rules }],
     ['DELETE /photos?lifecycle', roots],
   ] as const
@@ -52,13 +52,13 @@ test('grants are enforced for access keys, RPCs and presigned URLs', () => {
     for (const [path, allowed, message] of calls)
       assert.equal(codeOf(service.call(path, message, { user })) === 'ok', allowed.includes(user), `${user} ${path}`)
     assert.equal(service.entries('listBuckets', {}, user).length, Number(readers.includes(user)))
-    const asked = wire.encodeAddressRequest({ bucket: 'photos', key: utf8('a/cat'), host: HOST })
+    const asked = wire.encodePresignRequest({ bucket: 'photos', key: utf8('a/cat'), host: HOST })
     const address = service.call(FILES_PATHS.address, asked, { user })
     if (user === 'unnumbered') {
       assert.equal(address, 'invalid-request')
       continue
     }
-    const opened = service.ask(`GET ${answerOf(wire.decodeAddressResponse, address).path}`, { isUnsigned: true })
+    const opened = service.ask(`GET ${answerOf(wire.decodePresignResponse, address).path}`, { isUnsigned: true })
     assert.equal(opened.outcome, readers.includes(user) ? '200' : '403 AccessDenied')
     const key = keyOf(service, user)
     for (const [line, allowed, sent] of requests)
@@ -94,9 +94,9 @@ test('users create, list and revoke only their own access keys, which stop worki
   )
   assert.deepEqual(seenBy('root'), ['', 'writer'])
   const outcome = (): string => service.ask('GET /photos', { key: other?.name ?? '' }).outcome
-  service.onQuestion = () => void (service.users = ['admin'])
+  service.onRequest = () => void (service.users = ['admin'])
   assert.equal(service.ask('PUT /photos/a/cat', { key: other?.name ?? '' }).outcome, '503 ServiceUnavailable')
-  service.onQuestion = () => {}
+  service.onRequest = () => {}
   service.users = []
   assert.equal(outcome(), '503 ServiceUnavailable')
   service.users = [undefined, 'reader']
@@ -154,9 +154,9 @@ test('grants are added, changed and revoked, and deleted with their bucket', () 
 test('enabling versioning adds a lifecycle rule for noncurrent versions, and keeps other rules', () => {
   const service = Service.withBucket()
   const keep = (act: string, days = 0, bucket = 'photos'): string => {
-    const told = service.call(FILES_PATHS.keep, wire.encodeKeepRequest({ bucket, act, days }))
+    const told = service.call(FILES_PATHS.keep, wire.encodeVersioningRequest({ bucket, act, days }))
     if (typeof told === 'string') return told
-    const answer = valueOf(wire.decodeKeepResponse(told))
+    const answer = valueOf(wire.decodeVersioningResponse(told))
     return `${answer.state} ${answer.days}`
   }
   for (const told of [
@@ -169,7 +169,7 @@ test('enabling versioning adds a lifecycle rule for noncurrent versions, and kee
   assert.deepEqual([keep('show'), service.space.under('r/')], ['never 0', []])
   const body = '<LifecycleConfiguration><Rule><ID>other</ID><Status>Disabled</Status></Rule></LifecycleConfiguration>'
   let questions = 0
-  service.onQuestion = () =>
+  service.onRequest = () =>
     void (++questions === 3 && new Service(service, service.space).must('PUT /photos?lifecycle', { body }))
   assert.deepEqual([keep('on', 1), keep('on', 36_500), keep('off')], ['on 1', 'on 36500', 'off 36500'])
   const rules = service.must('GET /photos?lifecycle')
@@ -193,7 +193,7 @@ test('undelete paginates, removes many delete markers, and respects its prefix a
   assert.equal(start.call(FILES_PATHS.undelete, wire.encodeUndeleteRequest(UNDELETE)), 'invalid-request')
   const names = Array.from({ length: 102 }, (_, i) => `b/${100 + i}`)
   for (const name of ['a', 'b/old', ...names]) start.must(`PUT /photos/${name}`)
-  start.must('PUT /photos?versioning', switching('Enabled'))
+  start.must('PUT /photos?versioning', versioningBody('Enabled'))
   start.pass(1)
   start.must('DELETE /photos/b/old')
   start.pass(1_001)
@@ -202,7 +202,7 @@ test('undelete paginates, removes many delete markers, and respects its prefix a
   // Slow reads make pages shorter.
   for (const takesMs of [0, 500]) {
     const service = new Service(start)
-    service.onQuestion = () => void ((service.nowMs += takesMs), (service.offsetMs -= takesMs))
+    service.onRequest = () => void ((service.nowMs += takesMs), (service.offsetMs -= takesMs))
     assert.deepEqual(undelete(service, { prefix: utf8('b/'), isDryRun: true }), names)
     assert.deepEqual(undelete(service, { prefix: utf8('b/') }), names)
     assert.deepEqual(textsIn(service.must('GET /photos'), 'Contents/Key'), names)
@@ -236,7 +236,7 @@ test('users browse and measure prefixes page by page, and get a one-minute downl
     return [files, sizeBytes, text(next)]
   }
   assert.deepEqual(measure(''), [1_004, 3_012, ''])
-  service.onQuestion = () => void (service.nowMs += 1_000)
+  service.onRequest = () => void (service.nowMs += 1_000)
   assert.deepEqual(
     [measure(''), measure('a/1998')],
     [
@@ -244,9 +244,9 @@ test('users browse and measure prefixes page by page, and get a one-minute downl
       [4, 12, ''],
     ],
   )
-  service.onQuestion = () => {}
-  const asked = wire.encodeAddressRequest({ bucket: 'photos', key: utf8('a/c ä'), host: HOST })
-  const line = `GET ${answerOf(wire.decodeAddressResponse, service.call(FILES_PATHS.address, asked)).path}`
+  service.onRequest = () => {}
+  const asked = wire.encodePresignRequest({ bucket: 'photos', key: utf8('a/c ä'), host: HOST })
+  const line = `GET ${answerOf(wire.decodePresignResponse, service.call(FILES_PATHS.address, asked)).path}`
   service.pass(60_000)
   const { fields } = service.must(line, { isUnsigned: true })
   assert.deepEqual(

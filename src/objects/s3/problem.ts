@@ -45,7 +45,7 @@ export const STATUS_OF = {
   XAmzContentSHA256Mismatch: 400,
 } as const
 
-export type Problem = {
+export type S3Error = {
   readonly code: keyof typeof STATUS_OF
   readonly message: string
   /** The write may have been committed, or may still be. */
@@ -54,6 +54,6 @@ export type Problem = {
   readonly fields?: readonly (readonly [name: string, value: string])[]
 }
 
-export function problem(code: Problem['code'], message: string): { readonly ok: false; readonly error: Problem } {
+export function s3Error(code: S3Error['code'], message: string): { readonly ok: false; readonly error: S3Error } {
   return { ok: false, error: { code, message } }
 }

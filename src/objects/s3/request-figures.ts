@@ -6,7 +6,7 @@ import { exponentialBounds, Histogram } from '../../platform/base/index.ts'
 import type { HttpExchange } from '../../protocol/http/index.ts'
 import type { HttpOutput } from '../../api/listener/index.ts'
 import type { Clock } from '../../platform/world/index.ts'
-import type { Answering } from './answering.ts'
+import type { Responder } from './answering.ts'
 
 /** The same histogram buckets as for gRPC calls: 0.25 ms to 8 s. */
 const BOUNDS = exponentialBounds(0.00025, 2, 16)
@@ -14,14 +14,14 @@ const BOUNDS = exponentialBounds(0.00025, 2, 16)
 export const OTHER = 'other'
 const SERVED = 'OK'
 
-export type OperationFigures = {
+export type OperationMetrics = {
   /** Completed requests by S3 error code, or `OK`. */
   readonly ended: ReadonlyMap<string, number>
   readonly seconds: Histogram
 }
 
-export type RequestFigures = {
-  readonly operations: ReadonlyMap<string, OperationFigures>
+export type RequestMetrics = {
+  readonly operations: ReadonlyMap<string, OperationMetrics>
   readonly open: number
   readonly receivedBytes: number
   readonly sentBytes: number
@@ -32,24 +32,24 @@ export type CountedRequest = {
   readonly out: HttpOutput
   /** Sets the operation label, an AWS operation name. */
   readonly named: (operation: string) => void
-  readonly answering: (answering: Answering) => Answering
+  readonly answering: (answering: Responder) => Responder
   readonly exchange: (exchange: HttpExchange) => HttpExchange
 }
 
 export type RequestCounts = {
-  readonly figures: () => RequestFigures
+  readonly metrics: () => RequestMetrics
   readonly begin: (out: HttpOutput) => CountedRequest
 }
 
 export function createRequestCounts(clock: Clock): RequestCounts {
   const operations = new Map<string, { readonly ended: Map<string, number>; readonly seconds: Histogram }>()
-  const figuresOf = (name: string): { readonly ended: Map<string, number>; readonly seconds: Histogram } => {
+  const metricsOf = (name: string): { readonly ended: Map<string, number>; readonly seconds: Histogram } => {
     const known = operations.get(name) ?? { ended: new Map<string, number>(), seconds: new Histogram(BOUNDS) }
     operations.set(name, known)
     return known
   }
   // Export these two series from startup, so that alerts have a zero baseline.
-  for (const name of ['GetObject', 'PutObject']) figuresOf(name).ended.set(SERVED, 0)
+  for (const name of ['GetObject', 'PutObject']) metricsOf(name).ended.set(SERVED, 0)
   let open = 0
   let receivedBytes = 0
   let sentBytes = 0
@@ -64,7 +64,7 @@ export function createRequestCounts(clock: Clock): RequestCounts {
       isOpen = false
       open--
       if (code === undefined) return
-      const { ended, seconds } = figuresOf(operation)
+      const { ended, seconds } = metricsOf(operation)
       ended.set(code, (ended.get(code) ?? 0) + 1)
       seconds.observe((clock.monotonicMs() - sinceMs) / 1000)
     }
@@ -105,5 +105,5 @@ export function createRequestCounts(clock: Clock): RequestCounts {
       }),
     }
   }
-  return { figures: () => ({ operations, open, receivedBytes, sentBytes }), begin }
+  return { metrics: () => ({ operations, open, receivedBytes, sentBytes }), begin }
 }

@@ -5,7 +5,7 @@ import { EMPTY, ok } from '../../platform/base/index.ts'
 import { createSimulation } from '../../lab/index.ts'
 import type { Done } from '../../platform/base/index.ts'
 import type { HttpOutput } from '../../api/listener/index.ts'
-import { replying } from './answering.ts'
+import { createResponder } from './answering.ts'
 import { sendContent } from './sending.ts'
 
 test('a client that reads faster than the disk gets every byte once', () => {
@@ -45,7 +45,11 @@ test('synchronously available content follows the headers, and resumes whenever 
     write: (bytes: Uint8Array) => sent.push(...bytes) < 0,
     end: () => sent.push('end'),
   }
-  const answering = replying(world, { method: 'GET', path: '/', fields: new Map() }, out as unknown as HttpOutput)
+  const answering = createResponder(
+    world,
+    { method: 'GET', path: '/', fields: new Map() },
+    out as unknown as HttpOutput,
+  )
   const content = { next: (done: Done<Uint8Array>) => done(ok(left.shift() ?? EMPTY)), close() {} }
   answering.reply(ok({ status: 200, contentType: '', body: EMPTY, content }))
   for (let i = 0; i < 3; i++) answering.onWritable()

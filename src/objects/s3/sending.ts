@@ -2,36 +2,36 @@
  * Streams object content with backpressure. On a read error the connection is reset short of `Content-Length`, so that
  * the client notices.
  */
-import type { BlobReading } from '../../storage/blobs/index.ts'
+import type { BlobReader } from '../../storage/blobs/index.ts'
 import type { HttpOutput } from '../../api/listener/index.ts'
 import type { World } from '../../platform/world/index.ts'
 
 /** A client that does not drain one buffer within this time is disconnected. */
-export const READING_MS = 60_000
+export const CLIENT_READ_TIMEOUT_MS = 60_000
 
-export type Sending = {
+export type ContentSender = {
   readonly onWritable: () => void
   readonly stop: () => void
 }
 
 export function sendContent(
   world: World,
-  reading: BlobReading,
+  reading: BlobReader,
   out: Pick<HttpOutput, 'write' | 'end' | 'abort'>,
-): Sending {
+): ContentSender {
   let isOver = false
   /** Waiting for the client to drain the output. */
   let isFull = false
-  let patience = world.clock.setTimer(READING_MS, () => {})
+  let timeout = world.clock.setTimer(CLIENT_READ_TIMEOUT_MS, () => {})
   const end = (how: () => void): void => {
     if (isOver) return
     isOver = true
-    patience.cancel()
+    timeout.cancel()
     reading.close()
     how()
   }
   const next = (): void => {
-    patience.cancel()
+    timeout.cancel()
     reading.next((read) => {
       if (isOver) return undefined
       if (!read.ok) {
@@ -41,7 +41,7 @@ export function sendContent(
       if (read.value.length === 0) return end(out.end)
       if (out.write(read.value)) return next()
       isFull = true
-      patience = world.clock.setTimer(READING_MS, () => end(out.abort))
+      timeout = world.clock.setTimer(CLIENT_READ_TIMEOUT_MS, () => end(out.abort))
       return undefined
     })
   }

@@ -3,32 +3,32 @@ import type { Result } from '../../platform/base/index.ts'
 import type { Blobs } from '../../storage/blobs/index.ts'
 import type { Clock, Random } from '../../platform/world/index.ts'
 import type { Reply } from './answer.ts'
-import type { Ask } from './ask.ts'
+import type { S3Request } from './ask.ts'
 import type { Digests } from './digests.ts'
-import type { Problem } from './problem.ts'
-import type { Content } from './upload.ts'
-import type { KeptBuckets } from './versions/kept-buckets.ts'
-import type { NameLines } from './versions/lines.ts'
-import type { KnownRules } from './rules/known-rules.ts'
+import type { S3Error } from './problem.ts'
+import type { ReceivedBody } from './upload.ts'
+import type { VersionedBuckets } from './versions/kept-buckets.ts'
+import type { ObjectLocks } from './versions/lines.ts'
+import type { RuleCache } from './rules/known-rules.ts'
 import type { Store } from './store.ts'
 
-export type Context = {
+export type OperationContext = {
   readonly clock: Pick<Clock, 'wallMs' | 'monotonicMs'>
   readonly random: Pick<Random, 'bytes'>
   readonly digests: Digests
   readonly store: Store
   readonly blobs: Blobs
-  readonly kept: KeptBuckets
-  readonly lines: NameLines
-  readonly rules: KnownRules
+  readonly kept: VersionedBuckets
+  readonly lines: ObjectLocks
+  readonly rules: RuleCache
   /** The length of a day for lifecycle rules. Tests shorten it. */
   readonly dayMs: number
   /** The page size of metadata scans. Tests lower it to exercise pagination. */
   readonly pageRecords?: number | undefined
   /** Succeeds once the cluster feature level supports object versioning. */
-  readonly needVersions: (untilMs: number, done: (known: Result<void, Problem>) => void) => void
+  readonly needVersions: (untilMs: number, done: (known: Result<void, S3Error>) => void) => void
 }
 
 /** An operation that needs no body. */
-export type Operation = (context: Context, ask: Ask, reply: Reply) => void
-export type BodyOperation = (context: Context, ask: Ask, content: Content, reply: Reply) => void
+export type Operation = (context: OperationContext, req: S3Request, reply: Reply) => void
+export type BodyOperation = (context: OperationContext, req: S3Request, content: ReceivedBody, reply: Reply) => void

@@ -4,14 +4,14 @@
  */
 import assert from 'node:assert/strict'
 import { concatBytes, EMPTY, ok, type Result, text, utf8 } from '../../platform/base/index.ts'
-import { decodeBlobList, GARBAGE, LISTS, NAMED_LISTS } from '../metadata/index.ts'
+import { decodeBlobList, GARBAGE, BLOB_LISTS, VERSION_BLOB_LISTS } from '../metadata/index.ts'
 import type { HttpExchange, HttpReply } from '../../protocol/http/index.ts'
 import type { Call, HttpOutput } from '../../api/listener/index.ts'
 import { decodeFilesResponse, encodeFilesRequest, FILES_PATHS, type FilesEntry } from '../../protocol/wire/index.ts'
-import { createFiles, createRequestCounts, type Files, rememberRules, type RequestCounts } from './index.ts'
+import { createS3Api, createRequestCounts, type S3Api, createRuleCache, type RequestCounts } from './index.ts'
 import type { MemorySpace } from './memory-space.testkit.ts'
 import { signedFields } from './signing.ts'
-import { Surroundings } from './surroundings.testkit.ts'
+import { FakeEnvironment } from './surroundings.testkit.ts'
 import { decodeUploadedPart } from './uploads/records.ts'
 import { type Element, readXml } from './xml.ts'
 
@@ -19,14 +19,14 @@ export const HOST = 'files.test'
 /** Larger objects go into blobs. */
 const INLINE_BYTES = 8
 
-export type Sent = {
+export type TestRequest = {
   readonly body?: string | Uint8Array
   readonly fields?: Readonly<Record<string, string>>
   readonly key?: string
   /** Do not sign: the path is presigned, or the request is anonymous. */
   readonly isUnsigned?: boolean
 }
-export type Heard = {
+export type TestResponse = {
   /** The HTTP status and the S3 error code, if any. `0` if the connection was reset. */
   readonly outcome: string
   readonly fields: Readonly<Record<string, string>>
@@ -36,7 +36,7 @@ export type Heard = {
 }
 
 /** Returns the text of all XML elements at a path such as `Contents/Key`. */
-export function textsIn({ body }: Pick<Heard, 'body'>, path: string): readonly string[] {
+export function textsIn({ body }: Pick<TestResponse, 'body'>, path: string): readonly string[] {
   const root = readXml(body)
   let found: readonly Element[] = [root.ok ? root.value : assert.fail(text(body))]
   for (const name of path.split('/'))
@@ -49,12 +49,12 @@ export function valueOf<T>(result: Result<T, { readonly message: string }>): T {
 }
 
 /** A PutBucketVersioning request body. */
-export const switching = (status: string): Sent => ({
+export const versioningBody = (status: string): TestRequest => ({
   body: `<VersioningConfiguration><Status>${status}</Status></VersioningConfiguration>`,
 })
 
-export class Service extends Surroundings {
-  readonly files: Files
+export class Service extends FakeEnvironment {
+  readonly files: S3Api
   readonly counts: RequestCounts
   /** The default access key for signing requests. */
   key = ''
@@ -65,7 +65,7 @@ export class Service extends Surroundings {
     super(from, space)
     this.key = from?.key ?? ''
     this.counts = createRequestCounts(this.world.clock)
-    this.files = createFiles({
+    this.files = createS3Api({
       world: this.world,
       store: this.store,
       blobs: this.blobs,
@@ -76,10 +76,10 @@ export class Service extends Surroundings {
       prepare: (_untilMs, done) => done(this.unless('prepare')),
       users: this.fileUsers,
       needVersions: (_untilMs, done) => done(this.unless('versions')),
-      rules: rememberRules(),
+      rules: createRuleCache(),
       hosts: () => [HOST],
       hasTls: false,
-      lacksHolds: () => this.troubles.holds,
+      lacksHolds: () => this.failures.holds,
       inspect: () => assert.fail(),
       nameCopies: () => [],
       missingNameCopies: () => 0,
@@ -97,7 +97,7 @@ export class Service extends Surroundings {
   }
 
   /** Starts a request such as `GET /photos/cat`, from a slow client that applies backpressure on every write. */
-  open(line: string, { fields = {}, key = this.key, isUnsigned }: Sent = {}): Opened {
+  open(line: string, { fields = {}, key = this.key, isUnsigned }: TestRequest = {}): Opened {
     const [method = '', path = ''] = line.split(' ')
     this.leastRevision = this.store.revision()
     const plain = { method, path, fields: new Map(Object.entries({ host: HOST, ...fields })) }
@@ -106,7 +106,7 @@ export class Service extends Surroundings {
     const seen: Opened['seen'] = { heads: [], pieces: [], ends: [], isAsked: false, isPaused: false, reads: true }
     const out: HttpOutput = {
       reply: (reply) => void (seen.heads.push(reply), seen.pieces.push(reply.body), seen.ends.push('end')),
-      askForBody: () => void (seen.isAsked = true),
+      sendContinue: () => void (seen.isAsked = true),
       begin: (head) => void seen.heads.push(head),
       write: (bytes) => {
         seen.pieces.push(bytes)
@@ -125,9 +125,9 @@ export class Service extends Surroundings {
     return { exchange, seen }
   }
 
-  ask(line: string, sent: Sent = {}): Heard {
+  ask(line: string, sent: TestRequest = {}): TestResponse {
     const timers = this.timers
-    const { sentBytes, receivedBytes } = this.counts.figures()
+    const { sentBytes, receivedBytes } = this.counts.metrics()
     const bytes = typeof sent.body === 'string' ? utf8(sent.body) : (sent.body ?? EMPTY)
     const { exchange, seen } = this.open(line, {
       ...sent,
@@ -149,7 +149,7 @@ export class Service extends Surroundings {
     const isWhole = seen.ends[0] === 'end'
     const lengthBytes = head.lengthBytes ?? body.length
     if (isWhole) assert.equal(body.length, line.startsWith('HEAD') ? 0 : lengthBytes, line)
-    const now = this.counts.figures()
+    const now = this.counts.metrics()
     assert.deepEqual([now.open, now.sentBytes, now.receivedBytes], [0, sentBytes + body.length, receivedBytes + at])
     assert.deepEqual([this.timers, this.readings, this.unfinished], [timers, 0, 0], `${line} leaves something open`)
     const own = (head.fields ?? []).map(([name]) => name)
@@ -169,13 +169,13 @@ export class Service extends Surroundings {
   }
 
   /** Sends a request and asserts a 2xx status. */
-  must(line: string, sent: Sent = {}): Heard {
+  must(line: string, sent: TestRequest = {}): TestResponse {
     const heard = this.ask(line, sent)
     assert.match(heard.outcome, /^2/, `${line}: ${heard.text}`)
     return heard
   }
 
-  /** Calls a `skein.v1.Files` RPC, and returns its response or error code. */
+  /** Calls a `skein.v1.S3Api` RPC, and returns its response or error code. */
   call(path: string, message: Uint8Array, metadata: Readonly<Record<string, string>> = {}): Uint8Array | string {
     const told: (Uint8Array | string)[] = []
     const call: Partial<Call> = {
@@ -198,7 +198,7 @@ export class Service extends Surroundings {
 
   /** Asserts that each blob is referenced exactly once: by a version, a multipart upload or a garbage entry. */
   checkBlobs(): void {
-    const lists = [LISTS, NAMED_LISTS, GARBAGE].flatMap((prefix) => this.space.under(prefix))
+    const lists = [BLOB_LISTS, VERSION_BLOB_LISTS, GARBAGE].flatMap((prefix) => this.space.under(prefix))
     const named = [
       ...lists.flatMap(([, value]) => valueOf(decodeBlobList(value)).blobs),
       ...this.space.under('p/').flatMap(([, value]) => valueOf(decodeUploadedPart(value)).content),

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Result } from '../../platform/base/index.ts'
 import { ok } from '../../platform/base/index.ts'
-import type { Problem } from './problem.ts'
+import type { S3Error } from './problem.ts'
 import { checkSignature, checkTime, isSigned, readSignature, targetOf } from './signature.ts'
 
 const SECRET = 'wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY'
@@ -26,7 +26,7 @@ const signed = (method: string, path: string, names: string, signature: string, 
 })
 
 type Request = ReturnType<typeof signed>
-const codeOf = (result: Result<unknown, Problem>) => (result.ok ? undefined : result.error.code)
+const codeOf = (result: Result<unknown, S3Error>) => (result.ok ? undefined : result.error.code)
 
 const judge = (request: Request, secret = SECRET) => {
   const target = targetOf(request)

@@ -12,8 +12,8 @@ import { compareBytes, fromLatin1, latin1, ok, toHex, utf8 } from '../../platfor
 import type { HttpRequest } from '../../protocol/http/index.ts'
 import type { Parameter } from './percent.ts'
 import { parametersOf, percentDecoded, percentEncoded } from './percent.ts'
-import type { Problem } from './problem.ts'
-import { problem } from './problem.ts'
+import type { S3Error } from './problem.ts'
+import { s3Error } from './problem.ts'
 import { isoDate, parseBasicDate, parseHttpDate } from './times.ts'
 
 const ALGORITHM = 'AWS4-HMAC-SHA256'
@@ -53,15 +53,15 @@ export function isSigned({ path, fields }: HttpRequest): boolean {
   return isPresigned || /^AWS(?:4-[\w-]+)? /.test(fields.get('authorization') ?? '')
 }
 
-export function readSignature(request: HttpRequest, target: Target): Result<Signature, Problem> {
+export function readSignature(request: HttpRequest, target: Target): Result<Signature, S3Error> {
   const header = request.fields.get('authorization')
   return header === undefined ? fromQuery(request, target) : fromHeader(request, header)
 }
 
-const OLD_SIGNATURE = problem('InvalidRequest', `Only ${ALGORITHM} is served: set your program to Signature Version 4.`)
+const OLD_SIGNATURE = s3Error('InvalidRequest', `Only ${ALGORITHM} is served: set your program to Signature Version 4.`)
 
-function fromHeader({ fields }: HttpRequest, header: string): Result<Signature, Problem> {
-  const malformed = (message: string): Result<never, Problem> => problem('AuthorizationHeaderMalformed', message)
+function fromHeader({ fields }: HttpRequest, header: string): Result<Signature, S3Error> {
+  const malformed = (message: string): Result<never, S3Error> => s3Error('AuthorizationHeaderMalformed', message)
   if (!header.startsWith(`${ALGORITHM} `)) return OLD_SIGNATURE
   const parts = new Map(
     header
@@ -77,9 +77,9 @@ function fromHeader({ fields }: HttpRequest, header: string): Result<Signature, 
     return malformed('The header authorization needs Credential, SignedHeaders and Signature.')
   const given = fields.get('x-amz-date')
   const timeMs = given === undefined ? parseHttpDate(fields.get('date') ?? '') : parseBasicDate(given)
-  if (timeMs === undefined) return problem('AccessDenied', 'The request needs a valid x-amz-date.')
+  if (timeMs === undefined) return s3Error('AccessDenied', 'The request needs a valid x-amz-date.')
   const payload = fields.get('x-amz-content-sha256')
-  if (payload === undefined) return problem('InvalidRequest', 'The request needs x-amz-content-sha256.')
+  if (payload === undefined) return s3Error('InvalidRequest', 'The request needs x-amz-content-sha256.')
   return withScope(credential, malformed, {
     time: given ?? basicDate(timeMs),
     timeMs,
@@ -90,8 +90,8 @@ function fromHeader({ fields }: HttpRequest, header: string): Result<Signature, 
   })
 }
 
-function fromQuery({ fields }: HttpRequest, { parameters }: Target): Result<Signature, Problem> {
-  const malformed = (message: string): Result<never, Problem> => problem('AuthorizationQueryParametersError', message)
+function fromQuery({ fields }: HttpRequest, { parameters }: Target): Result<Signature, S3Error> {
+  const malformed = (message: string): Result<never, S3Error> => s3Error('AuthorizationQueryParametersError', message)
   const find = (name: string): string => latin1(parameters.find(([own]) => latin1(own) === name)?.[1] ?? utf8(''))
   if (find('AWSAccessKeyId') !== '') return OLD_SIGNATURE
   if (find('X-Amz-Algorithm') !== ALGORITHM) return malformed(`X-Amz-Algorithm must be ${ALGORITHM}.`)
@@ -120,9 +120,9 @@ export function basicDate(ms: number): string {
 
 function withScope(
   credential: string,
-  malformed: (message: string) => Result<never, Problem>,
+  malformed: (message: string) => Result<never, S3Error>,
   rest: Omit<Signature, 'keyId' | 'scope'>,
-): Result<Signature, Problem> {
+): Result<Signature, S3Error> {
   const [, keyId = '', scope = '', day, service] =
     /^(.+?)\/((\d{8})\/[^/]*\/([^/]*)\/aws4_request)$/.exec(credential) ?? []
   if (keyId === '') return malformed('The credential must be KEY/DATE/REGION/s3/aws4_request.')
@@ -132,18 +132,18 @@ function withScope(
 }
 
 /** Rejects a request whose clock skew is too large, or whose presigned URL has expired. */
-export function checkTime({ timeMs, expiresMs }: Signature, nowMs: number): Result<void, Problem> {
+export function checkTime({ timeMs, expiresMs }: Signature, nowMs: number): Result<void, S3Error> {
   if (timeMs - nowMs > MAX_SKEW_MS || (expiresMs === undefined && nowMs - timeMs > MAX_SKEW_MS))
-    return problem(
+    return s3Error(
       'RequestTimeTooSkewed',
       'The time of the request differs from that of the server by more than 15 minutes: set the clocks.',
     )
-  if (expiresMs !== undefined && nowMs > timeMs + expiresMs) return problem('AccessDenied', 'Request has expired')
+  if (expiresMs !== undefined && nowMs > timeMs + expiresMs) return s3Error('AccessDenied', 'Request has expired')
   return ok()
 }
 
 /** Headers that may be unsigned: they do not affect the request, and proxies add some of them. */
-const HARMLESS = /^x-amz-(?:cf-id|content-sha256|date|security-token|user-agent)$/
+const UNSIGNED_HEADERS = /^x-amz-(?:cf-id|content-sha256|date|security-token|user-agent)$/
 
 /** Verifies the request's signature against the secret. */
 export function checkSignature(
@@ -151,15 +151,16 @@ export function checkSignature(
   target: Target,
   signature: Signature,
   secret: string,
-): Result<void, Problem> {
+): Result<void, S3Error> {
   const { signedFields } = signature
   const loose = [...request.fields.keys()].filter(
-    (name) => (name === 'host' || name.startsWith('x-amz-')) && !HARMLESS.test(name) && !signedFields.includes(name),
+    (name) =>
+      (name === 'host' || name.startsWith('x-amz-')) && !UNSIGNED_HEADERS.test(name) && !signedFields.includes(name),
   )
   if (loose.length > 0)
-    return problem('AccessDenied', `The request has headers that are not signed: ${loose.join(', ')}`)
+    return s3Error('AccessDenied', `The request has headers that are not signed: ${loose.join(', ')}`)
   const isRight = (path: string): boolean =>
-    equalText(signature.signature, signatureFor(request, { ...target, path }, signature, secret))
+    constantTimeEqual(signature.signature, signatureFor(request, { ...target, path }, signature, secret))
   // Most clients sign the raw path. Some sign an encoded form of the path that they send.
   if (isRight(target.path) || isRight(percentEncoded(percentDecoded(target.path), true))) return ok()
   const proxied = signedFields.includes('accept-encoding')
@@ -169,7 +170,7 @@ export function checkSignature(
     signature.expiresMs === undefined
       ? 'The signature does not fit the request: check the secret of the access key.'
       : 'The signature does not fit the request: the URL was signed for another method or host, with another secret, or was changed.'
-  return problem('SignatureDoesNotMatch', why + proxied)
+  return s3Error('SignatureDoesNotMatch', why + proxied)
 }
 
 /** Computes the expected SigV4 signature of a request. */
@@ -208,6 +209,6 @@ export function signingKey({ scope }: Pick<Signature, 'scope'>, secret: string):
 }
 
 /** Constant-time string comparison, against timing attacks on signatures. */
-export function equalText(a: string, b: string): boolean {
+export function constantTimeEqual(a: string, b: string): boolean {
   return compareBytes(sha256(utf8(a)), sha256(utf8(b))) === 0
 }

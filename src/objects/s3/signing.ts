@@ -50,7 +50,7 @@ export function signedFields(
 }
 
 /** The object, host and lifetime of a presigned URL. `parameters` are overrides such as `response-content-type`. */
-export type Presigning = {
+export type PresignOptions = {
   readonly host: string
   /** The path of the object, percent-encoded. */
   readonly path: string
@@ -60,7 +60,7 @@ export type Presigning = {
 
 /** Returns the path and query of a presigned GET URL. */
 export function presignedPath(
-  { host, path, parameters, seconds }: Presigning,
+  { host, path, parameters, seconds }: PresignOptions,
   { id, secret, region = 'us-east-1' }: Signer,
   nowMs: number,
 ): string {

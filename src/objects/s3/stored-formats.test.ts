@@ -22,10 +22,10 @@ import {
   garbageKey,
   grantKey,
   headKey,
-  holdKey,
+  pinKey,
   listKey,
   lostKey,
-  shardKey,
+  placementGroupKey,
 } from '../metadata/index.ts'
 import { accessKeyId, isKeyId, ownerOf } from './access-keys.ts'
 import { decodeUpload, decodeUploadedPart, encodeUpload, encodeUploadedPart } from './uploads/records.ts'
@@ -100,11 +100,11 @@ test('record keys match earlier releases', () => {
     grantKey('photos', 'read', 5),
     headKey('photos', '2026/a'),
     listKey('photos', 'a'),
-    shardKey(10),
+    placementGroupKey(10),
     blobKey(BLOB),
     lostKey(BLOB),
     garbageKey(BLOB),
-    holdKey('x'),
+    pinKey('x'),
     uploadKey('photos', 'a', 'f'.repeat(32)),
     uploadedPartKey('f'.repeat(32), 12),
   ]

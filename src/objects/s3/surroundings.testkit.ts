@@ -4,39 +4,39 @@ import { createHash } from 'node:crypto'
 import { concatBytes, crc32, EMPTY, err, failure, latin1, ok } from '../../platform/base/index.ts'
 import type { Failure, Result } from '../../platform/base/index.ts'
 import type { Blobs, WrittenBlob } from '../../storage/blobs/index.ts'
-import { putting } from '../metadata/index.ts'
+import { putOp } from '../metadata/index.ts'
 import type { TxnRequest } from '../../protocol/etcd/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import type { FileUsers } from './access.ts'
+import type { S3Users } from './access.ts'
 import { type Fate, MemorySpace } from './memory-space.testkit.ts'
 import type { Store } from './store.ts'
 
 export const DAY_MS = 86_400_000
 /** Tests begin at noon of Thursday, 1 January 2026. */
 export const NOON_MS: number = Date.UTC(2026, 0, 1, 12)
-const MOST_OPERATIONS = 128
-const MOST_READ = 1_100
-const LONGEST_WAIT_MS = 15_000
+const MAX_OPERATIONS = 128
+const MAX_READ_LIMIT = 1_100
+const MAX_WAIT_MS = 15_000
 
-export class Surroundings {
+export class FakeEnvironment {
   readonly space: MemorySpace
   readonly world: World
   readonly store: Store
   readonly blobs: Blobs
-  readonly fileUsers: FileUsers
+  readonly fileUsers: S3Users
   /** The monotonic time, and the wall clock's offset from it. */
   nowMs = 0
   offsetMs: number = NOON_MS
   /** User names, numbered from 1. Undefined if auth is disabled. */
   users: (string | undefined)[] | undefined
   /** Injected failures for creating the space, user lookups, and the versioning and pin feature checks. */
-  readonly troubles: Partial<Record<'prepare' | 'learn' | 'number' | 'versions' | 'holds', Failure>> = {}
+  readonly failures: Partial<Record<'prepare' | 'learn' | 'number' | 'versions' | 'holds', Failure>> = {}
   /** The lowest revision that a read may use without missing an acknowledged write. */
   leastRevision = 0
   /** The injected disk fault. */
   disks: 'well' | 'unreadable' | 'full' | 'gone' = 'well'
   /** Called before each metadata request. Decides whether the request or its response is lost. */
-  onQuestion: () => Fate | void = () => {}
+  onRequest: () => Fate | void = () => {}
   /** Called with the key of each record that a read returns. */
   onRecord: (key: string) => void = () => {}
   readonly #contents: Map<string, Uint8Array>
@@ -46,7 +46,7 @@ export class Surroundings {
   readonly #writings = new Set<object>()
   readonly #drawn: { count: number }
 
-  constructor(from?: Surroundings, space: MemorySpace = from?.space.copy() ?? new MemorySpace()) {
+  constructor(from?: FakeEnvironment, space: MemorySpace = from?.space.copy() ?? new MemorySpace()) {
     this.space = space
     this.#contents = from === undefined ? new Map() : space === from.space ? from.#contents : new Map(from.#contents)
     this.#drawn = from === undefined ? { count: 0 } : from.#drawn
@@ -91,14 +91,14 @@ export class Surroundings {
 
   /** Writes a raw record, to simulate corruption or another release. */
   plant(key: Uint8Array, value: Uint8Array): void {
-    this.space.store.commit({ compare: [], success: [putting(key, value)], failure: [] }, { untilMs: 0 }, () => {})
+    this.space.store.commit({ compare: [], success: [putOp(key, value)], failure: [] }, { untilMs: 0 }, () => {})
     this.space.settle()
   }
 
   readonly later = (run: () => void): void => void this.#turns.push(run)
 
-  unless(what: keyof Surroundings['troubles']): Result<void> {
-    const trouble = this.troubles[what]
+  unless(what: keyof FakeEnvironment['failures']): Result<void> {
+    const trouble = this.failures[what]
     return trouble === undefined ? ok() : err(trouble)
   }
 
@@ -128,10 +128,10 @@ export class Surroundings {
   #store(): Store {
     const { space } = this
     const put = (untilMs: number, count: number, question: () => void): void => {
-      assert.ok(untilMs > this.nowMs && untilMs <= this.nowMs + LONGEST_WAIT_MS, `a question waits until ${untilMs}`)
-      assert.ok(count <= MOST_OPERATIONS, `a transaction has ${count} operations`)
+      assert.ok(untilMs > this.nowMs && untilMs <= this.nowMs + MAX_WAIT_MS, `a question waits until ${untilMs}`)
+      assert.ok(count <= MAX_OPERATIONS, `a transaction has ${count} operations`)
       this.later(() => {
-        const fate = this.onQuestion() ?? 'answered'
+        const fate = this.onRequest() ?? 'answered'
         question()
         space.step(0, fate)
       })
@@ -143,7 +143,7 @@ export class Surroundings {
           space.store.read(ranges, untilMs, (read) => {
             for (const { revision, limit } of ranges)
               assert.ok(
-                (revision === 0 || revision >= this.leastRevision) && limit <= MOST_READ,
+                (revision === 0 || revision >= this.leastRevision) && limit <= MAX_READ_LIMIT,
                 `${limit} at ${revision}`,
               )
             for (const { kvs } of read.ok ? read.value : []) for (const { key } of kvs) this.onRecord(latin1(key))
@@ -208,25 +208,25 @@ export class Surroundings {
   }
 
   /** The caller is the `user` metadata entry. `root` and `admin` have all permissions. */
-  #users(): FileUsers {
+  #users(): S3Users {
     const isRoot = (name: string | undefined): boolean => name === 'root' || name === 'admin'
     const nameOf = (number: number): string | undefined => this.users?.[number - 1]
     const numberOf = (name: string): number | undefined => (this.users?.indexOf(name) ?? -1) + 1 || undefined
     return {
       learn: (_untilMs, done) => done(this.unless('learn')),
-      areNeeded: () => this.users !== undefined,
+      isAuthEnabled: () => this.users !== undefined,
       callerOf: ({ metadata }) => {
         const name = metadata.get('user') ?? 'root'
         return this.users && { name, isRoot: isRoot(name) }
       },
-      standingOf: (number) => {
+      statusOf: (number) => {
         if (number > (this.users?.length ?? 0)) return 'later'
         return nameOf(number) === undefined ? 'gone' : isRoot(nameOf(number)) ? 'root' : 'user'
       },
       nameOf,
       numberOf,
       number: (name, _untilMs, done) => {
-        const [number, why] = [numberOf(name), this.troubles.number]
+        const [number, why] = [numberOf(name), this.failures.number]
         done(number === undefined || why !== undefined ? err(why ?? NO_USER) : ok(number))
       },
     }

@@ -30,7 +30,7 @@ function partsOf(ms: number): Parts {
 }
 
 /** Returns undefined if the date or time does not exist. */
-function momentOf(fields: readonly (string | undefined)[]): number | undefined {
+function toEpochMs(fields: readonly (string | undefined)[]): number | undefined {
   const [year = 0, month = 0, day = 0, hour = 0, minute = 0, second = 0] = fields.map(Number)
   if (month < 1 || month > 12 || day < 1 || hour > 23 || minute > 59 || second > 60) return undefined
   const days = daysBefore(month <= 2 ? year - 1 : year) + (DAYS_FROM_MARCH[(month + 9) % 12] ?? 0) + day - 1
@@ -60,7 +60,7 @@ export function parseHttpDate(text: string): number | undefined {
   const found = /^\w{3}, (\d\d) (\w{3}) (\d{4}) (\d\d):(\d\d):(\d\d) (?:GMT|UTC|[+-]0000)$/.exec(text)
   if (found === null) return undefined
   const [, day, month = '', year, ...time] = found
-  return momentOf([year, String(MONTHS.indexOf(month) + 1), day, ...time])
+  return toEpochMs([year, String(MONTHS.indexOf(month) + 1), day, ...time])
 }
 
 /** Formats an ISO 8601 timestamp for XML responses: `2013-05-24T00:00:00.000Z`. */
@@ -73,5 +73,5 @@ export function isoDate(ms: number): string {
 /** Parses a SigV4 timestamp: `20130524T000000Z`. */
 export function parseBasicDate(text: string): number | undefined {
   const found = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z$/.exec(text)
-  return found === null ? undefined : momentOf(found.slice(1))
+  return found === null ? undefined : toEpochMs(found.slice(1))
 }

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Blobs } from '../../storage/blobs/index.ts'
 import { ok } from '../../platform/base/index.ts'
-import { createUpload, tooLarge } from './upload.ts'
+import { createBodyReceiver, tooLarge } from './upload.ts'
 
 /** `told` collects each outcome. Bodies over `inlineBytes` go into blobs. */
 function begin(given: { readonly inlineBytes: number; readonly limitBytes: number; readonly heldBytes?: number }) {
@@ -24,7 +24,7 @@ function begin(given: { readonly inlineBytes: number; readonly limitBytes: numbe
   }
   const held = { bytes: given.heldBytes ?? 0 }
   const out = { pause() {}, resume() {} }
-  const upload = createUpload(
+  const upload = createBodyReceiver(
     { clock, held, out, blobs, ...given, excess: tooLarge(given.limitBytes) },
     (onContent) => ({
       push(bytes) {

@@ -8,9 +8,9 @@ import type { Blobs, BlobUpload, WrittenBlob } from '../../storage/blobs/index.t
 import type { HttpExchange } from '../../protocol/http/index.ts'
 import type { HttpOutput } from '../../api/listener/index.ts'
 import type { Clock, Timer } from '../../platform/world/index.ts'
-import type { Comparison, ContentSummary } from './content.ts'
-import type { Problem } from './problem.ts'
-import { problem } from './problem.ts'
+import type { BodyVerifier, ContentSummary } from './content.ts'
+import type { S3Error } from './problem.ts'
+import { s3Error } from './problem.ts'
 
 /** The minimum rate: `PACE_BYTES` per `PACE_MS`. Intervals in which the server paused the client are exempt. */
 const PACE_BYTES = 65_536
@@ -22,16 +22,16 @@ const MAX_HELD_BYTES = 67_108_864
 export type BodyMemory = { bytes: number }
 
 /** A received body: either in `bytes`, or in `blob` with `bytes` empty. */
-export type Content = ContentSummary & { readonly bytes: Uint8Array; readonly blob: WrittenBlob | undefined }
+export type ReceivedBody = ContentSummary & { readonly bytes: Uint8Array; readonly blob: WrittenBlob | undefined }
 
-export type Upload = HttpExchange & {
+export type BodyReceiver = HttpExchange & {
   /** Releases the body's memory accounting. Call it after responding: the operation holds the body until then. */
   end(): void
   /** Starts enforcing the minimum transfer rate. */
   begin(): void
 }
 
-export type UploadContext = {
+export type BodyReceiverContext = {
   readonly clock: Pick<Clock, 'setTimer'>
   readonly held: BodyMemory
   readonly out: Pick<HttpOutput, 'pause' | 'resume'>
@@ -40,18 +40,18 @@ export type UploadContext = {
   readonly inlineBytes: number
   readonly limitBytes: number
   /** The error for a body over `limitBytes`. */
-  readonly excess: Result<never, Problem>
+  readonly excess: Result<never, S3Error>
 }
 
 /**
  * `compare` creates the body verifier, which emits decoded content. `done` is called once, unless the client
  * disconnects first.
  */
-export function createUpload(
-  context: UploadContext,
-  compare: (onContent: (bytes: Uint8Array) => void) => Comparison,
-  done: Done<Content, Problem>,
-): Upload {
+export function createBodyReceiver(
+  context: BodyReceiverContext,
+  compare: (onContent: (bytes: Uint8Array) => void) => BodyVerifier,
+  done: Done<ReceivedBody, S3Error>,
+): BodyReceiver {
   const { clock, held, out, blobs, inlineBytes, limitBytes, excess } = context
   let inMemory: Uint8Array[] = []
   let memoryBytes = 0
@@ -78,14 +78,14 @@ export function createUpload(
     blob = undefined
     count()
   }
-  const refuse = (why: Result<never, Problem>): void => {
+  const reject = (why: Result<never, S3Error>): void => {
     if (isOver) return
     end()
     done(why)
   }
   const watchPace = (): void => {
     timer = clock.setTimer(PACE_MS, () => {
-      if (!wasPaused && receivedBytes - countedBytes < PACE_BYTES) return refuse(TOO_SLOW)
+      if (!wasPaused && receivedBytes - countedBytes < PACE_BYTES) return reject(TOO_SLOW)
       countedBytes = receivedBytes
       wasPaused = isPaused
       return watchPace()
@@ -105,16 +105,16 @@ export function createUpload(
         isPaused = false
         out.resume()
       },
-      onFailure: (why) => refuse(why.code === 'disk-full' ? FULL : problem('ServiceUnavailable', UNSAVED)),
+      onFailure: (why) => reject(why.code === 'disk-full' ? FULL : s3Error('ServiceUnavailable', UNSAVED)),
     })
     for (const bytes of inMemory) if (!blob.write(bytes)) pause()
     inMemory = []
     memoryBytes = 0
   }
-  const comparison = compare((bytes) => {
+  const verifier = compare((bytes) => {
     if (isOver) return
     sizeBytes += bytes.length
-    if (sizeBytes > limitBytes) return refuse(excess)
+    if (sizeBytes > limitBytes) return reject(excess)
     if (blob !== undefined) {
       if (!blob.write(bytes)) pause()
       return undefined
@@ -134,17 +134,17 @@ export function createUpload(
     onBody(bytes) {
       if (isOver) return
       receivedBytes += bytes.length
-      const taken = comparison.push(bytes)
-      if (!taken.ok) return refuse(taken)
+      const taken = verifier.push(bytes)
+      if (!taken.ok) return reject(taken)
       count()
-      if (held.bytes > MAX_HELD_BYTES) refuse(TOO_MUCH)
+      if (held.bytes > MAX_HELD_BYTES) reject(SLOW_DOWN)
     },
     onBodyEnd() {
       if (isOver) return
       isWhole = true
       timer?.cancel()
-      const described = comparison.end()
-      if (!described.ok) return refuse(described)
+      const described = verifier.end()
+      if (!described.ok) return reject(described)
       if (blob !== undefined)
         return blob.finish((written) => done(ok({ ...described.value, bytes: EMPTY, blob: written })))
       const bytes = inMemory.length === 1 ? (inMemory[0] as Uint8Array) : concatBytes(inMemory)
@@ -162,15 +162,15 @@ export function createUpload(
 /** The maximum size of a PutObject or UploadPart body, as in S3. */
 export const MAX_PART_BYTES = 5_368_709_120
 
-export function tooLarge(limitBytes: number): Result<never, Problem> {
+export function tooLarge(limitBytes: number): Result<never, S3Error> {
   const most = limitBytes >= MAX_PART_BYTES ? '5 GiB' : `${limitBytes / 1_048_576} MiB`
-  return problem('EntityTooLarge', `The body of such a request has at most ${most} (${limitBytes} bytes) here.`)
+  return s3Error('EntityTooLarge', `The body of such a request has at most ${most} (${limitBytes} bytes) here.`)
 }
 
-const TOO_SLOW = problem(
+const TOO_SLOW = s3Error(
   'RequestTimeout',
   `A client must send at least ${PACE_BYTES} bytes in ${PACE_MS / 1000} seconds.`,
 )
-const TOO_MUCH = problem('SlowDown', 'Too many objects are sent at once: try again.')
-const FULL = problem('InsufficientStorage', 'The disk has no room for this: delete objects, or add a disk.')
+const SLOW_DOWN = s3Error('SlowDown', 'Too many objects are sent at once: try again.')
+const FULL = s3Error('InsufficientStorage', 'The disk has no room for this: delete objects, or add a disk.')
 const UNSAVED = 'The content could not be stored on enough disks: try again.'

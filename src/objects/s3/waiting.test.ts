@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { text, utf8 } from '../../platform/base/index.ts'
 import type { HttpExchange } from '../../protocol/http/index.ts'
-import { waitingFor } from './waiting.ts'
+import { bufferExchange } from './waiting.ts'
 
 /** Records all events in order. The handler pauses the client at the first bytes, like an upload to a slow disk. */
 function bench() {
@@ -18,7 +18,7 @@ function bench() {
     onWritable: () => void heard.push('writable'),
     onCancel: () => void heard.push('cancel'),
   }
-  const waiting = waitingFor({ pause: () => void heard.push('pause'), resume: () => void heard.push('resume') })
+  const waiting = bufferExchange({ pause: () => void heard.push('pause'), resume: () => void heard.push('resume') })
   return { heard, taker, waiting }
 }
 
@@ -27,11 +27,11 @@ test('the body arrives complete and once, whenever the handler is attached', () 
   for (let at = 0; at <= events.length; at++) {
     const { heard, taker, waiting } = bench()
     for (const [i, event] of events.entries()) {
-      if (i === at) waiting.go(taker)
+      if (i === at) waiting.attach(taker)
       if (event === 'end') waiting.onBodyEnd()
       else waiting.onBody(utf8(event))
     }
-    if (at === events.length) waiting.go(taker)
+    if (at === events.length) waiting.attach(taker)
     waiting.onWritable()
     // The buffer resumes the client before the handler can pause it, never after.
     const held = at === 0 ? [] : ['pause', 'resume']
@@ -43,6 +43,6 @@ test('a client that disconnects early is not served', () => {
   const { heard, taker, waiting } = bench()
   waiting.onBody(utf8('a'))
   waiting.onCancel()
-  waiting.go(taker)
+  waiting.attach(taker)
   assert.deepEqual(heard, ['pause', 'cancel'])
 })

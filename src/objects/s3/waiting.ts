@@ -1,24 +1,24 @@
 /** Buffers a request body until the request has been routed to an operation. */
 import type { HttpExchange } from '../../protocol/http/index.ts'
 import type { HttpOutput } from '../../api/listener/index.ts'
-import { READING_MS } from './sending.ts'
+import { CLIENT_READ_TIMEOUT_MS } from './sending.ts'
 
-export type Waiting = HttpExchange & {
-  /** Replays the buffered body to `taker`, and forwards everything after it. */
-  readonly go: (taker: HttpExchange) => void
+export type BufferedExchange = HttpExchange & {
+  /** Replays the buffered body to `handler`, and forwards everything after it. */
+  readonly attach: (handler: HttpExchange) => void
 }
 
-export function waitingFor(out: Pick<HttpOutput, 'pause' | 'resume'>): Waiting {
-  let taker: HttpExchange | undefined
+export function bufferExchange(out: Pick<HttpOutput, 'pause' | 'resume'>): BufferedExchange {
+  let handler: HttpExchange | undefined
   const held: Uint8Array[] = []
   let isWhole = false
   let isGone = false
   return {
     isOpenEnded: true,
     asksForBody: true,
-    readingMs: READING_MS,
-    go(next) {
-      taker = next
+    readTimeoutMs: CLIENT_READ_TIMEOUT_MS,
+    attach(next) {
+      handler = next
       if (isGone) return next.onCancel()
       // Resume before replaying, because the handler may pause the client again.
       if (held.length > 0) out.resume()
@@ -26,7 +26,7 @@ export function waitingFor(out: Pick<HttpOutput, 'pause' | 'resume'>): Waiting {
       return isWhole ? next.onBodyEnd() : undefined
     },
     onBody(bytes) {
-      if (taker !== undefined) return taker.onBody(bytes)
+      if (handler !== undefined) return handler.onBody(bytes)
       // Data in flight still arrives after the pause, at most one flow-control window.
       if (held.length === 0) out.pause()
       held.push(bytes)
@@ -34,13 +34,13 @@ export function waitingFor(out: Pick<HttpOutput, 'pause' | 'resume'>): Waiting {
     },
     onBodyEnd() {
       isWhole = true
-      taker?.onBodyEnd()
+      handler?.onBodyEnd()
     },
-    onWritable: () => taker?.onWritable(),
+    onWritable: () => handler?.onWritable(),
     onCancel() {
       isGone = true
       held.length = 0
-      taker?.onCancel()
+      handler?.onCancel()
     },
   }
 }

@@ -4,12 +4,12 @@ import { test } from 'node:test'
 import type { Blobs } from '../../storage/blobs/index.ts'
 import type { TxnRequest } from '../../protocol/etcd/index.ts'
 import { crc32 } from '../../platform/base/index.ts'
-import type { Ask } from './ask.ts'
+import type { S3Request } from './ask.ts'
 import { digestsOf } from './digests.ts'
-import { changeObject } from './changing.ts'
+import { writeObject } from './changing.ts'
 import { knowsVersions } from './memory-space.testkit.ts'
 import type { Store } from './store.ts'
-import { headKey, notSince } from '../metadata/index.ts'
+import { headKey, notModifiedSince } from '../metadata/index.ts'
 
 const NO_BLOBS: Blobs = {
   begin: () => assert.fail(),
@@ -38,7 +38,7 @@ test('an unconditional write overwrites a newer object only if its client is sti
       done({ ok: true, value: { succeeded: sent.length === 3, responses: [range, range, range] } })
     },
   }
-  const ask: Ask = {
+  const req: S3Request = {
     method: 'PUT',
     bucket: 'photos',
     key: 'a',
@@ -50,13 +50,13 @@ test('an unconditional write overwrites a newer object only if its client is sti
     user: undefined,
     right: 'write',
     untilMs: 0,
-    isGone: () => isGone,
+    isCancelled: () => isGone,
   }
   const key = headKey('photos', 'a')
   const change = (): boolean => {
     let result: boolean | undefined
-    const asked = { ask, isDone: () => false }
-    changeObject(
+    const asked = { ask: req, isDone: () => false }
+    writeObject(
       {
         store,
         blobs: NO_BLOBS,
@@ -71,7 +71,9 @@ test('an unconditional write overwrites a newer object only if its client is sti
     return result ?? assert.fail()
   }
   assert.equal(change(), true)
-  const isGuarded = sent.map(({ compare }) => compare.length === 5 && compare[2]?.target === notSince(key, 7).target)
+  const isGuarded = sent.map(
+    ({ compare }) => compare.length === 5 && compare[2]?.target === notModifiedSince(key, 7).target,
+  )
   assert.deepEqual(isGuarded, [true, true, false])
   sent.length = 0
   isGone = true

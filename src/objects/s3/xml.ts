@@ -4,15 +4,15 @@
  */
 import type { Result } from '../../platform/base/index.ts'
 import { ok, strictText, utf8 } from '../../platform/base/index.ts'
-import type { Problem } from './problem.ts'
-import { problem } from './problem.ts'
+import type { S3Error } from './problem.ts'
+import { s3Error } from './problem.ts'
 
 /** An element's children, as name and value pairs. Undefined values are omitted. A name may include attributes. */
 export type Tree = readonly (readonly [name: string, value: string | number | boolean | Tree | undefined])[]
 
 const NAMESPACE = 'http://s3.amazonaws.com/doc/2006-03-01/'
 const ENTITIES: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" }
-const DEEPEST = 8
+const MAX_DEPTH = 8
 
 /** Characters that XML forbids even as character references (XML 1.0 section 2.2), but object keys may contain. */
 const UNWRITABLE = /[^\t\n\r -\ud7ff\ue000-\ufffd\u{10000}-\u{10ffff}]/gu
@@ -55,7 +55,7 @@ export const childOf = ({ children }: Element, name: string): Element | undefine
 
 type Open = { readonly name: string; text: string; readonly children: Element[] }
 
-export function readXml(bytes: Uint8Array): Result<Element, Problem> {
+export function readXml(bytes: Uint8Array): Result<Element, S3Error> {
   const text = strictText(bytes)
   if (text === undefined) return malformed('it is not UTF-8')
   const root: Open = { name: '', text: '', children: [] }
@@ -81,7 +81,7 @@ export function readXml(bytes: Uint8Array): Result<Element, Problem> {
       const element: Open = { name: localName(name), text: '', children: [] }
       inner.children.push(element)
       if (isEmpty !== '/') open.push(element)
-      if (open.length > DEEPEST) return malformed('its elements are too deep')
+      if (open.length > MAX_DEPTH) return malformed('its elements are too deep')
     }
   }
   const [only] = root.children
@@ -109,6 +109,6 @@ function unescaped(text: string): string | undefined {
   return isKnown && !/\p{Surrogate}/u.test(meant) ? meant : undefined
 }
 
-function malformed(why: string): Result<never, Problem> {
-  return problem('MalformedXML', `The body is not the XML that this operation needs: ${why}.`)
+function malformed(why: string): Result<never, S3Error> {
+  return s3Error('MalformedXML', `The body is not the XML that this operation needs: ${why}.`)
 }

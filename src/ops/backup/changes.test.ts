@@ -2,15 +2,15 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { failure, SkeinError, text, utf8 } from '../../platform/base/index.ts'
-import type { SavingCalls } from '../../client/index.ts'
+import type { ObjectBackupCalls } from '../../client/index.ts'
 import { contentOf } from '../../objects/placement-groups/story.testkit.ts'
-import { withFiles } from './files.testkit.ts'
+import { withCluster } from './files.testkit.ts'
 
 const LARGE = contentOf(20_000, 1)
 
 test(
   'a bucket deleted during a backup is restored with its objects',
-  withFiles(async ({ client, s3, save, restore }) => {
+  withCluster(async ({ client, s3, save, restore }) => {
     await client.buckets.create('a-build')
     for (const path of ['/a-build/log', '/photos/cat']) assert.equal((await s3('PUT', path, LARGE))[0], 200)
     const saved = await save(async () => {
@@ -26,7 +26,7 @@ test(
 
 test(
   'an object written during a backup is included, even if the first replica asked is stale',
-  withFiles(async ({ calls, s3, save, restore }) => {
+  withCluster(async ({ calls, s3, save, restore }) => {
     await s3('PUT', '/photos/old', LARGE)
     let asked = 0
     const early: Awaited<ReturnType<typeof first>>[] = []
@@ -42,7 +42,7 @@ test(
         if (asked === 1) early.push(await first())
         yield* asked <= 2 ? (early[0] ?? []) : await first()
       },
-    } as unknown as SavingCalls
+    } as unknown as ObjectBackupCalls
     const saved = await save(async () => s3('PUT', '/photos/new', LARGE), behind)
     await s3('DELETE', '/photos/new')
     await restore(saved)
@@ -52,7 +52,7 @@ test(
 
 test(
   'a restore reports existing objects, overwrites them on request, and adds no grants to an existing bucket',
-  withFiles(async ({ client, s3, save, restore }) => {
+  withCluster(async ({ client, s3, save, restore }) => {
     await client.users.add('ann', 'secret')
     await client.buckets.allow('photos', 'ann', 'read')
     await s3('PUT', '/photos/cat', LARGE)
@@ -74,10 +74,10 @@ test(
 
 test(
   'data lost in the cluster or the backup does not stop a backup or restore of the rest',
-  withFiles(async ({ calls, s3, save, restore, store }) => {
+  withCluster(async ({ calls, s3, save, restore, store }) => {
     for (const name of ['a', 'b', 'c']) await s3('PUT', `/photos/${name}`, LARGE)
     let lost = ''
-    const readBlob: SavingCalls['readBlob'] = async (range) => {
+    const readBlob: ObjectBackupCalls['readBlob'] = async (range) => {
       lost ||= range.id
       if (range.id === lost) throw new SkeinError(failure('not-found', 'no server has it'))
       return calls.readBlob(range)
@@ -96,7 +96,7 @@ test(
 
 test(
   'a foreign file in the lock directory does not block a backup',
-  withFiles(async ({ s3, save, store }) => {
+  withCluster(async ({ s3, save, store }) => {
     await s3('PUT', '/photos/a', LARGE)
     store.files.set('lock/.DS_Store', new Uint8Array(4))
     const names = [(await save()).name, (await save()).name]
@@ -107,7 +107,7 @@ test(
 
 test(
   'a bucket with versioning enabled, suspended and re-enabled is restored with all versions, delete markers and ids',
-  withFiles(async ({ client, s3, save, restore }) => {
+  withCluster(async ({ client, s3, save, restore }) => {
     const turn = async (status: string): Promise<void> => {
       const body = `<VersioningConfiguration><Status>${status}</Status></VersioningConfiguration>`
       assert.equal((await s3('PUT', '/photos?versioning', utf8(body)))[0], 200)
@@ -163,7 +163,7 @@ test(
 
 test(
   'a bucket under restore returns 503 until complete, and a repeated restore uploads only what is missing',
-  withFiles(async ({ client, calls, s3, save, restore }) => {
+  withCluster(async ({ client, calls, s3, save, restore }) => {
     await client.buckets.create('docs')
     const names = ['a', 'b', 'c', 'd']
     for (const name of names) assert.equal((await s3('PUT', `/photos/${name}`, LARGE))[0], 200)
@@ -174,7 +174,7 @@ test(
 
     let written = 0
     const seen: number[] = []
-    const failing: SavingCalls = {
+    const failing: ObjectBackupCalls = {
       ...calls,
       async writeBlob(part, content) {
         if (written === 3) throw new SkeinError(failure('permission-denied', 'the command is interrupted'))

@@ -5,11 +5,11 @@
 import { EMPTY, failure, SkeinError } from '../../platform/base/index.ts'
 import type { SavedChunk } from './chunks.ts'
 import { chunksOf, getChunk } from './chunks.ts'
-import { filesOf, blobsOf, LOST_CONTENT } from './content.ts'
+import { mergeObjects, blobsOf, LOST_CONTENT } from './content.ts'
 import type { BackupContext } from './context.ts'
 import { forEach, isDamage } from './context.ts'
 import { DAMAGED } from './inventory.ts'
-import { listMoments, noSuchMoment, readMoments } from './moment.ts'
+import { listSnapshots, noSuchSnapshot, readManifests } from './moment.ts'
 import { getPiece, pieceName } from './pieces.ts'
 
 export type Damage = {
@@ -27,18 +27,18 @@ export type CheckReport = {
   readonly notRecorded?: string
 }
 
-const AT_ONCE = 4
+const MAX_CONCURRENT = 4
 
 /** Checks all snapshots, or only the named one. Rejects with `not-found` if there is none. */
 export async function checkTarget(context: BackupContext, only?: string): Promise<CheckReport> {
-  const all = (await readMoments(context)).filter(({ name }) => only === undefined || name === only)
-  if (all.length === 0) throw only === undefined ? new SkeinError(NO_BACKUP) : noSuchMoment(only)
+  const all = (await readManifests(context)).filter(({ name }) => only === undefined || name === only)
+  if (all.length === 0) throw only === undefined ? new SkeinError(NO_BACKUP) : noSuchSnapshot(only)
   const damage: Damage[] = []
   /** Caches the result for each chunk or piece (undefined if intact), because snapshots share them. */
   const known = new Map<string, string | undefined>()
   const toRecord = new Set<string>()
   let chunks = 0
-  const judge = async (name: string, read: () => Promise<unknown>): Promise<string | undefined> => {
+  const verify = async (name: string, read: () => Promise<unknown>): Promise<string | undefined> => {
     if (known.has(name)) return known.get(name)
     const reason = await read().then(
       () => undefined,
@@ -50,13 +50,13 @@ export async function checkTarget(context: BackupContext, only?: string): Promis
     known.set(name, reason)
     return reason
   }
-  const judgeChunk = async (chunk: SavedChunk): Promise<string | undefined> => {
+  const verifyChunk = async (chunk: SavedChunk): Promise<string | undefined> => {
     if (!known.has(chunk.name)) chunks++
-    return judge(chunk.name, () => getChunk(context, chunk))
+    return verify(chunk.name, () => getChunk(context, chunk))
   }
-  const judgePieces = async (moment: string, what: string, ids: readonly string[]): Promise<void> => {
+  const verifyPieces = async (moment: string, what: string, ids: readonly string[]): Promise<void> => {
     for (const id of ids) {
-      const reason = await judge(pieceName(id), () => getPiece(context, id))
+      const reason = await verify(pieceName(id), () => getPiece(context, id))
       if (reason !== undefined) damage.push({ moment, what, reason })
     }
   }
@@ -64,18 +64,18 @@ export async function checkTarget(context: BackupContext, only?: string): Promis
     try {
       if (problem !== undefined) throw problem
       const { spaces, files } = manifest
-      for (const { name, pieces } of spaces) await judgePieces(moment, `the space ${name}`, pieces)
+      for (const { name, pieces } of spaces) await verifyPieces(moment, `the space ${name}`, pieces)
       const listings = files?.listings ?? []
-      await judgePieces(moment, 'the names of the files', Array.from(new Set(listings.flat().map(({ id }) => id))))
+      await verifyPieces(moment, 'the names of the files', Array.from(new Set(listings.flat().map(({ id }) => id))))
       // Damaged listing pieces were reported above. Check the objects in the remaining ones.
       await forEach(
-        filesOf(context, listings, '', () => {}),
-        AT_ONCE,
+        mergeObjects(context, listings, '', () => {}),
+        MAX_CONCURRENT,
         async ({ name, content }) => {
           if (content === undefined) damage.push({ moment, what: name, reason: LOST_CONTENT })
           if (content === undefined || !('list' in content)) return
           for (const chunk of blobsOf(content.list).flatMap(chunksOf)) {
-            const reason = await judgeChunk(chunk)
+            const reason = await verifyChunk(chunk)
             if (reason !== undefined) damage.push({ moment, what: name, reason })
           }
         },
@@ -87,9 +87,9 @@ export async function checkTarget(context: BackupContext, only?: string): Promis
   const moments = all.map(({ name }) => name)
   if (damage.length === 0) return { moments, chunks, damage }
   // A check takes no lock, so a concurrent prune may have deleted a snapshot.
-  const left = new Set(await listMoments(context))
+  const left = new Set(await listSnapshots(context))
   const confirmed = damage.filter(({ moment }) => left.has(moment))
-  if (!moments.some((name) => left.has(name))) throw noSuchMoment(moments.join(', '))
+  if (!moments.some((name) => left.has(name))) throw noSuchSnapshot(moments.join(', '))
   const notRecorded = confirmed.length === 0 ? undefined : await record(context, toRecord)
   return {
     moments: moments.filter((name) => left.has(name)),
@@ -102,7 +102,7 @@ export async function checkTarget(context: BackupContext, only?: string): Promis
 /** Records damaged names in the target. Resolves with the error message if it is not writable. */
 async function record({ target }: BackupContext, names: ReadonlySet<string>): Promise<string | undefined> {
   try {
-    await forEach(names, AT_ONCE, async (name) => void (await target.put(DAMAGED + name, EMPTY)))
+    await forEach(names, MAX_CONCURRENT, async (name) => void (await target.put(DAMAGED + name, EMPTY)))
     return undefined
   } catch (error) {
     if (!(error instanceof SkeinError)) throw error

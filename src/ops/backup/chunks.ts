@@ -4,7 +4,7 @@
  */
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import type { ChunkName } from '../../storage/blobs/index.ts'
-import { checked, CHECK_BYTES, directoryOf, SIZES, withChecks } from '../../storage/blobs/index.ts'
+import { verifyBlocks, BLOCK_CHECKSUM_BYTES, directoryOf, SIZES, addBlockChecksums } from '../../storage/blobs/index.ts'
 import { concatBytes } from '../../platform/base/index.ts'
 import type { StoredBlob } from '../../objects/metadata/index.ts'
 import type { BackupContext } from './context.ts'
@@ -25,14 +25,16 @@ export function chunksOf(blob: StoredBlob): readonly SavedChunk[] {
   for (let number = 0; number * SIZES.chunkBytes < blob.sizeBytes; number++) {
     const from = number * SIZES.chunkBytes
     const to = Math.min(blob.sizeBytes, from + SIZES.chunkBytes)
-    const checks = Math.ceil((to - from) / SIZES.blockBytes) * CHECK_BYTES
+    const checks = Math.ceil((to - from) / SIZES.blockBytes) * BLOCK_CHECKSUM_BYTES
     const name = `${directoryOf({ directory: CHUNKS }, blob.shard)}/${blob.id}-${number}`
     chunks.push({ name, chunk: { blob, number }, from, to, sizeBytes: to - from + checks })
   }
   return chunks
 }
 
-const checking = ({ world: { checksum } }: Pick<BackupContext, 'world'>): Parameters<typeof checked>[0] => ({
+const checksumOptions = ({
+  world: { checksum },
+}: Pick<BackupContext, 'world'>): Parameters<typeof verifyBlocks>[0] => ({
   checksum,
   sizes: SIZES,
 })
@@ -41,7 +43,7 @@ export const encodeChunk = (
   context: BackupContext,
   { chunk }: SavedChunk,
   content: readonly Uint8Array[],
-): Uint8Array => concatBytes(withChecks(checking(context), chunk, 0, content))
+): Uint8Array => concatBytes(addBlockChecksums(checksumOptions(context), chunk, 0, content))
 
 /** Rejects with `backup-damaged` if the chunk is missing, has the wrong size or fails its checksum. */
 export async function getChunk(context: BackupContext, { name, chunk, sizeBytes }: SavedChunk): Promise<Uint8Array> {
@@ -49,7 +51,7 @@ export async function getChunk(context: BackupContext, { name, chunk, sizeBytes 
   const broken = (why: string): SkeinError => new SkeinError(failure('backup-damaged', `${name} ${why}`))
   if (bytes === undefined) throw broken('is missing')
   if (bytes.length !== sizeBytes) throw broken(`has ${bytes.length} of ${sizeBytes} bytes`)
-  const content = checked(checking(context), chunk, 0, bytes.slice())
+  const content = verifyBlocks(checksumOptions(context), chunk, 0, bytes.slice())
   if (!content.ok) throw broken('is damaged')
   return content.value
 }

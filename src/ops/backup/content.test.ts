@@ -8,7 +8,7 @@ import {
   decodeObjectHead,
   encodeBlobList,
   encodeObjectHead,
-  FIRST_ID,
+  FIRST_VERSION_ID,
   headKey,
   listKey,
   markerKey,
@@ -17,12 +17,12 @@ import {
 import { BackupStore, createSimulation, WELL } from '../../lab/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import { checkTarget } from './check.ts'
-import type { SavedFile } from './content.ts'
-import { filesOf } from './content.ts'
+import type { SavedObject } from './content.ts'
+import { mergeObjects } from './content.ts'
 import type { BackupContext } from './context.ts'
 import type { Listing } from './listing.ts'
 import { writeListing } from './listing.ts'
-import { writeMoment } from './moment.ts'
+import { writeManifest } from './moment.ts'
 import { openPieces } from './pieces.ts'
 
 type Records = readonly (readonly [key: Uint8Array, value: Uint8Array])[]
@@ -51,10 +51,10 @@ async function withListings(
   })
 }
 
-async function filesIn(moments: readonly Records[]): Promise<readonly SavedFile[]> {
-  const found: SavedFile[] = []
+async function filesIn(moments: readonly Records[]): Promise<readonly SavedObject[]> {
+  const found: SavedObject[] = []
   await withListings(moments, async (context, listings) => {
-    for await (const file of filesOf(context, listings, '')) found.push(file)
+    for await (const file of mergeObjects(context, listings, '')) found.push(file)
   })
   return found
 }
@@ -76,7 +76,7 @@ test('a check reports objects whose content is missing from the backup', async (
   ]
   await withListings([records], async (context, listings) => {
     const files = { count: 2, bytes: 5, listings, users: {} }
-    const moment = await writeMoment(context, { cluster: 'c', owner: 'o', beganMs: 0, endedMs: 0, spaces: [], files })
+    const moment = await writeManifest(context, { cluster: 'c', owner: 'o', beganMs: 0, endedMs: 0, spaces: [], files })
     const { damage } = await checkTarget(context)
     assert.deepEqual(damage, [{ moment, what: 'photos/lost', reason: 'its content is missing' }])
   })
@@ -85,7 +85,7 @@ test('a check reports objects whose content is missing from the backup', async (
 /** `3` is a third version, `3x` a delete marker, and `3n` a null version. */
 function versionsIn(key: string, newestFirst: readonly string[]): Records {
   return newestFirst.map((etag, at) => {
-    const version = `0000000${9 - Number.parseInt(etag, 10)}`.padEnd(FIRST_ID.length, '0')
+    const version = `0000000${9 - Number.parseInt(etag, 10)}`.padEnd(FIRST_VERSION_ID.length, '0')
     const isMarker = etag.endsWith('x')
     const current = isMarker ? markerKey('photos', key) : headKey('photos', key)
     const head = headOf(etag, 0, { version, isMarker, isNull: etag.endsWith('n'), replacedMs: at })

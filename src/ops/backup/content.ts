@@ -1,56 +1,56 @@
 /** Interprets the object metadata records in a backup: buckets, object versions and their content. */
 import { EMPTY, fromLatin1 } from '../../platform/base/index.ts'
 import {
-  bucketIn,
-  contentNames,
+  bucketNameOf,
+  contentKeys,
   decodeBlobList,
   decodeObjectHead,
   escapedName,
-  FIRST_ID,
+  FIRST_VERSION_ID,
   isNullVersion,
-  LISTS,
-  MARKERS,
-  NAMED_LISTS,
-  NAMED_VALUES,
+  BLOB_LISTS,
+  DELETE_MARKERS,
+  VERSION_BLOB_LISTS,
+  VERSION_CONTENT,
   NO_VERSION,
-  OLD_VERSIONS,
-  VALUES,
-  versionIn,
-  versionPlace,
+  NONCURRENT_VERSIONS,
+  INLINE_CONTENT,
+  parseVersionKey,
+  versionSortKey,
 } from '../../objects/metadata/index.ts'
 import type { StoredBlob } from '../../objects/metadata/index.ts'
 import { RULES } from '../../objects/s3/index.ts'
 import type { BackupContext } from './context.ts'
-import type { Listing, OnDamage, Saved } from './listing.ts'
+import type { Listing, OnDamage, SavedRecord } from './listing.ts'
 import { readListing } from './listing.ts'
 
 const HEADS = 'o/'
 const BUCKETS = 'b/'
 /** Buckets that were being restored when the backup was made. */
-const CLOSED = 'e/'
-export const RIGHTS = 'a/'
+const RESTORING = 'e/'
+export const GRANTS = 'a/'
 export const ACCESS_KEYS = 'k/'
 
 /** The key prefixes that are backed up. Incomplete uploads and blob placement are meaningless in another cluster. */
 const SAVED: readonly string[] = [
-  RIGHTS,
+  GRANTS,
   RULES,
   BUCKETS,
-  CLOSED,
+  RESTORING,
   ACCESS_KEYS,
   HEADS,
-  MARKERS,
-  OLD_VERSIONS,
-  VALUES,
-  LISTS,
-  NAMED_VALUES,
-  NAMED_LISTS,
+  DELETE_MARKERS,
+  NONCURRENT_VERSIONS,
+  INLINE_CONTENT,
+  BLOB_LISTS,
+  VERSION_CONTENT,
+  VERSION_BLOB_LISTS,
 ]
 
 export const isSaved = (name: string): boolean => SAVED.some((prefix) => name.startsWith(prefix))
 
 /** Returns the object's size if the record is the head of a current version, else undefined. */
-export function sizeIn({ name, value }: Saved): number | undefined {
+export function sizeIn({ name, value }: SavedRecord): number | undefined {
   if (!name.startsWith(HEADS)) return undefined
   const head = decodeObjectHead(value)
   return head.ok ? head.value.sizeBytes : 0
@@ -62,7 +62,7 @@ export async function* blobsIn(
   listing: Listing,
   onDamage?: OnDamage,
 ): AsyncGenerator<StoredBlob> {
-  for (const lists of [LISTS, NAMED_LISTS])
+  for (const lists of [BLOB_LISTS, VERSION_BLOB_LISTS])
     for await (const { value } of readListing(context, listing, lists, onDamage)) yield* blobsOf(value)
 }
 
@@ -73,13 +73,13 @@ export function blobsOf(list: Uint8Array): readonly StoredBlob[] {
 }
 
 /** Whether a blob list is non-empty. An undecodable list counts as non-empty, so that its reader reports the damage. */
-function namesBlobs(list: Uint8Array): boolean {
+function hasBlobs(list: Uint8Array): boolean {
   const decoded = decodeBlobList(list)
   return !decoded.ok || decoded.value.blobs.length > 0
 }
 
 /** An object version or delete marker in a backup. */
-export type SavedFile = {
+export type SavedObject = {
   /** `BUCKET/KEY`. */
   readonly name: string
   /** Whether the version is noncurrent. */
@@ -98,52 +98,64 @@ export const LOST_CONTENT = 'its content is missing'
 type SavedHead = { readonly name: string; readonly path: string; readonly head: Uint8Array; readonly isOld: boolean }
 
 /** Yields the object versions under a prefix such as `photos/2026/`, by key and then newest first. */
-async function* filesIn(
+async function* objectsIn(
   context: BackupContext,
   listing: Listing,
   start: string,
   onDamage?: OnDamage,
-): AsyncGenerator<SavedFile & { readonly place: string; readonly isNull: boolean }> {
-  const read = (prefix: string, begin: string): AsyncGenerator<Saved> =>
+): AsyncGenerator<SavedObject & { readonly place: string; readonly isNull: boolean }> {
+  const read = (prefix: string, begin: string): AsyncGenerator<SavedRecord> =>
     readListing(context, listing, prefix + begin, onDamage)
-  const ofNull = { value: aligned(read(VALUES, start)), list: aligned(read(LISTS, start)) }
+  const ofNull = { value: sortedLookup(read(INLINE_CONTENT, start)), list: sortedLookup(read(BLOB_LISTS, start)) }
   const own = escapedName(start)
-  const ofOthers = { value: aligned(read(NAMED_VALUES, own)), list: aligned(read(NAMED_LISTS, own)) }
-  const heads = [headsIn(read(HEADS, start)), headsIn(read(MARKERS, start)), oldHeadsIn(read(OLD_VERSIONS, own))]
-  for await (const { one } of joined(heads)) {
+  const ofOthers = {
+    value: sortedLookup(read(VERSION_CONTENT, own)),
+    list: sortedLookup(read(VERSION_BLOB_LISTS, own)),
+  }
+  const heads = [
+    headsIn(read(HEADS, start)),
+    headsIn(read(DELETE_MARKERS, start)),
+    noncurrentHeadsIn(read(NONCURRENT_VERSIONS, own)),
+  ]
+  for await (const { one } of mergeSorted(heads)) {
     const { name: place, path: name, isOld } = one
     const head = decodeObjectHead(one.head)
     const { sizeBytes, isMarker, ...version } = head.ok ? head.value : { sizeBytes: 0, ...NO_VERSION }
-    const names = contentNames(name, version)
+    const names = contentKeys(name, version)
     const isNull = isNullVersion(version)
     const content = isNull ? ofNull : ofOthers
     const list = isMarker ? undefined : await content.list(names.list)
     const value = (isMarker ? undefined : await content.value(names.value)) ?? EMPTY
     // An empty multipart upload leaves an empty blob list, which survives an inline overwrite.
-    const isListed = list !== undefined && namesBlobs(list)
+    const isListed = list !== undefined && hasBlobs(list)
     const found = isListed ? { list } : value.length === sizeBytes ? { value } : undefined
     yield { place, name, isOld, isMarker, isNull, head: one.head, content: found }
   }
 }
 
-async function* headsIn(records: AsyncGenerator<Saved>): AsyncGenerator<SavedHead, void> {
+async function* headsIn(records: AsyncGenerator<SavedRecord>): AsyncGenerator<SavedHead, void> {
   for await (const { name, value } of records) {
     const path = name.slice(HEADS.length)
     const head = decodeObjectHead(value)
-    yield { name: versionPlace(path, (head.ok && head.value.version) || FIRST_ID), path, head: value, isOld: false }
+    yield {
+      name: versionSortKey(path, (head.ok && head.value.version) || FIRST_VERSION_ID),
+      path,
+      head: value,
+      isOld: false,
+    }
   }
 }
 
-async function* oldHeadsIn(records: AsyncGenerator<Saved>): AsyncGenerator<SavedHead, void> {
+async function* noncurrentHeadsIn(records: AsyncGenerator<SavedRecord>): AsyncGenerator<SavedHead, void> {
   for await (const { name, value } of records) {
-    const place = name.slice(OLD_VERSIONS.length)
-    yield { name: place, path: versionIn(place).name, head: value, isOld: true }
+    const place = name.slice(NONCURRENT_VERSIONS.length)
+    yield { name: place, path: parseVersionKey(place).name, head: value, isOld: true }
   }
 }
 
 /** Returns a lookup function over sorted records, for a merge join. Names must be requested in ascending order. */
-function aligned(records: AsyncGenerator<Saved>): (name: string) => Promise<Uint8Array | undefined> {
-  let current: IteratorResult<Saved, void> | undefined
+function sortedLookup(records: AsyncGenerator<SavedRecord>): (name: string) => Promise<Uint8Array | undefined> {
+  let current: IteratorResult<SavedRecord, void> | undefined
   return async (name) => {
     current ??= await records.next()
     while (current.done !== true && current.value.name < name) current = await records.next()
@@ -152,7 +164,7 @@ function aligned(records: AsyncGenerator<Saved>): (name: string) => Promise<Uint
 }
 
 /** Merge state for one object, while its versions are read from several listings. */
-type Told = {
+type MergeState = {
   readonly name: string
   /**
    * Whether the object was live in either listing. A saved space may then refer to it, so newer delete markers are
@@ -170,31 +182,31 @@ type Told = {
  * Merges the object versions of several listings, by key and then newest first. An object deleted during the backup is
  * kept, from the listing taken at its start.
  */
-export async function* filesOf(
+export async function* mergeObjects(
   context: BackupContext,
   listings: readonly Listing[],
   start: string,
   onDamage?: OnDamage,
-): AsyncGenerator<SavedFile> {
-  const sources = listings.map((listing) => filesIn(context, listing, start, onDamage))
-  let told: Told = { name: '', isThere: false, isRevived: false, isFirst: true, hasNull: false }
-  for await (const { one, heads } of joined(sources, ({ place }) => place)) {
-    if (one.name !== told.name) {
+): AsyncGenerator<SavedObject> {
+  const sources = listings.map((listing) => objectsIn(context, listing, start, onDamage))
+  let merge: MergeState = { name: '', isThere: false, isRevived: false, isFirst: true, hasNull: false }
+  for await (const { one, heads } of mergeSorted(sources, ({ place }) => place)) {
+    if (one.name !== merge.name) {
       const newest = heads.flatMap((head) => (head.done !== true && head.value.name === one.name ? [head.value] : []))
       const isThere = newest.some(({ isOld, isMarker }) => !isOld && !isMarker)
-      told = { name: one.name, isThere, isRevived: false, isFirst: true, hasNull: false }
+      merge = { name: one.name, isThere, isRevived: false, isFirst: true, hasNull: false }
     }
-    const { isThere, isFirst, isRevived, hasNull } = told
+    const { isThere, isFirst, isRevived, hasNull } = merge
     if (isFirst && isThere && one.isMarker) {
-      told.isRevived = true
+      merge.isRevived = true
       continue
     }
     // An object has at most one null version: keep the newest.
     if (one.isNull && hasNull) continue
     // Each listing has its own current version, but only the newest stays current.
     yield { ...one, isOld: isFirst ? one.isOld && !isRevived : true }
-    told.isFirst = false
-    told.hasNull ||= one.isNull
+    merge.isFirst = false
+    merge.hasNull ||= one.isNull
   }
 }
 
@@ -202,21 +214,21 @@ export async function* filesOf(
 export type SavedBucket = { readonly name: string; readonly record: Uint8Array; readonly listing: Listing }
 
 /** Merges the buckets of several listings, so that objects of a bucket deleted during the backup can be restored. */
-export async function* bucketsOf(
+export async function* mergeBuckets(
   context: BackupContext,
   listings: readonly Listing[],
   start: string,
   onDamage?: OnDamage,
 ): AsyncGenerator<SavedBucket> {
-  const places = listings.flatMap((listing) => [BUCKETS, CLOSED].map((prefix) => ({ listing, prefix })))
+  const places = listings.flatMap((listing) => [BUCKETS, RESTORING].map((prefix) => ({ listing, prefix })))
   const sources = places.map(({ listing, prefix }) => readListing(context, listing, prefix + start, onDamage))
   // Merge by bucket name: the key changes if versioning is enabled during the backup.
-  for await (const { one, at } of joined(sources, ({ name }) => bucketIn(fromLatin1(name))))
-    yield { name: bucketIn(fromLatin1(one.name)), record: one.value, listing: places[at]?.listing ?? [] }
+  for await (const { one, at } of mergeSorted(sources, ({ name }) => bucketNameOf(fromLatin1(name))))
+    yield { name: bucketNameOf(fromLatin1(one.name)), record: one.value, listing: places[at]?.listing ?? [] }
 }
 
 /** A k-way merge of sorted sources. On equal names the first source wins. `heads` holds each source's next item. */
-async function* joined<T extends { readonly name: string }>(
+async function* mergeSorted<T extends { readonly name: string }>(
   sources: readonly AsyncGenerator<T, void>[],
   nameOf: (one: T) => string = ({ name }) => name,
 ): AsyncGenerator<{ readonly one: T; readonly at: number; readonly heads: readonly IteratorResult<T, void>[] }> {

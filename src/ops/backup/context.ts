@@ -22,7 +22,7 @@ export function stopwatch({ clock }: Pick<World, 'clock'>): () => number {
 }
 
 /** Whether an error is transient. */
-export const passes = (error: unknown): boolean =>
+export const isTransient = (error: unknown): boolean =>
   error instanceof SkeinError &&
   (error.retryable || ['outcome-unknown', 'timed-out', 'connection-lost', 'unreachable'].includes(error.code))
 
@@ -36,12 +36,12 @@ export function digestOf(world: Pick<World, 'hasher'>, bytes: Uint8Array): strin
 }
 
 /** Returns a random id of 32 hex digits. */
-export const drawName = ({ random }: Pick<World, 'random'>): string => toHex(random.bytes(16))
+export const randomId = ({ random }: Pick<World, 'random'>): string => toHex(random.bytes(16))
 
-/** Runs `act` on each item, `atOnce` at a time. Rejects with the first error, once calls in flight have settled. */
+/** Runs `act` on each item, `concurrency` at a time. Rejects with the first error, once calls in flight have settled. */
 export async function forEach<T>(
   all: AsyncIterable<T> | Iterable<T>,
-  atOnce: number,
+  concurrency: number,
   act: (one: T) => Promise<void>,
 ): Promise<void> {
   let problem: { readonly error: unknown } | undefined
@@ -55,7 +55,7 @@ export async function forEach<T>(
         })
         .finally(() => running.delete(run))
       running.add(run)
-      if (running.size >= atOnce) await Promise.race(running)
+      if (running.size >= concurrency) await Promise.race(running)
     }
   } catch (error) {
     problem ??= { error }
@@ -65,7 +65,7 @@ export async function forEach<T>(
 }
 
 /** Wraps `act` so that consecutive calls for the same name run sequentially. A failure skips and rejects the rest. */
-export function inTurns<T extends { readonly name: string }>(
+export function sequentialByName<T extends { readonly name: string }>(
   act: (one: T) => Promise<void>,
 ): (one: T) => Promise<void> {
   let last: { readonly name: string; readonly ended: Promise<void> } | undefined

@@ -1,7 +1,7 @@
 /** Opens each bucket under restore as soon as its last object is restored. Objects arrive sorted by bucket. */
 type Named = { readonly name: string }
 
-export interface Doors {
+export interface BucketOpener {
   /** Called when an object's restore starts. */
   begin(file: Named): Promise<void>
   /** Called when an object has been restored or skipped. */
@@ -10,13 +10,13 @@ export interface Doors {
   openAll(): Promise<void>
 }
 
-export function doorsOf(closed: readonly string[], open: (bucket: string) => Promise<void>): Doors {
+export function createBucketOpener(closed: readonly string[], open: (bucket: string) => Promise<void>): BucketOpener {
   const left = new Set(closed)
-  const underWay = new Map<string, number>()
+  const inFlight = new Map<string, number>()
   let current = ''
   const bucketOf = ({ name }: Named): string => name.slice(0, name.indexOf('/'))
-  const openIfWhole = async (bucket: string): Promise<void> => {
-    if (bucket === current || underWay.get(bucket) !== 0 || !left.delete(bucket)) return
+  const openIfComplete = async (bucket: string): Promise<void> => {
+    if (bucket === current || inFlight.get(bucket) !== 0 || !left.delete(bucket)) return
     await open(bucket)
   }
   return {
@@ -24,13 +24,13 @@ export function doorsOf(closed: readonly string[], open: (bucket: string) => Pro
       const bucket = bucketOf(file)
       const before = current
       current = bucket
-      underWay.set(bucket, (underWay.get(bucket) ?? 0) + 1)
-      if (before !== bucket) await openIfWhole(before)
+      inFlight.set(bucket, (inFlight.get(bucket) ?? 0) + 1)
+      if (before !== bucket) await openIfComplete(before)
     },
     async end(file) {
       const bucket = bucketOf(file)
-      underWay.set(bucket, (underWay.get(bucket) ?? 0) - 1)
-      await openIfWhole(bucket)
+      inFlight.set(bucket, (inFlight.get(bucket) ?? 0) - 1)
+      await openIfComplete(bucket)
     },
     async openAll() {
       for (const bucket of left) await open(bucket)

@@ -1,31 +1,31 @@
 /** A simulated cluster for integration tests of object backup and restore. */
 import assert from 'node:assert/strict'
-import type { Client, SavingCalls } from '../../client/index.ts'
-import { connectClient, connectSaving } from '../../client/index.ts'
+import type { Client, ObjectBackupCalls } from '../../client/index.ts'
+import { connectClient, connectObjectBackup } from '../../client/index.ts'
 import type { SimProcess } from '../../lab/index.ts'
 import { BackupStore, createSimCluster, createSimulation, WELL } from '../../lab/index.ts'
 import { askS3 } from '../../objects/placement-groups/sim-s3.testkit.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
-import type { Backed, BackupContext, RestoreReport, SaveReport } from './index.ts'
-import { restoreFiles, saveCluster } from './index.ts'
+import type { BackupSource, BackupContext, RestoreReport, SaveReport } from './index.ts'
+import { restoreObjects, saveCluster } from './index.ts'
 
 type Stage = {
   readonly client: Client
-  readonly calls: SavingCalls
+  readonly calls: ObjectBackupCalls
   readonly context: BackupContext
   readonly store: BackupStore
   /** Sends an S3 request, and resolves with the status and body. */
   readonly s3: (method: string, path: string, body?: Uint8Array) => Promise<readonly [number, Uint8Array]>
   /** Runs a backup, calling `between` between its two object listings. */
-  readonly save: (between?: () => Promise<unknown>, calls?: SavingCalls) => Promise<SaveReport>
+  readonly save: (between?: () => Promise<unknown>, calls?: ObjectBackupCalls) => Promise<SaveReport>
   readonly restore: (
     saved: SaveReport,
-    wish?: Partial<Parameters<typeof restoreFiles>[3]>,
-    calls?: SavingCalls,
+    wish?: Partial<Parameters<typeof restoreObjects>[3]>,
+    calls?: ObjectBackupCalls,
   ) => Promise<RestoreReport>
 }
 
-export function withFiles(use: (stage: Stage) => Promise<void>): () => Promise<void> {
+export function withCluster(use: (stage: Stage) => Promise<void>): () => Promise<void> {
   return async () => {
     const simulation = createSimulation({ seed: 1, yieldMacrotask })
     const cluster = createSimCluster(simulation, 3, {
@@ -36,7 +36,7 @@ export function withFiles(use: (stage: Stage) => Promise<void>): () => Promise<v
       const process: SimProcess = simulation.process('application')
       const options = { endpoints: cluster.endpoints, timeoutMs: 20_000 }
       const client = connectClient(process.world, options)
-      const calls = connectSaving(process.world, options)
+      const calls = connectObjectBackup(process.world, options)
       await client.buckets.create('photos')
       const key = await client.accessKeys.create()
       const store = new BackupStore(simulation)
@@ -51,7 +51,7 @@ export function withFiles(use: (stage: Stage) => Promise<void>): () => Promise<v
           return [answer.status, answer.body]
         },
         async save(between = async () => Promise.resolve(), files = calls) {
-          const spaces: Backed['spaces'] = new Map([
+          const spaces: BackupSource['spaces'] = new Map([
             [
               'default',
               {
@@ -70,7 +70,7 @@ export function withFiles(use: (stage: Stage) => Promise<void>): () => Promise<v
         },
         async restore({ moment }, wish = {}, own = calls) {
           assert.ok(moment.files !== undefined)
-          return restoreFiles(context, own, moment.files, { start: '', ...wish })
+          return restoreObjects(context, own, moment.files, { start: '', ...wish })
         },
       })
       client.close()

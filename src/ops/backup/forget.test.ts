@@ -8,11 +8,11 @@ import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import { checkTarget } from './check.ts'
 import { chunksOf, encodeChunk } from './chunks.ts'
 import type { BackupContext } from './context.ts'
-import { forget } from './forget.ts'
+import { prune } from './forget.ts'
 import { takeInventory } from './inventory.ts'
 import { writeListing } from './listing.ts'
 import { takeLock } from './lock.ts'
-import { listMoments, nextSequence, readMoment, writeMoment } from './moment.ts'
+import { listSnapshots, nextSequence, readManifest, writeManifest } from './moment.ts'
 import { openPieces, pieceName } from './pieces.ts'
 
 const DAY_MS = 86_400_000
@@ -53,7 +53,7 @@ const withTarget = (use: (stage: Stage) => Promise<void>) => async (): Promise<v
             await chunks.put(chunk.name, encodeChunk(context, chunk, [new Uint8Array(10)]))
         }
       const beganMs = NOW_MS - ageDays * DAY_MS
-      return writeMoment(context, {
+      return writeManifest(context, {
         ...(!isLegacy && { sequence: await nextSequence(context) }),
         cluster: 'c',
         owner: 'test',
@@ -72,13 +72,13 @@ test(
   withTarget(async ({ context, files, add }) => {
     const only = await add(21, 'ab')
     files.delete(chunkOf('a'))
-    assert.deepEqual((await forget(context, RETENTION)).kept, [only])
-    await assert.rejects(forget(context, { moment: only, owner: 'prune' }), { message: /stays/ })
-    await assert.rejects(forget(context, { moment: '2020-01-01T00-00-00', owner: 'prune' }), { code: 'not-found' })
+    assert.deepEqual((await prune(context, RETENTION)).kept, [only])
+    await assert.rejects(prune(context, { moment: only, owner: 'prune' }), { message: /stays/ })
+    await assert.rejects(prune(context, { moment: '2020-01-01T00-00-00', owner: 'prune' }), { code: 'not-found' })
     files.set(`moments/${only}.json`, utf8('{}'))
-    assert.deepEqual((await forget(context, RETENTION)).unreadable, [only])
+    assert.deepEqual((await prune(context, RETENTION)).unreadable, [only])
     files.delete(`moments/${only}.json`)
-    await forget(context, RETENTION)
+    await prune(context, RETENTION)
     assert.ok(files.has(chunkOf('b')))
     await assert.rejects(checkTarget(context), { code: 'not-found' })
   }),
@@ -89,11 +89,11 @@ test(
   withTarget(async ({ context, files, add }) => {
     const names = [await add(50, 'a'), await add(40, 'a'), await add(30, 'a'), await add(20, undefined)]
     files.delete(chunkOf('a'))
-    const [id = ''] = (await readMoment(context, names[2] ?? '')).spaces[0]?.pieces ?? []
+    const [id = ''] = (await readManifest(context, names[2] ?? '')).spaces[0]?.pieces ?? []
     files.set(pieceName(id), utf8('xx'))
-    assert.deepEqual((await forget(context, RETENTION)).forgotten, names.slice(0, 1))
+    assert.deepEqual((await prune(context, RETENTION)).forgotten, names.slice(0, 1))
     const intact = await add(19, 'a')
-    assert.deepEqual((await forget(context, RETENTION)).kept, [intact])
+    assert.deepEqual((await prune(context, RETENTION)).kept, [intact])
   }),
 )
 
@@ -107,9 +107,9 @@ test(
       (await checkTarget(context)).damage.map(({ moment }) => moment),
       [first, second],
     )
-    const { unreadable, removedBytes } = await forget(context, { moment: first, owner: 'prune' })
+    const { unreadable, removedBytes } = await prune(context, { moment: first, owner: 'prune' })
     assert.deepEqual([unreadable, removedBytes], [[second], 0])
-    assert.deepEqual((await forget(context, { moment: second, owner: 'prune' })).kept, [intact])
+    assert.deepEqual((await prune(context, { moment: second, owner: 'prune' })).kept, [intact])
     assert.deepEqual(
       Array.from('abc', (key) => files.has(chunkOf(key))),
       [false, false, true],
@@ -121,7 +121,7 @@ test(
   'a check of a read-only target continues behind a damaged piece of the listing',
   withTarget(async ({ context, files, add }) => {
     const name = await add(1, 'abc')
-    const listing = (await readMoment(context, name)).files?.listings[0] ?? []
+    const listing = (await readManifest(context, name)).files?.listings[0] ?? []
     files.delete(pieceName(listing.find(({ from }) => from === 'o/photos/a')?.id ?? ''))
     for (const key of 'bc') files.delete(chunkOf(key))
     const put = async (): Promise<never> => Promise.reject(new SkeinError(failure('permission-denied', 'read-only')))
@@ -154,7 +154,7 @@ test(
     files.delete = (name) => remove(name) || assert.fail(`${name} would get a delete marker`)
     await checkTarget(context)
     await add(1, 'b')
-    for (let run = 0; run < 3; run++) await forget(context, RETENTION)
+    for (let run = 0; run < 3; run++) await prune(context, RETENTION)
     assert.deepEqual(
       foreign.filter((name) => !files.has(name)),
       [],
@@ -169,8 +169,8 @@ test(
     const legacy = [await add(50, 'a', true), await add(60, 'a', true)].toReversed()
     const [future, old] = [await add(-365, 'a'), await add(30, 'a')]
     const kept = [await add(-366, 'a'), await add(5, 'a'), await add(400, 'a'), await add(1, 'a')]
-    assert.deepEqual(await listMoments(context), [...legacy, future, old, ...kept])
-    assert.deepEqual((await forget(context, RETENTION)).kept, kept)
+    assert.deepEqual(await listSnapshots(context), [...legacy, future, old, ...kept])
+    assert.deepEqual((await prune(context, RETENTION)).kept, kept)
   }),
 )
 
@@ -181,7 +181,7 @@ test('a backup that completes while pruning waits for the lock keeps its content
     const lock = await takeLock(context, 'backup')
     let onWait = (): void => {}
     const waits = new Promise<void>((resolve) => void (onWait = resolve))
-    const pruning = forget(context, { ...RETENTION, onWait })
+    const pruning = prune(context, { ...RETENTION, onWait })
     await waits
     // It shares a chunk with the backup that is about to be pruned, and adds one.
     const late = await add(0, 'ac')

@@ -6,13 +6,13 @@ import type { BackupContext } from './context.ts'
 import type { Inventory } from './inventory.ts'
 import { DAMAGED, takeInventory } from './inventory.ts'
 import { removeUnfinished, takeLock, type TargetLock } from './lock.ts'
-import type { ListedMoment } from './moment.ts'
-import { deleteMoment, noSuchMoment, readMoments } from './moment.ts'
+import type { ListedSnapshot } from './moment.ts'
+import { deleteManifest, noSuchSnapshot, readManifests } from './moment.ts'
 import { pieceName } from './pieces.ts'
 import type { FindDamage } from './retention.ts'
 import { damageFinder, expired, irreplaceable, mayDelete } from './retention.ts'
 
-export type ForgetReport = {
+export type PruneReport = {
   readonly forgotten: readonly string[]
   readonly kept: readonly string[]
   readonly removedBytes: number
@@ -20,7 +20,7 @@ export type ForgetReport = {
   readonly unreadable: readonly string[]
 }
 
-export type ForgetWish = {
+export type PruneOptions = {
   /** Delete snapshots that began before this time. */
   readonly beforeMs?: number
   /** Delete this snapshot, regardless of its age. */
@@ -29,23 +29,23 @@ export type ForgetWish = {
   readonly onWait?: () => void
 }
 
-/** Rejects if the snapshot named by `wish.moment` does not exist, or must be retained. */
-export async function forget(context: BackupContext, wish: ForgetWish): Promise<ForgetReport> {
-  const lock = await takeLock(context, wish.owner, wish.onWait)
+/** Rejects if the snapshot named by `options.moment` does not exist, or must be retained. */
+export async function prune(context: BackupContext, options: PruneOptions): Promise<PruneReport> {
+  const lock = await takeLock(context, options.owner, options.onWait)
   try {
     // List snapshots only under the lock: a backup that completes during the wait needs its content too.
-    const all = await readMoments(context)
+    const all = await readManifests(context)
     const newer = all.find(({ problem }) => problem?.code === 'data-newer')
     if (newer?.problem !== undefined) throw newer.problem
     await removeUnfinished(context)
     const chunks = await takeInventory(context, 'chunks/')
     const pieces = await takeInventory(context, 'pieces/')
-    const forgotten = await choose(context, all, wish, damageFinder(context, chunks))
+    const forgotten = await choose(context, all, options, damageFinder(context, chunks))
     const kept = all.filter(({ name }) => !forgotten.has(name))
     const { needed, unreadable } = await neededBy(context, kept)
     for (const name of forgotten) {
       await lock.check()
-      await deleteMoment(context, name)
+      await deleteManifest(context, name)
     }
     let removedBytes = 0
     // With no snapshots all content looks unreferenced, but the manifests may just be missing from a copy of the
@@ -60,13 +60,13 @@ export async function forget(context: BackupContext, wish: ForgetWish): Promise<
 
 async function choose(
   { world }: BackupContext,
-  all: readonly ListedMoment[],
-  { beforeMs = 0, moment }: ForgetWish,
+  all: readonly ListedSnapshot[],
+  { beforeMs = 0, moment }: PruneOptions,
   findDamage: FindDamage,
 ): Promise<ReadonlySet<string>> {
   if (moment !== undefined) {
     const named = all.find(({ name }) => name === moment)
-    if (named === undefined) throw noSuchMoment(moment)
+    if (named === undefined) throw noSuchSnapshot(moment)
     if (await mayDelete(all, named, findDamage)) return new Set([moment])
     throw new SkeinError({
       ...failure(
@@ -84,7 +84,7 @@ async function choose(
 
 type Needed = { readonly needed: ReadonlySet<string>; readonly unreadable: readonly string[] }
 
-async function neededBy(context: BackupContext, kept: readonly ListedMoment[]): Promise<Needed> {
+async function neededBy(context: BackupContext, kept: readonly ListedSnapshot[]): Promise<Needed> {
   const needed = new Set<string>()
   const unreadable = new Set<string>()
   for (const { name, moment } of kept) {

@@ -1,20 +1,20 @@
 /** Pins all blobs against garbage collection during a backup or restore (`s3/saving/holds.ts`). */
 import { failure, SkeinError } from '../../platform/base/index.ts'
-import type { SavingCalls } from '../../client/index.ts'
+import type { ObjectBackupCalls } from '../../client/index.ts'
 import type { Timer } from '../../platform/world/index.ts'
 import type { BackupContext } from './context.ts'
-import { drawName, passes, sleep } from './context.ts'
+import { randomId, isTransient, sleep } from './context.ts'
 
 /** The cluster expires a pin that is not renewed for this long. */
-const ENDS_MS = 180_000
+const PIN_TTL_MS = 180_000
 const RENEW_MS = 20_000
 /** How long a renewal is trusted without asking again: each one is a Raft log entry. */
 const FRESH_MS = 30_000
 const PAUSE_MS = 1_000
 
-export interface Hold {
+export interface Pin {
   readonly id: string
-  readonly calls: SavingCalls
+  readonly calls: ObjectBackupCalls
   /** Rejects with `lease-lost` if the pin has expired, so that blobs may be gone. */
   check(): Promise<void>
   /** Like `check`, but always renews. Resolves with a revision that includes all previously acknowledged uploads. */
@@ -25,9 +25,9 @@ export interface Hold {
 const BEGIN_ATTEMPTS = 3
 
 /** Resolves with the id of a new pin. After an unknown outcome, that pin is left to expire and another is created. */
-async function beginHold(world: BackupContext['world'], calls: SavingCalls): Promise<string | undefined> {
+async function createPin(world: BackupContext['world'], calls: ObjectBackupCalls): Promise<string | undefined> {
   for (let attempt = 1; ; attempt++) {
-    const id = drawName(world)
+    const id = randomId(world)
     try {
       return (await calls.hold(id, 'begin')) === 0 ? undefined : id
     } catch (error) {
@@ -40,29 +40,29 @@ async function beginHold(world: BackupContext['world'], calls: SavingCalls): Pro
  * Resolves with undefined if the cluster has no object storage yet. Rejects with `unimplemented` until its upgrade is
  * finished.
  */
-export async function holdFiles(
+export async function pinBlobs(
   { world }: Pick<BackupContext, 'world'>,
-  calls: SavingCalls,
-): Promise<Hold | undefined> {
+  calls: ObjectBackupCalls,
+): Promise<Pin | undefined> {
   const { clock } = world
   let renewedMs = clock.monotonicMs()
-  const id = await beginHold(world, calls)
+  const id = await createPin(world, calls)
   if (id === undefined) return undefined
   let isOver = false
-  let hasEnded = false
+  let hasExpired = false
   let timer: Timer | undefined
   const confirm = async (): Promise<number> => {
     for (;;) {
       const askedMs = clock.monotonicMs()
       try {
-        const revision = hasEnded ? 0 : await calls.hold(id, 'renew')
-        hasEnded = revision === 0
-        if (hasEnded) throw ENDED()
+        const revision = hasExpired ? 0 : await calls.hold(id, 'renew')
+        hasExpired = revision === 0
+        if (hasExpired) throw PIN_EXPIRED()
         renewedMs = askedMs
         return revision
       } catch (error) {
         // Keep retrying: a leaderless cluster expires no pins, and usually elects a leader soon.
-        if (isOver || hasEnded || !passes(error) || clock.monotonicMs() - renewedMs > ENDS_MS) throw error
+        if (isOver || hasExpired || !isTransient(error) || clock.monotonicMs() - renewedMs > PIN_TTL_MS) throw error
         await sleep(world, PAUSE_MS)
       }
     }
@@ -73,7 +73,7 @@ export async function holdFiles(
       confirm()
         .catch(() => 0)
         .finally(() => {
-          if (!isOver && !hasEnded) renewLater()
+          if (!isOver && !hasExpired) renewLater()
         })
     })
   }
@@ -83,7 +83,7 @@ export async function holdFiles(
     calls,
     confirm,
     async check() {
-      if (hasEnded || clock.monotonicMs() - renewedMs > FRESH_MS) await confirm()
+      if (hasExpired || clock.monotonicMs() - renewedMs > FRESH_MS) await confirm()
     },
     async end() {
       isOver = true
@@ -94,7 +94,7 @@ export async function holdFiles(
   }
 }
 
-const ENDED = (): SkeinError =>
+const PIN_EXPIRED = (): SkeinError =>
   new SkeinError({
     ...failure('lease-lost', 'the cluster no longer keeps the files that were deleted meanwhile'),
     hint: 'Its disks are nearly full, or it has heard nothing from this command for minutes. Begin again: what was sent is not sent again.',

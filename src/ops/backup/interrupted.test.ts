@@ -2,21 +2,21 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { failure, SkeinError } from '../../platform/base/index.ts'
-import type { SavingCalls } from '../../client/index.ts'
+import type { ObjectBackupCalls } from '../../client/index.ts'
 import { contentOf } from '../../objects/placement-groups/story.testkit.ts'
-import { withFiles } from './files.testkit.ts'
-import { takesAccessKeys } from './index.ts'
+import { withCluster } from './files.testkit.ts'
+import { mayRestoreAccessKeys } from './index.ts'
 
 const LARGE = contentOf(20_000, 1)
 
 test(
   'restoring one object does not open a partly restored bucket, but restoring the whole bucket does',
-  withFiles(async ({ client, calls, s3, save, restore }) => {
+  withCluster(async ({ client, calls, s3, save, restore }) => {
     for (const name of ['a', 'b']) assert.equal((await s3('PUT', `/photos/${name}`, LARGE))[0], 200)
     const saved = await save()
     for (const name of ['a', 'b']) await s3('DELETE', `/photos/${name}`)
     await client.buckets.delete('photos')
-    const failing: SavingCalls = {
+    const failing: ObjectBackupCalls = {
       ...calls,
       writeBlob: async () => Promise.reject(new SkeinError(failure('permission-denied', 'it is interrupted'))),
     }
@@ -38,20 +38,20 @@ test(
 
 test(
   'access keys are restored after an interruption, but not into a cluster with other keys or buckets',
-  withFiles(async ({ client, calls, context, s3, save, restore }) => {
+  withCluster(async ({ client, calls, context, s3, save, restore }) => {
     await s3('PUT', '/photos/a', LARGE)
     await client.accessKeys.create()
     const saved = await save()
     const { files } = saved.moment
     assert.ok(files !== undefined)
-    const mayTake = async (): Promise<boolean> => takesAccessKeys(context, files, client)
+    const mayTake = async (): Promise<boolean> => mayRestoreAccessKeys(context, files, client)
     assert.equal(await mayTake(), false, 'a bucket is in use')
     await s3('DELETE', '/photos/a')
     await client.buckets.delete('photos')
     const ids = (await client.accessKeys.list()).map(({ id }) => id).toSorted()
     for (const id of ids) await client.accessKeys.revoke(id)
     let restored = 0
-    const failing: SavingCalls = {
+    const failing: ObjectBackupCalls = {
       ...calls,
       async restoreKey(key) {
         if (restored++ > 0) throw new SkeinError(failure('permission-denied', 'it is interrupted'))

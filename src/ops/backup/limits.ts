@@ -3,10 +3,10 @@ import { failure, SkeinError } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { stopwatch } from './context.ts'
 import type { Stored, Target } from './target.ts'
-import { LATEST_MS } from './target.ts'
+import { MAX_EFFECT_DELAY_MS } from './target.ts'
 
 /** The deadline after which a backend call must not take effect. */
-export type Limit = {
+export type Deadline = {
   /**
    * Throws if the deadline has passed. Call it just before the step that takes effect: the machine may have been
    * suspended.
@@ -17,27 +17,27 @@ export type Limit = {
 }
 
 /** A storage backend: the methods of `Target`, each with a deadline. */
-export interface Place extends Pick<Target, 'removeUnfinished' | 'processes'> {
-  get(name: string, limit: Limit): Promise<Uint8Array | undefined>
-  put(name: string, bytes: Uint8Array, only: 'new' | undefined, limit: Limit): Promise<boolean>
-  list(prefix: string, limit: Limit): Promise<readonly Stored[]>
-  delete(name: string, limit: Limit): Promise<void>
+export interface Backend extends Pick<Target, 'removeUnfinished' | 'processes'> {
+  get(name: string, limit: Deadline): Promise<Uint8Array | undefined>
+  put(name: string, bytes: Uint8Array, only: 'new' | undefined, limit: Deadline): Promise<boolean>
+  list(prefix: string, limit: Deadline): Promise<readonly Stored[]>
+  delete(name: string, limit: Deadline): Promise<void>
 }
 
 /** The timeout for reads, listings and plain puts: a slow link may need this long for a few megabytes. */
-const LONGEST_MS = 900_000
+const MAX_TRANSFER_MS = 900_000
 
-export function withLimits({ clock }: Pick<World, 'clock'>, place: Place): Target {
-  const within = async <T>(ms: number, act: (limit: Limit) => Promise<T>): Promise<T> => {
+export function withDeadlines({ clock }: Pick<World, 'clock'>, backend: Backend): Target {
+  const within = async <T>(ms: number, act: (limit: Deadline) => Promise<T>): Promise<T> => {
     const passedMs = stopwatch({ clock })
     const late = new AbortController()
     const check = (): void => {
-      if (late.signal.aborted || passedMs() > ms) throw new SkeinError(LATE(ms))
+      if (late.signal.aborted || passedMs() > ms) throw new SkeinError(TIMED_OUT(ms))
     }
     return new Promise<T>((resolve, reject) => {
       const timer = clock.setTimer(ms, () => {
         late.abort()
-        reject(new SkeinError(LATE(ms)))
+        reject(new SkeinError(TIMED_OUT(ms)))
       })
       act({ check, signal: late.signal })
         .then(resolve, reject)
@@ -45,17 +45,17 @@ export function withLimits({ clock }: Pick<World, 'clock'>, place: Place): Targe
     })
   }
   return {
-    ...(place.removeUnfinished && { removeUnfinished: place.removeUnfinished }),
-    ...(place.processes && { processes: place.processes }),
-    get: (name) => within(LONGEST_MS, (limit) => place.get(name, limit)),
+    ...(backend.removeUnfinished && { removeUnfinished: backend.removeUnfinished }),
+    ...(backend.processes && { processes: backend.processes }),
+    get: (name) => within(MAX_TRANSFER_MS, (limit) => backend.get(name, limit)),
     put: (name, bytes, only) =>
-      within(only === 'new' ? LATEST_MS : LONGEST_MS, (limit) => place.put(name, bytes, only, limit)),
-    list: (prefix) => within(LONGEST_MS, (limit) => place.list(prefix, limit)),
-    delete: (name) => within(LATEST_MS, (limit) => place.delete(name, limit)),
+      within(only === 'new' ? MAX_EFFECT_DELAY_MS : MAX_TRANSFER_MS, (limit) => backend.put(name, bytes, only, limit)),
+    list: (prefix) => within(MAX_TRANSFER_MS, (limit) => backend.list(prefix, limit)),
+    delete: (name) => within(MAX_EFFECT_DELAY_MS, (limit) => backend.delete(name, limit)),
   }
 }
 
-const LATE = (ms: number): ConstructorParameters<typeof SkeinError>[0] => ({
+const TIMED_OUT = (ms: number): ConstructorParameters<typeof SkeinError>[0] => ({
   ...failure('timed-out', `the place for backups has not done what it was asked for within ${ms / 1_000} seconds`),
   hint: 'Look whether it can be reached, and begin again: what was sent is not sent again.',
 })

@@ -10,7 +10,7 @@ import type { Pieces } from './pieces.ts'
 import { getPiece } from './pieces.ts'
 
 /** A metadata record. `name` is Latin-1, one character per byte. */
-export type Saved = { readonly name: string; readonly value: Uint8Array }
+export type SavedRecord = { readonly name: string; readonly value: Uint8Array }
 /** A piece of a listing. `from` is the name of its first record. */
 export type ListedPiece = { readonly from: string; readonly id: string }
 export type Listing = readonly ListedPiece[]
@@ -28,12 +28,12 @@ const PAIRS: MessageCodec<{ readonly pairs: readonly Pair[] }> = message<{ reado
 
 /** On average one key in `ONE_OF` is a piece boundary, within these size limits. */
 const ONE_OF = 64
-const LEAST_BYTES = 65_536
-const MOST_BYTES = 4_194_304
+const MIN_PIECE_BYTES = 65_536
+const MAX_PIECE_BYTES = 4_194_304
 
 export interface ListingWriter {
   /** Appends a record. Await each call before the next. */
-  add(record: Saved): Promise<void>
+  add(record: SavedRecord): Promise<void>
   finish(): Promise<Listing>
 }
 
@@ -54,8 +54,8 @@ export function writeListing({ world }: Pick<BackupContext, 'world'>, pieces: Pi
       if (pairs.length === 0) from = name
       pairs.push({ key, value: value.slice() })
       sizeBytes += key.length + value.length
-      const isCut = sizeBytes >= LEAST_BYTES && world.checksum(key) % ONE_OF === 0
-      if (isCut || sizeBytes >= MOST_BYTES) await end()
+      const isBoundary = sizeBytes >= MIN_PIECE_BYTES && world.checksum(key) % ONE_OF === 0
+      if (isBoundary || sizeBytes >= MAX_PIECE_BYTES) await end()
     },
     async finish() {
       await end()
@@ -73,7 +73,7 @@ export async function* readListing(
   listing: Listing,
   prefix: string,
   onDamage?: OnDamage,
-): AsyncGenerator<Saved> {
+): AsyncGenerator<SavedRecord> {
   const isBefore = (name: string): boolean => name < prefix && !name.startsWith(prefix)
   for (const [at, { from, id }] of listing.entries()) {
     const next = listing[at + 1]

@@ -7,9 +7,9 @@
 import { failure, SkeinError, text, utf8 } from '../../platform/base/index.ts'
 import type { Timer } from '../../platform/world/index.ts'
 import type { BackupContext } from './context.ts'
-import { drawName, sleep, stopwatch } from './context.ts'
+import { randomId, sleep, stopwatch } from './context.ts'
 import { isContentName } from './inventory.ts'
-import { isMomentPath } from './moment.ts'
+import { isManifestPath } from './moment.ts'
 import type { Target } from './target.ts'
 
 const LOCKS = 'lock/'
@@ -19,11 +19,11 @@ const VALID_MS = 60_000
 /** A lock that stays unchanged this long is taken over. By then all of its holder's requests have timed out. */
 export const ABANDONED_MS = 180_000
 /** A lock last renewed this long ago is taken over without waiting. The margin covers clock skew. */
-const OLD_MS = 7_200_000
+const STALE_MS = 7_200_000
 /** How long a successful lock check is cached. */
 const FRESH_MS = 5_000
 
-type Record = {
+type LockRecord = {
   readonly owner: string
   readonly renewedMs: number
   readonly isOver: boolean
@@ -53,12 +53,12 @@ export async function takeLock(
   onWait: () => void = () => {},
 ): Promise<TargetLock> {
   const { clock } = world
-  const id = drawName(world)
+  const id = randomId(world)
   const newest = async (): Promise<number> =>
     Math.max(0, ...(await locksIn(target)).map((name) => Number(name.slice(LOCKS.length))))
   const nameOf = (number: number): string => `${LOCKS}${String(number).padStart(9, '0')}`
   const write = (number: number, isOver: boolean, only?: 'new'): Promise<boolean> => {
-    const record: Record = {
+    const record: LockRecord = {
       owner,
       renewedMs: Math.floor(clock.wallMs()),
       isOver,
@@ -69,7 +69,7 @@ export async function takeLock(
   }
 
   const before = await newest()
-  if (before > 0) await waitForEnd({ world, target }, nameOf(before), onWait)
+  if (before > 0) await waitForRelease({ world, target }, nameOf(before), onWait)
   const number = before + 1
   // Delete all but the highest lock first, so that a full disk has space for a prune's lock.
   for (const name of await locksIn(target)) if (name < nameOf(before)) await target.delete(name)
@@ -77,7 +77,7 @@ export async function takeLock(
   if (!(await write(number, false, 'new')) || (await newest()) !== number) throw inUse('another command has just begun')
 
   let sinceRenewal = stopwatch(world)
-  let sinceLook = sinceRenewal
+  let sinceCheck = sinceRenewal
   let isOver = false
   let timer: Timer | undefined
   const confirm = async (): Promise<void> => {
@@ -85,7 +85,7 @@ export async function takeLock(
     const isLate = sinceRenewal() > VALID_MS
     if (isOver || isLate || (await newest()) !== number)
       throw inUse('another command has taken over, because nothing was heard of this one for minutes')
-    sinceLook = sinceAsked
+    sinceCheck = sinceAsked
   }
   const renewLater = (): void => {
     timer = clock.setTimer(RENEW_MS, () => {
@@ -106,7 +106,7 @@ export async function takeLock(
     name: nameOf(number),
     id,
     confirm,
-    check: async () => (sinceLook() < FRESH_MS ? undefined : confirm()),
+    check: async () => (sinceCheck() < FRESH_MS ? undefined : confirm()),
     async release() {
       isOver = true
       timer?.cancel()
@@ -117,7 +117,7 @@ export async function takeLock(
 
 /** Deletes temporary files left by killed commands. Call this under the lock. */
 export async function removeUnfinished({ target }: BackupContext): Promise<void> {
-  await target.removeUnfinished?.((name) => isContentName(name) || isMomentPath(name))
+  await target.removeUnfinished?.((name) => isContentName(name) || isManifestPath(name))
 }
 
 /** Lists the locks, ignoring foreign files such as `.DS_Store`. */
@@ -126,13 +126,13 @@ async function locksIn(target: Target): Promise<readonly string[]> {
 }
 
 /** Resolves once the lock is released or abandoned. Rejects if its holder renews it. */
-async function waitForEnd({ world, target }: BackupContext, name: string, onWait: () => void): Promise<void> {
+async function waitForRelease({ world, target }: BackupContext, name: string, onWait: () => void): Promise<void> {
   const { clock } = world
   const read = async (): Promise<string> => text((await target.get(name)) ?? new Uint8Array())
   const first = await read()
   const seenMs = clock.monotonicMs()
   const record = recordIn(first)
-  if (record === undefined || record.isOver || clock.wallMs() - record.renewedMs > OLD_MS) return
+  if (record === undefined || record.isOver || clock.wallMs() - record.renewedMs > STALE_MS) return
   const hasExited = (): boolean => record.process !== undefined && target.processes?.hasExited(record.process) === true
   if (hasExited()) return
   onWait()
@@ -145,9 +145,9 @@ async function waitForEnd({ world, target }: BackupContext, name: string, onWait
 }
 
 /** A torn lock record counts as no lock: its writer has crashed. */
-function recordIn(json: string): Record | undefined {
+function recordIn(json: string): LockRecord | undefined {
   try {
-    return (JSON.parse(json) as Record | null) ?? undefined
+    return (JSON.parse(json) as LockRecord | null) ?? undefined
   } catch {
     return undefined
   }

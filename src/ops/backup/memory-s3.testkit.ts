@@ -3,21 +3,21 @@ import { concatBytes, EMPTY, failure, SkeinError, text, utf8 } from '../../platf
 import { percentDecoded, percentEncoded } from '../../objects/s3/index.ts'
 import { xmlOf } from '../../objects/s3/xml.ts'
 import { latin1 } from '../../platform/base/index.ts'
-import type { S3Answer } from './s3-errors.ts'
+import type { S3Response } from './s3-errors.ts'
 import type { S3Bucket, S3Request } from './s3-place.ts'
 
-export type Habits = {
+export type Quirks = {
   /** What the server does with `If-None-Match: *`. */
   readonly conditions?: 'known' | 'ignored' | 'refused'
   readonly pageSize?: number
   /** A fault hook: if it returns a response, the request is not processed. */
-  readonly before?: (request: S3Request, count: number) => S3Answer | undefined
+  readonly before?: (request: S3Request, count: number) => S3Response | undefined
   /** Whether to drop the response after the request has taken effect. */
   readonly losesAnswer?: (request: S3Request, count: number) => boolean
   readonly sleep?: () => Promise<void>
 }
 
-export const errorOf = (status: number, code: string, message: string = code): S3Answer => ({
+export const errorOf = (status: number, code: string, message: string = code): S3Response => ({
   status,
   body: xmlOf('Error', [
     ['Code', code],
@@ -28,14 +28,14 @@ export const errorOf = (status: number, code: string, message: string = code): S
 export class MemoryS3 {
   readonly files: Map<string, Uint8Array> = new Map()
   readonly requests: S3Request[] = []
-  habits: Habits
+  quirks: Quirks
 
-  constructor(habits: Habits = {}) {
-    this.habits = habits
+  constructor(habits: Quirks = {}) {
+    this.quirks = habits
   }
 
   readonly send: S3Bucket['send'] = async (request) => {
-    const { before, losesAnswer, sleep } = this.habits
+    const { before, losesAnswer, sleep } = this.quirks
     const count = this.requests.push(request)
     await sleep?.()
     const early = before?.(request, count)
@@ -46,8 +46,8 @@ export class MemoryS3 {
     return answer
   }
 
-  #answer({ method, path, fields, body }: S3Request): S3Answer {
-    const { conditions = 'known' } = this.habits
+  #answer({ method, path, fields, body }: S3Request): S3Response {
+    const { conditions = 'known' } = this.quirks
     const [place = '', query] = path.split('?')
     if (query !== undefined) return this.#list(new URLSearchParams(query))
     const name = text(percentDecoded(place)).replace(/^\/[^/]*\//, '')
@@ -66,12 +66,12 @@ export class MemoryS3 {
     return { status: 200, body: EMPTY }
   }
 
-  #list(query: URLSearchParams): S3Answer {
+  #list(query: URLSearchParams): S3Response {
     const after = query.get('continuation-token') ?? ''
     const names = Array.from(this.files.keys())
       .filter((name) => name.startsWith(query.get('prefix') ?? '') && name > after)
       .toSorted((a, b) => (a < b ? -1 : 1))
-    const page = names.slice(0, this.habits.pageSize ?? 1_000)
+    const page = names.slice(0, this.quirks.pageSize ?? 1_000)
     const isEncoded = query.get('encoding-type') === 'url'
     const written = (name: string): string =>
       isEncoded ? percentEncoded(utf8(name)).replaceAll('%20', '+') : latin1(utf8(name))

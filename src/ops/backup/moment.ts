@@ -7,7 +7,7 @@ import { forEach } from './context.ts'
 import type { Listing } from './listing.ts'
 
 const FORMAT = 1
-const MOMENTS = 'moments/'
+const MANIFESTS = 'moments/'
 const SUFFIX = '.json'
 
 export type SavedSpace = {
@@ -18,7 +18,7 @@ export type SavedSpace = {
   readonly revision: number
 }
 
-export type SavedFiles = {
+export type SavedObjects = {
   /** The number and total size of objects at the end of the backup. */
   readonly count: number
   readonly bytes: number
@@ -30,7 +30,7 @@ export type SavedFiles = {
   readonly withRules?: true
 }
 
-export type Moment = {
+export type Manifest = {
   readonly format: number
   /** Orders a target's snapshots without relying on clocks. Absent in backups from before 0.5.0. */
   readonly sequence?: number
@@ -43,47 +43,47 @@ export type Moment = {
   readonly endedMs: number
   readonly spaces: readonly SavedSpace[]
   /** Absent if objects were not backed up. */
-  readonly files?: SavedFiles
+  readonly files?: SavedObjects
 }
 
 /** Names a snapshot by its UTC time, as in `2026-12-22T05-04-51`. */
-export const momentName = (ms: number): string => isoDate(ms).slice(0, 19).replaceAll(':', '-')
+export const snapshotName = (ms: number): string => isoDate(ms).slice(0, 19).replaceAll(':', '-')
 
 /** Matches only manifests, not stray files such as `.DS_Store`. */
 const NAMED = /^moments\/(\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d)\.json$/
 
-export const isMomentPath = (path: string): boolean => NAMED.test(path)
+export const isManifestPath = (path: string): boolean => NAMED.test(path)
 
-const pathOf = (name: string): string => `${MOMENTS}${name}${SUFFIX}`
+const pathOf = (name: string): string => `${MANIFESTS}${name}${SUFFIX}`
 
 /** Writes the manifest, and resolves with the snapshot's name. */
-export async function writeMoment({ target }: BackupContext, moment: Omit<Moment, 'format'>): Promise<string> {
+export async function writeManifest({ target }: BackupContext, moment: Omit<Manifest, 'format'>): Promise<string> {
   const bytes = utf8(JSON.stringify({ format: FORMAT, ...moment }))
   // Two backups can begin in the same second.
   for (let ms = moment.beganMs; ; ms += 1_000) {
-    const name = momentName(ms)
+    const name = snapshotName(ms)
     if (await target.put(pathOf(name), bytes, 'new')) return name
   }
 }
 
-export const deleteMoment = ({ target }: BackupContext, name: string): Promise<void> => target.delete(pathOf(name))
+export const deleteManifest = ({ target }: BackupContext, name: string): Promise<void> => target.delete(pathOf(name))
 
 /** A snapshot's manifest, or why it cannot be read. */
-export type ListedMoment =
-  | { readonly name: string; readonly moment: Moment; readonly problem?: undefined }
+export type ListedSnapshot =
+  | { readonly name: string; readonly moment: Manifest; readonly problem?: undefined }
   | { readonly name: string; readonly moment?: undefined; readonly problem: SkeinError }
 
-const READS_AT_ONCE = 8
+const MAX_CONCURRENT_READS = 8
 
 /** Reads all manifests in creation order. Those without a sequence number come first, by name. */
-export async function readMoments(context: BackupContext): Promise<readonly ListedMoment[]> {
+export async function readManifests(context: BackupContext): Promise<readonly ListedSnapshot[]> {
   // A crash can leave an empty manifest, which does not count as a snapshot.
-  const stored = (await context.target.list(MOMENTS)).filter(({ sizeBytes }) => sizeBytes > 0)
+  const stored = (await context.target.list(MANIFESTS)).filter(({ sizeBytes }) => sizeBytes > 0)
   const names = stored.flatMap(({ name }) => NAMED.exec(name)?.[1] ?? [])
-  const found: ListedMoment[] = []
-  await forEach(names, READS_AT_ONCE, async (name) => {
+  const found: ListedSnapshot[] = []
+  await forEach(names, MAX_CONCURRENT_READS, async (name) => {
     try {
-      found.push({ name, moment: await readMoment(context, name) })
+      found.push({ name, moment: await readManifest(context, name) })
     } catch (error) {
       if (!(error instanceof SkeinError)) throw error
       if (error.code === 'backup-damaged' || error.code === 'data-newer') found.push({ name, problem: error })
@@ -101,23 +101,23 @@ export async function readMoments(context: BackupContext): Promise<readonly List
 }
 
 /** The names of all snapshots, oldest first. */
-export const listMoments = async (context: BackupContext): Promise<readonly string[]> =>
-  (await readMoments(context)).map(({ name }) => name)
+export const listSnapshots = async (context: BackupContext): Promise<readonly string[]> =>
+  (await readManifests(context)).map(({ name }) => name)
 
 /** Returns the next snapshot's sequence number. Call this under the lock. */
 export const nextSequence = async (context: BackupContext): Promise<number> =>
-  (await readMoments(context)).reduce((highest, { moment }) => Math.max(highest, moment?.sequence ?? 0), 0) + 1
+  (await readManifests(context)).reduce((highest, { moment }) => Math.max(highest, moment?.sequence ?? 0), 0) + 1
 
-export const noSuchMoment = (name: string): SkeinError =>
+export const noSuchSnapshot = (name: string): SkeinError =>
   new SkeinError({ ...failure('not-found', `there is no moment ${name}`), hint: 'See all: skein backup list TARGET' })
 
-export async function readMoment({ target }: BackupContext, name: string): Promise<Moment> {
+export async function readManifest({ target }: BackupContext, name: string): Promise<Manifest> {
   const bytes = await target.get(pathOf(name))
-  if (bytes === undefined) throw noSuchMoment(name)
+  if (bytes === undefined) throw noSuchSnapshot(name)
   const damaged = (): SkeinError => new SkeinError(failure('backup-damaged', `the moment ${name} is damaged`))
-  let moment: Moment
+  let moment: Manifest
   try {
-    moment = JSON.parse(text(bytes)) as Moment
+    moment = JSON.parse(text(bytes)) as Manifest
     if (moment.format <= FORMAT && isWellFormed(moment)) return moment
   } catch {
     throw damaged()
@@ -131,7 +131,7 @@ export async function readMoment({ target }: BackupContext, name: string): Promi
 const isPieceId = (id: string): boolean => /^[0-9a-f]{64}$/.test(id)
 
 /** Validates a manifest, because a bit flip often leaves valid JSON. Throws if an array is missing. */
-function isWellFormed({ sequence = 0, beganMs, spaces, files }: Moment): boolean {
+function isWellFormed({ sequence = 0, beganMs, spaces, files }: Manifest): boolean {
   return (
     Number.isSafeInteger(sequence) &&
     Number.isFinite(beganMs) &&

@@ -3,15 +3,15 @@ import type { Client } from '../../client/index.ts'
 import { ACCESS_KEYS } from './content.ts'
 import type { BackupContext } from './context.ts'
 import { readListing } from './listing.ts'
-import type { SavedFiles } from './moment.ts'
+import type { SavedObjects } from './moment.ts'
 
 /**
  * Resolves with true if the cluster's object storage is unused. An interrupted restore also qualifies: it leaves some
  * of the backup's keys but no visible bucket, because buckets open after the last key.
  */
-export async function takesAccessKeys(
+export async function mayRestoreAccessKeys(
   context: BackupContext,
-  { listings }: Pick<SavedFiles, 'listings'>,
+  { listings }: Pick<SavedObjects, 'listings'>,
   { buckets, accessKeys }: Pick<Client, 'buckets' | 'accessKeys'>,
 ): Promise<boolean> {
   if ((await buckets.list()).length > 0) return false

@@ -1,7 +1,7 @@
 /** Binds a backup target to one cluster, because another cluster's prune would delete this one's backups. */
 import { failure, SkeinError, text, utf8 } from '../../platform/base/index.ts'
 import type { BackupContext } from './context.ts'
-import { listMoments } from './moment.ts'
+import { listSnapshots } from './moment.ts'
 
 const NAME = 'cluster'
 
@@ -21,7 +21,7 @@ export async function claimTarget({ target }: Pick<BackupContext, 'target'>, clu
 
 /** Rejects if Skein has never written to the target. Snapshots suffice, even if the cluster id file is lost. */
 export async function requireTarget(context: BackupContext): Promise<void> {
-  if ((await context.target.get(NAME)) !== undefined || (await listMoments(context)).length > 0) return
+  if ((await context.target.get(NAME)) !== undefined || (await listSnapshots(context)).length > 0) return
   throw new SkeinError({
     ...failure('not-found', 'there are no backups of this kind'),
     hint: 'skein backup TARGET --all-spaces --files makes them.',

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { text, utf8 } from '../../platform/base/index.ts'
-import type { SavingCalls } from '../../client/index.ts'
+import type { ObjectBackupCalls } from '../../client/index.ts'
 import { contentOf } from '../../objects/placement-groups/story.testkit.ts'
-import { withFiles } from './files.testkit.ts'
+import { withCluster } from './files.testkit.ts'
 
 const DAY_MS = 86_400_000
 const rule = (id: string, prefix: string, action: string): string =>
@@ -15,7 +15,7 @@ const rules = (...all: readonly string[]): Uint8Array =>
 
 test(
   'a new bucket gets the lifecycle rules of the backup, and an existing one keeps its own',
-  withFiles(async ({ client, s3, save, restore }) => {
+  withCluster(async ({ client, s3, save, restore }) => {
     await client.buckets.create('photos-2')
     assert.equal((await s3('PUT', '/photos-2?lifecycle', rules(rule('privacy', 'cv/', days(90)))))[0], 200)
     const before = await s3('GET', '/photos-2?lifecycle')
@@ -33,7 +33,7 @@ test(
 
 test(
   'a restore reports the earliest expiration by the rules of the bucket that gets the objects',
-  withFiles(async ({ client, context, s3, save, restore }) => {
+  withCluster(async ({ client, context, s3, save, restore }) => {
     await s3(
       'PUT',
       '/photos?versioning',
@@ -72,7 +72,7 @@ test(
 
 test(
   'a restore of a name that the backup lacks fails and creates nothing, but an empty bucket is restored',
-  withFiles(async ({ client, s3, save, restore }) => {
+  withCluster(async ({ client, s3, save, restore }) => {
     await client.buckets.create('empty')
     await s3('PUT', '/photos/2026/cat.jpg', utf8('cat'))
     const saved = await save()
@@ -93,7 +93,7 @@ test(
 )
 
 test('an object that is written while it is being restored stays, with or without versioning', async () => {
-  await withFiles(async ({ calls, s3, save, restore }) => {
+  await withCluster(async ({ calls, s3, save, restore }) => {
     for (const key of ['plain', 'versioned']) await s3('PUT', `/photos/${key}`, contentOf(20_000, 1))
     const saved = await save()
     for (const key of ['plain', 'versioned']) await s3('DELETE', `/photos/${key}`)
@@ -105,7 +105,7 @@ test('an object that is written while it is being restored stays, with or withou
           utf8('<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>'),
         )
       // At this point the restore has seen that the key is free, but has not committed.
-      const racing: SavingCalls = {
+      const racing: ObjectBackupCalls = {
         ...calls,
         async writeBlob(blob, content) {
           assert.equal((await s3('PUT', `/photos/${key}`, utf8('written meanwhile')))[0], 200)

@@ -3,25 +3,25 @@
  * headers. A damaged object is skipped and reported, and the restore continues.
  */
 import { EMPTY, failure, fromLatin1, latin1, SkeinError, text, utf8 } from '../../platform/base/index.ts'
-import type { SavingCalls } from '../../client/index.ts'
+import type { ObjectBackupCalls } from '../../client/index.ts'
 import type { StoredBlob } from '../../objects/metadata/index.ts'
 import { decodeBlobList, encodeBlobList } from '../../objects/metadata/index.ts'
 import { ownerOf, RULES } from '../../objects/s3/index.ts'
 import type { RestoreResponse } from '../../protocol/wire/index.ts'
 import { chunksOf, getChunk } from './chunks.ts'
-import type { SavedFile } from './content.ts'
-import { ACCESS_KEYS, bucketsOf, filesOf, LOST_CONTENT, RIGHTS } from './content.ts'
+import type { SavedObject } from './content.ts'
+import { ACCESS_KEYS, mergeBuckets, mergeObjects, LOST_CONTENT, GRANTS } from './content.ts'
 import type { BackupContext } from './context.ts'
-import { drawName, forEach, inTurns, passes, sleep } from './context.ts'
-import { doorsOf } from './doors.ts'
+import { randomId, forEach, sequentialByName, isTransient, sleep } from './context.ts'
+import { createBucketOpener } from './doors.ts'
 import { addExpiring, type Expiring } from './expiring.ts'
-import type { Hold } from './hold.ts'
-import { holdFiles } from './hold.ts'
+import type { Pin } from './hold.ts'
+import { pinBlobs } from './hold.ts'
 import type { Listing, OnDamage } from './listing.ts'
 import { readListing } from './listing.ts'
-import type { SavedFiles } from './moment.ts'
+import type { SavedObjects } from './moment.ts'
 
-export type RestoreWish = {
+export type RestoreOptions = {
   /** The `BUCKET/KEY` prefix to restore, in Latin-1. Empty for everything. */
   readonly start: string
   /** Treat `start` as an exact object name. */
@@ -57,33 +57,38 @@ export type RestoreReport = {
   readonly wasDeleted: boolean
 }
 
-const FILES_AT_ONCE = 8
+const MAX_CONCURRENT = 8
 const ATTEMPTS = 5
 
 /** Rejects with `not-found`, before it changes anything, if the backup lacks the bucket, prefix or object. */
-export async function restoreFiles(
+export async function restoreObjects(
   context: BackupContext,
-  calls: SavingCalls,
-  saved: SavedFiles,
-  wish: RestoreWish,
+  calls: ObjectBackupCalls,
+  saved: SavedObjects,
+  options: RestoreOptions,
 ): Promise<RestoreReport> {
   const [listing = []] = saved.listings
   const missingUsers = new Set<string>()
   /** Damaged listing pieces by key range, deduplicated because several readers hit each. */
   const lost = new Map<string, string>()
   const onDamage = (names: string, reason: string): void => void lost.set(names, reason)
-  const [wanted = ''] = wish.start.split('/', 1)
-  await requireInBackup(context, saved, wish)
+  const [wanted = ''] = options.start.split('/', 1)
+  await requireInBackup(context, saved, options)
   const buckets: string[] = []
   const withoutRules: string[] = []
   /** Buckets that stay hidden until all their objects are restored. */
   const closed: string[] = []
   const staysClosed: string[] = []
-  const coversBuckets = wish.isOne !== true && (wish.start === '' || wish.start === `${wanted}/`)
-  if (wish.to === undefined)
-    for await (const { name: bucket, record, listing: own } of bucketsOf(context, saved.listings, wanted, onDamage)) {
+  const coversBuckets = options.isOne !== true && (options.start === '' || options.start === `${wanted}/`)
+  if (options.to === undefined)
+    for await (const { name: bucket, record, listing: own } of mergeBuckets(
+      context,
+      saved.listings,
+      wanted,
+      onDamage,
+    )) {
       if (wanted !== '' && bucket !== wanted) continue
-      const rights = await rightsTo(context, own, saved.users, bucket, onDamage)
+      const rights = await grantsOf(context, own, saved.users, bucket, onDamage)
       const rules = await rulesOf(context, own, bucket, onDamage)
       const made = await calls.restoreBucket({ bucket, record, ...rights, rules, opens: false })
       if (rules.length > 0 && made.hasSameRules !== true && (made.isNew || coversBuckets)) withoutRules.push(bucket)
@@ -92,7 +97,7 @@ export async function restoreFiles(
       buckets.push(bucket)
     }
   const accessKeys: string[] = []
-  if (wish.withKeys === true)
+  if (options.withKeys === true)
     for await (const { name, value } of readListing(context, listing, ACCESS_KEYS, onDamage)) {
       const id = name.slice(ACCESS_KEYS.length)
       const { isNew } = await calls.restoreKey({ id, record: value, user: userOf(saved, id) })
@@ -115,26 +120,26 @@ export async function restoreFiles(
     missingUsers: Array.from(missingUsers),
     accessKeys,
   })
-  const hold = await holdFiles(context, calls)
-  if (hold === undefined && wish.to !== undefined)
-    throw new SkeinError(failure('not-found', `there is no bucket ${wish.to}`))
+  const hold = await pinBlobs(context, calls)
+  if (hold === undefined && options.to !== undefined)
+    throw new SkeinError(failure('not-found', `there is no bucket ${options.to}`))
   if (hold === undefined) return whole()
   try {
-    const doors = doorsOf(closed, async (bucket) => {
+    const opener = createBucketOpener(closed, async (bucket) => {
       await calls.restoreBucket({ bucket, record: EMPTY, readers: [], writers: [], opens: true })
     })
-    const chosen = async function* (): AsyncGenerator<SavedFile> {
-      for await (const file of filesOf(context, saved.listings, wish.start, onDamage))
-        if (wish.isOne !== true || file.name === wish.start) {
-          wasDeleted ||= wish.isOne === true && file.isMarker && !file.isOld
-          await doors.begin(file)
+    const chosen = async function* (): AsyncGenerator<SavedObject> {
+      for await (const file of mergeObjects(context, saved.listings, options.start, onDamage))
+        if (options.isOne !== true || file.name === options.start) {
+          wasDeleted ||= options.isOne === true && file.isMarker && !file.isOld
+          await opener.begin(file)
           yield file
         }
     }
     // Restore an object's versions sequentially, newest first: the first one restored becomes current.
-    const bringBack = inTurns<SavedFile>(async (file) => {
+    const restoreOne = sequentialByName<SavedObject>(async (file) => {
       try {
-        const done = await restoreFile(context, hold, file, wish)
+        const done = await restoreObject(context, hold, file, options)
         if (done.isLeftOut === true && !file.isMarker) lacking.add(file.name)
         if (!done.isNew) {
           if (!file.isOld && !file.isMarker) report.kept.push(file.name)
@@ -143,20 +148,20 @@ export async function restoreFiles(
           report.bytes += done.bytes
           const { expiresMs: firstMs = 0, ruleId: rule = '' } = done
           const slash = file.name.indexOf('/')
-          const [bucket, firstKey] = [wish.to ?? file.name.slice(0, slash), shownName(file.name.slice(slash + 1))]
+          const [bucket, firstKey] = [options.to ?? file.name.slice(0, slash), shownName(file.name.slice(slash + 1))]
           if (firstMs > 0) addExpiring(expiring, { bucket, rule, isOld: file.isOld, firstKey, firstMs })
         }
       } catch (error) {
         // A bucket's record may be in a damaged piece. Skip its objects, and restore the other buckets.
         const isLeftOut = (code: string): boolean =>
-          code === 'backup-damaged' || (code === 'not-found' && wish.to === undefined && lost.size > 0)
+          code === 'backup-damaged' || (code === 'not-found' && options.to === undefined && lost.size > 0)
         if (!(error instanceof SkeinError) || !isLeftOut(error.code)) throw error
         report.damaged.push({ name: file.name, reason: error.message })
       }
-      await doors.end(file)
+      await opener.end(file)
     })
-    await forEach(chosen(), FILES_AT_ONCE, bringBack)
-    await doors.openAll()
+    await forEach(chosen(), MAX_CONCURRENT, restoreOne)
+    await opener.openAll()
   } finally {
     await hold.end()
   }
@@ -165,8 +170,8 @@ export async function restoreFiles(
 
 async function requireInBackup(
   context: BackupContext,
-  { listings }: SavedFiles,
-  { start, isOne }: RestoreWish,
+  { listings }: SavedObjects,
+  { start, isOne }: RestoreOptions,
 ): Promise<void> {
   if (start === '') return
   // The name may be in a damaged piece. Let the restore proceed and report that damage.
@@ -174,11 +179,11 @@ async function requireInBackup(
   const onDamage = (): void => void (isDamaged = true)
   const [bucket = ''] = start.split('/', 1)
   let hasBucket = false
-  for await (const { name } of bucketsOf(context, listings, bucket, onDamage)) hasBucket ||= name === bucket
+  for await (const { name } of mergeBuckets(context, listings, bucket, onDamage)) hasBucket ||= name === bucket
   const key = shownName(start.slice(bucket.length + 1))
   if (hasBucket && key === '' && isOne !== true) return
   // Names are sorted, so an exact match comes first.
-  const first = await filesOf(context, listings, start, onDamage).next()
+  const first = await mergeObjects(context, listings, start, onDamage).next()
   if (isDamaged || (first.done !== true && (isOne !== true || first.value.name === start))) return
   const what = hasBucket
     ? `object ${isOne === true ? '' : 'with the prefix '}${JSON.stringify(key)} in the bucket ${bucket}`
@@ -198,15 +203,15 @@ async function rulesOf(
   return EMPTY
 }
 
-async function rightsTo(
+async function grantsOf(
   context: BackupContext,
   listing: Listing,
-  users: SavedFiles['users'],
+  users: SavedObjects['users'],
   bucket: string,
   onDamage: OnDamage,
 ): Promise<{ readonly readers: readonly string[]; readonly writers: readonly string[] }> {
   const rights = { read: new Set<string>(), write: new Set<string>() }
-  const prefix = `${RIGHTS}${bucket}/`
+  const prefix = `${GRANTS}${bucket}/`
   for await (const { name } of readListing(context, listing, prefix, onDamage)) {
     const [right, number = ''] = name.slice(prefix.length).split('/')
     const user = users[number]
@@ -217,24 +222,29 @@ async function rightsTo(
   return { readers: Array.from(rights.read).filter((user) => !rights.write.has(user)), writers }
 }
 
-function userOf({ users }: SavedFiles, id: string): string {
+function userOf({ users }: SavedObjects, id: string): string {
   const owner = ownerOf(id)
   return typeof owner === 'number' ? (users[owner] ?? '') : ''
 }
 
 type Done = Pick<RestoreResponse, 'isNew' | 'isLeftOut' | 'expiresMs' | 'ruleId'> & { readonly bytes: number }
 
-async function restoreFile(context: BackupContext, hold: Hold, saved: SavedFile, wish: RestoreWish): Promise<Done> {
+async function restoreObject(
+  context: BackupContext,
+  hold: Pin,
+  saved: SavedObject,
+  options: RestoreOptions,
+): Promise<Done> {
   const { calls } = hold
   const slash = saved.name.indexOf('/')
-  const file = drawName(context.world)
+  const file = randomId(context.world)
   const request = {
     hold: hold.id,
     file,
-    bucket: wish.to ?? saved.name.slice(0, slash),
+    bucket: options.to ?? saved.name.slice(0, slash),
     key: fromLatin1(saved.name.slice(slash + 1)),
     head: saved.head,
-    replaces: wish.replaces === true,
+    replaces: options.replaces === true,
     isOld: saved.isOld,
     asks: false,
   }
@@ -265,7 +275,7 @@ async function restoreFile(context: BackupContext, hold: Hold, saved: SavedFile,
 const MESSAGE_BYTES = 262_144
 
 /** Uploads a saved blob as a new one, restarting from the beginning after a transient failure. */
-async function restoreBlob(context: BackupContext, hold: Hold, file: string, blob: StoredBlob): Promise<StoredBlob> {
+async function restoreBlob(context: BackupContext, hold: Pin, file: string, blob: StoredBlob): Promise<StoredBlob> {
   const content = async function* (): AsyncGenerator<Uint8Array> {
     for (const chunk of chunksOf(blob)) {
       const bytes = await getChunk(context, chunk)
@@ -279,7 +289,7 @@ async function restoreBlob(context: BackupContext, hold: Hold, file: string, blo
       if (own?.sizeBytes === blob.sizeBytes) return own
       throw new SkeinError(failure('outcome-unknown', 'a server has not stored all of the content'))
     } catch (error) {
-      if (!passes(error) || attempt >= ATTEMPTS) throw error
+      if (!isTransient(error) || attempt >= ATTEMPTS) throw error
       await sleep(context.world, PAUSE_MS)
     }
   }

@@ -4,8 +4,8 @@ import { blobsIn } from './content.ts'
 import type { BackupContext } from './context.ts'
 import { isDamage } from './context.ts'
 import type { Inventory } from './inventory.ts'
-import type { ListedMoment, Moment } from './moment.ts'
-import { momentName } from './moment.ts'
+import type { ListedSnapshot, Manifest } from './moment.ts'
+import { snapshotName } from './moment.ts'
 import { getPiece } from './pieces.ts'
 
 /** A snapshot dated further in the future than this was made with a wrong clock. */
@@ -15,16 +15,16 @@ const MAX_CLOCK_SKEW_MS = 86_400_000
  * Returns the snapshots older than `beforeMs`. Creation order overrides dates: any snapshot after a recent one is
  * recent, and one dated in the future is as old as its successor.
  */
-export function expired(all: readonly ListedMoment[], beforeMs: number, nowMs: number): readonly ListedMoment[] {
-  const isBefore = ({ name, moment }: ListedMoment, ms: number): boolean =>
-    moment === undefined ? name < momentName(ms) : moment.beganMs < ms
+export function expired(all: readonly ListedSnapshot[], beforeMs: number, nowMs: number): readonly ListedSnapshot[] {
+  const isBefore = ({ name, moment }: ListedSnapshot, ms: number): boolean =>
+    moment === undefined ? name < snapshotName(ms) : moment.beganMs < ms
   const firstRecent = all.findIndex((one) => !isBefore(one, beforeMs) && isBefore(one, nowMs + MAX_CLOCK_SKEW_MS))
   const earlier = firstRecent === -1 ? all : all.slice(0, firstRecent)
   return earlier.slice(0, earlier.findLastIndex((one) => isBefore(one, beforeMs)) + 1)
 }
 
 /** Returns what cannot be restored from a snapshot: spaces, chunks, or its object listing. */
-export type FindDamage = (moment: Moment) => Promise<ReadonlySet<string>>
+export type FindDamage = (moment: Manifest) => Promise<ReadonlySet<string>>
 
 const LISTING = 'listing'
 const spaceDamage = (name: string): string => `space ${name}`
@@ -68,7 +68,7 @@ const succeeds = (read: Promise<unknown>): Promise<boolean> =>
  * stay, and a chunk missing from all of them does not block pruning.
  */
 export async function irreplaceable(
-  all: readonly ListedMoment[],
+  all: readonly ListedSnapshot[],
   findDamage: FindDamage,
 ): Promise<ReadonlySet<string>> {
   const names = new Set<string>()
@@ -91,8 +91,8 @@ export async function irreplaceable(
 
 /** Whether a snapshot may be deleted by name. A damaged one may, if another can be restored instead. */
 export async function mayDelete(
-  all: readonly ListedMoment[],
-  { name, moment }: ListedMoment,
+  all: readonly ListedSnapshot[],
+  { name, moment }: ListedSnapshot,
   findDamage: FindDamage,
 ): Promise<boolean> {
   if (moment === undefined || !(await irreplaceable(all, findDamage)).has(name)) return true

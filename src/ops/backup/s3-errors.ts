@@ -5,7 +5,7 @@
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import { readXml } from '../../objects/s3/index.ts'
 
-export type S3Answer = {
+export type S3Response = {
   readonly status: number
   readonly body: Uint8Array
   /** Response headers, with names in lower case. */
@@ -15,7 +15,7 @@ export type S3Answer = {
 type Problem = { readonly code: string; readonly message: string; readonly region: string }
 
 /** Parses an S3 error response. `code` is empty for other bodies, such as a proxy's error page. */
-export function problemIn({ status, body, fields }: S3Answer): Problem {
+export function parseError({ status, body, fields }: S3Response): Problem {
   const read = readXml(body)
   const found = (name: string): string =>
     (read.ok ? read.value.children.find((one) => one.name === name)?.text : undefined) ?? ''
@@ -39,50 +39,50 @@ const BAD_CREDENTIALS: ReadonlySet<string> = new Set(['ExpiredToken', 'InvalidTo
 const FULL = /Quota|StorageFull|InsufficientStorage|NotEnoughSpace/
 
 /** 409 means a conflict between conditional writes. 507 is not retried: a full disk does not clear within seconds. */
-export function isRetryable(answer: S3Answer): boolean {
+export function isRetryable(answer: S3Response): boolean {
   const { status } = answer
   if (status < 400 || status === 404) return false
   if (status >= 500) return status !== 501 && status !== 507
-  return status === 408 || status === 409 || status === 429 || TRANSIENT.has(problemIn(answer).code)
+  return status === 408 || status === 409 || status === 429 || TRANSIENT.has(parseError(answer).code)
 }
 
 /** Distinguishes `NoSuchKey` from a proxy's own 404 page, which must not be mistaken for a missing lock or chunk. */
-export const isNoSuchKey = (answer: S3Answer): boolean =>
-  answer.status === 404 && (answer.body.length === 0 || problemIn(answer).code === 'NoSuchKey')
+export const isNoSuchKey = (answer: S3Response): boolean =>
+  answer.status === 404 && (answer.body.length === 0 || parseError(answer).code === 'NoSuchKey')
 
 /** Whether the server rejects `If-None-Match` itself, rather than this one request. */
-export const rejectsConditions = (answer: S3Answer): boolean =>
+export const rejectsConditions = (answer: S3Response): boolean =>
   answer.status === 501 ||
-  (answer.status === 400 && !isRetryable(answer) && !BAD_CREDENTIALS.has(problemIn(answer).code))
+  (answer.status === 400 && !isRetryable(answer) && !BAD_CREDENTIALS.has(parseError(answer).code))
 
 /** Converts an S3 error response into a `SkeinError` with a hint for the operator. */
-export function refusal(
+export function errorFor(
   { bucket, host }: { readonly bucket: string; readonly host: string },
-  answer: S3Answer,
+  answer: S3Response,
 ): SkeinError {
   const { status } = answer
-  const { code, message, region } = problemIn(answer)
+  const { code, message, region } = parseError(answer)
   const where = `the bucket ${bucket} at ${host}`
-  const told = (kind: Parameters<typeof failure>[0], what: string, hint: string): SkeinError =>
+  const withHint = (kind: Parameters<typeof failure>[0], what: string, hint: string): SkeinError =>
     new SkeinError({ ...failure(kind, `${what}: ${message}`), hint, retryable: false })
   if (status === 507 || FULL.test(code))
-    return told('disk-full', `${where} is full`, 'Remove old moments with skein backup forget, or make room there.')
+    return withHint('disk-full', `${where} is full`, 'Remove old moments with skein backup forget, or make room there.')
   if (isRetryable(answer))
-    return told('unreachable', `${where} cannot do it now`, 'Begin again later: what was sent is not sent again.')
-  if (code === 'NoSuchBucket') return told('not-found', `there is no ${where.slice(4)}`, 'Make the bucket first.')
+    return withHint('unreachable', `${where} cannot do it now`, 'Begin again later: what was sent is not sent again.')
+  if (code === 'NoSuchBucket') return withHint('not-found', `there is no ${where.slice(4)}`, 'Make the bucket first.')
   if (code === 'RequestTimeTooSkewed')
-    return told('invalid-request', `${where} refuses the time of the request`, 'Set the clock of this machine.')
+    return withHint('invalid-request', `${where} refuses the time of the request`, 'Set the clock of this machine.')
   if (code === 'InvalidObjectState')
-    return told(
+    return withHint(
       'permission-denied',
       `${where} has archived a part of the backup`,
       'Restore the objects from their archive storage class first.',
     )
   if (status === 401 || status === 403 || BAD_CREDENTIALS.has(code))
-    return told('permission-denied', `${where} refuses the access key`, 'See which key is used: skein help backup.')
+    return withHint('permission-denied', `${where} refuses the access key`, 'See which key is used: skein help backup.')
   const isMisdirected = region !== '' && (status < 400 || code === 'AuthorizationHeaderMalformed')
   const hint = isMisdirected
     ? `The bucket is in another region: give --region ${region}.`
     : 'See whether bucket, region and address are right.'
-  return told('invalid-request', `${where} refuses the request`, hint)
+  return withHint('invalid-request', `${where} refuses the request`, hint)
 }

@@ -7,8 +7,8 @@ import type { Simulation } from '../../lab/index.ts'
 import { createSimulation } from '../../lab/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import type { Target } from './index.ts'
-import { openBucket, withLimits } from './index.ts'
-import { errorOf, type Habits, MemoryS3 } from './memory-s3.testkit.ts'
+import { openBucket, withDeadlines } from './index.ts'
+import { errorOf, type Quirks, MemoryS3 } from './memory-s3.testkit.ts'
 import type { S3Request } from './s3-place.ts'
 
 type Stage = {
@@ -18,14 +18,14 @@ type Stage = {
   readonly isWeak: () => boolean
 }
 
-function withBucket(habits: Habits, use: (stage: Stage) => Promise<void>): () => Promise<void> {
+function withBucket(habits: Quirks, use: (stage: Stage) => Promise<void>): () => Promise<void> {
   return async () => {
     const simulation = createSimulation({ seed: 1, yieldMacrotask })
     const { world } = simulation.process('command')
     const s3 = new MemoryS3(habits)
     let isWeak = false
     const open: Stage['open'] = (prefix = '') =>
-      withLimits(
+      withDeadlines(
         world,
         openBucket({
           world,
@@ -65,7 +65,7 @@ test(
 for (const conditions of ['known', 'ignored', 'refused'] as const)
   test(`of two commands that begin together exactly one stores its lock, if conditions are ${conditions}`, async () => {
     let waits = 0
-    const habits: Habits = { conditions, sleep: async () => pause(waits++) }
+    const habits: Quirks = { conditions, sleep: async () => pause(waits++) }
     let pause: (count: number) => Promise<void> = async () => Promise.resolve()
     await withBucket(habits, async ({ simulation, open, s3, isWeak }) => {
       pause = async (count) => simulation.sleep((count * 37) % 900)
@@ -83,9 +83,9 @@ test(
   'throttled requests are retried, and create-if-absent recognizes its own write after a lost response',
   withBucket({}, async ({ s3, open }) => {
     const target = open()
-    s3.habits = { before: (_, count) => (count % 3 === 0 ? undefined : errorOf(503, 'SlowDown')) }
+    s3.quirks = { before: (_, count) => (count % 3 === 0 ? undefined : errorOf(503, 'SlowDown')) }
     assert.equal(await target.put('a', ONE, 'new'), true)
-    s3.habits = { losesAnswer: ({ path }, count) => path.endsWith('/b') && count % 2 === 0 }
+    s3.quirks = { losesAnswer: ({ path }, count) => path.endsWith('/b') && count % 2 === 0 }
     assert.equal(await target.put('b', ONE, 'new'), true)
     assert.equal(await target.put('b', TWO, 'new'), false)
     assert.deepEqual(await target.get('b'), ONE)
@@ -97,12 +97,12 @@ test(
   withBucket({}, async ({ s3, open, isWeak }) => {
     const isTried = ({ path, fields }: S3Request): boolean =>
       path.endsWith('/skein-probe') && fields.has('if-none-match')
-    const habits: readonly Habits[] = [
+    const habits: readonly Quirks[] = [
       { before: (request, count) => (isTried(request) && count % 2 === 0 ? errorOf(503, 'SlowDown') : undefined) },
       { losesAnswer: (request, count) => isTried(request) && count % 2 === 0 },
     ]
     for (const [at, habit] of habits.entries()) {
-      s3.habits = habit
+      s3.quirks = habit
       // One of the two runs starts on an even request count.
       for (const run of ['a', 'b']) {
         assert.equal(await open().put(`${at}${run}`, ONE, 'new'), true)
@@ -126,14 +126,14 @@ test(
     ] as const
     for (const [answer, code, message] of refusals) {
       const before = s3.requests.length
-      s3.habits = { before: () => answer }
+      s3.quirks = { before: () => answer }
       await assert.rejects(open().put('a', ONE), { code, message, retryable: false })
       assert.equal(s3.requests.length, before + 1)
       await assert.rejects(open().list(''), { code })
       await assert.rejects(open().put('a', ONE, 'new'), { code })
       if (answer.status !== 404) await assert.rejects(open().get('a'), { code })
     }
-    s3.habits = { before: () => errorOf(404, 'NoSuchBucket') }
+    s3.quirks = { before: () => errorOf(404, 'NoSuchBucket') }
     await assert.rejects(open().get('a'), { code: 'not-found' })
   }),
 )
@@ -142,9 +142,9 @@ test(
   'a truncated listing is never mistaken for a complete one',
   withBucket({}, async ({ s3, open }) => {
     const page = '<ListBucketResult><IsTruncated>true</IsTruncated></ListBucketResult>'
-    s3.habits = { before: () => ({ status: 200, body: utf8(page) }) }
+    s3.quirks = { before: () => ({ status: 200, body: utf8(page) }) }
     await assert.rejects(open().list(''), { code: 'protocol-error', message: /lists only some names/ })
-    s3.habits = { before: () => ({ status: 200, body: utf8('<html>hello</html>') }) }
+    s3.quirks = { before: () => ({ status: 200, body: utf8('<html>hello</html>') }) }
     await assert.rejects(open().list(''), { code: 'protocol-error', message: /is this an S3 server/ })
   }),
 )
@@ -154,7 +154,7 @@ test(
   withBucket({}, async ({ simulation, s3, open }) => {
     const target = open()
     await target.put('a', ONE)
-    s3.habits = { before: () => errorOf(503, 'SlowDown'), sleep: async () => simulation.sleep(15_000) }
+    s3.quirks = { before: () => errorOf(503, 'SlowDown'), sleep: async () => simulation.sleep(15_000) }
     const beganMs = simulation.nowMs
     await assert.rejects(target.delete('a'), { code: 'timed-out' })
     assert.ok(simulation.nowMs - beganMs <= 60_000)
@@ -189,13 +189,13 @@ test(
     const statuses = { RequestTimeout: 400, BadDigest: 400, ConditionalRequestConflict: 409, InternalError: 500 }
     for (const [code, status] of Object.entries(statuses)) {
       const start = s3.requests.length
-      s3.habits = { before: (_, count) => ((count - start) % 2 === 1 ? errorOf(status, code) : undefined) }
+      s3.quirks = { before: (_, count) => ((count - start) % 2 === 1 ? errorOf(status, code) : undefined) }
       assert.equal(await open().put(code, ONE, 'new'), true)
     }
     const invalid = s3.requests.length + 1
-    s3.habits = { before: (_, count) => (count === invalid ? { status: 200, body: utf8('<ListBucketR') } : undefined) }
+    s3.quirks = { before: (_, count) => (count === invalid ? { status: 200, body: utf8('<ListBucketR') } : undefined) }
     assert.equal((await open().list('Bad')).length, 1)
-    s3.habits = { before: () => errorOf(400, 'ExpiredToken') }
+    s3.quirks = { before: () => errorOf(400, 'ExpiredToken') }
     await assert.rejects(open().put('a', ONE, 'new'), { code: 'permission-denied' })
     assert.equal(isWeak(), false)
   }),
@@ -208,11 +208,11 @@ test(
       ...errorOf(403, 'RequestTimeTooSkewed'),
       fields: new Map([['date', 'Tue, 01 Jan 2041 12:00:00 GMT']]),
     }
-    s3.habits = {
+    s3.quirks = {
       before: ({ fields }) => (fields.get('x-amz-date')?.startsWith('20410101T12') === true ? undefined : skewed),
     }
     assert.equal(await open().put('a', ONE), true)
-    s3.habits = { before: () => ({ status: 404, body: utf8('404 page not found') }) }
+    s3.quirks = { before: () => ({ status: 404, body: utf8('404 page not found') }) }
     await assert.rejects(open().get('a'), { code: 'invalid-request' })
   }),
 )

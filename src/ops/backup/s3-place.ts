@@ -15,12 +15,12 @@ import {
   type Signer,
 } from '../../objects/s3/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import { digestOf, passes, sleep } from './context.ts'
-import type { Limit, Place } from './limits.ts'
-import type { S3Answer } from './s3-errors.ts'
-import { isNoSuchKey, isRetryable, problemIn, refusal, rejectsConditions } from './s3-errors.ts'
+import { digestOf, isTransient, sleep } from './context.ts'
+import type { Deadline, Backend } from './limits.ts'
+import type { S3Response } from './s3-errors.ts'
+import { isNoSuchKey, isRetryable, parseError, errorFor, rejectsConditions } from './s3-errors.ts'
 import type { Stored } from './target.ts'
-import { claimSlowly } from './untaken.ts'
+import { emulateCreateIfAbsent } from './untaken.ts'
 
 export type S3Request = {
   readonly method: 'GET' | 'PUT' | 'DELETE'
@@ -35,7 +35,7 @@ export type S3Bucket = {
   /**
    * Sends a request without retries. Rejects with `unreachable` or `connection-lost` if there is no complete response.
    */
-  readonly send: (request: S3Request, signal: AbortSignal) => Promise<S3Answer>
+  readonly send: (request: S3Request, signal: AbortSignal) => Promise<S3Response>
   /** The value of the `Host` header. */
   readonly host: string
   readonly bucket: string
@@ -59,30 +59,30 @@ const ONLY_NEW: ReadonlyMap<string, string> = new Map([['if-none-match', '*']])
 
 type RequestDraft = Pick<S3Request, 'method' | 'path'> & Partial<S3Request>
 /** `isRepeated`: the request was retried, so an earlier attempt may have taken effect. */
-type Answered = S3Answer & { readonly isRepeated: boolean }
+type RetriedResponse = S3Response & { readonly isRepeated: boolean }
 
-export function openBucket(given: S3Bucket): Place {
+export function openBucket(given: S3Bucket): Backend {
   const { world, bucket, prefix } = given
   const root = `/${percentEncoded(utf8(bucket))}`
   const pathOf = (name: string): string => `${root}/${percentEncoded(utf8(prefix + name), true)}`
-  const ask = retrying(given)
+  const request = retrying(given)
 
-  const get: Place['get'] = async (name, limit) => {
-    const answer = await ask({ method: 'GET', path: pathOf(name) }, limit)
+  const get: Backend['get'] = async (name, limit) => {
+    const answer = await request({ method: 'GET', path: pathOf(name) }, limit)
     if (answer.status === 200) return answer.body
     if (isNoSuchKey(answer)) return undefined
-    throw refusal(given, answer)
+    throw errorFor(given, answer)
   }
-  const replace = async (name: string, body: Uint8Array, limit: Limit): Promise<void> => {
-    const answer = await ask({ method: 'PUT', path: pathOf(name), body }, limit)
-    if (answer.status !== 200) throw refusal(given, answer)
+  const replace = async (name: string, body: Uint8Array, limit: Deadline): Promise<void> => {
+    const answer = await request({ method: 'PUT', path: pathOf(name), body }, limit)
+    if (answer.status !== 200) throw errorFor(given, answer)
   }
   /** Create-if-absent. Resolves with undefined if the server rejects `If-None-Match`. */
-  const claim = async (name: string, body: Uint8Array, limit: Limit): Promise<boolean | undefined> => {
-    const answer = await ask({ method: 'PUT', path: pathOf(name), body, fields: ONLY_NEW }, limit)
+  const claim = async (name: string, body: Uint8Array, limit: Deadline): Promise<boolean | undefined> => {
+    const answer = await request({ method: 'PUT', path: pathOf(name), body, fields: ONLY_NEW }, limit)
     if (answer.status === 200) return true
     if (rejectsConditions(answer)) return undefined
-    if (answer.status !== 412) throw refusal(given, answer)
+    if (answer.status !== 412) throw errorFor(given, answer)
     // The object may exist because of an earlier attempt whose response was lost.
     return answer.isRepeated && equalBytes((await get(name, limit)) ?? EMPTY, body)
   }
@@ -90,7 +90,7 @@ export function openBucket(given: S3Bucket): Place {
    * Probes for conditional writes: a server that ignores the condition accepts a second put. The bytes are random,
    * because `claim` compares them after a retry, and other commands may probe concurrently.
    */
-  const knowsConditions = async (limit: Limit): Promise<boolean> => {
+  const supportsConditions = async (limit: Deadline): Promise<boolean> => {
     const probe = (): Promise<boolean | undefined> => claim(PROBE, world.random.bytes(16), limit)
     // The probe of an earlier command is reused, so a versioned bucket does not collect versions of it.
     const first = await probe()
@@ -100,10 +100,10 @@ export function openBucket(given: S3Bucket): Place {
   }
   let known: Promise<boolean> | undefined
   /** ListObjectsV2 can answer 200 with invalid XML, if the server fails after it has sent the status. */
-  const listPage = async (path: string, limit: Limit): Promise<ListPage> => {
+  const listPage = async (path: string, limit: Deadline): Promise<ListPage> => {
     for (let attempt = 1; ; attempt++) {
-      const answer = await ask({ method: 'GET', path }, limit)
-      if (answer.status !== 200) throw refusal(given, answer)
+      const answer = await request({ method: 'GET', path }, limit)
+      if (answer.status !== 200) throw errorFor(given, answer)
       const page = readListPage(answer.body)
       if (page.ok) return page.value
       if (attempt >= FIRST_ATTEMPTS) throw new SkeinError(page.error)
@@ -118,13 +118,13 @@ export function openBucket(given: S3Bucket): Place {
         await replace(name, bytes, limit)
         return true
       }
-      known ??= knowsConditions(limit)
+      known ??= supportsConditions(limit)
       const isKnown = await known.catch((error: unknown) => {
         known = undefined
         throw error
       })
       const claimed = isKnown ? await claim(name, bytes, limit) : undefined
-      return claimed ?? claimSlowly(world, { get, replace }, { name, bytes }, limit)
+      return claimed ?? emulateCreateIfAbsent(world, { get, replace }, { name, bytes }, limit)
     },
     async list(start, limit) {
       const found: Stored[] = []
@@ -147,15 +147,20 @@ export function openBucket(given: S3Bucket): Place {
       return found
     },
     async delete(name, limit) {
-      const answer = await ask({ method: 'DELETE', path: pathOf(name) }, limit)
-      if (answer.status >= 300 && !isNoSuchKey(answer)) throw refusal(given, answer)
+      const answer = await request({ method: 'DELETE', path: pathOf(name) }, limit)
+      if (answer.status >= 300 && !isNoSuchKey(answer)) throw errorFor(given, answer)
       if (answer.fields?.get('x-amz-delete-marker') === 'true') given.onDeleteMarker?.(name)
     },
   }
 }
 
 /** Returns a function that signs and sends a request, retrying with exponential backoff until the deadline. */
-function retrying({ world, send, host, signer }: S3Bucket): (asked: RequestDraft, limit: Limit) => Promise<Answered> {
+function retrying({
+  world,
+  send,
+  host,
+  signer,
+}: S3Bucket): (asked: RequestDraft, limit: Deadline) => Promise<RetriedResponse> {
   let attempts = FIRST_ATTEMPTS
   /** The server's clock offset, learned from a `RequestTimeTooSkewed` response. */
   let skewMs = 0
@@ -183,7 +188,7 @@ function retrying({ world, send, host, signer }: S3Bucket): (asked: RequestDraft
         const retryAfterMs = Number(answer.fields?.get('retry-after')) * 1_000
         if (retryAfterMs > pauseMs) pauseMs = Math.min(retryAfterMs, MAX_RETRY_AFTER_MS)
       } catch (error) {
-        if (attempt >= attempts || !passes(error)) throw error
+        if (attempt >= attempts || !isTransient(error)) throw error
       }
       await sleep(world, pauseMs)
     }
@@ -196,7 +201,7 @@ function md5Of(world: S3Bucket['world'], body: Uint8Array): string {
   return toBase64(hash.digest())
 }
 
-function serverTimeIfSkewed(answer: S3Answer): number | undefined {
-  if (answer.status !== 403 || problemIn(answer).code !== 'RequestTimeTooSkewed') return undefined
+function serverTimeIfSkewed(answer: S3Response): number | undefined {
+  if (answer.status !== 403 || parseError(answer).code !== 'RequestTimeTooSkewed') return undefined
   return parseHttpDate(answer.fields?.get('date') ?? '')
 }

@@ -8,33 +8,33 @@
  */
 import type { Failure } from '../../platform/base/index.ts'
 import { failure, latin1, SkeinError, text } from '../../platform/base/index.ts'
-import type { SavingCalls } from '../../client/index.ts'
-import { newestOf } from '../../storage/mvcc/index.ts'
+import type { ObjectBackupCalls } from '../../client/index.ts'
+import { liveRecordOf } from '../../storage/mvcc/index.ts'
 import { numberedUserIn } from '../../replication/replica/index.ts'
 import type { BackupPair } from '../../protocol/wire/index.ts'
 import type { SavedChunk } from './chunks.ts'
 import { chunksOf, encodeChunk } from './chunks.ts'
-import { isSaved, blobsIn, filesOf, sizeIn } from './content.ts'
+import { isSaved, blobsIn, mergeObjects, sizeIn } from './content.ts'
 import type { BackupContext } from './context.ts'
-import { forEach, passes, sleep } from './context.ts'
-import { holdFiles, type Hold } from './hold.ts'
+import { forEach, isTransient, sleep } from './context.ts'
+import { pinBlobs, type Pin } from './hold.ts'
 import { takeInventory } from './inventory.ts'
-import type { Listing, Saved } from './listing.ts'
+import type { Listing, SavedRecord } from './listing.ts'
 import { writeListing } from './listing.ts'
 import { removeUnfinished, takeLock, type TargetLock } from './lock.ts'
-import type { Moment, SavedFiles } from './moment.ts'
-import { deleteMoment, nextSequence, writeMoment } from './moment.ts'
+import type { Manifest, SavedObjects } from './moment.ts'
+import { deleteManifest, nextSequence, writeManifest } from './moment.ts'
 import { openPieces, type Pieces } from './pieces.ts'
 import type { SpaceSource } from './spaces.ts'
 import { checkedParts, saveSpace } from './spaces.ts'
 import { claimTarget } from './owner.ts'
 
-export type Backed = {
+export type BackupSource = {
   /** The id of the cluster in hexadecimal. */
   readonly cluster: string
   readonly spaces: ReadonlyMap<string, SpaceSource>
   /** Omitted if objects are not to be backed up. */
-  readonly files?: SavingCalls
+  readonly files?: ObjectBackupCalls
   /** Identifies the lock holder to other commands. */
   readonly owner: string
   readonly onWait?: () => void
@@ -44,7 +44,7 @@ export type Backed = {
 
 export type SaveReport = {
   readonly name: string
-  readonly moment: Omit<Moment, 'format'>
+  readonly moment: Omit<Manifest, 'format'>
   /** The number of blob chunks in the snapshot, and how many had to be uploaded. */
   readonly chunks: number
   readonly sentChunks: number
@@ -57,26 +57,26 @@ export type SaveReport = {
   readonly isInsideCluster: boolean
 }
 
-export async function saveCluster(context: BackupContext, backed: Backed): Promise<SaveReport> {
+export async function saveCluster(context: BackupContext, input: BackupSource): Promise<SaveReport> {
   const { clock } = context.world
-  await claimTarget(context, backed.cluster)
-  const lock = await takeLock(context, backed.owner, backed.onWait)
-  let hold: Hold | undefined
+  await claimTarget(context, input.cluster)
+  const lock = await takeLock(context, input.owner, input.onWait)
+  let hold: Pin | undefined
   try {
     await removeUnfinished(context)
     const sequence = await nextSequence(context)
     const pieces = await openPieces(context)
-    const { files } = backed
+    const { files } = input
     let lacksFiles: Failure | undefined
-    hold = await (files && holdFiles(context, files))?.catch((error: unknown) => {
+    hold = await (files && pinBlobs(context, files))?.catch((error: unknown) => {
       // Back up the spaces anyway: an unfinished upgrade can last for days.
       if (!(error instanceof SkeinError) || error.code !== 'unimplemented') throw error
       lacksFiles = error
       return undefined
     })
-    const servers = async (): Promise<readonly string[]> => (await backed.spaces.get('default')?.servers()) ?? []
-    const first = hold === undefined ? undefined : await saveNames(context, pieces, { hold, servers })
-    const isInsideCluster = await holdsLock(context, first?.listing ?? [], backed.s3Prefix, lock)
+    const servers = async (): Promise<readonly string[]> => (await input.spaces.get('default')?.servers()) ?? []
+    const first = hold === undefined ? undefined : await saveListing(context, pieces, { hold, servers })
+    const isInsideCluster = await holdsLock(context, first?.listing ?? [], input.s3Prefix, lock)
     const beganMs = Math.floor(clock.wallMs())
     const users: Record<string, string> = {}
     const noteUsers = (pairs: readonly BackupPair[]): void => {
@@ -86,12 +86,12 @@ export async function saveCluster(context: BackupContext, backed: Backed): Promi
       }
     }
     const spaces = []
-    for (const [name, source] of backed.spaces)
+    for (const [name, source] of input.spaces)
       spaces.push(await saveSpace(context, pieces, name, { source, ...(name === 'default' && { onPairs: noteUsers }) }))
     const sent = { chunks: 0, sentChunks: 0, sentBytes: 0, lostChunks: 0 }
-    let saved: SavedFiles | undefined
+    let saved: SavedObjects | undefined
     if (hold !== undefined && first !== undefined) {
-      const last = await saveNames(context, pieces, { hold, servers })
+      const last = await saveListing(context, pieces, { hold, servers })
       const isSame = JSON.stringify(first.listing) === JSON.stringify(last.listing)
       const listings = isSame ? [last.listing] : [last.listing, first.listing]
       await saveContent(context, hold, listings, sent)
@@ -100,18 +100,18 @@ export async function saveCluster(context: BackupContext, backed: Backed): Promi
     } else if (files !== undefined && lacksFiles === undefined) saved = { listings: [], users, count: 0, bytes: 0 }
     const moment = {
       sequence,
-      cluster: backed.cluster,
-      owner: backed.owner,
+      cluster: input.cluster,
+      owner: input.owner,
       beganMs,
       endedMs: Math.floor(clock.wallMs()),
       spaces,
       ...(saved !== undefined && { files: saved }),
     }
     await lock.confirm()
-    const name = await writeMoment(context, moment)
+    const name = await writeManifest(context, moment)
     // Recheck the lock: a command that just took it over may have pruned data that the manifest references.
     await lock.confirm().catch(async (error: unknown) => {
-      await deleteMoment(context, name)
+      await deleteManifest(context, name)
       throw error
     })
     const sentBytes = sent.sentBytes + pieces.sentBytes
@@ -134,7 +134,7 @@ async function holdsLock(
   lock: TargetLock,
 ): Promise<boolean> {
   if (s3Prefix === undefined) return false
-  for await (const { content } of filesOf(context, [listing], s3Prefix + lock.name))
+  for await (const { content } of mergeObjects(context, [listing], s3Prefix + lock.name))
     if (content !== undefined && 'value' in content && text(content.value).includes(lock.id)) return true
   return false
 }
@@ -142,20 +142,24 @@ async function holdsLock(
 const PAUSE_MS = 500
 const ATTEMPTS = 20
 
-type Names = Pick<SavedFiles, 'count' | 'bytes'> & { readonly listing: Listing }
+type ListingResult = Pick<SavedObjects, 'count' | 'bytes'> & { readonly listing: Listing }
 
-type Asked = { readonly hold: Hold; readonly servers: () => Promise<readonly string[]> }
+type ListingSource = { readonly hold: Pin; readonly servers: () => Promise<readonly string[]> }
 
 /** Saves a listing of all objects at one revision no older than this call. If a replica lags, the others are tried. */
-async function saveNames(context: BackupContext, pieces: Pieces, { hold, servers }: Asked): Promise<Names> {
+async function saveListing(
+  context: BackupContext,
+  pieces: Pieces,
+  { hold, servers }: ListingSource,
+): Promise<ListingResult> {
   const revision = await hold.confirm()
-  const first = await namesAt(context, pieces, hold.calls)
+  const first = await listingFrom(context, pieces, hold.calls)
   if (first.revision >= revision) return first
   const others = await servers()
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
     const server = others[attempt % others.length]
-    const names = await namesAt(context, pieces, hold.calls, server).catch((error: unknown) => {
-      if (passes(error)) return undefined
+    const names = await listingFrom(context, pieces, hold.calls, server).catch((error: unknown) => {
+      if (isTransient(error)) return undefined
       throw error
     })
     if (names !== undefined && names.revision >= revision) return names
@@ -165,13 +169,13 @@ async function saveNames(context: BackupContext, pieces: Pieces, { hold, servers
 }
 
 /** Saves an object listing from one server's snapshot of the object metadata space. */
-async function namesAt(
+async function listingFrom(
   context: BackupContext,
   pieces: Pieces,
-  calls: SavingCalls,
+  calls: ObjectBackupCalls,
   server?: string,
-): Promise<Names & { readonly revision: number }> {
-  let found: Saved[] = []
+): Promise<ListingResult & { readonly revision: number }> {
+  let found: SavedRecord[] = []
   let [count, bytes] = [0, 0]
   const writer = writeListing(context, pieces)
   const received = (async function* () {
@@ -179,7 +183,7 @@ async function namesAt(
   })()
   const onPairs = (pairs: readonly BackupPair[]): void => {
     for (const { key, value } of pairs) {
-      const newest = newestOf(key, value)
+      const newest = liveRecordOf(key, value)
       if (newest?.type !== 'pair') continue
       const name = latin1(newest.pair.key)
       if (isSaved(name)) found.push({ name, value: newest.pair.value })
@@ -201,16 +205,11 @@ async function namesAt(
   return { listing: await writer.finish(), count, bytes, revision: part.value.revision }
 }
 
-const CHUNKS_AT_ONCE = 4
+const MAX_CONCURRENT_CHUNKS = 4
 type Sent = { chunks: number; sentChunks: number; sentBytes: number; lostChunks: number }
 
 /** Uploads the chunks that the target lacks. */
-async function saveContent(
-  context: BackupContext,
-  hold: Hold,
-  listings: readonly Listing[],
-  sent: Sent,
-): Promise<void> {
+async function saveContent(context: BackupContext, hold: Pin, listings: readonly Listing[], sent: Sent): Promise<void> {
   const inventory = await takeInventory(context, 'chunks/')
   const queued = new Set<string>()
   const missing = async function* (): AsyncGenerator<SavedChunk> {
@@ -223,7 +222,7 @@ async function saveContent(
           yield chunk
         }
   }
-  await forEach(missing(), CHUNKS_AT_ONCE, async (chunk) => {
+  await forEach(missing(), MAX_CONCURRENT_CHUNKS, async (chunk) => {
     await hold.check()
     const content = await readChunk(hold, chunk)
     if (content === undefined) {
@@ -237,7 +236,7 @@ async function saveContent(
 }
 
 /** Resolves with undefined if the chunk is lost on all servers, so that the rest can still be backed up. */
-async function readChunk(hold: Hold, { chunk: { blob }, from, to }: SavedChunk): Promise<Uint8Array[] | undefined> {
+async function readChunk(hold: Pin, { chunk: { blob }, from, to }: SavedChunk): Promise<Uint8Array[] | undefined> {
   const content: Uint8Array[] = []
   try {
     for (let at = from; at < to;) {

@@ -16,13 +16,13 @@ export type SpaceSource = {
   readonly servers: () => Promise<readonly string[]>
 }
 
-type Heard = { readonly onPairs?: (pairs: readonly BackupPair[]) => void }
+type DecodeHooks = { readonly onPairs?: (pairs: readonly BackupPair[]) => void }
 
 /** Passes a backup file through while verifying it, and returns its header. Rejects if it is incomplete or corrupt. */
 export async function* checkedParts(
   { world }: Pick<BackupContext, 'world'>,
   parts: AsyncIterable<Uint8Array>,
-  { onPairs = () => {} }: Heard = {},
+  { onPairs = () => {} }: DecodeHooks = {},
 ): AsyncGenerator<Uint8Array, BackupHeader> {
   let header: BackupHeader | undefined
   const decoder = createBackupDecoder(world, { onHeader: (found) => void (header = found), onPairs })
@@ -44,7 +44,7 @@ export async function saveSpace(
   context: BackupContext,
   pieces: Pieces,
   name: string,
-  { source, onPairs }: Heard & { readonly source: SpaceSource },
+  { source, onPairs }: DecodeHooks & { readonly source: SpaceSource },
 ): Promise<SavedSpace> {
   const least = await source.least()
   const from = async (server?: string): Promise<SavedSpace> => {

@@ -6,27 +6,27 @@
 import { EMPTY, equalBytes, failure, SkeinError } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { sleep, stopwatch } from './context.ts'
-import type { Limit, Place } from './limits.ts'
+import type { Deadline, Backend } from './limits.ts'
 
-const SLOWEST_MS = 8_000
+const MAX_WRITE_MS = 8_000
 const WAIT_MS = 10_000
 
 type Calls = {
-  readonly get: Place['get']
-  readonly replace: (name: string, bytes: Uint8Array, limit: Limit) => Promise<void>
+  readonly get: Backend['get']
+  readonly replace: (name: string, bytes: Uint8Array, limit: Deadline) => Promise<void>
 }
 
-export async function claimSlowly(
+export async function emulateCreateIfAbsent(
   world: Pick<World, 'clock'>,
   { get, replace }: Calls,
   { name, bytes }: { readonly name: string; readonly bytes: Uint8Array },
-  limit: Limit,
+  limit: Deadline,
 ): Promise<boolean> {
   const passedMs = stopwatch(world)
   if ((await get(name, limit)) !== undefined) return false
   await replace(name, bytes, limit)
   // A slow write breaks the timing assumption: it may have overwritten a claim that another command has confirmed.
-  if (passedMs() > SLOWEST_MS) throw new SkeinError(SLOW)
+  if (passedMs() > MAX_WRITE_MS) throw new SkeinError(SLOW)
   await sleep(world, WAIT_MS)
   return equalBytes((await get(name, limit)) ?? EMPTY, bytes)
 }

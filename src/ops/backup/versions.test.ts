@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { text, utf8 } from '../../platform/base/index.ts'
-import type { SavingCalls } from '../../client/index.ts'
+import type { ObjectBackupCalls } from '../../client/index.ts'
 import { contentOf } from '../../objects/placement-groups/story.testkit.ts'
 import { checkTarget } from './check.ts'
-import { withFiles } from './files.testkit.ts'
+import { withCluster } from './files.testkit.ts'
 
 const LARGE = contentOf(60_000, 1)
 const SMALL = contentOf(9, 2)
@@ -13,7 +13,7 @@ const ENABLED = utf8('<VersioningConfiguration><Status>Enabled</Status></Version
 
 test(
   'the newest version becomes current even if it is the largest, and an unversioned bucket gets only that one',
-  withFiles(async ({ client, calls, context, s3, save, restore }) => {
+  withCluster(async ({ client, calls, context, s3, save, restore }) => {
     const put = async (name: string, content: Uint8Array): Promise<void> =>
       assert.equal((await s3('PUT', `/photos/${name}`, content))[0], 200)
     const versions = async (): Promise<string> => text((await s3('GET', '/photos?versions'))[1])
@@ -47,7 +47,7 @@ test(
     const whole = await restore(saved, { start: 'photos/' })
     assert.deepEqual([whole.files, whole.lackOldVersions], [6, []])
     let sent = 0
-    const counting: SavingCalls = {
+    const counting: ObjectBackupCalls = {
       ...calls,
       writeBlob: async (file, content) => {
         sent++

@@ -1,17 +1,17 @@
 /**
  * Groups spaces with identical event histories, so that a cluster with a thousand spaces is analysed once per group.
  */
-import type { PastEvent, SpaceOfPast, SpaceRanges } from '../../protocol/wire/index.ts'
+import type { HistoryEvent, HistorySpace, SpaceRanges } from '../../protocol/wire/index.ts'
 import { numbersIn } from '../../protocol/wire/index.ts'
 
 /** A non-empty, sorted group of space numbers. */
-export type Alike = readonly [number, ...number[]]
+export type SpaceGroup = readonly [number, ...number[]]
 
 /** Maps each event's list of spaces to the groups in it. A group is either wholly in a list or not at all. */
-export function spacesAlike(
-  events: readonly PastEvent[],
-  spaces: ReadonlyMap<number, SpaceOfPast>,
-): ReadonlyMap<SpaceRanges, readonly Alike[]> {
+export function groupSpaces(
+  events: readonly HistoryEvent[],
+  spaces: ReadonlyMap<number, HistorySpace>,
+): ReadonlyMap<SpaceRanges, readonly SpaceGroup[]> {
   const lists = new Set(events.flatMap((event) => ('spaces' in event ? [event.spaces] : [])))
   const placesOf = new Map<number, number[]>()
   for (const [place, list] of [...lists].entries())
@@ -29,7 +29,7 @@ export function spacesAlike(
     if (group === undefined) groups.set(key, { places, numbers: [number] })
     else group.numbers.push(number)
   }
-  const found = [...lists].map((list) => [list, [] as Alike[]] as const)
+  const found = [...lists].map((list) => [list, [] as SpaceGroup[]] as const)
   for (const { places, numbers } of groups.values()) for (const place of places) found[place]?.[1].push(numbers)
   return new Map(found)
 }

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Member, StatusResponse } from '../../protocol/etcd/index.ts'
-import type { Answers, Health } from './index.ts'
-import { examineAnswers, readScrape } from './index.ts'
+import type { ClusterResponses, Health } from './index.ts'
+import { examineResponses, parseMetrics } from './index.ts'
 
 const MEMBERS = [1, 2, 3].map((i) => ({
   id: BigInt(i),
@@ -13,7 +13,7 @@ const MEMBERS = [1, 2, 3].map((i) => ({
   clientUrls: [`http://10.0.0.${i}:7701`],
 })) satisfies readonly Member[]
 
-const COMMANDS: Answers['commands'] = {
+const COMMANDS: ClusterResponses['commands'] = {
   name: 'skein',
   line: (words) => `skein ${words}`,
   place: 'at 10.0.0.1:7701',
@@ -34,9 +34,9 @@ const statusOf = (i: number, leader = 1): StatusResponse => ({
 })
 
 /** Runs the health checks with only these servers responding. */
-function examine(up: readonly number[], more: Partial<Answers> = {}): Health {
+function examine(up: readonly number[], more: Partial<ClusterResponses> = {}): Health {
   const answers = new Map(up.map((i) => [BigInt(i), { status: statusOf(i, up.length > 1 ? 1 : 0) }]))
-  return examineAnswers({ members: MEMBERS, answers, spaces: [], commands: COMMANDS, ...more }, 0)
+  return examineResponses({ members: MEMBERS, answers, spaces: [], commands: COMMANDS, ...more }, 0)
 }
 
 const told = ({ findings }: Health): readonly string[] => findings.map(({ code, what }) => `${code}: ${what}`)
@@ -55,7 +55,7 @@ test('reports the leader, the findings and the failure margin', () => {
 })
 
 test('a server whose metrics could not be read is a finding', () => {
-  const read = [1n, 2n, 3n].map((id) => [id, readScrape('skein_files_parts 3\n')] as const)
+  const read = [1n, 2n, 3n].map((id) => [id, parseMetrics('skein_files_parts 3\n')] as const)
   assert.deepEqual(told(examine([1, 2, 3], { figures: new Map(read) })), [])
   const [first, ...more] = told(examine([1, 2, 3], { figures: new Map(read.slice(0, 2)) }))
   assert.match(first ?? '', /^metrics-unread: The metrics of S3 could not be read/)
@@ -64,7 +64,7 @@ test('a server whose metrics could not be read is a finding', () => {
 
 test('reports lost objects, and under-replication unless a down server explains it', () => {
   const codes = (up: readonly number[], metrics: string): readonly string[] => {
-    const figures = new Map(up.map((id) => [BigInt(id), readScrape(metrics)]))
+    const figures = new Map(up.map((id) => [BigInt(id), parseMetrics(metrics)]))
     return examine(up, { figures }).findings.map(({ code }) => code)
   }
   assert.deepEqual(codes([1, 2, 3], 'skein_files_thin_parts 4\n'), ['files-thin'])
@@ -79,10 +79,10 @@ test('warns about a stale backup if the cluster was ever backed up', () => {
   const codes = (...daysAgo: readonly number[]): readonly string[] => {
     const nowS = 1_800_000_000
     const texts = daysAgo.map((days) => `skein_backup_last_success_timestamp_seconds ${nowS - days * DAY_S}\n`)
-    const figures = new Map(MEMBERS.map(({ id }, at) => [id, readScrape(texts[at] ?? '')]))
+    const figures = new Map(MEMBERS.map(({ id }, at) => [id, parseMetrics(texts[at] ?? '')]))
     const answers = new Map(MEMBERS.map(({ id }) => [id, { status: statusOf(Number(id)) }]))
     const asked = { members: MEMBERS, answers, spaces: [], commands: COMMANDS, figures }
-    return told(examineAnswers(asked, nowS * 1000))
+    return told(examineResponses(asked, nowS * 1000))
   }
   assert.deepEqual([codes(), codes(1.9), codes(9, 1.9)], [[], [], []])
   assert.deepEqual(codes(9, 3.5), ['backup-old: The last backup of everything is 3 days old.'])
@@ -90,13 +90,13 @@ test('warns about a stale backup if the cluster was ever backed up', () => {
 
 test('a server that a peer reaches is not reported as down', () => {
   const figures = new Map([
-    [1n, readScrape('etcd_network_active_peers{Remote="3"} 1\n')],
-    [2n, readScrape('')],
+    [1n, parseMetrics('etcd_network_active_peers{Remote="3"} 1\n')],
+    [2n, parseMetrics('')],
   ])
   const { findings, standing, margin } = examine([1, 2], { figures })
   assert.deepEqual([findings.map(({ code }) => code), margin.servers], [['not-reachable-from-here'], 1])
   assert.equal(standing.asked[2]?.seenBy, 'S1')
-  const answers: Answers['answers'] = new Map([1n, 2n].map((id) => [id, { status: statusOf(Number(id)) }]))
+  const answers: ClusterResponses['answers'] = new Map([1n, 2n].map((id) => [id, { status: statusOf(Number(id)) }]))
   const witnessed = new Map([...answers, [3n, { seenBy: 'S2' }]])
   assert.deepEqual(
     examine([], { answers: witnessed }).findings.map(({ code }) => code),

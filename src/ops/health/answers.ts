@@ -2,23 +2,23 @@
 import type { SpaceInfo } from '../../client/index.ts'
 import type { Member, StatusResponse } from '../../protocol/etcd/index.ts'
 import { addressOfUrl } from '../../platform/world/index.ts'
-import { causesOf } from './causes.ts'
+import { rootCausesOf } from './causes.ts'
 import { examineCluster } from './cluster.ts'
 import type { Commands } from './commands.ts'
 import type { Scrape } from './figures.ts'
 import type { Finding } from './findings.ts'
-import { ordered, together } from './findings.ts'
+import { errorsFirst, mergeFindings } from './findings.ts'
 import { examineLeaving } from './leaving.ts'
 import type { Margin } from './margin.ts'
 import { examineObjectGroups, marginOf } from './margin.ts'
 import { examineSpaces } from './spaces.ts'
-import type { Asked, Standing } from './standing.ts'
-import { standingOf } from './standing.ts'
+import type { ServerProbe, ClusterState } from './standing.ts'
+import { clusterStateOf } from './standing.ts'
 import { unreadMetrics } from './unknown.ts'
-import { withWitnesses } from './witnesses.ts'
+import { withPeerConnections } from './witnesses.ts'
 
 /** One member's status, or a short reason why the request failed. */
-export type MemberAnswer = {
+export type MemberResponse = {
   readonly status?: StatusResponse | undefined
   readonly problem?: string | undefined
   /** True if the request failed only by timing out. */
@@ -28,10 +28,10 @@ export type MemberAnswer = {
   readonly seenBy?: string | undefined
 }
 
-export type Answers = {
+export type ClusterResponses = {
   readonly members: readonly Member[]
   /** Responses by member id. A missing member did not respond. */
-  readonly answers: ReadonlyMap<bigint, MemberAnswer>
+  readonly answers: ReadonlyMap<bigint, MemberResponse>
   readonly spaces: readonly SpaceInfo[]
   /** Metrics by member id, which also show whether peers are connected to an unreachable member. Omit until scraped. */
   readonly figures?: ReadonlyMap<bigint, Scrape>
@@ -40,15 +40,18 @@ export type Answers = {
 
 export type Health = {
   /** The leader, and which members follow it. */
-  readonly standing: Standing
+  readonly standing: ClusterState
   /** Errors first. Empty if the cluster is healthy. */
   readonly findings: readonly Finding[]
   readonly margin: Margin
 }
 
 /** `nowMs` is Unix time in milliseconds. */
-export function examineAnswers({ members, answers, spaces, figures, commands }: Answers, nowMs: number): Health {
-  const asked = members.map((member): Asked => {
+export function examineResponses(
+  { members, answers, spaces, figures, commands }: ClusterResponses,
+  nowMs: number,
+): Health {
+  const asked = members.map((member): ServerProbe => {
     const { status, problem = 'no answer', isSilent, latencyMs = 0, seenBy } = answers.get(member.id) ?? {}
     return {
       ...aboutMember(member),
@@ -62,7 +65,7 @@ export function examineAnswers({ members, answers, spaces, figures, commands }: 
     }
   })
   const scrapes = members.map(({ id }) => figures?.get(id))
-  const standing = standingOf(withWitnesses(asked, scrapes))
+  const standing = clusterStateOf(withPeerConnections(asked, scrapes))
   const findings = [
     ...examineCluster({ standing, scrapes, strangers: [], commands }, nowMs),
     ...examineSpaces(spaces, commands),
@@ -70,7 +73,11 @@ export function examineAnswers({ members, answers, spaces, figures, commands }: 
     ...(figures === undefined ? [] : unreadMetrics(standing, scrapes)),
     ...examineLeaving(standing.asked, spaces, commands),
   ]
-  return { standing, findings: together(ordered(causesOf(findings))), margin: marginOf({ standing, spaces, scrapes }) }
+  return {
+    standing,
+    findings: mergeFindings(errorsFirst(rootCausesOf(findings))),
+    margin: marginOf({ standing, spaces, scrapes }),
+  }
 }
 
 /** Extracts a member's identity and role from its entry in the member list. */
@@ -80,7 +87,7 @@ export function aboutMember({
   isLearner,
   joining,
   leaves,
-}: Member): Pick<Asked, 'id' | 'name' | 'votes' | 'isNew' | 'leaves'> {
+}: Member): Pick<ServerProbe, 'id' | 'name' | 'votes' | 'isNew' | 'leaves'> {
   return {
     id,
     // A member that has not started has no name yet.

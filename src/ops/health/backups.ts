@@ -1,6 +1,6 @@
 /** Warns about stale backups, based on the servers' metrics. */
 import type { Scrape } from './figures.ts'
-import { single } from './figures.ts'
+import { singleSample } from './figures.ts'
 import type { Finding } from './findings.ts'
 
 const LAST = 'skein_backup_last_success_timestamp_seconds'
@@ -15,7 +15,7 @@ export function examineBackups(
   nowMs: number,
 ): readonly Finding[] {
   // Take the maximum, because a partitioned server reports an older backup.
-  const lastS = Math.max(0, ...scrapes.map((figures) => single(figures, LAST) ?? 0))
+  const lastS = Math.max(0, ...scrapes.map((metrics) => singleSample(metrics, LAST) ?? 0))
   const days = (nowMs / 1000 - lastS) / DAY_S
   if (lastS === 0 || days <= OLD_DAYS) return []
   return [

@@ -1,7 +1,7 @@
 /** Tests that `skein doctor` has one finding for each cause. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { causesOf, refusal } from './causes.ts'
+import { rootCausesOf, peerRejection } from './causes.ts'
 import type { ClockReading } from './clocks.ts'
 import { examineClocks } from './clocks.ts'
 import type { Finding } from './findings.ts'
@@ -16,8 +16,8 @@ const found = (code: string, server: string, peer?: string): Finding => ({
   fix: 'repair it',
 })
 const refused = (server: string, peer?: string, code = 'authentication-failed'): Finding =>
-  refusal({ server, peer, code, evidence: ['seen'] })
-const told = (...findings: readonly Finding[]): string[] => causesOf(findings).map(({ what }) => what)
+  peerRejection({ server, peer, code, evidence: ['seen'] })
+const told = (...findings: readonly Finding[]): string[] => rootCausesOf(findings).map(({ what }) => what)
 
 test('a wrong cluster key is one finding, which names the server that has it', () => {
   const all = [
@@ -31,8 +31,8 @@ test('a wrong cluster key is one finding, which names the server that has it', (
     found('cut-off', 'S3'),
   ]
   assert.deepEqual(told(...all), ['S3 has another cluster key than S1 and S2.'])
-  assert.equal(causesOf(all)[0]?.server, 'S3')
-  assert.match(causesOf(all)[0]?.fix ?? '', /key/)
+  assert.equal(rootCausesOf(all)[0]?.server, 'S3')
+  assert.match(rootCausesOf(all)[0]?.fix ?? '', /key/)
 })
 
 test('if the server with the wrong key cannot be determined, all are named', () => {
@@ -45,18 +45,18 @@ test('if the server with the wrong key cannot be determined, all are named', () 
 
 test('findings unrelated to a peer rejection are kept', () => {
   const others = [found('peer-unreachable', 'S1', 'S2'), found('cut-off', 'S2'), found('alarm', 'S1')]
-  assert.equal(causesOf([refused('S3', 'S4'), ...others]).length, 4)
+  assert.equal(rootCausesOf([refused('S3', 'S4'), ...others]).length, 4)
   assert.deepEqual(told(refused('S1', 'S3', 'version-mismatch'), found('mixed-versions', 'S1')).length, 1)
   assert.deepEqual(told(refused('S1', 'S3', 'wrong-cluster'), found('cluster-mismatch', 'S1')), ['cluster-mismatch.'])
-  assert.equal(causesOf([refused('S1', 'S3'), refused('S1', 'S2', 'wrong-instance')]).length, 2)
+  assert.equal(rootCausesOf([refused('S1', 'S3'), refused('S1', 'S2', 'wrong-instance')]).length, 2)
 })
 
 test('a down server’s finding includes the cause from its log', () => {
   const reason = { ...found('address-in-use', 'S1'), endsServer: true, evidence: ['the port is taken'], fix: 'free it' }
-  const [down, ...more] = causesOf([found('server-down', 'S1'), reason])
+  const [down, ...more] = rootCausesOf([found('server-down', 'S1'), reason])
   assert.deepEqual([down?.code, down?.evidence, down?.fix, more], ['server-down', ['the port is taken'], 'free it', []])
   assert.deepEqual(told(reason), ['address-in-use.'])
-  assert.equal(causesOf([found('server-down', 'S2'), reason]).length, 2)
+  assert.equal(rootCausesOf([found('server-down', 'S2'), reason]).length, 2)
 })
 
 const HOUR_MS = 3_600_000

@@ -4,7 +4,7 @@ import { FAILURE_KINDS, tlsHintFor } from '../../platform/base/index.ts'
 import type { Finding } from './findings.ts'
 
 /** Wording per peer rejection code: `one` if a single server is at fault, `all` otherwise. */
-const REFUSALS: Readonly<Record<string, { readonly one: string; readonly all: string }>> = {
+const REJECTIONS: Readonly<Record<string, { readonly one: string; readonly all: string }>> = {
   'authentication-failed': { one: 'has another cluster key than', all: 'do not have the same cluster key' },
   'wrong-cluster': { one: 'belongs to another cluster than', all: 'belong to different clusters' },
   'version-mismatch': { one: 'has no protocol in common with', all: 'have no protocol in common' },
@@ -15,13 +15,15 @@ const REFUSALS: Readonly<Record<string, { readonly one: string; readonly all: st
   },
 }
 
-export const isRefusal = (code: string): boolean => Object.hasOwn(REFUSALS, code) || code === 'peer-refused'
+export const isPeerRejection = (code: string): boolean => Object.hasOwn(REJECTIONS, code) || code === 'peer-refused'
 
-const refusalText = (code: string): string => REFUSALS[code]?.all ?? 'refuse each other'
+const refusalText = (code: string): string => REJECTIONS[code]?.all ?? 'refuse each other'
 
 /** Builds the finding that a server and a peer reject each other. `code` is the error code. */
-export function refusal(told: Pick<Finding, 'code' | 'peer' | 'evidence'> & { readonly server: string }): Finding {
-  const { code, server, peer, evidence } = told
+export function peerRejection(
+  details: Pick<Finding, 'code' | 'peer' | 'evidence'> & { readonly server: string },
+): Finding {
+  const { code, server, peer, evidence } = details
   const name = code === 'wrong-instance' ? 'lost-disk' : code === '' ? 'peer-refused' : code
   return {
     code: name,
@@ -38,16 +40,16 @@ export function refusal(told: Pick<Finding, 'code' | 'peer' | 'evidence'> & { re
   }
 }
 
-export function causesOf(findings: readonly Finding[]): readonly Finding[] {
-  const refusals = findings.filter(({ code }) => isRefusal(code))
+export function rootCausesOf(findings: readonly Finding[]): readonly Finding[] {
+  const refusals = findings.filter(({ code }) => isPeerRejection(code))
   const codes = [...new Set(refusals.map(({ code }) => code))]
-  const refused = codes.map((code) => together(refusals.filter((one) => one.code === code)))
-  const rest = findings.filter((one) => !isRefusal(one.code) && !followsFrom(one, refusals, refused))
+  const refused = codes.map((code) => mergeRejections(refusals.filter((one) => one.code === code)))
+  const rest = findings.filter((one) => !isPeerRejection(one.code) && !followsFrom(one, refusals, refused))
   return withReasons([...refused.filter(({ code }) => !isMismatch(code, rest)), ...rest])
 }
 
 /** Merges peer rejections with the same code. If one server is in all of them, it is named as the cause. */
-function together(refusals: readonly Finding[]): Finding {
+function mergeRejections(refusals: readonly Finding[]): Finding {
   const named = refusals.filter(({ peer }) => peer !== undefined)
   const [first] = named.length > 0 ? named : refusals
   if (first === undefined) throw new Error('there is no refusal')
@@ -56,7 +58,7 @@ function together(refusals: readonly Finding[]): Finding {
   const inAll = servers.filter((name) => named.every(({ server, peer }) => server === name || peer === name))
   const evidence = [...new Set(named.flatMap((one) => one.evidence.map((seen) => `${one.server}: ${seen}`)))]
   const [cause, ...more] = inAll
-  const text = REFUSALS[first.code]
+  const text = REJECTIONS[first.code]
   if (cause === undefined || more.length > 0 || text === undefined)
     return { ...first, what: `${list(servers)} ${refusalText(first.code)}.`, evidence }
   const others = servers.filter((name) => name !== cause)

@@ -2,22 +2,22 @@
 import type { Finding } from './findings.ts'
 import { seconds } from './findings.ts'
 import type { Scrape } from './figures.ts'
-import { single } from './figures.ts'
+import { singleSample } from './figures.ts'
 
 /** A clock's offset from this machine's, with an uncertainty of half the round trip. */
 export type ClockReading = { readonly aheadMs: number; readonly errorMs: number }
 
 /** Tolerated clock skew, as in etcd. */
-const ALIKE_MS = 1_000
+const MAX_SKEW_MS = 1_000
 /** Beyond this skew, auth tokens and certificates fail. */
 const WRONG_MS = 300_000
 /** The metric that reports a server's wall clock. */
-export const CLOCK = 'skein_wall_clock_seconds'
+export const WALL_CLOCK_METRIC = 'skein_wall_clock_seconds'
 const HERE = 'this machine'
 
 /** Estimates a server's clock offset from a scrape made between the local times `beganMs` and `endedMs`. */
-export function readClock(figures: Scrape | undefined, beganMs: number, endedMs: number): ClockReading | undefined {
-  const clock = single(figures, CLOCK)
+export function readClock(metrics: Scrape | undefined, beganMs: number, endedMs: number): ClockReading | undefined {
+  const clock = singleSample(metrics, WALL_CLOCK_METRIC)
   if (clock === undefined) return undefined
   return { aheadMs: clock * 1000 - (beganMs + endedMs) / 2, errorMs: (endedMs - beganMs) / 2 }
 }
@@ -37,7 +37,7 @@ export function examineClocks(
   type Clock = (typeof clocks)[number]
   const differenceOf = (a: Clock, b: Clock): number =>
     Math.max(0, Math.abs(a.aheadMs - b.aheadMs) - a.errorMs - b.errorMs)
-  const alike = (clock: Clock): readonly Clock[] => clocks.filter((other) => differenceOf(clock, other) <= ALIKE_MS)
+  const alike = (clock: Clock): readonly Clock[] => clocks.filter((other) => differenceOf(clock, other) <= MAX_SKEW_MS)
   const right = clocks.reduce((best, clock) => (alike(clock).length > alike(best).length ? clock : best))
   const wrong = clocks.filter((clock) => !alike(right).includes(clock))
   const isCertain = alike(right).length * 2 > clocks.length

@@ -1,29 +1,29 @@
 /** Cluster-level health checks, as pure functions of the servers' status and metrics. */
 import { majorityOf } from './standing.ts'
-import { CLOCK, type ClockReading, examineClocks } from './clocks.ts'
-import { busyIn, LET_THEM_WORK } from './busy.ts'
-import { refusal } from './causes.ts'
+import { WALL_CLOCK_METRIC, type ClockReading, examineClocks } from './clocks.ts'
+import { slowServersIn, SLOW_SERVER_ADVICE } from './busy.ts'
+import { peerRejection } from './causes.ts'
 import type { Finding } from './findings.ts'
 import { gibibytes, percent } from './findings.ts'
 import type { Commands } from './commands.ts'
 import type { Scrape } from './figures.ts'
 import { examineBackups } from './backups.ts'
 import { examineFollowing } from './following.ts'
-import { examineFiles } from './files.ts'
+import { examineObjectStorage } from './files.ts'
 import { quantileOf } from './figures.ts'
-import { single } from './figures.ts'
-import type { Asked, Standing } from './standing.ts'
+import { singleSample } from './figures.ts'
+import type { ServerProbe, ClusterState } from './standing.ts'
 import { fullVoters, isUp, storing, votersIn } from './standing.ts'
 import { canFinishUpgrade, commonLevelIn } from './versions.ts'
 import { levelIn } from './versions.ts'
 import { versionsIn } from './versions.ts'
 
-export type Live = {
-  readonly standing: Standing
+export type LiveState = {
+  readonly standing: ClusterState
   /** The metrics of the servers, in the order of `standing.asked`. */
   readonly scrapes: readonly (Scrape | undefined)[]
   /** Endpoints that are unreachable or belong to another cluster. */
-  readonly strangers: readonly Asked[]
+  readonly strangers: readonly ServerProbe[]
   /** Clock offsets in the order of `standing.asked`. Undefined for servers before 0.3.0. */
   readonly clocks?: readonly (ClockReading | undefined)[]
   readonly commands: Commands
@@ -36,17 +36,17 @@ const DISK_VERY_LOW = 0.02
 const SLOW_SYNC_S = 0.1
 const SLOW_LOOP_S = 0.1
 const FILES_USED = 0.8
-const FEWEST_FILES = 4_096
+const MIN_FILE_DESCRIPTORS = 4_096
 const CHANGES_PER_HOUR = 20
-const LEAST_UPTIME_S = 120
-const LEAST_SYNCS = 100
+const MIN_UPTIME_S = 120
+const MIN_SAMPLES = 100
 const DAY_S = 86_400
 const CERTIFICATE_DAYS = 14
 const CERTIFICATE_PART = 0.25
 
-export function examineCluster(live: Live, nowMs: number): readonly Finding[] {
+export function examineCluster(live: LiveState, nowMs: number): readonly Finding[] {
   const { standing, scrapes } = live
-  if (isNobodyThere(standing)) return [nobodyThere(live)]
+  if (isClusterUnreachable(standing)) return [unreachableFinding(live)]
   const findings = [
     ...mismatchedClusters(live),
     ...absentServers(live),
@@ -56,15 +56,15 @@ export function examineCluster(live: Live, nowMs: number): readonly Finding[] {
     ...newServers(live),
     ...startingServers(live),
     ...missingLeader(standing),
-    ...spareless(standing),
-    ...cutOff(standing),
-    ...behind(standing),
+    ...withoutFailureMargin(standing),
+    ...partitionedServers(standing),
+    ...laggingServers(standing),
     ...alarms(standing),
     ...mixedVersions(live),
     ...unfinishedUpgrade(live),
     ...brokenLinks(live),
-    ...refusals(live),
-    ...examineFiles({ ...live, name: live.commands.name }),
+    ...peerRejections(live),
+    ...examineObjectStorage({ ...live, name: live.commands.name }),
     ...examineBackups(scrapes, live.commands.name, nowMs),
     ...examineFollowing(standing, live.commands.line),
     ...examineClocks(
@@ -73,27 +73,27 @@ export function examineCluster(live: Live, nowMs: number): readonly Finding[] {
     ),
   ]
   for (const [i, server] of standing.asked.entries()) {
-    const figures = scrapes[i]
-    if (figures !== undefined) findings.push(...examineFigures(server.name, figures, nowMs))
+    const metrics = scrapes[i]
+    if (metrics !== undefined) findings.push(...examineMetrics(server.name, metrics, nowMs))
   }
   return findings
 }
 
 /** True if no server responds and no local supervisor knows of one. */
-export function isNobodyThere({ asked }: Standing): boolean {
+export function isClusterUnreachable({ asked }: ClusterState): boolean {
   return asked.every(({ status, process }) => status === undefined && process === undefined)
 }
 
-function nobodyThere({ standing: { asked }, commands }: Live): Finding {
+function unreachableFinding({ standing: { asked }, commands }: LiveState): Finding {
   const problems = [...new Set(asked.map(({ problem }) => problem ?? 'no answer'))]
-  const busy = busyIn({ asked })
+  const busy = slowServersIn({ asked })
   if (busy.length > 0) {
     return {
       code: 'servers-busy',
       severity: 'error',
       what: `${busy.map(({ name, address }) => (name === '?' ? address : name)).join(', ')} did not answer in time.`,
       evidence: problems.length > 1 ? asked.map(({ address, problem }) => `${address}: ${problem}`) : problems,
-      fix: LET_THEM_WORK,
+      fix: SLOW_SERVER_ADVICE,
     }
   }
   return {
@@ -105,7 +105,7 @@ function nobodyThere({ standing: { asked }, commands }: Live): Finding {
   }
 }
 
-function mismatchedClusters({ standing, strangers }: Live): Finding[] {
+function mismatchedClusters({ standing, strangers }: LiveState): Finding[] {
   const ids = new Map<bigint, string[]>()
   for (const { address, status } of [...standing.asked, ...strangers]) {
     const id = status?.header?.clusterId
@@ -124,7 +124,7 @@ function mismatchedClusters({ standing, strangers }: Live): Finding[] {
 }
 
 /** Reports servers that `skein up` is starting now. */
-function startingServers({ standing }: Live): Finding[] {
+function startingServers({ standing }: LiveState): Finding[] {
   return standing.asked
     .filter(({ status, process }) => status === undefined && process === 'starting')
     .map(({ name, problem }) => ({
@@ -137,7 +137,7 @@ function startingServers({ standing }: Live): Finding[] {
     }))
 }
 
-function newServers({ standing, commands }: Live): Finding[] {
+function newServers({ standing, commands }: LiveState): Finding[] {
   return standing.asked
     .filter(({ status, isNew }) => status === undefined && isNew === true)
     .map(({ name, address }) => ({
@@ -150,8 +150,8 @@ function newServers({ standing, commands }: Live): Finding[] {
     }))
 }
 
-function absentServers({ standing, commands }: Live): Finding[] {
-  const busy = busyIn(standing)
+function absentServers({ standing, commands }: LiveState): Finding[] {
+  const busy = slowServersIn(standing)
   // A replaced member may be down without harm. `leaving.ts` reports what blocks its removal.
   const counted = standing.asked.filter(({ leaves }) => leaves !== true)
   return counted
@@ -175,19 +175,19 @@ function absentServers({ standing, commands }: Live): Finding[] {
 }
 
 /** Reports servers that timed out but are known to be running. */
-function busyServers(standing: Standing): Finding[] {
-  return busyIn(standing).map(({ name, problem, seenBy }) => ({
+function busyServers(standing: ClusterState): Finding[] {
+  return slowServersIn(standing).map(({ name, problem, seenBy }) => ({
     code: 'server-busy',
     severity: 'warning',
     server: name,
     what: `${name} runs, but did not answer in time.`,
     evidence: [problem ?? 'no answer', ...(seenBy === undefined ? [] : [`${seenBy} has a connection with it`])],
-    fix: LET_THEM_WORK,
+    fix: SLOW_SERVER_ADVICE,
   }))
 }
 
 /** Reports servers that run but cannot be reached from here, so that they cannot be examined. */
-function unreachedServers({ asked }: Standing): Finding[] {
+function unreachedServers({ asked }: ClusterState): Finding[] {
   return asked
     .filter(({ status, seenBy, isSilent }) => status === undefined && seenBy !== undefined && isSilent !== true)
     .map(({ name, address, problem, seenBy }) => ({
@@ -200,7 +200,7 @@ function unreachedServers({ asked }: Standing): Finding[] {
     }))
 }
 
-function deadEndpoints({ strangers }: Live): Finding[] {
+function deadEndpoints({ strangers }: LiveState): Finding[] {
   return strangers
     .filter(({ status }) => status === undefined)
     .map(({ address, problem }) => ({
@@ -212,13 +212,13 @@ function deadEndpoints({ strangers }: Live): Finding[] {
     }))
 }
 
-function fixOfAbsent({ name, process }: Asked, commands: Commands): string {
+function fixOfAbsent({ name, process }: ServerProbe, commands: Commands): string {
   if (process === 'paused') return `Let it go on: ${commands.line(`resume ${name}`)}`
   if (process !== undefined) return `Start it again: ${commands.line(`restart ${name}`)}`
   return 'If it has ended, find the reason in its server.log and start it again. If it runs, check whether the network lets you reach it.'
 }
 
-function missingLeader({ asked, leader }: Standing): Finding[] {
+function missingLeader({ asked, leader }: ClusterState): Finding[] {
   const up = asked.filter(isUp).length
   if (leader !== undefined || up === 0) return []
   const needed = majorityOf(asked.filter(({ votes }) => votes !== false).length)
@@ -237,7 +237,7 @@ function missingLeader({ asked, leader }: Standing): Finding[] {
 }
 
 /** Reports full disks that leave no failure margin, or no quorum that can write. */
-function spareless(standing: Standing): Finding[] {
+function withoutFailureMargin(standing: ClusterState): Finding[] {
   const { leader } = standing
   const full = fullVoters(standing).map(({ name }) => name)
   const [servers, count] = [votersIn(standing), storing(standing)]
@@ -260,7 +260,7 @@ function spareless(standing: Standing): Finding[] {
   ]
 }
 
-function cutOff({ asked, leader, takesPart }: Standing): Finding[] {
+function partitionedServers({ asked, leader, takesPart }: ClusterState): Finding[] {
   if (leader === undefined) return []
   return asked
     .filter(({ status }, i) => status !== undefined && takesPart[i] !== true)
@@ -278,7 +278,7 @@ function cutOff({ asked, leader, takesPart }: Standing): Finding[] {
     }))
 }
 
-function behind({ asked, leader }: Standing): Finding[] {
+function laggingServers({ asked, leader }: ClusterState): Finding[] {
   const front = leader === undefined ? undefined : asked[leader]
   const head = front?.status?.raftAppliedIndex
   if (head === undefined) return []
@@ -294,7 +294,7 @@ function behind({ asked, leader }: Standing): Finding[] {
     }))
 }
 
-function alarms({ asked }: Standing): Finding[] {
+function alarms({ asked }: ClusterState): Finding[] {
   const texts = new Set(asked.flatMap(({ status }) => status?.errors ?? []))
   return [...texts]
     .filter((text) => /alarm/i.test(text))
@@ -311,7 +311,7 @@ function alarms({ asked }: Standing): Finding[] {
     }))
 }
 
-function mixedVersions({ standing }: Live): Finding[] {
+function mixedVersions({ standing }: LiveState): Finding[] {
   const versions = new Map<string, string[]>()
   const known = versionsIn(standing)
   for (const [i, { name, status }] of standing.asked.entries()) {
@@ -330,7 +330,7 @@ function mixedVersions({ standing }: Live): Finding[] {
   ]
 }
 
-function unfinishedUpgrade(live: Live): Finding[] {
+function unfinishedUpgrade(live: LiveState): Finding[] {
   const { standing, commands } = live
   // The upgrade cannot be finished while servers have no connection to each other.
   if (!canFinishUpgrade(standing) || brokenLinks(live).length > 0) return []
@@ -346,7 +346,7 @@ function unfinishedUpgrade(live: Live): Finding[] {
 }
 
 /** Reports pairs of servers that are both reachable from here but not connected to each other. */
-function brokenLinks({ standing, scrapes }: Live): Finding[] {
+function brokenLinks({ standing, scrapes }: LiveState): Finding[] {
   const up = new Set(standing.asked.filter(({ status }) => status !== undefined).map(({ name }) => name))
   return standing.asked.flatMap(({ name }, i) =>
     (scrapes[i]?.get('skein_link_up') ?? [])
@@ -364,26 +364,26 @@ function brokenLinks({ standing, scrapes }: Live): Finding[] {
 }
 
 /** Reports current peer rejections. Servers before 0.3.0 only log them. */
-function refusals({ standing, scrapes }: Live): Finding[] {
+function peerRejections({ standing, scrapes }: LiveState): Finding[] {
   return standing.asked.flatMap(({ name }, i) =>
     (scrapes[i]?.get('skein_peer_refused') ?? []).map(({ labels: { peer = '', code = '' } }) =>
-      refusal({ server: name, peer, code, evidence: [`skein_peer_refused{peer="${peer}",code="${code}"} 1`] }),
+      peerRejection({ server: name, peer, code, evidence: [`skein_peer_refused{peer="${peer}",code="${code}"} 1`] }),
     ),
   )
 }
 
-function examineFigures(server: string, figures: Scrape, nowMs: number): Finding[] {
+function examineMetrics(server: string, metrics: Scrape, nowMs: number): Finding[] {
   return [
-    ...diskOf(server, figures),
-    ...slowness(server, figures),
-    ...filesOf(server, figures),
-    ...unrest(server, figures, nowMs),
-    ...endingCertificates(server, figures),
+    ...diskOf(server, metrics),
+    ...slowness(server, metrics),
+    ...fileDescriptorsOf(server, metrics),
+    ...frequentElections(server, metrics, nowMs),
+    ...expiringCertificates(server, metrics),
   ]
 }
 
 /** The name and the renewal advice for each kind of expiring TLS material. */
-const ENDING: Readonly<Record<string, readonly [what: string, fix: string]>> = {
+const EXPIRING: Readonly<Record<string, readonly [what: string, fix: string]>> = {
   certificate: ['TLS certificate', 'Issue a new one and replace its files: no server has to be started again.'],
   authority: [
     'authority that issued the TLS certificate',
@@ -393,10 +393,10 @@ const ENDING: Readonly<Record<string, readonly [what: string, fix: string]>> = {
 }
 
 /** Reports certificates that expire soon, by the same rule as the Prometheus alert. */
-function endingCertificates(server: string, figures: Scrape): Finding[] {
-  return (figures.get('skein_tls_left_seconds') ?? []).flatMap(({ labels: { of = '' }, value: leftS }) => {
-    const lifetimeS = figures.get('skein_tls_lifetime_seconds')?.find(({ labels }) => labels['of'] === of)?.value
-    const [name, fix] = ENDING[of] ?? [of, 'Renew it.']
+function expiringCertificates(server: string, metrics: Scrape): Finding[] {
+  return (metrics.get('skein_tls_left_seconds') ?? []).flatMap(({ labels: { of = '' }, value: leftS }) => {
+    const lifetimeS = metrics.get('skein_tls_lifetime_seconds')?.find(({ labels }) => labels['of'] === of)?.value
+    const [name, fix] = EXPIRING[of] ?? [of, 'Renew it.']
     if (leftS >= CERTIFICATE_DAYS * DAY_S || leftS / (lifetimeS ?? Infinity) >= CERTIFICATE_PART) return []
     const days = Math.floor(leftS / DAY_S)
     const when = leftS <= 0 ? 'has ended' : days === 0 ? 'ends today' : `ends in ${days} ${days === 1 ? 'day' : 'days'}`
@@ -406,13 +406,13 @@ function endingCertificates(server: string, figures: Scrape): Finding[] {
   })
 }
 
-function diskOf(server: string, figures: Scrape): Finding[] {
-  const free = single(figures, 'skein_disk_free_bytes')
-  const size = single(figures, 'skein_disk_size_bytes')
+function diskOf(server: string, metrics: Scrape): Finding[] {
+  const free = singleSample(metrics, 'skein_disk_free_bytes')
+  const size = singleSample(metrics, 'skein_disk_size_bytes')
   const space = free !== undefined && size !== undefined ? `${gibibytes(free)} of ${gibibytes(size)} are free` : ''
   const fix =
     'Free space on the disk of its data directory, or make the disk larger. The server then goes on by itself.'
-  if (single(figures, 'skein_log_full') === 1) {
+  if (singleSample(metrics, 'skein_log_full') === 1) {
     const evidence = ['skein_log_full 1', ...(space === '' ? [] : [space])]
     const what = `The disk of ${server} is full: it writes nothing.`
     return [{ code: 'disk-full', severity: 'error', server, what, evidence, fix }]
@@ -423,10 +423,10 @@ function diskOf(server: string, figures: Scrape): Finding[] {
   return [{ code: 'disk-nearly-full', severity, server, what, evidence: [space], fix }]
 }
 
-function slowness(server: string, figures: Scrape): Finding[] {
+function slowness(server: string, metrics: Scrape): Finding[] {
   const findings: Finding[] = []
-  const sync = quantileOf(figures, 'etcd_disk_wal_fsync_duration_seconds', 0.99)
-  if (sync !== undefined && sync.count >= LEAST_SYNCS && sync.bound > SLOW_SYNC_S) {
+  const sync = quantileOf(metrics, 'etcd_disk_wal_fsync_duration_seconds', 0.99)
+  if (sync !== undefined && sync.count >= MIN_SAMPLES && sync.bound > SLOW_SYNC_S) {
     findings.push({
       code: 'slow-disk',
       severity: 'warning',
@@ -436,8 +436,8 @@ function slowness(server: string, figures: Scrape): Finding[] {
       fix: 'Give its data directory an SSD of its own.',
     })
   }
-  const loop = quantileOf(figures, 'skein_loop_delay_seconds', 0.99)
-  if (loop !== undefined && loop.count >= LEAST_SYNCS && loop.bound > SLOW_LOOP_S) {
+  const loop = quantileOf(metrics, 'skein_loop_delay_seconds', 0.99)
+  if (loop !== undefined && loop.count >= MIN_SAMPLES && loop.bound > SLOW_LOOP_S) {
     findings.push({
       code: 'slow-loop',
       severity: 'warning',
@@ -450,9 +450,9 @@ function slowness(server: string, figures: Scrape): Finding[] {
   return findings
 }
 
-function filesOf(server: string, figures: Scrape): Finding[] {
-  const open = single(figures, 'process_open_fds')
-  const most = single(figures, 'process_max_fds')
+function fileDescriptorsOf(server: string, metrics: Scrape): Finding[] {
+  const open = singleSample(metrics, 'process_open_fds')
+  const most = singleSample(metrics, 'process_max_fds')
   if (open === undefined || most === undefined) return []
   const fix = 'Raise its limit: LimitNOFILE=65536 in its unit, or ulimit -n 65536 before it starts.'
   const evidence = [`${open} of ${most} files and sockets are open`]
@@ -460,18 +460,18 @@ function filesOf(server: string, figures: Scrape): Finding[] {
     const what = `${server} will soon be able to open no more files or connections.`
     return [{ code: 'few-files', severity: 'error', server, what, evidence, fix }]
   }
-  if (most >= FEWEST_FILES) return []
+  if (most >= MIN_FILE_DESCRIPTORS) return []
   const what = `${server} may open only ${most} files and sockets: each client takes one.`
   return [{ code: 'few-files', severity: 'warning', server, what, evidence, fix }]
 }
 
-function unrest(server: string, figures: Scrape, nowMs: number): Finding[] {
+function frequentElections(server: string, metrics: Scrape, nowMs: number): Finding[] {
   const findings: Finding[] = []
-  const started = single(figures, 'process_start_time_seconds')
-  const changes = single(figures, 'etcd_server_leader_changes_seen_total')
+  const started = singleSample(metrics, 'process_start_time_seconds')
+  const changes = singleSample(metrics, 'etcd_server_leader_changes_seen_total')
   const uptime = started === undefined ? 0 : nowMs / 1000 - started
   const span = uptime < 7_200 ? `${Math.round(uptime / 60)} minutes` : `${Math.round(uptime / 3600)} hours`
-  if (changes !== undefined && uptime > LEAST_UPTIME_S && changes / Math.max(1, uptime / 3600) > CHANGES_PER_HOUR) {
+  if (changes !== undefined && uptime > MIN_UPTIME_S && changes / Math.max(1, uptime / 3600) > CHANGES_PER_HOUR) {
     findings.push({
       code: 'leader-changes',
       severity: 'warning',
@@ -481,9 +481,9 @@ function unrest(server: string, figures: Scrape, nowMs: number): Finding[] {
       fix: 'Look for a slow disk, a busy processor or a bad network. If the servers are far apart, raise --election-timeout-ms.',
     })
   }
-  const jumps = single(figures, 'skein_clock_jumps_total') ?? 0
+  const jumps = singleSample(metrics, 'skein_clock_jumps_total') ?? 0
   // If the server exports its clock, check skew instead: the jump may have been a correction.
-  if (jumps > 0 && !figures.has(CLOCK)) {
+  if (jumps > 0 && !metrics.has(WALL_CLOCK_METRIC)) {
     findings.push({
       code: 'clock-jumps',
       severity: 'warning',

@@ -1,14 +1,17 @@
 /** Finds the write outages of available spaces: times when no replica was running with a writable disk. */
 import type { SpaceRanges } from '../../protocol/wire/index.ts'
-import { type Alike, spacesAlike } from './alike.ts'
-import type { Gap, Past, Run } from './past.ts'
+import { type SpaceGroup, groupSpaces } from './alike.ts'
+import type { WriteGap, ClusterHistory, Incarnation } from './past.ts'
 
 /** An interval in which a replica accepted writes. From `toMs` to `ranMs` it was still up, but could not write. */
 type Service = { readonly run: string; readonly fromMs: number; toMs: number; ranMs: number }
 
-export function gapsOfCopies(past: Past, runs: ReadonlyMap<string, Run>): readonly Gap[] {
-  const alike = spacesAlike(past.events, past.spaces)
-  const served = new Map<Alike, Service[]>()
+export function gapsOfAvailableSpaces(
+  past: ClusterHistory,
+  runs: ReadonlyMap<string, Incarnation>,
+): readonly WriteGap[] {
+  const alike = groupSpaces(past.events, past.spaces)
+  const served = new Map<SpaceGroup, Service[]>()
   const servicesOf = (spaces: SpaceRanges): readonly Service[][] =>
     (alike.get(spaces) ?? []).map((group) => {
       const services = served.get(group) ?? []
@@ -47,16 +50,16 @@ export function gapsOfCopies(past: Past, runs: ReadonlyMap<string, Run>): readon
 }
 
 /** Returns since when a server's serving state is known. Earlier events were dropped, or predate their recording. */
-function knownSinceMs(server: string, services: readonly Service[], runs: ReadonlyMap<string, Run>): number {
+function knownSinceMs(server: string, services: readonly Service[], runs: ReadonlyMap<string, Incarnation>): number {
   const own = [...runs].filter(([, run]) => run.server === server)
   const first = own.findIndex(([name]) => services.some(({ run }) => run === name))
   // The downtime before its first serving incarnation is known too: it accepted no writes.
   return own[first - 1]?.[1].toMs ?? own[first]?.[1].fromMs ?? Infinity
 }
 
-function gapsBetween(spaces: Alike, services: readonly Service[]): readonly Gap[] {
-  const gaps: Gap[] = []
-  const gap = (fromMs: number, toMs: number | undefined): Gap => {
+function gapsBetween(spaces: SpaceGroup, services: readonly Service[]): readonly WriteGap[] {
+  const gaps: WriteGap[] = []
+  const gap = (fromMs: number, toMs: number | undefined): WriteGap => {
     const hasRun = services.some((one) => one.toMs <= fromMs && one.ranMs > fromMs)
     return { spaces, fromMs, toMs, ...(hasRun && { why: 'disks' }) }
   }

@@ -9,7 +9,7 @@ const SAMPLE = /^([a-zA-Z_:][\w:]*)(?:\{(.*)\})? (\S+)/
 const LABEL = /([a-zA-Z_]\w*)="((?:[^"\\]|\\.)*)"/g
 
 /** Leaves out comments and other lines without a sample. */
-export function readScrape(text: string): Scrape {
+export function parseMetrics(text: string): Scrape {
   const samples = new Map<string, Sample[]>()
   for (const line of text.split('\n')) {
     const found = SAMPLE.exec(line)
@@ -27,7 +27,7 @@ export function readScrape(text: string): Scrape {
 }
 
 /** Returns the value if there is exactly one sample of this name. */
-export function single(samples: Scrape | undefined, name: string): number | undefined {
+export function singleSample(samples: Scrape | undefined, name: string): number | undefined {
   const list = samples?.get(name)
   return list?.length === 1 ? list[0]?.value : undefined
 }

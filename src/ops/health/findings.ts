@@ -27,7 +27,7 @@ export function gibibytes(bytes: number): string {
 }
 
 /** Puts errors before warnings, and otherwise keeps the order. */
-export function ordered(findings: readonly Finding[]): readonly Finding[] {
+export function errorsFirst(findings: readonly Finding[]): readonly Finding[] {
   return [...findings.filter(isError), ...findings.filter((finding) => !isError(finding))]
 }
 
@@ -36,7 +36,7 @@ function isError({ severity }: Finding): boolean {
 }
 
 /** Merges identical findings about several servers into one that names them all. */
-export function together(findings: readonly Finding[]): readonly Finding[] {
+export function mergeFindings(findings: readonly Finding[]): readonly Finding[] {
   const alike = new Map<string, Finding[]>()
   for (const finding of findings) {
     const { code, severity, server = '', fix } = finding

@@ -2,19 +2,19 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Following } from '../../protocol/etcd/index.ts'
 import { aboutFollowing, examineFollowing } from './following.ts'
-import type { Standing } from './standing.ts'
+import type { ClusterState } from './standing.ts'
 
 const line = (words: string): string => `skein ${words}`
 const MINUTE_MS = 60_000
 
 /** Two servers, of which the second lags and lacks the latest phase transition. */
-function standing(following: Partial<Following> | undefined): Standing {
+function standing(following: Partial<Following> | undefined): ClusterState {
   const known: Following = { phase: 'following', etcd: 0xa1n, seen: 90, lastsMs: 0, silentMs: 900, alarm: 0n }
   const server = (raftAppliedIndex: number, it: Following | undefined): object => ({
     status: { raftAppliedIndex, header: { revision: 88 }, ...(it && { following: it }) },
   })
   const newest = following && { ...known, ...following }
-  return { asked: [server(7, newest), server(5, known), {}] } as unknown as Standing
+  return { asked: [server(7, newest), server(5, known), {}] } as unknown as ClusterState
 }
 
 test('status shows the progress of an etcd migration', () => {

@@ -1,11 +1,11 @@
 /** Forecasts when each disk will be full, from the last week's trend. */
-import type { HistoryAnswer } from '../../protocol/wire/index.ts'
+import type { EventHistoryResponse } from '../../protocol/wire/index.ts'
 import type { Finding } from './findings.ts'
 import { gibibytes } from './findings.ts'
 
 const HOUR_MS = 3_600_000
 /** Minimum history for a forecast: one day is too little. */
-const LEAST_HOURS = 48
+const MIN_HOURS = 48
 const WEEK_HOURS = 168
 /** Warn only within this horizon, which leaves enough time to get a larger disk. */
 const SOON_DAYS = 45
@@ -13,13 +13,13 @@ const SOON_DAYS = 45
 export type Growth = { readonly server: string; readonly bytesPerDay: number; readonly fullInDays: number }
 
 /** Returns the servers whose free space is shrinking. The responses must have `freeBytes` in hourly steps. */
-export function growthOf(answers: readonly HistoryAnswer[]): readonly Growth[] {
+export function growthOf(answers: readonly EventHistoryResponse[]): readonly Growth[] {
   return answers.flatMap(({ name, columns, stepMs }): readonly Growth[] => {
     const points = (stepMs === HOUR_MS ? (columns?.freeBytes ?? []) : [])
       .slice(-WEEK_HOURS)
       .flatMap((free, hour) => (free === null ? [] : [{ hour, free }]))
     const [first, last] = [points[0], points.at(-1)]
-    if (first === undefined || last === undefined || last.hour - first.hour < LEAST_HOURS) return []
+    if (first === undefined || last === undefined || last.hour - first.hour < MIN_HOURS) return []
     // A least-squares fit, so that a short spike changes little.
     const mean = (of: (point: (typeof points)[number]) => number): number =>
       points.reduce((sum, point) => sum + of(point), 0) / points.length
@@ -30,7 +30,7 @@ export function growthOf(answers: readonly HistoryAnswer[]): readonly Growth[] {
   })
 }
 
-export function examineGrowth(answers: readonly HistoryAnswer[]): readonly Finding[] {
+export function examineGrowth(answers: readonly EventHistoryResponse[]): readonly Finding[] {
   return growthOf(answers)
     .filter(({ fullInDays }) => fullInDays < SOON_DAYS)
     .map(({ server, bytesPerDay, fullInDays }) => {

@@ -6,16 +6,16 @@
  * one fix. Never: contacts a server, reads a clock or a file, or uses Node.js, so that it also runs in a browser.
  * Source: the thresholds are those of etcd's documentation and alerting rules.
  */
-export { aboutMember, type Answers, examineAnswers, type Health, type MemberAnswer } from './answers.ts'
-export { isInDoubt, withWitnesses } from './witnesses.ts'
-export { busyIn, isSlowness, LET_THEM_WORK } from './busy.ts'
+export { aboutMember, type ClusterResponses, examineResponses, type Health, type MemberResponse } from './answers.ts'
+export { isInDoubt, withPeerConnections } from './witnesses.ts'
+export { slowServersIn, isTimeout, SLOW_SERVER_ADVICE } from './busy.ts'
 export {
   leaderAmong,
   majorityOf,
-  type Asked,
-  type Standing,
+  type ServerProbe,
+  type ClusterState,
   isSettled,
-  standingOf,
+  clusterStateOf,
   type ServerState,
   fullVoters,
   isFull,
@@ -26,24 +26,24 @@ export {
   votersIn,
   votersUp,
 } from './standing.ts'
-export { type Scrape, readScrape } from './figures.ts'
+export { type Scrape, parseMetrics } from './figures.ts'
 export { aboutFollowing, followingIn } from './following.ts'
 export { movesOf, canStore, examineSpaces } from './spaces.ts'
-export { copiesOn, examineLeaving } from './leaving.ts'
+export { countReplicasOn, examineLeaving } from './leaving.ts'
 export { canFinishUpgrade, commonLevelIn, keepsNoHistory, levelIn, versionsIn } from './versions.ts'
 export type { Commands } from './commands.ts'
-export { type Finding, gibibytes, percent, seconds, ordered, together } from './findings.ts'
-export { isRefusal, refusal, causesOf } from './causes.ts'
-export { type Away, joinPast, type Past, type Reign } from './past.ts'
+export { type Finding, gibibytes, percent, seconds, errorsFirst, mergeFindings } from './findings.ts'
+export { isPeerRejection, peerRejection, rootCausesOf } from './causes.ts'
+export { type Downtime, mergeHistories, type ClusterHistory, type Leadership } from './past.ts'
 export { rate, series, type StepRange } from './series.ts'
-export { type Stretch, unrecordedIn } from './recorded.ts'
+export { type Interval, unrecordedIn } from './recorded.ts'
 export { examineGrowth } from './growth.ts'
-export { type KnownPast, withSince } from './since.ts'
-export { examineSlowWrites, FIGURES_OF_SLOWNESS, toldWithSlowness } from './slow-writes.ts'
-export { listOf, spanOf } from './spans.ts'
-export { type Outage, type Story, storyOf, type Told } from './story.ts'
-export { CLOCK, readClock } from './clocks.ts'
+export { type KnownHistory, withSince } from './since.ts'
+export { examineSlowWrites, SLOW_WRITE_METRICS, incidentsWithSlowWrites } from './slow-writes.ts'
+export { formatList, formatDuration } from './spans.ts'
+export { type Outage, type IncidentReport, incidentReportOf, type Incident } from './story.ts'
+export { WALL_CLOCK_METRIC, readClock } from './clocks.ts'
 export { unreadMetrics, unreadSpaces } from './unknown.ts'
 export { type Uptime, uptimes } from './uptimes.ts'
-export { type Live, examineCluster, isNobodyThere } from './cluster.ts'
+export { type LiveState, examineCluster, isClusterUnreachable } from './cluster.ts'
 export { describeGroup, examineObjectGroups, type Margin, marginOf } from './margin.ts'

@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { SpaceInfo } from '../../client/index.ts'
-import { copiesOn, examineLeaving } from './leaving.ts'
-import type { Asked } from './standing.ts'
+import { countReplicasOn, examineLeaving } from './leaving.ts'
+import type { ServerProbe } from './standing.ts'
 
 const ID = 0xabn
-const asked = (more: Partial<Asked>): Asked => ({
+const asked = (more: Partial<ServerProbe>): ServerProbe => ({
   name: 'S3',
   id: ID,
   address: 'h:1',
@@ -26,12 +26,12 @@ const space = (name: string, more: Partial<SpaceInfo>): SpaceInfo =>
     ...more,
   }) as unknown as SpaceInfo
 const commands = { line: (words: string) => `skein ${words}` }
-const codes = (server: Asked, spaces: readonly SpaceInfo[]): readonly string[] =>
+const codes = (server: ServerProbe, spaces: readonly SpaceInfo[]): readonly string[] =>
   examineLeaving([server], spaces, commands).map(({ code }) => code)
 
 test('a leaving member whose replicas are moving is no finding', () => {
   assert.deepEqual(codes(asked({ leaves: true }), [space('default', {}), space('orders', {})]), [])
-  assert.equal(copiesOn(ID, [space('default', {}), space('orders', {}), space('carts', { copies: [] })]), 1)
+  assert.equal(countReplicasOn(ID, [space('default', {}), space('orders', {}), space('carts', { copies: [] })]), 1)
 })
 
 test('a dead member that may have unreplicated writes is reported with the command that removes it', () => {

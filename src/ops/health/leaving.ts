@@ -2,19 +2,19 @@
 import type { SpaceInfo } from '../../client/index.ts'
 import type { Commands } from './commands.ts'
 import type { Finding } from './findings.ts'
-import type { Asked } from './standing.ts'
+import type { ServerProbe } from './standing.ts'
 import { isUp } from './standing.ts'
 
 const isOn = (id: bigint, { name, copies }: SpaceInfo): boolean =>
   name !== 'default' && copies.some(({ memberId }) => memberId === id)
 
 /** The number of replicas still on the member. The object metadata space, if listed, counts as one. */
-export const copiesOn = (id: bigint, spaces: readonly SpaceInfo[]): number =>
+export const countReplicasOn = (id: bigint, spaces: readonly SpaceInfo[]): number =>
   spaces.filter((space) => isOn(id, space)).length
 
 /** Reports leaving members that need the operator. The others are removed once their replicas have moved. */
 export function examineLeaving(
-  asked: readonly Asked[],
+  asked: readonly ServerProbe[],
   spaces: readonly SpaceInfo[],
   commands: Pick<Commands, 'line'>,
 ): readonly Finding[] {

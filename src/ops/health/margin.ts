@@ -1,10 +1,10 @@
 /** The cluster's failure margin: how many more servers its weakest Raft group or placement group can lose. */
 import type { SpaceInfo } from '../../client/index.ts'
-import { failureMargin, FILES_SPACE } from '../../protocol/wire/index.ts'
+import { failureMargin, OBJECT_METADATA_SPACE } from '../../protocol/wire/index.ts'
 import type { Sample, Scrape } from './figures.ts'
-import { single } from './figures.ts'
+import { singleSample } from './figures.ts'
 import type { Finding } from './findings.ts'
-import type { Standing } from './standing.ts'
+import type { ClusterState } from './standing.ts'
 import { isFull, isUp, storing, votersIn } from './standing.ts'
 
 export type GroupMargin = {
@@ -22,7 +22,7 @@ export type Margin = GroupMargin & {
 }
 
 export type MarginSources = {
-  readonly standing: Standing
+  readonly standing: ClusterState
   /** Undefined if they could not be listed. */
   readonly spaces: readonly SpaceInfo[] | undefined
   /** In the order of `standing.asked`. Only metrics cover object metadata and placement groups. */
@@ -49,11 +49,11 @@ export function marginOf(sources: MarginSources): Margin {
 
 /** Names a group in a sentence. */
 export function describeGroup(group: string): string {
-  if (group === FILES_SPACE) return `object metadata (${FILES_SPACE})`
+  if (group === OBJECT_METADATA_SPACE) return `object metadata (${OBJECT_METADATA_SPACE})`
   return group.startsWith(PLACEMENT_GROUP) ? `${group} of large objects` : `the space ${group}`
 }
 
-function marginOfSpace({ name, kind, copies }: SpaceInfo, { asked, leader, takesPart }: Standing): GroupMargin {
+function marginOfSpace({ name, kind, copies }: SpaceInfo, { asked, leader, takesPart }: ClusterState): GroupMargin {
   const replicas = copies.filter(({ state }) => state !== 'joining')
   const usable = replicas.filter((replica) => {
     const at = asked.findIndex(({ id }) => id === replica.memberId)
@@ -70,19 +70,24 @@ function marginOfSpace({ name, kind, copies }: SpaceInfo, { asked, leader, takes
 
 function marginOfMetadata(sources: MarginSources): readonly GroupMargin[] {
   const { scrapes } = sources
-  const best = bestView(scrapes, ({ space, placement_group: placement }) => space === FILES_SPACE && !placement)
-  if (best !== undefined) return [{ group: FILES_SPACE, servers: best.value }]
+  const best = bestView(
+    scrapes,
+    ({ space, placement_group: placement }) => space === OBJECT_METADATA_SPACE && !placement,
+  )
+  if (best !== undefined) return [{ group: OBJECT_METADATA_SPACE, servers: best.value }]
   // Servers before 0.5.0 lack that metric, but each replica reports the size of its group.
   const voters = ofMetadata(scrapes, 'skein_space_voters')
   if (voters.length === 0 || !areAllScraped(sources)) return []
   const replicas = Math.max(...voters)
-  return [{ group: FILES_SPACE, servers: failureMargin('quorum', replicas, Math.min(replicas, voters.length)) }]
+  return [
+    { group: OBJECT_METADATA_SPACE, servers: failureMargin('quorum', replicas, Math.min(replicas, voters.length)) },
+  ]
 }
 
 function marginOfPlacement(scrapes: MarginSources['scrapes']): readonly GroupMargin[] {
   const best = bestView(scrapes, (labels) => labels['placement_group'] !== undefined)
   if (best === undefined) return []
-  const has = (metric: string): boolean => scrapes.some((scrape) => (single(scrape, metric) ?? 0) > 0)
+  const has = (metric: string): boolean => scrapes.some((scrape) => (singleSample(scrape, metric) ?? 0) > 0)
   // A blob is acknowledged on two of its three replicas, so a server that is catching up may not count yet.
   const isRepairing = has('skein_files_late_parts') || (has('skein_files_unchecked_shards') && has('skein_files_parts'))
   const servers = isRepairing && best.value > 0 ? best.value - 1 : best.value
@@ -96,7 +101,9 @@ function bestView(scrapes: MarginSources['scrapes'], is: (labels: Sample['labels
 }
 
 const ofMetadata = (scrapes: MarginSources['scrapes'], metric: string): readonly number[] =>
-  scrapes.flatMap((scrape) => scrape?.get(metric)?.find(({ labels }) => labels['space'] === FILES_SPACE)?.value ?? [])
+  scrapes.flatMap(
+    (scrape) => scrape?.get(metric)?.find(({ labels }) => labels['space'] === OBJECT_METADATA_SPACE)?.value ?? [],
+  )
 
 const areAllScraped = ({ standing, scrapes }: MarginSources): boolean =>
   standing.asked.every((server, i) => !isUp(server) || scrapes[i] !== undefined)
@@ -115,7 +122,7 @@ export function examineObjectGroups(sources: MarginSources): readonly Finding[] 
     findings.push({
       code: 'files-without-quorum',
       severity: 'error',
-      what: `Objects are unavailable: their metadata (${FILES_SPACE}) has no ${lacksQuorum ? 'quorum' : 'leader'}.`,
+      what: `Objects are unavailable: their metadata (${OBJECT_METADATA_SPACE}) has no ${lacksQuorum ? 'quorum' : 'leader'}.`,
       evidence: [
         lacksQuorum ? `its quorum lacks ${-metadata.servers} of its replicas` : 'none of its replicas knows a leader',
       ],

@@ -2,11 +2,11 @@
  * Merges the servers' event histories, and derives leadership, server downtime and write gaps. Each event is recorded
  * once, by the server that observed it. Leaders are ordered by term, not by clock.
  */
-import type { HistoryAnswer, PastEvent, SpaceOfPast } from '../../protocol/wire/index.ts'
-import type { Alike } from './alike.ts'
-import { spacesAlike } from './alike.ts'
+import type { EventHistoryResponse, HistoryEvent, HistorySpace } from '../../protocol/wire/index.ts'
+import type { SpaceGroup } from './alike.ts'
+import { groupSpaces } from './alike.ts'
 
-export type Past = {
+export type ClusterHistory = {
   readonly fromMs: number
   /** The present time. */
   readonly toMs: number
@@ -14,13 +14,13 @@ export type Past = {
   readonly servers: readonly string[]
   /** The servers that did not return their event history. */
   readonly silent: readonly string[]
-  readonly spaces: ReadonlyMap<number, SpaceOfPast>
+  readonly spaces: ReadonlyMap<number, HistorySpace>
   /** Oldest first. */
-  readonly events: readonly PastEvent[]
+  readonly events: readonly HistoryEvent[]
 }
 
 /** An interval in which a server was down. */
-export type Away = {
+export type Downtime = {
   readonly server: string
   readonly fromMs: number
   /** Undefined while ongoing. */
@@ -29,9 +29,9 @@ export type Away = {
 }
 
 /** An interval, however short, in which a space could not acknowledge writes. */
-export type Gap = {
+export type WriteGap = {
   /** The group of spaces that share this gap. */
-  readonly spaces: Alike
+  readonly spaces: SpaceGroup
   readonly fromMs: number
   /** Undefined while ongoing. */
   readonly toMs: number | undefined
@@ -44,21 +44,24 @@ export type Gap = {
   readonly why?: 'quota' | 'damage' | 'disks' | undefined
 }
 
-export type Reign = {
+export type Leadership = {
   /** The first of `spaces`. */
   readonly space: number
   /** The group of spaces that share this leadership history. */
-  readonly spaces: Alike
+  readonly spaces: SpaceGroup
   readonly leader: string
   readonly fromMs: number
   readonly toMs: number
 }
 
-/** `told` has each server's response by name, or undefined if it did not respond. */
-export function joinPast(told: ReadonlyMap<string, HistoryAnswer | undefined>, lengthMs: number): Past {
-  const answers = [...told.values()].filter((answer) => answer !== undefined)
-  const events = new Map<string, PastEvent>()
-  const spaces = new Map<number, SpaceOfPast>()
+/** `reported` has each server's response by name, or undefined if it did not respond. */
+export function mergeHistories(
+  reported: ReadonlyMap<string, EventHistoryResponse | undefined>,
+  lengthMs: number,
+): ClusterHistory {
+  const answers = [...reported.values()].filter((answer) => answer !== undefined)
+  const events = new Map<string, HistoryEvent>()
+  const spaces = new Map<number, HistorySpace>()
   for (const answer of answers) {
     for (const event of answer.events) events.set(`${event.run} ${event.number}`, event)
     for (const [number, space] of Object.entries(answer.spaces)) spaces.set(Number(number), space)
@@ -67,15 +70,15 @@ export function joinPast(told: ReadonlyMap<string, HistoryAnswer | undefined>, l
   return {
     fromMs: toMs - lengthMs,
     toMs,
-    servers: [...told.keys()],
-    silent: [...told].flatMap(([name, answer]) => (answer === undefined ? [name] : [])),
+    servers: [...reported.keys()],
+    silent: [...reported].flatMap(([name, answer]) => (answer === undefined ? [name] : [])),
     spaces,
     events: [...events.values()].toSorted((one, other) => one.atMs - other.atMs || one.number - other.number),
   }
 }
 
 /** One incarnation of a server: its process, from start to exit. */
-export type Run = {
+export type Incarnation = {
   readonly server: string
   readonly fromMs: number
   /** The last sign of life. Undefined if the server still runs. */
@@ -98,28 +101,29 @@ export function groupBy<Key, Value>(
 
 /** Sorts incarnations oldest first by the server's own counter, because its clock may have changed between them. */
 function inOrder(
-  runs: Iterable<readonly [string, readonly [PastEvent, ...PastEvent[]]]>,
-): readonly [string, readonly [PastEvent, ...PastEvent[]]][] {
+  runs: Iterable<readonly [string, readonly [HistoryEvent, ...HistoryEvent[]]]>,
+): readonly [string, readonly [HistoryEvent, ...HistoryEvent[]]][] {
   const placeOf = (run: string): readonly [string, number] => [run.replace(/\.\d+$/, ''), Number(run.split('.').at(-1))]
-  return Array.from(runs, ([run, events]) => [run, events] as [string, readonly [PastEvent, ...PastEvent[]]]).toSorted(
-    ([one, [first]], [other, [second]]) => {
-      const [[member, count], [otherMember, otherCount]] = [placeOf(one), placeOf(other)]
-      return member === otherMember ? count - otherCount : first.atMs - second.atMs
-    },
-  )
+  return Array.from(
+    runs,
+    ([run, events]) => [run, events] as [string, readonly [HistoryEvent, ...HistoryEvent[]]],
+  ).toSorted(([one, [first]], [other, [second]]) => {
+    const [[member, count], [otherMember, otherCount]] = [placeOf(one), placeOf(other)]
+    return member === otherMember ? count - otherCount : first.atMs - second.atMs
+  })
 }
 
 /**
  * Whether an unresponsive server is really down, not just unreachable from here: every peer's last event about it must
  * be a disconnect.
  */
-function isGone({ events, servers, silent }: Past, server: string): boolean {
+function isGone({ events, servers, silent }: ClusterHistory, server: string): boolean {
   const witnesses = Array.from(groupBy(events, ({ by }) => by)).filter(
     ([by]) => servers.includes(by) && !silent.includes(by),
   )
-  const last = witnesses.flatMap(([, told]) => {
+  const last = witnesses.flatMap(([, reported]) => {
     // Only the peer's current incarnation says anything about the present.
-    const [, present] = inOrder(groupBy(told, ({ run }) => run)).at(-1) ?? ['', []]
+    const [, present] = inOrder(groupBy(reported, ({ run }) => run)).at(-1) ?? ['', []]
     return (
       present.findLast(({ type, ...event }) => isOfConnection(type) && 'server' in event && event.server === server) ??
       []
@@ -128,12 +132,12 @@ function isGone({ events, servers, silent }: Past, server: string): boolean {
   return last.length > 0 && last.every(({ type }) => type === 'away')
 }
 
-const isOfConnection = (type: PastEvent['type']): boolean => type === 'away' || type === 'back'
+const isOfConnection = (type: HistoryEvent['type']): boolean => type === 'away' || type === 'back'
 
 /** A disconnect seen by a peer: when it last heard from `server`, and when the connection had been established. */
-type Lost = { readonly server: string; readonly heardMs: number; readonly connectedMs: number }
+type Disconnect = { readonly server: string; readonly heardMs: number; readonly connectedMs: number }
 
-function lostIn(events: readonly PastEvent[]): readonly Lost[] {
+function disconnectsIn(events: readonly HistoryEvent[]): readonly Disconnect[] {
   const connected = new Map<string, number>()
   return events.flatMap((event) => {
     if (event.type !== 'away' && event.type !== 'back') return []
@@ -147,16 +151,16 @@ function lostIn(events: readonly PastEvent[]): readonly Lost[] {
 }
 
 /** Returns all server incarnations, by incarnation id. */
-export function runsOf(past: Past): ReadonlyMap<string, Run> {
+export function incarnationsOf(past: ClusterHistory): ReadonlyMap<string, Incarnation> {
   const { events, servers, silent } = past
-  const runs = new Map<string, Run>()
-  const lost = groupBy(lostIn(events), ({ server }) => server)
+  const runs = new Map<string, Incarnation>()
+  const lost = groupBy(disconnectsIn(events), ({ server }) => server)
   for (const [server, own] of groupBy(events, ({ by }) => by)) {
-    const told = inOrder(groupBy(own, ({ run }) => run))
+    const reported = inOrder(groupBy(own, ({ run }) => run))
     // A removed server is not in `servers`, because it is no longer queried.
     const isOver = (silent.includes(server) || !servers.includes(server)) && isGone(past, server)
-    for (const [i, [run, [first, ...more]]] of told.entries()) {
-      const next = told[i + 1]?.[1]
+    for (const [i, [run, [first, ...more]]] of reported.entries()) {
+      const next = reported[i + 1]?.[1]
       const all = [first, ...more]
       const started = next?.find((event) => event.type === 'started')
       const nextMs = started?.atMs ?? next?.[0].atMs ?? Infinity
@@ -178,8 +182,8 @@ export function runsOf(past: Past): ReadonlyMap<string, Run> {
   return runs
 }
 
-export function awayOf({ silent }: Past, runs: ReadonlyMap<string, Run>): readonly Away[] {
-  const away: Away[] = []
+export function downtimesOf({ silent }: ClusterHistory, runs: ReadonlyMap<string, Incarnation>): readonly Downtime[] {
+  const away: Downtime[] = []
   for (const [server, own] of groupBy(runs.values(), (run) => run.server))
     for (const [i, { toMs, wasStopped }] of own.entries()) {
       if (toMs === undefined) continue
@@ -192,29 +196,29 @@ export function awayOf({ silent }: Past, runs: ReadonlyMap<string, Run>): readon
 }
 
 /** One leader's term in a space. */
-type Lead = {
+type LeaderTerm = {
   readonly leader: string
   readonly term: number
   readonly fromMs: number
   /** Until when the leader could commit. Undefined if no end was recorded. */
   endMs: number | undefined
   /** Intervals in which the leader kept its term but could not commit writes. */
-  readonly stalls: { readonly fromMs: number; toMs?: number; readonly why: Gap['why'] }[]
+  readonly stalls: { readonly fromMs: number; toMs?: number; readonly why: WriteGap['why'] }[]
   /** True if the leader's version records no events, so that its followers reported this term. */
   readonly isOlder: boolean
 }
 
 function leadsOf(
-  { events, spaces: existing }: Past,
-  runs: ReadonlyMap<string, Run>,
-): ReadonlyMap<Alike, readonly Lead[]> {
-  const alike = spacesAlike(events, existing)
-  const spaces = new Map<Alike, Map<number, Lead>>()
+  { events, spaces: existing }: ClusterHistory,
+  runs: ReadonlyMap<string, Incarnation>,
+): ReadonlyMap<SpaceGroup, readonly LeaderTerm[]> {
+  const alike = groupSpaces(events, existing)
+  const spaces = new Map<SpaceGroup, Map<number, LeaderTerm>>()
   for (const event of events) {
     if (!('term' in event)) continue
     const { type, term, by, atMs, run } = event
     for (const space of alike.get(event.spaces) ?? []) {
-      const leads = spaces.get(space) ?? new Map<number, Lead>()
+      const leads = spaces.get(space) ?? new Map<number, LeaderTerm>()
       spaces.set(space, leads)
       const fromMs = 'sinceMs' in event ? event.sinceMs : atMs
       const isOlder = type === 'follows'
@@ -227,12 +231,13 @@ function leadsOf(
       else if (type === 'goes-on' && stall !== undefined) stall.toMs = atMs
     }
   }
-  const inOrder = (leads: Iterable<Lead>): Lead[] => [...leads].toSorted((one, other) => one.term - other.term)
+  const inOrder = (leads: Iterable<LeaderTerm>): LeaderTerm[] =>
+    [...leads].toSorted((one, other) => one.term - other.term)
   return new Map(Array.from(spaces, ([space, leads]) => [space, inOrder(leads.values())]))
 }
 
 /** For a server without event history: when the last peer lost it. Undefined if it stayed up until `nextMs`. */
-function lostMs({ events }: Past, server: string, fromMs: number, nextMs = Infinity): number | undefined {
+function lostMs({ events }: ClusterHistory, server: string, fromMs: number, nextMs = Infinity): number | undefined {
   const about = events.flatMap((event) =>
     (event.type === 'away' || event.type === 'back') &&
     event.server === server &&
@@ -241,22 +246,22 @@ function lostMs({ events }: Past, server: string, fromMs: number, nextMs = Infin
       ? [event]
       : [],
   )
-  const last = Array.from(groupBy(about, ({ by }) => by).values(), (told) => told.at(-1))
+  const last = Array.from(groupBy(about, ({ by }) => by).values(), (reported) => reported.at(-1))
   const lost = last.flatMap((event) => (event?.type === 'away' ? [event.sinceMs] : []))
   return lost.length > 0 && lost.length === last.length ? Math.max(fromMs, ...lost) : undefined
 }
 
 /** Returns each space's leadership intervals and write gaps. */
-export function reignsOf(
-  past: Past,
-  runs: ReadonlyMap<string, Run>,
-): { readonly reigns: readonly Reign[]; readonly gaps: readonly Gap[] } {
-  const reigns: Reign[] = []
-  const gaps: Gap[] = []
+export function leadershipsOf(
+  past: ClusterHistory,
+  runs: ReadonlyMap<string, Incarnation>,
+): { readonly reigns: readonly Leadership[]; readonly gaps: readonly WriteGap[] } {
+  const reigns: Leadership[] = []
+  const gaps: WriteGap[] = []
   for (const [spaces, leads] of leadsOf(past, runs))
-    for (const [i, { leader, fromMs, stalls, isOlder, ...told }] of leads.entries()) {
+    for (const [i, { leader, fromMs, stalls, isOlder, ...reported }] of leads.entries()) {
       const next = leads[i + 1]
-      const endMs = isOlder ? lostMs(past, leader, fromMs, next?.fromMs) : told.endMs
+      const endMs = isOlder ? lostMs(past, leader, fromMs, next?.fromMs) : reported.endMs
       const toMs = Math.max(fromMs, Math.min(endMs ?? past.toMs, next?.fromMs ?? past.toMs))
       reigns.push({ space: spaces[0], spaces, leader, fromMs, toMs })
       let outMs = endMs === undefined ? undefined : toMs

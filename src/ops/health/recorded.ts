@@ -1,13 +1,13 @@
 /** Finds the intervals that no server recorded. They count as neither uptime nor downtime. */
-import type { Past } from './past.ts'
-import type { Story } from './story.ts'
+import type { ClusterHistory } from './past.ts'
+import type { IncidentReport } from './story.ts'
 
-export type Stretch = { readonly fromMs: number; readonly toMs: number }
+export type Interval = { readonly fromMs: number; readonly toMs: number }
 
-export function unrecordedIn({ fromMs, toMs }: Past, { runs, outages }: Story): readonly Stretch[] {
+export function unrecordedIn({ fromMs, toMs }: ClusterHistory, { runs, outages }: IncidentReport): readonly Interval[] {
   // An interval is known if a server was running, or if it is part of an outage, even with all servers down.
   const known = [...runs, ...outages].toSorted((one, other) => one.fromMs - other.fromMs)
-  const found: Stretch[] = []
+  const found: Interval[] = []
   let knownMs = fromMs
   for (const one of known) {
     if (one.fromMs >= toMs) break

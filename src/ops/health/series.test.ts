@@ -1,17 +1,17 @@
 /** Tests merging the time series of several servers, with null for unrecorded steps. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { HistoryAnswer } from '../../protocol/wire/index.ts'
+import type { EventHistoryResponse } from '../../protocol/wire/index.ts'
 import { rate, series } from './series.ts'
 
 const about = { nowMs: 50_000, mark: '', spaces: {}, events: [], stepMs: 5_000 } as const
-const ONE: HistoryAnswer = {
+const ONE: EventHistoryResponse = {
   ...about,
   name: 'S1',
   from: 2,
   columns: { ranMs: [5_000, 2_500, null, 5_000], writes: [10, 10, null, 5], writeLongestMs: [3, 9, null, 1] },
 }
-const OTHER: HistoryAnswer = {
+const OTHER: EventHistoryResponse = {
   ...about,
   name: 'S2',
   from: 3,

@@ -1,32 +1,32 @@
 /** Merges the servers' metric time series. Step indexes are the same on all servers. */
-import type { HistoryAnswer, PastFigure } from '../../protocol/wire/index.ts'
-import { foldFigures, PAST_FIGURES } from '../../protocol/wire/index.ts'
+import type { EventHistoryResponse, HistoryMetric } from '../../protocol/wire/index.ts'
+import { aggregateMetric, HISTORY_METRICS } from '../../protocol/wire/index.ts'
 
 /** A time range and its resolution. Both ends are rounded down to whole steps. */
 export type StepRange = { readonly fromMs: number; readonly toMs: number; readonly stepMs: number }
 
 /** Series are downsampled to this many points for display. */
-const MOST_POINTS = 360
+const MAX_POINTS = 360
 
-/** Merges one metric across servers, downsampled to `mostPoints`. Null where no server recorded it. */
+/** Merges one metric across servers, downsampled to `maxPoints`. Null where no server recorded it. */
 export function series(
-  answers: readonly HistoryAnswer[],
+  answers: readonly EventHistoryResponse[],
   range: StepRange,
-  figure: PastFigure,
-  mostPoints: number = MOST_POINTS,
+  metric: HistoryMetric,
+  maxPoints: number = MAX_POINTS,
 ): (number | null)[] {
   const { fromMs, toMs, stepMs } = range
   const first = Math.floor(fromMs / stepMs)
   const steps = Math.max(0, Math.floor(toMs / stepMs) - first)
-  const wide = Math.max(1, Math.ceil(steps / mostPoints))
+  const wide = Math.max(1, Math.ceil(steps / maxPoints))
   const points = Array.from({ length: Math.ceil(steps / wide) }, (): number | null => null)
   for (const answer of answers) {
     if (answer.stepMs !== stepMs) continue
-    for (const [i, value] of (answer.columns?.[figure] ?? []).entries()) {
+    for (const [i, value] of (answer.columns?.[metric] ?? []).entries()) {
       const at = Math.floor(((answer.from ?? 0) + i - first) / wide)
       const old = points[at]
       if (value !== null && old !== undefined)
-        points[at] = old === null ? value : foldFigures(PAST_FIGURES[figure], old, value)
+        points[at] = old === null ? value : aggregateMetric(HISTORY_METRICS[metric], old, value)
     }
   }
   return points
@@ -36,18 +36,18 @@ export function series(
  * The per-second rate of a counter, summed over servers. Divides by recorded time, so responses must include `ranMs`.
  */
 export function rate(
-  answers: readonly HistoryAnswer[],
+  answers: readonly EventHistoryResponse[],
   range: StepRange,
-  figure: PastFigure,
-  mostPoints: number = MOST_POINTS,
+  metric: HistoryMetric,
+  maxPoints: number = MAX_POINTS,
 ): (number | null)[] {
   const rates = answers.map((answer) => {
-    const ran = series([answer], range, 'ranMs', mostPoints)
-    return series([answer], range, figure, mostPoints).map((sum, i) =>
+    const ran = series([answer], range, 'ranMs', maxPoints)
+    return series([answer], range, metric, maxPoints).map((sum, i) =>
       sum === null || !ran[i] ? null : (sum / ran[i]) * 1_000,
     )
   })
-  return series([], range, figure, mostPoints).map((_, i) => {
+  return series([], range, metric, maxPoints).map((_, i) => {
     const known = rates.flatMap((one) => one[i] ?? [])
     return known.length === 0 ? null : known.reduce((sum, one) => sum + one, 0)
   })

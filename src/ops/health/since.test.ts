@@ -1,34 +1,43 @@
 /** Tests the onset of findings, the causes of slow writes, and the disk growth forecast. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { HistoryAnswer, PastEvent, PastFigure } from '../../protocol/wire/index.ts'
+import type { EventHistoryResponse, HistoryEvent, HistoryMetric } from '../../protocol/wire/index.ts'
 import type { Finding } from './findings.ts'
 import { examineGrowth } from './growth.ts'
-import { joinPast } from './past.ts'
+import { mergeHistories } from './past.ts'
 import { withSince } from './since.ts'
 import { aboutSlowWrites, examineSlowWrites, slowWritesIn } from './slow-writes.ts'
-import { storyOf } from './story.ts'
+import { incidentReportOf } from './story.ts'
 
 const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS
 const SERVERS = ['S1', 'S2', 'S3'] as const
 const NOW_MS = 1_000 * HOUR_MS
 
-type Columns = Partial<Record<PastFigure, readonly (number | null)[]>>
+type Columns = Partial<Record<HistoryMetric, readonly (number | null)[]>>
 
 /** A server's response whose last steps have these metrics. */
-function server(name: string, columns: Columns, events: readonly PastEvent[] = [], stepMs = MINUTE_MS): HistoryAnswer {
+function server(
+  name: string,
+  columns: Columns,
+  events: readonly HistoryEvent[] = [],
+  stepMs = MINUTE_MS,
+): EventHistoryResponse {
   const length = Math.max(0, ...Object.values(columns).map((column) => column.length))
   const spaces = { 1: { name: 'default', servers: SERVERS }, 2: { name: 'orders', servers: SERVERS } }
   return { name, nowMs: NOW_MS, mark: '', spaces, events, stepMs, from: NOW_MS / stepMs - length + 1, columns }
 }
 
 /** Returns how many minutes ago each finding began. */
-function minutes(findings: readonly Partial<Finding>[], events: readonly PastEvent[], columns: Columns = {}): unknown {
+function minutes(
+  findings: readonly Partial<Finding>[],
+  events: readonly HistoryEvent[],
+  columns: Columns = {},
+): unknown {
   const answers = SERVERS.map((name) => server(name, name === 'S1' ? columns : {}, events))
   const told = new Map(answers.map((answer) => [answer.name, answer.name === 'S3' ? undefined : answer]))
-  const past = joinPast(told, 24 * HOUR_MS)
-  const known = { past, story: storyOf(past), answers, diskBytesOf: () => 100 }
+  const past = mergeHistories(told, 24 * HOUR_MS)
+  const known = { past, story: incidentReportOf(past), answers, diskBytesOf: () => 100 }
   const whole = findings.map((finding): Finding => ({
     code: '',
     severity: 'error',
@@ -42,10 +51,10 @@ function minutes(findings: readonly Partial<Finding>[], events: readonly PastEve
 
 const ago = (min: number): number => NOW_MS - min * MINUTE_MS
 let number = 0
-const event = (by: string, min: number, news: object): PastEvent =>
-  ({ by, run: `${by}.1`, number: ++number, atMs: ago(min), ...news }) as PastEvent
+const event = (by: string, min: number, news: object): HistoryEvent =>
+  ({ by, run: `${by}.1`, number: ++number, atMs: ago(min), ...news }) as HistoryEvent
 
-const LOST: readonly PastEvent[] = [
+const LOST: readonly HistoryEvent[] = [
   ...SERVERS.map((name) => event(name, 600, { type: 'started' })),
   event('S1', 599, { type: 'leads', term: 2, spaces: '1-2' }),
   event('S1', 30, { type: 'away', server: 'S3', sinceMs: ago(30) }),

@@ -1,19 +1,19 @@
 /** Finds when each finding began, from the servers' event history and metrics. */
-import type { HistoryAnswer, PastFigure } from '../../protocol/wire/index.ts'
+import type { EventHistoryResponse, HistoryMetric } from '../../protocol/wire/index.ts'
 import type { Finding } from './findings.ts'
-import type { Past } from './past.ts'
-import type { Story } from './story.ts'
+import type { ClusterHistory } from './past.ts'
+import type { IncidentReport } from './story.ts'
 
-export type KnownPast = {
-  readonly past: Past
-  readonly story: Story
+export type KnownHistory = {
+  readonly past: ClusterHistory
+  readonly story: IncidentReport
   /** Each server's response, with per-minute metrics. */
-  readonly answers: readonly HistoryAnswer[]
+  readonly answers: readonly EventHistoryResponse[]
   /** Returns the size of a server's disk in bytes. */
   readonly diskBytesOf: (server: string) => number | undefined
 }
 
-type SinceOf = (finding: Finding, known: KnownPast) => number | undefined
+type SinceOf = (finding: Finding, known: KnownHistory) => number | undefined
 
 /** A recurring problem counts as continuous while its gaps are shorter than this. */
 const PAUSE_MS = 3_600_000
@@ -42,7 +42,7 @@ const disconnection: SinceOf = ({ server, peer }, { past }) => {
 }
 
 /** Returns a `SinceOf` that finds when a server's metric turned bad. */
-function figure(name: PastFigure, isBad: (value: number, diskBytes: number) => boolean): SinceOf {
+function metricOnset(name: HistoryMetric, isBad: (value: number, diskBytes: number) => boolean): SinceOf {
   return ({ server }, { answers, diskBytesOf }) => {
     const answer = answers.find((one) => one.name === server)
     const { from = 0, stepMs = 1, columns, nowMs = 0 } = answer ?? {}
@@ -71,14 +71,14 @@ const SINCE: Readonly<Record<string, SinceOf>> = {
   'files-without-quorum': outage,
   'cut-off': disconnection,
   'peer-unreachable': disconnection,
-  'slow-disk': figure('syncMs', (value) => value > SLOW_MS),
-  'slow-loop': figure('lateMs', (value) => value > SLOW_MS),
-  'disk-full': figure('freeBytes', (value, diskBytes) => value < diskBytes * LOW_DISK),
-  'disk-nearly-full': figure('freeBytes', (value, diskBytes) => value < diskBytes * LOW_DISK),
+  'slow-disk': metricOnset('syncMs', (value) => value > SLOW_MS),
+  'slow-loop': metricOnset('lateMs', (value) => value > SLOW_MS),
+  'disk-full': metricOnset('freeBytes', (value, diskBytes) => value < diskBytes * LOW_DISK),
+  'disk-nearly-full': metricOnset('freeBytes', (value, diskBytes) => value < diskBytes * LOW_DISK),
 }
 
 /** Sets `sinceMs` on each finding whose start the history shows. */
-export function withSince(findings: readonly Finding[], known: KnownPast): readonly Finding[] {
+export function withSince(findings: readonly Finding[], known: KnownHistory): readonly Finding[] {
   return findings.map((finding) => {
     const sinceMs = finding.sinceMs ?? SINCE[finding.code]?.(finding, known)
     return sinceMs === undefined ? finding : { ...finding, sinceMs }

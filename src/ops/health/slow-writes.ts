@@ -1,14 +1,14 @@
 /** Explains slow writes by correlating them with disk, event loop and CPU metrics of the same time steps. */
-import type { HistoryAnswer, PastFigure } from '../../protocol/wire/index.ts'
+import type { EventHistoryResponse, HistoryMetric } from '../../protocol/wire/index.ts'
 import type { Finding } from './findings.ts'
 import type { StepRange } from './series.ts'
 import { series } from './series.ts'
-import { listOf, spanOf } from './spans.ts'
-import type { Past } from './past.ts'
-import type { Outage, Story, Told } from './story.ts'
+import { formatList, formatDuration } from './spans.ts'
+import type { ClusterHistory } from './past.ts'
+import type { Outage, IncidentReport, Incident } from './story.ts'
 
 /** The metrics that must be fetched to explain slow writes. */
-export const FIGURES_OF_SLOWNESS: readonly PastFigure[] = [
+export const SLOW_WRITE_METRICS: readonly HistoryMetric[] = [
   ...(['ranMs', 'writes', 'slowWrites', 'writeLongestMs', 'syncMs', 'lateMs', 'cpuMs', 'inBytes'] as const),
 ]
 
@@ -23,8 +23,8 @@ export type SlowWrites = {
 }
 
 /** Minimum count and fraction of slow writes for a finding. */
-const LEAST_SLOW = 20
-const LEAST_PART = 0.01
+const MIN_SLOW_WRITES = 20
+const MIN_SLOW_FRACTION = 0.01
 const SLOW_MS = 100
 const BUSY = 0.9
 const LARGE_BYTES = 256 * 1024
@@ -39,7 +39,7 @@ type Span = Pick<Outage, 'fromMs' | 'toMs'>
 
 /** Returns undefined if too few writes were slow. Ignores steps during an outage, which explains them already. */
 export function slowWritesIn(
-  answers: readonly HistoryAnswer[],
+  answers: readonly EventHistoryResponse[],
   range: StepRange,
   outages: readonly Span[] = [],
 ): SlowWrites | undefined {
@@ -48,12 +48,12 @@ export function slowWritesIn(
   const isOut = (step: number): boolean =>
     outages.some((one) => one.fromMs < timeOf(step + 1) && (one.toMs ?? Infinity) + stepMs > timeOf(step))
 
-  const all = (figure: PastFigure, of = answers): readonly number[] =>
+  const all = (figure: HistoryMetric, of = answers): readonly number[] =>
     series(of, range, figure, Infinity).map((value) => value ?? 0)
   const slow = all('slowWrites').map((count, step) => (isOut(step) ? 0 : count))
   const [writes, longest, received] = [all('writes'), all('writeLongestMs'), all('inBytes')]
   const sum = (values: readonly number[]): number => values.reduce((so, one) => so + one, 0)
-  if (sum(slow) < Math.max(LEAST_SLOW, sum(writes) * LEAST_PART)) return undefined
+  if (sum(slow) < Math.max(MIN_SLOW_WRITES, sum(writes) * MIN_SLOW_FRACTION)) return undefined
   const steps = slow.flatMap((count, at) => (count > 0 ? [at] : []))
   const most = (values: readonly number[], at: readonly number[]): number =>
     Math.max(0, ...at.map((i) => values[i] ?? 0))
@@ -64,17 +64,17 @@ export function slowWritesIn(
     return [
       {
         of: (at) => (sync?.[at] ?? 0) > SLOW_MS,
-        say: (at) => `The disk of ${name} took up to ${spanOf(most(sync ?? [], at))} to store them.`,
+        say: (at) => `The disk of ${name} took up to ${formatDuration(most(sync ?? [], at))} to store them.`,
         fix: `Give the data directory of ${name} an SSD of its own.`,
       },
       {
         of: (at) => (late?.[at] ?? 0) > SLOW_MS && isBusy(at),
-        say: (at) => `${name} was busy, and up to ${spanOf(most(late ?? [], at))} late with everything.`,
+        say: (at) => `${name} was busy, and up to ${formatDuration(most(late ?? [], at))} late with everything.`,
         fix: `Spread the load over more servers, or give ${name} a faster processor.`,
       },
       {
         of: (at) => (late?.[at] ?? 0) > SLOW_MS && !isBusy(at),
-        say: (at) => `${name} stood still for up to ${spanOf(most(late ?? [], at))}, although it was not busy.`,
+        say: (at) => `${name} stood still for up to ${formatDuration(most(late ?? [], at))}, although it was not busy.`,
         fix: `Look what else takes the processor of ${name}, or pauses its machine.`,
       },
     ]
@@ -100,33 +100,33 @@ export function slowWritesIn(
 }
 
 /** Returns the incidents, plus an entry for slow writes if there were any. */
-export function toldWithSlowness(
-  story: Story,
-  { fromMs, toMs }: Past,
-  answers: readonly HistoryAnswer[],
+export function incidentsWithSlowWrites(
+  report: IncidentReport,
+  { fromMs, toMs }: ClusterHistory,
+  answers: readonly EventHistoryResponse[],
   stepMs: number,
-): readonly Told[] {
-  const slow = slowWritesIn(answers, { fromMs, toMs: toMs + stepMs, stepMs }, story.outages)
-  if (slow === undefined) return story.told
-  const told: Told = { atMs: slow.fromMs, toMs: slow.toMs, text: aboutSlowWrites(slow), isOutage: false }
-  return [...story.told, told].toSorted((one, other) => other.atMs - one.atMs)
+): readonly Incident[] {
+  const slow = slowWritesIn(answers, { fromMs, toMs: toMs + stepMs, stepMs }, report.outages)
+  if (slow === undefined) return report.told
+  const incident: Incident = { atMs: slow.fromMs, toMs: slow.toMs, text: aboutSlowWrites(slow), isOutage: false }
+  return [...report.told, incident].toSorted((one, other) => other.atMs - one.atMs)
 }
 
 /** Describes slow writes in one line of the incident list. */
 export function aboutSlowWrites({ longestMs, causes }: SlowWrites): string {
-  return [`Writes took up to ${spanOf(longestMs)}.`, ...causes.slice(0, 2)].join(' ')
+  return [`Writes took up to ${formatDuration(longestMs)}.`, ...causes.slice(0, 2)].join(' ')
 }
 
 /** Reports slow writes, with all likely causes as evidence. */
 export function examineSlowWrites(
-  answers: readonly HistoryAnswer[],
+  answers: readonly EventHistoryResponse[],
   range: StepRange,
   outages: readonly Span[],
 ): readonly Finding[] {
   const found = slowWritesIn(answers, range, outages)
   if (found === undefined) return []
   const { longestMs, slow, causes, fix, fromMs } = found
-  const what = `Writes were slow: ${slow} took longer than 128 ms, and one ${spanOf(longestMs)}.`
-  const evidence = causes.length === 0 ? [`seen by ${listOf(answers.map(({ name }) => name))}`] : causes
+  const what = `Writes were slow: ${slow} took longer than 128 ms, and one ${formatDuration(longestMs)}.`
+  const evidence = causes.length === 0 ? [`seen by ${formatList(answers.map(({ name }) => name))}`] : causes
   return [{ code: 'slow-writes', severity: 'warning', what, evidence, fix, sinceMs: fromMs }]
 }

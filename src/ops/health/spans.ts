@@ -1,21 +1,21 @@
 /** Formats durations and lists of names. */
 
 /** A no-break space, which keeps a number with its unit. */
-const JOINED = '\u00a0'
+const NO_BREAK_SPACE = '\u00a0'
 
 /** Says how long something took, in one unit: `485 ms`, `2.1 s`, `54 s`, `27 min`. */
-export function spanOf(ms: number): string {
-  if (ms < 950) return `${Math.round(ms)}${JOINED}ms`
-  if (ms < 9_950) return `${(ms / 1_000).toFixed(1)}${JOINED}s`
-  if (ms < 119_500) return `${Math.round(ms / 1_000)}${JOINED}s`
-  if (ms < 119.5 * 60_000) return `${Math.round(ms / 60_000)}${JOINED}min`
+export function formatDuration(ms: number): string {
+  if (ms < 950) return `${Math.round(ms)}${NO_BREAK_SPACE}ms`
+  if (ms < 9_950) return `${(ms / 1_000).toFixed(1)}${NO_BREAK_SPACE}s`
+  if (ms < 119_500) return `${Math.round(ms / 1_000)}${NO_BREAK_SPACE}s`
+  if (ms < 119.5 * 60_000) return `${Math.round(ms / 60_000)}${NO_BREAK_SPACE}min`
   return ms < 47.5 * 3_600_000
-    ? `${Math.round(ms / 3_600_000)}${JOINED}h`
-    : `${Math.round(ms / 86_400_000)}${JOINED}days`
+    ? `${Math.round(ms / 3_600_000)}${NO_BREAK_SPACE}h`
+    : `${Math.round(ms / 86_400_000)}${NO_BREAK_SPACE}days`
 }
 
 /** Joins names as in `S1, S2 and 3 more`. */
-export function listOf(names: readonly string[]): string {
+export function formatList(names: readonly string[]): string {
   if (names.length > 4) return `${names.slice(0, 3).join(', ')} and ${names.length - 3} more`
   return names.length < 2 ? (names[0] ?? '') : `${names.slice(0, -1).join(', ')} and ${names.at(-1)}`
 }

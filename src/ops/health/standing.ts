@@ -8,7 +8,7 @@ export type ServerState = 'down' | 'starting' | 'up' | 'paused' | 'stopping'
 /** The Raft term before the first election. */
 const FIRST_TERM = 1
 
-export type Asked = {
+export type ServerProbe = {
   readonly name: string
   /** Undefined if the member list could not be fetched. */
   readonly id?: bigint | undefined
@@ -35,14 +35,14 @@ export type Asked = {
 }
 
 /** The cluster's state, derived from all status responses. */
-export type Standing = {
-  readonly asked: readonly Asked[]
+export type ClusterState = {
+  readonly asked: readonly ServerProbe[]
   readonly leader: number | undefined
   /** Per server: whether it follows the leader or, without a leader, whether it can vote. */
   readonly takesPart: readonly boolean[]
 }
 
-export function standingOf(asked: readonly Asked[]): Standing {
+export function clusterStateOf(asked: readonly ServerProbe[]): ClusterState {
   const statuses = asked.map((server) => server.status)
   const leader = leaderAmong(statuses) ?? unreachedLeader(asked)
   const id = leader === undefined ? undefined : (statuses[leader]?.leader ?? asked[leader]?.id)
@@ -60,7 +60,7 @@ export function standingOf(asked: readonly Asked[]): Standing {
 }
 
 /** Returns the leader named in the highest term, if it is running but unreachable from here. */
-function unreachedLeader(asked: readonly Asked[]): number | undefined {
+function unreachedLeader(asked: readonly ServerProbe[]): number | undefined {
   const highest = Math.max(0, ...asked.map(({ status }) => status?.raftTerm ?? 0))
   const named = new Set(asked.flatMap(({ status }) => (status?.raftTerm === highest ? [status.leader] : [])))
   const at = asked.findIndex(({ id, seenBy }) => seenBy !== undefined && id !== undefined && named.has(id))
@@ -68,50 +68,50 @@ function unreachedLeader(asked: readonly Asked[]): number | undefined {
 }
 
 /** The number of voting members. */
-export function votersIn({ asked }: Standing): number {
+export function votersIn({ asked }: ClusterState): number {
   return asked.filter(isVoter).length
 }
 
-function isVoter({ votes }: Asked): boolean {
+function isVoter({ votes }: ServerProbe): boolean {
   return votes !== false
 }
 
 /** The number of voters that follow the leader, or can vote if there is none. */
-export function takingPart({ asked, takesPart }: Standing): number {
+export function takingPart({ asked, takesPart }: ClusterState): number {
   return asked.filter((server, i) => isVoter(server) && takesPart[i] === true).length
 }
 
 /** Whether a server is known to be running. */
-export function isUp({ status, seenBy }: Asked): boolean {
+export function isUp({ status, seenBy }: ServerProbe): boolean {
   return status !== undefined || seenBy !== undefined
 }
 
 /** The number of running voters. */
-export function votersUp({ asked }: Standing): number {
+export function votersUp({ asked }: ClusterState): number {
   return asked.filter((server) => isVoter(server) && isUp(server)).length
 }
 
 /** Whether a server reports a full disk. It still votes and responds, but stores nothing. */
-export function isFull({ status }: Asked): boolean {
+export function isFull({ status }: ServerProbe): boolean {
   return status?.errors.includes(DISK_FULL_TEXT) === true
 }
 
 /** The participating voters whose disks are full. */
-export function fullVoters({ asked, takesPart }: Standing): readonly Asked[] {
+export function fullVoters({ asked, takesPart }: ClusterState): readonly ServerProbe[] {
   return asked.filter((server, i) => isVoter(server) && takesPart[i] === true && isFull(server))
 }
 
 /** The number of voters that can store a write. */
-export function storing(standing: Standing): number {
+export function storing(standing: ClusterState): number {
   return takingPart(standing) - fullVoters(standing).length
 }
 
-export function isWritable(standing: Standing): boolean {
+export function isWritable(standing: ClusterState): boolean {
   return standing.leader !== undefined && storing(standing) >= majorityOf(votersIn(standing))
 }
 
 /** False during an election. True if there is no quorum, or if all running voters follow one leader. */
-export function isSettled(standing: Standing): boolean {
+export function isSettled(standing: ClusterState): boolean {
   const there = votersUp(standing)
   if (there < majorityOf(votersIn(standing))) return standing.leader === undefined
   return standing.leader !== undefined && takingPart(standing) === there

@@ -1,9 +1,9 @@
 /** Tests the incidents derived from event history transcripts. Each line is an event: `time server event`. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { PastEvent, PastNews } from '../../protocol/wire/index.ts'
-import { joinPast } from './past.ts'
-import { storyOf } from './story.ts'
+import type { HistoryEvent, HistoryEventBody } from '../../protocol/wire/index.ts'
+import { mergeHistories } from './past.ts'
+import { incidentReportOf } from './story.ts'
 
 const SERVERS = ['S1', 'S2', 'S3'] as const
 const NOW_S = 100
@@ -17,7 +17,7 @@ function sentences(
   silent: readonly string[] = [],
   servers: readonly string[] = SERVERS,
 ): readonly string[] {
-  const events: PastEvent[] = []
+  const events: HistoryEvent[] = []
   const runs = new Map<string, number>()
   for (const line of transcript.trim().split('\n')) {
     const [at = '', by = '', type = '', ...fields] = line.trim().split(/\s+/)
@@ -33,7 +33,7 @@ function sentences(
       ...ms('since'),
       ...(given['why'] !== undefined && { why: given['why'] }),
       ...ms('alive'),
-    } as unknown as PastNews
+    } as unknown as HistoryEventBody
     events.push({ by, run: `${by}.${runs.get(by)}`, number: events.length, atMs: Number(at) * 1_000, ...news })
   }
   const spaces = {
@@ -46,7 +46,7 @@ function sentences(
     // The other servers also hold an unresponsive server's events.
     return [name, silent.includes(name) ? undefined : { ...answer, events }] as const
   })
-  const { told: story } = storyOf(joinPast(new Map(told), NOW_S * 1_000))
+  const { told: story } = incidentReportOf(mergeHistories(new Map(told), NOW_S * 1_000))
   return story.toReversed().map(({ text }) => text.replaceAll('\u00a0', ' '))
 }
 

@@ -1,8 +1,8 @@
 /** Turns the event history into a list of incidents in plain sentences, for the console, the CLI and the lab. */
-import type { Away, Gap, Past, Reign, Run } from './past.ts'
-import { awayOf, groupBy, reignsOf, runsOf } from './past.ts'
-import { gapsOfCopies } from './copies.ts'
-import { listOf, spanOf } from './spans.ts'
+import type { Downtime, WriteGap, ClusterHistory, Leadership, Incarnation } from './past.ts'
+import { downtimesOf, groupBy, leadershipsOf, incarnationsOf } from './past.ts'
+import { gapsOfAvailableSpaces } from './copies.ts'
+import { formatList, formatDuration } from './spans.ts'
 
 /** An interval in which these spaces accepted no writes. */
 export type Outage = {
@@ -11,9 +11,9 @@ export type Outage = {
   /** Undefined while ongoing. */
   readonly toMs: number | undefined
   /** The outage's gaps per group of spaces, whose start and end may differ slightly. */
-  readonly gaps: readonly Gap[]
+  readonly gaps: readonly WriteGap[]
 }
-export type Told = {
+export type Incident = {
   readonly atMs: number
   /** Undefined while ongoing. */
   readonly toMs: number | undefined
@@ -21,13 +21,13 @@ export type Told = {
   /** Whether writes were unavailable during the incident. */
   readonly isOutage: boolean
 }
-export type Story = {
+export type IncidentReport = {
   /** The incidents, newest first. */
-  readonly told: readonly Told[]
+  readonly told: readonly Incident[]
   readonly outages: readonly Outage[]
-  readonly reigns: readonly Reign[]
-  readonly away: readonly Away[]
-  readonly runs: readonly Run[]
+  readonly leaderships: readonly Leadership[]
+  readonly away: readonly Downtime[]
+  readonly runs: readonly Incarnation[]
 }
 
 /** A write gap shorter than this is a failover, not an outage. */
@@ -40,50 +40,51 @@ const STARTING_MS = 5_000
 const NEXT_RESTART_MS = 120_000
 
 type Known = {
-  readonly past: Past
-  readonly away: readonly Away[]
+  readonly past: ClusterHistory
+  readonly away: readonly Downtime[]
   /** The server downtimes that an incident already mentions. */
-  readonly explained: Set<Away>
+  readonly explained: Set<Downtime>
 }
 
-export function storyOf(past: Past): Story {
-  const runs = runsOf(past)
-  const away = awayOf(past, runs)
-  const { reigns, gaps: unled } = reignsOf(past, runs)
-  const gaps = [...unled, ...gapsOfCopies(past, runs)].toSorted((one, other) => one.fromMs - other.fromMs)
+export function incidentReportOf(past: ClusterHistory): IncidentReport {
+  const runs = incarnationsOf(past)
+  const away = downtimesOf(past, runs)
+  const { reigns, gaps: unled } = leadershipsOf(past, runs)
+  const gaps = [...unled, ...gapsOfAvailableSpaces(past, runs)].toSorted((one, other) => one.fromMs - other.fromMs)
   const known: Known = { past, away, explained: new Set() }
-  const restarts = restartsIn(away)
+  const restarts = rollingRestartsIn(away)
   const outages: Outage[] = []
-  const told: Told[] = []
+  const incidents: Incident[] = []
   const existing = gaps.filter(({ spaces: [first] }) => past.spaces.has(first))
   for (const together of joined(existing, past.toMs)) {
     const one = aboutGap(known, together, new Set(restarts.flat()))
     if (one === undefined) continue
-    told.push(one)
+    incidents.push(one)
     if (one.isOutage)
       outages.push({ spaces: namesOf(known, together), fromMs: one.atMs, toMs: one.toMs, gaps: together })
   }
-  for (const one of away) if (!known.explained.has(one) && !restarts.flat().includes(one)) told.push(aboutAway(one))
-  for (const chain of restarts) told.push(aboutRestarts(chain, outages, past))
+  for (const one of away)
+    if (!known.explained.has(one) && !restarts.flat().includes(one)) incidents.push(aboutAway(one))
+  for (const chain of restarts) incidents.push(aboutRestarts(chain, outages, past))
   const isRecent = ({ toMs }: { readonly toMs: number | undefined }): boolean =>
     toMs === undefined || toMs >= past.fromMs
   return {
-    told: told.filter(isRecent).toSorted((one, other) => other.atMs - one.atMs),
+    told: incidents.filter(isRecent).toSorted((one, other) => other.atMs - one.atMs),
     outages: outages.filter(isRecent),
-    reigns,
+    leaderships: reigns,
     away,
     runs: [...runs.values()],
   }
 }
 
-const isLong = ({ fromMs, toMs }: Gap, nowMs: number): boolean => (toMs ?? nowMs) - fromMs >= OUTAGE_MS
+const isLong = ({ fromMs, toMs }: WriteGap, nowMs: number): boolean => (toMs ?? nowMs) - fromMs >= OUTAGE_MS
 
 /** True for a gap of an available space, which has no leader. */
-const isOfCopies = ({ before }: Gap): boolean => before === undefined
+const isOfAvailableSpace = ({ before }: WriteGap): boolean => before === undefined
 
 /** Groups simultaneous gaps of different spaces. */
-function joined(gaps: readonly Gap[], nowMs: number): readonly (readonly [Gap, ...Gap[]])[] {
-  const groups: { readonly gaps: [Gap, ...Gap[]]; readonly spaces: Set<number> }[] = []
+function joined(gaps: readonly WriteGap[], nowMs: number): readonly (readonly [WriteGap, ...WriteGap[]])[] {
+  const groups: { readonly gaps: [WriteGap, ...WriteGap[]]; readonly spaces: Set<number> }[] = []
   const isNear = (one = Infinity, other = Infinity): boolean => one === other || Math.abs(one - other) < TOGETHER_MS
   for (const gap of gaps) {
     let at = groups.length - 1
@@ -98,7 +99,7 @@ function joined(gaps: readonly Gap[], nowMs: number): readonly (readonly [Gap, .
       else if (
         isNear(first.toMs, gap.toMs) &&
         isLong(first, nowMs) === isLong(gap, nowMs) &&
-        isOfCopies(first) === isOfCopies(gap) &&
+        isOfAvailableSpace(first) === isOfAvailableSpace(gap) &&
         !spaces.has(gap.spaces[0])
       )
         break
@@ -113,11 +114,15 @@ function joined(gaps: readonly Gap[], nowMs: number): readonly (readonly [Gap, .
   return groups.map((group) => group.gaps)
 }
 
-function namesOf({ past }: Known, gaps: readonly Gap[]): readonly string[] {
+function namesOf({ past }: Known, gaps: readonly WriteGap[]): readonly string[] {
   return [...new Set(gaps.flatMap(({ spaces }) => spaces.map((one) => past.spaces.get(one)?.name ?? '')))]
 }
 
-function aboutGap(known: Known, gaps: readonly [Gap, ...Gap[]], planned: ReadonlySet<Away>): Told | undefined {
+function aboutGap(
+  known: Known,
+  gaps: readonly [WriteGap, ...WriteGap[]],
+  planned: ReadonlySet<Downtime>,
+): Incident | undefined {
   const { past, away, explained } = known
   const fromMs = Math.min(...gaps.map((gap) => gap.fromMs))
   const toMs = gaps.some((gap) => gap.toMs === undefined) ? undefined : Math.max(...gaps.map((gap) => gap.toMs ?? 0))
@@ -132,7 +137,7 @@ function aboutGap(known: Known, gaps: readonly [Gap, ...Gap[]], planned: Readonl
   if (offMs > 0 && lengthMs - offMs < STARTING_MS) {
     for (const one of gone) explained.add(one)
     const whole = past.servers.length === 1 ? `${past.servers[0]} was` : 'All servers were'
-    return { atMs: fromMs, toMs, text: `${whole} stopped for ${spanOf(lengthMs)}.`, isOutage: false }
+    return { atMs: fromMs, toMs, text: `${whole} stopped for ${formatDuration(lengthMs)}.`, isOutage: false }
   }
   const before = [...new Set(gaps.flatMap((gap) => gap.before ?? []))]
   const after = [...new Set(gaps.flatMap((gap) => gap.after ?? []))]
@@ -140,18 +145,18 @@ function aboutGap(known: Known, gaps: readonly [Gap, ...Gap[]], planned: Readonl
   // Do not report quick leader transfers for rebalancing or a rolling restart.
   if (!isOutage && !gone.some((one) => before.includes(one.server) && !planned.has(one))) return undefined
   for (const one of gone) explained.add(one)
-  const names = listOf(namesOf(known, gaps))
+  const names = formatList(namesOf(known, gaps))
   const why = whyOf(known, gaps, gone, before, after)
   const what = isOutage
-    ? `For ${spanOf(lengthMs)}${toMs === undefined ? ' until now' : ''} nothing could be written to ${names}, because ${why}.`
-    : `Within ${spanOf(lengthMs)} ${names} got another leader, because ${why}.`
+    ? `For ${formatDuration(lengthMs)}${toMs === undefined ? ' until now' : ''} nothing could be written to ${names}, because ${why}.`
+    : `Within ${formatDuration(lengthMs)} ${names} got another leader, because ${why}.`
   const isNew = after.length > 0 && after.join() !== before.join()
-  const then = isNew ? ` ${listOf(after)} led from then on.` : ''
+  const then = isNew ? ` ${formatList(after)} led from then on.` : ''
   return { atMs: fromMs, toMs, text: `${what}${then}${gone.map(backAfter).join('')}`, isOutage }
 }
 
 /** Returns the largest set of servers that were down at the same time during the gap. */
-function awayTogether(gone: readonly Away[], fromMs: number): readonly Away[] {
+function awayTogether(gone: readonly Downtime[], fromMs: number): readonly Downtime[] {
   const groups = gone.map((one) => {
     const atMs = Math.max(one.fromMs, fromMs)
     return gone.filter((other) => other === one || (other.fromMs <= atMs && (other.toMs ?? Infinity) > atMs))
@@ -160,30 +165,30 @@ function awayTogether(gone: readonly Away[], fromMs: number): readonly Away[] {
 }
 
 /** Names the down servers that cost the quorum, or returns undefined if that was not the cause. */
-function missingOf({ past }: Known, gaps: readonly Gap[], gone: readonly Away[]): string | undefined {
-  const copies = gaps.map(({ spaces: [first] }) => past.spaces.get(first)?.servers ?? past.servers)
+function missingOf({ past }: Known, gaps: readonly WriteGap[], gone: readonly Downtime[]): string | undefined {
+  const replicaSets = gaps.map(({ spaces: [first] }) => past.spaces.get(first)?.servers ?? past.servers)
   const absent = awayTogether(gone, Math.min(...gaps.map(({ fromMs }) => fromMs))).filter(({ server }) =>
-    copies.some((servers) => servers.includes(server)),
+    replicaSets.some((servers) => servers.includes(server)),
   )
   const names = [...new Set(absent.map(({ server }) => server))]
   const hasLost = (servers: readonly string[]): boolean =>
     names.filter((name) => servers.includes(name)).length * 2 >= servers.length
-  if (names.length === 0 || !copies.every(hasLost)) return undefined
+  if (names.length === 0 || !replicaSets.every(hasLost)) return undefined
   const ways = new Set(absent.map(({ how }) => how))
   const how = ways.size === 1 ? (absent[0]?.how ?? '') : 'was away'
   const verb = names.length > 1 ? how.replace('was ', 'were ') : how
-  const [size = 0, ...otherSizes] = new Set(copies.map(({ length }) => length))
-  if (past.servers.length === 1) return `${listOf(names)} ${verb}`
-  if (gaps.every(isOfCopies)) return `${listOf(names)} ${verb}, and there is no other copy`
+  const [size = 0, ...otherSizes] = new Set(replicaSets.map(({ length }) => length))
+  if (past.servers.length === 1) return `${formatList(names)} ${verb}`
+  if (gaps.every(isOfAvailableSpace)) return `${formatList(names)} ${verb}, and there is no other copy`
   // Spaces with different replication factors have different quorums, so omit the numbers.
-  if (otherSizes.length > 0) return `${listOf(names)} ${verb}`
-  if (size === 1) return `${listOf(names)} ${verb}, and there is no other copy`
+  if (otherSizes.length > 0) return `${formatList(names)} ${verb}`
+  if (size === 1) return `${formatList(names)} ${verb}, and there is no other copy`
   const what = size === past.servers.length ? 'servers' : 'copies'
-  return `${listOf(names)} ${verb}, and ${Math.floor(size / 2) + 1} of ${size} ${what} are needed`
+  return `${formatList(names)} ${verb}, and ${Math.floor(size / 2) + 1} of ${size} ${what} are needed`
 }
 
 /** Wording for the causes of write outages with servers running. */
-const REFUSALS: Readonly<Record<NonNullable<Gap['why']>, string>> = {
+const OUTAGE_CAUSES: Readonly<Record<NonNullable<WriteGap['why']>, string>> = {
   quota: 'the quota was reached',
   damage: 'a copy was damaged',
   disks: 'no copy that ran could store anything, as happens if disks are full or hang',
@@ -191,8 +196,8 @@ const REFUSALS: Readonly<Record<NonNullable<Gap['why']>, string>> = {
 
 function whyOf(
   known: Known,
-  gaps: readonly [Gap, ...Gap[]],
-  gone: readonly Away[],
+  gaps: readonly [WriteGap, ...WriteGap[]],
+  gone: readonly Downtime[],
   before: readonly string[],
   after: readonly string[],
 ): string {
@@ -200,11 +205,11 @@ function whyOf(
   const fromMs = Math.min(...gaps.map((gap) => gap.fromMs))
   const toMs = Math.max(...gaps.map((gap) => gap.toMs ?? past.toMs))
   const [{ why }] = gaps
-  if (why !== undefined && gaps.every((gap) => gap.why === why)) return REFUSALS[why]
+  if (why !== undefined && gaps.every((gap) => gap.why === why)) return OUTAGE_CAUSES[why]
   const missing = missingOf(known, gaps, gone)
   if (missing !== undefined) return missing
   // The replicas have moved since, so the servers that were down cannot be named.
-  if (gaps.every(isOfCopies)) return 'no copy ran'
+  if (gaps.every(isOfAvailableSpace)) return 'no copy ran'
   const leaders = gone.filter(({ server }) => before.includes(server))
   if (leaders.length > 0) return leaders.map(({ server, how }) => `${server} led and ${how}`).join(', and ')
   const cut = past.events.flatMap((event) =>
@@ -212,7 +217,7 @@ function whyOf(
       ? [event.by, event.server]
       : [],
   )
-  const led = `${listOf(before)} led and`
+  const led = `${formatList(before)} led and`
   // A leader that recorded no events gives no more specific cause.
   if (before.every((name) => past.events.every(({ by }) => by !== name))) return `${led} stopped answering`
   if (before.some((name) => cut.includes(name)))
@@ -222,18 +227,18 @@ function whyOf(
     : `${led} did not answer in time`
 }
 
-function backAfter({ server, fromMs, toMs }: Away): string {
-  return toMs === undefined ? '' : ` ${server} was back after ${spanOf(toMs - fromMs)}.`
+function backAfter({ server, fromMs, toMs }: Downtime): string {
+  return toMs === undefined ? '' : ` ${server} was back after ${formatDuration(toMs - fromMs)}.`
 }
 
-function aboutAway(one: Away): Told {
+function aboutAway(one: Downtime): Incident {
   const { server, fromMs, toMs, how } = one
   return { atMs: fromMs, toMs, text: `${server} ${how}. Everything went on.${backAfter(one)}`, isOutage: false }
 }
 
 /** Finds rolling restarts, as in an upgrade, so that each is reported as one incident. */
-function restartsIn(away: readonly Away[]): readonly (readonly [Away, ...Away[]])[] {
-  const chains: [Away, ...Away[]][] = []
+function rollingRestartsIn(away: readonly Downtime[]): readonly (readonly [Downtime, ...Downtime[]])[] {
+  const chains: [Downtime, ...Downtime[]][] = []
   for (const one of away) {
     if (one.how !== 'was stopped' || one.toMs === undefined) continue
     const chain = chains.at(-1)
@@ -249,12 +254,16 @@ function restartsIn(away: readonly Away[]): readonly (readonly [Away, ...Away[]]
   return chains.filter(({ length }) => length > 1)
 }
 
-function aboutRestarts(chain: readonly [Away, ...Away[]], outages: readonly Outage[], { toMs: nowMs }: Past): Told {
+function aboutRestarts(
+  chain: readonly [Downtime, ...Downtime[]],
+  outages: readonly Outage[],
+  { toMs: nowMs }: ClusterHistory,
+): Incident {
   const names = [...groupBy(chain, ({ server }) => server).keys()]
   const longestMs = Math.max(...chain.map(({ fromMs, toMs = nowMs }) => toMs - fromMs))
   const [{ fromMs }] = chain
   const toMs = chain.at(-1)?.toMs
   const isCalm = !outages.some((one) => one.fromMs < (toMs ?? nowMs) && (one.toMs ?? nowMs) > fromMs)
-  const text = `${listOf(names)} were restarted one after another, each within ${spanOf(longestMs)}.`
+  const text = `${formatList(names)} were restarted one after another, each within ${formatDuration(longestMs)}.`
   return { atMs: fromMs, toMs, text: `${text}${isCalm ? ' Everything went on.' : ''}`, isOutage: false }
 }

@@ -1,10 +1,10 @@
 /** Findings for what could not be examined, so that missing data does not look healthy. */
 import type { Scrape } from './figures.ts'
 import type { Finding } from './findings.ts'
-import type { Standing } from './standing.ts'
+import type { ClusterState } from './standing.ts'
 
 /** Reports servers that answer, but whose metrics could not be read. `scrapes` are in the order of the servers. */
-export function unreadMetrics({ asked }: Standing, scrapes: readonly (Scrape | undefined)[]): readonly Finding[] {
+export function unreadMetrics({ asked }: ClusterState, scrapes: readonly (Scrape | undefined)[]): readonly Finding[] {
   const silent = asked.filter(({ status }, i) => status !== undefined && scrapes[i] === undefined)
   return silent.map(({ name, address }) => ({
     code: 'metrics-unread',

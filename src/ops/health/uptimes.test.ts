@@ -1,7 +1,7 @@
 /** Tests the availability percentage of a space. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { DaysOfSpace, HistoryAnswer } from '../../protocol/wire/index.ts'
+import type { DaysOfSpace, EventHistoryResponse } from '../../protocol/wire/index.ts'
 import { uptimes } from './uptimes.ts'
 
 const HOUR_MS = 3_600_000
@@ -10,7 +10,7 @@ const TODAY = 20_800
 const NOW_MS = TODAY * 24 * HOUR_MS + 12 * HOUR_MS
 
 /** A server that has run for so many hours until now. */
-function server(name: string, ranHours: number, days: Readonly<Record<string, DaysOfSpace>>): HistoryAnswer {
+function server(name: string, ranHours: number, days: Readonly<Record<string, DaysOfSpace>>): EventHistoryResponse {
   return {
     name,
     nowMs: NOW_MS,

@@ -1,5 +1,5 @@
 /** Computes each space's daily downtime and availability from the servers' counters. */
-import type { HistoryAnswer } from '../../protocol/wire/index.ts'
+import type { EventHistoryResponse } from '../../protocol/wire/index.ts'
 import { series } from './series.ts'
 
 const HOUR_MS = 3_600_000
@@ -20,7 +20,7 @@ export type Uptime = {
  * Returns uptime by space name. The responses must be fetched with `also=days&step=3600000&figures=ranMs`. A sharded
  * space counts as down while any of its shards is.
  */
-export function uptimes(answers: readonly HistoryAnswer[]): ReadonlyMap<string, Uptime> {
+export function uptimes(answers: readonly EventHistoryResponse[]): ReadonlyMap<string, Uptime> {
   const nowMs = Math.max(0, ...answers.map((answer) => answer.nowMs))
   const today = Math.floor(nowMs / DAY_MS)
   const firstDay = today - DAYS + 1
@@ -35,13 +35,13 @@ export function uptimes(answers: readonly HistoryAnswer[]): ReadonlyMap<string, 
   )
   const found = new Map<string, { since: number; readonly downMs: number[] }>()
   for (const { days, spaces } of answers)
-    for (const [number, told] of Object.entries(days ?? {})) {
+    for (const [number, counted] of Object.entries(days ?? {})) {
       const name = spaces[number]?.name
       if (name === undefined) continue
-      const space = found.get(name) ?? { since: told.since, downMs: Array.from({ length: DAYS }, () => 0) }
+      const space = found.get(name) ?? { since: counted.since, downMs: Array.from({ length: DAYS }, () => 0) }
       found.set(name, space)
-      space.since = Math.min(space.since, told.since)
-      for (const [day, downMs] of Object.entries(told.downMs)) {
+      space.since = Math.min(space.since, counted.since)
+      for (const [day, downMs] of Object.entries(counted.downMs)) {
         const at = Number(day) - firstDay
         if (at in space.downMs) space.downMs[at] = Math.max(space.downMs[at] ?? 0, downMs)
       }

@@ -1,36 +1,36 @@
 /** Determines each server's Skein version and the cluster feature level. */
-import { LEVELS, versionKnowing } from '../../platform/base/index.ts'
-import type { Asked, Standing } from './standing.ts'
+import { LEVELS, versionAtLevel } from '../../platform/base/index.ts'
+import type { ServerProbe, ClusterState } from './standing.ts'
 
 /**
  * Each server's version, in the order of `asked`. Undefined for etcd or if unknown. Servers of 0.1.0 report no version,
  * and differ from etcd only by having Skein peers.
  */
-export function versionsIn({ asked }: Standing): readonly (string | undefined)[] {
+export function versionsIn({ asked }: ClusterState): readonly (string | undefined)[] {
   const isSkein = asked.some(({ status }) => status?.knownLevel !== undefined)
   return asked.map(({ status, versionSeen }) => {
     if (status === undefined) return versionSeen
-    return status.skeinVersion || (isSkein ? versionKnowing(status.knownLevel ?? 0) : undefined)
+    return status.skeinVersion || (isSkein ? versionAtLevel(status.knownLevel ?? 0) : undefined)
   })
 }
 
 /** The cluster feature level: the highest that any server reports. */
-export function levelIn({ asked }: Standing): number {
+export function levelIn({ asked }: ClusterState): number {
   return Math.max(0, ...asked.map(({ status }) => status?.level ?? 0))
 }
 
 /** The highest feature level that all servers support. 0 if any server does not respond. */
-export function commonLevelIn({ asked }: Standing): number {
+export function commonLevelIn({ asked }: ClusterState): number {
   return Math.min(...asked.map(({ status }) => status?.knownLevel ?? 0))
 }
 
 /** True if all servers respond and support a higher feature level than the cluster uses. */
-export function canFinishUpgrade(standing: Standing): boolean {
+export function canFinishUpgrade(standing: ClusterState): boolean {
   const common = commonLevelIn(standing)
   // Servers below this feature level cannot finish an upgrade.
   return common >= LEVELS.commands && levelIn(standing) < common
 }
 
 /** Whether a server is known to be too old for an event history. Silence alone says nothing about its version. */
-export const keepsNoHistory = ({ status }: Asked): boolean =>
+export const keepsNoHistory = ({ status }: ServerProbe): boolean =>
   status !== undefined && (status.knownLevel ?? 0) < LEVELS.events

@@ -1,14 +1,17 @@
 /** Uses peers' connection metrics to find members that are running but unreachable from here. */
 import type { Scrape } from './figures.ts'
-import type { Asked } from './standing.ts'
+import type { ServerProbe } from './standing.ts'
 
 /** Returns whether it is still unknown if the server runs. */
-export function isInDoubt({ status, process }: Asked): boolean {
+export function isInDoubt({ status, process }: ServerProbe): boolean {
   return status === undefined && process === undefined
 }
 
 /** Sets `seenBy` on unreachable members that a peer is connected to. `scrapes` parallels `asked`. */
-export function withWitnesses(asked: readonly Asked[], scrapes: readonly (Scrape | undefined)[]): readonly Asked[] {
+export function withPeerConnections(
+  asked: readonly ServerProbe[],
+  scrapes: readonly (Scrape | undefined)[],
+): readonly ServerProbe[] {
   const witnesses = asked.flatMap(({ name }, i) => {
     const metrics = scrapes[i]
     return metrics === undefined ? [] : [{ name, peers: connectedPeers(metrics), versions: versionsOfPeers(metrics) }]

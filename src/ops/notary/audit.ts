@@ -22,7 +22,7 @@ export type Difference = {
 }
 
 /** The largest number of differences that are reported. */
-const MOST_DIFFERENCES = 100
+const MAX_DIFFERENCES = 100
 
 export async function audit(client: Client, journal: Journal): Promise<Audit> {
   // Capture the revision first: the notary may sign more during the audit.
@@ -51,7 +51,7 @@ async function compare(
   const differences: Difference[] = []
   let equal = 0
   const differ = (difference: Difference): void => {
-    if (differences.length < MOST_DIFFERENCES) differences.push(difference)
+    if (differences.length < MAX_DIFFERENCES) differences.push(difference)
   }
   const signed = journal.between(from, to)
   let next = await signed.next()
@@ -62,13 +62,13 @@ async function compare(
   }
   // Revision 1 is that of an empty space, and a watch would wait for its changes.
   if (from <= reached && reached > 1)
-    for await (const told of changes(client, from, reached)) {
-      await skipTo(told.revision)
+    for await (const observed of changes(client, from, reached)) {
+      await skipTo(observed.revision)
       const leaf: Leaf | undefined = next.done === true ? undefined : next.value
-      const isSame = leaf?.revision === told.revision && equalBytes(leaf.hash, told.hash)
+      const isSame = leaf?.revision === observed.revision && equalBytes(leaf.hash, observed.hash)
       if (isSame) equal++
-      else differ({ revision: told.revision, key: told.key })
-      if (leaf?.revision === told.revision) next = await signed.next()
+      else differ({ revision: observed.revision, key: observed.key })
+      if (leaf?.revision === observed.revision) next = await signed.next()
     }
   await skipTo(to + 1)
   return { from, to, equal, differences }

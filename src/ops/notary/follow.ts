@@ -14,7 +14,7 @@ import type { Leaf } from './leaves.ts'
 import { areEqual } from './leaves.ts'
 
 /** Backpressure: stop reading the watch when this many changes are unsigned. */
-const MOST_WAITING = 10_000
+const MAX_UNSIGNED = 10_000
 /** A full disk is tried again after this time. */
 const DISK_RETRY_MS = 1_000
 
@@ -59,19 +59,19 @@ export async function follow(options: FollowOptions): Promise<void> {
   if (now < last) return end(journal, `revision ${last} was signed, and now the space has only revision ${now}`)
   const watched = client.watch({ prefix: '', startRevision: Math.max(last, note.first), signal })
   const writer = createWriter(options, watched)
-  let doubt: unknown
+  let auditError: unknown
   const compared = last === 0 ? Promise.resolve() : compareAll(client, journal)
   compared.catch((error: unknown) => {
-    doubt = error
+    auditError = error
     watched.close()
   })
   try {
     let isKnown = last === 0
     for await (const batch of watched) {
-      const told = leavesOf(batch)
-      const again = isKnown ? 0 : told.findIndex(({ revision }) => revision !== last)
-      const added = again === -1 ? [] : told.slice(again)
-      if (!isKnown && !(await isSigned(journal, told.slice(0, told.length - added.length))))
+      const observed = leavesOf(batch)
+      const again = isKnown ? 0 : observed.findIndex(({ revision }) => revision !== last)
+      const added = again === -1 ? [] : observed.slice(again)
+      if (!isKnown && !(await isSigned(journal, observed.slice(0, observed.length - added.length))))
         return await end(journal, `the changes of revision ${last} are not the ones that were signed`)
       isKnown = true
       await writer.add(added)
@@ -87,18 +87,18 @@ export async function follow(options: FollowOptions): Promise<void> {
     await writer.idle()
   }
   if (writer.failed() !== undefined) throw writer.failed()
-  if (signal.aborted || doubt === undefined) return
-  if (doubt instanceof OtherPast) return end(journal, doubt.message)
-  throw doubt
+  if (signal.aborted || auditError === undefined) return
+  if (auditError instanceof HistoryDiverged) return end(journal, auditError.message)
+  throw auditError
 }
 
 /** Thrown if the history of the space differs from the signed one. The message says from which revision on. */
-class OtherPast extends Error {}
+class HistoryDiverged extends Error {}
 
 async function compareAll(client: Client, journal: Journal): Promise<void> {
   const { differences } = await audit(client, journal)
   const [first] = differences
-  if (first !== undefined) throw new OtherPast(`revision ${first.revision} of the space is not as it was signed`)
+  if (first !== undefined) throw new HistoryDiverged(`revision ${first.revision} of the space is not as it was signed`)
 }
 
 async function revisionNow(client: Client): Promise<number> {
@@ -113,10 +113,10 @@ function leavesOf({ events }: WatchBatch): Leaf[] {
   }))
 }
 
-async function isSigned(journal: Journal, told: readonly Leaf[]): Promise<boolean> {
+async function isSigned(journal: Journal, observed: readonly Leaf[]): Promise<boolean> {
   const known: Leaf[] = []
   for await (const leaf of journal.between(journal.revision, journal.revision)) known.push(leaf)
-  return areEqual(known, told)
+  return areEqual(known, observed)
 }
 
 async function end(journal: Journal, why: string): Promise<never> {
@@ -172,7 +172,7 @@ function createWriter(
         isWriting = true
         writing = write()
       }
-      if (waiting.length > MOST_WAITING) await writing
+      if (waiting.length > MAX_UNSIGNED) await writing
     },
     failed: () => failed,
     idle: async () => writing,

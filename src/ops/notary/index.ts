@@ -10,6 +10,6 @@
  */
 export { audit } from './audit.ts'
 export { follow, oldestRevision } from './follow.ts'
-export type { Journal, Signature, TreeNote } from './journal.ts'
-export { beginTree, openJournal, readTreeNote } from './journal.ts'
+export type { Journal, Signer, TreeMetadata } from './journal.ts'
+export { beginTree, openJournal, readTreeMetadata } from './journal.ts'
 export { promised } from './promised.ts'

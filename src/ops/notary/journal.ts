@@ -21,10 +21,10 @@ import type { Leaf, Leaves } from './leaves.ts'
 import { openLeaves } from './leaves.ts'
 import { ifFound, promised } from './promised.ts'
 
-const MOST_BYTES = 64 * 1024
+const MAX_FILE_BYTES = 64 * 1024
 
 /** The contents of `tree.json`, written when the tree is created and when it is closed. */
-export type TreeNote = {
+export type TreeMetadata = {
   readonly format: 1
   /** The name of the tree. Its key has the same name. */
   readonly origin: string
@@ -35,10 +35,10 @@ export type TreeNote = {
   readonly ended?: string
 }
 
-export type Signature = { readonly key: NoteKey; readonly sign: (text: Uint8Array) => Uint8Array }
+export type Signer = { readonly key: NoteKey; readonly sign: (text: Uint8Array) => Uint8Array }
 
 export interface Journal {
-  readonly note: TreeNote
+  readonly note: TreeMetadata
   readonly checkpoint: string
   /** The number of signed changes. */
   readonly size: number
@@ -57,13 +57,13 @@ export interface Journal {
   close(): Promise<void>
 }
 
-export async function readTreeNote(disk: Disk, directory: string): Promise<TreeNote | undefined> {
+export async function readTreeMetadata(disk: Disk, directory: string): Promise<TreeMetadata | undefined> {
   const path = `${directory}/tree.json`
-  const bytes = await ifFound(promised<Uint8Array>((done) => disk.readWhole(path, MOST_BYTES, done)))
+  const bytes = await ifFound(promised<Uint8Array>((done) => disk.readWhole(path, MAX_FILE_BYTES, done)))
   if (bytes === undefined) return undefined
   const note = parsed(bytes)
   if (typeof note?.format !== 'number') return damaged(`${path} is damaged`)
-  if (note.format === 1) return note as TreeNote
+  if (note.format === 1) return note as TreeMetadata
   throw new SkeinError(failure('data-newer', `${path} was written by a newer version of skein notary`))
 }
 
@@ -75,32 +75,32 @@ function parsed(bytes: Uint8Array): { readonly format?: unknown } | null {
   }
 }
 
-async function writeTreeNote(disk: Disk, directory: string, note: TreeNote): Promise<void> {
+async function writeTreeMetadata(disk: Disk, directory: string, note: TreeMetadata): Promise<void> {
   const parts = [utf8(`${JSON.stringify(note, undefined, 2)}\n`)]
   await promised<void>((done) => disk.replace(`${directory}/tree.json`, parts, done))
 }
 
 /** Creates an empty tree. A crash before this returns leaves no tree. */
-export async function beginTree(disk: Disk, directory: string, note: TreeNote, by: Signature): Promise<void> {
+export async function beginTree(disk: Disk, directory: string, note: TreeMetadata, by: Signer): Promise<void> {
   const file = await promised<DiskFile>((done) => disk.open(`${directory}/leaves`, { create: true }, done))
   await promised<void>((done) => file.truncate(0, done))
   await promised<void>((done) => file.close(done))
   await promised<void>((done) => disk.syncDirectory(directory, done))
   const text = signed({ origin: note.origin, size: 0, root: createTree().root() }, by)
   await promised<void>((done) => disk.replace(`${directory}/checkpoint`, [utf8(text)], done))
-  await writeTreeNote(disk, directory, note)
+  await writeTreeMetadata(disk, directory, note)
 }
 
-function signed(head: Parameters<typeof checkpointText>[0], { key, sign }: Signature): string {
+function signed(head: Parameters<typeof checkpointText>[0], { key, sign }: Signer): string {
   const text = checkpointText(head)
   return signedNote(text, key, sign(utf8(text)))
 }
 
 /** Opens a tree, read-only unless the signer `by` is given. */
-export async function openJournal(disk: Disk, directory: string, begun: TreeNote, by?: Signature): Promise<Journal> {
+export async function openJournal(disk: Disk, directory: string, begun: TreeMetadata, by?: Signer): Promise<Journal> {
   const path = `${directory}/checkpoint`
   let note = begun
-  let checkpoint = strictText(await promised<Uint8Array>((done) => disk.readWhole(path, MOST_BYTES, done))) ?? ''
+  let checkpoint = strictText(await promised<Uint8Array>((done) => disk.readWhole(path, MAX_FILE_BYTES, done))) ?? ''
   const head = headOf(checkpoint)
   if (head?.origin !== note.origin) return damaged(`${path} is not the checkpoint of ${note.origin}`)
   // Ed25519 gives the same signature each time, so this also finds a key that is not the tree's.
@@ -184,7 +184,7 @@ export async function openJournal(disk: Disk, directory: string, begun: TreeNote
     },
     async end(why) {
       note = { ...note, ended: why }
-      await writeTreeNote(disk, directory, note)
+      await writeTreeMetadata(disk, directory, note)
     },
     close: () => leaves.close(),
   }

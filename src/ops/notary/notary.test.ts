@@ -8,7 +8,7 @@ import { Skein } from '../../client.ts'
 import { lab } from '../../lab/sandbox/index.ts'
 import type { ProcessWorld } from '../../lab/sandbox/index.ts'
 import { keyText, noteKey, verifyExtension, verifyProof } from '../proof/index.ts'
-import { audit, beginTree, follow, type Journal, oldestRevision, openJournal, readTreeNote } from './index.ts'
+import { audit, beginTree, follow, type Journal, oldestRevision, openJournal, readTreeMetadata } from './index.ts'
 
 /** The DER prefix of an Ed25519 private key (RFC 8410). The 32 key bytes follow. */
 const PRIVATE_HEAD = Buffer.from('302e020100300506032b657004220420', 'hex')
@@ -24,7 +24,7 @@ const signatures = new Map(['n1', 'n2'].map((name) => [name, signatureOf(name)])
 /** Opens this notary's tree, creating it if necessary. */
 const open = async ({ disk }: Pick<ProcessWorld, 'disk'>, name: string, first: number): Promise<Journal> => {
   const by = signatures.get(name) as ReturnType<typeof signatureOf>
-  const begun = await readTreeNote(disk, 'tree')
+  const begun = await readTreeMetadata(disk, 'tree')
   const note = begun ?? ({ format: 1, origin: name, space: 'default', first } as const)
   if (begun === undefined) {
     await new Promise<void>((resolve) => disk.makeDirectory('tree', () => resolve()))
@@ -228,7 +228,9 @@ test('a wrong key and tampered leaves are rejected', async () => {
       await fill(client, ['one', 'two'])
       const journal = await open(world, 'n1', 1)
       await signAll(world, client, journal)
-      const note = (await readTreeNote(world.disk, 'tree')) as NonNullable<Awaited<ReturnType<typeof readTreeNote>>>
+      const note = (await readTreeMetadata(world.disk, 'tree')) as NonNullable<
+        Awaited<ReturnType<typeof readTreeMetadata>>
+      >
       await assert.rejects(openJournal(world.disk, 'tree', note, signatures.get('n2')), /not signed with the key/)
       await new Promise<void>((resolve) => world.disk.replace('tree/leaves', [utf8('x'.repeat(80))], () => resolve()))
       await assert.rejects(openJournal(world.disk, 'tree', note), /is not what was signed/)

@@ -1,7 +1,7 @@
 /** Parses checkpoints (signed tree heads). Source: c2sp.org/tlog-checkpoint. */
 import { toBase64 } from '../../platform/base/index.ts'
 import { HASH_BYTES } from './hashes.ts'
-import { exactBytes, invalid } from './invalid.ts'
+import { decodeCanonicalBase64, invalid } from './invalid.ts'
 import type { NoteKey } from './note.ts'
 import { readNote } from './note.ts'
 
@@ -27,13 +27,13 @@ export async function readCheckpoint(note: string, keys: readonly NoteKey[]): Pr
 /** Parses a checkpoint without verifying its signature. Undefined if it is malformed. */
 export function headOf(text: string): Checkpoint | undefined {
   const [origin = '', digits = '', encoded = ''] = text.split('\n')
-  const size = wholeNumber(digits)
-  const root = exactBytes(encoded)
+  const size = parseCanonicalInteger(digits)
+  const root = decodeCanonicalBase64(encoded)
   return size === undefined || root?.length !== HASH_BYTES ? undefined : { origin, size, root }
 }
 
 /** Parses a canonical decimal integer below 2^53, or returns undefined. */
-export function wholeNumber(digits: string): number | undefined {
+export function parseCanonicalInteger(digits: string): number | undefined {
   const number = Number(digits)
   return /^\d+$/.test(digits) && Number.isSafeInteger(number) && String(number) === digits ? number : undefined
 }

@@ -9,7 +9,7 @@ export function invalid(why: string): never {
  * Decodes base64. Returns undefined unless the text is exactly what encoding the bytes gives, so that each proof has
  * only one valid form.
  */
-export function exactBytes(encoded: string): Uint8Array | undefined {
+export function decodeCanonicalBase64(encoded: string): Uint8Array | undefined {
   const bytes = fromBase64(encoded)
   return bytes !== undefined && toBase64(bytes) === encoded ? bytes : undefined
 }

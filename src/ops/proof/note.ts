@@ -4,14 +4,14 @@
  */
 import { sha256 } from '@noble/hashes/sha2.js'
 import { concatBytes, equalBytes, toBase64, toHex, utf8 } from '../../platform/base/index.ts'
-import { exactBytes, invalid } from './invalid.ts'
+import { decodeCanonicalBase64, invalid } from './invalid.ts'
 import { isSigned } from './web.ts'
 
 const ED25519 = 1
 const KEY_BYTES = 32
 const ID_BYTES = 4
 /** Size limit of a signed note, with ample space for witness cosignatures. */
-const MOST_CHARACTERS = 100_000
+const MAX_NOTE_CHARACTERS = 100_000
 const SIGNATURE = /^\u2014 (\S+) (\S+)$/
 
 /** A notary's public key, with its name and key id. */
@@ -29,7 +29,7 @@ export function keyText({ name, id, publicKey }: NoteKey): string {
 /** Parses a key. Throws `proof-invalid` if it is malformed. */
 export function readKey(text: string): NoteKey {
   const [, name = '', id = '', encoded = ''] = /^([^\s+]+)\+([0-9a-f]{8})\+([A-Za-z0-9+/=]+)$/.exec(text.trim()) ?? []
-  const bytes = exactBytes(encoded)
+  const bytes = decodeCanonicalBase64(encoded)
   if (name === '' || bytes === undefined) return invalid('a notary’s key is written as NAME+ID+KEY')
   if (bytes.length !== KEY_BYTES + 1 || bytes[0] !== ED25519) return invalid('the key is not one for Ed25519')
   const key = noteKey(name, bytes.subarray(1))
@@ -48,14 +48,14 @@ export async function readNote(
   note: string,
   keys: readonly NoteKey[],
 ): Promise<{ readonly text: string; readonly key: NoteKey }> {
-  if (note.length > MOST_CHARACTERS) return invalid(`a signed note has at most ${MOST_CHARACTERS} characters`)
+  if (note.length > MAX_NOTE_CHARACTERS) return invalid(`a signed note has at most ${MAX_NOTE_CHARACTERS} characters`)
   const end = note.lastIndexOf('\n\n')
   if (end === -1 || !note.endsWith('\n')) return invalid('it has no signed note')
   const text = note.slice(0, end + 1)
   let found: NoteKey | undefined
   for (const line of note.slice(end + 2, -1).split('\n')) {
     const [, name, encoded = ''] = SIGNATURE.exec(line) ?? []
-    const bytes = exactBytes(encoded)
+    const bytes = decodeCanonicalBase64(encoded)
     if (name === undefined || bytes === undefined) return invalid('a line of the signatures is damaged')
     const key = keys.find((one) => one.name === name && equalBytes(one.id, bytes.subarray(0, ID_BYTES)))
     // Ignore signatures by unknown keys, such as witnesses.

@@ -3,13 +3,13 @@
  * c2sp.org/tlog-witness, so they can be sent to a witness unchanged.
  */
 import { toBase64 } from '../../platform/base/index.ts'
-import { wholeNumber } from './checkpoint.ts'
+import { parseCanonicalInteger } from './checkpoint.ts'
 import { HASH_BYTES } from './hashes.ts'
-import { exactBytes, invalid } from './invalid.ts'
+import { decodeCanonicalBase64, invalid } from './invalid.ts'
 
 const HEADER = 'c2sp.org/tlog-proof@v1'
 /** A path has at most one hash for each bit of the tree's size, and one more if it shows consistency. */
-const MOST_HASHES = 64
+const MAX_HASHES = 64
 
 export type PathText = { readonly number: number; readonly path: readonly Uint8Array[]; readonly checkpoint: string }
 
@@ -38,11 +38,11 @@ function linesOf(path: readonly Uint8Array[]): string {
 function readPath(text: string, word: 'index' | 'old'): PathText {
   const end = text.indexOf('\n\n')
   const [first = '', ...lines] = text.slice(0, Math.max(end, 0)).split('\n')
-  const number = first.startsWith(`${word} `) ? wholeNumber(first.slice(word.length + 1)) : undefined
+  const number = first.startsWith(`${word} `) ? parseCanonicalInteger(first.slice(word.length + 1)) : undefined
   if (number === undefined) return invalid(`it has no line “${word} NUMBER”`)
-  if (lines.length > MOST_HASHES) return invalid(`it has more than ${MOST_HASHES} hashes`)
+  if (lines.length > MAX_HASHES) return invalid(`it has more than ${MAX_HASHES} hashes`)
   const path = lines.map((line) => {
-    const hash = exactBytes(line)
+    const hash = decodeCanonicalBase64(line)
     return hash?.length === HASH_BYTES ? hash : invalid('one of its hashes is damaged')
   })
   return { number, path, checkpoint: text.slice(end + 2) }

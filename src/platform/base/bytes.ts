@@ -19,7 +19,7 @@ const documentDecoder = new TextDecoder()
 export const EMPTY: Uint8Array = new Uint8Array(0)
 
 /** V8 stores typed arrays up to this size inline. An array from `TextEncoder` costs ten times as much. */
-const FEW = 64
+const MAX_INLINE_BYTES = 64
 
 /**
  * Returns `value` as a `Uint8Array` of this realm over the same memory, or undefined if it is not one. `instanceof`
@@ -34,7 +34,7 @@ export function asBytes(value: unknown): Uint8Array | undefined {
 /** UTF-8 bytes of a string. */
 export function utf8(text: string): Uint8Array {
   const { length } = text
-  if (length > FEW) return encoder.encode(text)
+  if (length > MAX_INLINE_BYTES) return encoder.encode(text)
   const bytes = new Uint8Array(length)
   for (let i = 0; i < length; i++) {
     const code = text.charCodeAt(i)
@@ -45,7 +45,7 @@ export function utf8(text: string): Uint8Array {
 }
 
 /** Whether a string is well-formed: it has no lone surrogate, which UTF-8 cannot encode. */
-export function isWholeText(text: string): boolean {
+export function isWellFormedText(text: string): boolean {
   return !/\p{Surrogate}/u.test(text)
 }
 

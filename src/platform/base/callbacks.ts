@@ -5,24 +5,24 @@
 import { handleRejection } from './promises.ts'
 import { messageOf } from './thrown.ts'
 import type { Warn } from './warnings.ts'
-import { sparing } from './warnings.ts'
+import { throttleWarnings } from './warnings.ts'
 
 /** Returns a function that reports exceptions of the application callback named `what` as warnings. */
-export function exceptionsOf(warn: Warn | undefined, what: string): (thrown: unknown) => void {
-  const tell = sparing(warn)
-  return (thrown) => tell('callback-failed', `${what} has thrown: ${messageOf(thrown)}`)
+export function exceptionReporter(warn: Warn | undefined, what: string): (thrown: unknown) => void {
+  const emit = throttleWarnings(warn)
+  return (thrown) => emit('callback-failed', `${what} has thrown: ${messageOf(thrown)}`)
 }
 
 /** Wraps an application callback so that exceptions and promise rejections become warnings. */
 export function callback<Told extends readonly unknown[]>(
   warn: Warn | undefined,
   what: string,
-  given: (...told: Told) => unknown,
-): (...told: Told) => void {
-  const report = exceptionsOf(warn, what)
-  return (...told) => {
+  given: (...args: Told) => unknown,
+): (...args: Told) => void {
+  const report = exceptionReporter(warn, what)
+  return (...args) => {
     try {
-      handleRejection(given(...told), report)
+      handleRejection(given(...args), report)
     } catch (thrown) {
       report(thrown)
     }

@@ -9,9 +9,9 @@ export const DEFAULT_ATTEMPTS = 10
 /**
  * Replication factor of new spaces and of objects. Three tolerates one lost disk while another server is briefly down.
  */
-export const DEFAULT_COPIES = 3
+export const DEFAULT_REPLICAS = 3
 /** Minimum number of replicas that survives the loss of any one disk. Only a smaller cluster keeps fewer. */
-export const SAFE_COPIES = 2
+export const MIN_SAFE_REPLICAS = 2
 
 /** The replication factor of object metadata on this many servers or more, so that objects survive two failures. */
 export const METADATA_REPLICAS = 5

@@ -62,14 +62,14 @@ export function exponentialBounds(first: number, factor: number, count: number):
   return bounds
 }
 
-/** Returns the upper bound of the bucket holding the quantile `part`, or undefined without observations. */
-export function quantileBound(histogram: HistogramReader, part: number): number | undefined {
+/** Returns the upper bound of the bucket holding the quantile `quantile`, or undefined without observations. */
+export function quantileBound(histogram: HistogramReader, quantile: number): number | undefined {
   const { bounds, count } = histogram
   if (count === 0) return undefined
   let below = 0
   for (const [i, bound] of bounds.entries()) {
     below += histogram.bucket(i)
-    if (below >= part * count) return bound
+    if (below >= quantile * count) return bound
   }
   return Number.POSITIVE_INFINITY
 }

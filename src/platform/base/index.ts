@@ -18,7 +18,7 @@ export {
   equalBytes,
   fromHex,
   fromLatin1,
-  isWholeText,
+  isWellFormedText,
   latin1,
   startsWith,
   strictText,
@@ -26,16 +26,16 @@ export {
   toHex,
   utf8,
 } from './bytes.ts'
-export { callback, exceptionsOf } from './callbacks.ts'
+export { callback, exceptionReporter } from './callbacks.ts'
 export { crc32 } from './crc32.ts'
 export { crc32c } from './crc32c.ts'
 export {
   DEFAULT_ATTEMPTS,
-  DEFAULT_COPIES,
+  DEFAULT_REPLICAS,
   METADATA_REPLICAS,
   DEFAULT_TIMEOUT_MS,
   DEFAULT_TTL_SECONDS,
-  SAFE_COPIES,
+  MIN_SAFE_REPLICAS,
 } from './defaults.ts'
 export type { AnyFailure, Failure, FailureCode } from './failure.ts'
 export { failure, KINDS as FAILURE_KINDS, SkeinError } from './failure.ts'
@@ -43,16 +43,16 @@ export { FAILURES } from './failures.ts'
 export type { HistogramReader } from './histogram.ts'
 export { exponentialBounds, Histogram } from './histogram.ts'
 export { asViolation, invariant, InvariantViolation } from './invariant.ts'
-export { describeLoss, jsonLossIn, refusePromise } from './json-losses.ts'
-export type { LeveledFunction } from './levels.ts'
+export { describeLoss, jsonLossIn, assertNotPromise } from './json-losses.ts'
+export type { GatedFeature } from './levels.ts'
 export {
   describeLevel,
-  KNOWN_LEVEL,
-  levelNewer,
+  MAX_SUPPORTED_LEVEL,
+  unsupportedLevel,
   levelOf,
   LEVELS,
   needsUpgrade,
-  NEWEST_FUNCTION,
+  NEWEST_FEATURE,
   protocolOf,
 } from './levels.ts'
 export type { Labels, Metric } from './metric.ts'
@@ -60,10 +60,10 @@ export { Metrics } from './metric.ts'
 export { readU32, readU53, writeU32, writeU53 } from './numbers.ts'
 export type { OptionNames } from './option-names.ts'
 export { unknownOption } from './option-names.ts'
-export type { PauseLimits } from './pauses.ts'
-export { growingPauseMs } from './pauses.ts'
+export type { BackoffLimits } from './pauses.ts'
+export { jitteredBackoffMs } from './pauses.ts'
 export { handleRejection, isAwaitable } from './promises.ts'
-export { compareVersions, firstWith, RELEASED, versionKnowing } from './releases.ts'
+export { compareVersions, firstVersionWith, RELEASED, versionAtLevel } from './releases.ts'
 export type { Done, Err, Result } from './result.ts'
 export { err, ok } from './result.ts'
 export { createSlab } from './slab.ts'
@@ -72,7 +72,7 @@ export { isError, messageOf } from './thrown.ts'
 export { TLS_CAUSES, tlsHintFor, withTlsHint } from './tls-trouble.ts'
 export { VERSION } from './version.ts'
 export type { Warn } from './warnings.ts'
-export { sparing } from './warnings.ts'
+export { throttleWarnings } from './warnings.ts'
 export { whenAll } from './when-all.ts'
 export { nearest, quote } from './words.ts'
 export type { Writable } from './writable.ts'

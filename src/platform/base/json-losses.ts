@@ -16,7 +16,7 @@ export type JsonLoss = {
 }
 
 /** Object kinds that JSON serializes without loss. */
-const WHOLE: ReadonlySet<string> = new Set(['Object', 'Array', 'Arguments', 'String', 'Number', 'Boolean'])
+const LOSSLESS_KINDS: ReadonlySet<string> = new Set(['Object', 'Array', 'Arguments', 'String', 'Number', 'Boolean'])
 
 /**
  * Returns the first promise in `value`, or else another object that JSON would lose. Call after a successful
@@ -45,7 +45,7 @@ function lossAt(found: unknown, field: string | number | undefined, open: object
   if (ArrayBuffer.isView(found) || typeof (found as { readonly toJSON?: unknown }).toJSON === 'function')
     return undefined
   const name = Object.prototype.toString.call(found).slice('[object '.length, -1)
-  const kept = WHOLE.has(name) ? undefined : Object.keys(found)
+  const kept = LOSSLESS_KINDS.has(name) ? undefined : Object.keys(found)
   if (kept !== undefined && (kept.length === 0 || name === 'Error')) return { name, field: at, found, kept }
   open.push(found)
   return undefined
@@ -60,7 +60,7 @@ export function describeLoss({ name, field, kept }: JsonLoss): string {
 }
 
 /** Throws `invalid-request` if `value` is a promise. `what` names it in the message. */
-export function refusePromise(what: string, value: unknown): void {
+export function assertNotPromise(what: string, value: unknown): void {
   if (!isAwaitable(value)) return
   // Avoid an unhandled rejection; the caller gets an error anyway.
   handleRejection(value)

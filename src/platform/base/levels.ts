@@ -7,10 +7,10 @@
  */
 import type { Failure } from './failure.ts'
 import { failure } from './failure.ts'
-import { firstWith, versionKnowing } from './releases.ts'
+import { firstVersionWith, versionAtLevel } from './releases.ts'
 import { VERSION } from './version.ts'
 
-export type LeveledFunction =
+export type GatedFeature =
   | 'spaces'
   | 'available'
   | 'auth'
@@ -34,7 +34,7 @@ export type LeveledFunction =
   | 'promises'
   | 'restores'
 
-export const LEVELS: Readonly<Record<LeveledFunction, number>> = {
+export const LEVELS: Readonly<Record<GatedFeature, number>> = {
   spaces: 1,
   /** Available spaces: their catalogue entries and replication frames. */
   available: 2,
@@ -102,10 +102,10 @@ export const LEVELS: Readonly<Record<LeveledFunction, number>> = {
 }
 
 /** The highest feature level that this version supports. Every version supports level 0. */
-export const KNOWN_LEVEL: number = Math.max(...Object.values(LEVELS))
+export const MAX_SUPPORTED_LEVEL: number = Math.max(...Object.values(LEVELS))
 
 /** The feature with the highest level. New clusters start with it; `skein upgrade finish` raises others to it. */
-export const NEWEST_FUNCTION: LeveledFunction = (Object.keys(LEVELS) as LeveledFunction[]).reduce((newest, name) =>
+export const NEWEST_FEATURE: GatedFeature = (Object.keys(LEVELS) as GatedFeature[]).reduce((newest, name) =>
   LEVELS[name] > LEVELS[newest] ? name : newest,
 )
 
@@ -138,11 +138,11 @@ export function needsUpgrade(level: number, servers: readonly OldServer[]): Fail
   const staying = servers.filter(({ leavesAs }) => leavesAs === undefined)
   const leaving = servers.flatMap(({ name, leavesAs }) => (leavesAs === undefined ? [] : [{ name, id: leavesAs }]))
   const old = staying.flatMap((server) =>
-    server.level === undefined ? [] : [`${server.name} (${server.version ?? versionKnowing(server.level)})`],
+    server.level === undefined ? [] : [`${server.name} (${server.version ?? versionAtLevel(server.level)})`],
   )
   const silent = staying.filter((server) => server.level === undefined).map(({ name }) => name)
-  const ways = [
-    ...(old.length > 0 ? [`install ${firstWith(level)} or newer on ${list(old)}`] : []),
+  const remedies = [
+    ...(old.length > 0 ? [`install ${firstVersionWith(level)} or newer on ${list(old)}`] : []),
     ...(silent.length > 0 ? [`start or remove ${list(silent)}, which has not said what it knows`] : []),
     ...leaving.map(
       ({ name, id }) =>
@@ -150,13 +150,13 @@ export function needsUpgrade(level: number, servers: readonly OldServer[]): Fail
     ),
   ]
   const what = describeLevel(level)
-  return failure('unimplemented', `not every server of this cluster knows ${what} yet: ${ways.join('; ')}`)
+  return failure('unimplemented', `not every server of this cluster knows ${what} yet: ${remedies.join('; ')}`)
 }
 
 /** The error for data or a backup from a cluster whose feature level this version does not support. */
-export function levelNewer(level: number, what: string): Failure {
+export function unsupportedLevel(level: number, what: string): Failure {
   return failure(
     'data-newer',
-    `${what}: the cluster uses ${describeLevel(level)}; version ${VERSION} knows up to ${KNOWN_LEVEL}`,
+    `${what}: the cluster uses ${describeLevel(level)}; version ${VERSION} knows up to ${MAX_SUPPORTED_LEVEL}`,
   )
 }

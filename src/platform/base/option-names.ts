@@ -5,7 +5,7 @@ import { nearest } from './words.ts'
 export type OptionNames<Options> = { readonly [Name in keyof Required<Options>]: true }
 
 /** Maps our option names to the lower-cased names that other libraries use for them. */
-const ELSEWHERE: Readonly<Record<string, readonly string[]>> = {
+const SYNONYMS: Readonly<Record<string, readonly string[]>> = {
   ttlSeconds: ['ex', 'expire', 'expires', 'expiresin', 'expiration', 'expiry', 'lifetime', 'maxage', 'px'],
   timeoutMs: ['deadline', 'maxwait', 'waitms'],
   signal: ['abort', 'abortcontroller', 'abortsignal', 'controller'],
@@ -26,20 +26,20 @@ const ELSEWHERE: Readonly<Record<string, readonly string[]>> = {
   dataDirectory: ['datadir', 'dir', 'directory', 'path'],
 }
 
-/** Returns an error message for the first unknown option, or undefined. `whose` is the function's name. */
-export function unknownOption(whose: string, given: unknown, names: readonly string[]): string | undefined {
+/** Returns an error message for the first unknown option, or undefined. `functionName` is the function's name. */
+export function unknownOption(functionName: string, given: unknown, names: readonly string[]): string | undefined {
   if (typeof given !== 'object' || given === null) return undefined
   const unknown = Object.keys(given).find((name) => !names.includes(name))
   if (unknown === undefined) return undefined
-  const meant = meantBy(unknown, names)
+  const meant = suggestOption(unknown, names)
   const hint = meant === undefined ? `there are ${names.join(', ')}` : `did you mean ${meant}?`
-  return `${whose} has no option ${JSON.stringify(unknown)}; ${hint}`
+  return `${functionName} has no option ${JSON.stringify(unknown)}; ${hint}`
 }
 
-function meantBy(unknown: string, names: readonly string[]): string | undefined {
+function suggestOption(unknown: string, names: readonly string[]): string | undefined {
   const word = unknown.toLowerCase()
   /** Strips the unit suffix, so that `ttl`, `ttlMs` and `ttlSeconds` match. */
   const bare = (name: string): string => name.replace(/(Ms|Seconds)$/, '').toLowerCase()
-  const isMeant = (name: string): boolean => bare(name) === bare(unknown) || ELSEWHERE[name]?.includes(word) === true
+  const isMeant = (name: string): boolean => bare(name) === bare(unknown) || SYNONYMS[name]?.includes(word) === true
   return names.find(isMeant) ?? nearest(unknown, names)
 }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { KNOWN_LEVEL, levelNewer, needsUpgrade } from './levels.ts'
-import { compareVersions, firstWith, versionKnowing } from './releases.ts'
+import { MAX_SUPPORTED_LEVEL, unsupportedLevel, needsUpgrade } from './levels.ts'
+import { compareVersions, firstVersionWith, versionAtLevel } from './releases.ts'
 import { VERSION } from './version.ts'
 
 test('versions sort numerically, not lexically', () => {
@@ -12,8 +12,8 @@ test('versions sort numerically, not lexically', () => {
 })
 
 test('a feature level maps to its release, and to the first release that supports it', () => {
-  assert.deepEqual([0, 4, KNOWN_LEVEL].map(versionKnowing), ['0.1.0', '0.2.0', VERSION])
-  assert.deepEqual([0, 1, 4, KNOWN_LEVEL].map(firstWith), ['0.1.0', '0.2.0', '0.2.0', VERSION])
+  assert.deepEqual([0, 4, MAX_SUPPORTED_LEVEL].map(versionAtLevel), ['0.1.0', '0.2.0', VERSION])
+  assert.deepEqual([0, 1, 4, MAX_SUPPORTED_LEVEL].map(firstVersionWith), ['0.1.0', '0.2.0', '0.2.0', VERSION])
 })
 
 test('the error for an unsupported feature names the servers to upgrade, their versions and the required one', () => {
@@ -24,5 +24,8 @@ test('the error for an unsupported feature names the servers to upgrade, their v
     needsUpgrade(1, [old, told, silent]).message,
     'not every server of this cluster knows level 1 (spaces) yet: install 0.2.0 or newer on S2 (0.1.0), S3 (0.3.1); start or remove S4, which has not said what it knows',
   )
-  assert.match(levelNewer(99, 'identity.json').message, new RegExp(`uses level 99; version ${VERSION} knows up to`))
+  assert.match(
+    unsupportedLevel(99, 'identity.json').message,
+    new RegExp(`uses level 99; version ${VERSION} knows up to`),
+  )
 })

@@ -10,13 +10,13 @@ export const RELEASED: readonly { readonly version: string; readonly level: numb
 ]
 
 /** Returns the releases whose highest feature level is `level`, or this version if it is above all of them. */
-export function versionKnowing(level: number): string {
+export function versionAtLevel(level: number): string {
   const same = RELEASED.filter((release) => release.level === level).map(({ version }) => version)
-  return same.length > 0 ? same.join(' or ') : firstWith(level)
+  return same.length > 0 ? same.join(' or ') : firstVersionWith(level)
 }
 
 /** Returns the first release that supports a feature level. */
-export function firstWith(level: number): string {
+export function firstVersionWith(level: number): string {
   return RELEASED.find((release) => release.level >= level)?.version ?? VERSION
 }
 

@@ -69,7 +69,7 @@ export function tlsHintFor(message: string): string | undefined {
 }
 
 /** Replaces a failure's hint with a specific one if its cause is TLS. */
-export function withTlsHint<T extends { readonly message: string; readonly hint: string }>(told: T): T {
-  const hint = tlsHintFor(told.message)
-  return hint === undefined ? told : { ...told, hint }
+export function withTlsHint<T extends { readonly message: string; readonly hint: string }>(original: T): T {
+  const hint = tlsHintFor(original.message)
+  return hint === undefined ? original : { ...original, hint }
 }

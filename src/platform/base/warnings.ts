@@ -4,13 +4,13 @@
 export type Warn = (code: string, message: string) => void
 
 /** Maximum number of distinct messages tracked. Further ones share a counter. */
-const MOST_MESSAGES = 100
+const MAX_TRACKED_MESSAGES = 100
 
 /** Emits a warning only on its 1st, 2nd, 4th, 8th, … occurrence. */
-export function sparing(warn: Warn | undefined): Warn {
+export function throttleWarnings(warn: Warn | undefined): Warn {
   const counts = new Map<string, number>()
   return (code, message) => {
-    const known = counts.has(message) || counts.size < MOST_MESSAGES ? message : ''
+    const known = counts.has(message) || counts.size < MAX_TRACKED_MESSAGES ? message : ''
     const count = (counts.get(known) ?? 0) + 1
     counts.set(known, count)
     if (Number.isInteger(Math.log2(count))) warn?.(code, count === 1 ? message : `${message} (${count} times)`)

@@ -8,7 +8,7 @@
  * Never: decides what work is needed, or whether this server should do it.
  * Source: Garage's background workers.
  */
-export type { EndStep, Task } from './task.ts'
+export type { StepDone, Task } from './task.ts'
 export { UNTIL_WOKEN } from './task.ts'
 export type { Tasks, TaskStatus } from './tasks.ts'
 export { createTasks } from './tasks.ts'

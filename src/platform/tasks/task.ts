@@ -3,28 +3,28 @@
  *
  *     const task = tasks.begin({ name: 'free-parts', everyMs: 60_000, step: (ended) => freeSome(ended) })
  */
-import type { AnyFailure, PauseLimits, Result } from '../base/index.ts'
-import { growingPauseMs, ok } from '../base/index.ts'
+import type { AnyFailure, BackoffLimits, Result } from '../base/index.ts'
+import { jitteredBackoffMs, ok } from '../base/index.ts'
 import type { Timer, World } from '../world/index.ts'
 
 /** An interval that means: run only when `wake` is called. */
 export const UNTIL_WOKEN: number = Number.POSITIVE_INFINITY
 
 /** Default backoff after errors. A shorter interval lowers the minimum, and a longer one raises the maximum. */
-const PAUSES: PauseLimits = { firstMs: 1_000, longestMs: 30_000 }
+const DEFAULT_BACKOFF: BackoffLimits = { firstMs: 1_000, longestMs: 30_000 }
 
-/** Completes a step. An error causes backoff; otherwise the next step runs after `restMs` (default: `everyMs`). */
-export type EndStep = (result?: Result<unknown, AnyFailure>, restMs?: number) => void
+/** Completes a step. An error causes backoff; otherwise the next step runs after `delayMs` (default: `everyMs`). */
+export type StepDone = (result?: Result<unknown, AnyFailure>, delayMs?: number) => void
 
-export type TaskPlan = {
+export type TaskSpec = {
   /** Shown in the server's status and used as a metric label, so keep it stable. Tasks of one kind share a name. */
   readonly name: string
   /** Delay before the first step and between steps. With `UNTIL_WOKEN`, steps run only on `wake`. */
   readonly everyMs: number
   /** Backoff after errors. Default: 1 s to 30 s. */
-  readonly pauses?: PauseLimits
+  readonly backoff?: BackoffLimits
   /** Runs one step and calls `ended` once, synchronously or later. */
-  readonly step: (ended: EndStep) => void
+  readonly step: (ended: StepDone) => void
 }
 
 export interface Task {
@@ -51,23 +51,23 @@ export type TaskCounts = {
 export function beginTask(
   { clock, random }: Pick<World, 'clock' | 'random'>,
   counts: TaskCounts,
-  { everyMs, pauses = pausesFor(everyMs), step }: TaskPlan,
+  { everyMs, backoff: pauses = backoffFor(everyMs), step }: TaskSpec,
 ): Task {
   const { open, running, failing } = counts
   let timer: Timer | undefined
   let failures = 0
-  let isAsked = false
+  let isWakePending = false
 
-  const rest = (restMs: number): void => {
-    timer = restMs === UNTIL_WOKEN ? undefined : clock.setTimer(restMs, run)
+  const scheduleNext = (delayMs: number): void => {
+    timer = delayMs === UNTIL_WOKEN ? undefined : clock.setTimer(delayMs, run)
   }
   const run = (): void => {
     timer?.cancel()
-    isAsked = false
+    isWakePending = false
     const beganMs = clock.monotonicMs()
     running.set(task, beganMs)
     let hasEnded = false
-    step((result = ok(), restMs = everyMs) => {
+    step((result = ok(), delayMs = everyMs) => {
       if (hasEnded || !open.has(task)) return
       hasEnded = true
       const nowMs = clock.monotonicMs()
@@ -77,19 +77,19 @@ export function beginTask(
       if (result.ok) {
         failures = 0
         failing.delete(task)
-        return rest(isAsked ? 0 : restMs)
+        return scheduleNext(isWakePending ? 0 : delayMs)
       }
       const { code, message } = result.error
       counts.failures++
       counts.lastFailure = { code, message, atMs: nowMs }
       if (!failing.has(task)) failing.set(task, nowMs)
-      return rest(growingPauseMs(pauses, failures++, random.fraction()))
+      return scheduleNext(jitteredBackoffMs(pauses, failures++, random.fraction()))
     })
   }
   const task: Task = {
     wake() {
       if (!open.has(task)) return
-      if (running.has(task)) isAsked = true
+      if (running.has(task)) isWakePending = true
       else run()
     },
     end() {
@@ -98,11 +98,11 @@ export function beginTask(
     },
   }
   open.add(task)
-  rest(everyMs)
+  scheduleNext(everyMs)
   return task
 }
 
-const pausesFor = (everyMs: number): PauseLimits => ({
-  firstMs: Math.min(everyMs, PAUSES.firstMs),
-  longestMs: everyMs === UNTIL_WOKEN ? PAUSES.longestMs : Math.max(everyMs, PAUSES.longestMs),
+const backoffFor = (everyMs: number): BackoffLimits => ({
+  firstMs: Math.min(everyMs, DEFAULT_BACKOFF.firstMs),
+  longestMs: everyMs === UNTIL_WOKEN ? DEFAULT_BACKOFF.longestMs : Math.max(everyMs, DEFAULT_BACKOFF.longestMs),
 })

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { err, failure, ok } from '../base/index.ts'
 import { createSimulation } from '../../lab/index.ts'
-import type { EndStep } from './task.ts'
+import type { StepDone } from './task.ts'
 import { UNTIL_WOKEN } from './task.ts'
 import type { Tasks } from './tasks.ts'
 import { createTasks } from './tasks.ts'
@@ -22,7 +22,7 @@ test('steps run at the interval, which a step can override', () => {
   const { tasks, nowMs, run } = begin()
   const startMs = nowMs()
   const begun: number[] = []
-  const step = (ended: EndStep): void => {
+  const step = (ended: StepDone): void => {
     begun.push(nowMs() - startMs)
     if (begun.length === 2) ended(ok(), 10)
     else if (begun.length === 4) ended(ok(), UNTIL_WOKEN)
@@ -37,7 +37,7 @@ test('steps run at the interval, which a step can override', () => {
 
 test('wake during a step causes one more step, never two at once', () => {
   const { tasks, run } = begin()
-  const ends: EndStep[] = []
+  const ends: StepDone[] = []
   const task = tasks.begin({ name: 'wait', everyMs: UNTIL_WOKEN, step: (ended) => void ends.push(ended) })
   run(1_000)
   assert.equal(ends.length, 0)
@@ -58,7 +58,7 @@ test('backoff grows while steps fail, and a success resets it', () => {
   const { tasks, nowMs, run } = begin()
   const begun: number[] = []
   let isFull = true
-  const step = (ended: EndStep): void => {
+  const step = (ended: StepDone): void => {
     begun.push(nowMs())
     ended(isFull ? FULL : ok())
   }
@@ -84,7 +84,7 @@ test('backoff grows while steps fail, and a success resets it', () => {
 
 test('status shows each task’s activity, failure count and last error', () => {
   const { tasks, run } = begin()
-  const ends: EndStep[] = []
+  const ends: StepDone[] = []
   for (let i = 0; i < 2; i++)
     tasks.begin({ name: 'move', everyMs: UNTIL_WOKEN, step: (ended) => void ends.push(ended) }).wake()
   tasks.begin({ name: 'free', everyMs: 10_000, step: (ended) => ended() })
@@ -123,7 +123,7 @@ test('status shows each task’s activity, failure count and last error', () => 
 test('no step runs after a task or all tasks are stopped', () => {
   const { tasks, run } = begin()
   let steps = 0
-  const plan = { name: 'count', everyMs: 100, step: (ended: EndStep) => (steps++, ended()) }
+  const plan = { name: 'count', everyMs: 100, step: (ended: StepDone) => (steps++, ended()) }
   const one = tasks.begin(plan)
   one.end()
   one.wake()

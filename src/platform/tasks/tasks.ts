@@ -1,7 +1,7 @@
 /** The registry of a server's background tasks, and their status. */
 import type { AnyFailure } from '../base/index.ts'
 import type { World } from '../world/index.ts'
-import type { Task, TaskCounts, TaskPlan } from './task.ts'
+import type { Task, TaskCounts, TaskSpec } from './task.ts'
 import { beginTask } from './task.ts'
 
 /** The status of all tasks with one name. */
@@ -20,7 +20,7 @@ export type TaskStatus = {
 }
 
 export interface Tasks {
-  begin(plan: TaskPlan): Task
+  begin(plan: TaskSpec): Task
   /** Sorted by name. */
   status(): readonly TaskStatus[]
   /** Stops all tasks. Tasks started afterwards never run. */

@@ -7,10 +7,13 @@ import { GRPC_STATUS } from '../http/index.ts'
 export type EtcdError = { readonly code: number; readonly message: string }
 
 const invalid = (text: string): EtcdError => ({ code: GRPC_STATUS.invalidArgument, message: `etcdserver: ${text}` })
-const beyond = (text: string): EtcdError => ({ code: GRPC_STATUS.outOfRange, message: `etcdserver: ${text}` })
+const outOfRange = (text: string): EtcdError => ({ code: GRPC_STATUS.outOfRange, message: `etcdserver: ${text}` })
 const exhausted = (text: string): EtcdError => ({ code: GRPC_STATUS.resourceExhausted, message: `etcdserver: ${text}` })
 const missing = (text: string): EtcdError => ({ code: GRPC_STATUS.notFound, message: `etcdserver: ${text}` })
-const refused = (text: string): EtcdError => ({ code: GRPC_STATUS.failedPrecondition, message: `etcdserver: ${text}` })
+const failedPrecondition = (text: string): EtcdError => ({
+  code: GRPC_STATUS.failedPrecondition,
+  message: `etcdserver: ${text}`,
+})
 const unavailable = (text: string): EtcdError => ({ code: GRPC_STATUS.unavailable, message: `etcdserver: ${text}` })
 
 /** `Failure.details.etcd` holds one of these names. */
@@ -21,24 +24,24 @@ export const ETCD_ERRORS: Readonly<Record<string, EtcdError>> = {
   ErrLeaseProvided: invalid('lease is provided'),
   ErrTooManyOps: invalid('too many operations in txn request'),
   ErrDuplicateKey: invalid('duplicate key given in txn request'),
-  ErrCompacted: beyond('mvcc: required revision has been compacted'),
-  ErrFutureRev: beyond('mvcc: required revision is a future revision'),
+  ErrCompacted: outOfRange('mvcc: required revision has been compacted'),
+  ErrFutureRev: outOfRange('mvcc: required revision is a future revision'),
   ErrNoSpace: exhausted('mvcc: database space exceeded'),
   ErrLeaseNotFound: missing('requested lease not found'),
-  ErrLeaseExist: refused('lease already exists'),
-  ErrLeaseTTLTooLarge: beyond('too large lease TTL'),
+  ErrLeaseExist: failedPrecondition('lease already exists'),
+  ErrLeaseTTLTooLarge: outOfRange('too large lease TTL'),
   ErrRequestTooLarge: invalid('request is too large'),
   ErrTooManyRequests: exhausted('too many requests'),
   ErrMemberNotFound: missing('member not found'),
-  ErrMemberExist: refused('member ID already exist'),
-  ErrPeerURLExist: refused('Peer URLs already exists'),
-  ErrMemberNotEnoughStarted: refused('re-configuration failed due to not enough started members'),
+  ErrMemberExist: failedPrecondition('member ID already exist'),
+  ErrPeerURLExist: failedPrecondition('Peer URLs already exists'),
+  ErrMemberNotEnoughStarted: failedPrecondition('re-configuration failed due to not enough started members'),
   ErrMemberBadURLs: invalid('given member URLs are invalid'),
-  ErrMemberNotLearner: refused('can only promote a learner member'),
-  ErrMemberLearnerNotReady: refused('can only promote a learner member which is in sync with leader'),
-  ErrTooManyLearners: refused('too many learner members in cluster'),
+  ErrMemberNotLearner: failedPrecondition('can only promote a learner member'),
+  ErrMemberLearnerNotReady: failedPrecondition('can only promote a learner member which is in sync with leader'),
+  ErrTooManyLearners: failedPrecondition('too many learner members in cluster'),
   ErrNoLeader: unavailable('no leader'),
-  ErrNotLeader: refused('not leader'),
+  ErrNotLeader: failedPrecondition('not leader'),
   ErrLeaderChanged: unavailable('leader changed'),
   ErrNotCapable: unavailable('not capable'),
   ErrStopped: unavailable('server stopped'),
@@ -54,13 +57,13 @@ export const ETCD_ERRORS: Readonly<Record<string, EtcdError>> = {
   ErrUnhealthy: unavailable('unhealthy cluster'),
   ErrCorrupt: { code: GRPC_STATUS.dataLoss, message: 'etcdserver: corrupt cluster' },
   ErrNotSupportedForLearner: unavailable('rpc not supported for learner'),
-  ErrRootUserNotExist: refused('root user does not exist'),
-  ErrRootRoleNotExist: refused('root user does not have root role'),
-  ErrUserAlreadyExist: refused('user name already exists'),
+  ErrRootUserNotExist: failedPrecondition('root user does not exist'),
+  ErrRootRoleNotExist: failedPrecondition('root user does not have root role'),
+  ErrUserAlreadyExist: failedPrecondition('user name already exists'),
   ErrUserEmpty: invalid('user name is empty'),
-  ErrUserNotFound: refused('user name not found'),
-  ErrRoleAlreadyExist: refused('role name already exists'),
-  ErrRoleNotFound: refused('role name not found'),
+  ErrUserNotFound: failedPrecondition('user name not found'),
+  ErrRoleAlreadyExist: failedPrecondition('role name already exists'),
+  ErrRoleNotFound: failedPrecondition('role name not found'),
   ErrRoleEmpty: invalid('role name is empty'),
   ErrAuthFailed: invalid('authentication failed, invalid user ID or password'),
   // Not in etcd's error table, so it is sent with gRPC code Unknown.
@@ -73,16 +76,16 @@ export const ETCD_ERRORS: Readonly<Record<string, EtcdError>> = {
   ErrVerifyOnly: { code: GRPC_STATUS.unknown, message: 'auth: token signing attempted with verify-only key' },
   ErrPermissionNotGiven: invalid('permission not given'),
   ErrPermissionDenied: { code: GRPC_STATUS.permissionDenied, message: 'etcdserver: permission denied' },
-  ErrRoleNotGranted: refused('role is not granted to the user'),
-  ErrPermissionNotGranted: refused('permission is not granted to the role'),
-  ErrAuthNotEnabled: refused('authentication is not enabled'),
+  ErrRoleNotGranted: failedPrecondition('role is not granted to the user'),
+  ErrPermissionNotGranted: failedPrecondition('permission is not granted to the role'),
+  ErrAuthNotEnabled: failedPrecondition('authentication is not enabled'),
   ErrInvalidAuthToken: { code: GRPC_STATUS.unauthenticated, message: 'etcdserver: invalid auth token' },
   ErrInvalidAuthMgmt: invalid('invalid auth management'),
   ErrAuthOldRevision: invalid('revision of auth store is old'),
-  ErrBadLeaderTransferee: refused('bad leader transferee'),
+  ErrBadLeaderTransferee: failedPrecondition('bad leader transferee'),
   ErrWrongDowngradeVersionFormat: invalid('wrong downgrade target version format'),
   ErrInvalidDowngradeTargetVersion: invalid('invalid downgrade target version'),
-  ErrNoInflightDowngrade: refused('no inflight downgrade job'),
+  ErrNoInflightDowngrade: failedPrecondition('no inflight downgrade job'),
   // Not in etcd's error table, so it is sent with gRPC code Unknown.
   ErrUnknownMethod: { code: GRPC_STATUS.unknown, message: 'etcdserver: unknown method' },
 }

@@ -20,7 +20,7 @@ import {
   bigInt64Field,
   bigUint64Field,
   boolField,
-  boundField,
+  clampedInt64Field,
   bytesField,
   enumField,
   int64Field,
@@ -54,7 +54,7 @@ export const RESPONSE_HEADER: MessageCodec<ResponseHeader> = message<ResponseHea
   },
 )
 
-const rangeAtRest = (): RangeRequest => ({
+const emptyRange = (): RangeRequest => ({
   key: EMPTY,
   rangeEnd: EMPTY,
   limit: 0,
@@ -70,22 +70,22 @@ const rangeAtRest = (): RangeRequest => ({
   maxCreateRevision: 0,
 })
 /** A RangeRequest without options and with an empty key. */
-export const RANGE_DEFAULTS: RangeRequest = Object.freeze(rangeAtRest())
+export const RANGE_DEFAULTS: RangeRequest = Object.freeze(emptyRange())
 
-export const RANGE_REQUEST: MessageCodec<RangeRequest> = message<RangeRequest>('RangeRequest', rangeAtRest, {
+export const RANGE_REQUEST: MessageCodec<RangeRequest> = message<RangeRequest>('RangeRequest', emptyRange, {
   key: bytesField(1),
   rangeEnd: bytesField(2),
-  limit: boundField(3),
-  revision: boundField(4),
+  limit: clampedInt64Field(3),
+  revision: clampedInt64Field(4),
   sortOrder: enumField(5),
   sortTarget: enumField(6),
   serializable: boolField(7),
   keysOnly: boolField(8),
   countOnly: boolField(9),
-  minModRevision: boundField(10),
-  maxModRevision: boundField(11),
-  minCreateRevision: boundField(12),
-  maxCreateRevision: boundField(13),
+  minModRevision: clampedInt64Field(10),
+  maxModRevision: clampedInt64Field(11),
+  minCreateRevision: clampedInt64Field(12),
+  maxCreateRevision: clampedInt64Field(13),
   // Skein's own field, which etcd skips.
   withoutCount: boolField(1000),
 })
@@ -101,7 +101,7 @@ export const RANGE_RESPONSE: MessageCodec<RangeResponse> = message<RangeResponse
   },
 )
 
-const putAtRest = (): PutRequest => ({
+const emptyPut = (): PutRequest => ({
   key: EMPTY,
   value: EMPTY,
   lease: 0n,
@@ -110,9 +110,9 @@ const putAtRest = (): PutRequest => ({
   ignoreLease: false,
 })
 /** A PutRequest without options and with empty key and value. */
-export const PUT_DEFAULTS: PutRequest = Object.freeze(putAtRest())
+export const PUT_DEFAULTS: PutRequest = Object.freeze(emptyPut())
 
-export const PUT_REQUEST: MessageCodec<PutRequest> = message<PutRequest>('PutRequest', putAtRest, {
+export const PUT_REQUEST: MessageCodec<PutRequest> = message<PutRequest>('PutRequest', emptyPut, {
   key: bytesField(1),
   value: bytesField(2),
   lease: bigInt64Field(3),
@@ -141,7 +141,7 @@ export const DELETE_RANGE_RESPONSE: MessageCodec<DeleteRangeResponse> = message<
 export const COMPACTION_REQUEST: MessageCodec<CompactionRequest> = message<CompactionRequest>(
   'CompactionRequest',
   () => ({ revision: 0, physical: false }),
-  { revision: boundField(1), physical: boolField(2) },
+  { revision: clampedInt64Field(1), physical: boolField(2) },
 )
 
 export const COMPACTION_RESPONSE: MessageCodec<CompactionResponse> = message<CompactionResponse>(

@@ -5,8 +5,8 @@
  */
 import type { RequestOp, TxnRequest } from './etcd-types.ts'
 
-export function readsOnly({ success, failure }: TxnRequest): boolean {
-  const reads = (op: RequestOp): boolean => op.type === 'range' || (op.type === 'txn' && readsOnly(op.txn))
+export function isReadOnlyTxn({ success, failure }: TxnRequest): boolean {
+  const reads = (op: RequestOp): boolean => op.type === 'range' || (op.type === 'txn' && isReadOnlyTxn(op.txn))
   return success.every(reads) && failure.every(reads)
 }
 

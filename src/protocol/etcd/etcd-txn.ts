@@ -33,7 +33,7 @@ import {
   bytesField,
   ENUM,
   enumField,
-  framed,
+  customMessage,
   INT64,
   int64Field,
   message,
@@ -50,7 +50,7 @@ import type { ProtobufWriter } from './protobuf-writer.ts'
 type Mutable<T> = { -readonly [K in keyof T]: T[K] }
 
 /** The operand is a oneof, so each of its fields replaces an operand that came before. */
-const COMPARE: MessageCodec<Compare> = framed<Compare>('Compare', {
+const COMPARE: MessageCodec<Compare> = customMessage<Compare>('Compare', {
   make: () => ({ result: 0, target: 0, key: EMPTY, rangeEnd: EMPTY, operand: undefined }),
   readFields(reader, compare: Mutable<Compare>) {
     while (reader.more() && reader.tag('Compare')) {
@@ -150,18 +150,18 @@ const TAKE_REQUEST: MessageCodec<TakeRequest> = message<TakeRequest>(
 export const TAKE_FIELD = 16
 
 /**
- * RequestOp is a oneof: the last field wins, and repeats of one kind merge. With `isOwn`, Skein's operations are
+ * RequestOp is a oneof: the last field wins, and repeats of one kind merge. With `withExtensions`, Skein's operations are
  * accepted and unknown ones rejected. Otherwise both are skipped, as in etcd.
  */
-function requestOpCodec(isOwn: boolean, txnCodec: () => MessageCodec<TxnRequest>): MessageCodec<RequestOp> {
-  return framed<RequestOp>('RequestOp', {
+function requestOpCodec(withExtensions: boolean, txnCodec: () => MessageCodec<TxnRequest>): MessageCodec<RequestOp> {
+  return customMessage<RequestOp>('RequestOp', {
     make: () => ({ type: 'none' }),
     readFields(reader, before) {
       let op = before
       while (reader.more() && reader.tag('RequestOp')) {
         if (reader.fieldNumber <= 4) {
           if (typed(reader, 'RequestOp.request', WIRE_TYPE.bytes)) op = readRequest(reader, op, txnCodec())
-        } else if (!isOwn) reader.skip('RequestOp')
+        } else if (!withExtensions) reader.skip('RequestOp')
         else if (reader.fieldNumber !== TAKE_FIELD) unknownField(reader, 'RequestOp')
         else if (typed(reader, 'RequestOp.request', WIRE_TYPE.bytes)) {
           const take = op.type === 'take' ? op.take : undefined
@@ -181,7 +181,7 @@ function requestOpCodec(isOwn: boolean, txnCodec: () => MessageCodec<TxnRequest>
         case 'txn':
           return messageField(4, txnCodec()).write(writer, op.txn)
         case 'take':
-          invariant(isOwn, 'own-operation', 'etcd does not know this operation')
+          invariant(withExtensions, 'own-operation', 'etcd does not know this operation')
           return messageField(TAKE_FIELD, TAKE_REQUEST).write(writer, op.take)
         case 'none':
           return
@@ -233,7 +233,7 @@ export const TAKE_RESPONSE: MessageCodec<TakeResponse> = message<TakeResponse>(
 )
 
 /** A ResponseOp without a response is read as an empty range. etcd never sends one. */
-const RESPONSE_OP: MessageCodec<ResponseOp> = framed<ResponseOp>('ResponseOp', {
+const RESPONSE_OP: MessageCodec<ResponseOp> = customMessage<ResponseOp>('ResponseOp', {
   make: () => ({ type: 'range', range: { kvs: [], more: false, count: 0 } }),
   readFields(reader, before) {
     let op = before
@@ -287,8 +287,8 @@ function readResponse(reader: ProtobufReader, before: ResponseOp): ResponseOp {
   }
 }
 
-function txnRequestCodec(isOwn: boolean): MessageCodec<TxnRequest> {
-  const ops = requestOpCodec(isOwn, () => (isOwn ? DO_REQUEST : TXN_REQUEST))
+function txnRequestCodec(withExtensions: boolean): MessageCodec<TxnRequest> {
+  const ops = requestOpCodec(withExtensions, () => (withExtensions ? DO_REQUEST : TXN_REQUEST))
   return message<TxnRequest>('TxnRequest', () => ({ compare: [], success: [], failure: [] }), {
     compare: repeatedField(1, COMPARE),
     success: repeatedField(2, ops),

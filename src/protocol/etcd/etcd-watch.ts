@@ -14,11 +14,11 @@ import type {
 import type { MessageCodec } from './protobuf-message.ts'
 import {
   boolField,
-  boundField,
+  clampedInt64Field,
   bytesField,
   ENUM,
   enumField,
-  framed,
+  customMessage,
   int64Field,
   message,
   messageField,
@@ -45,7 +45,7 @@ const CREATE: MessageCodec<WatchCreateRequest> = message<WatchCreateRequest>(
   {
     key: bytesField(1),
     rangeEnd: bytesField(2),
-    startRevision: boundField(3),
+    startRevision: clampedInt64Field(3),
     progressNotify: boolField(4),
     filters: repeatedField(5, ENUM),
     prevKv: boolField(6),
@@ -63,7 +63,7 @@ const CANCEL: MessageCodec<WatchCancelRequest> = message<WatchCancelRequest>(
 const PROGRESS: MessageCodec<object> = message<object>('WatchProgressRequest', () => ({}), {})
 
 /** WatchRequest is a oneof: the last field wins, and repeats of one kind merge. */
-export const WATCH_REQUEST: MessageCodec<WatchRequest> = framed<WatchRequest>('WatchRequest', {
+export const WATCH_REQUEST: MessageCodec<WatchRequest> = customMessage<WatchRequest>('WatchRequest', {
   make: () => ({ type: 'none' }),
   readFields(reader, before) {
     let request = before

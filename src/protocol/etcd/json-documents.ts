@@ -15,7 +15,7 @@ const ARRAY_END = 0x5d
 const OBJECT = 0x7b
 const OBJECT_END = 0x7d
 
-export class JsonDocuments {
+export class JsonStreamSplitter {
   /** The parts of a value whose end has not arrived yet. */
   #parts: Uint8Array[] = []
   #heldBytes = 0

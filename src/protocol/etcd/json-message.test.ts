@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ok, utf8 } from '../../platform/base/index.ts'
 import { decodeLeaseGrantRequest, decodeRangeRequest, encodeRangeResponse } from './etcd-codec.ts'
-import { JsonDocuments } from './json-documents.ts'
+import { JsonStreamSplitter } from './json-documents.ts'
 import { JsonWriter, messageFromJson, parseJson } from './json-message.ts'
 
 test('numbers are exact, as numbers and as strings, and decimals are left alone', () => {
@@ -49,7 +49,7 @@ test('a message in parts of any size is the same text', () => {
 test('concatenated JSON values are separated, however the input is split', () => {
   const bytes = utf8(' {"a":"}\\"{"}[1,[2]] "x\\\\" 5 {"b":{}}\n{"cut":')
   for (let cut = 1; cut <= bytes.length; cut++) {
-    const documents = new JsonDocuments()
+    const documents = new JsonStreamSplitter()
     const found: string[] = []
     for (let at = 0; at < bytes.length; at += cut)
       documents.push(bytes.subarray(at, at + cut), (json) => {

@@ -15,7 +15,7 @@ import { ProtobufWriter } from './protobuf-writer.ts'
 const MAX_DEPTH = 100
 
 /** An invalid JSON value. Thrown and caught only in this file. */
-class Refusal {
+class InvalidJson {
   readonly where: string
   readonly why: string
   constructor(where: string, why: string) {
@@ -30,7 +30,7 @@ export function messageFromJson(message: string, value: unknown): Result<Uint8Ar
   try {
     writeFields(writer, message, value, 0)
   } catch (error) {
-    if (error instanceof Refusal) return err(failure('invalid-request', `${error.where}: ${error.why}`))
+    if (error instanceof InvalidJson) return err(failure('invalid-request', `${error.where}: ${error.why}`))
     throw error
   }
   return ok(writer.finish())
@@ -61,8 +61,8 @@ function quoteLongNumber(found: string): string {
 
 function writeFields(writer: ProtobufWriter, message: string, value: unknown, depth: number): void {
   if (value === null) return
-  if (typeof value !== 'object' || Array.isArray(value)) throw new Refusal(message, 'not an object')
-  if (depth > MAX_DEPTH) throw new Refusal(message, `messages nested deeper than ${MAX_DEPTH}`)
+  if (typeof value !== 'object' || Array.isArray(value)) throw new InvalidJson(message, 'not an object')
+  if (depth > MAX_DEPTH) throw new InvalidJson(message, `messages nested deeper than ${MAX_DEPTH}`)
   const given = value as Readonly<Record<string, unknown>>
   const valueOf = (name: string): unknown => (Object.hasOwn(given, name) ? given[name] : undefined)
   for (const field of jsonFieldsOf(message)) {
@@ -70,7 +70,7 @@ function writeFields(writer: ProtobufWriter, message: string, value: unknown, de
     if (part === undefined || part === null) continue
     if (!field.isRepeated) writeField(writer, field, part, depth)
     else if (Array.isArray(part)) for (const one of part) writeField(writer, field, one ?? zeroOf(field), depth)
-    else throw new Refusal(field.name, 'not an array')
+    else throw new InvalidJson(field.name, 'not an array')
   }
 }
 
@@ -91,17 +91,17 @@ function writeField(writer: ProtobufWriter, field: JsonField, value: unknown, de
     }
     case 'string':
     case 'bytes': {
-      if (typeof value !== 'string') throw new Refusal(name, 'not a string')
+      if (typeof value !== 'string') throw new InvalidJson(name, 'not a string')
       writer.tag(number, WIRE_TYPE.bytes)
       return type.kind === 'string' ? writer.string(value) : writer.bytes(bytesOf(name, value))
     }
     case 'bool':
-      if (typeof value !== 'boolean') throw new Refusal(name, 'neither true nor false')
+      if (typeof value !== 'boolean') throw new InvalidJson(name, 'neither true nor false')
       writer.tag(number, WIRE_TYPE.varint)
       return writer.bool(value)
     case 'enum': {
       const at = typeof value === 'string' ? type.values.indexOf(value) : integerOf(name, value, 'int32')
-      if (at === -1 && typeof value === 'string') throw new Refusal(name, `none of ${type.values.join(', ')}`)
+      if (at === -1 && typeof value === 'string') throw new InvalidJson(name, `none of ${type.values.join(', ')}`)
       writer.tag(number, WIRE_TYPE.varint)
       return writer.bigInt64(BigInt(at))
     }
@@ -120,7 +120,7 @@ function writeField(writer: ProtobufWriter, field: JsonField, value: unknown, de
 function bytesOf(name: string, value: string): Uint8Array {
   // Some encoders break long lines.
   const bytes = fromBase64(/[\r\n]/.test(value) ? value.replaceAll(/[\r\n]/g, '') : value)
-  if (bytes === undefined) throw new Refusal(name, 'not in base64')
+  if (bytes === undefined) throw new InvalidJson(name, 'not in base64')
   return bytes
 }
 
@@ -134,10 +134,10 @@ const RANGES = {
 function integerOf(name: string, value: unknown, kind: keyof typeof RANGES): bigint {
   const text = typeof value === 'number' ? String(value) : value
   if (typeof text !== 'string' || text.length > 24 || !/^\s*-?(?:0|[1-9]\d*)\s*$/.test(text))
-    throw new Refusal(name, 'not an integer')
+    throw new InvalidJson(name, 'not an integer')
   const integer = BigInt(text)
   const [least, beyond] = RANGES[kind]
-  if (integer < least || integer >= beyond) throw new Refusal(name, `not in the range of ${kind}`)
+  if (integer < least || integer >= beyond) throw new InvalidJson(name, `not in the range of ${kind}`)
   return integer
 }
 

@@ -78,7 +78,7 @@ export const ENUM: ValueCodec<number> = {
   isZero: zero,
 }
 export const INT64: ValueCodec<number> = { ...ENUM, read: (reader, where) => reader.int64(where) }
-const BOUND: ValueCodec<number> = { ...ENUM, read: (reader, where) => reader.clampedInt64(where) }
+const CLAMPED_INT64: ValueCodec<number> = { ...ENUM, read: (reader, where) => reader.clampedInt64(where) }
 export const UINT64: ValueCodec<number> = { ...ENUM, read: (reader, where) => reader.uint64(where) }
 export const BIG_INT64: ValueCodec<bigint> = {
   wireType: WIRE_TYPE.varint,
@@ -95,7 +95,7 @@ export const enumField: (number: number) => Field<number> = scalar(ENUM)
 /** An int64, as a number. */
 export const int64Field: (number: number) => Field<number> = scalar(INT64)
 /** An int64 limit or revision, clamped to a safe integer. Clients send the maximum int64 for "unlimited". */
-export const boundField: (number: number) => Field<number> = scalar(BOUND)
+export const clampedInt64Field: (number: number) => Field<number> = scalar(CLAMPED_INT64)
 /** A uint64, as a number. */
 export const uint64Field: (number: number) => Field<number> = scalar(UINT64)
 /** An int64, as a bigint. */
@@ -170,7 +170,7 @@ export function message<T extends object>(
     }
   }
 
-  return framed(name, {
+  return customMessage(name, {
     make: empty,
     readFields: readFields as (reader: ProtobufReader, target: T) => T | void,
     writeFields(writer, value) {
@@ -216,7 +216,7 @@ export type MessageBody<T> = {
  * Makes a message type from functions that read and write its fields. It is for messages that do not have one property
  * for each field.
  */
-export function framed<T>(name: string, body: MessageBody<T>): MessageCodec<T> {
+export function customMessage<T>(name: string, body: MessageBody<T>): MessageCodec<T> {
   return {
     name,
     wireType: WIRE_TYPE.bytes,

@@ -9,7 +9,7 @@ const MORE_TAG = 0x18
 const COUNT_TAG = 0x20
 /** Maximum encoded size of `more` and `count`. */
 const TAIL_BYTES = 2 + 1 + 8
-const LARGEST_CHUNK = 1024 * 1024
+const MAX_CHUNK_BYTES = 1024 * 1024
 /** Up to this size, a loop copies faster than `TypedArray.set`. */
 const SHORT_COPY = 48
 
@@ -63,7 +63,7 @@ export class RangeBody {
       this.#full.push(this.#chunk.subarray(0, this.#at))
       this.#fullBytes += this.#at
     }
-    const grown = Math.min(LARGEST_CHUNK, this.#fullBytes * 2)
+    const grown = Math.min(MAX_CHUNK_BYTES, this.#fullBytes * 2)
     this.#chunk = new Uint8Array(Math.max(grown, sizeBytes + TAIL_BYTES))
     this.#at = 0
     return this.#chunk

@@ -47,33 +47,33 @@ export class ServerCall {
 }
 
 /** The connection state that the functions below need to respond. */
-export type Answering = {
+export type ResponseContext = {
   readonly connection: Http2Connection
   readonly limits: GrpcLimits
   readonly handlers: GrpcServerHandlers
 }
 
 /** Returns the call if it can still be answered. */
-function openCall({ connection }: Answering, id: number): { stream: Stream; call: ServerCall } | undefined {
+function openCall({ connection }: ResponseContext, id: number): { stream: Stream; call: ServerCall } | undefined {
   const stream = connection.streams.get(id)
   const call = stream?.state as ServerCall | undefined
   return stream === undefined || call === undefined || call.isOver ? undefined : { stream, call }
 }
 
-function end({ connection }: Answering, stream: Stream, call: ServerCall): void {
+function end({ connection }: ResponseContext, stream: Stream, call: ServerCall): void {
   call.isOver = true
   call.reader.release()
   connection.abandon(stream)
 }
 
-function sendHead({ connection }: Answering, stream: Stream, call: ServerCall): void {
+function sendHead({ connection }: ResponseContext, stream: Stream, call: ServerCall): void {
   if (call.headSent) return
   call.headSent = true
   connection.sender.headers(stream, ENCODED_HEAD, false)
 }
 
 /** Ends a call with this status. `fields` are added to the trailers. */
-export function finish(on: Answering, id: number, status: GrpcStatus, fields: readonly Header[] = []): void {
+export function finish(on: ResponseContext, id: number, status: GrpcStatus, fields: readonly Header[] = []): void {
   const open = openCall(on, id)
   if (open === undefined) return
   const { stream, call } = open
@@ -90,13 +90,13 @@ export function finish(on: Answering, id: number, status: GrpcStatus, fields: re
 }
 
 /** Fails a call whose client violated the protocol or stopped reading, and calls `onCancel`. */
-export function giveUp(on: Answering, call: ServerCall, status: GrpcStatus): void {
+export function abortCall(on: ResponseContext, call: ServerCall, status: GrpcStatus): void {
   finish(on, call.id, status)
   on.handlers.onCancel(call.id)
 }
 
 /** Handles a call that the client cancelled or whose connection closed. */
-export function cancelled({ handlers }: Answering, call: ServerCall): void {
+export function cancelled({ handlers }: ResponseContext, call: ServerCall): void {
   call.reader.release()
   if (call.isOver) return
   call.isOver = true
@@ -105,11 +105,11 @@ export function cancelled({ handlers }: Answering, call: ServerCall): void {
 }
 
 /** Fails the call and returns true if this message would push the unread output over `maxOutputBytes`. */
-function isOverfull(on: Answering, stream: Stream, sizeBytes: number): boolean {
+function isOverfull(on: ResponseContext, stream: Stream, sizeBytes: number): boolean {
   const { sender } = on.connection
   if (sender.queuedBytes === 0 || sender.queuedBytes + sizeBytes <= on.limits.maxOutputBytes) return false
   sender.discard(stream)
-  giveUp(on, stream.state as ServerCall, {
+  abortCall(on, stream.state as ServerCall, {
     code: GRPC_STATUS.resourceExhausted,
     message: 'grpc: the client does not read what it has been sent',
   })
@@ -117,7 +117,11 @@ function isOverfull(on: Answering, stream: Stream, sizeBytes: number): boolean {
 }
 
 /** Writes the message directly if flow control allows it. Returns whether it did. */
-function writeAtOnce({ connection: { sender } }: Answering, stream: Stream, parts: readonly Uint8Array[]): boolean {
+function writeAtOnce(
+  { connection: { sender } }: ResponseContext,
+  stream: Stream,
+  parts: readonly Uint8Array[],
+): boolean {
   const length = lengthOf(parts)
   if (!sender.maySend(stream, PREFIX_BYTES + length)) return false
   const output = sender.beginData(stream, PREFIX_BYTES + length)
@@ -128,7 +132,7 @@ function writeAtOnce({ connection: { sender } }: Answering, stream: Stream, part
 }
 
 /** Sends one message, given in parts. Returns false if flow control queued it. */
-export function sendParts(on: Answering, id: number, parts: readonly Uint8Array[]): boolean {
+export function sendParts(on: ResponseContext, id: number, parts: readonly Uint8Array[]): boolean {
   const open = openCall(on, id)
   if (open === undefined) return true
   const { stream, call } = open
@@ -138,7 +142,7 @@ export function sendParts(on: Answering, id: number, parts: readonly Uint8Array[
 }
 
 /** Sends a unary response and completes the call. */
-export function respond(on: Answering, id: number, parts: readonly Uint8Array[]): void {
+export function respond(on: ResponseContext, id: number, parts: readonly Uint8Array[]): void {
   const open = openCall(on, id)
   if (open === undefined) return
   const { stream, call } = open
@@ -153,7 +157,7 @@ export function respond(on: Answering, id: number, parts: readonly Uint8Array[])
   end(on, stream, call)
 }
 
-export function respondHttp(on: Answering, id: number, reply: HttpReply): void {
+export function respondHttp(on: ResponseContext, id: number, reply: HttpReply): void {
   const open = openCall(on, id)
   if (open === undefined) return
   const { stream, call } = open
@@ -175,19 +179,19 @@ function httpHead(reply: Omit<HttpReply, 'body'>, length?: number): readonly Hea
   return head
 }
 
-export function continueHttp(on: Answering, id: number): void {
+export function continueHttp(on: ResponseContext, id: number): void {
   const open = openCall(on, id)
   if (open !== undefined) on.connection.sender.headers(open.stream, CONTINUE, false)
 }
 
-export function beginHttp(on: Answering, id: number, reply: Omit<HttpReply, 'body'>): void {
+export function beginHttp(on: ResponseContext, id: number, reply: Omit<HttpReply, 'body'>): void {
   const open = openCall(on, id)
   if (open !== undefined)
     on.connection.sender.headers(open.stream, encodeHeaders(httpHead(reply, reply.lengthBytes)), false)
 }
 
 /** Writes response body bytes. Resets the stream if too much output is unread. */
-export function writeHttp(on: Answering, id: number, bytes: Uint8Array): boolean {
+export function writeHttp(on: ResponseContext, id: number, bytes: Uint8Array): boolean {
   const open = openCall(on, id)
   if (open === undefined) return true
   const { stream, call } = open
@@ -199,14 +203,14 @@ export function writeHttp(on: Answering, id: number, bytes: Uint8Array): boolean
   return true
 }
 
-export function endHttp(on: Answering, id: number): void {
+export function endHttp(on: ResponseContext, id: number): void {
   const open = openCall(on, id)
   if (open === undefined) return
   on.connection.sender.end(open.stream, null)
   end(on, open.stream, open.call)
 }
 
-export function abortHttp(on: Answering, id: number): void {
+export function abortHttp(on: ResponseContext, id: number): void {
   const open = openCall(on, id)
   if (open === undefined) return
   open.call.isOver = true

@@ -1,7 +1,7 @@
 /** gRPC's client side over one HTTP/2 connection. The contract is in grpc-types.ts. */
 import { concatBytes } from '../../platform/base/index.ts'
-import { http2LimitsOf, partialOf } from './grpc-limits.ts'
-import { beginning, formatTimeout, MessageReader, PREFIX_BYTES } from './grpc-message.ts'
+import { http2LimitsOf, reassemblyBudgetOf } from './grpc-limits.ts'
+import { prefixedStart, formatTimeout, MessageReader, PREFIX_BYTES } from './grpc-message.ts'
 import { isGrpc } from './grpc-request.ts'
 import { foreignStatus, readStatus, resetStatus } from './grpc-status.ts'
 import type { GrpcClientConnection, GrpcClientHandlers, GrpcLimits, GrpcStatus, Metadata } from './grpc-types.ts'
@@ -36,7 +36,7 @@ export function createGrpcClient(
   authority = 'localhost',
   scheme: 'http' | 'https' = 'http',
 ): GrpcClientConnection {
-  const partial = partialOf(limits)
+  const partial = reassemblyBudgetOf(limits)
   const headOf = createHeads(scheme, authority)
   const waitingForPong: (() => void)[] = []
 
@@ -50,7 +50,7 @@ export function createGrpcClient(
   }
 
   const onPong = (): void => waitingForPong.shift()?.()
-  const connection = new Http2Connection('client', http2LimitsOf(limits), receiving(handlers, finish, onPong))
+  const connection = new Http2Connection('client', http2LimitsOf(limits), createHttp2Handlers(handlers, finish, onPong))
   const { sender, streams } = connection
 
   return {
@@ -78,7 +78,7 @@ export function createGrpcClient(
       if (!sender.maySend(stream, size)) {
         // Only the first frame of a long message is copied.
         const count = Math.min(message.length, MAX_FRAME_BYTES - PREFIX_BYTES)
-        return sender.data(stream, beginning(message, count), isLast, message.subarray(count))
+        return sender.data(stream, prefixedStart(message, count), isLast, message.subarray(count))
       }
       const output = sender.beginData(stream, size, isLast)
       output.u8(0)
@@ -132,7 +132,7 @@ export function createGrpcClient(
 }
 
 /** Turns the events of an HTTP/2 connection into those of gRPC calls. */
-function receiving(
+function createHttp2Handlers(
   handlers: GrpcClientHandlers,
   finish: (stream: Stream, status: GrpcStatus, outcome: Outcome) => void,
   onPong: () => void,

@@ -1,5 +1,5 @@
 /** Derives the HTTP/2 and message reassembly limits from the gRPC limits. */
-import type { PartialBytes } from './grpc-message.ts'
+import type { ReassemblyBudget } from './grpc-message.ts'
 import type { GrpcLimits } from './grpc-types.ts'
 import type { Http2Limits } from './http2-control.ts'
 
@@ -13,7 +13,7 @@ export function http2LimitsOf(limits: GrpcLimits): Http2Limits {
   }
 }
 
-export function partialOf(limits: GrpcLimits): PartialBytes {
+export function reassemblyBudgetOf(limits: GrpcLimits): ReassemblyBudget {
   const { maxPartialBytes, connectionWindowBytes, maxMessageBytes } = limits
   return { held: 0, limit: maxPartialBytes ?? 4 * Math.max(connectionWindowBytes, maxMessageBytes) }
 }

@@ -6,13 +6,13 @@ import { MAX_FRAME_BYTES } from './http2-constants.ts'
 export const PREFIX_BYTES = 5
 
 /** Puts gRPC's prefix before a message. */
-export const prefixed = (message: Uint8Array): Uint8Array => beginning(message, message.length)
+export const prefixed = (message: Uint8Array): Uint8Array => prefixedStart(message, message.length)
 
 /**
  * Returns gRPC's prefix, which is flag u8 (0: not compressed) and length u32, and the first `count` bytes of
  * the message.
  */
-export function beginning(message: Uint8Array, count: number): Uint8Array {
+export function prefixedStart(message: Uint8Array, count: number): Uint8Array {
   const bytes = new Uint8Array(PREFIX_BYTES + count)
   bytes[1] = message.length >>> 24
   bytes[2] = message.length >>> 16
@@ -26,12 +26,12 @@ export function beginning(message: Uint8Array, count: number): Uint8Array {
  * Initial buffer size for a large message once its first frame has arrived, which avoids regrowing on every frame.
  * Before that, a client gets at most twice what it has sent.
  */
-const USUAL_BYTES = 131_072
+const INITIAL_BUFFER_BYTES = 131_072
 
 export type Problem = { readonly code: number; readonly message: string }
 
 /** How many bytes of incomplete messages are held, over all calls of one connection. */
-export type PartialBytes = { held: number; readonly limit: number }
+export type ReassemblyBudget = { held: number; readonly limit: number }
 
 /**
  * Reassembles length-prefixed messages. Memory grows with the bytes received, not the announced length, which could be
@@ -39,12 +39,12 @@ export type PartialBytes = { held: number; readonly limit: number }
  */
 export class MessageReader {
   private readonly maxBytes: number
-  private readonly partial: PartialBytes
+  private readonly partial: ReassemblyBudget
   /** The beginning of an incomplete message with its prefix. `have` bytes of it are filled. */
   private part: Uint8Array = EMPTY
   private have = 0
 
-  constructor(maxBytes: number, partial: PartialBytes) {
+  constructor(maxBytes: number, partial: ReassemblyBudget) {
     this.maxBytes = maxBytes
     this.partial = partial
   }
@@ -132,7 +132,7 @@ export class MessageReader {
     if (needed > this.part.length) {
       // Adding the prefix size lets a 256 KiB message fit after one doubling.
       const doubled = 2 * this.part.length + PREFIX_BYTES
-      const least = needed < MAX_FRAME_BYTES ? doubled : Math.max(USUAL_BYTES, doubled)
+      const least = needed < MAX_FRAME_BYTES ? doubled : Math.max(INITIAL_BUFFER_BYTES, doubled)
       const grown = new Uint8Array(Math.min(size, Math.max(needed, least)))
       grown.set(this.part.subarray(0, this.have))
       this.partial.held += grown.length - this.part.length

@@ -4,7 +4,7 @@
  */
 import type { Failure } from '../../platform/base/index.ts'
 import { utf8 } from '../../platform/base/index.ts'
-import type { Answering } from './grpc-answers.ts'
+import type { ResponseContext } from './grpc-answers.ts'
 import {
   abortHttp,
   beginHttp,
@@ -12,14 +12,14 @@ import {
   continueHttp,
   endHttp,
   finish,
-  giveUp,
+  abortCall,
   respond,
   respondHttp,
   sendParts,
   ServerCall,
   writeHttp,
 } from './grpc-answers.ts'
-import { http2LimitsOf, partialOf } from './grpc-limits.ts'
+import { http2LimitsOf, reassemblyBudgetOf } from './grpc-limits.ts'
 import { MessageReader } from './grpc-message.ts'
 import type { RequestKind } from './grpc-request.ts'
 import { readRequest } from './grpc-request.ts'
@@ -42,24 +42,24 @@ export function createGrpcServer(limits: GrpcLimits, handlers: GrpcServerHandler
   const connection = new Http2Connection(
     'server',
     http2LimitsOf(limits),
-    receiving(
+    createHttp2Handlers(
       limits,
       handlers,
       () => answering,
       () => waitingForPong.shift()?.(),
     ),
   )
-  const answering: Answering = { connection, limits, handlers }
+  const answering: ResponseContext = { connection, limits, handlers }
   return new GrpcServer(answering, waitingForPong)
 }
 
 /** A class, because V8 is slow with objects that each have their own accessors. */
 class GrpcServer implements GrpcServerConnection {
-  readonly #answering: Answering
+  readonly #answering: ResponseContext
   readonly #connection: Http2Connection
   readonly #waitingForPong: (() => void)[]
 
-  constructor(answering: Answering, waitingForPong: (() => void)[]) {
+  constructor(answering: ResponseContext, waitingForPong: (() => void)[]) {
     this.#answering = answering
     this.#connection = answering.connection
     this.#waitingForPong = waitingForPong
@@ -172,13 +172,13 @@ class GrpcServer implements GrpcServerConnection {
 }
 
 /** Turns the events of an HTTP/2 connection into those of gRPC calls. */
-function receiving(
+function createHttp2Handlers(
   limits: GrpcLimits,
   handlers: GrpcServerHandlers,
-  answering: () => Answering,
+  answering: () => ResponseContext,
   onPong: () => void,
 ): Http2Handlers {
-  const partial = partialOf(limits)
+  const partial = reassemblyBudgetOf(limits)
 
   const openCall = (stream: Stream, request: RequestKind): ServerCall => {
     const call = new ServerCall(stream.id, request, new MessageReader(limits.maxMessageBytes, partial))
@@ -208,7 +208,7 @@ function receiving(
     if (call.kind !== 'call') return answerHttp(call)
     if (call.reader.isWhole) return handlers.onHalfClose(call.id)
     const message = 'grpc: the body ends in the middle of a message'
-    giveUp(answering(), call, { code: GRPC_STATUS.internal, message })
+    abortCall(answering(), call, { code: GRPC_STATUS.internal, message })
   }
 
   return {
@@ -244,7 +244,7 @@ function receiving(
         handlers.onMessage(call.id, message)
         return !call.isOver
       })
-      if (problem !== undefined) giveUp(answering(), call, problem)
+      if (problem !== undefined) abortCall(answering(), call, problem)
       else if (ends) halfClose(call)
     },
     onHeadTooLarge(stream) {
@@ -253,7 +253,10 @@ function receiving(
         openCall(stream, { kind: 'http', request: { method: '', path: '', fields: new Map() } })
         respondHttp(answering(), stream.id, TOO_LARGE)
       } else if (!call.isOver)
-        giveUp(answering(), call, { code: GRPC_STATUS.resourceExhausted, message: 'grpc: the trailers are too large' })
+        abortCall(answering(), call, {
+          code: GRPC_STATUS.resourceExhausted,
+          message: 'grpc: the trailers are too large',
+        })
     },
     onReset(stream) {
       const call = stream.state as ServerCall | undefined

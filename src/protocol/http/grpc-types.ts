@@ -143,7 +143,7 @@ export interface HttpExchange {
   /** The service sends `100 Continue` itself, so that it can reject the request first. Default: sent immediately. */
   readonly asksForBody?: boolean
   /** How long an HTTP/1.1 client may stall reading the response. Default: the listener's timeout. */
-  readonly readingMs?: number
+  readonly readTimeoutMs?: number
   onBody(bytes: Uint8Array): void
   onBodyEnd(): void
   /** The response is writable again after backpressure. */

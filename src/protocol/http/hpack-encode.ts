@@ -7,12 +7,12 @@ import { STATIC_TABLE } from './hpack-tables.ts'
 import type { Header } from './hpack.ts'
 
 /** A header name's static table indexes: the first one, and one per value. */
-type Known = { readonly index: number; readonly values: Map<string, number> }
+type StaticEntry = { readonly index: number; readonly values: Map<string, number> }
 
-const STATIC: ReadonlyMap<string, Known> = knownNames()
+const STATIC: ReadonlyMap<string, StaticEntry> = knownNames()
 
-function knownNames(): Map<string, Known> {
-  const names = new Map<string, Known>()
+function knownNames(): Map<string, StaticEntry> {
+  const names = new Map<string, StaticEntry>()
   for (const [at, [name, value]] of STATIC_TABLE.entries()) {
     const known = names.get(name) ?? { index: at + 1, values: new Map() }
     known.values.set(value, at + 1)
@@ -33,7 +33,7 @@ const TABLE_SIZE_UPDATE = 0x20
 export const TABLE_SIZE_ZERO: Uint8Array = Uint8Array.of(TABLE_SIZE_UPDATE)
 
 /** Maximum encoding overhead per header: one index and two lengths. */
-const MOST_EXTRA_BYTES = 2 + 6 + 6
+const MAX_OVERHEAD_BYTES = 2 + 6 + 6
 
 /** Writes an integer at `at`, and returns the position after it. */
 function writeInteger(bytes: Uint8Array, at: number, prefixBits: number, flags: number, value: number): number {
@@ -62,9 +62,9 @@ function writeText(bytes: Uint8Array, at: number, text: string): number {
  * sent.
  */
 export function encodeHeaders(headers: readonly Header[]): Uint8Array {
-  let mostBytes = 0
-  for (const [name, value] of headers) mostBytes += name.length + value.length + MOST_EXTRA_BYTES
-  const bytes = new Uint8Array(mostBytes)
+  let maxBytes = 0
+  for (const [name, value] of headers) maxBytes += name.length + value.length + MAX_OVERHEAD_BYTES
+  const bytes = new Uint8Array(maxBytes)
   let at = 0
   for (const [name, value] of headers) {
     const known = STATIC.get(name)

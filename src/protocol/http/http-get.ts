@@ -27,8 +27,8 @@ const WINDOW_BYTES = 1024 * 1024
 const MAX_HEADER_BYTES = 16 * 1024
 
 /** Calls `done` once, with the body if the status is 200. */
-export function createHttpGet(asked: HttpGet, done: (answer: Result<Uint8Array>) => void): HttpGetConnection {
-  const { path, authority, scheme, maxBytes } = asked
+export function createHttpGet(request: HttpGet, done: (answer: Result<Uint8Array>) => void): HttpGetConnection {
+  const { path, authority, scheme, maxBytes } = request
   const parts: Uint8Array[] = []
   let sizeBytes = 0
   let isOver = false
@@ -37,7 +37,7 @@ export function createHttpGet(asked: HttpGet, done: (answer: Result<Uint8Array>)
     isOver = true
     done(answer)
   }
-  const giveUp = (why: string): void => end(err(failure('protocol-error', `${authority}${path}: ${why}`)))
+  const fail = (why: string): void => end(err(failure('protocol-error', `${authority}${path}: ${why}`)))
   const connection = new Http2Connection(
     'client',
     {
@@ -50,19 +50,19 @@ export function createHttpGet(asked: HttpGet, done: (answer: Result<Uint8Array>)
     {
       onHead(_, { headers }, ends) {
         const status = headers.find(([name]) => name === ':status')?.[1]
-        if (status !== '200') giveUp(`the server answered with HTTP status ${status}`)
+        if (status !== '200') fail(`the server answered with HTTP status ${status}`)
         else if (ends) end(ok(concatBytes([])))
       },
       onTrailers: () => end(ok(concatBytes(parts))),
       onData(_, bytes, from, to, ends) {
         if (isOver) return
         sizeBytes += to - from
-        if (sizeBytes > maxBytes) return giveUp(`the answer has more than ${maxBytes} bytes`)
+        if (sizeBytes > maxBytes) return fail(`the answer has more than ${maxBytes} bytes`)
         parts.push(bytes.slice(from, to))
         if (ends) end(ok(concatBytes(parts)))
       },
-      onHeadTooLarge: () => giveUp('the headers of the answer are too large'),
-      onReset: (_, code) => giveUp(`the stream was reset with HTTP/2 error ${code}`),
+      onHeadTooLarge: () => fail('the headers of the answer are too large'),
+      onReset: (_, code) => fail(`the stream was reset with HTTP/2 error ${code}`),
       onDrained: () => undefined,
       onGoaway: () => undefined,
       onPong: () => undefined,
@@ -79,9 +79,9 @@ export function createHttpGet(asked: HttpGet, done: (answer: Result<Uint8Array>)
   return {
     receive(bytes, nowMs) {
       connection.receive(bytes, nowMs)
-      if (connection.failed !== undefined) giveUp(connection.failed.message)
+      if (connection.failed !== undefined) fail(connection.failed.message)
     },
     takeOutput: () => connection.takeOutput(),
-    closed: () => giveUp('the connection ended'),
+    closed: () => fail('the connection ended'),
   }
 }

@@ -19,7 +19,7 @@ export type Head =
     }
   | { readonly status: number; readonly why: string }
 
-function refused(status: number, why: string): Head {
+function rejected(status: number, why: string): Head {
   return { status, why }
 }
 
@@ -27,28 +27,28 @@ function refused(status: number, why: string): Head {
 export function readHead(text: string): Head {
   const [first = '', ...lines] = text.split('\r\n')
   const match = /^([!#$%&'*+.^_`|~0-9A-Za-z-]+) ([\x21-\x7e]+) HTTP\/(\d)\.(\d)$/.exec(first)
-  if (match === null) return refused(400, 'the request line is malformed')
+  if (match === null) return rejected(400, 'the request line is malformed')
   const [, method = '', target = '', major, minor] = match
-  if (major !== '1') return refused(505, 'HTTP/1.1 and HTTP/2 are spoken here')
-  if (target.length > MAX_TARGET_CHARS) return refused(414, 'the request target is too long')
+  if (major !== '1') return rejected(505, 'HTTP/1.1 and HTTP/2 are spoken here')
+  if (target.length > MAX_TARGET_CHARS) return rejected(414, 'the request target is too long')
   const fields = new Map<string, string>()
   for (const line of lines) {
     // A space before the colon, folded lines, and a bare CR or LF are refused, because each has been used for request
     // smuggling.
     const parts = /^([!#$%&'*+.^_`|~0-9A-Za-z-]+):([\t\x20-\x7e\x80-\xff]*)$/.exec(line)
-    if (parts === null) return refused(400, 'a header field is malformed')
+    if (parts === null) return rejected(400, 'a header field is malformed')
     const name = (parts[1] as string).toLowerCase()
-    const value = withoutBlanks(parts[2] as string)
+    const value = trimWhitespace(parts[2] as string)
     const known = fields.get(name)
     if (known !== undefined && (name === 'host' || name === 'content-length'))
-      return refused(400, `${name} is given twice`)
+      return rejected(400, `${name} is given twice`)
     fields.set(name, known === undefined ? value : `${known},${value}`)
   }
-  if (minor !== '0' && !fields.has('host')) return refused(400, 'the host is missing')
-  if (!/^(?:\/|https?:\/\/)/i.test(target) && target !== '*') return refused(400, 'the request target is malformed')
+  if (minor !== '0' && !fields.has('host')) return rejected(400, 'the host is missing')
+  if (!/^(?:\/|https?:\/\/)/i.test(target) && target !== '*') return rejected(400, 'the request target is malformed')
   const { authority, path } = splitTarget(target)
   if (authority !== undefined) fields.set('host', authority)
-  const options = (fields.get('connection') ?? '').toLowerCase().split(',').map(withoutBlanks)
+  const options = (fields.get('connection') ?? '').toLowerCase().split(',').map(trimWhitespace)
   return {
     status: undefined,
     request: { method, path, fields },
@@ -59,7 +59,7 @@ export function readHead(text: string): Head {
 }
 
 /** Trims spaces and tabs. A regular expression would take quadratic time on hostile input (ReDoS). */
-function withoutBlanks(text: string): string {
+function trimWhitespace(text: string): string {
   const isBlank = (at: number): boolean => text[at] === ' ' || text[at] === '\t'
   let [from, to] = [0, text.length]
   while (from < to && isBlank(from)) from++

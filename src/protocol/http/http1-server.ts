@@ -27,7 +27,7 @@ const LAST_CHUNK = utf8('0\r\n\r\n')
 
 type Accepted = Extract<Head, { status: undefined }>
 /** A request that was accepted and whose answer is not complete. */
-type Open = {
+type OpenRequest = {
   readonly head: Accepted
   readonly exchange: HttpExchange
   readonly body: Http1Body
@@ -49,7 +49,7 @@ export class Http1Server {
   private readonly heads = new HeadReader()
   private output: Uint8Array[] = []
   private outputBytes = 0
-  private open: Open | undefined
+  private open: OpenRequest | undefined
   /** Pipelined input, held until the previous response is complete and its output taken. */
   private held: Uint8Array[] = []
   private mustRest = false
@@ -128,7 +128,7 @@ export class Http1Server {
   }
 
   /** Sends `100 Continue` if the client is waiting for it. */
-  askForBody(): void {
+  sendContinue(): void {
     if (this.open === undefined || this.open.isAsked) return
     this.open.isAsked = true
     this.push(CONTINUE)
@@ -181,7 +181,7 @@ export class Http1Server {
     return next === -1 ? bytes.length : next
   }
 
-  private receiveBody({ body, exchange }: Open, bytes: Uint8Array, at: number): number {
+  private receiveBody({ body, exchange }: OpenRequest, bytes: Uint8Array, at: number): number {
     const next = body.take(bytes, at)
     if (next !== -1) return next
     this.open = undefined
@@ -213,7 +213,7 @@ export class Http1Server {
     // The AWS CLI waits for `100 Continue` even with an empty body.
     const isWaiting = head.request.fields.get('expect')?.toLowerCase() === '100-continue'
     this.open = { head, exchange, body, isAsked: !isWaiting, hasLength: false }
-    if (exchange.asksForBody !== true) this.askForBody()
+    if (exchange.asksForBody !== true) this.sendContinue()
     body.begin()
   }
 
@@ -249,7 +249,7 @@ export class Http1Server {
    * Completes the response. If the request body is unfinished, the connection must close: its remainder would be parsed
    * as the next request.
    */
-  private complete({ body }: Open): void {
+  private complete({ body }: OpenRequest): void {
     if (!body.isWhole) this.finished = true
     this.open = undefined
     this.mustRest = true

@@ -20,7 +20,7 @@ const VALUE = /^(?:[\x21-\x7e\x80-\xff](?:[\t\x20-\x7e\x80-\xff]*[\x21-\x7e\x80-
  * For responses: also allows leading and trailing whitespace, which RFC 9113 forbids. grpc-go leaves a trailing space
  * in status messages unescaped, and rejecting it would lose the response.
  */
-const ANSWERED_VALUE = /^[\t\x20-\x7e\x80-\xff]*$/
+const RESPONSE_VALUE = /^[\t\x20-\x7e\x80-\xff]*$/
 const TOKEN = /^[!#$%&'*+\-.^_`|~0-9A-Za-z]+$/
 const CONNECTION_SPECIFIC: ReadonlySet<string> = new Set([
   'connection',
@@ -82,7 +82,7 @@ export function checkRequest(headers: readonly Header[]): RequestHead | string {
 }
 
 export function checkResponse(headers: readonly Header[]): ResponseHead | string {
-  const fields = readFields(headers, RESPONSE_PSEUDO, ANSWERED_VALUE)
+  const fields = readFields(headers, RESPONSE_PSEUDO, RESPONSE_VALUE)
   if (typeof fields === 'string') return fields
   const status = fields.pseudo.get(':status')
   if (status === undefined || !/^[1-9]\d\d$/.test(status)) return ':status is missing or no status'
@@ -93,6 +93,6 @@ export function checkResponse(headers: readonly Header[]): ResponseHead | string
 
 /** Returns an error message if the trailers are malformed. `role` is the receiving side. */
 export function checkTrailers(headers: readonly Header[], role: 'client' | 'server'): string | undefined {
-  const fields = readFields(headers, NO_PSEUDO, role === 'client' ? ANSWERED_VALUE : VALUE)
+  const fields = readFields(headers, NO_PSEUDO, role === 'client' ? RESPONSE_VALUE : VALUE)
   return typeof fields === 'string' ? fields : undefined
 }

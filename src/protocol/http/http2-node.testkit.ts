@@ -170,14 +170,14 @@ function drive(socket: net.Socket, connection: Http2Connection): () => void {
   return flush
 }
 
-type Heard = { readonly head: readonly Header[]; readonly body: Uint8Array[]; trailers: readonly string[] }
+type Received = { readonly head: readonly Header[]; readonly body: Uint8Array[]; trailers: readonly string[] }
 
 export function serveOurs(scripts: readonly Script[]): Promise<Served> {
   const sockets = new Set<net.Socket>()
   const server = net.createServer((socket) => {
     sockets.add(socket)
     const respond = (stream: Stream): void => {
-      const { head, body, trailers } = stream.state as Heard
+      const { head, body, trailers } = stream.state as Received
       const get = (name: string): string => head.find(([key]) => key === name)?.[1] ?? ''
       const { answer } = scriptOf(scripts, get(':path'))
       const seen = report(get(':method'), get(':path'), lines(head), body, trailers)
@@ -198,16 +198,16 @@ export function serveOurs(scripts: readonly Script[]): Promise<Served> {
     const connection = new Http2Connection('server', LIMITS, {
       onHead(stream, block, ends) {
         const { answer } = scriptOf(scripts, block.headers.find(([key]) => key === ':path')?.[1] ?? '')
-        stream.state = { head: block.headers, body: [], trailers: [] } satisfies Heard
+        stream.state = { head: block.headers, body: [], trailers: [] } satisfies Received
         if (answer.reset?.when === 'at once') connection.cancel(stream, answer.reset.code)
         else if (ends) respond(stream)
       },
       onData(stream, bytes, start, end, ends) {
-        ;(stream.state as Heard).body.push(bytes.slice(start, end))
+        ;(stream.state as Received).body.push(bytes.slice(start, end))
         if (ends) respond(stream)
       },
       onTrailers(stream, block) {
-        ;(stream.state as Heard).trailers = lines(block.headers)
+        ;(stream.state as Received).trailers = lines(block.headers)
         respond(stream)
       },
       onHeadTooLarge: (stream) => connection.cancel(stream, ERROR.enhanceYourCalm),
@@ -268,22 +268,27 @@ export async function askNode(port: number, scripts: readonly Script[], settings
 }
 
 export async function askOurs(port: number, scripts: readonly Script[]): Promise<Seen[]> {
-  type Asked = { status: string; fields: string[]; readonly body: Uint8Array[]; readonly done: (seen: Seen) => void }
+  type PendingRequest = {
+    status: string
+    fields: string[]
+    readonly body: Uint8Array[]
+    readonly done: (seen: Seen) => void
+  }
   const socket = net.connect(port, '127.0.0.1')
   await once(socket, 'connect')
   const finish = (stream: Stream, trailers: string[], reset: number): void => {
-    const { status, fields, body, done } = stream.state as Asked
+    const { status, fields, body, done } = stream.state as PendingRequest
     done(seenOf({ status, fields, body: digest(body), trailers, reset }))
   }
   const connection = new Http2Connection('client', LIMITS, {
     onHead(stream, block, ends) {
-      const asked = stream.state as Asked
+      const asked = stream.state as PendingRequest
       asked.status = block.headers[0]?.[1] ?? ''
       asked.fields = lines(block.headers)
       if (ends) finish(stream, [], 0)
     },
     onData(stream, bytes, start, end, ends) {
-      ;(stream.state as Asked).body.push(bytes.slice(start, end))
+      ;(stream.state as PendingRequest).body.push(bytes.slice(start, end))
       if (ends) finish(stream, [], 0)
     },
     onTrailers: (stream, block) => finish(stream, lines(block.headers), 0),
@@ -306,7 +311,7 @@ export async function askOurs(port: number, scripts: readonly Script[]): Promise
         ]
         const stream = connection.open(encodeHeaders(head))
         if (stream === undefined) throw new Error('more requests than the server takes')
-        stream.state = { status: '', fields: [], body: [], done } satisfies Asked
+        stream.state = { status: '', fields: [], body: [], done } satisfies PendingRequest
         for (const size of script.body) connection.sender.data(stream, piece(size))
         connection.sender.end(stream, script.trailers.length === 0 ? null : encodeHeaders(script.trailers))
       }),

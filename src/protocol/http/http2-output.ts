@@ -8,7 +8,7 @@ import { EMPTY } from '../../platform/base/index.ts'
 
 const INITIAL_BYTES = 4096
 /** A buffer that has grown larger than this is not used again. */
-const LARGEST_KEPT_BYTES = 65_536
+const MAX_REUSED_BYTES = 65_536
 /** Size of the buffer that follows a sealed one. */
 const NEXT_BYTES = 131_072
 
@@ -28,7 +28,7 @@ export class Output {
   private reserve(count: number): void {
     if (this.used + count <= this.buffer.length) return
     const left = this.buffer.subarray(this.from, this.used)
-    const isLarge = left.length >= LARGEST_KEPT_BYTES
+    const isLarge = left.length >= MAX_REUSED_BYTES
     this.buffer = new Uint8Array(
       isLarge ? Math.max(NEXT_BYTES, count) : Math.max(INITIAL_BYTES, 2 * (left.length + count)),
     )
@@ -89,7 +89,7 @@ export class Output {
     if (this.used === this.from) return undefined
     const taken = this.buffer.subarray(this.from, this.used)
     this.from = this.used
-    if (this.buffer.length > LARGEST_KEPT_BYTES) {
+    if (this.buffer.length > MAX_REUSED_BYTES) {
       this.buffer = EMPTY
       this.from = this.used = 0
     }

@@ -13,7 +13,7 @@ import type { Stream } from './http2-stream.ts'
 /** Maximum buffered output. Further body data stays queued, so a large body is sent in pieces. */
 const MAX_READY_BYTES = 1024 * 1024
 /** A larger frame would keep other streams waiting, even if the peer allows it. */
-const LARGEST_FRAME_BYTES = 65_536
+const MAX_SENT_FRAME_BYTES = 65_536
 
 export interface SenderEvents {
   /** The local side of the stream has sent END_STREAM. */
@@ -47,7 +47,7 @@ export class Http2Sender {
   }
 
   set peerMaxFrameBytes(bytes: number) {
-    this.maxFrameBytes = Math.min(bytes, LARGEST_FRAME_BYTES)
+    this.maxFrameBytes = Math.min(bytes, MAX_SENT_FRAME_BYTES)
   }
 
   tableLowered(): void {

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import { utf8 } from '../../platform/base/index.ts'
 import { PREFACE } from './http2-constants.ts'
-import { recognise } from './recognise.ts'
+import { detectProtocol } from './recognise.ts'
 import { SEED } from '../../platform/base/property-seed.testkit.ts'
 
 test('each protocol is detected from its shortest distinguishing prefix', () => {
@@ -22,10 +22,10 @@ test('each protocol is detected from its shortest distinguishing prefix', () => 
     [Uint8Array.of(0), 'unknown', 1],
   ] as const) {
     for (let length = 0; length < needed; length++) {
-      assert.equal(recognise(bytes.slice(0, length)), 'need-more', `${what} after ${length}`)
+      assert.equal(detectProtocol(bytes.slice(0, length)), 'need-more', `${what} after ${length}`)
     }
     for (let length = needed; length <= bytes.length; length++) {
-      assert.equal(recognise(bytes.slice(0, length)), what, `${what} after ${length}`)
+      assert.equal(detectProtocol(bytes.slice(0, length)), what, `${what} after ${length}`)
     }
   }
 })
@@ -42,7 +42,7 @@ test('a verdict never changes with more bytes, and comes within 24', () => {
     fc.property(bytes, (all) => {
       let verdict: string = 'need-more'
       for (let length = 0; length <= all.length; length++) {
-        const now = recognise(all.subarray(0, length))
+        const now = detectProtocol(all.subarray(0, length))
         if (verdict !== 'need-more') assert.equal(now, verdict)
         verdict = now
       }

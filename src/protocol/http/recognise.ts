@@ -2,7 +2,7 @@
 import { startsWith } from '../../platform/base/index.ts'
 import { PREFACE } from './http2-constants.ts'
 
-export type Recognised = 'http2' | 'http1' | 'tls' | 'unknown' | 'need-more'
+export type DetectedProtocol = 'http2' | 'http1' | 'tls' | 'unknown' | 'need-more'
 
 /** Maximum length of an HTTP/1.1 method, with slack for future methods. */
 const MAX_METHOD_BYTES = 16
@@ -11,7 +11,7 @@ const TLS_HANDSHAKE = 0x16
 const TLS_MAJOR_VERSION = 3
 
 /** Returns 'need-more' only if `bytes` may still become the beginning of a protocol. At most 24 bytes are needed. */
-export function recognise(bytes: Uint8Array): Recognised {
+export function detectProtocol(bytes: Uint8Array): DetectedProtocol {
   if (startsWith(bytes, PREFACE)) return 'http2'
   if (startsWith(PREFACE, bytes)) return 'need-more'
   if (bytes[0] === TLS_HANDSHAKE) {

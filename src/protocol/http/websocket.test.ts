@@ -5,7 +5,7 @@ import fc from 'fast-check'
 import { concatBytes, toHex, utf8 } from '../../platform/base/index.ts'
 import { SEED } from '../../platform/base/property-seed.testkit.ts'
 import type { HttpReply } from './index.ts'
-import { acceptSocket, closeFrame, messageHeader, pongFrame, SocketReader } from './index.ts'
+import { acceptWebSocket, closeFrame, messageHeader, pongFrame, WebSocketReader } from './index.ts'
 import { clientFrame, serverFrames, upgradeFields } from './websocket.testkit.ts'
 
 const RUNS = Number(process.env['SKEIN_SEEDS'] ?? 300)
@@ -14,7 +14,7 @@ const RUNS = Number(process.env['SKEIN_SEEDS'] ?? 300)
 function read(...pieces: readonly Uint8Array[]): { readonly bytes: string; readonly events: readonly string[] } {
   const events: string[] = []
   let bytes = ''
-  const reader = new SocketReader({
+  const reader = new WebSocketReader({
     onBytes: (part) => void (bytes += toHex(part)),
     onPing: (part) => void events.push(`ping ${toHex(part)}`),
     onEnd: (problem) => void events.push(problem === undefined ? 'end' : `${problem.code} ${problem.why}`),
@@ -24,7 +24,7 @@ function read(...pieces: readonly Uint8Array[]): { readonly bytes: string; reado
 }
 
 const ask = (fields: Readonly<Record<string, string>> = {}): HttpReply =>
-  acceptSocket({ method: 'GET', path: '/', fields: new Map(Object.entries({ ...upgradeFields('a:1'), ...fields })) })
+  acceptWebSocket({ method: 'GET', path: '/', fields: new Map(Object.entries({ ...upgradeFields('a:1'), ...fields })) })
 
 test('the upgrade response matches the RFC’s example', () => {
   const { status, fields } = ask()

@@ -10,19 +10,19 @@ import type { HttpReply, HttpRequest } from './grpc-types.ts'
 export const CLOSE = { normal: 1000, goingAway: 1001, protocolError: 1002, unsupported: 1003, tooBig: 1009 } as const
 
 /** A protocol violation by the client. `code` is one of `CLOSE`. */
-export type SocketProblem = { readonly code: number; readonly why: string }
+export type WebSocketViolation = { readonly code: number; readonly why: string }
 
-export interface SocketHandlers {
+export interface WebSocketHandlers {
   /** Payload bytes from the client. The receiver may keep the array. */
   onBytes(bytes: Uint8Array): void
   /** The client sent a ping. Reply with `pongFrame` and the same bytes; only the latest ping needs a reply. */
   onPing(bytes: Uint8Array): void
   /** The client closed the WebSocket or violated the protocol. No further events follow. */
-  onEnd(problem: SocketProblem | undefined): void
+  onEnd(problem: WebSocketViolation | undefined): void
 }
 
 const OPCODE = { continuation: 0, text: 1, binary: 2, close: 8, ping: 9, pong: 10 } as const
-const LAST = 0x80
+const FIN = 0x80
 const RESERVED = 0x70
 const MASKED = 0x80
 const MAX_CONTROL_BYTES = 125
@@ -32,7 +32,7 @@ const MAX_HEADER_BYTES = 14
 const ACCEPT_SUFFIX = '258EAFA5-E914-47DA-95CA-C5AB0DC85B11'
 
 /** Answers a WebSocket upgrade request. Status 101 means success. */
-export function acceptSocket({ method, fields }: HttpRequest): HttpReply {
+export function acceptWebSocket({ method, fields }: HttpRequest): HttpReply {
   const has = (field: string, word: string): boolean =>
     (fields.get(field) ?? '')
       .toLowerCase()
@@ -67,8 +67,8 @@ export function acceptSocket({ method, fields }: HttpRequest): HttpReply {
 }
 
 /** Incrementally parses a client's WebSocket frames. */
-export class SocketReader {
-  readonly #handlers: SocketHandlers
+export class WebSocketReader {
+  readonly #handlers: WebSocketHandlers
   readonly #header: Uint8Array = new Uint8Array(MAX_HEADER_BYTES)
   #headerUsed = 0
   /** Payload bytes of the current frame: still missing, and already read. */
@@ -80,7 +80,7 @@ export class SocketReader {
   #control: Uint8Array = EMPTY
   #hasEnded = false
 
-  constructor(handlers: SocketHandlers) {
+  constructor(handlers: WebSocketHandlers) {
     this.#handlers = handlers
   }
 
@@ -113,7 +113,7 @@ export class SocketReader {
     const first = this.#header[0] as number
     this.#opcode = first & 0x0f
     const isControl = this.#opcode >= OPCODE.close
-    if (!isControl) this.#isMidMessage = (first & LAST) === 0
+    if (!isControl) this.#isMidMessage = (first & FIN) === 0
     this.#left = this.#length()
     this.#read = 0
     this.#control = isControl ? new Uint8Array(this.#left) : EMPTY
@@ -128,10 +128,10 @@ export class SocketReader {
     return short === 126 ? view.getUint16(2) : view.getUint32(2) * 2 ** 32 + view.getUint32(6)
   }
 
-  #problemOfHeader(): SocketProblem | undefined {
+  #problemOfHeader(): WebSocketViolation | undefined {
     const [first = 0, second = 0] = this.#header
     const opcode = first & 0x0f
-    const wrong = (why: string): SocketProblem => ({ code: CLOSE.protocolError, why })
+    const wrong = (why: string): WebSocketViolation => ({ code: CLOSE.protocolError, why })
     if ((first & RESERVED) !== 0) return wrong('it uses an extension that was not agreed on')
     if ((second & MASKED) === 0) return wrong('its frames have no mask')
     const coded = second & 0x7f
@@ -139,7 +139,7 @@ export class SocketReader {
       return wrong('the length of a frame is written too long')
     if (opcode >= OPCODE.close) {
       if (opcode > OPCODE.pong) return wrong('it sends an unknown kind of frame')
-      const isWhole = (first & LAST) !== 0 && this.#length() <= MAX_CONTROL_BYTES
+      const isWhole = (first & FIN) !== 0 && this.#length() <= MAX_CONTROL_BYTES
       return isWhole ? undefined : wrong('a control frame is too long or in parts')
     }
     if (opcode === OPCODE.text) return { code: CLOSE.unsupported, why: 'it sends text, and only bytes are accepted' }
@@ -167,7 +167,7 @@ export class SocketReader {
     if (this.#opcode === OPCODE.close) this.#end(undefined)
   }
 
-  #end(problem: SocketProblem | undefined): void {
+  #end(problem: WebSocketViolation | undefined): void {
     this.#hasEnded = true
     this.#handlers.onEnd(problem)
   }
@@ -195,10 +195,10 @@ function withHeader(opcode: number, bytes: Uint8Array): Uint8Array {
 }
 
 function header(opcode: number, length: number): Uint8Array {
-  if (length <= MAX_CONTROL_BYTES) return Uint8Array.of(LAST | opcode, length)
-  if (length < 65_536) return Uint8Array.of(LAST | opcode, 126, length >>> 8, length)
+  if (length <= MAX_CONTROL_BYTES) return Uint8Array.of(FIN | opcode, length)
+  if (length < 65_536) return Uint8Array.of(FIN | opcode, 126, length >>> 8, length)
   const bytes = new Uint8Array(10)
-  bytes.set([LAST | opcode, 127])
+  bytes.set([FIN | opcode, 127])
   new DataView(bytes.buffer).setBigUint64(2, BigInt(length))
   return bytes
 }

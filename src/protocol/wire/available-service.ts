@@ -29,7 +29,7 @@ export const VALUE_TYPE = { register: 0, counter: 1, set: 2 } as const
 export const WRITE_ACTION = { put: 0, remove: 1 } as const
 
 /** Identifies a CRDT in an available space. */
-export type PlaceFields = {
+export type ValueAddress = {
   /** One of VALUE_TYPE. */
   readonly type: number
   readonly name: Uint8Array
@@ -37,7 +37,7 @@ export type PlaceFields = {
   readonly map: Uint8Array
 }
 
-export type AvailableOperation = PlaceFields & {
+export type AvailableOperation = ValueAddress & {
   /** One of WRITE_ACTION. */
   readonly action: number
   /** The new value of a register, or the element that is added to a set or removed from it. */
@@ -52,7 +52,7 @@ type OwnWrites = {
   /** The client's earlier writes (read-your-writes). A replica that lacks one waits briefly for it. */
   readonly own?: readonly Dot[]
 }
-type LackingWrites = {
+type MissingWrites = {
   /** The writes in `own` that did not reach the replica in time. */
   readonly lacking?: readonly Dot[]
 }
@@ -69,9 +69,9 @@ export type AvailableWriteResponse = {
   readonly copies: number
   /** The dot (write id) of the last operation. Undefined if there was nothing to remove. */
   readonly name?: Dot | undefined
-} & LackingWrites
+} & MissingWrites
 
-export type AvailableReadRequest = PlaceFields &
+export type AvailableReadRequest = ValueAddress &
   OwnWrites & {
     /** Reads only this element of a set. */
     readonly element: Uint8Array
@@ -94,7 +94,7 @@ export type AvailableReadResponse = {
   readonly sum: bigint
   /** True if there are more elements after the last one. */
   readonly more: boolean
-} & LackingWrites
+} & MissingWrites
 
 /** Opens a watch. The server responds with a stream of `AvailableWatchResponse`. */
 export type AvailableWatchRequest = {
@@ -110,7 +110,7 @@ export type AvailableWatchRequest = {
 } & OwnWrites
 
 /** The state of a value after a change. */
-export type AvailableChange = PlaceFields & {
+export type AvailableChange = ValueAddress & {
   /** For a set, the element that was added or removed. */
   readonly element: Uint8Array
   readonly removed: boolean
@@ -132,7 +132,7 @@ export type AvailableWatchResponse = {
 }
 
 /** A replica's replication lag, as known to the responding replica. */
-export type CopyDistanceView = {
+export type ReplicaLagView = {
   readonly memberId: bigint
   readonly name: string
   /** How many changes this replica lacks that others have, and for how long it has lacked the oldest. */
@@ -145,18 +145,18 @@ export type CopyDistanceView = {
 }
 
 /** The responding replica comes first. */
-export type AvailableDistanceResponse = { readonly copies: readonly CopyDistanceView[] }
+export type AvailableLagResponse = { readonly copies: readonly ReplicaLagView[] }
 
 const NONE = new Uint8Array(0)
-const PLACE = { type: enumField(1), name: bytesField(2), map: bytesField(3) } as const
+const VALUE_ADDRESS = { type: enumField(1), name: bytesField(2), map: bytesField(3) } as const
 
 const OPERATION: MessageCodec<AvailableOperation> = message<AvailableOperation>(
   'AvailableOperation',
   () => ({ type: 0, name: NONE, map: NONE, action: 0, value: NONE, amount: 0n, ttlMs: 0 }),
-  { ...PLACE, action: enumField(4), value: bytesField(5), amount: bigInt64Field(6), ttlMs: uint64Field(7) },
+  { ...VALUE_ADDRESS, action: enumField(4), value: bytesField(5), amount: bigInt64Field(6), ttlMs: uint64Field(7) },
 )
 
-export const WRITE_NAME: MessageCodec<Dot> = message<Dot>('WriteName', () => ({ run: 0n, number: 0 }), {
+export const DOT: MessageCodec<Dot> = message<Dot>('WriteName', () => ({ run: 0n, number: 0 }), {
   run: bigUint64Field(1),
   number: uint64Field(2),
 })
@@ -164,25 +164,25 @@ export const WRITE_NAME: MessageCodec<Dot> = message<Dot>('WriteName', () => ({ 
 const WRITE: MessageCodec<AvailableWriteRequest> = message<AvailableWriteRequest>(
   'AvailableWriteRequest',
   () => ({ operations: [], copies: 0, own: [] }),
-  { operations: repeatedField(1, OPERATION), copies: uint64Field(2), own: repeatedField(3, WRITE_NAME) },
+  { operations: repeatedField(1, OPERATION), copies: uint64Field(2), own: repeatedField(3, DOT) },
 )
 
-const WRITTEN: MessageCodec<AvailableWriteResponse> = message<AvailableWriteResponse>(
+const WRITE_RESPONSE: MessageCodec<AvailableWriteResponse> = message<AvailableWriteResponse>(
   'AvailableWriteResponse',
   () => ({ copies: 0, lacking: [] }),
-  { copies: uint64Field(1), name: messageField(2, WRITE_NAME), lacking: repeatedField(3, WRITE_NAME) },
+  { copies: uint64Field(1), name: messageField(2, DOT), lacking: repeatedField(3, DOT) },
 )
 
 const READ: MessageCodec<AvailableReadRequest> = message<AvailableReadRequest>(
   'AvailableReadRequest',
   () => ({ type: 0, name: NONE, map: NONE, element: NONE, after: NONE, bounded: false, staleMs: 0, own: [] }),
   {
-    ...PLACE,
+    ...VALUE_ADDRESS,
     element: bytesField(4),
     after: bytesField(5),
     bounded: boolField(6),
     staleMs: uint64Field(7),
-    own: repeatedField(8, WRITE_NAME),
+    own: repeatedField(8, DOT),
   },
 )
 
@@ -192,10 +192,10 @@ const VALUE: MessageCodec<AvailableValue> = message<AvailableValue>(
   { value: bytesField(1), timeMs: uint64Field(2) },
 )
 
-const FOUND: MessageCodec<AvailableReadResponse> = message<AvailableReadResponse>(
+const READ_RESPONSE: MessageCodec<AvailableReadResponse> = message<AvailableReadResponse>(
   'AvailableReadResponse',
   () => ({ values: [], sum: 0n, more: false, lacking: [] }),
-  { values: repeatedField(1, VALUE), sum: bigInt64Field(2), more: boolField(3), lacking: repeatedField(4, WRITE_NAME) },
+  { values: repeatedField(1, VALUE), sum: bigInt64Field(2), more: boolField(3), lacking: repeatedField(4, DOT) },
 )
 
 const WATCH: MessageCodec<AvailableWatchRequest> = message<AvailableWatchRequest>(
@@ -207,7 +207,7 @@ const WATCH: MessageCodec<AvailableWatchRequest> = message<AvailableWatchRequest
     prefix: boolField(3),
     token: bytesField(4),
     existing: boolField(5),
-    own: repeatedField(6, WRITE_NAME),
+    own: repeatedField(6, DOT),
   },
 )
 
@@ -225,7 +225,7 @@ const CHANGE: MessageCodec<AvailableChange> = message<AvailableChange>(
     endingSum: 0n,
   }),
   {
-    ...PLACE,
+    ...VALUE_ADDRESS,
     element: bytesField(4),
     removed: boolField(5),
     values: repeatedField(6, VALUE),
@@ -235,13 +235,13 @@ const CHANGE: MessageCodec<AvailableChange> = message<AvailableChange>(
   },
 )
 
-const NEWS: MessageCodec<AvailableWatchResponse> = message<AvailableWatchResponse>(
+const WATCH_RESPONSE: MessageCodec<AvailableWatchResponse> = message<AvailableWatchResponse>(
   'AvailableWatchResponse',
   () => ({ changes: [], token: NONE, reset: false }),
   { changes: repeatedField(1, CHANGE), token: bytesField(2), reset: boolField(3) },
 )
 
-const DISTANCE: MessageCodec<CopyDistanceView> = message<CopyDistanceView>(
+const REPLICA_LAG: MessageCodec<ReplicaLagView> = message<ReplicaLagView>(
   'CopyDistance',
   () => ({ memberId: 0n, name: '', lacks: 0, behindMs: 0, awayMs: 0, unknown: false }),
   {
@@ -254,23 +254,23 @@ const DISTANCE: MessageCodec<CopyDistanceView> = message<CopyDistanceView>(
   },
 )
 
-const DISTANCES: MessageCodec<AvailableDistanceResponse> = message<AvailableDistanceResponse>(
+const LAG_RESPONSE: MessageCodec<AvailableLagResponse> = message<AvailableLagResponse>(
   'AvailableDistanceResponse',
   () => ({ copies: [] }),
-  { copies: repeatedField(1, DISTANCE) },
+  { copies: repeatedField(1, REPLICA_LAG) },
 )
 
-export const decodeAvailableDistance: MessageCodec<AvailableDistanceResponse>['decode'] = DISTANCES.decode
-export const encodeAvailableDistance: MessageCodec<AvailableDistanceResponse>['encode'] = DISTANCES.encode
-export const decodeAvailableWritten: MessageCodec<AvailableWriteResponse>['decode'] = WRITTEN.decode
-export const encodeAvailableWritten: MessageCodec<AvailableWriteResponse>['encode'] = WRITTEN.encode
+export const decodeAvailableLag: MessageCodec<AvailableLagResponse>['decode'] = LAG_RESPONSE.decode
+export const encodeAvailableLag: MessageCodec<AvailableLagResponse>['encode'] = LAG_RESPONSE.encode
+export const decodeAvailableWriteResponse: MessageCodec<AvailableWriteResponse>['decode'] = WRITE_RESPONSE.decode
+export const encodeAvailableWriteResponse: MessageCodec<AvailableWriteResponse>['encode'] = WRITE_RESPONSE.encode
 export const decodeAvailableWatch: MessageCodec<AvailableWatchRequest>['decode'] = WATCH.decode
 export const encodeAvailableWatch: MessageCodec<AvailableWatchRequest>['encode'] = WATCH.encode
-export const decodeAvailableNews: MessageCodec<AvailableWatchResponse>['decode'] = NEWS.decode
-export const encodeAvailableNews: MessageCodec<AvailableWatchResponse>['encode'] = NEWS.encode
+export const decodeAvailableWatchResponse: MessageCodec<AvailableWatchResponse>['decode'] = WATCH_RESPONSE.decode
+export const encodeAvailableWatchResponse: MessageCodec<AvailableWatchResponse>['encode'] = WATCH_RESPONSE.encode
 export const decodeAvailableWrite: MessageCodec<AvailableWriteRequest>['decode'] = WRITE.decode
 export const encodeAvailableWrite: MessageCodec<AvailableWriteRequest>['encode'] = WRITE.encode
 export const decodeAvailableRead: MessageCodec<AvailableReadRequest>['decode'] = READ.decode
 export const encodeAvailableRead: MessageCodec<AvailableReadRequest>['encode'] = READ.encode
-export const decodeAvailableFound: MessageCodec<AvailableReadResponse>['decode'] = FOUND.decode
-export const encodeAvailableFound: MessageCodec<AvailableReadResponse>['encode'] = FOUND.encode
+export const decodeAvailableReadResponse: MessageCodec<AvailableReadResponse>['decode'] = READ_RESPONSE.decode
+export const encodeAvailableReadResponse: MessageCodec<AvailableReadResponse>['encode'] = READ_RESPONSE.encode

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import type { Result } from '../../platform/base/index.ts'
-import { compareBytes, concatBytes, crc32, KNOWN_LEVEL } from '../../platform/base/index.ts'
-import type { BackupEnd, BackupHeader, BackupPair } from './backup-file.ts'
+import { compareBytes, concatBytes, crc32, MAX_SUPPORTED_LEVEL } from '../../platform/base/index.ts'
+import type { BackupTrailer, BackupHeader, BackupPair } from './backup-file.ts'
 import { createBackupDecoder, createBackupEncoder } from './backup-file.ts'
 import { SEED } from '../../platform/base/property-seed.testkit.ts'
 
@@ -28,7 +28,7 @@ function written(pairs: readonly BackupPair[], perBlock: number, level = 0): Uin
 }
 
 type Read = {
-  readonly end: Result<BackupEnd>
+  readonly end: Result<BackupTrailer>
   readonly header: BackupHeader | undefined
   readonly pairs: readonly BackupPair[]
 }
@@ -56,7 +56,7 @@ const content = fc
   })
   .map((pairs) => pairs.sort((a, b) => compareBytes(a.key, b.key)))
 const perBlock = fc.integer({ min: 1, max: 6 })
-const levels = fc.integer({ min: 0, max: KNOWN_LEVEL })
+const levels = fc.integer({ min: 0, max: MAX_SUPPORTED_LEVEL })
 
 test('a backup round-trips however it is chunked', () => {
   const property = fc.property(
@@ -115,8 +115,11 @@ test('random bytes are rejected without throwing', () => {
 })
 
 test('a backup with a newer feature level names the required version', () => {
-  const { end } = read(written([], 1, KNOWN_LEVEL + 1))
+  const { end } = read(written([], 1, MAX_SUPPORTED_LEVEL + 1))
   assert.ok(!end.ok)
   assert.equal(end.error.code, 'data-newer')
-  assert.match(end.error.message, new RegExp(`uses level ${KNOWN_LEVEL + 1}; version .* knows up to ${KNOWN_LEVEL}$`))
+  assert.match(
+    end.error.message,
+    new RegExp(`uses level ${MAX_SUPPORTED_LEVEL + 1}; version .* knows up to ${MAX_SUPPORTED_LEVEL}$`),
+  )
 })

@@ -22,14 +22,14 @@ import {
   equalBytes,
   err,
   failure,
-  KNOWN_LEVEL,
-  levelNewer,
+  MAX_SUPPORTED_LEVEL,
+  unsupportedLevel,
   ok,
   utf8,
   writeU32,
 } from '../../platform/base/index.ts'
 import { isBolt } from './bolt-layout.ts'
-import { beginSha256, type Sums } from './sha256.ts'
+import { beginSha256, type HashFunctions } from './sha256.ts'
 
 export type BackupHeader = {
   readonly clusterId: bigint
@@ -51,7 +51,7 @@ export type BackupFormat = 'skein' | 'etcd'
 
 export type BackupPair = { readonly key: Uint8Array; readonly value: Uint8Array }
 
-export type BackupEnd = { readonly pairs: number; readonly sizeBytes: number; readonly sha256: Uint8Array }
+export type BackupTrailer = { readonly pairs: number; readonly sizeBytes: number; readonly sha256: Uint8Array }
 
 const MAGIC = utf8('SKEINBAK')
 const VERSION = 1
@@ -60,13 +60,13 @@ const HEADER_BYTES = 70
 const LEVEL_BYTES = 8
 const BLOCK_HEAD_BYTES = 8
 const PAIR_HEAD_BYTES = 6
-const END_HEAD_BYTES = 20
+const TRAILER_HEAD_BYTES = 20
 const DIGEST_BYTES = 32
 const PAGE_BYTES = 512
 /** Leaves room for the largest pair: a 1.5 MiB value and its key. */
 const MAX_BLOCK_BYTES = 16 * 1024 * 1024
 
-const OF_ETCD: Failure = {
+const ETCD_SNAPSHOT_FAILURE: Failure = {
   ...failure('backup-damaged', 'this is a snapshot or a database of etcd, and no backup of Skein'),
   hint: 'The command takes it: skein restore FILE --up-data DIR',
 }
@@ -78,7 +78,7 @@ export interface BackupEncoder {
   end(): Uint8Array
 }
 
-export function createBackupEncoder(sums: Sums): BackupEncoder {
+export function createBackupEncoder(sums: HashFunctions): BackupEncoder {
   const { checksum } = sums
   const digest = beginSha256(sums)
   let pairCount = 0
@@ -131,7 +131,7 @@ export function createBackupEncoder(sums: Sums): BackupEncoder {
       return digested(bytes)
     },
     end() {
-      const headBytes = endHeadBytes(offset)
+      const headBytes = trailerHeadBytes(offset)
       const bytes = new Uint8Array(headBytes + DIGEST_BYTES)
       viewOf(bytes).setBigUint64(4, BigInt(pairCount))
       viewOf(bytes).setBigUint64(12, BigInt(sizeBytes))
@@ -152,28 +152,28 @@ export interface BackupDecoder {
   /** Feeds the next chunk, split at any byte. Fails with backup-damaged or data-newer. */
   push(bytes: Uint8Array): Failure | undefined
   /** Call after the last chunk. Fails like `push`, and with backup-damaged if the file is truncated. */
-  finish(): Result<BackupEnd>
+  finish(): Result<BackupTrailer>
 }
 
-export function createBackupDecoder(sums: Sums, handlers: BackupHandlers): BackupDecoder {
+export function createBackupDecoder(sums: HashFunctions, handlers: BackupHandlers): BackupDecoder {
   const { checksum } = sums
   const digest = beginSha256(sums)
   /** Buffered input that is not parsed yet. */
   let rest: Uint8Array = EMPTY
   /** The file offset of `rest`. */
   let offset = 0
-  let part: 'header' | 'blocks' | 'over' = 'header'
+  let section: 'header' | 'blocks' | 'over' = 'header'
   let pairCount = 0
   let sizeBytes = 0
   let lastKey: Uint8Array = EMPTY
-  let ended: BackupEnd | undefined
+  let ended: BackupTrailer | undefined
   let problem: Failure | undefined
 
   const damaged = (why: string): false => {
     problem = failure('backup-damaged', `the backup is damaged at byte ${offset}: ${why}`, { offset })
     return false
   }
-  const passed = (length: number): true => {
+  const consume = (length: number): true => {
     digest.update(rest.subarray(0, length))
     rest = rest.subarray(length)
     offset += length
@@ -184,7 +184,7 @@ export function createBackupDecoder(sums: Sums, handlers: BackupHandlers): Backu
     const known = Math.min(rest.length, MAGIC.length)
     if (!equalBytes(rest.subarray(0, known), MAGIC.subarray(0, known))) {
       if (!isBolt(rest)) return damaged('it does not begin as a backup of Skein')
-      problem = OF_ETCD
+      problem = ETCD_SNAPSHOT_FAILURE
       return false
     }
     if (rest.length < HEADER_BYTES) return false
@@ -204,8 +204,8 @@ export function createBackupDecoder(sums: Sums, handlers: BackupHandlers): Backu
     if (hasLevel && view.getUint32(74) !== checksum(rest.subarray(70, 74)))
       return damaged("the checksum of its cluster's level is wrong")
     const level = hasLevel ? view.getUint32(70) : 0
-    if (level > KNOWN_LEVEL) {
-      problem = levelNewer(level, 'the backup cannot be restored by this version')
+    if (level > MAX_SUPPORTED_LEVEL) {
+      problem = unsupportedLevel(level, 'the backup cannot be restored by this version')
       return false
     }
     const found: BackupHeader = {
@@ -221,9 +221,9 @@ export function createBackupDecoder(sums: Sums, handlers: BackupHandlers): Backu
     }
     if (![found.index, found.term, found.revision, found.compactedRevision].every(Number.isSafeInteger))
       return damaged('a number in its header is out of range')
-    part = 'blocks'
+    section = 'blocks'
     handlers.onHeader?.(found)
-    return passed(headerBytes)
+    return consume(headerBytes)
   }
 
   const block = (): boolean => {
@@ -243,11 +243,11 @@ export function createBackupDecoder(sums: Sums, handlers: BackupHandlers): Backu
     pairCount += pairs.length
     sizeBytes += length
     handlers.onPairs?.(pairs)
-    return passed(BLOCK_HEAD_BYTES + length)
+    return consume(BLOCK_HEAD_BYTES + length)
   }
 
   const end = (): boolean => {
-    const headBytes = endHeadBytes(offset)
+    const headBytes = trailerHeadBytes(offset)
     if (rest.length < headBytes + DIGEST_BYTES) return false
     const view = viewOf(rest)
     if (view.getBigUint64(4) !== BigInt(pairCount) || view.getBigUint64(12) !== BigInt(sizeBytes))
@@ -257,13 +257,13 @@ export function createBackupDecoder(sums: Sums, handlers: BackupHandlers): Backu
     if (!equalBytes(rest.subarray(headBytes, headBytes + DIGEST_BYTES), sum)) return damaged('its SHA-256 is wrong')
     rest = rest.subarray(headBytes + DIGEST_BYTES)
     offset += headBytes + DIGEST_BYTES
-    part = 'over'
+    section = 'over'
     ended = { pairs: pairCount, sizeBytes: offset, sha256: sum }
     return rest.length === 0 || damaged('something follows its end')
   }
 
   const step = (): boolean => {
-    switch (part) {
+    switch (section) {
       case 'header':
         return header()
       case 'blocks':
@@ -271,7 +271,7 @@ export function createBackupDecoder(sums: Sums, handlers: BackupHandlers): Backu
       case 'over':
         return rest.length > 0 && damaged('something follows its end')
       default:
-        return part satisfies never
+        return section satisfies never
     }
   }
 
@@ -294,8 +294,8 @@ export function createBackupDecoder(sums: Sums, handlers: BackupHandlers): Backu
 }
 
 /** The length of the backup's trailer without its SHA-256. */
-function endHeadBytes(offset: number): number {
-  return END_HEAD_BYTES + ((PAGE_BYTES - ((offset + END_HEAD_BYTES) % PAGE_BYTES)) % PAGE_BYTES)
+function trailerHeadBytes(offset: number): number {
+  return TRAILER_HEAD_BYTES + ((PAGE_BYTES - ((offset + TRAILER_HEAD_BYTES) % PAGE_BYTES)) % PAGE_BYTES)
 }
 
 function pairsOf(payload: Uint8Array): BackupPair[] | undefined {

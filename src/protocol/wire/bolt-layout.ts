@@ -22,7 +22,7 @@ export const BOLT_MAGIC = 0xed_0c_da_ed
 export const BOLT_VERSION = 2
 
 const META_BYTES = 64
-const SUMMED_BYTES = 56
+const CHECKSUMMED_BYTES = 56
 
 export type BoltMeta = {
   readonly pageBytes: number
@@ -47,7 +47,7 @@ export function decodeMeta(bytes: Uint8Array): (BoltMeta & { readonly version: n
   if (bytes.length < META_BYTES) return undefined
   const view = viewOf(bytes)
   if (view.getUint32(0, true) !== BOLT_MAGIC) return undefined
-  if (view.getBigUint64(SUMMED_BYTES, true) !== fnv(bytes.subarray(0, SUMMED_BYTES))) return undefined
+  if (view.getBigUint64(CHECKSUMMED_BYTES, true) !== fnv(bytes.subarray(0, CHECKSUMMED_BYTES))) return undefined
   const number = (at: number): number => Number(view.getBigUint64(at, true))
   return {
     version: view.getUint32(4, true),
@@ -72,7 +72,7 @@ export function encodeMeta({ pageBytes, root, freeList, pages, transaction }: Bo
     [48, transaction],
   ] as const)
     view.setBigUint64(at, BigInt(value), true)
-  view.setBigUint64(SUMMED_BYTES, fnv(bytes.subarray(0, SUMMED_BYTES)), true)
+  view.setBigUint64(CHECKSUMMED_BYTES, fnv(bytes.subarray(0, CHECKSUMMED_BYTES)), true)
   return bytes
 }
 

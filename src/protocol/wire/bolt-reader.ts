@@ -31,15 +31,15 @@ export interface BoltFile {
 }
 
 /** Possible offsets of the meta pages: bbolt uses the page size of the machine that created the file. */
-const META_PAGES: readonly number[] = [0, 4096, 8192, 16_384, 65_536]
-const LARGEST_PAGE = 65_536
+const META_OFFSETS: readonly number[] = [0, 4096, 8192, 16_384, 65_536]
+const MAX_PAGE_BYTES = 65_536
 const META_BYTES = 64
 
 type Element = BackupPair & { readonly isBucket: boolean }
 
 /** Throws SkeinError with backup-damaged or data-newer, as do the returned generators. */
 export function openBolt(source: BoltSource): BoltFile {
-  const metas = META_PAGES.flatMap((at) => {
+  const metas = META_OFFSETS.flatMap((at) => {
     if (at + PAGE_HEAD + META_BYTES > source.sizeBytes) return []
     return decodeMeta(source.read(at + PAGE_HEAD, META_BYTES)) ?? []
   })
@@ -50,7 +50,7 @@ export function openBolt(source: BoltSource): BoltFile {
     throw new SkeinError(
       failure('data-newer', `it has version ${meta.version} of bbolt's format, and not ${BOLT_VERSION}`),
     )
-  if (pageBytes < 512 || pageBytes > LARGEST_PAGE) throw damaged(`it says that its pages have ${pageBytes} bytes`)
+  if (pageBytes < 512 || pageBytes > MAX_PAGE_BYTES) throw damaged(`it says that its pages have ${pageBytes} bytes`)
   if (pages * pageBytes > source.sizeBytes)
     throw damaged(`it is cut off: it has ${source.sizeBytes} of ${pages * pageBytes} bytes`)
 

@@ -6,7 +6,7 @@
 import { concatBytes, EMPTY, invariant, utf8 } from '../../platform/base/index.ts'
 import type { BackupPair } from './backup-file.ts'
 import { BUCKET_FLAG, BUCKET_HEAD, ELEMENT, encodeMeta, PAGE_HEAD, PAGE_KIND, viewOf } from './bolt-layout.ts'
-import { beginSha256, type Sums } from './sha256.ts'
+import { beginSha256, type HashFunctions } from './sha256.ts'
 
 const PAGE_BYTES = 4096
 /** Pages 0 and 1 are meta pages. */
@@ -24,7 +24,10 @@ export type BoltBucket = {
 }
 
 /** Yields the file in chunks; an empty chunk only gives up control. `buckets` must be sorted by name. */
-export function* writeBolt(sums: Pick<Sums, 'hasher'>, buckets: readonly BoltBucket[]): Generator<Uint8Array, void> {
+export function* writeBolt(
+  sums: Pick<HashFunctions, 'hasher'>,
+  buckets: readonly BoltBucket[],
+): Generator<Uint8Array, void> {
   const counting = yield* writeTrees(buckets, undefined)
   const digest = beginSha256(sums)
   const summed = (bytes: Uint8Array): Uint8Array => {

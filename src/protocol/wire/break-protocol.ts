@@ -2,7 +2,7 @@
  * The protocol between the fault-injection page of `skein up --breakable` and its supervisor, which serves `dist/break`
  * with `index.html` at `/`. The page imports this file, so it must not import Node.js modules.
  *
- * Each request POSTs a JSON `BreakRequest` to `BREAK_PATH` and gets a `BreakAnswer`. Requests can kill servers, so each
+ * Each request POSTs a JSON `BreakRequest` to `BREAK_PATH` and gets a `BreakResponse`. Requests can kill servers, so each
  * carries the secret from the page URL's fragment. An open page sends `look` every second, which also renews the
  * faults; otherwise they expire after `BREAK_FAULT_MS`.
  */
@@ -47,7 +47,7 @@ export type BreakState = {
   readonly isReady: boolean
 }
 
-export type BreakAnswer =
+export type BreakResponse =
   | { readonly ok: true; readonly state: BreakState }
   /** `message` is human-readable. */
   | { readonly ok: false; readonly message: string }

@@ -4,9 +4,9 @@
  */
 import { AUTHENTICATE_PATH, HEALTH_CHECK_PATH } from '../etcd/index.ts'
 import { AVAILABLE_PATHS } from './available-service.ts'
-import { CHUNKS_PATHS } from './chunks-service.ts'
+import { BLOB_PATHS } from './chunks-service.ts'
 import { DEVICE_PATHS } from './device-service.ts'
-import { SAVING_PATHS } from './files-saving.ts'
+import { OBJECT_BACKUP_PATHS } from './files-saving.ts'
 import { FILES_PATHS } from './files-service.ts'
 import { FOLLOW_PATH } from './follow.ts'
 import { HISTORY_PATH } from './history-service.ts'
@@ -60,10 +60,10 @@ const METHODS: Readonly<Record<CallEffect, readonly string[]>> = {
     FILES_PATHS.list,
     FILES_PATHS.measure,
     FILES_PATHS.address,
-    SAVING_PATHS.snapshot,
-    SAVING_PATHS.readBlob,
-    CHUNKS_PATHS.read,
-    CHUNKS_PATHS.tallies,
+    OBJECT_BACKUP_PATHS.snapshot,
+    OBJECT_BACKUP_PATHS.readBlob,
+    BLOB_PATHS.read,
+    BLOB_PATHS.tallies,
   ],
   session: [
     ...etcd('KV', 'Put DeleteRange Txn Compact'),
@@ -105,13 +105,13 @@ const METHODS: Readonly<Record<CallEffect, readonly string[]>> = {
     FILES_PATHS.allow,
     FILES_PATHS.keep,
     FILES_PATHS.undelete,
-    SAVING_PATHS.hold,
-    SAVING_PATHS.writeBlob,
-    SAVING_PATHS.restoreFile,
-    SAVING_PATHS.restoreBucket,
-    SAVING_PATHS.restoreKey,
-    SAVING_PATHS.noteBackup,
-    CHUNKS_PATHS.write,
+    OBJECT_BACKUP_PATHS.hold,
+    OBJECT_BACKUP_PATHS.writeBlob,
+    OBJECT_BACKUP_PATHS.restoreFile,
+    OBJECT_BACKUP_PATHS.restoreBucket,
+    OBJECT_BACKUP_PATHS.restoreKey,
+    OBJECT_BACKUP_PATHS.noteBackup,
+    BLOB_PATHS.write,
   ],
 }
 
@@ -126,7 +126,7 @@ const SOMETIMES_READS: ReadonlySet<string> = new Set([
   SPACE_PATHS.drain,
   FILES_PATHS.keep,
   FILES_PATHS.undelete,
-  SAVING_PATHS.restoreFile,
+  OBJECT_BACKUP_PATHS.restoreFile,
 ])
 
 /** Whether no request of this method may be hedged or retried like a read, whatever its caller says. */

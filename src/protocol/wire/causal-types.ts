@@ -6,19 +6,19 @@
 export type Dot = { readonly run: bigint; readonly number: number }
 
 /** Version vector: for each actor id, the counter up to which a replica has all its writes. */
-export type Vector = ReadonlyMap<bigint, number>
+export type VersionVector = ReadonlyMap<bigint, number>
 
 /** One actor's contribution to a counter, with the write number of its last increment. */
-export type Share = { readonly run: bigint; readonly upTo: number; readonly sum: bigint }
+export type CounterShare = { readonly run: bigint; readonly upTo: number; readonly sum: bigint }
 
 /** One of the concurrent values of a CRDT entry, identified by the dot of the write that stored it. */
-export type Held = {
+export type DottedValue = {
   readonly dot: Dot
   /** Write time by the accepting server's wall clock. Only orders concurrent values for display. */
   readonly timeMs: number
   readonly bytes: Uint8Array
   /** For a counter, the per-actor sums. Empty for other types. */
-  readonly shares: readonly Share[]
+  readonly shares: readonly CounterShare[]
   /** Expiry time by the storing replica's clock; between replicas, the remaining TTL. Undefined: no expiry. */
   readonly endsMs?: number
 }
@@ -30,7 +30,7 @@ export type Change = {
   /** The values that this write supersedes: those the accepting replica had observed in the entry. */
   readonly replaces: readonly Dot[]
   readonly effect:
-    /** `endsMs` has the same meaning as in `Held`. */
+    /** `endsMs` has the same meaning as in `DottedValue`. */
     | { readonly type: 'put'; readonly timeMs: number; readonly bytes: Uint8Array; readonly endsMs?: number }
     /** Increments the counter generation that the write `life` started. Only that first write may set `endsMs`. */
     | { readonly type: 'add'; readonly life: Dot; readonly amount: bigint; readonly endsMs?: number }
@@ -38,12 +38,12 @@ export type Change = {
 }
 
 /** A CRDT entry as a replica stores it. */
-export type Cell = { readonly key: Uint8Array; readonly held: readonly Held[] }
+export type CrdtEntry = { readonly key: Uint8Array; readonly held: readonly DottedValue[] }
 
 /** Anti-entropy messages between replicas. The bulk connection delivers them in order. */
-export type CausalMessage =
+export type CrdtMessage =
   /** Requests the writes that the sender's version vector does not cover. Supersedes its earlier request. */
-  | { readonly type: 'ask'; readonly vector: Vector }
+  | { readonly type: 'ask'; readonly vector: VersionVector }
   /** The requested changes, in causal order. */
   | { readonly type: 'changes'; readonly changes: readonly Change[] }
   /**
@@ -54,13 +54,13 @@ export type CausalMessage =
       readonly type: 'cells'
       readonly stream: number
       readonly sequence: number
-      readonly vector: Vector
-      readonly cells: readonly Cell[]
+      readonly vector: VersionVector
+      readonly cells: readonly CrdtEntry[]
       readonly isLast: boolean
     }
   /** Requests the other replica's current version vector. */
   | { readonly type: 'what'; readonly number: number }
   /** The reply to the `what` request with this number. */
-  | { readonly type: 'have'; readonly number: number; readonly vector: Vector }
+  | { readonly type: 'have'; readonly number: number; readonly vector: VersionVector }
   /** Flow control: the receiver has consumed this many messages of the stream and can accept more. */
   | { readonly type: 'more'; readonly stream: number; readonly taken: number }

@@ -7,7 +7,7 @@
  * values. A change that follows its predecessor from the same actor, as most do, has a flag instead of its dot.
  */
 import type { Result } from '../../platform/base/index.ts'
-import type { CausalMessage, Cell, Change, Dot, Held, Share, Vector } from './causal-types.ts'
+import type { CrdtMessage, CrdtEntry, Change, Dot, DottedValue, CounterShare, VersionVector } from './causal-types.ts'
 import type { Reader, Writer } from './peer-bytes.ts'
 import {
   fault,
@@ -31,11 +31,11 @@ import { bytes, count, flag, format, list, oneOf, optional, record } from './tab
 
 const VERSION = 1
 /** The format version of CRDT entries in which each value has an optional expiry. */
-const ENDING = 2
+const VERSION_WITH_EXPIRY = 2
 /** `begin` is an increment that starts a counter generation, named by its own dot. `ending…` adds an expiry. */
 const EFFECT = { put: 1, add: 2, remove: 3, endingPut: 4, endingAdd: 5, begin: 6, endingBegin: 7 } as const
 /** The minimum encoded size of a change. */
-const CHANGE_BYTES = 10
+const MIN_CHANGE_BYTES = 10
 
 // Hand-written codecs: every CRDT read and write uses them, and table-driven decoding is half as fast.
 const dot: Codec<Dot> = {
@@ -51,7 +51,7 @@ const dot: Codec<Dot> = {
   leastBytes: 16,
 }
 const dots = list(dot)
-const vector: Codec<Vector> = {
+const vector: Codec<VersionVector> = {
   put(writer, value) {
     putU32(writer, value.size)
     for (const [run, number] of value) dot.put(writer, { run, number })
@@ -64,7 +64,7 @@ const vector: Codec<Vector> = {
   },
   leastBytes: dots.leastBytes,
 }
-const shares = list<Share>({
+const shares = list<CounterShare>({
   put(writer, { run, upTo, sum }) {
     dot.put(writer, { run, number: upTo })
     putI64(writer, sum)
@@ -75,7 +75,7 @@ const shares = list<Share>({
   },
   leastBytes: 24,
 })
-const held: Codec<Held> = {
+const dottedValue: Codec<DottedValue> = {
   put(writer, value) {
     dot.put(writer, value.dot)
     putCount(writer, value.timeMs)
@@ -92,67 +92,69 @@ const held: Codec<Held> = {
 }
 const end = optional(count)
 /** A value with an optional expiry. */
-const ending: Codec<Held> = {
+const expiringValue: Codec<DottedValue> = {
   put(writer, value) {
-    held.put(writer, value)
+    dottedValue.put(writer, value)
     end.put(writer, value.endsMs)
   },
   get(reader) {
-    const value = held.get(reader)
+    const value = dottedValue.get(reader)
     const endsMs = end.get(reader)
     return endsMs === undefined ? value : { ...value, endsMs }
   },
   leastBytes: 33,
 }
-const hasEnd = ({ endsMs }: Held): boolean => endsMs !== undefined
+const hasExpiry = ({ endsMs }: DottedValue): boolean => endsMs !== undefined
 
 const changes: Codec<readonly Change[]> = { put: putChanges, get: getChanges, leastBytes: 4 }
 
-type Cells = Extract<CausalMessage, { readonly type: 'cells' }>
-const cellsOf = (value: Codec<Held>): Fields<Omit<Cells, 'type'>> => ({
+type EntriesMessage = Extract<CrdtMessage, { readonly type: 'cells' }>
+const entriesFields = (value: Codec<DottedValue>): Fields<Omit<EntriesMessage, 'type'>> => ({
   stream: count,
   sequence: count,
   isLast: flag,
   vector,
-  cells: list(record<Cell>({ key: bytes, held: list(value) })),
+  cells: list(record<CrdtEntry>({ key: bytes, held: list(value) })),
 })
-const MESSAGE = oneOf<CausalMessage>('message of a copy', {
+const MESSAGE = oneOf<CrdtMessage>('message of a copy', {
   ask: [1, { vector }],
   changes: [2, { changes }],
-  cells: [3, cellsOf(held)],
+  cells: [3, entriesFields(dottedValue)],
   more: [4, { stream: count, taken: count }],
   what: [5, { number: count }],
   have: [6, { number: count, vector }],
 })
-const ENDING_CELLS = 7
-const ENDING_MESSAGE = oneOf<Cells>('message of a copy', { cells: [ENDING_CELLS, cellsOf(ending)] })
+const EXPIRING_ENTRIES_TAG = 7
+const EXPIRING_MESSAGE = oneOf<EntriesMessage>('message of a copy', {
+  cells: [EXPIRING_ENTRIES_TAG, entriesFields(expiringValue)],
+})
 
 /** An anti-entropy message. It needs no version byte, because the enclosing peer frame has one. */
-export const causalMessage: Codec<CausalMessage> = {
+export const crdtMessage: Codec<CrdtMessage> = {
   put(writer, message) {
-    const isEnding = message.type === 'cells' && message.cells.some((cell) => cell.held.some(hasEnd))
-    if (isEnding) ENDING_MESSAGE.put(writer, message)
+    const isExpiring = message.type === 'cells' && message.cells.some((cell) => cell.held.some(hasExpiry))
+    if (isExpiring) EXPIRING_MESSAGE.put(writer, message)
     else MESSAGE.put(writer, message)
   },
-  get: (reader) => (reader.bytes[reader.at] === ENDING_CELLS ? ENDING_MESSAGE : MESSAGE).get(reader),
+  get: (reader) => (reader.bytes[reader.at] === EXPIRING_ENTRIES_TAG ? EXPIRING_MESSAGE : MESSAGE).get(reader),
   leastBytes: 1,
 }
 
 const CHANGES = format('changes of an available space', VERSION, changes)
-const CELL = format('a cell', VERSION, list(held))
-const ENDING_CELL = format('a cell', ENDING, list(ending))
+const ENTRY = format('a cell', VERSION, list(dottedValue))
+const EXPIRING_ENTRY = format('a cell', VERSION_WITH_EXPIRY, list(expiringValue))
 const VECTOR = format('a version vector', VERSION, vector)
 
 /** Encodes the changes of one log entry. */
 export const encodeChanges = (made: readonly Change[]): Uint8Array => CHANGES.encode(made)
 export const decodeChanges = (encoded: Uint8Array): Result<readonly Change[]> => CHANGES.decode(encoded)
 /** Encodes the values of one CRDT entry, which are sorted by dot. */
-export const encodeHeld = (values: readonly Held[]): Uint8Array =>
-  (values.some(hasEnd) ? ENDING_CELL : CELL).encode(values)
-export const decodeHeld = (encoded: Uint8Array): Result<readonly Held[]> =>
-  (encoded[0] === ENDING ? ENDING_CELL : CELL).decode(encoded)
-export const encodeVector = (value: Vector): Uint8Array => VECTOR.encode(value)
-export const decodeVector = (encoded: Uint8Array): Result<Vector> => VECTOR.decode(encoded)
+export const encodeDottedValues = (values: readonly DottedValue[]): Uint8Array =>
+  (values.some(hasExpiry) ? EXPIRING_ENTRY : ENTRY).encode(values)
+export const decodeDottedValues = (encoded: Uint8Array): Result<readonly DottedValue[]> =>
+  (encoded[0] === VERSION_WITH_EXPIRY ? EXPIRING_ENTRY : ENTRY).decode(encoded)
+export const encodeVector = (value: VersionVector): Uint8Array => VECTOR.encode(value)
+export const decodeVector = (encoded: Uint8Array): Result<VersionVector> => VECTOR.decode(encoded)
 
 function putChanges(writer: Writer, made: readonly Change[]): void {
   let before: Dot | undefined
@@ -164,7 +166,7 @@ function putChanges(writer: Writer, made: readonly Change[]): void {
 }
 
 function getChanges(reader: Reader): readonly Change[] {
-  const length = getLength(reader, CHANGE_BYTES)
+  const length = getLength(reader, MIN_CHANGE_BYTES)
   const made: Change[] = []
   for (let i = 0; i < length && reader.fault === undefined; i++) made.push(getChange(reader, made.at(-1)?.dot))
   return made
@@ -181,7 +183,7 @@ function putChange(writer: Writer, { dot: own, cell, replaces, effect }: Change,
   const isBegin = effect.type === 'add' && isSame(effect.life, own)
   const type = isBegin ? 'begin' : effect.type
   const endsMs = effect.type === 'remove' ? undefined : effect.endsMs
-  putU8(writer, endsMs === undefined || type === 'remove' ? EFFECT[type] : EFFECT[ENDING_TYPE[type]])
+  putU8(writer, endsMs === undefined || type === 'remove' ? EFFECT[type] : EFFECT[EXPIRING_EFFECT[type]])
   if (endsMs !== undefined) putCount(writer, endsMs)
   switch (effect.type) {
     case 'put':
@@ -197,7 +199,7 @@ function putChange(writer: Writer, { dot: own, cell, replaces, effect }: Change,
   }
 }
 
-const ENDING_TYPE = { put: 'endingPut', add: 'endingAdd', begin: 'endingBegin' } as const
+const EXPIRING_EFFECT = { put: 'endingPut', add: 'endingAdd', begin: 'endingBegin' } as const
 
 function getChange(reader: Reader, before: Dot | undefined): Change {
   const isNext = getFlag(reader)
@@ -214,8 +216,8 @@ function next(reader: Reader, before: Dot | undefined): Dot {
 
 function getEffect(reader: Reader, own: Dot): Change['effect'] {
   const tag = getU8(reader)
-  const isEnding = tag === EFFECT.endingPut || tag === EFFECT.endingAdd || tag === EFFECT.endingBegin
-  const ends = isEnding ? { endsMs: getCount(reader) } : undefined
+  const isExpiring = tag === EFFECT.endingPut || tag === EFFECT.endingAdd || tag === EFFECT.endingBegin
+  const ends = isExpiring ? { endsMs: getCount(reader) } : undefined
   switch (tag) {
     case EFFECT.put:
     case EFFECT.endingPut:

@@ -5,7 +5,7 @@
 import type { MessageCodec } from '../etcd/index.ts'
 import { message, stringField, uint64Field } from '../etcd/index.ts'
 
-export const CHUNKS_PATHS = {
+export const BLOB_PATHS = {
   /**
    * Streams a `BlobRange`, then the blob in pieces. The receiver acknowledges each piece with an empty message, and the
    * whole blob with one byte once it is on disk.

@@ -7,7 +7,7 @@
  */
 import type { GroupId, Result } from '../../platform/base/index.ts'
 import { BOUNDS, withBounds } from './part.ts'
-import type { PartBounds } from './part.ts'
+import type { ShardBounds } from './part.ts'
 import { getU8 } from './peer-bytes.ts'
 import type { Codec } from './table.ts'
 import { bytes, count, format, group, leftOut, list, oneOf, ownBytes, record, u32, word } from './table.ts'
@@ -16,14 +16,14 @@ import { bytes, count, format, group, leftOut, list, oneOf, ownBytes, record, u3
  * The child shard's progress: first the next `key` of the bulk copy of newest versions, then the revision and
  * sub-revision of the next change made since the split began.
  */
-export type CutPosition =
+export type SplitPosition =
   | { readonly type: 'key'; readonly key: Uint8Array }
   | { readonly type: 'change'; readonly main: number; readonly sub: number }
 
 /** A key and its newest version as the parent shard stores it, which may be a tombstone. */
-export type TakenPair = { readonly key: Uint8Array; readonly stored: Uint8Array }
+export type SplitPair = { readonly key: Uint8Array; readonly stored: Uint8Array }
 
-export type CutEntry =
+export type SplitEntry =
   /** Starts a split at the key `at`. The parent retains all changes from now on, so that the child can catch up. */
   | { readonly type: 'begin'; readonly heir: GroupId; readonly at: Uint8Array }
   /** Aborts the split. */
@@ -39,9 +39,9 @@ export type CutEntry =
   /** Copies pairs into the child shard. A no-op unless the child is at position `from`. */
   | {
       readonly type: 'take'
-      readonly from: CutPosition
-      readonly to: CutPosition
-      readonly pairs: readonly TakenPair[]
+      readonly from: SplitPosition
+      readonly to: SplitPosition
+      readonly pairs: readonly SplitPair[]
     }
   /**
    * Opens the child shard to clients. A no-op until it has caught up to `revision`, the parent's last with these keys.
@@ -50,32 +50,32 @@ export type CutEntry =
 
 /**
  * - `closed`: the parent rejects the keys, and the child shard may not be open yet.
- * - `given`: the child is open. The parent keeps the pairs for watches.
+ * - `lenientOptional`: the child is open. The parent keeps the pairs for watches.
  * - `discarded`: the parent deletes the pairs.
  */
-export type GiftPhase = 'closed' | 'given' | 'discarded'
+export type HandoffPhase = 'closed' | 'given' | 'discarded'
 
 /** A key range that a shard has handed over to a child shard. */
-export type Gift = PartBounds & {
+export type Handoff = ShardBounds & {
   readonly heir: GroupId
   /** The last revision at which the parent owned the keys. */
   readonly revision: number
-  readonly phase: GiftPhase
+  readonly phase: HandoffPhase
 }
 
 /** A shard's persistent split state. */
-export type PartCuts = {
+export type ShardSplits = {
   /** The highest known child shard number, or 0. Shard numbers are never reused. */
   readonly highest: number
   /** The split in progress. `since` is the parent's revision when it started. */
   readonly running?: { readonly heir: GroupId; readonly at: Uint8Array; readonly since: number }
-  readonly gifts: readonly Gift[]
+  readonly gifts: readonly Handoff[]
   /** Set only on a child shard that is not open yet. */
-  readonly receiving?: CutPosition
+  readonly receiving?: SplitPosition
 }
 
 const VERSION = 1
-const POSITION = oneOf<CutPosition>('position', {
+const POSITION = oneOf<SplitPosition>('position', {
   key: [0, { key: ownBytes }],
   change: [1, { main: count, sub: u32 }],
 })
@@ -83,32 +83,32 @@ const POSITION = oneOf<CutPosition>('position', {
 const ENTRY = format(
   'an entry of a cut',
   VERSION,
-  oneOf<CutEntry>('entry of a cut', {
+  oneOf<SplitEntry>('entry of a cut', {
     begin: [1, { heir: group, at: ownBytes }],
     drop: [2, { heir: group }],
     give: [3, { heir: group }],
     given: [4, { heir: group }],
     discard: [5, { heir: group }],
     receive: [6, {}],
-    take: [7, { from: POSITION, to: POSITION, pairs: list(record<TakenPair>({ key: bytes, stored: bytes })) }],
+    take: [7, { from: POSITION, to: POSITION, pairs: list(record<SplitPair>({ key: bytes, stored: bytes })) }],
     open: [8, { revision: count }],
   }),
 )
 
 /** Like `leftOut`, but any flag byte other than 1 means absent instead of malformed. */
-function given<T>(codec: Codec<T>): Codec<T | undefined> {
+function lenientOptional<T>(codec: Codec<T>): Codec<T | undefined> {
   return { ...leftOut(codec), get: (reader) => (getU8(reader) === 1 ? codec.get(reader) : undefined) }
 }
 
-const CUTS = format(
+const SPLITS = format(
   'the cuts of a part',
   VERSION,
-  record<PartCuts>({
+  record<ShardSplits>({
     highest: u32,
-    running: given(record({ heir: group, at: ownBytes, since: count })),
-    receiving: given(POSITION),
+    running: lenientOptional(record({ heir: group, at: ownBytes, since: count })),
+    receiving: lenientOptional(POSITION),
     gifts: list(
-      withBounds<Gift>({
+      withBounds<Handoff>({
         heir: group,
         ...BOUNDS,
         revision: count,
@@ -118,7 +118,7 @@ const CUTS = format(
   }),
 )
 
-export const encodeCutEntry = (entry: CutEntry): Uint8Array => ENTRY.encode(entry)
-export const decodeCutEntry = (encoded: Uint8Array): Result<CutEntry> => ENTRY.decode(encoded)
-export const encodePartCuts = (cuts: PartCuts): Uint8Array => CUTS.encode(cuts)
-export const decodePartCuts = (encoded: Uint8Array): Result<PartCuts> => CUTS.decode(encoded)
+export const encodeSplitEntry = (entry: SplitEntry): Uint8Array => ENTRY.encode(entry)
+export const decodeSplitEntry = (encoded: Uint8Array): Result<SplitEntry> => ENTRY.decode(encoded)
+export const encodeShardSplits = (splits: ShardSplits): Uint8Array => SPLITS.encode(splits)
+export const decodeShardSplits = (encoded: Uint8Array): Result<ShardSplits> => SPLITS.decode(encoded)

@@ -2,7 +2,7 @@
  * Messages of `skein.v1.Devices`, with which offline clients sync with an available space without being replicas.
  * Browsers send them as JSON, with the names in docs/skein.proto. Field numbers never change; fields may be added.
  */
-import type { PlaceFields } from './available-service.ts'
+import type { ValueAddress } from './available-service.ts'
 import type { Dot } from './causal-types.ts'
 import type { MessageCodec } from '../etcd/index.ts'
 import {
@@ -18,7 +18,7 @@ import {
   stringField,
   uint64Field,
 } from '../etcd/index.ts'
-import { WRITE_NAME } from './available-service.ts'
+import { DOT } from './available-service.ts'
 
 export const DEVICE_PATHS = {
   push: '/skein.v1.Devices/Push',
@@ -29,7 +29,7 @@ export const DEVICE_PATHS = {
 /** The values of `outcome` in `DevicePushResponse`. */
 export const PUSH_OUTCOME = { taken: 0, behind: 1, copied: 2, otherLife: 3 } as const
 
-export type DeviceWrite = PlaceFields & {
+export type DeviceWrite = ValueAddress & {
   /** One of WRITE_ACTION. */
   readonly action: number
   /** The new value of a register, or the element of a set. */
@@ -99,7 +99,7 @@ export type DeviceValue = Dot & {
 }
 
 /** A CRDT entry after a change. Empty `values` means that it was removed. */
-export type DeviceCell = PlaceFields & {
+export type DeviceEntry = ValueAddress & {
   /** For a set, the element. */
   readonly element: Uint8Array
   readonly values: readonly DeviceValue[]
@@ -109,7 +109,7 @@ export type DevicePullResponse = {
   readonly life: bigint
   readonly server: bigint
   readonly door: bigint
-  readonly cells: readonly DeviceCell[]
+  readonly cells: readonly DeviceEntry[]
   /** The device's version vector, if it has changed since the last response. */
   readonly seen: readonly Dot[]
   /** The entries so far add up to the state at `seen`. If false, more responses follow to complete it. */
@@ -128,18 +128,18 @@ export type DeviceTokenRequest = {
 }
 
 const NONE = new Uint8Array(0)
-const PLACE = { type: enumField(1), name: bytesField(2), map: bytesField(3) } as const
+const VALUE_ADDRESS = { type: enumField(1), name: bytesField(2), map: bytesField(3) } as const
 
 const WRITE: MessageCodec<DeviceWrite> = message<DeviceWrite>(
   'DeviceWrite',
   () => ({ type: 0, name: NONE, map: NONE, action: 0, value: NONE, amount: 0n, timeMs: 0, seen: [], own: [] }),
   {
-    ...PLACE,
+    ...VALUE_ADDRESS,
     action: enumField(4),
     value: bytesField(5),
     amount: bigInt64Field(6),
     timeMs: uint64Field(7),
-    seen: repeatedField(8, WRITE_NAME),
+    seen: repeatedField(8, DOT),
     own: repeatedField(9, UINT64),
   },
 )
@@ -165,7 +165,7 @@ const RESULT: MessageCodec<DevicePushResult> = message<DevicePushResult>(
   { run: bigUint64Field(1), number: uint64Field(2), refusal: stringField(3) },
 )
 
-const PUSHED: MessageCodec<DevicePushResponse> = message<DevicePushResponse>(
+const PUSH_RESPONSE: MessageCodec<DevicePushResponse> = message<DevicePushResponse>(
   'DevicePushResponse',
   () => ({ outcome: 0, results: [], known: 0, whole: false, lacking: [], alone: false }),
   {
@@ -173,7 +173,7 @@ const PUSHED: MessageCodec<DevicePushResponse> = message<DevicePushResponse>(
     results: repeatedField(2, RESULT),
     known: uint64Field(3),
     whole: boolField(4),
-    lacking: repeatedField(5, WRITE_NAME),
+    lacking: repeatedField(5, DOT),
     alone: boolField(6),
   },
 )
@@ -181,7 +181,7 @@ const PUSHED: MessageCodec<DevicePushResponse> = message<DevicePushResponse>(
 const PULL: MessageCodec<DevicePullRequest> = message<DevicePullRequest>(
   'DevicePullRequest',
   () => ({ prefixes: [], seen: [], person: '' }),
-  { prefixes: repeatedField(1, BYTES), seen: repeatedField(2, WRITE_NAME), person: stringField(3) },
+  { prefixes: repeatedField(1, BYTES), seen: repeatedField(2, DOT), person: stringField(3) },
 )
 
 const VALUE: MessageCodec<DeviceValue> = message<DeviceValue>(
@@ -196,21 +196,21 @@ const VALUE: MessageCodec<DeviceValue> = message<DeviceValue>(
   },
 )
 
-const CELL: MessageCodec<DeviceCell> = message<DeviceCell>(
+const ENTRY: MessageCodec<DeviceEntry> = message<DeviceEntry>(
   'DeviceCell',
   () => ({ type: 0, name: NONE, map: NONE, element: NONE, values: [] }),
-  { ...PLACE, element: bytesField(4), values: repeatedField(5, VALUE) },
+  { ...VALUE_ADDRESS, element: bytesField(4), values: repeatedField(5, VALUE) },
 )
 
-const NEWS: MessageCodec<DevicePullResponse> = message<DevicePullResponse>(
+const PULL_RESPONSE: MessageCodec<DevicePullResponse> = message<DevicePullResponse>(
   'DevicePullResponse',
   () => ({ life: 0n, server: 0n, door: 0n, cells: [], seen: [], whole: false, reset: false }),
   {
     life: bigUint64Field(1),
     server: bigUint64Field(2),
     door: bigUint64Field(3),
-    cells: repeatedField(4, CELL),
-    seen: repeatedField(5, WRITE_NAME),
+    cells: repeatedField(4, ENTRY),
+    seen: repeatedField(5, DOT),
     reset: boolField(6),
     whole: boolField(7),
   },
@@ -250,7 +250,7 @@ const SIGNED: MessageCodec<DeviceToken> = message<DeviceToken>(
   },
 )
 
-const TOKEN_ANSWER: MessageCodec<{ readonly token: string }> = message<{ readonly token: string }>(
+const TOKEN_RESPONSE: MessageCodec<{ readonly token: string }> = message<{ readonly token: string }>(
   'DeviceTokenResponse',
   () => ({ token: '' }),
   { token: stringField(1) },
@@ -259,15 +259,15 @@ const TOKEN_ANSWER: MessageCodec<{ readonly token: string }> = message<{ readonl
 export const decodeDevicePush: MessageCodec<DevicePushRequest>['decode'] = PUSH.decode
 export const encodeDevicePush: MessageCodec<DevicePushRequest>['encode'] = PUSH.encode
 export const encodeDeviceWrite: MessageCodec<DeviceWrite>['encode'] = WRITE.encode
-export const decodeDevicePushed: MessageCodec<DevicePushResponse>['decode'] = PUSHED.decode
-export const encodeDevicePushed: MessageCodec<DevicePushResponse>['encode'] = PUSHED.encode
+export const decodeDevicePushResponse: MessageCodec<DevicePushResponse>['decode'] = PUSH_RESPONSE.decode
+export const encodeDevicePushResponse: MessageCodec<DevicePushResponse>['encode'] = PUSH_RESPONSE.encode
 export const decodeDevicePull: MessageCodec<DevicePullRequest>['decode'] = PULL.decode
 export const encodeDevicePull: MessageCodec<DevicePullRequest>['encode'] = PULL.encode
-export const decodeDeviceNews: MessageCodec<DevicePullResponse>['decode'] = NEWS.decode
-export const encodeDeviceNews: MessageCodec<DevicePullResponse>['encode'] = NEWS.encode
+export const decodeDevicePullResponse: MessageCodec<DevicePullResponse>['decode'] = PULL_RESPONSE.decode
+export const encodeDevicePullResponse: MessageCodec<DevicePullResponse>['encode'] = PULL_RESPONSE.encode
 export const decodeDeviceTokenRequest: MessageCodec<DeviceTokenRequest>['decode'] = TOKEN.decode
 export const encodeDeviceTokenRequest: MessageCodec<DeviceTokenRequest>['encode'] = TOKEN.encode
-export const decodeDeviceToken: MessageCodec<{ readonly token: string }>['decode'] = TOKEN_ANSWER.decode
-export const encodeDeviceToken: MessageCodec<{ readonly token: string }>['encode'] = TOKEN_ANSWER.encode
+export const decodeDeviceToken: MessageCodec<{ readonly token: string }>['decode'] = TOKEN_RESPONSE.decode
+export const encodeDeviceToken: MessageCodec<{ readonly token: string }>['encode'] = TOKEN_RESPONSE.encode
 export const decodeSignedDeviceToken: MessageCodec<DeviceToken>['decode'] = SIGNED.decode
 export const encodeSignedDeviceToken: MessageCodec<DeviceToken>['encode'] = SIGNED.encode

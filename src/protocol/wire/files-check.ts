@@ -24,7 +24,7 @@ export type CheckFilesRequest = {
 }
 
 /** An object that cannot be read completely. */
-export type LostFile = {
+export type LostObject = {
   readonly bucket: string
   readonly key: Uint8Array
   readonly sizeBytes: number
@@ -35,7 +35,7 @@ export type LostFile = {
 }
 
 /** A server's blob statistics. These fields are user-facing, and call blobs "parts". */
-export type FilesServer = {
+export type ServerBlobStats = {
   readonly memberId: bigint
   readonly isAway: boolean
   /** The number and total size of the blobs assigned to the server. */
@@ -50,10 +50,10 @@ export type FilesServer = {
 }
 
 export type CheckFilesResponse = {
-  readonly files: readonly LostFile[]
+  readonly files: readonly LostObject[]
   /** Pagination token. Empty on the last page. */
   readonly next: Uint8Array
-  readonly servers: readonly FilesServer[]
+  readonly servers: readonly ServerBlobStats[]
   /** Replicas of the object metadata (which includes small objects), and how many would remain. */
   readonly nameCopies: number
   readonly nameCopiesLeft: number
@@ -66,7 +66,7 @@ const CHECK_REQUEST: MessageCodec<CheckFilesRequest> = message<CheckFilesRequest
   () => ({ without: [], after: new Uint8Array(0), bucket: '' }),
   { without: repeatedField(1, BIG_UINT64), after: bytesField(2), bucket: stringField(3) },
 )
-const LOST_FILE: MessageCodec<LostFile> = message<LostFile>(
+const LOST_OBJECT: MessageCodec<LostObject> = message<LostObject>(
   'LostFile',
   () => ({ bucket: '', key: new Uint8Array(0), sizeBytes: 0, lostBytes: 0, version: '' }),
   {
@@ -77,7 +77,7 @@ const LOST_FILE: MessageCodec<LostFile> = message<LostFile>(
     version: stringField(5),
   },
 )
-const FILES_SERVER: MessageCodec<FilesServer> = message<FilesServer>(
+const SERVER_BLOB_STATS: MessageCodec<ServerBlobStats> = message<ServerBlobStats>(
   'FilesServer',
   () => ({ memberId: 0n, isAway: false, parts: 0, bytes: 0, late: 0, unchecked: 0, isFull: false }),
   {
@@ -94,9 +94,9 @@ const CHECK_RESPONSE: MessageCodec<CheckFilesResponse> = message<CheckFilesRespo
   'CheckFilesResponse',
   () => ({ files: [], next: new Uint8Array(0), servers: [], nameCopies: 0, nameCopiesLeft: 0, missing: 0 }),
   {
-    files: repeatedField(1, LOST_FILE),
+    files: repeatedField(1, LOST_OBJECT),
     next: bytesField(2),
-    servers: repeatedField(3, FILES_SERVER),
+    servers: repeatedField(3, SERVER_BLOB_STATS),
     nameCopies: uint64Field(4),
     nameCopiesLeft: uint64Field(5),
     missing: uint64Field(6),
@@ -109,21 +109,21 @@ export const decodeCheckFilesResponse: MessageCodec<CheckFilesResponse>['decode'
 export const encodeCheckFilesResponse: MessageCodec<CheckFilesResponse>['encode'] = CHECK_RESPONSE.encode
 
 /** A server's blob statistics for one placement group. */
-export type ShardTally = {
+export type PlacementGroupStats = {
   readonly shard: number
   readonly blobs: number
   readonly bytes: number
   readonly late: number
   readonly lost: number
 }
-export type ShardTallies = {
+export type BlobStatsResponse = {
   /** The placement groups that the server has reconciled with the metadata since it started. */
-  readonly shards: readonly ShardTally[]
+  readonly shards: readonly PlacementGroupStats[]
   /** Free bytes for blobs, plus one. 0 means unknown. */
   readonly roomAndOne: number
 }
 
-const SHARD_TALLY: MessageCodec<ShardTally> = message<ShardTally>(
+const PLACEMENT_GROUP_STATS: MessageCodec<PlacementGroupStats> = message<PlacementGroupStats>(
   'ShardTally',
   () => ({ shard: 0, blobs: 0, bytes: 0, late: 0, lost: 0 }),
   {
@@ -134,11 +134,11 @@ const SHARD_TALLY: MessageCodec<ShardTally> = message<ShardTally>(
     lost: uint64Field(5),
   },
 )
-const SHARD_TALLIES: MessageCodec<ShardTallies> = message<ShardTallies>(
+const BLOB_STATS_RESPONSE: MessageCodec<BlobStatsResponse> = message<BlobStatsResponse>(
   'ShardTallies',
   () => ({ shards: [], roomAndOne: 0 }),
-  { shards: repeatedField(1, SHARD_TALLY), roomAndOne: uint64Field(2) },
+  { shards: repeatedField(1, PLACEMENT_GROUP_STATS), roomAndOne: uint64Field(2) },
 )
 
-export const decodeShardTallies: MessageCodec<ShardTallies>['decode'] = SHARD_TALLIES.decode
-export const encodeShardTallies: MessageCodec<ShardTallies>['encode'] = SHARD_TALLIES.encode
+export const decodeBlobStatsResponse: MessageCodec<BlobStatsResponse>['decode'] = BLOB_STATS_RESPONSE.decode
+export const encodeBlobStatsResponse: MessageCodec<BlobStatsResponse>['encode'] = BLOB_STATS_RESPONSE.encode

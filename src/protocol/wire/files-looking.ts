@@ -71,27 +71,27 @@ export const encodeMeasureRequest: MessageCodec<MeasureRequest>['encode'] = MEAS
 export const decodeMeasureResponse: MessageCodec<MeasureResponse>['decode'] = MEASURE_RESPONSE.decode
 export const encodeMeasureResponse: MessageCodec<MeasureResponse>['encode'] = MEASURE_RESPONSE.encode
 
-export type AddressRequest = {
+export type PresignRequest = {
   readonly bucket: string
   readonly key: Uint8Array
   /** The host and port of the download. The presigned URL is valid only there. */
   readonly host: string
 }
 /** Path and query of a presigned URL, which grants read access to the object for one minute. */
-export type AddressResponse = { readonly path: string }
+export type PresignResponse = { readonly path: string }
 
-const ADDRESS_REQUEST: MessageCodec<AddressRequest> = message<AddressRequest>(
+const PRESIGN_REQUEST: MessageCodec<PresignRequest> = message<PresignRequest>(
   'AddressRequest',
   () => ({ bucket: '', key: new Uint8Array(0), host: '' }),
   { bucket: stringField(1), key: bytesField(2), host: stringField(3) },
 )
-const ADDRESS_RESPONSE: MessageCodec<AddressResponse> = message<AddressResponse>(
+const PRESIGN_RESPONSE: MessageCodec<PresignResponse> = message<PresignResponse>(
   'AddressResponse',
   () => ({ path: '' }),
   { path: stringField(1) },
 )
 
-export const decodeAddressRequest: MessageCodec<AddressRequest>['decode'] = ADDRESS_REQUEST.decode
-export const encodeAddressRequest: MessageCodec<AddressRequest>['encode'] = ADDRESS_REQUEST.encode
-export const decodeAddressResponse: MessageCodec<AddressResponse>['decode'] = ADDRESS_RESPONSE.decode
-export const encodeAddressResponse: MessageCodec<AddressResponse>['encode'] = ADDRESS_RESPONSE.encode
+export const decodePresignRequest: MessageCodec<PresignRequest>['decode'] = PRESIGN_REQUEST.decode
+export const encodePresignRequest: MessageCodec<PresignRequest>['encode'] = PRESIGN_REQUEST.encode
+export const decodePresignResponse: MessageCodec<PresignResponse>['decode'] = PRESIGN_RESPONSE.decode
+export const encodePresignResponse: MessageCodec<PresignResponse>['encode'] = PRESIGN_RESPONSE.encode

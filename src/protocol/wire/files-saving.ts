@@ -5,19 +5,19 @@
 import type { MessageCodec } from '../etcd/index.ts'
 import { boolField, bytesField, message, repeatedField, STRING, stringField, uint64Field } from '../etcd/index.ts'
 
-export const SAVING_PATHS = {
-  /** `HoldRequest` → `HoldResponse`. */
+export const OBJECT_BACKUP_PATHS = {
+  /** `PinRequest` → `PinResponse`. */
   hold: '/skein.v1.Files/Hold',
   /** Streams a backup of the object metadata space, as `Maintenance/Snapshot` does for other spaces. */
   snapshot: '/skein.v1.Files/Snapshot',
   /** Returns the first bytes of a `BlobRange`, prefixed with their CRC-32. */
   readBlob: '/skein.v1.Files/ReadBlob',
   /**
-   * Streams a `FileBlob`, then the content in pieces. The server acknowledges each piece with an empty message, and the
+   * Streams a `ObjectBlob`, then the content in pieces. The server acknowledges each piece with an empty message, and the
    * whole blob with a one-element blob list.
    */
   writeBlob: '/skein.v1.Files/WriteBlob',
-  /** `RestoreFileRequest` → `RestoreResponse`. */
+  /** `RestoreObjectRequest` → `RestoreResponse`. */
   restoreFile: '/skein.v1.Files/RestoreFile',
   /** `RestoreBucketRequest` → `RestoreResponse`. */
   restoreBucket: '/skein.v1.Files/RestoreBucket',
@@ -28,45 +28,45 @@ export const SAVING_PATHS = {
 } as const
 
 /** A backup pin: while it lasts, the cluster keeps the blobs of objects deleted after it was taken. */
-export type HoldRequest = {
+export type PinRequest = {
   /** The pin's id, chosen at random by the caller: 32 hex digits. */
   readonly id: string
   /** Creates, renews or releases the pin. */
-  readonly act: HoldAct
+  readonly act: PinAction
 }
-export type HoldAct = 'begin' | 'renew' | 'end'
+export type PinAction = 'begin' | 'renew' | 'end'
 
 /** The metadata revision at which the pin was taken. 0 if there is no such pin, or no objects at all. */
-export type HoldResponse = { readonly revision: number }
+export type PinResponse = { readonly revision: number }
 
-type StoredHold = { readonly id: string; readonly act: string }
-const HOLD_REQUEST: MessageCodec<StoredHold> = message<StoredHold>('HoldRequest', () => ({ id: '', act: '' }), {
+type WirePinRequest = { readonly id: string; readonly act: string }
+const PIN_REQUEST: MessageCodec<WirePinRequest> = message<WirePinRequest>('HoldRequest', () => ({ id: '', act: '' }), {
   id: stringField(1),
   act: stringField(2),
 })
-const HOLD_RESPONSE: MessageCodec<HoldResponse> = message<HoldResponse>('HoldResponse', () => ({ revision: 0 }), {
+const PIN_RESPONSE: MessageCodec<PinResponse> = message<PinResponse>('HoldResponse', () => ({ revision: 0 }), {
   revision: uint64Field(1),
 })
 
-export const decodeHoldRequest: MessageCodec<StoredHold>['decode'] = HOLD_REQUEST.decode
-export const encodeHoldRequest = (request: HoldRequest): Uint8Array => HOLD_REQUEST.encode(request)
-export const decodeHoldResponse: MessageCodec<HoldResponse>['decode'] = HOLD_RESPONSE.decode
-export const encodeHoldResponse: MessageCodec<HoldResponse>['encode'] = HOLD_RESPONSE.encode
+export const decodePinRequest: MessageCodec<WirePinRequest>['decode'] = PIN_REQUEST.decode
+export const encodePinRequest = (request: PinRequest): Uint8Array => PIN_REQUEST.encode(request)
+export const decodePinResponse: MessageCodec<PinResponse>['decode'] = PIN_RESPONSE.decode
+export const encodePinResponse: MessageCodec<PinResponse>['encode'] = PIN_RESPONSE.encode
 
 /** A blob uploaded for an object being restored. The pin keeps it alive until the object is written. */
-export type FileBlob = {
+export type ObjectBlob = {
   readonly hold: string
   /** Identifies the object among those restored under the pin: 32 hex digits. */
   readonly file: string
 }
-const FILE_BLOB: MessageCodec<FileBlob> = message<FileBlob>('FileBlob', () => ({ hold: '', file: '' }), {
+const OBJECT_BLOB: MessageCodec<ObjectBlob> = message<ObjectBlob>('FileBlob', () => ({ hold: '', file: '' }), {
   hold: stringField(1),
   file: stringField(2),
 })
-export const decodeFileBlob: MessageCodec<FileBlob>['decode'] = FILE_BLOB.decode
-export const encodeFileBlob: MessageCodec<FileBlob>['encode'] = FILE_BLOB.encode
+export const decodeObjectBlob: MessageCodec<ObjectBlob>['decode'] = OBJECT_BLOB.decode
+export const encodeObjectBlob: MessageCodec<ObjectBlob>['encode'] = OBJECT_BLOB.encode
 
-export type RestoreFileRequest = FileBlob & {
+export type RestoreObjectRequest = ObjectBlob & {
   readonly bucket: string
   readonly key: Uint8Array
   /** The object's metadata record from the backup: size, ETag, date and headers. */
@@ -82,7 +82,7 @@ export type RestoreFileRequest = FileBlob & {
   /** Dry run before uploading the content: only checks whether the object would be written. */
   readonly asks: boolean
 }
-const RESTORE_FILE: MessageCodec<RestoreFileRequest> = message<RestoreFileRequest>(
+const RESTORE_OBJECT: MessageCodec<RestoreObjectRequest> = message<RestoreObjectRequest>(
   'RestoreFileRequest',
   () => ({
     hold: '',
@@ -109,8 +109,8 @@ const RESTORE_FILE: MessageCodec<RestoreFileRequest> = message<RestoreFileReques
     asks: boolField(10),
   },
 )
-export const decodeRestoreFileRequest: MessageCodec<RestoreFileRequest>['decode'] = RESTORE_FILE.decode
-export const encodeRestoreFileRequest: MessageCodec<RestoreFileRequest>['encode'] = RESTORE_FILE.encode
+export const decodeRestoreObjectRequest: MessageCodec<RestoreObjectRequest>['decode'] = RESTORE_OBJECT.decode
+export const encodeRestoreObjectRequest: MessageCodec<RestoreObjectRequest>['encode'] = RESTORE_OBJECT.encode
 
 export type RestoreBucketRequest = {
   readonly bucket: string

@@ -5,7 +5,7 @@
 import type { MessageCodec } from '../etcd/index.ts'
 import { boolField, BYTES, bytesField, message, repeatedField, stringField, uint64Field } from '../etcd/index.ts'
 
-export type KeepRequest = {
+export type VersioningRequest = {
   readonly bucket: string
   /** `show` only reads; `on` enables versioning; `off` suspends it and keeps existing versions. */
   readonly act: string
@@ -13,7 +13,7 @@ export type KeepRequest = {
   readonly days: number
 }
 
-export type KeepResponse = {
+export type VersioningResponse = {
   /** `never`, `on` or `off`. */
   readonly state: string
   /** Days until the earliest bucket-wide lifecycle rule expires noncurrent versions. 0 if there is no such rule. */
@@ -67,12 +67,12 @@ const RULE_FLAW: MessageCodec<RuleFlaw> = message<RuleFlaw>('RuleFlaw', () => ({
   flaw: stringField(2),
 })
 
-const KEEP_REQUEST: MessageCodec<KeepRequest> = message<KeepRequest>(
+const VERSIONING_REQUEST: MessageCodec<VersioningRequest> = message<VersioningRequest>(
   'KeepRequest',
   () => ({ bucket: '', act: '', days: 0 }),
   { bucket: stringField(1), act: stringField(2), days: uint64Field(3) },
 )
-const KEEP_RESPONSE: MessageCodec<KeepResponse> = message<KeepResponse>(
+const VERSIONING_RESPONSE: MessageCodec<VersioningResponse> = message<VersioningResponse>(
   'KeepResponse',
   () => ({ state: '', days: 0, rules: [], flaws: [] }),
   {
@@ -83,10 +83,10 @@ const KEEP_RESPONSE: MessageCodec<KeepResponse> = message<KeepResponse>(
   },
 )
 
-export const decodeKeepRequest: MessageCodec<KeepRequest>['decode'] = KEEP_REQUEST.decode
-export const encodeKeepRequest: MessageCodec<KeepRequest>['encode'] = KEEP_REQUEST.encode
-export const decodeKeepResponse: MessageCodec<KeepResponse>['decode'] = KEEP_RESPONSE.decode
-export const encodeKeepResponse: MessageCodec<KeepResponse>['encode'] = KEEP_RESPONSE.encode
+export const decodeVersioningRequest: MessageCodec<VersioningRequest>['decode'] = VERSIONING_REQUEST.decode
+export const encodeVersioningRequest: MessageCodec<VersioningRequest>['encode'] = VERSIONING_REQUEST.encode
+export const decodeVersioningResponse: MessageCodec<VersioningResponse>['decode'] = VERSIONING_RESPONSE.decode
+export const encodeVersioningResponse: MessageCodec<VersioningResponse>['encode'] = VERSIONING_RESPONSE.encode
 
 export type UndeleteRequest = {
   readonly bucket: string

@@ -13,39 +13,42 @@ export type KeyInterval = { readonly key: Uint8Array; readonly rangeEnd: Uint8Ar
 const SLASH = 0x2f
 
 /** Returns a key's partition key, or the key itself if it has no such prefix. */
-export function folderOf(key: Uint8Array): Uint8Array {
+export function partitionKeyOf(key: Uint8Array): Uint8Array {
   const slash = key.indexOf(SLASH, 1)
   return slash < 0 ? key : key.subarray(0, slash + 1)
 }
 
 /** Whether a shard may start at this key, which must not be inside a partition. */
-export const isCut = (key: Uint8Array): boolean => key.length > 0 && folderOf(key).length === key.length
+export const isValidSplitKey = (key: Uint8Array): boolean => key.length > 0 && partitionKeyOf(key).length === key.length
 
 /** Whether the whole key range is inside the partition. */
-function isInFolder(folder: Uint8Array, key: Uint8Array, rangeEnd: Uint8Array): boolean {
-  if (!equalBytes(folderOf(key), folder)) return false
+function isInPartition(partitionKey: Uint8Array, key: Uint8Array, rangeEnd: Uint8Array): boolean {
+  if (!equalBytes(partitionKeyOf(key), partitionKey)) return false
   if (rangeEnd.length === 0) return true
   // The partition's exclusive upper bound: its prefix with the final slash incremented.
-  const end = folder.at(-1) === SLASH && folder.length > 1 ? after(folder) : concatBytes([folder, Uint8Array.of(0)])
+  const end =
+    partitionKey.at(-1) === SLASH && partitionKey.length > 1
+      ? partitionEnd(partitionKey)
+      : concatBytes([partitionKey, Uint8Array.of(0)])
   return !(rangeEnd.length === 1 && rangeEnd[0] === 0) && compareBytes(rangeEnd, end) <= 0
 }
 
-function after(folder: Uint8Array): Uint8Array {
-  const end = folder.slice()
+function partitionEnd(partitionKey: Uint8Array): Uint8Array {
+  const end = partitionKey.slice()
   end[end.length - 1] = SLASH + 1
   return end
 }
 
 /** Returns a failure if the request spans more than one partition key. */
-export function refuseFolders(keys: readonly KeyInterval[]): Failure | undefined {
+export function rejectCrossPartition(keys: readonly KeyInterval[]): Failure | undefined {
   const [first] = keys
   if (first === undefined) return undefined
-  const folder = folderOf(first.key)
-  const other = keys.find(({ key, rangeEnd }) => !isInFolder(folder, key, rangeEnd))
+  const partitionKey = partitionKeyOf(first.key)
+  const other = keys.find(({ key, rangeEnd }) => !isInPartition(partitionKey, key, rangeEnd))
   if (other === undefined) return undefined
-  const isRange = equalBytes(folderOf(other.key), folder)
-  const which = isRange ? 'keys after it' : JSON.stringify(text(folderOf(other.key)))
-  return failure('folders-apart', `one request uses the folder ${JSON.stringify(text(folder))} and ${which}`)
+  const isRange = equalBytes(partitionKeyOf(other.key), partitionKey)
+  const which = isRange ? 'keys after it' : JSON.stringify(text(partitionKeyOf(other.key)))
+  return failure('folders-apart', `one request uses the folder ${JSON.stringify(text(partitionKey))} and ${which}`)
 }
 
 /** Returns the keys in all branches of a transaction, so that its validity does not depend on its outcome. */

@@ -5,10 +5,17 @@
 import type { RaftMessage } from '../../raft/index.ts'
 import type { GroupId, MemberId, Result } from '../../platform/base/index.ts'
 import { concatBytes, EMPTY, groupId, logIndex, memberId, term, toHex, utf8 } from '../../platform/base/index.ts'
-import { decodeChanges, decodeHeld, decodeVector, encodeChanges, encodeHeld, encodeVector } from './causal.ts'
-import type { CausalMessage, Change, Held, Vector } from './causal-types.ts'
-import { decodeCutEntry, decodePartCuts, encodeCutEntry, encodePartCuts } from './cut.ts'
-import type { CutEntry, PartCuts } from './cut.ts'
+import {
+  decodeChanges,
+  decodeDottedValues,
+  decodeVector,
+  encodeChanges,
+  encodeDottedValues,
+  encodeVector,
+} from './causal.ts'
+import type { CrdtMessage, Change, DottedValue, VersionVector } from './causal-types.ts'
+import { decodeSplitEntry, decodeShardSplits, encodeSplitEntry, encodeShardSplits } from './cut.ts'
+import type { SplitEntry, ShardSplits } from './cut.ts'
 import {
   decodeFollowEntry,
   decodeFollowRecord,
@@ -27,8 +34,8 @@ import {
 import type { LeaseCheckpoints, LeaseExpiry } from './lease-command.ts'
 import { decodeMemberChange, decodeMemberRecord, encodeMemberChange, encodeMemberRecord } from './member-change.ts'
 import type { MemberChange, MemberRecord } from './member-change.ts'
-import { decodePartBounds, encodePartBounds } from './part.ts'
-import type { PartBounds } from './part.ts'
+import { decodeShardBounds, encodeShardBounds } from './part.ts'
+import type { ShardBounds } from './part.ts'
 import { decodePeerFrame, encodePeerFrame } from './peer-frame.ts'
 import type { PeerFrame } from './peer-types.ts'
 import { exampleFrames, exampleMessages } from './peer.testkit.ts'
@@ -43,7 +50,7 @@ import {
   encodeSpaceSettings,
 } from './restore.ts'
 import { decodeSpaceChange, decodeSpaceRecord, encodeSpaceChange, encodeSpaceRecord } from './space-change.ts'
-import type { CopyPhase, CopyReason, SpaceChange, SpaceCopy, SpaceRecord } from './space-change.ts'
+import type { ReplicaPhase, ReplicaReason, SpaceChange, SpaceReplica, SpaceRecord } from './space-change.ts'
 
 export type Sample = {
   readonly name: string
@@ -71,7 +78,12 @@ const B: MemberId = memberId(0xbn)
 const G: GroupId = groupId(0x01020304)
 const INSTANCE = new Uint8Array(16).fill(7)
 
-const copy = (reason: CopyReason, state: CopyPhase = 'stays'): SpaceCopy => ({ id: A, server: B, state, reason })
+const copy = (reason: ReplicaReason, state: ReplicaPhase = 'stays'): SpaceReplica => ({
+  id: A,
+  server: B,
+  state,
+  reason,
+})
 const one = { wanted: 1, copies: [copy('created')] }
 /** Covers every replica state and reason. */
 const many = {
@@ -84,9 +96,9 @@ const many = {
     ),
   ],
 }
-const low: PartBounds = { start: EMPTY, end: utf8('m/') }
-const middle: PartBounds = { start: utf8('m/'), end: utf8('p') }
-const high: PartBounds = { start: utf8('p'), end: EMPTY }
+const low: ShardBounds = { start: EMPTY, end: utf8('m/') }
+const middle: ShardBounds = { start: utf8('m/'), end: utf8('p') }
+const high: ShardBounds = { start: utf8('p'), end: EMPTY }
 
 const spaceChanges: Readonly<Record<string, SpaceChange>> = {
   'create a strong space': { type: 'create', name: 'orders', ...many },
@@ -154,14 +166,14 @@ const memberChanges: Readonly<Record<string, MemberChange>> = {
   publish: { type: 'publish', id: A, name: 'S1', peerUrls: [], clientUrls: urls, instance: INSTANCE },
   raise: { type: 'raise', level: 0x0102 },
 }
-const unborn = { name: '', peerUrls: urls, clientUrls: [], instance: undefined, joining: true, replaces: B }
+const notStarted = { name: '', peerUrls: urls, clientUrls: [], instance: undefined, joining: true, replaces: B }
 const memberRecords: Readonly<Record<string, MemberRecord>> = {
-  'before the first start': { ...unborn, leaves: false },
-  started: { ...unborn, name: 'S1', instance: INSTANCE, joining: false, replaces: undefined, leaves: false },
-  leaving: { ...unborn, name: 'S1', instance: INSTANCE, joining: false, replaces: undefined, leaves: true },
+  'before the first start': { ...notStarted, leaves: false },
+  started: { ...notStarted, name: 'S1', instance: INSTANCE, joining: false, replaces: undefined, leaves: false },
+  leaving: { ...notStarted, name: 'S1', instance: INSTANCE, joining: false, replaces: undefined, leaves: true },
 }
 
-const cutEntries: Readonly<Record<string, CutEntry>> = {
+const splitEntries: Readonly<Record<string, SplitEntry>> = {
   begin: { type: 'begin', heir: G, at: utf8('m/') },
   drop: { type: 'drop', heir: G },
   give: { type: 'give', heir: G },
@@ -185,7 +197,7 @@ const cutEntries: Readonly<Record<string, CutEntry>> = {
   },
   open: { type: 'open', revision: 258 },
 }
-const partCuts: Readonly<Record<string, PartCuts>> = {
+const shardSplits: Readonly<Record<string, ShardSplits>> = {
   none: { highest: 0, gifts: [] },
   running: { highest: 7, running: { heir: G, at: utf8('m/'), since: 258 }, gifts: [] },
   'receiving pages': { highest: 0, receiving: { type: 'key', key: utf8('n') }, gifts: [] },
@@ -218,14 +230,14 @@ const changes: Readonly<Record<string, readonly Change[]>> = {
     { ...at(7), dot: other, effect: { type: 'remove' } },
   ],
 }
-const value: Held = { dot, timeMs: 258, bytes: utf8('v'), shares: [] }
-const sum: Held = { dot: other, timeMs: 0, bytes: EMPTY, shares: [{ run: 4n, upTo: 9, sum: -2n }] }
-const held: Readonly<Record<string, readonly Held[]>> = {
+const value: DottedValue = { dot, timeMs: 258, bytes: utf8('v'), shares: [] }
+const sum: DottedValue = { dot: other, timeMs: 0, bytes: EMPTY, shares: [{ run: 4n, upTo: 9, sum: -2n }] }
+const held: Readonly<Record<string, readonly DottedValue[]>> = {
   none: [],
   values: [value, sum],
   'values of which one ends': [{ ...value, endsMs: 9 }, sum],
 }
-const vectors: Readonly<Record<string, Vector>> = {
+const vectors: Readonly<Record<string, VersionVector>> = {
   empty: new Map(),
   'two runs': new Map([
     [dot.run, 3],
@@ -234,7 +246,7 @@ const vectors: Readonly<Record<string, Vector>> = {
 }
 const vector = new Map([[dot.run, 3]])
 const cells = { type: 'cells', stream: 2, sequence: 1, vector } as const
-const causalMessages: Readonly<Record<string, CausalMessage>> = {
+const causalMessages: Readonly<Record<string, CrdtMessage>> = {
   ask: { type: 'ask', vector },
   changes: { type: 'changes', changes: Object.values(changes).flat() },
   cells: { ...cells, cells: [{ key: utf8('c'), held: [value, sum] }], isLast: false },
@@ -338,9 +350,9 @@ export const SAMPLES: readonly Sample[] = [
   ...samplesOf('record of a space', encodeSpaceRecord, decodeSpaceRecord, spaceRecords),
   ...samplesOf('change of members', encodeMemberChange, decodeMemberChange, memberChanges),
   ...samplesOf('record of a member', encodeMemberRecord, decodeMemberRecord, memberRecords),
-  ...samplesOf('bounds of a part', encodePartBounds, decodePartBounds, { first: low, middle, last: high }),
-  ...samplesOf('entry of a cut', encodeCutEntry, decodeCutEntry, cutEntries),
-  ...samplesOf('cuts of a part', encodePartCuts, decodePartCuts, partCuts),
+  ...samplesOf('bounds of a part', encodeShardBounds, decodeShardBounds, { first: low, middle, last: high }),
+  ...samplesOf('entry of a cut', encodeSplitEntry, decodeSplitEntry, splitEntries),
+  ...samplesOf('cuts of a part', encodeShardSplits, decodeShardSplits, shardSplits),
   ...samplesOf('entry of following', encodeFollowEntry, decodeFollowEntry, followEntries),
   ...samplesOf('record of following', encodeFollowRecord, decodeFollowRecord, { one: following }),
   ...samplesOf('state of following', encodeFollowState, decodeFollowState, {
@@ -377,7 +389,7 @@ export const SAMPLES: readonly Sample[] = [
     one: [{ start: utf8('m'), copies: 5, leadZone: 'east' }],
   }),
   ...samplesOf('changes of an available space', encodeChanges, decodeChanges, changes),
-  ...samplesOf('values of a cell', encodeHeld, decodeHeld, held),
+  ...samplesOf('values of a cell', encodeDottedValues, decodeDottedValues, held),
   ...samplesOf('vector', encodeVector, decodeVector, vectors),
   ...samplesOf('expiry of leases', encodeLeaseExpiry, decodeLeaseExpiry, expiries),
   ...samplesOf('checkpoint of leases', encodeLeaseCheckpoints, decodeLeaseCheckpoints, checkpoints),
@@ -385,9 +397,9 @@ export const SAMPLES: readonly Sample[] = [
 ]
 
 /** Byte values to substitute: every valid tag, flag and version, plus some invalid ones. */
-const TRIED: readonly number[] = [...Array.from({ length: 24 }, (_, i) => i), 46, 97, 128, 255]
+const SUBSTITUTE_BYTES: readonly number[] = [...Array.from({ length: 24 }, (_, i) => i), 46, 97, 128, 255]
 /** Trailing bytes to append to a sample. */
-const REST: readonly Uint8Array[] = [
+const TRAILING_BYTES: readonly Uint8Array[] = [
   ...[1, 2, 4, 8, 16].map((length) => new Uint8Array(length)),
   Uint8Array.of(1),
   Uint8Array.of(255),
@@ -425,13 +437,15 @@ export function verdictsOn({ encode, decode }: Sample, bytes: Uint8Array): Verdi
       })
       .join(', ')
   const changed = Array.from(bytes, (_, at) => {
-    const values = groupBy(TRIED.keys(), (i) => taken(bytes.with(at, TRIED[i] ?? 0)))
+    const values = groupBy(SUBSTITUTE_BYTES.keys(), (i) => taken(bytes.with(at, SUBSTITUTE_BYTES[i] ?? 0)))
     values.delete(undefined)
-    return Array.from(values, ([again, tried]) => `${rangesOf(tried, (i) => TRIED[i] ?? 0)}${again}`).join(', ')
+    return Array.from(values, ([again, tried]) => `${rangesOf(tried, (i) => SUBSTITUTE_BYTES[i] ?? 0)}${again}`).join(
+      ', ',
+    )
   })
   return {
     shorter: named(Array.from(bytes, (_, length) => [`${length}`, bytes.subarray(0, length)])),
-    longer: named(REST.map((rest) => [toHex(rest), concatBytes([bytes, rest])])),
+    longer: named(TRAILING_BYTES.map((rest) => [toHex(rest), concatBytes([bytes, rest])])),
     changed: Object.fromEntries(
       Array.from(
         groupBy(changed.keys(), (at) => changed[at] ?? ''),

@@ -20,34 +20,39 @@ export {
   encodeUserRecord,
 } from './auth-change.ts'
 
-export { lengthWord, RECORD_BYTES, recordLength } from './record-length.ts'
-export { createSummer, createSumReader, recogniseSums, SUMS_BEGINNING } from './summed-stream.ts'
-export { createdAt, firstPage, isPlace, lastBefore, lineInterval, nextPage, placeKey } from './line-keys.ts'
+export { lengthWord, MAX_RECORD_BYTES, recordLength } from './record-length.ts'
+export {
+  createChecksumWriter,
+  createChecksumReader,
+  detectChecksumPreamble,
+  CHECKSUM_PREAMBLE,
+} from './summed-stream.ts'
+export { createdAt, firstPage, isWaiterKey, predecessorOf, waitQueueRange, nextPage, waiterKey } from './line-keys.ts'
 export type { DescribeResponse } from './skein-session.ts'
 export {
   decodeDescribeResponse,
   DESCRIBE_PATH,
   encodeDescribeResponse,
-  lifeInSessionId,
+  generationInSessionId,
   positionInSessionId,
   RESULTS_PER_SESSION,
   sessionIdAfter,
 } from './skein-session.ts'
 export type {
-  AskedHistory,
+  EventHistoryQuery,
   DaysOfSpace,
-  FiguresOfPast,
-  HistoryAnswer,
+  MetricSeries,
+  EventHistoryResponse,
   HistorySection,
-  PartOfPast,
-  QueueOfPast,
-  SpaceOfPast,
+  HistoryShard,
+  QueueHistory,
+  HistorySpace,
 } from './history-answer.ts'
-export { HISTORY_OF_SERVER, HISTORY_SECTIONS } from './history-answer.ts'
-export type { CutWhy, PastEvent, PastNews, SpaceRanges } from './past-event.ts'
-export { decodePastEvent, encodePastEvent, numbersIn, rangesOf } from './past-event.ts'
-export type { PastFigure } from './past-figures.ts'
-export { foldFigures, PAST_FIGURE_NAMES, PAST_FIGURES, PAST_STEPS } from './past-figures.ts'
+export { EVENT_HISTORY_PATH, HISTORY_SECTIONS } from './history-answer.ts'
+export type { SplitCause, HistoryEvent, HistoryEventBody, SpaceRanges } from './past-event.ts'
+export { decodeHistoryEvent, encodeHistoryEvent, numbersIn, rangesOf } from './past-event.ts'
+export type { HistoryMetric } from './past-figures.ts'
+export { aggregateMetric, HISTORY_METRIC_NAMES, HISTORY_METRICS, HISTORY_STEPS } from './past-figures.ts'
 export type { HistoryChange, HistoryRequest, HistoryResponse } from './history-service.ts'
 export {
   decodeHistoryRequest,
@@ -100,9 +105,9 @@ export {
   MAX_MEMBER_URLS,
 } from './member-change.ts'
 export type { KeyInterval } from './folders.ts'
-export { folderOf, isCut, keysOfTransaction, refuseFolders } from './folders.ts'
-export type { CutEntry, CutPosition, Gift, PartCuts, TakenPair } from './cut.ts'
-export { decodeCutEntry, decodePartCuts, encodeCutEntry, encodePartCuts } from './cut.ts'
+export { partitionKeyOf, isValidSplitKey, keysOfTransaction, rejectCrossPartition } from './folders.ts'
+export type { SplitEntry, SplitPosition, Handoff, ShardSplits, SplitPair } from './cut.ts'
+export { decodeSplitEntry, decodeShardSplits, encodeSplitEntry, encodeShardSplits } from './cut.ts'
 export type {
   FollowedChange,
   FollowedLease,
@@ -135,31 +140,39 @@ export {
   MAX_RESTORE_RECORDS,
   RESTORE_PATH,
 } from './restore.ts'
-export type { PartBounds } from './part.ts'
+export type { ShardBounds } from './part.ts'
 export {
   boundsBetween,
   covers,
-  decodePartBounds,
-  encodePartBounds,
-  MAX_CUT_BYTES,
-  MOST_FIRST_PARTS,
-  within,
+  decodeShardBounds,
+  encodeShardBounds,
+  MAX_SPLIT_KEY_BYTES,
+  MAX_INITIAL_SHARDS,
+  intersectBounds,
 } from './part.ts'
-export type { CopyReason, CopyPhase, CutReason, NewPart, SpaceChange, SpaceCopy, SpaceRecord } from './space-change.ts'
+export type {
+  ReplicaReason,
+  ReplicaPhase,
+  SplitReason,
+  NewShard,
+  SpaceChange,
+  SpaceReplica,
+  SpaceRecord,
+} from './space-change.ts'
 export { decodeSpaceChange, decodeSpaceRecord, encodeSpaceChange, encodeSpaceRecord } from './space-change.ts'
 export {
   failureMargin,
-  FILES_SPACE,
-  isPlaceName,
+  OBJECT_METADATA_SPACE,
+  isFailureDomainName,
   isSpaceName,
-  MAX_LISTED_COPIES,
-  MAX_SPACE_COPIES,
-  partNameOf,
-  wideNameOf,
+  MAX_LISTED_REPLICAS,
+  MAX_REPLICATION_FACTOR,
+  shardNameOf,
+  shardedSpaceNameOf,
 } from './space-rules.ts'
 export type {
   AvailableChange,
-  AvailableDistanceResponse,
+  AvailableLagResponse,
   AvailableOperation,
   AvailableReadRequest,
   AvailableReadResponse,
@@ -167,31 +180,31 @@ export type {
   AvailableWatchResponse,
   AvailableWriteRequest,
   AvailableWriteResponse,
-  CopyDistanceView,
+  ReplicaLagView,
 } from './available-service.ts'
 export {
   AVAILABLE_PATHS,
-  decodeAvailableDistance,
-  decodeAvailableFound,
-  decodeAvailableNews,
+  decodeAvailableLag,
+  decodeAvailableReadResponse,
+  decodeAvailableWatchResponse,
   decodeAvailableRead,
   decodeAvailableWatch,
   decodeAvailableWrite,
-  decodeAvailableWritten,
-  encodeAvailableDistance,
-  encodeAvailableFound,
-  encodeAvailableNews,
+  decodeAvailableWriteResponse,
+  encodeAvailableLag,
+  encodeAvailableReadResponse,
+  encodeAvailableWatchResponse,
   encodeAvailableRead,
   encodeAvailableWatch,
   encodeAvailableWrite,
-  encodeAvailableWritten,
+  encodeAvailableWriteResponse,
   VALUE_TYPE,
   WRITE_ACTION,
 } from './available-service.ts'
 export type { DeviceRecord, DeviceResult } from './device-record.ts'
 export { decodeDeviceRecord, encodeDeviceRecord } from './device-record.ts'
 export type {
-  DeviceCell,
+  DeviceEntry,
   DevicePullResponse,
   DevicePushRequest,
   DevicePushResponse,
@@ -200,35 +213,35 @@ export type {
   DeviceWrite,
 } from './device-service.ts'
 export {
-  decodeDeviceNews,
+  decodeDevicePullResponse,
   decodeDevicePull,
   decodeDevicePush,
-  decodeDevicePushed,
+  decodeDevicePushResponse,
   decodeDeviceToken,
   decodeDeviceTokenRequest,
   decodeSignedDeviceToken,
   encodeSignedDeviceToken,
   DEVICE_PATHS,
-  encodeDeviceNews,
+  encodeDevicePullResponse,
   encodeDevicePull,
   encodeDevicePush,
-  encodeDevicePushed,
+  encodeDevicePushResponse,
   encodeDeviceToken,
   encodeDeviceTokenRequest,
   encodeDeviceWrite,
   PUSH_OUTCOME,
 } from './device-service.ts'
-export type { SpaceRight } from './space-right.ts'
-export { numberOfRight, rightOfNumber } from './space-right.ts'
+export type { SpacePermission } from './space-right.ts'
+export { permissionToNumber, permissionFromNumber } from './space-right.ts'
 export type {
   AllowRequest,
-  CreateWideRequest,
-  CutSpaceRequest,
+  CreateShardedRequest,
+  SplitSpaceRequest,
   DrainedView,
   LeadSpaceRequest,
   ListSpacesRequest,
-  PartsRequest,
-  SpaceCopyView,
+  ShardsRequest,
+  SpaceReplicaView,
   SpacesResponse,
   SpaceUsersRequest,
   SpaceUserView,
@@ -237,11 +250,11 @@ export type {
 export {
   decodeAllowRequest,
   decodeCreateSpaceRequest,
-  decodeCreateWideRequest,
-  decodeCutSpaceRequest,
+  decodeCreateShardedRequest,
+  decodeSplitSpaceRequest,
   decodeDeleteSpaceRequest,
   decodeListSpacesRequest,
-  decodePartsRequest,
+  decodeShardsRequest,
   decodeDrainRequest,
   decodeLeadSpaceRequest,
   decodeMoveSpaceRequest,
@@ -250,11 +263,11 @@ export {
   decodeSpaceUsersResponse,
   encodeAllowRequest,
   encodeCreateSpaceRequest,
-  encodeCreateWideRequest,
-  encodeCutSpaceRequest,
+  encodeCreateShardedRequest,
+  encodeSplitSpaceRequest,
   encodeDeleteSpaceRequest,
   encodeListSpacesRequest,
-  encodePartsRequest,
+  encodeShardsRequest,
   encodeDrainRequest,
   encodeLeadSpaceRequest,
   encodeMoveSpaceRequest,
@@ -262,18 +275,31 @@ export {
   encodeSpaceUsersRequest,
   encodeSpaceUsersResponse,
   FREES_METADATA,
-  PASSED_ON_METADATA,
+  FORWARDED_METADATA,
   SPACE_METADATA,
   TRUST_CLOCKS_METADATA,
   SPACE_PATHS,
 } from './space-service.ts'
-export type { PartMoved } from './part-moved.ts'
-export { decodePartMoved, encodePartMoved, MOVED_METADATA, moveOfReason, reasonOfMove } from './part-moved.ts'
-export type { CausalMessage, Cell, Change, Dot, Held, Share, Vector } from './causal-types.ts'
-export { decodeChanges, decodeHeld, decodeVector, encodeChanges, encodeHeld, encodeVector } from './causal.ts'
-export type { BackupEnd, BackupFormat, BackupHeader, BackupPair } from './backup-file.ts'
+export type { ShardRedirect } from './part-moved.ts'
+export {
+  decodeShardRedirect,
+  encodeShardRedirect,
+  MOVED_METADATA,
+  redirectFromCancelReason,
+  redirectToCancelReason,
+} from './part-moved.ts'
+export type { CrdtMessage, CrdtEntry, Change, Dot, DottedValue, CounterShare, VersionVector } from './causal-types.ts'
+export {
+  decodeChanges,
+  decodeDottedValues,
+  decodeVector,
+  encodeChanges,
+  encodeDottedValues,
+  encodeVector,
+} from './causal.ts'
+export type { BackupTrailer, BackupFormat, BackupHeader, BackupPair } from './backup-file.ts'
 export { createBackupDecoder, createBackupEncoder, FORMAT_METADATA } from './backup-file.ts'
-export type { Sums } from './sha256.ts'
+export type { HashFunctions } from './sha256.ts'
 export { beginSha256 } from './sha256.ts'
 export type { BoltFile, BoltSource } from './bolt-reader.ts'
 export { isBolt } from './bolt-layout.ts'
@@ -291,60 +317,60 @@ export {
   etcdNumber,
 } from './etcd-file.ts'
 export { createPeerEncoder, decodePeerFrame, encodePeerFrame } from './peer-frame.ts'
-export { MAX_LEASE_ASKS, MAX_SPACE_PORTS } from './peer-types.ts'
+export { MAX_LEASE_QUERIES, MAX_SPACE_PORTS } from './peer-types.ts'
 export type {
   LeaseAnswer,
-  LeaseAsk,
+  LeaseQuery,
   PeerFrame,
-  ServedCopy,
+  ServedReplica,
   ServerSite,
-  SpaceFigures,
+  SpaceStats,
   SpacePort,
   SnapshotPair,
 } from './peer-types.ts'
 export type { BlobRange } from './chunks-service.ts'
-export { CHUNKS_PATHS, decodeBlobRange, encodeBlobRange } from './chunks-service.ts'
+export { BLOB_PATHS, decodeBlobRange, encodeBlobRange } from './chunks-service.ts'
 export type {
   CheckFilesRequest,
   CheckFilesResponse,
-  FilesServer,
-  LostFile,
-  ShardTallies,
-  ShardTally,
+  ServerBlobStats,
+  LostObject,
+  BlobStatsResponse,
+  PlacementGroupStats,
 } from './files-check.ts'
 export {
   decodeCheckFilesRequest,
   decodeCheckFilesResponse,
-  decodeShardTallies,
+  decodeBlobStatsResponse,
   encodeCheckFilesRequest,
   encodeCheckFilesResponse,
-  encodeShardTallies,
+  encodeBlobStatsResponse,
 } from './files-check.ts'
 export type {
-  HoldAct,
-  HoldResponse,
-  FileBlob,
+  PinAction,
+  PinResponse,
+  ObjectBlob,
   RestoreBucketRequest,
-  RestoreFileRequest,
+  RestoreObjectRequest,
   RestoreKeyRequest,
   RestoreResponse,
 } from './files-saving.ts'
 export {
-  decodeHoldRequest,
-  decodeHoldResponse,
-  decodeFileBlob,
+  decodePinRequest,
+  decodePinResponse,
+  decodeObjectBlob,
   decodeRestoreBucketRequest,
-  decodeRestoreFileRequest,
+  decodeRestoreObjectRequest,
   decodeRestoreKeyRequest,
   decodeRestoreResponse,
-  encodeHoldRequest,
-  encodeHoldResponse,
-  encodeFileBlob,
+  encodePinRequest,
+  encodePinResponse,
+  encodeObjectBlob,
   encodeRestoreBucketRequest,
-  encodeRestoreFileRequest,
+  encodeRestoreObjectRequest,
   encodeRestoreKeyRequest,
   encodeRestoreResponse,
-  SAVING_PATHS,
+  OBJECT_BACKUP_PATHS,
 } from './files-saving.ts'
 export type { BucketCounts, FilesEntry, FilesRequest, FilesResponse } from './files-service.ts'
 export {
@@ -360,7 +386,7 @@ export {
   BREAK_PATH,
   BREAK_SLOW_MS,
   BREAK_SPACES,
-  type BreakAnswer,
+  type BreakResponse,
   type BreakCommand,
   type BreakLink,
   type BreakRequest,
@@ -368,8 +394,8 @@ export {
   type BreakState,
 } from './break-protocol.ts'
 export type {
-  AddressRequest,
-  AddressResponse,
+  PresignRequest,
+  PresignResponse,
   ListedEntry,
   ListFilesRequest,
   ListFilesResponse,
@@ -377,14 +403,14 @@ export type {
   MeasureResponse,
 } from './files-looking.ts'
 export {
-  decodeAddressRequest,
-  decodeAddressResponse,
+  decodePresignRequest,
+  decodePresignResponse,
   decodeListFilesRequest,
   decodeListFilesResponse,
   decodeMeasureRequest,
   decodeMeasureResponse,
-  encodeAddressRequest,
-  encodeAddressResponse,
+  encodePresignRequest,
+  encodePresignResponse,
   encodeListFilesRequest,
   encodeListFilesResponse,
   encodeMeasureRequest,
@@ -392,20 +418,20 @@ export {
 } from './files-looking.ts'
 export type {
   Expiration,
-  KeepRequest,
-  KeepResponse,
+  VersioningRequest,
+  VersioningResponse,
   RuleFlaw,
   RuleSummary,
   UndeleteRequest,
   UndeleteResponse,
 } from './files-undo.ts'
 export {
-  decodeKeepRequest,
-  decodeKeepResponse,
+  decodeVersioningRequest,
+  decodeVersioningResponse,
   decodeUndeleteRequest,
   decodeUndeleteResponse,
-  encodeKeepRequest,
-  encodeKeepResponse,
+  encodeVersioningRequest,
+  encodeVersioningResponse,
   encodeUndeleteRequest,
   encodeUndeleteResponse,
 } from './files-undo.ts'

@@ -11,38 +11,38 @@ import type { Compare, KeyValue, RangeRequest } from '../etcd/index.ts'
 const PAGE = 500
 const SLASH = 0x2f
 
-export function placeKey(prefix: Uint8Array, lease: bigint): Uint8Array {
+export function waiterKey(prefix: Uint8Array, lease: bigint): Uint8Array {
   return concatBytes([prefix, utf8(BigInt.asUintN(64, lease).toString(16))])
 }
 
 /** Whether the key belongs to a waiter in the wait queue with this prefix. */
-export function isPlace(prefix: Uint8Array, { key, lease }: Pick<KeyValue, 'key' | 'lease'>): boolean {
+export function isWaiterKey(prefix: Uint8Array, { key, lease }: Pick<KeyValue, 'key' | 'lease'>): boolean {
   if (lease === 0n) return false
   // Go clients write a negative lease id with a minus sign.
   return (
-    equalBytes(key, placeKey(prefix, lease)) ||
+    equalBytes(key, waiterKey(prefix, lease)) ||
     (lease < 0n && equalBytes(key, concatBytes([prefix, utf8(lease.toString(16))])))
   )
 }
 
 /** The key range of a wait queue: `-` sorts before all digits, and `g` after all hex letters. */
-export function lineInterval(prefix: Uint8Array): Pick<RangeRequest, 'key' | 'rangeEnd'> {
+export function waitQueueRange(prefix: Uint8Array): Pick<RangeRequest, 'key' | 'rangeEnd'> {
   return { key: concatBytes([prefix, utf8('-')]), rangeEnd: concatBytes([prefix, utf8('g')]) }
 }
 
 /** A keys-only request for the first page of a wait queue. */
 export function firstPage(prefix: Uint8Array): RangeRequest {
-  return { ...RANGE_DEFAULTS, ...lineInterval(prefix), limit: PAGE, keysOnly: true }
+  return { ...RANGE_DEFAULTS, ...waitQueueRange(prefix), limit: PAGE, keysOnly: true }
 }
 
 /** The request for the next page, or undefined after the last. Skips nested prefixes, which hold unrelated keys. */
 export function nextPage(
   prefix: Uint8Array,
   page: RangeRequest,
-  answer: readonly Pick<KeyValue, 'key'>[],
+  previous: readonly Pick<KeyValue, 'key'>[],
 ): RangeRequest | undefined {
-  const last = answer.at(-1)?.key
-  if (last === undefined || answer.length < page.limit) return undefined
+  const last = previous.at(-1)?.key
+  if (last === undefined || previous.length < page.limit) return undefined
   const slash = last.indexOf(SLASH, prefix.length)
   // The character after the slash is `0`.
   const key = slash < 0 ? concatBytes([last, new Uint8Array(1)]) : concatBytes([last.subarray(0, slash), utf8('0')])
@@ -56,7 +56,7 @@ export function createdAt(key: Uint8Array, revision: number): Compare {
 }
 
 /** The newest waiter older than `revision`. Watching only this predecessor avoids a thundering herd. */
-export function lastBefore(places: readonly KeyValue[], revision: number): KeyValue | undefined {
-  const older = places.filter(({ createRevision }) => createRevision < revision)
+export function predecessorOf(waiters: readonly KeyValue[], revision: number): KeyValue | undefined {
+  const older = waiters.filter(({ createRevision }) => createRevision < revision)
   return older.toSorted((a, b) => b.createRevision - a.createRevision)[0]
 }

@@ -1,7 +1,12 @@
 import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
 import { utf8 } from '../../platform/base/index.ts'
-import { decodePartMoved, encodePartMoved, moveOfReason, reasonOfMove } from './part-moved.ts'
+import {
+  decodeShardRedirect,
+  encodeShardRedirect,
+  redirectFromCancelReason,
+  redirectToCancelReason,
+} from './part-moved.ts'
 
 const PART = {
   name: 'users.9',
@@ -25,12 +30,13 @@ const PART = {
 
 test('a shard redirect round-trips in a trailer and in a watch’s cancel reason', () => {
   const moved = { part: PART, revision: 2 ** 40 }
-  deepEqual(decodePartMoved(encodePartMoved(moved)), moved)
-  deepEqual(moveOfReason(reasonOfMove(moved)), moved)
+  deepEqual(decodeShardRedirect(encodeShardRedirect(moved)), moved)
+  deepEqual(redirectFromCancelReason(redirectToCancelReason(moved)), moved)
 })
 
 test('other text is not parsed as a shard redirect', () => {
-  for (const text of [undefined, '', 'AAAA', 'no base64', 'skein: part-moved']) equal(decodePartMoved(text), undefined)
+  for (const text of [undefined, '', 'AAAA', 'no base64', 'skein: part-moved'])
+    equal(decodeShardRedirect(text), undefined)
   for (const reason of ['', 'skein: part-moved ', 'skein: part-moved AAAA', 'etcdserver: permission denied'])
-    equal(moveOfReason(reason), undefined)
+    equal(redirectFromCancelReason(reason), undefined)
 })

@@ -11,7 +11,7 @@ import { SPACE } from './space-service.ts'
 
 export const MOVED_METADATA = 'skein-moved'
 
-export type PartMoved = {
+export type ShardRedirect = {
   /** The shard that now owns the keys, as listed by `Spaces/Parts`. */
   readonly part: SpaceView
   /** The last revision at which the old shard owned the keys. The new shard continues after it. */
@@ -25,17 +25,19 @@ const MOVED: MessageCodec<{ readonly part?: SpaceView; readonly revision: number
 
 const REASON = /^skein: part-moved ([A-Za-z0-9+/=]+)$/
 
-export const encodePartMoved = (moved: PartMoved): string => toBase64(MOVED.encode(moved))
+export const encodeShardRedirect = (moved: ShardRedirect): string => toBase64(MOVED.encode(moved))
 
 /** Returns undefined if the text is not a valid shard redirect. */
-export function decodePartMoved(text: string | undefined): PartMoved | undefined {
+export function decodeShardRedirect(text: string | undefined): ShardRedirect | undefined {
   const bytes = text === undefined ? undefined : fromBase64(text)
   const moved = bytes === undefined ? undefined : MOVED.decode(bytes)
   if (moved?.ok !== true || moved.value.part === undefined || moved.value.part.name === '') return undefined
   return { part: moved.value.part, revision: moved.value.revision }
 }
 
-export const reasonOfMove = (moved: PartMoved): string => `skein: part-moved ${encodePartMoved(moved)}`
+export const redirectToCancelReason = (moved: ShardRedirect): string =>
+  `skein: part-moved ${encodeShardRedirect(moved)}`
 
 /** Parses a watch's `cancelReason`. Undefined if it is not a shard redirect. */
-export const moveOfReason = (reason: string): PartMoved | undefined => decodePartMoved(REASON.exec(reason)?.[1])
+export const redirectFromCancelReason = (reason: string): ShardRedirect | undefined =>
+  decodeShardRedirect(REASON.exec(reason)?.[1])

@@ -1,11 +1,11 @@
 /** The event history decoder validates everything, because events come from files and peers. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { PastEvent } from './past-event.ts'
-import { decodePastEvent, encodePastEvent, numbersIn, rangesOf } from './past-event.ts'
+import type { HistoryEvent } from './past-event.ts'
+import { decodeHistoryEvent, encodeHistoryEvent, numbersIn, rangesOf } from './past-event.ts'
 
 const about = { by: 'S1', run: 'a.1', number: 3, atMs: 1_767_225_600_000 } as const
-const EVENTS: readonly PastEvent[] = [
+const EVENTS: readonly HistoryEvent[] = [
   { ...about, type: 'started' },
   { ...about, type: 'started', aliveMs: 1, wasStopped: true },
   { ...about, type: 'stopping' },
@@ -19,17 +19,17 @@ const EVENTS: readonly PastEvent[] = [
 
 test('an event round-trips, and unknown fields are dropped', () => {
   for (const event of EVENTS) {
-    assert.deepEqual(decodePastEvent(encodePastEvent(event)), event)
-    assert.deepEqual(decodePastEvent(JSON.stringify({ ...event, more: 1 })), event)
+    assert.deepEqual(decodeHistoryEvent(encodeHistoryEvent(event)), event)
+    assert.deepEqual(decodeHistoryEvent(JSON.stringify({ ...event, more: 1 })), event)
   }
 })
 
 test('corrupt events and unknown event types are skipped', () => {
   const leads = EVENTS.find(({ type }) => type === 'leads')
   for (const change of [{ type: 'sings' }, { term: -1 }, { term: '4' }, { spaces: '1;2' }, { spaces: 3 }, { by: 7 }])
-    assert.equal(decodePastEvent(JSON.stringify({ ...leads, ...change })), undefined, JSON.stringify(change))
+    assert.equal(decodeHistoryEvent(JSON.stringify({ ...leads, ...change })), undefined, JSON.stringify(change))
   for (const text of ['', 'null', '[]', '{', '"leads"', '{"type":"__proto__"}', ' '.repeat(70_000)])
-    assert.equal(decodePastEvent(text), undefined)
+    assert.equal(decodeHistoryEvent(text), undefined)
 })
 
 test('space numbers are encoded as ranges, however many there are', () => {

@@ -2,7 +2,7 @@
  * Events of the cluster's event history. The same JSON text is a line in a server's file, a peer message and part of
  * the `/history` response. Any of them may be corrupt, so the shared decoder validates everything.
  */
-import type { CutReason } from './space-change.ts'
+import type { SplitReason } from './space-change.ts'
 
 /** Space numbers as ranges, such as `1-3,7`: one event may cover a thousand spaces. */
 export type SpaceRanges = string
@@ -19,7 +19,7 @@ export type SpaceRanges = string
  * - `serves`: the local replicas of these available spaces accept writes. `leaves`: they were deleted.
  * - `stuck`: they have stored no write since `sinceMs`, because the disk is full or hangs. `serves` clears this.
  */
-export type PastNews =
+export type HistoryEventBody =
   | { readonly type: 'started'; readonly aliveMs?: number; readonly wasStopped?: boolean }
   | { readonly type: 'stopping' }
   | { readonly type: 'leads' | 'goes-on'; readonly spaces: SpaceRanges; readonly term: number }
@@ -37,10 +37,10 @@ export type PastNews =
   | { readonly type: 'follows'; readonly spaces: SpaceRanges; readonly term: number; readonly server: string }
   | { readonly type: 'away'; readonly server: string; readonly sinceMs: number }
   | { readonly type: 'back'; readonly server: string }
-  | { readonly type: 'cut'; readonly part: string; readonly from: string; readonly why: CutWhy }
+  | { readonly type: 'cut'; readonly part: string; readonly from: string; readonly why: SplitCause }
 
 /** All times are cluster time (agreed by a majority of servers), in Unix milliseconds. */
-export type PastEvent = {
+export type HistoryEvent = {
   /** The name of the server that recorded the event. */
   readonly by: string
   /** Uniquely identifies one incarnation of one server. */
@@ -48,21 +48,21 @@ export type PastEvent = {
   /** The sequence number within the incarnation, starting at 1. */
   readonly number: number
   readonly atMs: number
-} & PastNews
+} & HistoryEventBody
 
 /** The reason for a split. `asked` means that an operator requested it. */
-export type CutWhy = CutReason | 'asked'
-const CUT_WHYS: readonly CutWhy[] = ['size', 'end', 'load', 'asked']
+export type SplitCause = SplitReason | 'asked'
+const SPLIT_CAUSES: readonly SplitCause[] = ['size', 'end', 'load', 'asked']
 
-const MOST_CHARS = 65_536
-const MOST_NAME_CHARS = 1_024
+const MAX_EVENT_CHARS = 65_536
+const MAX_NAME_CHARS = 1_024
 /** More spaces than any server has. Bounds the expansion of a corrupt range. */
-const MOST_SPACES = 100_000
+const MAX_SPACES = 100_000
 
 type Check = (value: unknown) => boolean
 const isNumber: Check = (value) => typeof value === 'number' && Number.isFinite(value) && Math.abs(value) < 2 ** 53
 const isCount: Check = (value) => isNumber(value) && Number.isInteger(value) && (value as number) >= 0
-const isName: Check = (value) => typeof value === 'string' && value.length <= MOST_NAME_CHARS
+const isName: Check = (value) => typeof value === 'string' && value.length <= MAX_NAME_CHARS
 const isRanges: Check = (value) =>
   typeof value === 'string' && /^\d{1,10}(?:-\d{1,10})?(?:,\d{1,10}(?:-\d{1,10})?)*$/.test(value)
 const isMissingOr =
@@ -71,7 +71,7 @@ const isMissingOr =
     value === undefined || check(value)
 
 const OF_SPACES = { spaces: isRanges, term: isCount } as const
-const FIELDS: { readonly [Type in PastNews['type']]: Readonly<Record<string, Check>> } = {
+const FIELDS: { readonly [Type in HistoryEventBody['type']]: Readonly<Record<string, Check>> } = {
   started: { aliveMs: isMissingOr(isNumber), wasStopped: isMissingOr((value) => typeof value === 'boolean') },
   stopping: {},
   leads: OF_SPACES,
@@ -84,35 +84,35 @@ const FIELDS: { readonly [Type in PastNews['type']]: Readonly<Record<string, Che
   follows: { ...OF_SPACES, server: isName },
   away: { server: isName, sinceMs: isNumber },
   back: { server: isName },
-  cut: { part: isName, from: isName, why: (value) => CUT_WHYS.includes(value as CutWhy) },
+  cut: { part: isName, from: isName, why: (value) => SPLIT_CAUSES.includes(value as SplitCause) },
 }
 const COMMON: Readonly<Record<string, Check>> = { by: isName, run: isName, number: isCount, atMs: isNumber }
 
-export function encodePastEvent(event: PastEvent): string {
+export function encodeHistoryEvent(event: HistoryEvent): string {
   return JSON.stringify(event)
 }
 
 /** Returns undefined if the text is corrupt, or is an event that only newer versions know. */
-export function decodePastEvent(text: string): PastEvent | undefined {
-  if (text.length > MOST_CHARS) return undefined
+export function decodeHistoryEvent(text: string): HistoryEvent | undefined {
+  if (text.length > MAX_EVENT_CHARS) return undefined
   try {
-    return asPastEvent(JSON.parse(text))
+    return asHistoryEvent(JSON.parse(text))
   } catch {
     return undefined
   }
 }
 
-export function asPastEvent(value: unknown): PastEvent | undefined {
+export function asHistoryEvent(value: unknown): HistoryEvent | undefined {
   const given = Object(value) as Readonly<Record<string, unknown>>
   const type = given['type']
   if (typeof type !== 'string' || !Object.hasOwn(FIELDS, type)) return undefined
-  const checks = { ...COMMON, ...FIELDS[type as PastNews['type']] }
+  const checks = { ...COMMON, ...FIELDS[type as HistoryEventBody['type']] }
   const event: Record<string, unknown> = { type }
   for (const [name, check] of Object.entries(checks)) {
     if (!check(given[name])) return undefined
     if (given[name] !== undefined) event[name] = given[name]
   }
-  return event as PastEvent
+  return event as HistoryEvent
 }
 
 export function rangesOf(numbers: Iterable<number>): SpaceRanges {
@@ -131,7 +131,7 @@ export function numbersIn(ranges: SpaceRanges): readonly number[] {
   const numbers: number[] = []
   for (const range of ranges.split(',')) {
     const [first = 0, last = first] = range.split('-').map(Number)
-    for (let at = first; at <= last && numbers.length < MOST_SPACES; at++) numbers.push(at)
+    for (let at = first; at <= last && numbers.length < MAX_SPACES; at++) numbers.push(at)
   }
   return numbers
 }

@@ -4,9 +4,9 @@
  */
 
 /** How values of a metric are aggregated. */
-type Fold = 'sum' | 'max' | 'min'
+type Aggregation = 'sum' | 'max' | 'min'
 
-export type PastFigure =
+export type HistoryMetric =
   | 'ranMs'
   | 'writes'
   | 'writeMs'
@@ -32,7 +32,7 @@ export type PastFigure =
   | 'behindMs'
 
 /** Append new metrics at the end: rows on disk store them in this order. */
-export const PAST_FIGURES: Readonly<Record<PastFigure, Fold>> = {
+export const HISTORY_METRICS: Readonly<Record<HistoryMetric, Aggregation>> = {
   /** The server's uptime within the step. */
   ranMs: 'sum',
   writes: 'sum',
@@ -62,17 +62,17 @@ export const PAST_FIGURES: Readonly<Record<PastFigure, Fold>> = {
   behindMs: 'max',
 }
 
-export const PAST_FIGURE_NAMES: readonly PastFigure[] = Object.keys(PAST_FIGURES) as PastFigure[]
+export const HISTORY_METRIC_NAMES: readonly HistoryMetric[] = Object.keys(HISTORY_METRICS) as HistoryMetric[]
 
 /** Step lengths and retention: two hours, two days and 90 days. */
-export const PAST_STEPS = [
+export const HISTORY_STEPS = [
   { stepMs: 5_000, rows: 1_440 },
   { stepMs: 60_000, rows: 2_880 },
   { stepMs: 3_600_000, rows: 2_160 },
 ] as const
 
 /** Aggregates two values. NaN means unknown and is ignored. */
-export function foldFigures(fold: Fold, one: number, other: number): number {
+export function aggregateMetric(fold: Aggregation, one: number, other: number): number {
   if (Number.isNaN(one)) return other
   if (Number.isNaN(other)) return one
   if (fold === 'sum') return one + other

@@ -9,10 +9,10 @@ import type { LogIndex, MemberId, Result, Term } from '../../platform/base/index
 import { EMPTY, err, failure, invariant, ok } from '../../platform/base/index.ts'
 
 /** Byte strings of at least this size are referenced instead of copied. */
-const VIEW_BYTES = 1024
+const MIN_ZERO_COPY_BYTES = 1024
 const FIRST_CHUNK_BYTES = 256
 /** Small frames share a chunk. A retained frame keeps the whole chunk alive, hence this limit. */
-const LARGEST_CHUNK_BYTES = 16_384
+const MAX_CHUNK_BYTES = 16_384
 const TWO_32 = 2 ** 32
 
 export type Writer = { chunk: Uint8Array; view: DataView; start: number; at: number; parts: Uint8Array[] }
@@ -24,28 +24,28 @@ export function startWriter(sizeHint: number = FIRST_CHUNK_BYTES): Writer {
 
 /** Returns the frame's buffers in order. The next frame reuses the rest of the current chunk. */
 export function finishWriter(writer: Writer): readonly Uint8Array[] {
-  cut(writer)
+  flushChunk(writer)
   const { parts } = writer
   writer.parts = []
   return parts
 }
 
-function cut(writer: Writer): void {
+function flushChunk(writer: Writer): void {
   if (writer.at > writer.start) writer.parts.push(writer.chunk.subarray(writer.start, writer.at))
   writer.start = writer.at
 }
 
-function room(writer: Writer, sizeBytes: number): void {
+function reserve(writer: Writer, sizeBytes: number): void {
   if (writer.at + sizeBytes <= writer.chunk.length) return
-  cut(writer)
-  writer.chunk = new Uint8Array(Math.max(sizeBytes, Math.min(writer.chunk.length * 2, LARGEST_CHUNK_BYTES)))
+  flushChunk(writer)
+  writer.chunk = new Uint8Array(Math.max(sizeBytes, Math.min(writer.chunk.length * 2, MAX_CHUNK_BYTES)))
   writer.view = new DataView(writer.chunk.buffer)
   writer.start = 0
   writer.at = 0
 }
 
 export function putU8(writer: Writer, value: number): void {
-  room(writer, 1)
+  reserve(writer, 1)
   writer.chunk[writer.at++] = value
 }
 
@@ -54,14 +54,14 @@ export function putFlag(writer: Writer, value: boolean): void {
 }
 
 export function putU16(writer: Writer, value: number): void {
-  room(writer, 2)
+  reserve(writer, 2)
   writer.view.setUint16(writer.at, value, true)
   writer.at += 2
 }
 
 export function putU32(writer: Writer, value: number): void {
   invariant(Number.isInteger(value) && value >= 0 && value < TWO_32, 'u32-in-range')
-  room(writer, 4)
+  reserve(writer, 4)
   writer.view.setUint32(writer.at, value, true)
   writer.at += 4
 }
@@ -69,7 +69,7 @@ export function putU32(writer: Writer, value: number): void {
 /** Writes an integer in [0, 2^53) as 8 bytes. */
 export function putCount(writer: Writer, value: number): void {
   invariant(Number.isSafeInteger(value) && value >= 0, 'count-in-range')
-  room(writer, 8)
+  reserve(writer, 8)
   writer.view.setUint32(writer.at, value >>> 0, true)
   writer.view.setUint32(writer.at + 4, Math.floor(value / TWO_32), true)
   writer.at += 8
@@ -77,7 +77,7 @@ export function putCount(writer: Writer, value: number): void {
 
 export function putU64(writer: Writer, value: bigint): void {
   invariant(value >= 0n && value < 1n << 64n, 'u64-in-range')
-  room(writer, 8)
+  reserve(writer, 8)
   writer.view.setBigUint64(writer.at, value, true)
   writer.at += 8
 }
@@ -94,12 +94,12 @@ export function putBytes(writer: Writer, bytes: Uint8Array): void {
 
 /** Writes bytes without a length prefix. */
 export function putRaw(writer: Writer, bytes: Uint8Array): void {
-  if (bytes.length >= VIEW_BYTES) {
-    cut(writer)
+  if (bytes.length >= MIN_ZERO_COPY_BYTES) {
+    flushChunk(writer)
     writer.parts.push(bytes)
     return
   }
-  room(writer, bytes.length)
+  reserve(writer, bytes.length)
   writer.chunk.set(bytes, writer.at)
   writer.at += bytes.length
 }

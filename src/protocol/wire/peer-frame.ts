@@ -8,13 +8,13 @@
  */
 import type { FailureCode, Result } from '../../platform/base/index.ts'
 import { FAILURE_KINDS } from '../../platform/base/index.ts'
-import { causalMessage } from './causal.ts'
+import { crdtMessage } from './causal.ts'
 import type { Writer } from './peer-bytes.ts'
 import { fault, finishReader, finishWriter, getU8, putU8, startReader, startWriter } from './peer-bytes.ts'
 import { getRaftMessage, MIN_RAFT_MESSAGE_BYTES, putRaftMessage } from './peer-raft.ts'
-import { SERVED } from './peer-space.ts'
-import type { LeaseAnswer, LeaseAsk, PeerFrame, SnapshotPair } from './peer-types.ts'
-import { MAX_LEASE_ASKS, MAX_TEXT_CHARS } from './peer-types.ts'
+import { SPACES_FRAME_FIELDS } from './peer-space.ts'
+import type { LeaseAnswer, LeaseQuery, PeerFrame, SnapshotPair } from './peer-types.ts'
+import { MAX_LEASE_QUERIES, MAX_TEXT_CHARS } from './peer-types.ts'
 import type { Codec, Fields } from './table.ts'
 import {
   bytes,
@@ -41,7 +41,7 @@ const SHARED_BYTES = 4_096
 const MAX_VERSION_BYTES = 64
 
 type RaftMessages = Extract<PeerFrame, { readonly type: 'raft' }>['messages']
-type RunOfPast = Extract<PeerFrame, { readonly type: 'pastKnown' }>['runs'][number]
+type HistoryPosition = Extract<PeerFrame, { readonly type: 'pastKnown' }>['runs'][number]
 type HashResult = NonNullable<Extract<PeerFrame, { readonly type: 'hashReply' }>['result']>
 
 const raftMessage: Codec<RaftMessages[number]> = {
@@ -80,7 +80,7 @@ const FRAME = oneOf<PeerFrame>('kind of frame', {
     {
       group,
       incarnation: u64,
-      asks: list(record<LeaseAsk>({ number: count, renew: flag, lease: i64 }), 0, MAX_LEASE_ASKS),
+      asks: list(record<LeaseQuery>({ number: count, renew: flag, lease: i64 }), 0, MAX_LEASE_QUERIES),
     },
   ],
   leaseAnswers: [
@@ -96,12 +96,12 @@ const FRAME = oneOf<PeerFrame>('kind of frame', {
           remainingMs: count,
         }),
         0,
-        MAX_LEASE_ASKS,
+        MAX_LEASE_QUERIES,
       ),
     },
   ],
-  spaces: [12, SERVED],
-  causal: [13, { group, message: causalMessage }],
+  spaces: [12, SPACES_FRAME_FIELDS],
+  causal: [13, { group, message: crdtMessage }],
   version: [14, { version: text(MAX_VERSION_BYTES) }],
   hashRequest: [16, { group, id: count, revision: count }],
   hashReply: [
@@ -114,7 +114,7 @@ const FRAME = oneOf<PeerFrame>('kind of frame', {
     },
   ],
   clock: [18, { wallMs: count }],
-  pastKnown: [19, { sinceMs: count, runs: list(record<RunOfPast>({ run: text(), number: count })) }],
+  pastKnown: [19, { sinceMs: count, runs: list(record<HistoryPosition>({ run: text(), number: count })) }],
   pastEvents: [20, { events: list(text()) }],
 })
 

@@ -45,10 +45,13 @@ const TAG = {
  * A heartbeat that requests a leader lease (with a trailing duration u32) and a reply that grants it have their own
  * tags. Other heartbeats keep the format of older servers, which are never asked for a lease.
  */
-const TAG_OF_PROMISE = { heartbeat: 12, heartbeatReply: 13 } as const
+const LEADER_LEASE_TAG = { heartbeat: 12, heartbeatReply: 13 } as const
 
 const TYPES: ReadonlyMap<number, RaftMessage['type']> = new Map<number, RaftMessage['type']>(
-  [...Object.entries(TAG), ...Object.entries(TAG_OF_PROMISE)].map(([type, tag]) => [tag, type as RaftMessage['type']]),
+  [...Object.entries(TAG), ...Object.entries(LEADER_LEASE_TAG)].map(([type, tag]) => [
+    tag,
+    type as RaftMessage['type'],
+  ]),
 )
 
 /** The size of tag, group, from, to and term. No message is shorter. */
@@ -57,8 +60,8 @@ const MIN_ENTRY_BYTES = 13
 const MAX_INDEX = Number.MAX_SAFE_INTEGER
 
 function tagOf(message: RaftMessage): number {
-  if (message.type === 'heartbeat' && message.promiseMs > 0) return TAG_OF_PROMISE.heartbeat
-  if (message.type === 'heartbeatReply' && message.isPromised) return TAG_OF_PROMISE.heartbeatReply
+  if (message.type === 'heartbeat' && message.promiseMs > 0) return LEADER_LEASE_TAG.heartbeat
+  if (message.type === 'heartbeatReply' && message.isPromised) return LEADER_LEASE_TAG.heartbeatReply
   return TAG[message.type]
 }
 
@@ -149,12 +152,12 @@ function getBody(
     }
     case 'heartbeat': {
       const [commit, round] = [getIndex(reader), getCount(reader)]
-      const promiseMs = tag === TAG_OF_PROMISE.heartbeat ? getU32(reader) : 0
+      const promiseMs = tag === LEADER_LEASE_TAG.heartbeat ? getU32(reader) : 0
       if (promiseMs === 0 && tag !== TAG.heartbeat) fault(reader, 'a promise of no time')
       return { type, from, to, term, commit, round, promiseMs }
     }
     case 'heartbeatReply':
-      return { type, from, to, term, round: getCount(reader), isPromised: tag === TAG_OF_PROMISE.heartbeatReply }
+      return { type, from, to, term, round: getCount(reader), isPromised: tag === LEADER_LEASE_TAG.heartbeatReply }
     case 'commit':
       return { type, from, to, term, commit: getIndex(reader) }
     case 'snapshot': {

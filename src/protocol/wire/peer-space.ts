@@ -1,30 +1,32 @@
 /** Encodes the `spaces` peer frame, in which a server advertises its replicas. See peer-types.ts for the fields. */
 import type { GroupId } from '../../platform/base/index.ts'
-import type { PeerFrame, ServedCopy, ServerSite, SpaceFigures, SpacePort } from './peer-types.ts'
+import type { PeerFrame, ServedReplica, ServerSite, SpaceStats, SpacePort } from './peer-types.ts'
 import { MAX_SPACE_PORTS } from './peer-types.ts'
 import { spaceName } from './space-change.ts'
-import { isPlaceName } from './space-rules.ts'
+import { isFailureDomainName } from './space-rules.ts'
 import type { Codec, Fields } from './table.ts'
 import { checked, count, flag, group, list, member, optional, record, term, text } from './table.ts'
 
 const MAX_ADDRESS_BYTES = 300
 
-const figures = optional(record<SpaceFigures>({ sizeBytes: count, writesPerMinute: count }))
-const place = checked(text(), isPlaceName, 'a malformed zone or machine')
+const stats = optional(record<SpaceStats>({ sizeBytes: count, writesPerMinute: count }))
+const failureDomainName = checked(text(), isFailureDomainName, 'a malformed zone or machine')
 const groups = list(group)
 
 /** Omitted if empty, for releases without sharded spaces. In a cluster with such servers it is always empty. */
-const fullFolders: Codec<readonly GroupId[]> = {
+const unsplittableShards: Codec<readonly GroupId[]> = {
   put: (writer, full) => (full.length > 0 ? groups.put(writer, full) : undefined),
   get: (reader) => (reader.fault !== undefined || reader.at === reader.bytes.length ? [] : groups.get(reader)),
   leastBytes: 0,
 }
 
-export const SERVED: Fields<Omit<Extract<PeerFrame, { readonly type: 'spaces' }>, 'type'>> = {
-  copies: list(record<ServedCopy>({ space: group, name: spaceName, term, leader: optional(member), figures })),
+export const SPACES_FRAME_FIELDS: Fields<Omit<Extract<PeerFrame, { readonly type: 'spaces' }>, 'type'>> = {
+  copies: list(
+    record<ServedReplica>({ space: group, name: spaceName, term, leader: optional(member), figures: stats }),
+  ),
   ports: list(record<SpacePort>({ name: spaceName, address: text(MAX_ADDRESS_BYTES) }), 0, MAX_SPACE_PORTS),
-  site: record<ServerSite>({ zone: place, machine: place }),
+  site: record<ServerSite>({ zone: failureDomainName, machine: failureDomainName }),
   isFull: flag,
-  figures,
-  fullFolders,
+  figures: stats,
+  fullFolders: unsplittableShards,
 }

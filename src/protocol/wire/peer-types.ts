@@ -4,46 +4,46 @@
  */
 import type { FailureCode, GroupId, LogIndex, MemberId, Term } from '../../platform/base/index.ts'
 import type { RaftMessage } from '../../raft/index.ts'
-import type { CausalMessage } from './causal-types.ts'
+import type { CrdtMessage } from './causal-types.ts'
 
 export type SnapshotPair = { readonly key: Uint8Array; readonly value: Uint8Array }
 
 /**
  * A lease TTL query to the leader, which owns lease clocks. `renew` makes it a keep-alive; `number` is a request id.
  */
-export type LeaseAsk = { readonly number: number; readonly renew: boolean; readonly lease: bigint }
+export type LeaseQuery = { readonly number: number; readonly renew: boolean; readonly lease: bigint }
 
 /**
  * `known`: the lease has `remainingMs` left. `unknown`: no such lease. `refused`: the server could not confirm its
  * leadership and did nothing. Unknown times are 0.
  */
-export type LeaseKnowledge = 'known' | 'unknown' | 'refused'
+export type LeaseReplyStatus = 'known' | 'unknown' | 'refused'
 
 export type LeaseAnswer = {
   readonly number: number
-  readonly knowledge: LeaseKnowledge
+  readonly knowledge: LeaseReplyStatus
   readonly grantedTtl: number
   readonly remainingMs: number
 }
 
 /** The maximum number of lease queries per frame. The decoder rejects more. */
-export const MAX_LEASE_ASKS = 4_096
+export const MAX_LEASE_QUERIES = 4_096
 
 /** Statistics for `skein space list`, if the sender has measured them. */
-export type SpaceFigures = {
+export type SpaceStats = {
   /** The space's total size, including its history. */
   readonly sizeBytes: number
   readonly writesPerMinute: number
 }
 
 /** A replica that the sender serves, and the space's leader if the sender knows it. */
-export type ServedCopy = {
+export type ServedReplica = {
   /** The Raft group number, which identifies this generation of the space. */
   readonly space: GroupId
   readonly name: string
   readonly term: Term
   readonly leader: MemberId | undefined
-  readonly figures: SpaceFigures | undefined
+  readonly figures: SpaceStats | undefined
 }
 
 /** A port dedicated to one space, for clients that cannot send Skein's gRPC metadata. */
@@ -129,7 +129,7 @@ export type PeerFrame =
       readonly type: 'leaseAsks'
       readonly group: GroupId
       readonly incarnation: bigint
-      readonly asks: readonly LeaseAsk[]
+      readonly asks: readonly LeaseQuery[]
     }
   /** A batch of lease replies, addressed to the requester's incarnation. */
   | {
@@ -151,18 +151,18 @@ export type PeerFrame =
   /** All replicas that the sender serves. Supersedes its earlier frame. Requires the feature level for spaces. */
   | {
       readonly type: 'spaces'
-      readonly copies: readonly ServedCopy[]
+      readonly copies: readonly ServedReplica[]
       readonly ports: readonly SpacePort[]
       readonly site: ServerSite
       /** The sender's disk is full, so a new replica cannot catch up there. */
       readonly isFull: boolean
       /** Size and write rate of the `default` space. */
-      readonly figures: SpaceFigures | undefined
+      readonly figures: SpaceStats | undefined
       /** Shards that the sender leads and cannot split, because one partition key holds nearly all their data. */
       readonly fullFolders: readonly GroupId[]
     }
   /** Anti-entropy between CRDT replicas. Requires the feature level for available spaces. */
-  | { readonly type: 'causal'; readonly group: GroupId; readonly message: CausalMessage }
+  | { readonly type: 'causal'; readonly group: GroupId; readonly message: CrdtMessage }
   /** The sender's release, such as `0.3.0`. Sent only to members that support the feature level `versions`. */
   | { readonly type: 'version'; readonly version: string }
   /**

@@ -3,7 +3,7 @@ import type { Config, Entry, RaftMessage } from '../../raft/index.ts'
 import fc from 'fast-check'
 import type { FailureCode, GroupId, LogIndex, MemberId, SpaceId, Term } from '../../platform/base/index.ts'
 import { FAILURES, groupId, logIndex, memberId, spaceId, term, utf8 } from '../../platform/base/index.ts'
-import type { CausalMessage, Change, Dot, Held, Vector } from './causal-types.ts'
+import type { CrdtMessage, Change, Dot, DottedValue, VersionVector } from './causal-types.ts'
 import type { Command, CommandKind } from './command.ts'
 import type { LeaseCheckpoints, LeaseExpiry } from './lease-command.ts'
 import type { PeerFrame } from './peer-types.ts'
@@ -121,10 +121,10 @@ const raftByType: { readonly [K in RaftMessage['type']]: fc.Arbitrary<RaftMessag
 }
 
 const dot: fc.Arbitrary<Dot> = fc.record({ run: u64, number: fc.integer({ min: 1, max: 2 ** 53 - 1 }) })
-const vector: fc.Arbitrary<Vector> = fc
+const vector: fc.Arbitrary<VersionVector> = fc
   .uniqueArray(dot, { selector: ({ run }) => run, maxLength: 5 })
   .map((dots) => new Map(dots.map(({ run, number }) => [run, number])))
-const held: fc.Arbitrary<Held> = fc.record(
+const held: fc.Arbitrary<DottedValue> = fc.record(
   {
     dot,
     timeMs: count,
@@ -154,7 +154,7 @@ const change: fc.Arbitrary<Change> = fc.record({
   ),
 })
 const cell = fc.record({ key: bytes, held: fc.array(held, { maxLength: 3 }) })
-const causalMessage: fc.Arbitrary<CausalMessage> = fc.oneof(
+const causalMessage: fc.Arbitrary<CrdtMessage> = fc.oneof(
   fc.record({ type: fc.constant('ask' as const), vector }),
   fc.record({ type: fc.constant('changes' as const), changes: fc.array(change, { maxLength: 4 }) }),
   fc.record({

@@ -4,7 +4,7 @@
  */
 
 /** The maximum record length. */
-export const RECORD_BYTES = 65_536
+export const MAX_RECORD_BYTES = 65_536
 const LENGTH_BITS = 17
 
 /** Extracts the length. The word is valid only if `lengthWord` reproduces it from that length. */

@@ -45,12 +45,12 @@ export const decodeDescribeResponse: MessageCodec<DescribeResponse>['decode'] = 
 export const encodeDescribeResponse: MessageCodec<DescribeResponse>['encode'] = DESCRIBE_RESPONSE.encode
 
 /**
- * Builds the `skein-session` id `after-<position>-<life>-<random>`. `life` is the space's generation: the cluster id in
+ * Builds the `skein-session` id `after-<position>-<life>-<random>`. `generation` is the space's generation: the cluster id in
  * its responses, which changes if it is recreated. `random` has at most 12 bytes.
  */
-export function sessionIdAfter(position: number, life: bigint, random: Uint8Array): string {
+export function sessionIdAfter(position: number, generation: bigint, random: Uint8Array): string {
   const hex = Array.from(random, (byte) => byte.toString(16).padStart(2, '0')).join('')
-  return `after-${position}-${life.toString(16).padStart(16, '0')}-${hex}`
+  return `after-${position}-${generation.toString(16).padStart(16, '0')}-${hex}`
 }
 
 /** The log index in a session id, or undefined if the client chose an id of another form. */
@@ -60,7 +60,7 @@ export function positionInSessionId(id: Uint8Array): number | undefined {
 }
 
 /** The space generation in a session id. Undefined if it has none, as with older clients. */
-export function lifeInSessionId(id: Uint8Array): bigint | undefined {
+export function generationInSessionId(id: Uint8Array): bigint | undefined {
   const found = /^after-\d{1,15}-([0-9a-f]{16})-/.exec(latin1(id))
   return found === null ? undefined : BigInt(`0x${found[1]}`)
 }

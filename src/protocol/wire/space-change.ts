@@ -9,11 +9,11 @@ import type { GroupId, MemberId, Result } from '../../platform/base/index.ts'
 import { concatBytes, strictText } from '../../platform/base/index.ts'
 import type { Reader } from './peer-bytes.ts'
 import { fault, finishReader, finishWriter, getBytes, getU8, putU8, startReader, startWriter } from './peer-bytes.ts'
-import type { PartBounds, SpacePart } from './part.ts'
+import type { ShardBounds, SpaceShard } from './part.ts'
 import { BOUNDS, withBounds } from './part.ts'
-import { isPlaceName, isStoredSpaceName, MAX_LISTED_COPIES, MAX_SPACE_COPIES } from './space-rules.ts'
-import type { SpaceRight } from './space-right.ts'
-import { RIGHTS } from './space-right.ts'
+import { isFailureDomainName, isStoredSpaceName, MAX_LISTED_REPLICAS, MAX_REPLICATION_FACTOR } from './space-rules.ts'
+import type { SpacePermission } from './space-right.ts'
+import { PERMISSIONS } from './space-right.ts'
 import type { Codec, Fields } from './table.ts'
 import { checked, elsewhere, flag, group, list, member, oneOf, ownBytes, record, text, u32, u8, word } from './table.ts'
 
@@ -21,7 +21,7 @@ import { checked, elsewhere, flag, group, list, member, oneOf, ownBytes, record,
  * A replica only advances from `joining` to `stays` (which it may skip) to `leaving`. So a step computed from a stale
  * catalogue cannot revive a replica whose data may be gone.
  */
-export type CopyPhase = 'joining' | 'stays' | 'leaving'
+export type ReplicaPhase = 'joining' | 'stays' | 'leaving'
 
 /**
  * Why a replica was added or is leaving:
@@ -34,22 +34,31 @@ export type CopyPhase = 'joining' | 'stays' | 'leaving'
  * - `apart`: two replicas shared a zone or machine.
  * - `full`: it could not catch up, because its disk was full.
  *
- * The initial replicas of an automatically split shard carry a `CutReason`.
+ * The initial replicas of an automatically split shard carry a `SplitReason`.
  */
-export type CopyReason = 'created' | 'number' | 'asked' | 'away' | 'drained' | 'balance' | 'apart' | 'full' | CutReason
+export type ReplicaReason =
+  | 'created'
+  | 'number'
+  | 'asked'
+  | 'away'
+  | 'drained'
+  | 'balance'
+  | 'apart'
+  | 'full'
+  | SplitReason
 /**
  * Why a shard was split automatically. `size`: it was large, and is halved. `end`: it was large, and most new keys
  * arrive at its upper end. `load`: it had many writes, which are halved.
  */
-export type CutReason = 'size' | 'end' | 'load'
+export type SplitReason = 'size' | 'end' | 'load'
 
 /** One server's replica of a space. */
-export type SpaceCopy = {
+export type SpaceReplica = {
   /** Chosen at random when the replica is added, and never reused. */
   readonly id: MemberId
   readonly server: MemberId
-  readonly state: CopyPhase
-  readonly reason: CopyReason
+  readonly state: ReplicaPhase
+  readonly reason: ReplicaReason
 }
 
 export type SpaceRecord = {
@@ -59,12 +68,12 @@ export type SpaceRecord = {
   /** Omitted for a strong space. */
   readonly kind?: 'available'
   /** For a shard, its initial bounds, which are never updated here. Its own log has the current bounds. */
-  readonly part?: SpacePart
+  readonly part?: SpaceShard
   /** The replication factor. */
   readonly wanted: number
   /** Increases when `wanted` or `copies` changes. A change carries the version that it was computed from. */
   readonly version: number
-  readonly copies: readonly SpaceCopy[]
+  readonly copies: readonly SpaceReplica[]
   /**
    * The initial replicas, including removed ones. Each bootstraps its log with the same entry that lists them all,
    * however late it starts. Later replicas start empty and catch up from the others.
@@ -93,10 +102,10 @@ export type SpaceChange =
       readonly type: 'allow'
       readonly number: GroupId
       readonly user: string
-      readonly right: SpaceRight | undefined
+      readonly right: SpacePermission | undefined
     }
   /** Creates a sharded space. The shards' ranges are contiguous and cover all keys. */
-  | { readonly type: 'createWide'; readonly name: string; readonly parts: readonly NewPart[] }
+  | { readonly type: 'createWide'; readonly name: string; readonly parts: readonly NewShard[] }
   /**
    * Creates a child shard for the keys from `at` on, with all replicas as founders. A no-op unless `version` matches
    * the parent's record.
@@ -112,19 +121,23 @@ export type SpaceChange =
   /** Assigns a user of `default` a numeric id, which records in other spaces can refer to. */
   | { readonly type: 'numberUser'; readonly user: string }
 
-export type NewPart = PartBounds & Pick<SpaceRecord, 'wanted' | 'copies'>
+export type NewShard = ShardBounds & Pick<SpaceRecord, 'wanted' | 'copies'>
 
 const VERSION = { strong: 1, available: 2, zoned: 3, part: 4, heir: 5 } as const
-type Copies = Pick<SpaceRecord, 'wanted' | 'copies'>
+type Replicas = Pick<SpaceRecord, 'wanted' | 'copies'>
 
-const COPIES: Fields<Copies> = {
-  wanted: checked(u8, (wanted) => wanted > 0 && wanted <= MAX_SPACE_COPIES, 'a number of copies that no space has'),
+const REPLICAS: Fields<Replicas> = {
+  wanted: checked(
+    u8,
+    (wanted) => wanted > 0 && wanted <= MAX_REPLICATION_FACTOR,
+    'a number of copies that no space has',
+  ),
   copies: list(
-    record<SpaceCopy>({
+    record<SpaceReplica>({
       id: member,
       server: member,
-      state: word<CopyPhase>('state of a copy', ['joining', 'stays', 'leaving']),
-      reason: word<CopyReason>('reason of a copy', [
+      state: word<ReplicaPhase>('state of a copy', ['joining', 'stays', 'leaving']),
+      reason: word<ReplicaReason>('reason of a copy', [
         'created',
         'number',
         'asked',
@@ -139,7 +152,7 @@ const COPIES: Fields<Copies> = {
       ]),
     }),
     1,
-    MAX_LISTED_COPIES,
+    MAX_LISTED_REPLICAS,
   ),
 }
 export const spaceName: Codec<string> = checked(text(), isStoredSpaceName, 'a name that no space has')
@@ -147,22 +160,22 @@ const user = text()
 /** All releases decode invalid UTF-8 as an empty zone. Keep that: every server must accept the same entries. */
 const zone = checked(
   { ...text(), get: (reader) => strictText(getBytes(reader)) ?? '' },
-  isPlaceName,
+  isFailureDomainName,
   'a malformed zone',
 )
 
 const CHANGE = oneOf<SpaceChange>('kind of change', {
-  create: [1, { name: spaceName, kind: elsewhere(), ...COPIES }],
+  create: [1, { name: spaceName, kind: elsewhere(), ...REPLICAS }],
   delete: [2, { name: spaceName, number: group }],
-  place: [3, { number: group, version: u32, ...COPIES }],
+  place: [3, { number: group, version: u32, ...REPLICAS }],
   drain: [4, { server: member, isDrained: flag }],
-  allow: [5, { number: group, user, right: word('right', RIGHTS) }],
+  allow: [5, { number: group, user, right: word('right', PERMISSIONS) }],
   lead: [6, { number: group, zone }],
-  createWide: [7, { name: spaceName, parts: list(withBounds<NewPart>({ ...BOUNDS, ...COPIES }), 1) }],
+  createWide: [7, { name: spaceName, parts: list(withBounds<NewShard>({ ...BOUNDS, ...REPLICAS }), 1) }],
   numberUser: [8, { user }],
-  cut: [9, { number: group, version: u32, at: ownBytes, ...COPIES }],
+  cut: [9, { number: group, version: u32, at: ownBytes, ...REPLICAS }],
   settle: [10, { number: group, isOpen: flag }],
-  reserve: [11, { name: spaceName, ...COPIES }],
+  reserve: [11, { name: spaceName, ...REPLICAS }],
 })
 
 export function encodeSpaceChange(change: SpaceChange): Uint8Array {
@@ -180,33 +193,36 @@ export function decodeSpaceChange(bytes: Uint8Array): Result<SpaceChange> {
   return finishReader(reader, 'a change of the catalogue', { ...change, ...kind })
 }
 
-type Head = Copies & Pick<SpaceRecord, 'number' | 'name' | 'version' | 'founders'>
-const HEAD = record<Head>({ number: group, name: spaceName, version: u32, ...COPIES, founders: list(member) })
-const PART = withBounds<Omit<SpacePart, 'cutFrom'>>({ first: group, ...BOUNDS })
-const CUT_FROM = record<NonNullable<SpacePart['cutFrom']>>({ giver: group, isOpen: flag })
+type Head = Replicas & Pick<SpaceRecord, 'number' | 'name' | 'version' | 'founders'>
+const HEAD = record<Head>({ number: group, name: spaceName, version: u32, ...REPLICAS, founders: list(member) })
+const SHARD = withBounds<Omit<SpaceShard, 'cutFrom'>>({ first: group, ...BOUNDS })
+const SPLIT_FROM = record<NonNullable<SpaceShard['cutFrom']>>({ giver: group, isOpen: flag })
 
 export function encodeSpaceRecord(space: SpaceRecord): Uint8Array {
   const writer = startWriter()
   const { part, leadZone } = space
-  const ofPart = part?.cutFrom === undefined ? 'part' : 'heir'
-  putU8(writer, VERSION[part !== undefined ? ofPart : leadZone === undefined ? (space.kind ?? 'strong') : 'zoned'])
+  const shardVersion = part?.cutFrom === undefined ? 'part' : 'heir'
+  putU8(
+    writer,
+    VERSION[part !== undefined ? shardVersion : leadZone === undefined ? (space.kind ?? 'strong') : 'zoned'],
+  )
   HEAD.put(writer, space)
-  if (part !== undefined) PART.put(writer, part)
+  if (part !== undefined) SHARD.put(writer, part)
   if (part !== undefined || leadZone !== undefined) zone.put(writer, leadZone ?? '')
-  if (part?.cutFrom !== undefined) CUT_FROM.put(writer, part.cutFrom)
+  if (part?.cutFrom !== undefined) SPLIT_FROM.put(writer, part.cutFrom)
   return concatBytes(finishWriter(writer))
 }
 
 export function decodeSpaceRecord(bytes: Uint8Array): Result<SpaceRecord> {
   const reader = startReader(bytes)
   const version = getU8(reader)
-  const isPart = version === VERSION.part || version === VERSION.heir
-  const hasZone = isPart || version === VERSION.zoned
+  const isShard = version === VERSION.part || version === VERSION.heir
+  const hasZone = isShard || version === VERSION.zoned
   const kind = hasZone ? {} : kindOf(reader, version)
   const head = HEAD.get(reader)
-  const own = isPart && PART.get(reader)
+  const own = isShard && SHARD.get(reader)
   const leadZone = hasZone ? zone.get(reader) : ''
-  const cutFrom = version === VERSION.heir && { cutFrom: CUT_FROM.get(reader) }
+  const cutFrom = version === VERSION.heir && { cutFrom: SPLIT_FROM.get(reader) }
   const part = own !== false && { part: { ...own, ...cutFrom } }
   return finishReader(reader, 'the record of a space', {
     ...head,

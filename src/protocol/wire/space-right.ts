@@ -1,13 +1,13 @@
 /** A user's permission on a whole available space. The numbers are persisted and on the wire, so they never change. */
-export type SpaceRight = 'read' | 'write' | 'readwrite'
+export type SpacePermission = 'read' | 'write' | 'readwrite'
 
-export const RIGHTS: readonly [undefined, ...SpaceRight[]] = [undefined, 'read', 'write', 'readwrite']
+export const PERMISSIONS: readonly [undefined, ...SpacePermission[]] = [undefined, 'read', 'write', 'readwrite']
 
 /** Returns 0 for no permission. */
-export function numberOfRight(right: SpaceRight | undefined): number {
-  return RIGHTS.indexOf(right)
+export function permissionToNumber(permission: SpacePermission | undefined): number {
+  return PERMISSIONS.indexOf(permission)
 }
 
-export function rightOfNumber(number: number): SpaceRight | undefined | 'unknown' {
-  return number < RIGHTS.length ? RIGHTS[number] : 'unknown'
+export function permissionFromNumber(number: number): SpacePermission | undefined | 'unknown' {
+  return number < PERMISSIONS.length ? PERMISSIONS[number] : 'unknown'
 }

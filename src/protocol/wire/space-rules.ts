@@ -2,25 +2,25 @@
 import type { GroupId } from '../../platform/base/index.ts'
 
 /** The largest sensible number of Raft voters. */
-export const MAX_SPACE_COPIES = 7
+export const MAX_REPLICATION_FACTOR = 7
 /** During a move, a space may have more replicas than its replication factor. */
-export const MAX_LISTED_COPIES: number = 2 * MAX_SPACE_COPIES
+export const MAX_LISTED_REPLICAS: number = 2 * MAX_REPLICATION_FACTOR
 
 /** Names are DNS labels, so that they can be part of host names, file names and names in Kubernetes. */
 const MAX_SPACE_NAME_BYTES = 63
-const PART_NAME = /^([a-z0-9-]{1,63})\.[1-9][0-9]{0,4}$/
+const SHARD_NAME = /^([a-z0-9-]{1,63})\.[1-9][0-9]{0,4}$/
 
 /** The name by which a shard is addressed. It is not a valid name for a user's space. */
-export const partNameOf = (space: string, number: GroupId): string => `${space}.${number}`
+export const shardNameOf = (space: string, number: GroupId): string => `${space}.${number}`
 
 /** The name of a shard's sharded space, or undefined if `name` is not a shard name. */
-export const wideNameOf = (name: string): string | undefined => PART_NAME.exec(name)?.[1]
+export const shardedSpaceNameOf = (name: string): string | undefined => SHARD_NAME.exec(name)?.[1]
 
 /**
  * The object metadata space, which only servers may access. Its name cannot collide with a user's space. Releases older
  * than its feature level exit on a record with this name.
  */
-export const FILES_SPACE = '.files'
+export const OBJECT_METADATA_SPACE = '.files'
 
 /** Whether a user may give a space this name. */
 export function isSpaceName(name: string): boolean {
@@ -29,11 +29,11 @@ export function isSpaceName(name: string): boolean {
 
 /** Whether the name is valid in the catalogue, which includes shards and the object metadata space. */
 export function isStoredSpaceName(name: string): boolean {
-  return isSpaceName(name) || name === FILES_SPACE || wideNameOf(name) !== undefined
+  return isSpaceName(name) || name === OBJECT_METADATA_SPACE || shardedSpaceNameOf(name) !== undefined
 }
 
 /** Whether this is a valid zone or machine name, by the rule for Kubernetes labels. Empty means unset. */
-export function isPlaceName(name: string): boolean {
+export function isFailureDomainName(name: string): boolean {
   return /^[\w.-]{0,253}$/.test(name)
 }
 

@@ -24,11 +24,11 @@ export const SPACE_PATHS = {
   createAvailable: '/skein.v1.Spaces/CreateAvailable',
   /** Takes a `CreateSpaceRequest`. The strong space rejects clients until a backup has been restored into it. */
   reserve: '/skein.v1.Spaces/Reserve',
-  /** Takes a `CreateWideRequest` and returns the new space's shards. */
+  /** Takes a `CreateShardedRequest` and returns the new space's shards. */
   createWide: '/skein.v1.Spaces/CreateWide',
-  /** Takes a `PartsRequest` and returns the space's shards in key order. */
+  /** Takes a `ShardsRequest` and returns the space's shards in key order. */
   parts: '/skein.v1.Spaces/Parts',
-  /** Takes a `CutSpaceRequest` and returns the child shard, which receives its keys afterwards. */
+  /** Takes a `SplitSpaceRequest` and returns the child shard, which receives its keys afterwards. */
   cut: '/skein.v1.Spaces/Cut',
   delete: '/skein.v1.Spaces/Delete',
   list: '/skein.v1.Spaces/List',
@@ -44,19 +44,19 @@ export const SPACE_PATHS = {
 /** The gRPC metadata key that selects a call's space. */
 export const SPACE_METADATA = 'skein-space'
 /** Marks a forwarded call. The receiver must serve it or report that it has no replica, never forward it again. */
-export const PASSED_ON_METADATA = 'skein-passed-on'
+export const FORWARDED_METADATA = 'skein-passed-on'
 /** Marks a write to the object metadata space that frees storage, and so may use the reserved rest of the quota. */
 export const FREES_METADATA = 'skein-frees'
 /** Requests a lease read. Older servers ignore it and serve an ordinary read. */
 export const TRUST_CLOCKS_METADATA = 'skein-trust-clocks'
 
-export type SpaceCopyView = {
+export type SpaceReplicaView = {
   /** The member id of the replica's server. */
   readonly memberId: bigint
   readonly name: string
   /** Empty for a settled replica, `joining` while it catches up, `leaving` until it has been replaced. */
   readonly state: string
-  /** Why the replica is joining or leaving: a `CopyReason`. */
+  /** Why the replica is joining or leaving: a `ReplicaReason`. */
   readonly reason: string
   /** The server's zone and machine. Empty if the server has none. */
   readonly zone: string
@@ -74,7 +74,7 @@ export type SpaceView = {
   readonly clusterId: bigint
   /** The replication factor. */
   readonly wanted: number
-  readonly copies: readonly SpaceCopyView[]
+  readonly copies: readonly SpaceReplicaView[]
   /** The leader's member id. 0 if the responding server does not know it. */
   readonly leader: bigint
   /** True for an available space, which is leaderless and accepts writes at every replica. */
@@ -93,7 +93,7 @@ export type SpaceView = {
   /** The parent shard while a split is in progress. Empty once this shard is open. */
   readonly cutFrom: string
   /**
-   * The reason for the split: `asked` by an operator, or a `CutReason`. `folder-full` for a large shard that cannot be
+   * The reason for the split: `asked` by an operator, or a `SplitReason`. `folder-full` for a large shard that cannot be
    * split because one partition key holds nearly all its data. Otherwise empty.
    */
   readonly cutWhy: string
@@ -101,9 +101,9 @@ export type SpaceView = {
 
 export type CreateSpaceRequest = { readonly name: string; readonly copies: number }
 /** `cuts` are the split keys: each is the first key of a shard. */
-export type CreateWideRequest = CreateSpaceRequest & { readonly cuts: readonly Uint8Array[] }
+export type CreateShardedRequest = CreateSpaceRequest & { readonly cuts: readonly Uint8Array[] }
 /** `at` is the first key of the child shard. */
-export type CutSpaceRequest = { readonly name: string; readonly at: Uint8Array }
+export type SplitSpaceRequest = { readonly name: string; readonly at: Uint8Array }
 export type DeleteSpaceRequest = { readonly name: string }
 /** `from` and `to` are member ids. */
 export type MoveSpaceRequest = { readonly name: string; readonly from: bigint; readonly to: bigint }
@@ -130,7 +130,7 @@ export type ListSpacesRequest = {
    */
   readonly parts: boolean
 }
-export type PartsRequest = {
+export type ShardsRequest = {
   /** The name of a sharded space. */
   readonly name: string
   /** The client's shard map is stale, so the server must get a newer one from a leader. */
@@ -144,7 +144,7 @@ export type SpacesResponse = {
 }
 export type DrainedView = { readonly memberId: bigint; readonly name: string }
 
-const COPY: MessageCodec<SpaceCopyView> = message<SpaceCopyView>(
+const REPLICA: MessageCodec<SpaceReplicaView> = message<SpaceReplicaView>(
   'SpaceCopy',
   () => ({ memberId: 0n, name: '', state: '', reason: '', zone: '', machine: '', isAway: false, isFull: false }),
   {
@@ -186,7 +186,7 @@ export const SPACE: MessageCodec<SpaceView> = message<SpaceView>(
     name: stringField(1),
     clusterId: bigUint64Field(2),
     wanted: uint64Field(3),
-    copies: repeatedField(4, COPY),
+    copies: repeatedField(4, REPLICA),
     leader: bigUint64Field(5),
     isAvailable: boolField(6),
     sizeBytes: uint64Field(7),
@@ -206,13 +206,13 @@ const CREATE: MessageCodec<CreateSpaceRequest> = message<CreateSpaceRequest>(
   { name: stringField(1), copies: uint64Field(2) },
 )
 
-const CREATE_WIDE: MessageCodec<CreateWideRequest> = message<CreateWideRequest>(
+const CREATE_SHARDED: MessageCodec<CreateShardedRequest> = message<CreateShardedRequest>(
   'CreateWideRequest',
   () => ({ name: '', copies: 0, cuts: [] }),
   { name: stringField(1), copies: uint64Field(2), cuts: repeatedField(3, BYTES) },
 )
 
-const CUT: MessageCodec<CutSpaceRequest> = message<CutSpaceRequest>(
+const SPLIT: MessageCodec<SplitSpaceRequest> = message<SplitSpaceRequest>(
   'CutSpaceRequest',
   () => ({ name: '', at: EMPTY }),
   { name: stringField(1), at: bytesField(2) },
@@ -248,7 +248,7 @@ const ALLOW: MessageCodec<AllowRequest> = message<AllowRequest>(
   { name: stringField(1), user: stringField(2), right: uint64Field(3) },
 )
 
-const ASK_USERS: MessageCodec<SpaceUsersRequest> = message<SpaceUsersRequest>(
+const USERS_REQUEST: MessageCodec<SpaceUsersRequest> = message<SpaceUsersRequest>(
   'SpaceUsersRequest',
   () => ({ name: '', serializable: false }),
   { name: stringField(1), serializable: boolField(2) },
@@ -271,7 +271,7 @@ const LIST: MessageCodec<ListSpacesRequest> = message<ListSpacesRequest>(
   { serializable: boolField(1), parts: boolField(2) },
 )
 
-const PARTS: MessageCodec<PartsRequest> = message<PartsRequest>('PartsRequest', () => ({ name: '', fresh: false }), {
+const SHARDS: MessageCodec<ShardsRequest> = message<ShardsRequest>('PartsRequest', () => ({ name: '', fresh: false }), {
   name: stringField(1),
   fresh: boolField(2),
 })
@@ -284,14 +284,14 @@ const SPACES: MessageCodec<SpacesResponse> = message<SpacesResponse>(
 
 export const decodeCreateSpaceRequest: MessageCodec<CreateSpaceRequest>['decode'] = CREATE.decode
 export const encodeCreateSpaceRequest: MessageCodec<CreateSpaceRequest>['encode'] = CREATE.encode
-export const decodeCreateWideRequest: MessageCodec<CreateWideRequest>['decode'] = CREATE_WIDE.decode
-export const encodeCreateWideRequest: MessageCodec<CreateWideRequest>['encode'] = CREATE_WIDE.encode
-export const decodeCutSpaceRequest: MessageCodec<CutSpaceRequest>['decode'] = CUT.decode
-export const encodeCutSpaceRequest: MessageCodec<CutSpaceRequest>['encode'] = CUT.encode
+export const decodeCreateShardedRequest: MessageCodec<CreateShardedRequest>['decode'] = CREATE_SHARDED.decode
+export const encodeCreateShardedRequest: MessageCodec<CreateShardedRequest>['encode'] = CREATE_SHARDED.encode
+export const decodeSplitSpaceRequest: MessageCodec<SplitSpaceRequest>['decode'] = SPLIT.decode
+export const encodeSplitSpaceRequest: MessageCodec<SplitSpaceRequest>['encode'] = SPLIT.encode
 export const decodeDeleteSpaceRequest: MessageCodec<DeleteSpaceRequest>['decode'] = DELETE.decode
 export const encodeDeleteSpaceRequest: MessageCodec<DeleteSpaceRequest>['encode'] = DELETE.encode
-export const decodePartsRequest: MessageCodec<PartsRequest>['decode'] = PARTS.decode
-export const encodePartsRequest: MessageCodec<PartsRequest>['encode'] = PARTS.encode
+export const decodeShardsRequest: MessageCodec<ShardsRequest>['decode'] = SHARDS.decode
+export const encodeShardsRequest: MessageCodec<ShardsRequest>['encode'] = SHARDS.encode
 export const decodeListSpacesRequest: MessageCodec<ListSpacesRequest>['decode'] = LIST.decode
 export const encodeListSpacesRequest: MessageCodec<ListSpacesRequest>['encode'] = LIST.encode
 export const decodeSpacesResponse: MessageCodec<SpacesResponse>['decode'] = SPACES.decode
@@ -306,5 +306,5 @@ export const decodeAllowRequest: MessageCodec<AllowRequest>['decode'] = ALLOW.de
 export const encodeAllowRequest: MessageCodec<AllowRequest>['encode'] = ALLOW.encode
 export const decodeSpaceUsersResponse: MessageCodec<SpaceUsersResponse>['decode'] = USERS.decode
 export const encodeSpaceUsersResponse: MessageCodec<SpaceUsersResponse>['encode'] = USERS.encode
-export const decodeSpaceUsersRequest: MessageCodec<SpaceUsersRequest>['decode'] = ASK_USERS.decode
-export const encodeSpaceUsersRequest: MessageCodec<SpaceUsersRequest>['encode'] = ASK_USERS.encode
+export const decodeSpaceUsersRequest: MessageCodec<SpaceUsersRequest>['decode'] = USERS_REQUEST.decode
+export const encodeSpaceUsersRequest: MessageCodec<SpaceUsersRequest>['encode'] = USERS_REQUEST.encode

@@ -3,19 +3,19 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { concatBytes, crc32 } from '../../platform/base/index.ts'
-import { createSummer, createSumReader } from './summed-stream.ts'
+import { createChecksumWriter, createChecksumReader } from './summed-stream.ts'
 
 const bytesOf = (sizeBytes: number): Uint8Array => new Uint8Array(sizeBytes).map((_, i) => i * 7 + sizeBytes)
 
 function streamOf(sizes: readonly number[]): Uint8Array {
-  const recordsOf = createSummer(crc32)
+  const recordsOf = createChecksumWriter(crc32)
   return concatBytes(sizes.flatMap((sizeBytes) => recordsOf(bytesOf(sizeBytes))))
 }
 
 /** Feeds the stream in pieces of this size. Returns the delivered bytes and whether all checksums matched. */
 function readIn(stream: Uint8Array, pieceBytes: number): { readonly content: Uint8Array; readonly isWhole: boolean } {
   const taken: Uint8Array[] = []
-  const read = createSumReader(crc32, (bytes) => void taken.push(bytes))
+  const read = createChecksumReader(crc32, (bytes) => void taken.push(bytes))
   let isWhole = true
   for (let at = 0; isWhole && at < stream.length; at += pieceBytes) isWhole = read(stream.subarray(at, at + pieceBytes))
   return { content: concatBytes(taken), isWhole }

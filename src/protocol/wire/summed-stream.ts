@@ -9,38 +9,38 @@
  */
 import { concatBytes, readU32, startsWith, writeU32 } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import { lengthWord, RECORD_BYTES, recordLength } from './record-length.ts'
+import { lengthWord, MAX_RECORD_BYTES, recordLength } from './record-length.ts'
 
 export type Checksum = World['checksum']
 
 /** NUL, "sums", CR, LF, SUB. No other protocol on the port starts like this. */
-export const SUMS_BEGINNING: Uint8Array = Uint8Array.of(0, 0x73, 0x75, 0x6d, 0x73, 13, 10, 26)
+export const CHECKSUM_PREAMBLE: Uint8Array = Uint8Array.of(0, 0x73, 0x75, 0x6d, 0x73, 13, 10, 26)
 const HEAD_BYTES = 8
 
 /** Returns 'need-more' only while `bytes` is a proper prefix of the preamble. */
-export function recogniseSums(bytes: Uint8Array): 'yes' | 'no' | 'need-more' {
-  if (startsWith(bytes, SUMS_BEGINNING)) return 'yes'
-  return startsWith(SUMS_BEGINNING, bytes) ? 'need-more' : 'no'
+export function detectChecksumPreamble(bytes: Uint8Array): 'yes' | 'no' | 'need-more' {
+  if (startsWith(bytes, CHECKSUM_PREAMBLE)) return 'yes'
+  return startsWith(CHECKSUM_PREAMBLE, bytes) ? 'need-more' : 'no'
 }
 
 /** A longer record is sent separately from its header, because copying costs more than a second buffer. */
-const LARGEST_COPIED_BYTES = 4_096
+const MAX_COPIED_BYTES = 4_096
 
 /**
  * Returns a function that frames bytes as checksummed records. Send its buffers in order and in one write, so that a
  * header does not cost a packet of its own.
  */
-export function createSummer(checksum: Checksum): (bytes: Uint8Array) => readonly Uint8Array[] {
+export function createChecksumWriter(checksum: Checksum): (bytes: Uint8Array) => readonly Uint8Array[] {
   let sum = 0
   return (bytes) => {
     const records: Uint8Array[] = []
-    for (let at = 0; at < bytes.length; at += RECORD_BYTES) {
-      const body = bytes.subarray(at, at + RECORD_BYTES)
+    for (let at = 0; at < bytes.length; at += MAX_RECORD_BYTES) {
+      const body = bytes.subarray(at, at + MAX_RECORD_BYTES)
       const head = new Uint8Array(HEAD_BYTES)
       sum = checksum(body, sum)
       writeU32(head, 0, lengthWord(body.length))
       writeU32(head, 4, sum)
-      if (body.length <= LARGEST_COPIED_BYTES) records.push(concatBytes([head, body]))
+      if (body.length <= MAX_COPIED_BYTES) records.push(concatBytes([head, body]))
       else records.push(head, body)
     }
     return records
@@ -51,7 +51,10 @@ export function createSummer(checksum: Checksum): (bytes: Uint8Array) => readonl
  * Returns a function that consumes stream bytes and passes each verified record to `take`. It returns false on
  * corruption, and must not be called again after that.
  */
-export function createSumReader(checksum: Checksum, take: (bytes: Uint8Array) => void): (bytes: Uint8Array) => boolean {
+export function createChecksumReader(
+  checksum: Checksum,
+  take: (bytes: Uint8Array) => void,
+): (bytes: Uint8Array) => boolean {
   const head = new Uint8Array(HEAD_BYTES)
   let headBytes = 0
   let leftBytes = 0
@@ -67,7 +70,7 @@ export function createSumReader(checksum: Checksum, take: (bytes: Uint8Array) =>
         if (headBytes < HEAD_BYTES) continue
         const word = readU32(head, 0)
         leftBytes = recordLength(word)
-        if (leftBytes === 0 || leftBytes > RECORD_BYTES || word !== lengthWord(leftBytes)) return false
+        if (leftBytes === 0 || leftBytes > MAX_RECORD_BYTES || word !== lengthWord(leftBytes)) return false
         continue
       }
       const piece = bytes.subarray(at, at + leftBytes)

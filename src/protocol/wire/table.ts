@@ -64,12 +64,12 @@ export const bytes: Codec<Uint8Array> = { put: putBytes, get: getBytes, leastByt
 export const ownBytes: Codec<Uint8Array> = { ...bytes, get: (reader) => getBytes(reader).slice() }
 
 /** A UTF-8 string. The length limit is enforced when decoding, not when encoding. */
-export function text(mostBytes: number = Infinity): Codec<string> {
+export function text(maxBytes: number = Infinity): Codec<string> {
   return {
     put: (writer, value) => putBytes(writer, utf8(value)),
     get(reader) {
       const read = getBytes(reader)
-      const value = read.length <= mostBytes ? strictText(read) : undefined
+      const value = read.length <= maxBytes ? strictText(read) : undefined
       if (value === undefined) fault(reader, 'malformed text')
       return value ?? ''
     },
@@ -95,12 +95,12 @@ export function word<T extends string | boolean | undefined>(
 }
 
 /** Rejects decoded values that fail the predicate, with `why` as the error. */
-export function checked<T>(codec: Codec<T>, keepsRule: (value: T) => boolean, why: string): Codec<T> {
+export function checked<T>(codec: Codec<T>, isValid: (value: T) => boolean, why: string): Codec<T> {
   return {
     ...codec,
     get(reader) {
       const value = codec.get(reader)
-      if (!keepsRule(value)) fault(reader, why)
+      if (!isValid(value)) fault(reader, why)
       return value
     },
   }
@@ -129,7 +129,7 @@ export function elsewhere<T>(): Codec<T | undefined> {
 }
 
 /** A u32 count, then the items. */
-export function list<T>(item: Codec<T>, least: number = 0, most: number = Infinity): Codec<readonly T[]> {
+export function list<T>(item: Codec<T>, minLength: number = 0, maxLength: number = Infinity): Codec<readonly T[]> {
   return {
     put(writer, items) {
       putU32(writer, items.length)
@@ -137,12 +137,12 @@ export function list<T>(item: Codec<T>, least: number = 0, most: number = Infini
     },
     get(reader) {
       const length = getLength(reader, item.leastBytes)
-      if (length < least || length > most) fault(reader, `a list of ${length}`)
+      if (length < minLength || length > maxLength) fault(reader, `a list of ${length}`)
       const items: T[] = []
       for (let i = 0; i < length && reader.fault === undefined; i++) items.push(item.get(reader))
       return items
     },
-    leastBytes: 4 + least * item.leastBytes,
+    leastBytes: 4 + minLength * item.leastBytes,
   }
 }
 

@@ -2,20 +2,33 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY } from '../../platform/base/index.ts'
-import { MAX_CELL_BYTES } from './cells.ts'
-import { assertAtRest, OPTIONS } from './machine.testkit.ts'
+import { MAX_ENTRY_KEY_BYTES } from './cells.ts'
+import { assertIdle, OPTIONS } from './machine.testkit.ts'
 import type { CellsMessage } from './merge.ts'
-import type { Solo } from './scene.testkit.ts'
-import { cellWith, changeOf, has, heldAt, names, put, putOf, register, solo, upTo, writesOf } from './scene.testkit.ts'
+import type { ScriptedReplica } from './scene.testkit.ts'
+import {
+  cellWith,
+  changeOf,
+  has,
+  heldAt,
+  names,
+  put,
+  putOf,
+  register,
+  scriptedReplica,
+  upTo,
+  writesOf,
+} from './scene.testkit.ts'
 
 function cells(sequence: number, some: readonly string[], isLast: boolean, stream = 1): CellsMessage {
   return { type: 'cells', stream, sequence, vector: upTo(9), cells: some.map((name) => cellWith(name)), isLast }
 }
 
-const present = ({ machine }: Solo): string => ['a', 'b', 'c', 'x'].filter((name) => has(machine, name)).join('')
+const present = ({ machine }: ScriptedReplica): string =>
+  ['a', 'b', 'c', 'x'].filter((name) => has(machine, name)).join('')
 
 /** Asserts that the transfer was just aborted: nothing remains of it, and the replica retries after a delay. */
-function assertGivenUp(scene: Solo): void {
+function assertGivenUp(scene: ScriptedReplica): void {
   const { machine, got, run } = scene
   assert.deepEqual([present(scene), writesOf(machine), machine.strain.open.size], ['', 0, 0])
   got(2, 'ask')
@@ -26,7 +39,7 @@ function assertGivenUp(scene: Solo): void {
 }
 
 test('a full-state transfer is installed atomically, and each message is acknowledged', () => {
-  const scene = solo(2, 0)
+  const scene = scriptedReplica(2, 0)
   const { say, got, run, machine } = scene
   for (const [sequence, name] of ['a', 'b'].entries()) say(1, cells(sequence, [name], false))
   run(100)
@@ -41,7 +54,7 @@ test('a full-state transfer is installed atomically, and each message is acknowl
   assert.equal(present(scene), 'abc')
   for (const place of [1, 2]) assert.deepEqual(got(place, 'ask'), [{ type: 'ask', vector: upTo(9) }])
   run(20_000)
-  assertAtRest(machine)
+  assertIdle(machine)
   assert.deepEqual([got(1, 'ask'), machine.complaints], [[], []])
 })
 
@@ -53,7 +66,7 @@ test('messages outside the current transfer are ignored', () => {
     [1, cells(2, ['x'], true)],
   ]
   for (const [place, stray] of strays) {
-    const scene = solo(2, 0)
+    const scene = scriptedReplica(2, 0)
     scene.say(1, cells(0, ['a'], false))
     scene.say(place, stray)
     scene.machines.cut(0, 2)
@@ -65,7 +78,7 @@ test('messages outside the current transfer are ignored', () => {
 })
 
 test('a restarted transfer replaces the previous one', () => {
-  const scene = solo(2, 0)
+  const scene = scriptedReplica(2, 0)
   scene.say(1, cells(0, ['x'], false))
   scene.say(1, cells(0, ['a'], true, 2))
   scene.run(100)
@@ -73,7 +86,7 @@ test('a restarted transfer replaces the previous one', () => {
 })
 
 test('a failed merge changes nothing and is retried after a delay', () => {
-  const spoil: Record<string, (scene: Solo) => void> = {
+  const spoil: Record<string, (scene: ScriptedReplica) => void> = {
     'cells out of order': ({ say }) => say(1, cells(0, ['b', 'a'], true)),
     'a cell twice': ({ say }) => say(1, cells(0, ['a', 'a'], true)),
     'no room for a restore'({ say, machine }) {
@@ -94,7 +107,7 @@ test('a failed merge changes nothing and is retried after a delay', () => {
     },
   }
   for (const act of Object.values(spoil)) {
-    const scene = solo(2, 0)
+    const scene = scriptedReplica(2, 0)
     act(scene)
     scene.run(5)
     assertGivenUp(scene)
@@ -103,7 +116,7 @@ test('a failed merge changes nothing and is retried after a delay', () => {
 })
 
 test('the idle timeout doubles up to two hours, and resets after a success', () => {
-  const scene = solo(2, 0)
+  const scene = scriptedReplica(2, 0)
   const { say, run, machine } = scene
   const assertPatience = (ms: number): void => {
     say(1, cells(0, ['a'], false))
@@ -124,7 +137,7 @@ test('the idle timeout doubles up to two hours, and resets after a success', () 
 })
 
 test('a merge waits out engine backpressure while the replica accepts writes', () => {
-  const scene = solo(2, 0)
+  const scene = scriptedReplica(2, 0)
   const { say, run, got, machine } = scene
   const drains: (() => void)[] = []
   machine.strain.drains = drains
@@ -141,7 +154,7 @@ test('a merge waits out engine backpressure while the replica accepts writes', (
 })
 
 test('an aborted merge stays aborted when the engine drains', () => {
-  const scene = solo(2, 0)
+  const scene = scriptedReplica(2, 0)
   const drains: (() => void)[] = []
   scene.machine.strain.drains = drains
   scene.say(1, cells(0, ['a', 'b'], true))
@@ -152,7 +165,7 @@ test('an aborted merge stays aborted when the engine drains', () => {
 
 test('calls wait while the merged state is installed, even if the sender disconnects', () => {
   for (const isWriting of [false, true]) {
-    const scene = solo(2, 0)
+    const scene = scriptedReplica(2, 0)
     const { say, run, copy, machine, machines } = scene
     if (isWriting) put(machine, 'b')
     run(0)
@@ -174,7 +187,7 @@ test('calls wait while the merged state is installed, even if the sender disconn
 })
 
 test('a bounded-staleness read completes as soon as a merge supplies the missing writes', () => {
-  const { say, run, got, copy } = solo(1, 0)
+  const { say, run, got, copy } = scriptedReplica(1, 0)
   const late: unknown[] = []
   copy.within(0, (some) => late.push(some))
   say(1, { type: 'have', number: got(1, 'what')[0]?.number ?? 0, vector: upTo(9) })
@@ -184,7 +197,7 @@ test('a bounded-staleness read completes as soon as a merge supplies the missing
 })
 
 test('a large merge yields to other spaces, and its values expire on time', () => {
-  const { say, run, write, machine, machines } = solo(1, 0)
+  const { say, run, write, machine, machines } = scriptedReplica(1, 0)
   const own = names(2_500)
   write(...own.map((name) => putOf(name, 1, 5_000)))
   const { strain } = machine
@@ -205,15 +218,15 @@ test('a large merge yields to other spaces, and its values expire on time', () =
 })
 
 test('a message with an oversized key is dropped entirely', () => {
-  for (const length of [MAX_CELL_BYTES, MAX_CELL_BYTES + 1, 5_000]) {
+  for (const length of [MAX_ENTRY_KEY_BYTES, MAX_ENTRY_KEY_BYTES + 1, 5_000]) {
     const key = new Uint8Array(length).fill(200)
     const compared = { ...cells(0, [], true), cells: [cellWith('a'), { ...cellWith('b'), key }] }
     const changes = [changeOf(1, 'a'), { ...changeOf(2, 'b'), cell: key }]
     for (const message of [compared, { type: 'changes', changes } as const]) {
-      const { say, run, machine } = solo(1, 0)
+      const { say, run, machine } = scriptedReplica(1, 0)
       say(1, message)
       run(20)
-      const isTaken = length === MAX_CELL_BYTES
+      const isTaken = length === MAX_ENTRY_KEY_BYTES
       assert.deepEqual([has(machine, 'a'), machine.complaints], [isTaken, isTaken ? [] : ['copy-not-understood']])
     }
   }
@@ -221,7 +234,7 @@ test('a message with an oversized key is dropped entirely', () => {
 
 test('merged writes are relayed as full state after a long delay, also after a restart', () => {
   for (const isRestarted of [false, true]) {
-    const { say, run, got, write, machine, machines, idOf } = solo(2, 1_000)
+    const { say, run, got, write, machine, machines, idOf } = scriptedReplica(2, 1_000)
     write(putOf('x'))
     const vector = machine.copy?.vector ?? upTo(0)
     say(2, { type: 'ask', vector })
@@ -245,7 +258,7 @@ test('a merge keeps entries that only one side has, for any key interleaving', (
   const subsets = Array.from({ length: 16 }, (_, bits) => all.filter((_name, i) => (bits >> i) % 2 === 1))
   for (const own of subsets)
     for (const theirs of subsets) {
-      const scene = solo(1, 0)
+      const scene = scriptedReplica(1, 0)
       scene.write(...own.map((name) => putOf(name)))
       scene.say(1, cells(0, theirs.slice(0, 2), false))
       scene.say(1, cells(1, theirs.slice(2), true))
@@ -258,7 +271,7 @@ test('a merge keeps entries that only one side has, for any key interleaving', (
 })
 
 test('a read waiting for the merged state is rejected if the replica closes', () => {
-  const { say, copy } = solo(1, 0)
+  const { say, copy } = scriptedReplica(1, 0)
   const codes: unknown[] = []
   say(1, cells(0, ['a'], true))
   copy.read(register('a'), (held) => codes.push(held.ok || held.error.code))

@@ -13,17 +13,17 @@ import { encodeTime } from './ends.ts'
 import type { CellsMessage, Merge } from './merge.ts'
 import { beginMerge, endMerge, floorWith, mergeOne } from './merge.ts'
 import { replay } from './recovery.ts'
-import type { CopyState } from './state.ts'
+import type { CrdtState } from './state.ts'
 import { recordKey } from './state.ts'
 import { covers, union } from './vectors.ts'
 import type { Writes } from './writes.ts'
 
 /** Idle timeout of a full-state transfer. It doubles after each expiry, as the peer may be on a slow link. */
-const PATIENCE_MS = 10_000
-const LONGEST_PATIENCE_MS = 7_200_000
+const IDLE_TIMEOUT_MS = 10_000
+const MAX_IDLE_TIMEOUT_MS = 7_200_000
 const SLICE = { maxMs: 5, maxSteps: 1_000 } as const
 
-export interface Adoptions {
+export interface FullSyncReceiver {
   onCells(from: MemberId, message: CellsMessage): void
   onDown(peer: MemberId): void
   /** Whether a full-state transfer from this peer is in progress. */
@@ -36,21 +36,21 @@ export interface Adoptions {
   close(): void
 }
 
-export type AdoptionsContext = {
-  readonly state: CopyState
+export type FullSyncReceiverContext = {
+  readonly state: CrdtState
   readonly writes: Pick<Writes, 'pause' | 'resume'>
   /** Called when a full-state merge completes or fails. */
   readonly onEnd: (isAdopted: boolean) => void
 }
 
-export function createAdoptions({ state, writes, onEnd }: AdoptionsContext): Adoptions {
+export function createFullSyncReceiver({ state, writes, onEnd }: FullSyncReceiverContext): FullSyncReceiver {
   const { options, environment } = state
   const { world, send } = environment
   let current: Merge | undefined
   let isReplacing = false
   let reads: (() => void)[] = []
-  let patience: Timer | undefined
-  let patienceMs = PATIENCE_MS
+  let idleTimer: Timer | undefined
+  let idleTimeoutMs = IDLE_TIMEOUT_MS
 
   const readAll = (): void => {
     const now = reads
@@ -76,17 +76,17 @@ export function createAdoptions({ state, writes, onEnd }: AdoptionsContext): Ado
   }
 
   /** Restarts the idle timeout. The sender may drop a transfer silently, for example on a new sync request. */
-  const waitForMore = (): void => {
-    patience?.cancel()
-    patience = world.clock.setTimer(patienceMs, () => {
+  const resetIdleTimer = (): void => {
+    idleTimer?.cancel()
+    idleTimer = world.clock.setTimer(idleTimeoutMs, () => {
       if (current === undefined) return
-      if (current.inbox.length > 0) return waitForMore()
-      patienceMs = Math.min(LONGEST_PATIENCE_MS, 2 * patienceMs)
+      if (current.inbox.length > 0) return resetIdleTimer()
+      idleTimeoutMs = Math.min(MAX_IDLE_TIMEOUT_MS, 2 * idleTimeoutMs)
       giveUp()
     })
   }
 
-  const goOn = (merge: Merge): void => {
+  const continueMerge = (merge: Merge): void => {
     if (merge.isRunning || current !== merge) return
     merge.isRunning = true
     let outcome = 'on' as ReturnType<typeof mergeOne>
@@ -97,7 +97,7 @@ export function createAdoptions({ state, writes, onEnd }: AdoptionsContext): Ado
     workSlice(() => world.clock.monotonicMs(), SLICE, mergeNext)
     const again = (): void => {
       merge.isRunning = false
-      goOn(merge)
+      continueMerge(merge)
     }
     if (outcome === 'full') return merge.restore.onDrain(again)
     if (outcome === 'on') return world.endOfTurn(again)
@@ -121,7 +121,7 @@ export function createAdoptions({ state, writes, onEnd }: AdoptionsContext): Ado
         release(merge)
         if (state.isClosed) return
         if (ok) {
-          patienceMs = PATIENCE_MS
+          idleTimeoutMs = IDLE_TIMEOUT_MS
           state.vector = vector
           state.floor = floorWith(state, theirs)
           state.marks = state.marks.flatMap((mark) =>
@@ -159,8 +159,8 @@ export function createAdoptions({ state, writes, onEnd }: AdoptionsContext): Ado
         return giveUp()
       }
       merge.inbox.push(message)
-      waitForMore()
-      goOn(merge)
+      resetIdleTimer()
+      continueMerge(merge)
     },
     onDown: (peer) => (current?.from === peer ? giveUp() : undefined),
     isFrom: (peer) => current?.from === peer,
@@ -175,7 +175,7 @@ export function createAdoptions({ state, writes, onEnd }: AdoptionsContext): Ado
       else read()
     },
     close() {
-      patience?.cancel()
+      idleTimer?.cancel()
       abort()
       readAll()
     },

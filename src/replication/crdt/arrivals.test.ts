@@ -3,12 +3,12 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { utf8 } from '../../platform/base/index.ts'
 import type { Dot } from '../../protocol/wire/index.ts'
-import { cellOf } from './cells.ts'
+import { encodeEntryKey } from './cells.ts'
 import type { Machines } from './machine.testkit.ts'
 import { createMachines } from './machine.testkit.ts'
 import { drawsOf } from './random.testkit.ts'
 
-const CELL = cellOf({ type: 'counter', name: utf8('views'), map: utf8('') })
+const CELL = encodeEntryKey({ type: 'counter', name: utf8('views'), map: utf8('') })
 
 function start(): Machines {
   const machines = createMachines(3, 1_000, drawsOf(1), () => undefined)

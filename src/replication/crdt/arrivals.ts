@@ -7,15 +7,15 @@
  */
 import type { Dot } from '../../protocol/wire/index.ts'
 import type { Timer } from '../../platform/world/index.ts'
-import type { CopyState } from './state.ts'
+import type { CrdtState } from './state.ts'
 import { includes } from './vectors.ts'
 
 /** Long enough for a third replica to relay a write (250 ms) whose origin is down. */
-const PATIENCE_MS = 500
+const MAX_WAIT_MS = 500
 /** Calls beyond this limit proceed without waiting. */
 const MAX_WAITING = 4_096
 
-export interface Arrivals {
+export interface ReadYourWrites {
   /** Calls back once this replica has `writes`, or on timeout with the dots still missing. */
   wait(writes: readonly Dot[], deadlineMs: number, done: (lacking: readonly Dot[]) => void): void
   /** Resumes calls whose writes have arrived. Call after storing changes. */
@@ -31,7 +31,7 @@ type ArrivalWait = {
   readonly timer: Timer
 }
 
-export function createArrivals(state: CopyState): Arrivals {
+export function createReadYourWrites(state: CrdtState): ReadYourWrites {
   const { clock } = state.environment.world
   const waiting = new Set<ArrivalWait>()
   const lackingOf = (writes: readonly Dot[]): readonly Dot[] => writes.filter((dot) => !includes(state.vector, dot))
@@ -46,9 +46,9 @@ export function createArrivals(state: CopyState): Arrivals {
     wait(writes, deadlineMs, done) {
       const lacking = lackingOf(writes)
       const [next] = lacking
-      const patienceMs = Math.min(PATIENCE_MS, (deadlineMs - clock.monotonicMs()) / 2)
-      if (next === undefined || patienceMs <= 0 || state.isClosed || waiting.size >= MAX_WAITING) return done(lacking)
-      const timer = clock.setTimer(patienceMs, () => settle(one))
+      const waitMs = Math.min(MAX_WAIT_MS, (deadlineMs - clock.monotonicMs()) / 2)
+      if (next === undefined || waitMs <= 0 || state.isClosed || waiting.size >= MAX_WAITING) return done(lacking)
+      const timer = clock.setTimer(waitMs, () => settle(one))
       const one: ArrivalWait = { next, writes: lacking, done, timer }
       waiting.add(one)
       return undefined

@@ -3,38 +3,38 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { compareBytes, startsWith, toHex } from '../../platform/base/index.ts'
-import { cellOf, type CellType, elementsOf, placeOfCell, prefixesOf, type ValueName } from './cells.ts'
+import { encodeEntryKey, type CrdtType, setElementRange, decodeEntryKey, prefixesOf, type ValueName } from './cells.ts'
 import { SEED } from './random.testkit.ts'
 
 const bytes = fc.array(fc.constantFrom(0, 1, 2, 97, 255), { maxLength: 3 }).map((some) => Uint8Array.from(some))
 const place: fc.Arbitrary<ValueName> = fc.record({
-  type: fc.constantFrom<CellType>('register', 'counter', 'set'),
+  type: fc.constantFrom<CrdtType>('register', 'counter', 'set'),
   name: bytes,
   map: bytes,
 })
 const cell = fc.record({ place, element: bytes })
 const keyOf = ({ place: of, element }: { readonly place: ValueName; readonly element: Uint8Array }): Uint8Array =>
-  cellOf(of, of.type === 'set' ? element : undefined)
+  encodeEntryKey(of, of.type === 'set' ? element : undefined)
 
 const nameOf = ({ type, name, map }: ValueName): string => [type, toHex(name), toHex(map)].join()
 
 test('entry keys round-trip', () => {
   const property = fc.property(cell, ({ place: of, element }) => {
-    const found = placeOfCell(keyOf({ place: of, element }))
+    const found = decodeEntryKey(keyOf({ place: of, element }))
     assert.ok(found !== undefined)
     assert.equal(nameOf(found), nameOf(of))
     assert.equal(toHex(found.element), of.type === 'set' ? toHex(element) : '')
   })
   fc.assert(property, { seed: SEED, numRuns: 2_000 })
   for (const key of [[], [1], [1, 97], [1, 97, 0], [5, 97, 0, 1], [8, 97, 0, 1], [8, 97, 0, 1, 7, 0, 1], [4, 1, 0, 1]])
-    assert.equal(placeOfCell(Uint8Array.from(key)), undefined, key.join())
+    assert.equal(decodeEntryKey(Uint8Array.from(key)), undefined, key.join())
 })
 
 test('the key range of a set contains exactly its elements, from any start', () => {
   const property = fc.property(cell, cell, bytes, (one, other, after) => {
     const set = { ...one.place, type: 'set' as const }
     const isIn = (key: Uint8Array, from?: Uint8Array): boolean => {
-      const { start, end } = elementsOf(set, from)
+      const { start, end } = setElementRange(set, from)
       return compareBytes(start, key) <= 0 && compareBytes(key, end) < 0
     }
     for (const { place: of, element } of [{ ...one, place: set }, other]) {

@@ -10,32 +10,32 @@
 import { concatBytes, EMPTY } from '../../platform/base/index.ts'
 
 export const TYPES = { register: 1, counter: 2, set: 3 } as const
-export type CellType = keyof typeof TYPES
+export type CrdtType = keyof typeof TYPES
 
 /** Identifies a CRDT value. `map` names the enclosing map, and is empty at the top level. */
-export type ValueName = { readonly type: CellType; readonly name: Uint8Array; readonly map: Uint8Array }
+export type ValueName = { readonly type: CrdtType; readonly name: Uint8Array; readonly map: Uint8Array }
 
 /** Maximum length of a CRDT entry's encoded key, slightly below the engine's key limit. */
-export const MAX_CELL_BYTES = 1_900
+export const MAX_ENTRY_KEY_BYTES = 1_900
 
-const CELL_TYPES = Object.keys(TYPES) as readonly CellType[]
+const CRDT_TYPES = Object.keys(TYPES) as readonly CrdtType[]
 const MAP = 8
 const TERMINATOR = new Uint8Array([0, 1])
 /** Successor of `TERMINATOR`: the exclusive end of the range of keys with a given name. */
 const AFTER = new Uint8Array([0, 2])
 
-export function cellOf({ type, name, map }: ValueName, element?: Uint8Array): Uint8Array {
+export function encodeEntryKey({ type, name, map }: ValueName, element?: Uint8Array): Uint8Array {
   const parts = [new Uint8Array([TYPES[type]]), escaped(name), TERMINATOR]
   if (element !== undefined) parts.push(element)
   return concatBytes(map.length === 0 ? parts : [new Uint8Array([MAP]), escaped(map), TERMINATOR, ...parts])
 }
 
 /** Key range of a set's elements, starting after `after` if given. */
-export function elementsOf(
+export function setElementRange(
   place: ValueName,
   after?: Uint8Array,
 ): { readonly start: Uint8Array; readonly end: Uint8Array } {
-  const prefix = cellOf(place)
+  const prefix = encodeEntryKey(place)
   const start = after === undefined ? prefix : concatBytes([prefix, after, new Uint8Array(1)])
   return { start, end: concatBytes([prefix.subarray(0, -TERMINATOR.length), AFTER]) }
 }
@@ -44,20 +44,20 @@ export function elementsOf(
  * Selects CRDT entries for a watch or backup, by exact name or name prefix. An empty `map` matches top-level values,
  * and whole maps by their name.
  */
-export type Wanted = { readonly name: Uint8Array; readonly map: Uint8Array; readonly prefix: boolean }
+export type EntrySelector = { readonly name: Uint8Array; readonly map: Uint8Array; readonly prefix: boolean }
 
 /** Returns the key prefixes of the selected CRDT entries. */
-export function prefixesOf({ name, map, prefix }: Wanted): readonly Uint8Array[] {
+export function prefixesOf({ name, map, prefix }: EntrySelector): readonly Uint8Array[] {
   const rest = prefix ? [escaped(name)] : [escaped(name), TERMINATOR]
   const before = map.length === 0 ? [] : [new Uint8Array([MAP]), escaped(map), TERMINATOR]
   const kinds = map.length === 0 ? [...Object.values(TYPES), MAP] : Object.values(TYPES)
   return kinds.map((kind) => concatBytes([...before, new Uint8Array([kind]), ...rest]))
 }
 
-/** Inverse of `cellOf`; undefined for an invalid key. `element` is empty except for sets. */
-export function placeOfCell(key: Uint8Array): (ValueName & { readonly element: Uint8Array }) | undefined {
+/** Inverse of `encodeEntryKey`; undefined for an invalid key. `element` is empty except for sets. */
+export function decodeEntryKey(key: Uint8Array): (ValueName & { readonly element: Uint8Array }) | undefined {
   const map = key[0] === MAP ? readName(key, 1) : { name: EMPTY, end: 0 }
-  const type = CELL_TYPES.find((one) => TYPES[one] === key[map?.end ?? 0])
+  const type = CRDT_TYPES.find((one) => TYPES[one] === key[map?.end ?? 0])
   const own = map === undefined ? undefined : readName(key, map.end + 1)
   if (map === undefined || own === undefined || type === undefined) return undefined
   return { type, name: own.name, map: map.name, element: key.subarray(own.end) }

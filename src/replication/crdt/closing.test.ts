@@ -3,14 +3,14 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY } from '../../platform/base/index.ts'
 import type { Machine } from './machine.testkit.ts'
-import { assertAtRest } from './machine.testkit.ts'
+import { assertIdle } from './machine.testkit.ts'
 import { begin, put, putOf, register } from './scene.testkit.ts'
-import type { CausalCopy } from './types.ts'
+import type { CrdtReplica } from './types.ts'
 
 const UNKNOWN = { run: 7n, number: 1 }
 
 /** Starts every kind of call that can wait. `expect` returns a callback that must be called exactly once. */
-function callAll(copy: CausalCopy, expect: (what: string) => () => void, isClosed: () => boolean): void {
+function callAll(copy: CrdtReplica, expect: (what: string) => () => void, isClosed: () => boolean): void {
   copy.write([putOf('mine', 5, 3)], expect('write'))
   copy.read(register('mine'), expect('read'))
   copy.list({ start: EMPTY, end: register('z'), prefixBytes: 0, maxBytes: 100 }, expect('list'))
@@ -27,7 +27,7 @@ function callAll(copy: CausalCopy, expect: (what: string) => () => void, isClose
 function closeAfter(turns: number, keepEntries: number): boolean {
   const machines = begin(2, keepEntries)
   const [machine, other] = machines.all as readonly [Machine, Machine]
-  const copy = machine.copy as CausalCopy
+  const copy = machine.copy as CrdtReplica
   machines.cut(0, 1)
   for (const one of [machine, other, machine, other]) {
     put(one, `by ${one.id}`, 5, 60_000)
@@ -56,10 +56,10 @@ function closeAfter(turns: number, keepEntries: number): boolean {
     else put(machine, 'busy')
     machines.run(0.6)
   }
-  const hasCompared = machine.compared > 0
+  const hasCompared = machine.fullSyncs > 0
   put(other, 'later')
   machines.run(30_000)
-  assertAtRest(machine)
+  assertIdle(machine)
   assert.equal(machine.strain.batches, batches, 'a closed copy writes to the engine')
   return hasCompared
 }
@@ -72,7 +72,7 @@ test('closing at any point completes each call once, frees all resources and sto
 
 test('a closed replica rejects every call immediately', () => {
   const machines = begin(2, 0)
-  const copy = machines.all[0]?.copy as CausalCopy
+  const copy = machines.all[0]?.copy as CrdtReplica
   copy.close()
   const codes: unknown[] = []
   copy.read(register('a'), (read) => codes.push(read.ok || read.error.code))

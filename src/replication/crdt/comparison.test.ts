@@ -1,21 +1,22 @@
 /** Sending the full state to peers that cannot catch up from the log. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Solo } from './scene.testkit.ts'
-import { names, putOf, register, solo, upTo } from './scene.testkit.ts'
+import type { ScriptedReplica } from './scene.testkit.ts'
+import { names, putOf, register, scriptedReplica, upTo } from './scene.testkit.ts'
 
 const NOTHING = { type: 'ask', vector: new Map<bigint, number>() } as const
 
 /** A replica with an empty log and `count` entries, two of which fill a message. */
-function filled(peers: number, count: number): Solo {
-  const scene = solo(peers, 0)
+function filled(peers: number, count: number): ScriptedReplica {
+  const scene = scriptedReplica(peers, 0)
   scene.write(...names(count).map((name) => putOf(name, 140_000)))
   scene.run(1_000)
   assert.equal(scene.machine.disk.entries.length, 0)
   return scene
 }
 
-const sequences = ({ got }: Solo, place = 1): readonly number[] => got(place, 'cells').map(({ sequence }) => sequence)
+const sequences = ({ got }: ScriptedReplica, place = 1): readonly number[] =>
+  got(place, 'cells').map(({ sequence }) => sequence)
 
 test('messages are bounded in size, with at most four unacknowledged', () => {
   const scene = filled(1, 15)
@@ -87,12 +88,12 @@ test('two transfers run concurrently, and a third starts when one completes', ()
 })
 
 test('the log is retained after the snapshot until the receiver asks again, disconnects or is deleted', () => {
-  const ends: Record<string, (scene: Solo) => void> = {
+  const ends: Record<string, (scene: ScriptedReplica) => void> = {
     asked: ({ say, copy }) => say(1, { type: 'ask', vector: copy.vector }),
     away: ({ machines }) => machines.cut(0, 1),
     deleted({ machine, copy, idOf, run, write }) {
       machine.unlisted = idOf(1)
-      copy.look()
+      copy.updatePeers()
       write(putOf('late'))
       run(14_000)
       assert.equal(machine.disk.entries.length, 4, 'a new copy on the same server may be the one that has asked')
@@ -122,7 +123,7 @@ test('a transfer continues if its peer is listed again in time', () => {
   const stream = got(1, 'cells')[0]?.stream ?? 0
   for (const unlisted of [idOf(1), undefined]) {
     machine.unlisted = unlisted
-    copy.look()
+    copy.updatePeers()
   }
   run(20_000)
   say(1, { type: 'more', stream, taken: 4 })
@@ -148,7 +149,7 @@ test('a sync request that crosses the start of a transfer does not restart it', 
 })
 
 test('a transfer restarts at once for a peer that aborted, reconnected or was reset', () => {
-  const events: readonly ((scene: Solo, stream: number) => void)[] = [
+  const events: readonly ((scene: ScriptedReplica, stream: number) => void)[] = [
     ({ say }, stream) => say(1, { type: 'more', stream, taken: 0 }),
     ({ machines }) => {
       machines.cut(0, 1)

@@ -4,38 +4,38 @@
  */
 import type { LogIndex, MemberId } from '../../platform/base/index.ts'
 import type { EngineCursor, EngineSnapshot } from '../../storage/engine/index.ts'
-import type { CausalMessage, Cell, Vector } from '../../protocol/wire/index.ts'
-import { cellInterval, cellPrefixBytes, heldOf, readVector } from './state.ts'
+import type { CrdtMessage, CrdtEntry, VersionVector } from '../../protocol/wire/index.ts'
+import { entryRange, entryPrefixBytes, decodeValues, readVector } from './state.ts'
 import { covers } from './vectors.ts'
-import type { CopyEnvironment, CopyOptions } from './types.ts'
+import type { CrdtEnvironment, CrdtReplicaOptions } from './types.ts'
 
 const MESSAGE_BYTES = 262_144
 /**
  * Limit on engine snapshots for outgoing full-state transfers. Further peers catch up from the replicas served first.
  * If all replicas waited for each other, no transfer would complete.
  */
-const MOST_SNAPSHOTS = 2
+const MAX_SNAPSHOTS = 2
 /** Flow-control window, in unacknowledged messages. */
 const WINDOW = 4
 /**
  * Version 0.2.0 does not acknowledge the start of a transfer, and ignores it while busy with another. Its sync requests
  * are served again after this timeout.
  */
-const UNHEARD_MS = 10_000
+const START_ACK_TIMEOUT_MS = 10_000
 
 type Stream = {
   readonly number: number
   readonly peer: MemberId
   readonly snapshot: EngineSnapshot
   readonly cursor: EngineCursor
-  readonly vector: Vector
+  readonly vector: VersionVector
   sequence: number
   taken: number
   /** The message to resend once the send buffer drains. */
-  unsent: Extract<CausalMessage, { type: 'cells' }> | undefined
+  unsent: Extract<CrdtMessage, { type: 'cells' }> | undefined
 }
 
-export interface Comparisons {
+export interface FullSyncSender {
   /** Starts a full-state transfer. Returns false if the engine cannot open another snapshot. */
   start(peer: MemberId): boolean
   onMore(peer: MemberId, stream: number, taken: number): void
@@ -47,7 +47,7 @@ export interface Comparisons {
    * Whether this sync request predates the peer's receipt of our transfer. The peer asks again after merging, so a
    * second transfer would be redundant.
    */
-  isUnheard(peer: MemberId, vector: Vector): boolean
+  isUnheard(peer: MemberId, vector: VersionVector): boolean
   onDown(peer: MemberId): void
   /** The log must retain all entries after this index: peers that received the full state need them next. */
   readonly neededFrom: number
@@ -56,12 +56,18 @@ export interface Comparisons {
   close(): void
 }
 
-export function createComparisons(options: CopyOptions, { world, engine, send }: CopyEnvironment): Comparisons {
+export function createFullSyncSender(
+  options: CrdtReplicaOptions,
+  { world, engine, send }: CrdtEnvironment,
+): FullSyncSender {
   const streams = new Map<MemberId, Stream>()
   /** Applied index of the snapshot sent to each peer, kept until that peer's next sync request. */
-  const told = new Map<MemberId, LogIndex>()
+  const sentIndexes = new Map<MemberId, LogIndex>()
   /** Per peer, the latest transfer whose start it has not acknowledged. */
-  const unheard = new Map<MemberId, { readonly number: number; readonly vector: Vector; readonly untilMs: number }>()
+  const unacknowledged = new Map<
+    MemberId,
+    { readonly number: number; readonly vector: VersionVector; readonly untilMs: number }
+  >()
   let numbers = 0
 
   const end = (peer: MemberId): boolean => {
@@ -84,15 +90,15 @@ export function createComparisons(options: CopyOptions, { world, engine, send }:
     }
   }
 
-  const next = ({ number, cursor, vector, sequence }: Stream): Extract<CausalMessage, { type: 'cells' }> => {
-    const cells: Cell[] = []
+  const next = ({ number, cursor, vector, sequence }: Stream): Extract<CrdtMessage, { type: 'cells' }> => {
+    const cells: CrdtEntry[] = []
     let sizeBytes = 0
     let isLast = false
     while (sizeBytes < MESSAGE_BYTES && !isLast) {
       isLast = !cursor.next()
       if (isLast) break
       const { key, value } = cursor
-      cells.push({ key: key.subarray(cellPrefixBytes(options)), held: heldOf(value) })
+      cells.push({ key: key.subarray(entryPrefixBytes(options)), held: decodeValues(value) })
       sizeBytes += key.length + value.length
     }
     return { type: 'cells', stream: number, sequence, vector, cells, isLast }
@@ -101,10 +107,10 @@ export function createComparisons(options: CopyOptions, { world, engine, send }:
   return {
     start(peer) {
       end(peer)
-      const opened = engine.openSnapshot(MOST_SNAPSHOTS)
+      const opened = engine.openSnapshot(MAX_SNAPSHOTS)
       if (!opened.ok) return false
       const snapshot = opened.value
-      const { start, end: last } = cellInterval(options)
+      const { start, end: last } = entryRange(options)
       const stream: Stream = {
         number: ++numbers,
         peer,
@@ -116,13 +122,13 @@ export function createComparisons(options: CopyOptions, { world, engine, send }:
         unsent: undefined,
       }
       streams.set(peer, stream)
-      unheard.set(peer, { ...stream, untilMs: world.clock.monotonicMs() + UNHEARD_MS })
-      told.set(peer, snapshot.appliedIndex(options.group))
+      unacknowledged.set(peer, { ...stream, untilMs: world.clock.monotonicMs() + START_ACK_TIMEOUT_MS })
+      sentIndexes.set(peer, snapshot.appliedIndex(options.group))
       pump(stream)
       return true
     },
     onMore(peer, number, taken) {
-      if (unheard.get(peer)?.number === number) unheard.delete(peer)
+      if (unacknowledged.get(peer)?.number === number) unacknowledged.delete(peer)
       const stream = streams.get(peer)
       if (stream?.number !== number || taken > stream.sequence) return
       stream.taken = Math.max(stream.taken, taken)
@@ -133,23 +139,23 @@ export function createComparisons(options: CopyOptions, { world, engine, send }:
       if (stream !== undefined) pump(stream)
     },
     end(peer) {
-      told.delete(peer)
+      sentIndexes.delete(peer)
       return end(peer)
     },
     isUnheard(peer, vector) {
-      const answer = unheard.get(peer)
+      const answer = unacknowledged.get(peer)
       if (answer === undefined) return false
       const isOver = covers(vector, answer.vector) || world.clock.monotonicMs() >= answer.untilMs
-      if (isOver) unheard.delete(peer)
+      if (isOver) unacknowledged.delete(peer)
       return !isOver
     },
     onDown(peer) {
-      unheard.delete(peer)
-      told.delete(peer)
+      unacknowledged.delete(peer)
+      sentIndexes.delete(peer)
       end(peer)
     },
     get neededFrom() {
-      return Math.min(...told.values())
+      return Math.min(...sentIndexes.values())
     },
     get isBusy() {
       return streams.size > 0

@@ -34,11 +34,11 @@ test('a new replica switches to another source if the first dies', () => {
 test('a new replica takes the full state from only one peer', () => {
   const machines = begin(5, 0)
   fill(machines, 1)
-  const before = machines.all.map(({ compared }) => compared)
+  const before = machines.all.map(({ fullSyncs: compared }) => compared)
   machines.renew(0)
   machines.run(10_000)
   assert.deepEqual(
-    machines.all.map(({ compared }, place) => compared - (before[place] ?? 0)),
+    machines.all.map(({ fullSyncs: compared }, place) => compared - (before[place] ?? 0)),
     [1, 0, 0, 0, 0],
   )
 })
@@ -87,7 +87,7 @@ test('distant replicas that both write soon stop full-state transfers', () => {
   write(500, 10)
   machines.heal(0, 1)
   write(500, 10)
-  const compared = (): number => machines.all.reduce((sum, machine) => sum + machine.compared, 0)
+  const compared = (): number => machines.all.reduce((sum, machine) => sum + machine.fullSyncs, 0)
   const before = compared()
   write(2_000, 10)
   assert.ok(before > 0)
@@ -115,7 +115,7 @@ test('a partition between distant replicas causes few full-state transfers', () 
     write(8_000)
     for (const other of [1, 2]) machines.heal(0, other)
     write(8_000)
-    const compared = machines.all.reduce((sum, machine) => sum + machine.compared, 0)
+    const compared = machines.all.reduce((sum, machine) => sum + machine.fullSyncs, 0)
     assert.ok(compared > 0 && compared <= 4, `${compared} comparisons if a message takes ${ms} ms`)
     machines.run(20_000)
     assert.deepEqual(new Set(machines.all.map(writesOf)).size, 1)

@@ -1,24 +1,24 @@
 /** Waits for peers to acknowledge local writes. A peer's next sync request, sent once they are durable, is the ack. */
 import type { MemberId } from '../../platform/base/index.ts'
-import type { Dot, Vector } from '../../protocol/wire/index.ts'
+import type { Dot, VersionVector } from '../../protocol/wire/index.ts'
 import type { Timer } from '../../platform/world/index.ts'
-import type { CopyState } from './state.ts'
+import type { CrdtState } from './state.ts'
 
-const PATIENCE_MS = 1_000
+const ACK_TIMEOUT_MS = 1_000
 
-export interface Confirmations {
+export interface WriteAcks {
   /**
    * Waits until `copies` replicas, this one included, have `write` (default: all local writes so far), all connected
    * peers have it, or a second has passed. Calls back with the number of replicas that have it.
    */
   wait(copies: number, done: (copies: number) => void, write?: Dot): void
   /** Records the version vector that a peer has made durable. */
-  heard(from: MemberId, vector: Vector): void
+  heard(from: MemberId, vector: VersionVector): void
   onDown(peer: MemberId): void
   close(): void
 }
 
-type ConfirmationWait = {
+type AckWait = {
   /** The last dot that needs acknowledging. */
   readonly write: Dot
   readonly copies: number
@@ -26,14 +26,14 @@ type ConfirmationWait = {
   readonly timer: Timer
 }
 
-export function createConfirmations(state: CopyState): Confirmations {
+export function createWriteAcks(state: CrdtState): WriteAcks {
   const { run, environment } = state
   const { world, peers } = environment
   /** Version vector of each connected peer. */
-  const connected = new Map<MemberId, Vector>()
-  const waiting = new Set<ConfirmationWait>()
+  const connected = new Map<MemberId, VersionVector>()
+  const waiting = new Set<AckWait>()
 
-  const settle = (one: ConfirmationWait, copies: number): void => {
+  const settle = (one: AckWait, copies: number): void => {
     if (!waiting.delete(one)) return
     one.timer.cancel()
     one.done(copies)
@@ -42,31 +42,30 @@ export function createConfirmations(state: CopyState): Confirmations {
     const vector = connected.get(peer)
     return vector !== undefined && (vector.get(run) ?? 0) >= number
   }
-  const countOf = ({ write }: Pick<ConfirmationWait, 'write'>): number =>
-    1 + peers().filter((peer) => has(peer, write)).length
-  const look = (one: ConfirmationWait): void => {
+  const countOf = ({ write }: Pick<AckWait, 'write'>): number => 1 + peers().filter((peer) => has(peer, write)).length
+  const check = (one: AckWait): void => {
     const count = countOf(one)
     const isLast = count > peers().filter((peer) => connected.has(peer)).length
     if (count >= one.copies || isLast) settle(one, count)
   }
-  const lookAll = (): void => {
-    for (const one of Array.from(waiting)) look(one)
+  const checkAll = (): void => {
+    for (const one of Array.from(waiting)) check(one)
   }
 
   return {
     wait(copies, done, write = { run, number: state.vector.get(run) ?? 0 }) {
-      const timer = world.clock.setTimer(PATIENCE_MS, () => settle(one, countOf(one)))
-      const one: ConfirmationWait = { write, copies, done, timer }
+      const timer = world.clock.setTimer(ACK_TIMEOUT_MS, () => settle(one, countOf(one)))
+      const one: AckWait = { write, copies, done, timer }
       waiting.add(one)
-      look(one)
+      check(one)
     },
     heard(from, vector) {
       connected.set(from, vector)
-      if (waiting.size > 0) lookAll()
+      if (waiting.size > 0) checkAll()
     },
     onDown(peer) {
       connected.delete(peer)
-      lookAll()
+      checkAll()
     },
     close() {
       for (const one of Array.from(waiting)) settle(one, countOf(one))

@@ -2,40 +2,44 @@
 import type { Failure, Result } from '../../platform/base/index.ts'
 import { err, failure, ok } from '../../platform/base/index.ts'
 import type { Dot } from '../../protocol/wire/index.ts'
-import { createAdoptions } from './adoption.ts'
-import { createAnswers } from './answers.ts'
-import { createArrivals } from './arrivals.ts'
-import { createComparisons } from './comparison.ts'
+import { createFullSyncReceiver } from './adoption.ts'
+import { createSyncResponder } from './answers.ts'
+import { createReadYourWrites } from './arrivals.ts'
+import { createFullSyncSender } from './comparison.ts'
 import type { Operation } from './draft.ts'
-import { createConfirmations } from './confirmations.ts'
-import { createDevices } from './devices.ts'
-import { createDistances } from './distance.ts'
-import { arriving } from './ends.ts'
-import { createExchange } from './exchange.ts'
+import { createWriteAcks } from './confirmations.ts'
+import { createOfflineClients } from './devices.ts'
+import { createLagTracker } from './distance.ts'
+import { toLocalExpiryTimes } from './ends.ts'
+import { createAntiEntropy } from './exchange.ts'
 import { createExpiry } from './expiry.ts'
 import { createFreshness } from './freshness.ts'
 import { growthOf } from './growth.ts'
-import { cutLog } from './log-cuts.ts'
-import { recoverCopy } from './recovery.ts'
+import { compactLog } from './log-cuts.ts'
+import { recoverReplica } from './recovery.ts'
 import { createRoundTrips } from './round-trips.ts'
-import type { CopyState } from './state.ts'
-import { cellPrefixBytes, readCell, recordKey } from './state.ts'
-import type { CausalCopy, CopyEnvironment, CopyOptions, ListAsk, Listed } from './types.ts'
+import type { CrdtState } from './state.ts'
+import { entryPrefixBytes, readEntry, recordKey } from './state.ts'
+import type { CrdtReplica, CrdtEnvironment, CrdtReplicaOptions, ListRequest, ListResult } from './types.ts'
 import { whyInvalid } from './validation.ts'
 import { createWatches } from './watches.ts'
 import type { LocalWrite } from './writes.ts'
 import { createWrites } from './writes.ts'
 
 /** Recovers or creates the local replica and starts anti-entropy with its peers. */
-export function openCopy(options: CopyOptions, environment: CopyEnvironment, done: (copy: CausalCopy) => void): void {
-  recoverCopy(options, environment, (state) => {
-    const start = (): void => done(copyOf(state))
+export function openCrdtReplica(
+  options: CrdtReplicaOptions,
+  environment: CrdtEnvironment,
+  done: (replica: CrdtReplica) => void,
+): void {
+  recoverReplica(options, environment, (state) => {
+    const start = (): void => done(assembleReplica(state))
     if (environment.beforeStart === undefined) start()
     else environment.beforeStart(start)
   })
 }
 
-function copyOf(state: CopyState): CausalCopy {
+function assembleReplica(state: CrdtState): CrdtReplica {
   const { options, environment } = state
   const { world, engine } = environment
   /** Number of accepted writes that are not yet durable. */
@@ -44,9 +48,9 @@ function copyOf(state: CopyState): CausalCopy {
   /** Not read from `state.vector`, which is behind while the log is replayed onto a merged state. */
   let ownWrites = 0
 
-  const comparisons = createComparisons(options, environment)
+  const fullSyncSender = createFullSyncSender(options, environment)
   const roundTrips = createRoundTrips(environment)
-  const answers = createAnswers(state, comparisons, roundTrips)
+  const answers = createSyncResponder(state, fullSyncSender, roundTrips)
   const writes = createWrites(state, ({ draft, index, hasOwn }) => {
     grownBytes += growthOf(draft)
     ownWrites = draft.vector.get(state.run) ?? 0
@@ -56,19 +60,19 @@ function copyOf(state: CopyState): CausalCopy {
     freshness.stored()
     arrivals.stored()
   })
-  const exchange = createExchange({
+  const exchange = createAntiEntropy({
     state,
     writes,
     answers,
-    comparisons,
+    comparisons: fullSyncSender,
     roundTrips,
-    isAdopting: (from) => adoptions.isFrom(from),
+    isAdopting: (from) => fullSyncReceiver.isFrom(from),
   })
-  const adoptions = createAdoptions({
+  const fullSyncReceiver = createFullSyncReceiver({
     state,
     writes,
     onEnd(isAdopted) {
-      exchange.compared(isAdopted)
+      exchange.onFullSyncEnd(isAdopted)
       watches.replaced(isAdopted)
       expiry.replaced()
       freshness.stored()
@@ -76,13 +80,15 @@ function copyOf(state: CopyState): CausalCopy {
     },
   })
   const freshness = createFreshness(state)
-  const arrivals = createArrivals(state)
-  const confirmations = createConfirmations(state)
-  const expiry = createExpiry(state, writes, () => adoptions.isReplacing)
-  const distances = createDistances(state, freshness)
-  const watches = createWatches(state, () => adoptions.isReplacing)
+  const arrivals = createReadYourWrites(state)
+  const confirmations = createWriteAcks(state)
+  const expiry = createExpiry(state, writes, () => fullSyncReceiver.isReplacing)
+  const lag = createLagTracker(state, freshness)
+  const watches = createWatches(state, () => fullSyncReceiver.isReplacing)
   const settled = <T>(read: () => T, done: (result: Result<T>) => void): void =>
-    adoptions.whenWhole(() => done(state.isClosed ? err(failure('stopping', 'this copy is closing')) : ok(read())))
+    fullSyncReceiver.whenWhole(() =>
+      done(state.isClosed ? err(failure('stopping', 'this copy is closing')) : ok(read())),
+    )
   /** Queues a write. The replica cannot be deleted until the write is durable. */
   const add = (write: LocalWrite): void => {
     unwritten++
@@ -92,9 +98,9 @@ function copyOf(state: CopyState): CausalCopy {
     }
     writes.add({ ...write, done })
   }
-  const devices = createDevices(state, { add }, { freshness, arrivals, confirmations })
+  const devices = createOfflineClients(state, { add }, { freshness, arrivals, confirmations })
 
-  const copy: CausalCopy = {
+  const replica: CrdtReplica = {
     get vector() {
       return state.vector
     },
@@ -103,45 +109,45 @@ function copyOf(state: CopyState): CausalCopy {
     },
     write: (operations, done) => add(writeOf(state, operations, done)),
     devices,
-    read: (cell, done) => settled(() => readCell(engine, options, cell), done),
+    read: (cell, done) => settled(() => readEntry(engine, options, cell), done),
     list: (ask, done) => settled(() => list(state, ask), done),
     watch: (spec, sink) =>
       state.isClosed ? err(failure('stopping', 'this copy is closing')) : watches.open(spec, sink),
     waitFor: arrivals.wait,
     within: freshness.within,
     confirm: confirmations.wait,
-    measure: distances.measure,
-    distances: distances.known,
-    look: exchange.look,
+    measure: lag.measure,
+    distances: lag.known,
+    updatePeers: exchange.updatePeers,
     hasAllOf: exchange.hasAllOf,
     // Stay until local writes are durable and outgoing transfers complete, or a peer would wait forever for the rest.
-    canGo: (staying) => unwritten === 0 && !comparisons.isBusy && exchange.isHeldBy(staying),
+    canGo: (staying) => unwritten === 0 && !fullSyncSender.isBusy && exchange.isHeldBy(staying),
     askAgain: exchange.askAll,
     onMessage(from, received) {
       if (state.isClosed) return undefined
       const why = whyInvalid(received, { run: state.run, number: ownWrites })
       if (why !== undefined) return world.diagnostics.log('error', 'copy-not-understood', { from, message: why })
-      const message = arriving(received, state.nowMs())
+      const message = toLocalExpiryTimes(received, state.nowMs())
       switch (message.type) {
         case 'ask':
-          distances.heard(from, message.vector)
+          lag.heard(from, message.vector)
           confirmations.heard(from, message.vector)
           return exchange.onAsk(from, message.vector)
         case 'changes':
-          distances.sent(from, message.changes)
+          lag.sent(from, message.changes)
           return exchange.onChanges(from, message.changes)
         case 'cells':
-          return adoptions.onCells(from, message)
+          return fullSyncReceiver.onCells(from, message)
         case 'what':
           return void environment.send(from, { type: 'have', number: message.number, vector: state.vector })
         case 'have':
-          distances.heard(from, message.vector)
+          lag.heard(from, message.vector)
           confirmations.heard(from, message.vector)
           if (roundTrips.onHave(from, message.number)) return undefined
           return freshness.onHave(from, message.number, message.vector)
         case 'more':
           exchange.onMore(from)
-          return comparisons.onMore(from, message.stream, message.taken)
+          return fullSyncSender.onMore(from, message.stream, message.taken)
         default:
           return message satisfies never
       }
@@ -150,26 +156,26 @@ function copyOf(state: CopyState): CausalCopy {
     onDown(peer) {
       roundTrips.onDown(peer)
       exchange.onDown(peer)
-      adoptions.onDown(peer)
+      fullSyncReceiver.onDown(peer)
       freshness.onDown(peer)
-      distances.onDown(peer)
+      lag.onDown(peer)
       confirmations.onDown(peer)
     },
     onDrain(peer) {
-      comparisons.onDrain(peer)
+      fullSyncSender.onDrain(peer)
       answers.onDrain(peer)
       freshness.onDrain()
     },
     onLogFull: writes.onLogFull,
     onEnginePressure: writes.onEnginePressure,
     onEngineDurable() {
-      if (adoptions.isReplacing || state.isClosed) return
-      cutLog(state, Math.min(adoptions.neededFrom, comparisons.neededFrom), exchange.isKnownToAll)
+      if (fullSyncReceiver.isReplacing || state.isClosed) return
+      compactLog(state, Math.min(fullSyncReceiver.neededFrom, fullSyncSender.neededFrom), exchange.isKnownToAll)
     },
     close() {
       state.isClosed = true
-      adoptions.close()
-      comparisons.close()
+      fullSyncReceiver.close()
+      fullSyncSender.close()
       for (const timer of state.timers.values()) timer.cancel()
       writes.close()
       watches.close()
@@ -179,13 +185,13 @@ function copyOf(state: CopyState): CausalCopy {
       expiry.close()
     },
   }
-  exchange.look()
-  return copy
+  exchange.updatePeers()
+  return replica
 }
 
 /** Builds a queued write. Its changes are computed when it is dequeued, against the state at that time. */
 function writeOf(
-  state: CopyState,
+  state: CrdtState,
   operations: readonly Operation[],
   done: (result: Result<Dot | undefined>) => void,
 ): LocalWrite {
@@ -213,8 +219,8 @@ const bytesOf = (operation: Operation): number => (operation.type === 'put' ? op
 /** Estimated overhead per listed element, beyond its name, in server memory, on the wire and at the client. */
 const ELEMENT_BYTES = 64
 
-function list({ options, environment }: CopyState, { start, end, prefixBytes, maxBytes }: ListAsk): Listed {
-  const skipped = cellPrefixBytes(options) + prefixBytes
+function list({ options, environment }: CrdtState, { start, end, prefixBytes, maxBytes }: ListRequest): ListResult {
+  const skipped = entryPrefixBytes(options) + prefixBytes
   const cursor = environment.engine.scan(recordKey(options, 'cell', start), recordKey(options, 'cell', end), {
     keysOnly: true,
   })

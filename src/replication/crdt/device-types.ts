@@ -3,7 +3,7 @@ import type { Result } from '../../platform/base/index.ts'
 import type { Dot } from '../../protocol/wire/index.ts'
 import type { Operation } from './draft.ts'
 
-export type DeviceOperation = {
+export type OfflineOperation = {
   readonly operation: Exclude<Operation, { readonly type: 'end' }>
   /**
    * Causal context: the dots the offline client had observed, and (`own`) indexes of earlier operations in this batch.
@@ -14,7 +14,7 @@ export type DeviceOperation = {
   readonly refusal?: string | undefined
 }
 
-export type DeviceBatch = {
+export type OfflineBatch = {
   readonly device: Uint8Array
   readonly person: string
   readonly number: number
@@ -23,10 +23,10 @@ export type DeviceBatch = {
   readonly door: bigint | undefined
   /** The offline client's attempt counter. A retransmitted request keeps its number. */
   readonly attempt: number
-  readonly operations: readonly DeviceOperation[]
+  readonly operations: readonly OfflineOperation[]
 }
 
-export type DeviceAnswer =
+export type OfflineBatchResult =
   | {
       readonly type: 'taken'
       readonly results: readonly { readonly name?: Dot; readonly refusal?: string }[]
@@ -47,12 +47,12 @@ export type DeviceAnswer =
   /** Another offline client has the same id: one was restored from the other's backup, or belongs to another user. */
   | { readonly type: 'copied' }
 
-export interface Devices {
+export interface OfflineClients {
   /**
    * Incarnation token that requests must carry. A mismatch tells a restarted replica that it may have applied the batch
    * before.
    */
   readonly door: bigint
   /** Failures: `stale` if the replica must consult unreachable peers, and those of `Writes.add`. */
-  push(batch: DeviceBatch, deadlineMs: number, done: (answer: Result<DeviceAnswer>) => void): void
+  push(batch: OfflineBatch, deadlineMs: number, done: (answer: Result<OfflineBatchResult>) => void): void
 }

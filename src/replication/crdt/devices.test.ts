@@ -2,23 +2,23 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { utf8 } from '../../platform/base/index.ts'
-import type { DeviceAnswer, DeviceBatch, DeviceOperation } from './device-types.ts'
+import type { OfflineBatchResult, OfflineBatch, OfflineOperation } from './device-types.ts'
 import { sumOf } from './held.ts'
 import type { Machine, Machines } from './machine.testkit.ts'
 import { begin, has, heldAt, put, putOf, register, writesOf } from './scene.testkit.ts'
 
 const HITS = register('hits')
 const UNKNOWN = { run: 7n, number: 1 }
-const plain = (operation: DeviceOperation['operation']): DeviceOperation => ({ operation, seen: [], own: [] })
+const plain = (operation: OfflineOperation['operation']): OfflineOperation => ({ operation, seen: [], own: [] })
 const ADD = plain({ type: 'add', cell: HITS, amount: 1n })
 
-type Push = Partial<DeviceBatch> & { readonly at?: number; readonly waitMs?: number }
+type Push = Partial<OfflineBatch> & { readonly at?: number; readonly waitMs?: number }
 
 /** Pushes a batch (by default an increment of 1) and returns the response or the failure code. */
-function push(machines: Machines, { at = 0, waitMs = 20, ...rest }: Push): DeviceAnswer | string {
+function push(machines: Machines, { at = 0, waitMs = 20, ...rest }: Push): OfflineBatchResult | string {
   const devices = machines.all[at]?.copy?.devices
   const usual = { device: utf8('phone'), person: 'ann', number: 1, digest: utf8('d'), attempt: 1, operations: [ADD] }
-  let answer: DeviceAnswer | string = 'no answer'
+  let answer: OfflineBatchResult | string = 'no answer'
   devices?.push({ ...usual, door: devices.door, ...rest }, Number.POSITIVE_INFINITY, (result) => {
     answer = result.ok ? result.value : result.error.code
   })
@@ -26,7 +26,7 @@ function push(machines: Machines, { at = 0, waitMs = 20, ...rest }: Push): Devic
   return answer
 }
 
-const typeOf = (answer: DeviceAnswer | string): string => (typeof answer === 'string' ? answer : answer.type)
+const typeOf = (answer: OfflineBatchResult | string): string => (typeof answer === 'string' ? answer : answer.type)
 const behind = (known: number, isWhole = true, lacking: readonly unknown[] = []) =>
   ({ type: 'behind', known, isWhole, lacking }) as const
 const hits = ({ all }: Machines): bigint => sumOf(heldAt(all[0], HITS))
@@ -78,7 +78,7 @@ test('a partitioned replica accepts new batches, and reports uncertainty about o
   const machines = begin(2, 1_000)
   const { door } = machines.all[0]?.copy?.devices ?? assert.fail()
   machines.cut(0, 1)
-  const isAlone = (answer: DeviceAnswer | string): unknown =>
+  const isAlone = (answer: OfflineBatchResult | string): unknown =>
     typeof answer !== 'string' && answer.type === 'taken' && answer.isAlone
   assert.equal(isAlone(push(machines, {})), true)
   assert.deepEqual(push(machines, { number: 3 }), behind(1, false))

@@ -12,12 +12,12 @@ import type { Failure, MemberId, Result } from '../../platform/base/index.ts'
 import { concatBytes, err, failure, latin1, ok } from '../../platform/base/index.ts'
 import type { Change, DeviceRecord, DeviceResult, Dot } from '../../protocol/wire/index.ts'
 import { decodeDeviceRecord, encodeDeviceRecord } from '../../protocol/wire/index.ts'
-import type { Arrivals } from './arrivals.ts'
-import type { Confirmations } from './confirmations.ts'
-import type { DeviceAnswer, DeviceBatch, Devices } from './device-types.ts'
+import type { ReadYourWrites } from './arrivals.ts'
+import type { WriteAcks } from './confirmations.ts'
+import type { OfflineBatchResult, OfflineBatch, OfflineClients } from './device-types.ts'
 import type { Draft, Operation } from './draft.ts'
 import type { Freshness } from './freshness.ts'
-import type { CopyState } from './state.ts'
+import type { CrdtState } from './state.ts'
 import { includes } from './vectors.ts'
 import type { Writes } from './writes.ts'
 
@@ -25,38 +25,38 @@ import type { Writes } from './writes.ts'
 const DEVICE = 4
 const YEAR_MS = 366 * 86_400_000
 /** Limit on fenced offline clients. Beyond it a new incarnation token fences all earlier requests instead. */
-const MOST_REFUSED = 100_000
+const MAX_FENCED_CLIENTS = 100_000
 
-type Others = {
+type Dependencies = {
   readonly freshness: Pick<Freshness, 'within'>
-  readonly arrivals: Pick<Arrivals, 'wait'>
-  readonly confirmations: Pick<Confirmations, 'wait'>
+  readonly arrivals: Pick<ReadYourWrites, 'wait'>
+  readonly confirmations: Pick<WriteAcks, 'wait'>
 }
 
-export function createDevices(
-  state: CopyState,
+export function createOfflineClients(
+  state: CrdtState,
   writes: Pick<Writes, 'add'>,
-  { freshness, arrivals, confirmations }: Others,
-): Devices {
+  { freshness, arrivals, confirmations }: Dependencies,
+): OfflineClients {
   const { world, peers } = state.environment
-  const newDoor = (): bigint => new DataView(world.random.bytes(8).buffer).getBigUint64(0) | 1n
-  let door = newDoor()
+  const newIncarnationToken = (): bigint => new DataView(world.random.bytes(8).buffer).getBigUint64(0) | 1n
+  let door = newIncarnationToken()
   /** Fencing: each offline client's last attempt answered with `behind`. Attempts up to it are never applied. */
-  const refused = new Map<string, number>()
+  const fenced = new Map<string, number>()
 
-  const refuse = (device: string, attempt: number): void => {
-    if (refused.size >= MOST_REFUSED) {
-      refused.clear()
-      door = newDoor()
+  const fence = (device: string, attempt: number): void => {
+    if (fenced.size >= MAX_FENCED_CLIENTS) {
+      fenced.clear()
+      door = newIncarnationToken()
     }
-    refused.set(device, Math.max(attempt, refused.get(device) ?? 0))
+    fenced.set(device, Math.max(attempt, fenced.get(device) ?? 0))
   }
-  const mayTake = (batch: DeviceBatch): boolean =>
-    batch.door === door && batch.attempt > (refused.get(latin1(batch.device)) ?? 0)
+  const mayTake = (batch: OfflineBatch): boolean =>
+    batch.door === door && batch.attempt > (fenced.get(latin1(batch.device)) ?? 0)
 
   /** Deduplicates the batch, applies it if allowed, and reports the outcome. */
-  const decide = (batch: DeviceBatch, isWhole: boolean, done: (answer: Result<DeviceAnswer>) => void): void => {
-    let answer: DeviceAnswer = { type: 'copied' }
+  const decide = (batch: OfflineBatch, isWhole: boolean, done: (answer: Result<OfflineBatchResult>) => void): void => {
+    let answer: OfflineBatchResult = { type: 'copied' }
     let record: Dot | undefined
     writes.add({
       sizeBytes: batch.operations.reduce((sum, { operation }) => sum + sizeOf(operation), batch.device.length + 256),
@@ -65,14 +65,14 @@ export function createDevices(
         answer = answerFrom(known, batch)
         record = known?.dot
         if (answer.type !== 'behind') return []
-        const isNext = !isQuestion(batch) && batch.number === (known?.number ?? 0) + 1
+        const isNext = !isStatusQuery(batch) && batch.number === (known?.number ?? 0) + 1
         const lacking = batch.operations.flatMap(({ seen }) => seen.filter((dot) => !includes(draft.vector, dot)))
         if (!isNext || lacking.length > 0 || !mayTake(batch)) {
-          refuse(latin1(batch.device), batch.attempt)
+          fence(latin1(batch.device), batch.attempt)
           answer = { ...answer, isWhole, lacking }
           return []
         }
-        const taken = take(state, draft, batch)
+        const taken = applyBatch(state, draft, batch)
         answer = { type: 'taken', results: named(taken.record), isAlone: true }
         record = taken.changes.at(-1)?.dot
         return taken.changes
@@ -87,9 +87,9 @@ export function createDevices(
    * The client is about to drop the batch, so wait for a second replica. One that has its record has all its batches.
    */
   const confirm = (
-    answer: Extract<DeviceAnswer, { readonly type: 'taken' }>,
+    answer: Extract<OfflineBatchResult, { readonly type: 'taken' }>,
     record: Dot | undefined,
-    done: (answer: Result<DeviceAnswer>) => void,
+    done: (answer: Result<OfflineBatchResult>) => void,
   ): void =>
     confirmations.wait(2, (copies) => done(ok({ ...answer, isAlone: copies < 2 && peers().length > 0 })), record)
 
@@ -121,13 +121,13 @@ function uncertain(late: readonly MemberId[]): Failure {
 const sizeOf = (operation: Operation): number =>
   128 + operation.cell.length + (operation.type === 'put' ? operation.bytes.length : 0)
 
-export function deviceCell(device: Uint8Array): Uint8Array {
+export function clientRecordKey(device: Uint8Array): Uint8Array {
   return concatBytes([new Uint8Array([DEVICE]), device])
 }
 
 function recordIn(draft: Draft, device: Uint8Array): (DeviceRecord & { readonly dot: Dot }) | undefined {
   const [last] = draft
-    .heldIn(deviceCell(device))
+    .heldIn(clientRecordKey(device))
     .map(({ dot, bytes }) => ({ dot, record: decodeDeviceRecord(bytes) }))
     .flatMap(({ dot, record }) => (record.ok ? [{ ...record.value, dot }] : []))
     .sort((a, b) => b.number - a.number)
@@ -138,15 +138,15 @@ function recordIn(draft: Draft, device: Uint8Array): (DeviceRecord & { readonly 
  * An empty batch only asks whether the client's last batch is still known. It writes nothing, because many clients may
  * poll for as long as a replica is down.
  */
-const isQuestion = ({ operations }: DeviceBatch): boolean => operations.length === 0
+const isStatusQuery = ({ operations }: OfflineBatch): boolean => operations.length === 0
 
 /** Classifies a batch as applied, not applied or a duplicate client id, from the client's stored record. */
-function answerFrom(known: DeviceRecord | undefined, batch: DeviceBatch): DeviceAnswer {
+function answerFrom(known: DeviceRecord | undefined, batch: OfflineBatch): OfflineBatchResult {
   const { person, number, digest } = batch
   if (known === undefined) return { type: 'behind', known: 0, isWhole: false, lacking: [] }
   if (known.person !== person || known.number > number) return { type: 'copied' }
   if (known.number < number) return { type: 'behind', known: known.number, isWhole: false, lacking: [] }
-  return isQuestion(batch) || latin1(known.digest) === latin1(digest)
+  return isStatusQuery(batch) || latin1(known.digest) === latin1(digest)
     ? { type: 'taken', results: named(known), isAlone: true }
     : { type: 'copied' }
 }
@@ -159,10 +159,10 @@ function named({ run, results }: DeviceRecord): readonly { readonly name?: Dot; 
 }
 
 /** Writes the batch's permitted operations and the offline client's record. */
-function take(
-  state: CopyState,
+function applyBatch(
+  state: CrdtState,
   draft: Draft,
-  { device, person, number, digest, operations }: DeviceBatch,
+  { device, person, number, digest, operations }: OfflineBatch,
 ): { readonly changes: readonly Change[]; readonly record: DeviceRecord } {
   const { run } = state
   const nowMs = state.nowMs()
@@ -181,6 +181,6 @@ function take(
   }
   const record = { person, number, digest, run, results }
   const bytes = encodeDeviceRecord(record)
-  const note = draft.write(run, { type: 'put', cell: deviceCell(device), timeMs: 0, bytes, ttlMs: YEAR_MS }, nowMs)
+  const note = draft.write(run, { type: 'put', cell: clientRecordKey(device), timeMs: 0, bytes, ttlMs: YEAR_MS }, nowMs)
   return { changes: note === undefined ? changes : [...changes, note], record }
 }

@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY, utf8 } from '../../platform/base/index.ts'
-import { cellOf } from './cells.ts'
+import { encodeEntryKey } from './cells.ts'
 import type { Machines } from './machine.testkit.ts'
 import { createMachines } from './machine.testkit.ts'
 import { drawsOf } from './random.testkit.ts'
-import { changeOf, putOf, solo, upTo } from './scene.testkit.ts'
-import type { CopyDistance } from './types.ts'
+import { changeOf, putOf, scriptedReplica, upTo } from './scene.testkit.ts'
+import type { ReplicaLag } from './types.ts'
 
-const CELL = cellOf({ type: 'counter', name: utf8('views'), map: EMPTY })
+const CELL = encodeEntryKey({ type: 'counter', name: utf8('views'), map: EMPTY })
 
 function scene(): {
   readonly machines: Machines
@@ -64,7 +64,7 @@ test('writes lost with the disk of a peer do not count as lag', () => {
 })
 
 /** Formats each replica's missing changes, and its lag and downtime in whole seconds. */
-const briefly = (copies: readonly CopyDistance[]): readonly string[] =>
+const briefly = (copies: readonly ReplicaLag[]): readonly string[] =>
   copies
     .map(({ lacks, behindMs, awayMs }) => [lacks, behindMs, awayMs])
     .map(([lacks, ...times]) =>
@@ -72,7 +72,7 @@ const briefly = (copies: readonly CopyDistance[]): readonly string[] =>
     )
 
 test('a replica reports missing changes, lag and downtime for each replica', () => {
-  const { copy, say, run, write, machines, machine, idOf } = solo(2, 1_000)
+  const { copy, say, run, write, machines, machine, idOf } = scriptedReplica(2, 1_000)
   run(5_000)
   write(putOf('a'), putOf('b'))
   run(1_000)
@@ -104,7 +104,7 @@ test('a replica reports missing changes, lag and downtime for each replica', () 
 })
 
 test('a peer not heard from since startup counts as down since then', () => {
-  const { run, machines, machine } = solo(1, 1_000)
+  const { run, machines, machine } = scriptedReplica(1, 1_000)
   run(5_000)
   machines.restart(0)
   run(2_000)
@@ -113,7 +113,7 @@ test('a peer not heard from since startup counts as down since then', () => {
 })
 
 test('measuring lag polls connected peers and waits at most a second', () => {
-  const { copy, say, got, run, machines } = solo(2, 1_000)
+  const { copy, say, got, run, machines } = scriptedReplica(2, 1_000)
   const measured: (readonly string[])[] = []
   const measure = (writes: number): void => {
     copy.measure((copies) => measured.push(briefly(copies)))

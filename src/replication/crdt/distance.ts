@@ -1,71 +1,71 @@
 /** Replication lag as seen from this replica: how many changes each replica lacks, and for how long. */
 import type { MemberId } from '../../platform/base/index.ts'
-import type { Change, Vector } from '../../protocol/wire/index.ts'
+import type { Change, VersionVector } from '../../protocol/wire/index.ts'
 import { newestOf } from './exchange.ts'
 import type { Freshness } from './freshness.ts'
-import type { CopyState } from './state.ts'
-import type { CopyDistance } from './types.ts'
-import { covers, lackingIn, union } from './vectors.ts'
+import type { CrdtState } from './state.ts'
+import type { ReplicaLag } from './types.ts'
+import { covers, countMissing, union } from './vectors.ts'
 
 /**
  * Limit on remembered peer version vectors that this replica has yet to reach. Beyond it, every second one is dropped.
  */
-const MAX_OWED = 16
+const MAX_PENDING_VECTORS = 16
 
-export interface Distances {
+export interface LagTracker {
   /** Returns the last known lag of each replica, this one first, without polling peers. */
-  known(): readonly CopyDistance[]
+  known(): readonly ReplicaLag[]
   /** Polls peers and calls back within a second with each replica's lag, this one first. */
-  measure(done: (copies: readonly CopyDistance[]) => void): void
+  measure(done: (copies: readonly ReplicaLag[]) => void): void
   /** Records a version vector reported by a peer. */
-  heard(from: MemberId, vector: Vector): void
+  heard(from: MemberId, vector: VersionVector): void
   /** Records that the peer has these changes, since it sent them. */
   sent(from: MemberId, changes: readonly Change[]): void
   onDown(peer: MemberId): void
 }
 
-type Heard = {
-  readonly vector: Vector
+type PeerProgress = {
+  readonly vector: VersionVector
   readonly atMs: number
   readonly isAway: boolean
   /** The peer's version vectors that this replica has yet to reach, oldest first, with their arrival times. */
-  readonly owed: readonly { readonly vector: Vector; readonly atMs: number }[]
+  readonly owed: readonly { readonly vector: VersionVector; readonly atMs: number }[]
 }
 
-export function createDistances(state: CopyState, freshness: Pick<Freshness, 'survey' | 'lastMs'>): Distances {
+export function createLagTracker(state: CrdtState, freshness: Pick<Freshness, 'survey' | 'lastMs'>): LagTracker {
   const { world, peers } = state.environment
-  const others = new Map<MemberId, Heard>()
+  const others = new Map<MemberId, PeerProgress>()
   const openedMs = world.clock.monotonicMs()
 
   /** Age of the oldest local change that `vector` lacks. */
-  const lackedFor = (vector: Vector, nowMs: number): number =>
+  const lackedFor = (vector: VersionVector, nowMs: number): number =>
     nowMs - (state.marks.find((mark) => !covers(vector, mark.vector))?.atMs ?? nowMs)
 
   /** Current peers only: a deleted replica may have had changes that no other can ever catch up with. */
-  const listed = (): readonly (readonly [MemberId, Heard])[] => {
+  const listed = (): readonly (readonly [MemberId, PeerProgress])[] => {
     const ids = new Set(peers())
     return Array.from(others).filter(([id]) => ids.has(id))
   }
-  const allOf = (copies: ReturnType<typeof listed>): Vector =>
-    copies.reduce((sum: Vector, [, { vector }]) => union(sum, vector), state.vector)
+  const allOf = (copies: ReturnType<typeof listed>): VersionVector =>
+    copies.reduce((sum: VersionVector, [, { vector }]) => union(sum, vector), state.vector)
 
-  const own = (copies: ReturnType<typeof listed>, nowMs: number): CopyDistance => {
-    const lacks = lackingIn(state.vector, allOf(copies))
+  const own = (copies: ReturnType<typeof listed>, nowMs: number): ReplicaLag => {
+    const lacks = countMissing(state.vector, allOf(copies))
     const since = copies.map(([id, { vector }]) =>
       covers(state.vector, vector) ? nowMs : (freshness.lastMs(id) ?? openedMs),
     )
     return { server: undefined, lacks, behindMs: lacks === 0 ? 0 : nowMs - Math.min(nowMs, ...since), awayMs: 0 }
   }
 
-  const copiesOf = (all: Vector, nowMs: number): readonly CopyDistance[] =>
+  const copiesOf = (all: VersionVector, nowMs: number): readonly ReplicaLag[] =>
     peers().map((server) => {
       const heard = others.get(server)
       if (heard === undefined) return { server, lacks: undefined, behindMs: 0, awayMs: nowMs - openedMs }
       const { vector, atMs, isAway } = heard
       const awayMs = isAway ? nowMs - atMs : 0
-      return { server, lacks: lackingIn(vector, all), behindMs: lackedFor(vector, nowMs), awayMs }
+      return { server, lacks: countMissing(vector, all), behindMs: lackedFor(vector, nowMs), awayMs }
     })
-  const isMissing = ({ vector }: { readonly vector: Vector }): boolean => !covers(state.vector, vector)
+  const isMissing = ({ vector }: { readonly vector: VersionVector }): boolean => !covers(state.vector, vector)
 
   return {
     known() {
@@ -74,7 +74,10 @@ export function createDistances(state: CopyState, freshness: Pick<Freshness, 'su
       const all = allOf(copies)
       const since = copies.flatMap(([, { owed }]) => owed.find(isMissing)?.atMs ?? [])
       const behindMs = nowMs - Math.min(nowMs, ...since)
-      return [{ server: undefined, lacks: lackingIn(state.vector, all), behindMs, awayMs: 0 }, ...copiesOf(all, nowMs)]
+      return [
+        { server: undefined, lacks: countMissing(state.vector, all), behindMs, awayMs: 0 },
+        ...copiesOf(all, nowMs),
+      ]
     },
     measure(done) {
       freshness.survey(() => {
@@ -88,7 +91,7 @@ export function createDistances(state: CopyState, freshness: Pick<Freshness, 'su
       // Drop vectors that the peer no longer covers: it may have restarted empty.
       const before = (others.get(from)?.owed ?? []).filter((one) => isMissing(one) && covers(vector, one.vector))
       const owed = isMissing({ vector }) ? [...before, { vector, atMs }] : before
-      const kept = owed.length > MAX_OWED ? owed.filter((_, place) => place % 2 === 0) : owed
+      const kept = owed.length > MAX_PENDING_VECTORS ? owed.filter((_, place) => place % 2 === 0) : owed
       others.set(from, { vector, atMs, isAway: false, owed: kept })
     },
     sent(from, changes) {

@@ -4,8 +4,8 @@
  */
 import type { Failure } from '../../platform/base/index.ts'
 import { latin1 } from '../../platform/base/index.ts'
-import type { Cell, Change, Dot, Held, Vector } from '../../protocol/wire/index.ts'
-import { changed, refusalOfAddition } from './held.ts'
+import type { CrdtEntry, Change, Dot, DottedValue, VersionVector } from '../../protocol/wire/index.ts'
+import { applyChange, checkCounterOverflow } from './held.ts'
 import { compareDots, includes, isSameDot } from './vectors.ts'
 
 /** A client's operation on one CRDT entry. */
@@ -28,14 +28,14 @@ export type Operation = {
   )
 
 /** A modified CRDT entry, with its stored values in `before`. */
-export type DraftCell = Cell & { readonly before: readonly Held[] }
+export type DraftEntry = CrdtEntry & { readonly before: readonly DottedValue[] }
 
 export interface Draft {
-  readonly vector: Vector
+  readonly vector: VersionVector
   /** The modified CRDT entries. */
-  readonly cells: ReadonlyMap<string, DraftCell>
+  readonly cells: ReadonlyMap<string, DraftEntry>
   /** The entry's values, including the draft's changes. */
-  heldIn(cell: Uint8Array): readonly Held[]
+  heldIn(cell: Uint8Array): readonly DottedValue[]
   /**
    * Applies a local operation and returns its change, or undefined for a no-op. `nowMs` is on the replica's TTL clock.
    */
@@ -49,10 +49,10 @@ export interface Draft {
   take(change: Change): 'new' | 'known' | 'gap'
 }
 
-export function createDraft(stored: (cell: Uint8Array) => readonly Held[], before: Vector): Draft {
+export function createDraft(stored: (cell: Uint8Array) => readonly DottedValue[], before: VersionVector): Draft {
   const vector = new Map(before)
-  const cells = new Map<string, DraftCell>()
-  const heldIn = (cell: Uint8Array): readonly Held[] => cells.get(latin1(cell))?.held ?? stored(cell)
+  const cells = new Map<string, DraftEntry>()
+  const heldIn = (cell: Uint8Array): readonly DottedValue[] => cells.get(latin1(cell))?.held ?? stored(cell)
 
   const take = (change: Change): 'new' | 'known' | 'gap' => {
     const { run, number } = change.dot
@@ -60,12 +60,12 @@ export function createDraft(stored: (cell: Uint8Array) => readonly Held[], befor
     if (number !== next) return number < next ? 'known' : 'gap'
     // The change may be meant for an earlier replica on this server. The values it overwrites would then arrive after
     // it and survive.
-    if (!basesOf(change).every((dot) => includes(vector, dot))) return 'gap'
+    if (!dependenciesOf(change).every((dot) => includes(vector, dot))) return 'gap'
     vector.set(run, number)
     const name = latin1(change.cell)
     const known = cells.get(name)
     const before = known?.before ?? stored(change.cell)
-    cells.set(name, { key: change.cell, before, held: changed(known?.held ?? before, change) })
+    cells.set(name, { key: change.cell, before, held: applyChange(known?.held ?? before, change) })
     return 'new'
   }
 
@@ -88,7 +88,7 @@ export function createDraft(stored: (cell: Uint8Array) => readonly Held[], befor
       const trial = createDraft(heldIn, vector)
       for (const operation of operations) {
         const held = trial.cells.get(latin1(operation.cell))?.held ?? heldIn(operation.cell)
-        const why = operation.type === 'add' ? refusalOfAddition(held, run, operation.amount) : undefined
+        const why = operation.type === 'add' ? checkCounterOverflow(held, run, operation.amount) : undefined
         if (why !== undefined) return why
         // Only later operations of the same request can depend on this one.
         if (operations.length > 1) trial.write(run, operation, nowMs)
@@ -100,7 +100,7 @@ export function createDraft(stored: (cell: Uint8Array) => readonly Held[], befor
 }
 
 /** Returns a predicate for the values that the operation overwrites, removes or increments. */
-function concerns(operation: Operation): (held: Held) => boolean {
+function concerns(operation: Operation): (held: DottedValue) => boolean {
   const { type, seen } = operation
   if (type === 'end') return ({ dot }) => isSameDot(dot, operation.dot)
   // An increment that observed no counter applies to the existing one.
@@ -109,14 +109,14 @@ function concerns(operation: Operation): (held: Held) => boolean {
 }
 
 /** A change's causal dependencies: the dots it overwrites, or the counter generation it increments. */
-function basesOf({ dot, replaces, effect }: Change): readonly Dot[] {
+function dependenciesOf({ dot, replaces, effect }: Change): readonly Dot[] {
   return effect.type === 'add' && !isSameDot(effect.life, dot) ? [effect.life] : replaces
 }
 
 function effectOf(
   operation: Operation,
   dot: Dot,
-  held: readonly Held[],
+  held: readonly DottedValue[],
   nowMs: number,
 ): Pick<Change, 'replaces' | 'effect'> {
   const replaces = held.map((one) => one.dot)
@@ -127,7 +127,7 @@ function effectOf(
       return { replaces, effect: ttlMs === undefined ? effect : { ...effect, endsMs: Math.ceil(nowMs + ttlMs) } }
     }
     case 'add':
-      return { replaces: [], effect: additionOf(operation, dot, held, nowMs) }
+      return { replaces: [], effect: incrementOf(operation, dot, held, nowMs) }
     case 'end':
     case 'remove':
       return { replaces, effect: { type: 'remove' } }
@@ -137,23 +137,23 @@ function effectOf(
 }
 
 /** Increments whose expiry times are within this fraction of the TTL share a counter generation. */
-const SHARED_PART = 1 / 8
+const TTL_SLACK_FRACTION = 1 / 8
 
 /**
  * An increment with a TTL joins only a counter generation of the same actor. That actor expires it first, so even a
  * replica that missed the increment cannot expire it early.
  */
-function additionOf(
+function incrementOf(
   { amount, ttlMs }: Extract<Operation, { type: 'add' }>,
   dot: Dot,
-  held: readonly Held[],
+  held: readonly DottedValue[],
   nowMs: number,
 ): Change['effect'] {
   if (ttlMs === undefined) {
     const [life = dot] = held.flatMap((one) => (one.endsMs === undefined ? [one.dot] : [])).sort(compareDots)
     return { type: 'add', life, amount }
   }
-  const latestMs = Math.ceil(nowMs + ttlMs * (1 + SHARED_PART))
+  const latestMs = Math.ceil(nowMs + ttlMs * (1 + TTL_SLACK_FRACTION))
   const life = held.find(
     ({ dot: { run }, endsMs = 0 }) => run === dot.run && endsMs >= nowMs + ttlMs && endsMs <= latestMs,
   )

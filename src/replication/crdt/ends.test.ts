@@ -1,13 +1,13 @@
 /** Exact expiry times, also across restarts, backpressure and replication. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { CausalMessage } from '../../protocol/wire/index.ts'
+import type { CrdtMessage } from '../../protocol/wire/index.ts'
 import { sumOf } from './held.ts'
-import { assertAtRest } from './machine.testkit.ts'
-import type { Solo } from './scene.testkit.ts'
-import { cellWith, changeOf, has, heldAt, names, putOf, register, solo, upTo } from './scene.testkit.ts'
+import { assertIdle } from './machine.testkit.ts'
+import type { ScriptedReplica } from './scene.testkit.ts'
+import { cellWith, changeOf, has, heldAt, names, putOf, register, scriptedReplica, upTo } from './scene.testkit.ts'
 
-function assertEndsIn({ machine, run }: Solo, name: string, ms: number, slackMs = 5): void {
+function assertEndsIn({ machine, run }: ScriptedReplica, name: string, ms: number, slackMs = 5): void {
   run(ms - slackMs)
   assert.ok(has(machine, name), `${name} ends early`)
   run(2 * slackMs)
@@ -15,7 +15,7 @@ function assertEndsIn({ machine, run }: Solo, name: string, ms: number, slackMs 
 }
 
 test('each value expires at its own time, regardless of other writes', () => {
-  const scene = solo(0, 1_000)
+  const scene = scriptedReplica(0, 1_000)
   for (const [name, ttlMs] of Object.entries({ last: 25_000, first: 100, kept: 200, longer: 300 }))
     scene.write(putOf(name, 1, ttlMs))
   scene.write(putOf('kept'), putOf('longer', 1, 500))
@@ -24,13 +24,13 @@ test('each value expires at its own time, regardless of other writes', () => {
   assertEndsIn(scene, 'last', 24_492)
   scene.run(1_000)
   assert.ok(has(scene.machine, 'kept'))
-  assertAtRest(scene.machine)
+  assertIdle(scene.machine)
   assert.ok(scene.machine.strain.batches < 30, 'a copy that waits for an end does little')
 })
 
 test('a restart extends a TTL by at most ten seconds and never shortens it', () => {
   for (const beforeMs of [1_000, 35_000]) {
-    const scene = solo(0, 1_000)
+    const scene = scriptedReplica(0, 1_000)
     scene.run(100_000)
     scene.write(putOf('a', 1, 60_000))
     scene.run(beforeMs)
@@ -44,12 +44,12 @@ test('a replicated value expires a second after its origin, and peers receive th
   const value = { dot: change.dot, timeMs: 1, bytes: new Uint8Array(0), shares: [], endsMs: 5_000 }
   const cells = [{ key: change.cell, held: [value] }, cellWith('b', 2)]
   const effect = { type: 'put', timeMs: 1, bytes: new Uint8Array(0), endsMs: 5_000 } as const
-  const messages: readonly CausalMessage[] = [
+  const messages: readonly CrdtMessage[] = [
     { type: 'changes', changes: [{ ...change, effect }, changeOf(2, 'b')] },
     { type: 'cells', stream: 1, sequence: 0, vector: upTo(2), cells, isLast: true },
   ]
   for (const message of messages) {
-    const scene = solo(2, 1_000)
+    const scene = scriptedReplica(2, 1_000)
     scene.say(2, { type: 'ask', vector: upTo(2) })
     scene.run(100_000)
     scene.say(1, message)
@@ -70,7 +70,7 @@ test('a replicated value expires a second after its origin, and peers receive th
 })
 
 test('an overdue value is still replicated with a TTL', () => {
-  const { write, run, copy, say, got } = solo(1, 1_000)
+  const { write, run, copy, say, got } = scriptedReplica(1, 1_000)
   write(putOf('a', 1, 10))
   copy.onLogFull(true)
   run(500)
@@ -82,7 +82,7 @@ test('an overdue value is still replicated with a TTL', () => {
 })
 
 test('mass expiry is split into log entries of bounded size', () => {
-  const scene = solo(0, 1_000)
+  const scene = scriptedReplica(0, 1_000)
   scene.write(...names(1_200).map((name) => putOf(name, 1, 100)))
   assertEndsIn(scene, 'n01199', 100)
   assert.equal(scene.machine.disk.entries.length, 1 + 3)
@@ -91,7 +91,7 @@ test('mass expiry is split into log entries of bounded size', () => {
 test('values expire within a second after disk or engine backpressure clears', () => {
   for (const isCompared of [false, true])
     for (const lack of ['disk', 'engine']) {
-      const { write, run, say, copy, machine } = solo(1, 1_000)
+      const { write, run, say, copy, machine } = scriptedReplica(1, 1_000)
       const press = (isShort: boolean): void => {
         if (lack === 'disk') copy.onLogFull(isShort)
         else machine.strain.isUnderPressure = isShort
@@ -109,7 +109,7 @@ test('values expire within a second after disk or engine backpressure clears', (
 })
 
 test('an increment outlives its TTL by at most an eighth, and those expiring together share a value', () => {
-  const { write, run, machine } = solo(0, 1_000)
+  const { write, run, machine } = scriptedReplica(0, 1_000)
   const cell = register('hits')
   write({ type: 'add', cell, amount: 1_000n, ttlMs: 60_000 })
   write({ type: 'add', cell, amount: 10_000n })

@@ -1,14 +1,14 @@
 /** Delta anti-entropy between slightly lagging replicas, with few duplicates. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { assertAtRest } from './machine.testkit.ts'
-import type { Solo } from './scene.testkit.ts'
-import { begin, changeOf, has, names, put, putOf, solo, upTo, writesOf } from './scene.testkit.ts'
+import { assertIdle } from './machine.testkit.ts'
+import type { ScriptedReplica } from './scene.testkit.ts'
+import { begin, changeOf, has, names, put, putOf, scriptedReplica, upTo, writesOf } from './scene.testkit.ts'
 
 const NOTHING = { type: 'ask', vector: new Map<bigint, number>() } as const
 const changes = (...numbers: readonly number[]) =>
   ({ type: 'changes', changes: numbers.map((number) => changeOf(number, `n${number}`)) }) as const
-const numbersAt = ({ got }: Solo, place: number): readonly (readonly number[])[] =>
+const numbersAt = ({ got }: ScriptedReplica, place: number): readonly (readonly number[])[] =>
   got(place, 'changes').map((message) => message.changes.map(({ dot }) => dot.number))
 
 test('each change reaches each replica once, at any latency', () => {
@@ -28,12 +28,12 @@ test('each change reaches each replica once, at any latency', () => {
       machines.run(3_000)
     }
     assert.deepEqual([sent, machines.all.map(writesOf)], [12, [6, 6, 6]], `${ms} ms`)
-    for (const machine of machines.all) assertAtRest(machine)
+    for (const machine of machines.all) assertIdle(machine)
   }
 })
 
 test('local writes are sent at once, only if missing, in one response per request', () => {
-  const scene = solo(1, 1_000)
+  const scene = scriptedReplica(1, 1_000)
   const { say, run, write, copy, machines } = scene
   machines.entriesAtOnce = 1e9
   write(putOf('a'))
@@ -50,7 +50,7 @@ test('local writes are sent at once, only if missing, in one response per reques
 })
 
 test('the log is read only from the position of the peer', () => {
-  const scene = solo(1, 1_000)
+  const scene = scriptedReplica(1, 1_000)
   const { say, run, write, copy, machines } = scene
   machines.entriesAtOnce = 1
   for (const name of names(700)) write(putOf(name))
@@ -64,7 +64,7 @@ test('the log is read only from the position of the peer', () => {
 })
 
 test('remote changes are relayed after a delay, including later arrivals, and never to their sender', () => {
-  const scene = solo(2, 1_000)
+  const scene = scriptedReplica(2, 1_000)
   const { say, run } = scene
   say(1, changes(1))
   run(200)
@@ -82,7 +82,7 @@ test('remote changes are relayed after a delay, including later arrivals, and ne
 })
 
 test('a replica asks the sender again once the deltas are durable, and updates other peers soon after', () => {
-  const { say, run, got, copy, machine } = solo(2, 1_000)
+  const { say, run, got, copy, machine } = scriptedReplica(2, 1_000)
   say(1, changes(1, 2))
   copy.askAgain()
   assert.deepEqual([got(1, 'ask').length, got(2, 'ask').length], [0, 1])
@@ -97,7 +97,7 @@ test('a replica asks the sender again once the deltas are durable, and updates o
 
 test('a replica backs off after a causal gap or a full disk', () => {
   for (const isFull of [false, true]) {
-    const { say, run, got, copy, machine } = solo(1, 1_000)
+    const { say, run, got, copy, machine } = scriptedReplica(1, 1_000)
     copy.onLogFull(isFull)
     say(1, changes(1, 3, 2))
     run(900)
@@ -109,29 +109,29 @@ test('a replica backs off after a causal gap or a full disk', () => {
 })
 
 test('the version vector of a peer counts only while it is connected and listed', () => {
-  const forget: readonly ((scene: Solo) => void)[] = [
+  const forget: readonly ((scene: ScriptedReplica) => void)[] = [
     ({ machines }) => machines.cut(0, 1),
     ({ machine, copy, idOf }) => {
       machine.unlisted = idOf(1)
-      copy.look()
+      copy.updatePeers()
     },
     ({ machine, copy, idOf, say }) => {
       machine.unlisted = idOf(1)
-      copy.look()
+      copy.updatePeers()
       // This comes from the deleted replica; its successor is empty.
       say(1, changes(1))
       machine.unlisted = undefined
-      copy.look()
+      copy.updatePeers()
     },
   ]
   for (const act of forget) {
-    const scene = solo(2, 1_000)
+    const scene = scriptedReplica(2, 1_000)
     const { say, run, copy, idOf } = scene
     const known = (): readonly boolean[] => [copy.hasAllOf(idOf(1)), copy.canGo([idOf(1), idOf(2)])]
     say(1, changes(1))
     assert.equal(copy.hasAllOf(idOf(1)), false)
     run(2)
-    copy.look()
+    copy.updatePeers()
     assert.deepEqual(known(), [true, true])
     act(scene)
     assert.deepEqual(known(), [false, false])
@@ -139,7 +139,7 @@ test('the version vector of a peer counts only while it is connected and listed'
 })
 
 test('a replica can be deleted once the remaining ones together have its writes', () => {
-  const { say, run, copy, idOf } = solo(2, 1_000)
+  const { say, run, copy, idOf } = scriptedReplica(2, 1_000)
   say(1, changes(1))
   say(2, { type: 'changes', changes: [changeOf(1, 'other', 8n)] })
   run(2)
@@ -150,7 +150,7 @@ test('a replica can be deleted once the remaining ones together have its writes'
 })
 
 test('a peer gets a sync request only when it is listed, connects or is reset', () => {
-  const { say, got, copy, machine, machines, idOf } = solo(1, 1_000)
+  const { say, got, copy, machine, machines, idOf } = scriptedReplica(1, 1_000)
   const asks = (act: () => void): number => {
     act()
     return got(1, 'ask').length
@@ -161,7 +161,7 @@ test('a peer gets a sync request only when it is listed, connects or is reset', 
   }
   const list = (isListed: boolean) => (): void => {
     machine.unlisted = isListed ? undefined : idOf(1)
-    copy.look()
+    copy.updatePeers()
   }
   const hear = (number: number) => (): void => say(1, { type: 'ask', vector: upTo(number) })
   const story = [list(true), hear(1), hear(2), hear(1), reconnect, list(true), list(false), reconnect, list(true)]
@@ -169,7 +169,7 @@ test('a peer gets a sync request only when it is listed, connects or is reset', 
 })
 
 test('a reconnected peer gets no response until it asks again', () => {
-  const scene = solo(1, 1_000)
+  const scene = scriptedReplica(1, 1_000)
   scene.machines.cut(0, 1)
   scene.machines.heal(0, 1)
   scene.write(putOf('a'))
@@ -181,7 +181,7 @@ test('a reconnected peer gets no response until it asks again', () => {
 })
 
 test('a peer gets the full state if the log is compacted during the read', () => {
-  const { say, run, write, got, machine } = solo(1, 1_000)
+  const { say, run, write, got, machine } = scriptedReplica(1, 1_000)
   write(putOf('a'))
   run(1_000)
   say(1, NOTHING)

@@ -3,13 +3,13 @@
  * response is durable. `answers.ts` is the responding side.
  */
 import type { MemberId } from '../../platform/base/index.ts'
-import type { Change, Vector } from '../../protocol/wire/index.ts'
-import type { Answers } from './answers.ts'
-import type { Comparisons } from './comparison.ts'
+import type { Change, VersionVector } from '../../protocol/wire/index.ts'
+import type { SyncResponder } from './answers.ts'
+import type { FullSyncSender } from './comparison.ts'
 import type { Draft } from './draft.ts'
 import type { RoundTrips } from './round-trips.ts'
-import type { CopyState } from './state.ts'
-import { later } from './state.ts'
+import type { CrdtState } from './state.ts'
+import { scheduleOnce } from './state.ts'
 import { covers, union } from './vectors.ts'
 import type { Writes } from './writes.ts'
 
@@ -23,21 +23,21 @@ const RETRY_MS = 1_000
  */
 const FORGET_MS = 15_000
 
-const NOTHING: ReadonlyMap<bigint, number> = new Map()
+const EMPTY_VECTOR: ReadonlyMap<bigint, number> = new Map()
 
-export interface Exchange {
+export interface AntiEntropy {
   /** Reconciles with the peer list: sends sync requests to new peers and drops removed ones. */
-  look(): void
+  updatePeers(): void
   /** Sends new sync requests after a full-state merge: at once on success, otherwise after a delay. */
-  compared(isAdopted: boolean): void
-  onAsk(from: MemberId, vector: Vector): void
+  onFullSyncEnd(isAdopted: boolean): void
+  onAsk(from: MemberId, vector: VersionVector): void
   /** Records that the peer acknowledged our full-state transfer, so it will send a new sync request itself. */
   onMore(from: MemberId): void
   onChanges(from: MemberId, changes: readonly Change[]): void
   onUp(peer: MemberId): void
   onDown(peer: MemberId): void
   /** Whether every listed peer has reported a version vector that covers `vector`. */
-  isKnownToAll(vector: Vector): boolean
+  isKnownToAll(vector: VersionVector): boolean
   /** Sends a sync request to every peer, including unlisted ones that have contacted this replica. */
   askAll(): void
   hasAllOf(peer: MemberId): boolean
@@ -45,24 +45,24 @@ export interface Exchange {
   isHeldBy(peers: readonly MemberId[]): boolean
 }
 
-export type ExchangeContext = {
-  readonly state: CopyState
+export type AntiEntropyContext = {
+  readonly state: CrdtState
   readonly writes: Pick<Writes, 'add'>
-  readonly answers: Answers
-  readonly comparisons: Pick<Comparisons, 'isUnheard'>
+  readonly answers: SyncResponder
+  readonly comparisons: Pick<FullSyncSender, 'isUnheard'>
   readonly roundTrips: RoundTrips
   /** Whether a full-state transfer from this peer is being merged. */
   readonly isAdopting: (from: MemberId) => boolean
 }
 
-export function createExchange(context: ExchangeContext): Exchange {
+export function createAntiEntropy(context: AntiEntropyContext): AntiEntropy {
   const { state, writes, answers, comparisons, roundTrips, isAdopting } = context
   const { world, peers, send } = state.environment
   /** Last reported version vector of each connected peer. */
-  const known = new Map<MemberId, Vector>()
+  const known = new Map<MemberId, VersionVector>()
   const asked = new Set<MemberId>()
   /** Peers whose sync request is deferred because it predates their receipt of our full-state transfer. */
-  const early = new Set<MemberId>()
+  const deferred = new Set<MemberId>()
   /** Peers whose deltas are being written to the local log. */
   const taking = new Set<MemberId>()
   /** Peers recently removed from the peer list. */
@@ -76,7 +76,7 @@ export function createExchange(context: ExchangeContext): Exchange {
       asked.add(peer)
       roundTrips.measure(peer)
     }
-    if (outcome === 'full') later(state, 'ask again', RETRY_MS, askAll)
+    if (outcome === 'full') scheduleOnce(state, 'ask again', RETRY_MS, askAll)
   }
   const askAll = (): void => {
     // A peer that sent a sync request may not be in the local catalogue yet.
@@ -89,12 +89,12 @@ export function createExchange(context: ExchangeContext): Exchange {
     gone.clear()
   }
   /** Retries the deferred sync requests of peers that still have not acknowledged our transfer. */
-  const lookAgain = (): void => {
-    for (const peer of Array.from(early)) exchange.onAsk(peer, known.get(peer) ?? NOTHING)
+  const retryDeferred = (): void => {
+    for (const peer of Array.from(deferred)) exchange.onAsk(peer, known.get(peer) ?? EMPTY_VECTOR)
   }
 
-  const exchange: Exchange = {
-    look() {
+  const exchange: AntiEntropy = {
+    updatePeers() {
       const now = new Set(peers())
       for (const peer of asked) {
         if (now.has(peer)) continue
@@ -102,7 +102,7 @@ export function createExchange(context: ExchangeContext): Exchange {
         known.delete(peer)
         gone.add(peer)
       }
-      if (gone.size > 0) later(state, 'forget', FORGET_MS, forgetGone)
+      if (gone.size > 0) scheduleOnce(state, 'forget', FORGET_MS, forgetGone)
       for (const peer of now) {
         if (asked.has(peer)) continue
         // The recorded version vector may belong to an earlier replica on the same server.
@@ -110,8 +110,8 @@ export function createExchange(context: ExchangeContext): Exchange {
         ask(peer)
       }
     },
-    compared(isAdopted) {
-      if (!isAdopted) return later(state, 'ask again', RETRY_MS, askAll)
+    onFullSyncEnd(isAdopted) {
+      if (!isAdopted) return scheduleOnce(state, 'ask again', RETRY_MS, askAll)
       askAll()
       return answers.adopted()
     },
@@ -121,16 +121,16 @@ export function createExchange(context: ExchangeContext): Exchange {
       // A new or regressed version vector means a fresh replica, which knows of no earlier request or response.
       const isNew = before === undefined || !covers(vector, before)
       if (!isNew && comparisons.isUnheard(from, vector)) {
-        early.add(from)
-        return later(state, 'look again', RETRY_MS, lookAgain)
+        deferred.add(from)
+        return scheduleOnce(state, 'look again', RETRY_MS, retryDeferred)
       }
-      early.delete(from)
+      deferred.delete(from)
       if (isNew) ask(from)
       answers.onAsk(from, vector)
     },
-    onMore: (from) => void early.delete(from),
+    onMore: (from) => void deferred.delete(from),
     onChanges(from, changes) {
-      const theirs = union(known.get(from) ?? NOTHING, newestOf(changes))
+      const theirs = union(known.get(from) ?? EMPTY_VECTOR, newestOf(changes))
       known.set(from, theirs)
       answers.onNews(from, theirs)
       taking.add(from)
@@ -153,9 +153,9 @@ export function createExchange(context: ExchangeContext): Exchange {
           taking.delete(from)
           if (state.isClosed) return
           if (hasGap) world.diagnostics.log('error', 'copy-not-understood', { from, message: 'changes are missing' })
-          if (!ok || hasGap) return later(state, 'ask again', RETRY_MS, askAll)
+          if (!ok || hasGap) return scheduleOnce(state, 'ask again', RETRY_MS, askAll)
           ask(from)
-          return later(state, 'refresh', REFRESH_MS, askAll)
+          return scheduleOnce(state, 'refresh', REFRESH_MS, askAll)
         },
       })
     },
@@ -163,7 +163,7 @@ export function createExchange(context: ExchangeContext): Exchange {
     onDown(peer) {
       known.delete(peer)
       asked.delete(peer)
-      early.delete(peer)
+      deferred.delete(peer)
       answers.onDown(peer)
     },
     askAll,
@@ -171,9 +171,9 @@ export function createExchange(context: ExchangeContext): Exchange {
       const theirs = known.get(peer)
       return theirs !== undefined && covers(state.vector, theirs)
     },
-    isKnownToAll: (vector) => peers().every((peer) => covers(known.get(peer) ?? NOTHING, vector)),
+    isKnownToAll: (vector) => peers().every((peer) => covers(known.get(peer) ?? EMPTY_VECTOR, vector)),
     isHeldBy(some) {
-      const theirs = some.reduce((all, peer) => union(all, known.get(peer) ?? NOTHING), NOTHING)
+      const theirs = some.reduce((all, peer) => union(all, known.get(peer) ?? EMPTY_VECTOR), EMPTY_VECTOR)
       return covers(theirs, state.vector)
     },
   }
@@ -181,7 +181,7 @@ export function createExchange(context: ExchangeContext): Exchange {
 }
 
 /** Returns the highest sequence number per actor. The sender of a change also has that actor's earlier writes. */
-export function newestOf(changes: readonly Change[]): Vector {
+export function newestOf(changes: readonly Change[]): VersionVector {
   const newest = new Map<bigint, number>()
   for (const { dot } of changes) newest.set(dot.run, Math.max(dot.number, newest.get(dot.run) ?? 0))
   return newest

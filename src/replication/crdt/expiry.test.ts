@@ -3,15 +3,15 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { utf8 } from '../../platform/base/index.ts'
-import { cellOf } from './cells.ts'
+import { encodeEntryKey } from './cells.ts'
 import { sumOf } from './held.ts'
 import type { Machine } from './machine.testkit.ts'
-import { assertAtRest, createMachines } from './machine.testkit.ts'
+import { assertIdle, createMachines } from './machine.testkit.ts'
 import { drawsOf, SEED } from './random.testkit.ts'
 
 const numRuns = Number(process.env['SKEIN_SEEDS'] ?? 300)
 const NONE = utf8('')
-const COUNTER = cellOf({ type: 'counter', name: utf8('hits'), map: NONE })
+const COUNTER = encodeEntryKey({ type: 'counter', name: utf8('hits'), map: NONE })
 
 type Step =
   | { readonly type: 'run'; readonly forMs: number }
@@ -74,7 +74,8 @@ function tell(history: readonly Step[], first: number, keepEntries: number): voi
     else if (step.type === 'cut' || step.type === 'heal') machines[step.type](step.at, step.other)
     else if (step.type === 'put' || step.type === 'add') {
       const { ttlMs } = step
-      const cell = step.type === 'add' ? undefined : cellOf({ type: 'register', name: utf8(`r${number}`), map: NONE })
+      const cell =
+        step.type === 'add' ? undefined : encodeEntryKey({ type: 'register', name: utf8(`r${number}`), map: NONE })
       if (cell !== undefined) cells.push(cell)
       const untilMs = machines.nowMs + ttlMs
       machines.all[step.at]?.copy?.write(
@@ -106,7 +107,7 @@ function tell(history: readonly Step[], first: number, keepEntries: number): voi
   }
   for (const machine of machines.all)
     for (const cell of [COUNTER, ...cells]) assert.equal(read(machine, cell)?.count, 0, 'a value has not ended')
-  for (const machine of machines.all) assertAtRest(machine)
+  for (const machine of machines.all) assertIdle(machine)
 }
 
 test('no value expires early, and every value expires', () => {

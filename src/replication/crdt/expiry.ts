@@ -2,15 +2,15 @@
 import { concatBytes, EMPTY, workSlice } from '../../platform/base/index.ts'
 import type { Timer } from '../../platform/world/index.ts'
 import type { Draft } from './draft.ts'
-import { followEnds, hasEnd, isOrdered, nextEnds, writeTime } from './ends.ts'
-import type { CopyState } from './state.ts'
-import { cellInterval, cellPrefixBytes, heldOf, recordKey } from './state.ts'
+import { updateExpiryIndex, hasTtl, isExpiryIndexComplete, nextExpirations, writeTime } from './ends.ts'
+import type { CrdtState } from './state.ts'
+import { entryRange, entryPrefixBytes, decodeValues, recordKey } from './state.ts'
 import type { Writes } from './writes.ts'
 
 /** Maximum expirations per log entry. */
-const MOST_AT_ONCE = 500
+const MAX_EXPIRATIONS_PER_ENTRY = 500
 /** How often the TTL clock is persisted while any value has a TTL. It resumes from there after a restart. */
-const STORE_MS = 10_000
+const PERSIST_CLOCK_MS = 10_000
 const RETRY_MS = 1_000
 const SLICE = { maxMs: 5, maxSteps: 1_000 } as const
 const ZERO: Uint8Array = new Uint8Array(1)
@@ -23,7 +23,7 @@ export interface Expiry {
   close(): void
 }
 
-export function createExpiry(state: CopyState, writes: Pick<Writes, 'add'>, isReplacing: () => boolean): Expiry {
+export function createExpiry(state: CrdtState, writes: Pick<Writes, 'add'>, isReplacing: () => boolean): Expiry {
   const { options, environment } = state
   const { world, engine } = environment
   let timer: Timer | undefined
@@ -35,40 +35,40 @@ export function createExpiry(state: CopyState, writes: Pick<Writes, 'add'>, isRe
       if (!state.isClosed && !isReplacing()) act()
     })
   }
-  const look = (): void => {
+  const scheduleNext = (): void => {
     if (state.isClosed || isBusy || isReplacing()) return
-    const [first] = nextEnds(state, 1)
+    const [first] = nextExpirations(state, 1)
     if (first === undefined) timer?.cancel()
     // Round up: a timer may fire a fraction of a millisecond early, and the value would never be seen as expired.
-    else again(Math.min(STORE_MS, Math.max(0, Math.ceil(first.endsMs - state.nowMs()))), end)
+    else again(Math.min(PERSIST_CLOCK_MS, Math.max(0, Math.ceil(first.endsMs - state.nowMs()))), end)
   }
 
   const end = (): void => {
     if (engine.underPressure) return again(RETRY_MS, end)
     engine.applyBatch(options.group, engine.appliedIndex(options.group), (writer) =>
-      writeTime(state, writer, isOrdered(state)),
+      writeTime(state, writer, isExpiryIndexComplete(state)),
     )
     const nowMs = state.nowMs()
-    const due = nextEnds(state, MOST_AT_ONCE).filter(({ endsMs }) => endsMs <= nowMs)
-    if (due.length === 0) return look()
+    const due = nextExpirations(state, MAX_EXPIRATIONS_PER_ENTRY).filter(({ endsMs }) => endsMs <= nowMs)
+    if (due.length === 0) return scheduleNext()
     isBusy = true
     return writes.add({
       sizeBytes: due.reduce((sum, { cell }) => sum + 64 + cell.length, 0),
       make: (draft) => due.flatMap(({ cell, dot }) => draft.write(state.run, { type: 'end', cell, dot }, nowMs) ?? []),
       done({ ok }) {
         isBusy = false
-        if (ok) look()
+        if (ok) scheduleNext()
         else if (!state.isClosed) again(RETRY_MS, end)
       },
     })
   }
 
   /** Rebuilds the expiry index, which a full-state merge drops, in one time slice per turn. */
-  const order = (from: Uint8Array): void => {
+  const rebuildIndex = (from: Uint8Array): void => {
     if (state.isClosed || isReplacing()) return
     isBusy = true
-    if (engine.underPressure) return again(RETRY_MS, () => order(from))
-    const cursor = engine.scan(recordKey(options, 'cell', from), cellInterval(options).end)
+    if (engine.underPressure) return again(RETRY_MS, () => rebuildIndex(from))
+    const cursor = engine.scan(recordKey(options, 'cell', from), entryRange(options).end)
     let last = from
     let isOver = false
     engine.applyBatch(options.group, engine.appliedIndex(options.group), (writer) => {
@@ -77,28 +77,28 @@ export function createExpiry(state: CopyState, writes: Pick<Writes, 'add'>, isRe
         SLICE,
         () => {
           if (!cursor.next()) return true
-          last = cursor.key.slice(cellPrefixBytes(options))
-          followEnds(state, writer, { key: last, before: [], held: heldOf(cursor.value) })
+          last = cursor.key.slice(entryPrefixBytes(options))
+          updateExpiryIndex(state, writer, { key: last, before: [], held: decodeValues(cursor.value) })
           return false
         },
       )
       if (isOver) writeTime(state, writer, true)
     })
     cursor.close()
-    if (!isOver) return world.endOfTurn(() => order(concatBytes([last, ZERO])))
+    if (!isOver) return world.endOfTurn(() => rebuildIndex(concatBytes([last, ZERO])))
     isBusy = false
-    return look()
+    return scheduleNext()
   }
 
   const begin = (): void => {
     isBusy = false
-    if (isOrdered(state)) look()
-    else order(EMPTY)
+    if (isExpiryIndexComplete(state)) scheduleNext()
+    else rebuildIndex(EMPTY)
   }
   begin()
   return {
     stored({ cells }) {
-      for (const { held } of cells.values()) if (held.some(hasEnd)) return look()
+      for (const { held } of cells.values()) if (held.some(hasTtl)) return scheduleNext()
     },
     replaced: begin,
     close: () => timer?.cancel(),

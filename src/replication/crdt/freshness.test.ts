@@ -5,16 +5,16 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { utf8 } from '../../platform/base/index.ts'
-import type { Vector } from '../../protocol/wire/index.ts'
-import { cellOf } from './cells.ts'
+import type { VersionVector } from '../../protocol/wire/index.ts'
+import { encodeEntryKey } from './cells.ts'
 import type { Machine } from './machine.testkit.ts'
 import { createMachines } from './machine.testkit.ts'
 import { drawsOf, SEED } from './random.testkit.ts'
-import { changeOf, solo, upTo } from './scene.testkit.ts'
+import { changeOf, scriptedReplica, upTo } from './scene.testkit.ts'
 import { covers } from './vectors.ts'
 
 const numRuns = Number(process.env['SKEIN_SEEDS'] ?? 500)
-const CELL = cellOf({ type: 'counter', name: utf8('views'), map: utf8('') })
+const CELL = encodeEntryKey({ type: 'counter', name: utf8('views'), map: utf8('') })
 
 type Step =
   | { readonly type: 'run'; readonly forMs: number }
@@ -43,7 +43,7 @@ type Counts = { fresh: number; stale: number }
 function tell(history: readonly Step[], first: number, keepEntries: number, counts: Counts): void {
   const machines = createMachines(3, keepEntries, drawsOf(first), () => undefined)
   /** Each machine's version vector when it acknowledged a write. */
-  let acknowledged: { readonly atMs: number; readonly at: number; readonly vector: Vector }[] = []
+  let acknowledged: { readonly atMs: number; readonly at: number; readonly vector: VersionVector }[] = []
   const read = (machine: Machine, ms: number): void => {
     const { copy, life } = machine
     const sinceMs = machines.nowMs - ms
@@ -101,7 +101,7 @@ test('a replica that claims freshness has every earlier acknowledged write', () 
 })
 
 test('reads share one probe per peer, and a later read needs a new one', () => {
-  const { copy, say, got, run, machine } = solo(1, 1_000)
+  const { copy, say, got, run, machine } = scriptedReplica(1, 1_000)
   const fresh: number[] = []
   const read = (ms: number): void => copy.within(ms, (late) => void (late.length === 0 && fresh.push(ms)))
   const questions = (): readonly number[] => got(1, 'what').map(({ number }) => number)
@@ -127,7 +127,7 @@ test('reads share one probe per peer, and a later read needs a new one', () => {
 })
 
 test('a read reports a silent peer after a second, and a disconnected one at once', () => {
-  const { copy, say, got, run, machines, idOf } = solo(2, 1_000)
+  const { copy, say, got, run, machines, idOf } = scriptedReplica(2, 1_000)
   const late: unknown[] = []
   const read = (): void => copy.within(0, (some) => void late.push(some))
   const answer = (place: number, writes = 0): void =>

@@ -6,13 +6,13 @@
  * the local clock is used; (3) at most one probe per peer is in flight, however many reads wait.
  */
 import type { MemberId } from '../../platform/base/index.ts'
-import type { Vector } from '../../protocol/wire/index.ts'
+import type { VersionVector } from '../../protocol/wire/index.ts'
 import type { Timer } from '../../platform/world/index.ts'
-import type { CopyState } from './state.ts'
+import type { CrdtState } from './state.ts'
 import { covers } from './vectors.ts'
 
 /** How long a read waits for peers' version vectors and the writes they cover. */
-const PATIENCE_MS = 1_000
+const PROBE_TIMEOUT_MS = 1_000
 
 export interface Freshness {
   /**
@@ -26,7 +26,7 @@ export interface Freshness {
    * Latest time as of which this replica is known to have all of the peer's writes. Undefined if none since it opened.
    */
   lastMs(peer: MemberId): number | undefined
-  onHave(from: MemberId, number: number, vector: Vector): void
+  onHave(from: MemberId, number: number, vector: VersionVector): void
   /** Rechecks waiting reads. Call after storing changes. */
   stored(): void
   onDown(peer: MemberId): void
@@ -39,7 +39,7 @@ type Peer = {
   /** The probe in flight. */
   asked: { readonly number: number; readonly atMs: number } | undefined
   /** A probed version vector that this replica does not cover yet. */
-  owed: { readonly vector: Vector; readonly atMs: number } | undefined
+  owed: { readonly vector: VersionVector; readonly atMs: number } | undefined
 }
 
 /** `isPatient`: keep waiting for the connected peers even if another is disconnected. */
@@ -50,7 +50,7 @@ type Waiting = {
   readonly timer: Timer
 }
 
-export function createFreshness(state: CopyState): Freshness {
+export function createFreshness(state: CrdtState): Freshness {
   const { world, peers, send } = state.environment
   const known = new Map<MemberId, Peer>()
   const waiting = new Set<Waiting>()
@@ -69,7 +69,7 @@ export function createFreshness(state: CopyState): Freshness {
     const peer = peerOf(id)
     const atMs = world.clock.monotonicMs()
     // The peer drops its reply if its send buffer is full, so a probe is repeated after a timeout.
-    const isAsked = peer.asked !== undefined && atMs < peer.asked.atMs + PATIENCE_MS
+    const isAsked = peer.asked !== undefined && atMs < peer.asked.atMs + PROBE_TIMEOUT_MS
     if (isAsked || peer.owed !== undefined) return true
     const number = ++numbers
     const outcome = send(id, { type: 'what', number })
@@ -95,7 +95,7 @@ export function createFreshness(state: CopyState): Freshness {
   const wait = (ms: number, isPatient: boolean, done: Waiting['done']): void => {
     const sinceMs = world.clock.monotonicMs() - ms
     if (lateSince(sinceMs).length === 0) return done([])
-    const timer = world.clock.setTimer(PATIENCE_MS, () => settle(one, lateSince(sinceMs)))
+    const timer = world.clock.setTimer(PROBE_TIMEOUT_MS, () => settle(one, lateSince(sinceMs)))
     const one: Waiting = { isPatient, sinceMs, done, timer }
     waiting.add(one)
     return look(one)

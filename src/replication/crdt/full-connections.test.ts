@@ -2,14 +2,14 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { utf8 } from '../../platform/base/index.ts'
-import { cellOf } from './cells.ts'
+import { encodeEntryKey } from './cells.ts'
 import type { Machine, Machines } from './machine.testkit.ts'
 import { createMachines } from './machine.testkit.ts'
 import { drawsOf } from './random.testkit.ts'
-import type { CausalCopy } from './types.ts'
+import type { CrdtReplica } from './types.ts'
 import { covers } from './vectors.ts'
 
-const CELL = cellOf({ type: 'counter', name: utf8('views'), map: utf8('') })
+const CELL = encodeEntryKey({ type: 'counter', name: utf8('views'), map: utf8('') })
 const LINKS = [
   [0, 1],
   [0, 2],
@@ -22,7 +22,7 @@ function start(): Machines {
   return machines
 }
 
-const copyAt = (machines: Machines, place: number): CausalCopy => (machines.all[place] as Machine).copy as CausalCopy
+const copyAt = (machines: Machines, place: number): CrdtReplica => (machines.all[place] as Machine).copy as CrdtReplica
 
 /** Writes on this replica and records `ok` or the failure code. */
 function write(machines: Machines, place: number, answers: string[] = []): void {
@@ -77,7 +77,7 @@ test('a full-state transfer resumes as soon as its connection drains', () => {
   machines.run(1_000)
   machines.cut(0, 1)
   for (let i = 0; i < 24; i++) {
-    const cell = cellOf({ type: 'register', name: utf8(`r${i}`), map: utf8('') })
+    const cell = encodeEntryKey({ type: 'register', name: utf8(`r${i}`), map: utf8('') })
     copyAt(machines, i % 2).write([{ type: 'put', cell, timeMs: i, bytes: new Uint8Array(20_000) }], () => undefined)
     machines.run(100)
   }
@@ -89,7 +89,7 @@ test('a full-state transfer resumes as soon as its connection drains', () => {
   machines.fill(0, 1, false)
   machines.run(100)
   assert.ok(areEqual(machines))
-  assert.ok(machines.all.some(({ compared }) => compared > 0))
+  assert.ok(machines.all.some(({ fullSyncs: compared }) => compared > 0))
 })
 
 test('acknowledgements count the replicas that have a write, without needless waiting', () => {

@@ -1,5 +1,5 @@
 /** Estimates how changes affect a replica's size on disk. */
-import type { Held } from '../../protocol/wire/index.ts'
+import type { DottedValue } from '../../protocol/wire/index.ts'
 import type { Draft } from './draft.ts'
 
 /** Approximate storage overhead per value, and per actor's subtotal in a counter. */
@@ -14,7 +14,7 @@ export function growthOf({ cells }: Pick<Draft, 'cells'>): number {
 }
 
 /** Estimated stored size of a CRDT entry. An empty entry is not stored. */
-function bytesOf(key: Uint8Array, held: readonly Held[]): number {
+function bytesOf(key: Uint8Array, held: readonly DottedValue[]): number {
   let sizeBytes = held.length === 0 ? 0 : key.length
   for (const { bytes, shares } of held) sizeBytes += VALUE_BYTES + bytes.length + SHARE_BYTES * shares.length
   return sizeBytes

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { utf8 } from '../../platform/base/index.ts'
-import type { Held } from '../../protocol/wire/index.ts'
+import type { DottedValue } from '../../protocol/wire/index.ts'
 import { createDraft } from './draft.ts'
 import { sumOf } from './held.ts'
 
@@ -11,7 +11,7 @@ const cell = utf8('c')
 const add = (amount: bigint) => ({ type: 'add', cell, amount }) as const
 
 /** A counter with these per-actor subtotals. */
-const counter = (...sums: readonly bigint[]): readonly Held[] => [
+const counter = (...sums: readonly bigint[]): readonly DottedValue[] => [
   {
     dot: { run: 1n, number: 1 },
     timeMs: 0,
@@ -21,7 +21,7 @@ const counter = (...sums: readonly bigint[]): readonly Held[] => [
 ]
 
 /** Whether actor 1 may apply these operations. */
-const takes = (held: readonly Held[], ...operations: Parameters<ReturnType<typeof createDraft>['refusal']>[1]) =>
+const takes = (held: readonly DottedValue[], ...operations: Parameters<ReturnType<typeof createDraft>['refusal']>[1]) =>
   createDraft(() => held, new Map([[1n, 1]])).refusal(1n, operations, 0) === undefined
 
 test('increments are accepted up to the int64 limit and rejected beyond it', () => {

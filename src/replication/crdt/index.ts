@@ -12,12 +12,12 @@
  * Sources: Bieniusa et al., "An Optimized Conflict-free Replicated Set" (2012); Almeida et al., "Delta State Replicated
  * Data Types" (2018); Preguiça et al., "Dotted Version Vectors" (2010).
  */
-export { openCopy } from './copy.ts'
-export type { CellType, ValueName } from './cells.ts'
-export { cellOf, elementsOf, MAX_CELL_BYTES, placeOfCell, prefixesOf } from './cells.ts'
-export type { DeviceAnswer, DeviceOperation } from './device-types.ts'
+export { openCrdtReplica } from './copy.ts'
+export type { CrdtType, ValueName } from './cells.ts'
+export { encodeEntryKey, setElementRange, MAX_ENTRY_KEY_BYTES, decodeEntryKey, prefixesOf } from './cells.ts'
+export type { OfflineBatchResult, OfflineOperation } from './device-types.ts'
 export type { Operation } from './draft.ts'
-export { shownFirst, sumOf } from './held.ts'
+export { latestFirst, sumOf } from './held.ts'
 export { readVector } from './state.ts'
-export type { CausalCopy, CopyDistance } from './types.ts'
-export type { Watching, WatchNews, WatchSpec } from './watch-types.ts'
+export type { CrdtReplica, ReplicaLag } from './types.ts'
+export type { Watching, WatchUpdate, WatchSpec } from './watch-types.ts'

@@ -4,10 +4,10 @@ import { test } from 'node:test'
 import { logIndex } from '../../platform/base/index.ts'
 import type { EngineWriter } from '../../storage/engine/index.ts'
 import { createDraft } from './draft.ts'
-import { cutLog } from './log-cuts.ts'
+import { compactLog } from './log-cuts.ts'
 import { OPTIONS } from './machine.testkit.ts'
-import { has, putOf, solo } from './scene.testkit.ts'
-import type { CopyState } from './state.ts'
+import { has, putOf, scriptedReplica } from './scene.testkit.ts'
+import type { CrdtState } from './state.ts'
 import { store } from './writes.ts'
 
 const MIB = 1_048_576
@@ -24,13 +24,13 @@ function keptOf(count: number, sizeBytes: number, keepEntries: number): { kept: 
     log: { compact: (_group: unknown, { index }: { index: number }) => cuts.push(index) },
   }
   const counts = { lastIndex: 0, writtenBytes: 0, cutBytes: 0, marks: [], floor: { index: 0, vector: new Map() } }
-  const state = { options: { ...OPTIONS, keepEntries }, environment, ...counts } as unknown as CopyState
+  const state = { options: { ...OPTIONS, keepEntries }, environment, ...counts } as unknown as CrdtState
   const draft = createDraft(() => [], new Map())
   for (let index = 1; index <= count; index++) {
     state.lastIndex = logIndex(index)
     store(state, draft, state.lastIndex, sizeBytes)
     assert.ok(state.marks.length <= 512, 'the memory for marks is bounded')
-    cutLog(state, Number.POSITIVE_INFINITY, () => true)
+    compactLog(state, Number.POSITIVE_INFINITY, () => true)
     kept.push(index - (cuts.at(-1) ?? 0))
   }
   return { kept, cuts: cuts.length - 1 }
@@ -51,7 +51,7 @@ test('the log retains about 64 MiB of large entries, regardless of keepEntries',
 
 test('entries from before a restart are compacted once all peers have them or there are too many', () => {
   for (const peersHaveThem of [true, false]) {
-    const { write, run, machine, machines, idOf } = solo(2, 10)
+    const { write, run, machine, machines, idOf } = scriptedReplica(2, 10)
     for (let i = 0; i < 8; i++) write(putOf('a'))
     run(1_000)
     machines.restart(0)
@@ -70,7 +70,7 @@ test('entries from before a restart are compacted once all peers have them or th
 })
 
 test('a replica whose log does not match its state warns and continues from the state', () => {
-  const { write, run, machine, machines, got, idOf } = solo(1, 10)
+  const { write, run, machine, machines, got, idOf } = scriptedReplica(1, 10)
   write(putOf('a'))
   run(1_000)
   machines.restart(0, () => ({ base: undefined, entries: [] }))
@@ -80,7 +80,7 @@ test('a replica whose log does not match its state warns and continues from the 
 })
 
 test('with frequent restarts and a peer down, the log stays within twice keepEntries', () => {
-  const { run, machine, machines } = solo(1, 10)
+  const { run, machine, machines } = scriptedReplica(1, 10)
   for (let start = 0; start < 30; start++) {
     machine.copy?.write([putOf('a')], () => undefined)
     run(100)

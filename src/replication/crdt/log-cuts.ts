@@ -1,26 +1,30 @@
 /** Log compaction for CRDT replicas. The log serves slightly lagging peers; others need a full-state transfer. */
 import { EMPTY } from '../../platform/base/index.ts'
-import type { Vector } from '../../protocol/wire/index.ts'
-import type { CopyState, LogMark } from './state.ts'
+import type { VersionVector } from '../../protocol/wire/index.ts'
+import type { CrdtState, LogMark } from './state.ts'
 import { encodeFloor, recordKey } from './state.ts'
 import { TERM } from './writes.ts'
 
 /** Size limit of the retained log, regardless of `keepEntries`. */
 const MAX_KEPT_BYTES = 67_108_864
 /** Compact only when at least this fraction of the retention limit can be dropped. */
-const LEAST_PART = 1 / 8
+const MIN_COMPACTION_FRACTION = 1 / 8
 
 /**
  * Compacts the log if worthwhile, retaining entries after `neededFrom`. Call when the engine's durable index advances.
  * `isKnownToAll` says whether all peers cover a version vector.
  */
-export function cutLog(state: CopyState, neededFrom: number, isKnownToAll: (vector: Vector) => boolean): void {
+export function compactLog(
+  state: CrdtState,
+  neededFrom: number,
+  isKnownToAll: (vector: VersionVector) => boolean,
+): void {
   const { options, environment, marks, floor } = state
   const { log, engine } = environment
   const { group } = options
   const limit = Math.min(engine.durableIndex(group), neededFrom)
   const able = marks.filter((mark) => floor.index < mark.index && mark.index <= limit)
-  const place = dueIn(state, able) ?? leftOver(state, able, isKnownToAll)
+  const place = retentionPoint(state, able) ?? recoveredLogPoint(state, able, isKnownToAll)
   if (place === undefined) return
   const { index, vector, writtenBytes } = place
   state.floor = { index, vector }
@@ -34,26 +38,26 @@ export function cutLog(state: CopyState, neededFrom: number, isKnownToAll: (vect
 }
 
 /** Returns the latest mark outside the retention limits, if compacting up to it frees enough. */
-function dueIn(
-  { options: { keepEntries }, lastIndex, floor, writtenBytes, cutBytes }: CopyState,
+function retentionPoint(
+  { options: { keepEntries }, lastIndex, floor, writtenBytes, cutBytes }: CrdtState,
   able: readonly LogMark[],
 ): LogMark | undefined {
   const place = able.findLast(
     (mark) => mark.index <= lastIndex - keepEntries || writtenBytes - mark.writtenBytes > MAX_KEPT_BYTES,
   )
   if (place === undefined) return undefined
-  const isLong = place.index - floor.index >= Math.max(1, keepEntries * LEAST_PART)
-  return isLong || place.writtenBytes - cutBytes >= MAX_KEPT_BYTES * LEAST_PART ? place : undefined
+  const isLong = place.index - floor.index >= Math.max(1, keepEntries * MIN_COMPACTION_FRACTION)
+  return isLong || place.writtenBytes - cutBytes >= MAX_KEPT_BYTES * MIN_COMPACTION_FRACTION ? place : undefined
 }
 
 /**
  * Finds a compaction point for entries from earlier incarnations, which have no marks. Otherwise a server that restarts
  * often would never compact its log.
  */
-function leftOver(
-  { options: { keepEntries }, lastIndex, floor }: CopyState,
+function recoveredLogPoint(
+  { options: { keepEntries }, lastIndex, floor }: CrdtState,
   [first]: readonly LogMark[],
-  isKnownToAll: (vector: Vector) => boolean,
+  isKnownToAll: (vector: VersionVector) => boolean,
 ): LogMark | undefined {
   if (first === undefined) return undefined
   const isOfEarlierRuns = first.writtenBytes === 0 && isKnownToAll(first.vector)

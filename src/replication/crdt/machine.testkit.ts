@@ -8,15 +8,15 @@ import { EMPTY, err, failure, groupId, logIndex, memberId, ok, term } from '../.
 import type { Engine } from '../../storage/engine/index.ts'
 import { openMemoryEngine } from '../../storage/engine/index.ts'
 import type { LogEntry, RecoveredGroup, WriteAheadLog } from '../../storage/wal/index.ts'
-import type { CausalMessage } from '../../protocol/wire/index.ts'
+import type { CrdtMessage } from '../../protocol/wire/index.ts'
 import type { Timer, World } from '../../platform/world/index.ts'
-import { openCopy } from './copy.ts'
+import { openCrdtReplica } from './copy.ts'
 import type { Strain } from './strained-engine.testkit.ts'
 import { noStrain, strained } from './strained-engine.testkit.ts'
-import type { CausalCopy, CopyOptions } from './types.ts'
+import type { CrdtReplica, CrdtReplicaOptions } from './types.ts'
 
 const GROUP: GroupId = groupId(9)
-export const OPTIONS: Omit<CopyOptions, 'keepEntries'> = {
+export const OPTIONS: Omit<CrdtReplicaOptions, 'keepEntries'> = {
   group: GROUP,
   interval: { start: new Uint8Array([16, 0, 9]), end: new Uint8Array([16, 0, 10]) },
 }
@@ -28,11 +28,11 @@ type Disk = { base: Base | undefined; entries: readonly LogEntry[]; files: Reado
 export type Machine = {
   readonly id: MemberId
   readonly disk: Disk
-  copy: CausalCopy | undefined
+  copy: CrdtReplica | undefined
   engine: Engine | undefined
   life: number
   /** Number of full-state merges. */
-  compared: number
+  fullSyncs: number
   /** A peer missing from this machine's catalogue. */
   unlisted: MemberId | undefined
   strain: Strain
@@ -44,7 +44,7 @@ export type Machine = {
   readonly complaints: string[]
 }
 
-export type Sent = { readonly from: MemberId; readonly to: MemberId; readonly message: CausalMessage }
+export type Sent = { readonly from: MemberId; readonly to: MemberId; readonly message: CrdtMessage }
 
 export interface Machines {
   readonly all: readonly Machine[]
@@ -75,13 +75,13 @@ export interface Machines {
 type Task = { readonly atMs: number; readonly order: number; readonly run: () => void }
 
 /** Asserts that an idle replica holds no engine resources and has no pending timers. */
-export function assertAtRest({ id, strain, timers }: Machine): void {
+export function assertIdle({ id, strain, timers }: Machine): void {
   assert.deepEqual([...strain.open.values()], [], `what copy ${id} holds open`)
   assert.equal(timers.size, 0, `the timers of copy ${id}`)
 }
 
 /** Wraps a clock to track its pending timers in `timers`. */
-export function listing(clock: World['clock'], timers: Set<Timer>): World['clock'] {
+export function trackTimers(clock: World['clock'], timers: Set<Timer>): World['clock'] {
   return {
     ...clock,
     setTimer(delayMs, callback) {
@@ -136,7 +136,7 @@ export function createMachines(
       diagnostics: {
         enabled: () => false,
         log(level, event) {
-          if (event === 'copy-compared') machine.compared++
+          if (event === 'copy-compared') machine.fullSyncs++
           if (level === 'warn' || level === 'error') machine.complaints.push(event)
         },
       },
@@ -198,7 +198,7 @@ export function createMachines(
       configEntries: [],
     }
 
-  const send = (from: Machine, to: MemberId, message: CausalMessage): 'sent' | 'full' | 'down' => {
+  const send = (from: Machine, to: MemberId, message: CrdtMessage): 'sent' | 'full' | 'down' => {
     if (cuts.has(linkOf(from.id, to))) return 'down'
     if (full.has(linkOf(from.id, to))) return 'full'
     const target = all.find(({ id }) => id === to) as Machine
@@ -221,15 +221,15 @@ export function createMachines(
       machine.strain = noStrain()
       machine.timers.clear()
       const environment = {
-        world: { ...world, clock: listing(world.clock, machine.timers) },
+        world: { ...world, clock: trackTimers(world.clock, machine.timers) },
         engine: strained(engine.value, machine.strain),
         log: logOf(machine, world),
         recovered: recovered(machine.disk),
         peers: () => all.flatMap(({ id }) => (id === machine.id || id === machine.unlisted ? [] : [id])),
-        send: (to: MemberId, message: CausalMessage) => send(machine, to, message),
+        send: (to: MemberId, message: CrdtMessage) => send(machine, to, message),
         onStall: (sinceMs: number | undefined) => void machine.stalls.push(sinceMs),
       }
-      openCopy({ ...OPTIONS, keepEntries }, environment, (copy) => (machine.copy = copy))
+      openCrdtReplica({ ...OPTIONS, keepEntries }, environment, (copy) => (machine.copy = copy))
     })
   }
 
@@ -245,7 +245,7 @@ export function createMachines(
     copy: undefined,
     engine: undefined,
     life: 0,
-    compared: 0,
+    fullSyncs: 0,
     unlisted: undefined,
     strain: noStrain(),
     stalls: [],

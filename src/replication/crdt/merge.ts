@@ -5,28 +5,28 @@
 import type { LogIndex, MemberId } from '../../platform/base/index.ts'
 import { compareBytes } from '../../platform/base/index.ts'
 import type { EngineCursor, EngineRestore, EngineSnapshot } from '../../storage/engine/index.ts'
-import type { CausalMessage, Cell, Held, Vector } from '../../protocol/wire/index.ts'
-import { encodeHeld, encodeVector } from '../../protocol/wire/index.ts'
-import { hasEnd } from './ends.ts'
-import { joined } from './held.ts'
-import type { CopyState, Mark } from './state.ts'
-import { cellInterval, cellPrefixBytes, encodeFloor, heldOf, readVector, recordKey } from './state.ts'
+import type { CrdtMessage, CrdtEntry, DottedValue, VersionVector } from '../../protocol/wire/index.ts'
+import { encodeDottedValues, encodeVector } from '../../protocol/wire/index.ts'
+import { hasTtl } from './ends.ts'
+import { joinValues } from './held.ts'
+import type { CrdtState, Mark } from './state.ts'
+import { entryRange, entryPrefixBytes, encodeFloor, decodeValues, readVector, recordKey } from './state.ts'
 import { union } from './vectors.ts'
 
-export type CellsMessage = Extract<CausalMessage, { type: 'cells' }>
+export type CellsMessage = Extract<CrdtMessage, { type: 'cells' }>
 
 export type Merge = {
   readonly from: MemberId
   readonly stream: number
   /** Local snapshot from the start of the merge, with its version vector and applied index. */
   readonly own: EngineSnapshot
-  readonly ownVector: Vector
+  readonly ownVector: VersionVector
   readonly index: LogIndex
   readonly cursor: EngineCursor
   /** The next local CRDT entry to merge; undefined after the last. */
-  ownCell: Cell | undefined
-  readonly theirs: Vector
-  readonly vector: Vector
+  ownCell: CrdtEntry | undefined
+  readonly theirs: VersionVector
+  readonly vector: VersionVector
   /** Stages the merged state until it is installed. */
   readonly restore: EngineRestore
   readonly inbox: CellsMessage[]
@@ -43,7 +43,7 @@ export type Merge = {
 
 /** Starts a merge. Returns undefined if the engine cannot open a snapshot or a restore. */
 export function beginMerge(
-  state: CopyState,
+  state: CrdtState,
   from: MemberId,
   { stream, vector: theirs }: CellsMessage,
 ): Merge | undefined {
@@ -56,7 +56,7 @@ export function beginMerge(
     return undefined
   }
   const own = opened.value
-  const { start, end } = cellInterval(options)
+  const { start, end } = entryRange(options)
   const ownVector = readVector(own.reader, options)
   const merge: Merge = {
     from,
@@ -92,15 +92,15 @@ export function endMerge({ cursor, own }: Merge): void {
  * Returns the log floor after a merge. Merged changes are not in the log, so only peers that already cover `theirs` can
  * catch up from it.
  */
-export function floorWith({ floor }: CopyState, theirs: Vector): Mark {
+export function floorWith({ floor }: CrdtState, theirs: VersionVector): Mark {
   return { index: floor.index, vector: union(floor.vector, theirs) }
 }
 
 /** Advances the cursor over the local CRDT entries. */
-function step({ options }: CopyState, merge: Merge): void {
+function step({ options }: CrdtState, merge: Merge): void {
   const { cursor } = merge
   merge.ownCell = cursor.next()
-    ? { key: cursor.key.slice(cellPrefixBytes(options)), held: heldOf(cursor.value) }
+    ? { key: cursor.key.slice(entryPrefixBytes(options)), held: decodeValues(cursor.value) }
     : undefined
 }
 
@@ -108,7 +108,7 @@ function step({ options }: CopyState, merge: Merge): void {
  * Merges one CRDT entry. Returns `on` (continue), `empty` (wait for the next message), `full` (wait for the engine to
  * drain), `whole` (done) or `disorder` (the peer's keys are out of order).
  */
-export function mergeOne(state: CopyState, merge: Merge): 'on' | 'empty' | 'full' | 'whole' | 'disorder' {
+export function mergeOne(state: CrdtState, merge: Merge): 'on' | 'empty' | 'full' | 'whole' | 'disorder' {
   const { inbox, ownCell } = merge
   const [message] = inbox
   if (message === undefined) return 'empty'
@@ -125,7 +125,7 @@ export function mergeOne(state: CopyState, merge: Merge): 'on' | 'empty' | 'full
     inbox.shift()
     return 'whole'
   }
-  const held = joined(
+  const held = joinValues(
     { held: order <= 0 ? (ownCell?.held ?? []) : [], vector: merge.ownVector },
     { held: order >= 0 ? (theirs?.held ?? []) : [], vector: message.vector },
   )
@@ -134,10 +134,15 @@ export function mergeOne(state: CopyState, merge: Merge): 'on' | 'empty' | 'full
   return add(state, merge, key, held)
 }
 
-function add({ options }: CopyState, merge: Merge, key: Uint8Array, held: readonly Held[]): 'on' | 'full' | 'disorder' {
+function add(
+  { options }: CrdtState,
+  merge: Merge,
+  key: Uint8Array,
+  held: readonly DottedValue[],
+): 'on' | 'full' | 'disorder' {
   if (merge.lastKey !== undefined && compareBytes(merge.lastKey, key) >= 0) return 'disorder'
   merge.lastKey = key
-  merge.hasEnds ||= held.some(hasEnd)
-  const hasRoom = held.length === 0 || merge.restore.add(recordKey(options, 'cell', key), encodeHeld(held))
+  merge.hasEnds ||= held.some(hasTtl)
+  const hasRoom = held.length === 0 || merge.restore.add(recordKey(options, 'cell', key), encodeDottedValues(held))
   return hasRoom ? 'on' : 'full'
 }

@@ -6,25 +6,25 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { text, utf8 } from '../../platform/base/index.ts'
-import type { Dot, Held, Vector } from '../../protocol/wire/index.ts'
+import type { Dot, DottedValue, VersionVector } from '../../protocol/wire/index.ts'
 import { decodeChanges } from '../../protocol/wire/index.ts'
-import type { CellType } from './cells.ts'
-import { cellOf } from './cells.ts'
+import type { CrdtType } from './cells.ts'
+import { encodeEntryKey } from './cells.ts'
 import type { Operation } from './draft.ts'
 import { createDraft } from './draft.ts'
 import { sumOf } from './held.ts'
 import type { Machine, Machines } from './machine.testkit.ts'
-import { assertAtRest, createMachines } from './machine.testkit.ts'
+import { assertIdle, createMachines } from './machine.testkit.ts'
 import { drawsOf, SEED } from './random.testkit.ts'
 import { createModel } from './model.testkit.ts'
 import { includes } from './vectors.ts'
 
 const numRuns = Number(process.env['SKEIN_SEEDS'] ?? 500)
 
-const place = (type: CellType, name: string): Uint8Array => cellOf({ type, name: utf8(name), map: utf8('') })
+const place = (type: CrdtType, name: string): Uint8Array => encodeEntryKey({ type, name: utf8(name), map: utf8('') })
 const CELLS: readonly Uint8Array[] = [
   place('register', 'r'),
-  cellOf({ type: 'set', name: utf8('s'), map: utf8('') }, utf8('a')),
+  encodeEntryKey({ type: 'set', name: utf8('s'), map: utf8('') }, utf8('a')),
   place('counter', 'c'),
 ]
 const COUNTER = CELLS[2]
@@ -66,13 +66,13 @@ function operationOf(cell: Uint8Array, isRemoval: boolean, number: number): Oper
 }
 
 /** Undefined while reads wait for a merged state to be installed. */
-function heldIn(machine: Machine, cell: Uint8Array): readonly Held[] | undefined {
-  let found: readonly Held[] | undefined
+function heldIn(machine: Machine, cell: Uint8Array): readonly DottedValue[] | undefined {
+  let found: readonly DottedValue[] | undefined
   machine.copy?.read(cell, (result) => (found = result.ok ? result.value : undefined))
   return found
 }
 
-const textOf = (cell: Uint8Array, held: readonly Held[]): string =>
+const textOf = (cell: Uint8Array, held: readonly DottedValue[]): string =>
   cell === COUNTER && held.length > 0
     ? String(sumOf(held))
     : held
@@ -85,7 +85,7 @@ function tell(history: readonly Step[], first: number, keepEntries: number): voi
   /** Acknowledged writes on a disk that has lost nothing since. */
   let owed: readonly Dot[] = []
   /** Last observed durable version vector of each machine. */
-  const onDisk = new Map<Machine, Vector>()
+  const onDisk = new Map<Machine, VersionVector>()
   const images = new Map<number, Partial<Machine['disk']>>()
   const machines: Machines = createMachines(3, keepEntries, drawsOf(first), (machine, { data }) => {
     const changes = decodeChanges(data)
@@ -157,8 +157,8 @@ function tell(history: readonly Step[], first: number, keepEntries: number): voi
     machines.heal(a, b)
   machines.run(60_000)
   check()
-  for (const machine of machines.all) assertAtRest(machine)
-  const [all = new Map()] = machines.all.map(({ copy }) => copy?.vector) as readonly Vector[]
+  for (const machine of machines.all) assertIdle(machine)
+  const [all = new Map()] = machines.all.map(({ copy }) => copy?.vector) as readonly VersionVector[]
   for (const { copy } of machines.all) assert.deepEqual(copy?.vector, all)
   for (const dot of owed) assert.ok(includes(all, dot), 'an acknowledged write is lost')
   for (const machine of machines.all) assert.ok(heldIn(machine, place('counter', 'c')), 'every copy answers')
@@ -205,7 +205,7 @@ test('a replica keeps syncing with a peer that its catalogue did not list at fir
   machines.heal(0, 1)
   machines.run(1_000)
   one.unlisted = undefined
-  one.copy?.look()
+  one.copy?.updatePeers()
   write(5)
   assert.equal(textOf(CELLS[0] as Uint8Array, heldIn(one, CELLS[0] as Uint8Array) ?? []), 'v5')
 })

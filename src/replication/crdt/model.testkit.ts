@@ -3,7 +3,7 @@
  * yields the values that none of them overwrote.
  */
 import { latin1 } from '../../platform/base/index.ts'
-import type { Change, Vector } from '../../protocol/wire/index.ts'
+import type { Change, VersionVector } from '../../protocol/wire/index.ts'
 
 type Written = {
   readonly dot: string
@@ -17,9 +17,9 @@ type Written = {
 
 export interface Model {
   /** Records a write; `vector` is its replica's version vector before it. */
-  write(change: Change, vector: Vector): void
+  write(change: Change, vector: VersionVector): void
   /** Expected content of an entry at a version vector: its sorted values, or a counter's sum. */
-  shown(cell: Uint8Array, vector: Vector): string
+  shown(cell: Uint8Array, vector: VersionVector): string
   readonly cells: ReadonlySet<string>
 }
 
@@ -28,12 +28,12 @@ export function createModel(): Model {
   const runs = new Map<string, { readonly run: bigint; readonly number: number }>()
   const nameOf = ({ run, number }: { readonly run: bigint; readonly number: number }): string => `${run}/${number}`
 
-  const has = (vector: Vector, { dot }: Written): boolean => {
+  const has = (vector: VersionVector, { dot }: Written): boolean => {
     const { run, number } = runs.get(dot) as { readonly run: bigint; readonly number: number }
     return (vector.get(run) ?? 0) >= number
   }
   /** The surviving writes; for a counter, those that started its live generations. */
-  const alive = (cell: string, vector: Vector): readonly Written[] => {
+  const alive = (cell: string, vector: VersionVector): readonly Written[] => {
     const here = writes.filter((one) => one.cell === cell && has(vector, one))
     const gone = new Set(here.flatMap((one) => (one.type === 'add' ? [] : one.seen)))
     return here.filter((one) => one.type !== 'remove' && !gone.has(one.dot) && (one.type === 'put' || !one.seen.length))

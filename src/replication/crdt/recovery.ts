@@ -4,11 +4,11 @@ import { EMPTY, invariant, logIndex } from '../../platform/base/index.ts'
 import type { LogEntry } from '../../storage/wal/index.ts'
 import { decodeChanges } from '../../protocol/wire/index.ts'
 import { createDraft } from './draft.ts'
-import { leaving, readTime } from './ends.ts'
-import type { CopyState, Mark } from './state.ts'
-import { readCell, readFloor, readVector } from './state.ts'
+import { toRemainingTtls, readTime } from './ends.ts'
+import type { CrdtState, Mark } from './state.ts'
+import { readEntry, readFloor, readVector } from './state.ts'
 import { store, TERM } from './writes.ts'
-import type { CopyEnvironment, CopyOptions } from './types.ts'
+import type { CrdtEnvironment, CrdtReplicaOptions } from './types.ts'
 
 const READ_BYTES = 1_048_576
 
@@ -16,24 +16,24 @@ const READ_BYTES = 1_048_576
  * Recovers a replica at startup, even after partial data loss: the engine always holds a consistent earlier state, and
  * each start draws a new actor id, so anti-entropy can supply the rest.
  */
-export function recoverCopy(
-  options: CopyOptions,
-  environment: CopyEnvironment,
-  done: (recovered: CopyState) => void,
+export function recoverReplica(
+  options: CrdtReplicaOptions,
+  environment: CrdtEnvironment,
+  done: (recovered: CrdtState) => void,
 ): void {
   const { log, engine, recovered, world } = environment
   const { group } = options
   const applied = engine.appliedIndex(group)
   const offsetMs = readTime(engine, options) - world.clock.monotonicMs()
   const nowMs = (): number => world.clock.monotonicMs() + offsetMs
-  const send: CopyEnvironment['send'] = (to, message) => environment.send(to, leaving(message, nowMs()))
+  const send: CrdtEnvironment['send'] = (to, message) => environment.send(to, toRemainingTtls(message, nowMs()))
   const follows = recovered !== undefined && recovered.base.index <= applied && applied <= recovered.lastIndex
   const begin = (floor: Mark, lastIndex: LogIndex): void => {
-    const state: CopyState = {
+    const state: CrdtState = {
       options,
       environment: { ...environment, send },
       nowMs,
-      run: drawRun(world.random.bytes(8)),
+      run: drawActorId(world.random.bytes(8)),
       vector: readVector(engine, options),
       lastIndex,
       floor,
@@ -56,11 +56,11 @@ export function recoverCopy(
   return log.append([{ group, base }], () => begin({ index: applied, vector: readVector(engine, options) }, applied))
 }
 
-function drawRun(random: Uint8Array): bigint {
+function drawActorId(random: Uint8Array): bigint {
   return new DataView(random.buffer, random.byteOffset).getBigUint64(0)
 }
 
-export function replay(state: CopyState, done: () => void): void {
+export function replay(state: CrdtState, done: () => void): void {
   const { options, environment } = state
   const from = logIndex(environment.engine.appliedIndex(options.group) + 1)
   if (from > state.lastIndex) return done()
@@ -70,7 +70,7 @@ export function replay(state: CopyState, done: () => void): void {
     for (const { index, data } of entries.value) {
       const changes = decodeChanges(data)
       invariant(changes.ok, 'changes-decode', () => (changes.ok ? '' : changes.error.message))
-      const draft = createDraft((cell) => readCell(environment.engine, options, cell), state.vector)
+      const draft = createDraft((cell) => readEntry(environment.engine, options, cell), state.vector)
       for (const change of changes.value) invariant(draft.take(change) !== 'gap', 'log-without-gaps')
       store(state, draft, index, data.length)
     }

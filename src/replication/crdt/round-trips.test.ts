@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { memberId } from '../../platform/base/index.ts'
 import { createRoundTrips } from './round-trips.ts'
-import type { CopyEnvironment } from './types.ts'
+import type { CrdtEnvironment } from './types.ts'
 
 const [NEAR, FAR] = [memberId(1n), memberId(2n)] as const
 
@@ -11,8 +11,8 @@ test('the longest RTT to a connected peer is tracked with no unnecessary probes'
   let nowMs = 0
   let outcome: 'sent' | 'full' = 'sent'
   let asked = 0
-  const world = { clock: { monotonicMs: () => nowMs } } as CopyEnvironment['world']
-  const send: CopyEnvironment['send'] = (_to, message) => {
+  const world = { clock: { monotonicMs: () => nowMs } } as CrdtEnvironment['world']
+  const send: CrdtEnvironment['send'] = (_to, message) => {
     assert.deepEqual(message, { type: 'what', number: 0 })
     if (outcome === 'sent') asked++
     return outcome

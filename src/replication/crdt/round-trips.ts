@@ -3,11 +3,11 @@
  * version vector probe, which every release answers immediately.
  */
 import type { MemberId } from '../../platform/base/index.ts'
-import type { CopyEnvironment } from './types.ts'
+import type { CrdtEnvironment } from './types.ts'
 
 /** Probe number reserved for RTT measurement; `freshness.ts` numbers its probes from 1. */
-const NUMBER = 0
-const AGAIN_MS = 10_000
+const RTT_PROBE_NUMBER = 0
+const PROBE_INTERVAL_MS = 10_000
 
 export interface RoundTrips {
   /** Probes the peer unless a probe is in flight or the last RTT sample is recent. Safe to call often. */
@@ -19,20 +19,20 @@ export interface RoundTrips {
   readonly longestMs: number
 }
 
-export function createRoundTrips({ world, send }: Pick<CopyEnvironment, 'world' | 'send'>): RoundTrips {
+export function createRoundTrips({ world, send }: Pick<CrdtEnvironment, 'world' | 'send'>): RoundTrips {
   const askedMs = new Map<MemberId, number>()
   const tookMs = new Map<MemberId, number>()
   const nowMs = (): number => world.clock.monotonicMs()
   return {
     measure(peer) {
       const last = askedMs.get(peer)
-      if (last !== undefined && (!tookMs.has(peer) || nowMs() - last < AGAIN_MS)) return
-      if (send(peer, { type: 'what', number: NUMBER }) === 'sent') askedMs.set(peer, nowMs())
+      if (last !== undefined && (!tookMs.has(peer) || nowMs() - last < PROBE_INTERVAL_MS)) return
+      if (send(peer, { type: 'what', number: RTT_PROBE_NUMBER }) === 'sent') askedMs.set(peer, nowMs())
     },
     onHave(peer, number) {
       const sinceMs = askedMs.get(peer)
-      if (number === NUMBER && sinceMs !== undefined) tookMs.set(peer, nowMs() - sinceMs)
-      return number === NUMBER
+      if (number === RTT_PROBE_NUMBER && sinceMs !== undefined) tookMs.set(peer, nowMs() - sinceMs)
+      return number === RTT_PROBE_NUMBER
     },
     onDown(peer) {
       askedMs.delete(peer)

@@ -1,15 +1,15 @@
 /** Helpers for CRDT replica tests, including a single replica with scripted peers. */
 import assert from 'node:assert/strict'
 import { EMPTY, utf8 } from '../../platform/base/index.ts'
-import type { CausalMessage, Cell, Change, Held, Vector } from '../../protocol/wire/index.ts'
-import { cellOf } from './cells.ts'
+import type { CrdtMessage, CrdtEntry, Change, DottedValue, VersionVector } from '../../protocol/wire/index.ts'
+import { encodeEntryKey } from './cells.ts'
 import type { Operation } from './draft.ts'
 import type { Machine, Machines, Sent } from './machine.testkit.ts'
 import { createMachines } from './machine.testkit.ts'
 import { drawsOf } from './random.testkit.ts'
-import type { CausalCopy } from './types.ts'
+import type { CrdtReplica } from './types.ts'
 
-export const register = (name: string): Uint8Array => cellOf({ type: 'register', name: utf8(name), map: EMPTY })
+export const register = (name: string): Uint8Array => encodeEntryKey({ type: 'register', name: utf8(name), map: EMPTY })
 
 /** Zero-padded names that sort numerically. */
 export const names = (count: number, prefix = 'n'): readonly string[] =>
@@ -24,8 +24,8 @@ export function put(machine: Machine | undefined, name: string, sizeBytes?: numb
   machine?.copy?.write([putOf(name, sizeBytes, ttlMs)], () => undefined)
 }
 
-export function heldAt(machine: Machine | undefined, cell: Uint8Array): readonly Held[] {
-  let found: readonly Held[] = []
+export function heldAt(machine: Machine | undefined, cell: Uint8Array): readonly DottedValue[] {
+  let found: readonly DottedValue[] = []
   machine?.copy?.read(cell, (held) => (found = held.ok ? held.value : []))
   return found
 }
@@ -42,36 +42,36 @@ export function begin(count: number, keepEntries: number): Machines {
 }
 
 /** A version vector with `number` writes of a scripted actor. */
-export const upTo = (number: number, run = 7n): Vector => new Map([[run, number]])
+export const upTo = (number: number, run = 7n): VersionVector => new Map([[run, number]])
 
 export function changeOf(number: number, name: string, run = 7n): Change {
   const effect = { type: 'put', timeMs: 1, bytes: EMPTY } as const
   return { dot: { run, number }, cell: register(name), replaces: [], effect }
 }
 
-export function cellWith(name: string, number = 1): Cell {
+export function cellWith(name: string, number = 1): CrdtEntry {
   return { key: register(name), held: [{ dot: { run: 7n, number }, timeMs: 1, bytes: EMPTY, shares: [] }] }
 }
 
-export type Solo = {
+export type ScriptedReplica = {
   readonly machines: Machines
   readonly machine: Machine
-  readonly copy: CausalCopy
+  readonly copy: CrdtReplica
   readonly run: (forMs: number) => void
   /** Delivers a message from peer `place` to the replica under test (place 0). */
-  readonly say: (place: number, message: CausalMessage) => void
+  readonly say: (place: number, message: CrdtMessage) => void
   /** Takes the messages of this type sent to the peer since the last call. */
-  readonly got: <T extends CausalMessage['type']>(place: number, type: T) => Extract<CausalMessage, { type: T }>[]
+  readonly got: <T extends CrdtMessage['type']>(place: number, type: T) => Extract<CrdtMessage, { type: T }>[]
   /** Writes the operations as one log entry and waits until it is durable. */
   readonly write: (...operations: readonly Operation[]) => void
   readonly idOf: (place: number) => Machine['id']
 }
 
 /** Creates a replica connected to empty peers that send only what the test scripts. */
-export function solo(peers: number, keepEntries: number): Solo {
+export function scriptedReplica(peers: number, keepEntries: number): ScriptedReplica {
   const machines = begin(1 + peers, keepEntries)
   const [machine, ...others] = machines.all as readonly [Machine, ...Machine[]]
-  const copy = machine.copy as CausalCopy
+  const copy = machine.copy as CrdtReplica
   for (const other of others) {
     other.copy = undefined
     other.life++
@@ -86,10 +86,10 @@ export function solo(peers: number, keepEntries: number): Solo {
     idOf,
     run: (forMs) => machines.run(forMs),
     say: (place, message) => copy.onMessage(idOf(place), message),
-    got<T extends CausalMessage['type']>(place: number, type: T) {
+    got<T extends CrdtMessage['type']>(place: number, type: T) {
       const found = sent.filter(({ to, message }) => to === idOf(place) && message.type === type)
       sent = sent.filter((one) => !found.includes(one))
-      return found.map(({ message }) => message as Extract<CausalMessage, { type: T }>)
+      return found.map(({ message }) => message as Extract<CrdtMessage, { type: T }>)
     },
     write(...operations) {
       let isWritten = false

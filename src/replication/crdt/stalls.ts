@@ -12,19 +12,19 @@ export interface Stalls {
   close(): void
 }
 
-/** Calls `tell` with a stall's monotonic start time, and with undefined when it clears. */
-export function createStalls(clock: Clock, tell: (sinceMs: number | undefined) => void): Stalls {
+/** Calls `report` with a stall's monotonic start time, and with undefined when it clears. */
+export function createStalls(clock: Clock, report: (sinceMs: number | undefined) => void): Stalls {
   let sinceMs: number | undefined
-  let isTold = false
+  let isReported = false
   let timer: Timer | undefined
 
   // One shared timer, because a timer per write would slow writes down.
   const look = (): void => {
     timer = undefined
-    if (sinceMs === undefined || isTold) return
+    if (sinceMs === undefined || isReported) return
     const restMs = sinceMs + STALL_MS - clock.monotonicMs()
-    isTold = restMs <= 0
-    if (isTold) tell(sinceMs)
+    isReported = restMs <= 0
+    if (isReported) report(sinceMs)
     else timer = clock.setTimer(restMs, look)
   }
 
@@ -36,8 +36,8 @@ export function createStalls(clock: Clock, tell: (sinceMs: number | undefined) =
     },
     moved() {
       sinceMs = undefined
-      if (isTold) tell(undefined)
-      isTold = false
+      if (isReported) report(undefined)
+      isReported = false
     },
     close: () => timer?.cancel(),
   }

@@ -5,27 +5,27 @@
 import type { LogIndex } from '../../platform/base/index.ts'
 import { concatBytes, EMPTY, invariant, logIndex, readU53, writeU53 } from '../../platform/base/index.ts'
 import type { EngineReader } from '../../storage/engine/index.ts'
-import type { Held, Vector } from '../../protocol/wire/index.ts'
-import { decodeHeld, decodeVector, encodeVector } from '../../protocol/wire/index.ts'
+import type { DottedValue, VersionVector } from '../../protocol/wire/index.ts'
+import { decodeDottedValues, decodeVector, encodeVector } from '../../protocol/wire/index.ts'
 import type { Timer } from '../../platform/world/index.ts'
-import type { CopyEnvironment, CopyOptions } from './types.ts'
+import type { CrdtEnvironment, CrdtReplicaOptions } from './types.ts'
 
 /** Record type bytes. Strong spaces use the same key prefix scheme, but none of these types. */
 const KIND = { vector: 0x20, floor: 0x21, cell: 0x22, time: 0x23, end: 0x24 } as const
 
 /** A log index and the replica's version vector after applying it. */
-export type Mark = { readonly index: LogIndex; readonly vector: Vector }
+export type Mark = { readonly index: LogIndex; readonly vector: VersionVector }
 /** `atMs`: when this incarnation applied the entry. `writtenBytes`: the log bytes it had written by then. */
 export type LogMark = Mark & { readonly writtenBytes: number; readonly atMs: number }
 
-export type CopyState = {
-  readonly options: CopyOptions
-  readonly environment: CopyEnvironment
+export type CrdtState = {
+  readonly options: CrdtReplicaOptions
+  readonly environment: CrdtEnvironment
   /** Actor id. Drawn at each start, so that dots stay unique even if the disk was rolled back. */
   readonly run: bigint
   /** The replica's TTL clock, which pauses while the server is down. */
   readonly nowMs: () => number
-  vector: Vector
+  vector: VersionVector
   /** Index of the last log entry submitted for writing. */
   lastIndex: LogIndex
   /** The log has every change after this mark, and may lack earlier ones. */
@@ -36,14 +36,14 @@ export type CopyState = {
   /** `writtenBytes` at the floor; 0 if an earlier incarnation wrote that entry. */
   cutBytes: number
   /** Pending timers by name. */
-  readonly timers: Map<Delayed, Timer>
+  readonly timers: Map<TimerName, Timer>
   isClosed: boolean
 }
 
-type Delayed = 'forget' | 'relay' | 'refresh' | 'ask again' | 'answer again' | 'look again'
+type TimerName = 'forget' | 'relay' | 'refresh' | 'ask again' | 'answer again' | 'look again'
 
 /** Sets a named timer, unless one with that name is pending. */
-export function later(state: CopyState, name: Delayed, delayMs: number, run: () => void): void {
+export function scheduleOnce(state: CrdtState, name: TimerName, delayMs: number, run: () => void): void {
   if (state.timers.has(name)) return
   const timer = state.environment.world.clock.setTimer(delayMs, () => {
     state.timers.delete(name)
@@ -53,7 +53,7 @@ export function later(state: CopyState, name: Delayed, delayMs: number, run: () 
 }
 
 export function recordKey(
-  { interval }: Pick<CopyOptions, 'interval'>,
+  { interval }: Pick<CrdtReplicaOptions, 'interval'>,
   kind: keyof typeof KIND,
   rest: Uint8Array = EMPTY,
 ): Uint8Array {
@@ -61,40 +61,40 @@ export function recordKey(
 }
 
 /** Engine key range of all CRDT entries. */
-export function cellInterval(options: CopyOptions): { readonly start: Uint8Array; readonly end: Uint8Array } {
+export function entryRange(options: CrdtReplicaOptions): { readonly start: Uint8Array; readonly end: Uint8Array } {
   return { start: recordKey(options, 'cell'), end: recordKey(options, 'time') }
 }
 
 /** Length of the engine key prefix before a CRDT entry's key. */
-export function cellPrefixBytes({ interval }: CopyOptions): number {
+export function entryPrefixBytes({ interval }: CrdtReplicaOptions): number {
   return interval.start.length + 1
 }
 
-export function readCell(engine: EngineReader, options: CopyOptions, cell: Uint8Array): readonly Held[] {
+export function readEntry(engine: EngineReader, options: CrdtReplicaOptions, cell: Uint8Array): readonly DottedValue[] {
   const bytes = engine.get(recordKey(options, 'cell', cell))
-  return bytes === undefined ? [] : heldOf(bytes)
+  return bytes === undefined ? [] : decodeValues(bytes)
 }
 
-export function heldOf(bytes: Uint8Array): readonly Held[] {
-  const held = decodeHeld(bytes)
+export function decodeValues(bytes: Uint8Array): readonly DottedValue[] {
+  const held = decodeDottedValues(bytes)
   invariant(held.ok, 'cell-record', () => (held.ok ? '' : held.error.message))
   return held.value
 }
 
 /** Reads the stored version vector. */
-export function readVector(engine: EngineReader, options: Pick<CopyOptions, 'interval'>): Vector {
+export function readVector(engine: EngineReader, options: Pick<CrdtReplicaOptions, 'interval'>): VersionVector {
   const bytes = engine.get(recordKey(options, 'vector'))
   return bytes === undefined ? new Map() : vectorOf(bytes)
 }
 
-function vectorOf(bytes: Uint8Array): Vector {
+function vectorOf(bytes: Uint8Array): VersionVector {
   const vector = decodeVector(bytes)
   invariant(vector.ok, 'vector-record', () => (vector.ok ? '' : vector.error.message))
   return vector.value
 }
 
 /** Reads the mark up to which the log was compacted; index 0 if it never was. */
-export function readFloor(engine: EngineReader, options: CopyOptions): Mark {
+export function readFloor(engine: EngineReader, options: CrdtReplicaOptions): Mark {
   const bytes = engine.get(recordKey(options, 'floor'))
   if (bytes === undefined) return { index: logIndex(0), vector: new Map() }
   return { index: logIndex(readU53(bytes, 0)), vector: vectorOf(bytes.subarray(8)) }

@@ -2,13 +2,13 @@
 import type { GroupId, MemberId, Result } from '../../platform/base/index.ts'
 import type { Engine } from '../../storage/engine/index.ts'
 import type { RecoveredGroup, WriteAheadLog } from '../../storage/wal/index.ts'
-import type { CausalMessage, Dot, Held, Vector } from '../../protocol/wire/index.ts'
+import type { CrdtMessage, Dot, DottedValue, VersionVector } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import type { Devices } from './device-types.ts'
+import type { OfflineClients } from './device-types.ts'
 import type { Operation } from './draft.ts'
 import type { Watching, WatchSink, WatchSpec } from './watch-types.ts'
 
-export type CopyOptions = {
+export type CrdtReplicaOptions = {
   readonly group: GroupId
   /** The space's key range in the engine. */
   readonly interval: { readonly start: Uint8Array; readonly end: Uint8Array }
@@ -16,7 +16,7 @@ export type CopyOptions = {
   readonly keepEntries: number
 }
 
-export type CopyEnvironment = {
+export type CrdtEnvironment = {
   readonly world: Pick<World, 'clock' | 'random' | 'endOfTurn' | 'diagnostics'>
   readonly log: WriteAheadLog
   readonly engine: Engine
@@ -27,7 +27,7 @@ export type CopyEnvironment = {
   /** Returns the other servers that have, or may have, a replica. */
   readonly peers: () => readonly MemberId[]
   /** Sends over an ordered connection. On `full` the message was not sent: retry after `onDrain`. */
-  readonly send: (to: MemberId, message: CausalMessage) => 'sent' | 'full' | 'down'
+  readonly send: (to: MemberId, message: CrdtMessage) => 'sent' | 'full' | 'down'
   /**
    * Called with the monotonic start time of a write stall (disk full or unresponsive) once it has lasted a second, and
    * with undefined when it clears.
@@ -36,7 +36,7 @@ export type CopyEnvironment = {
 }
 
 /** A replica's replication lag, as known to the reporting replica. */
-export type CopyDistance = {
+export type ReplicaLag = {
   /** Undefined for the reporting replica. */
   readonly server: MemberId | undefined
   /** Number of changes this replica lacks. Undefined if it has never reported its version vector. */
@@ -47,9 +47,9 @@ export type CopyDistance = {
   readonly awayMs: number
 }
 
-export interface CausalCopy {
+export interface CrdtReplica {
   /** The replica's version vector. */
-  readonly vector: Vector
+  readonly vector: VersionVector
   /** Approximate growth of the stored values since the replica opened, excluding full-state merges. */
   readonly grownBytes: number
   /**
@@ -59,13 +59,13 @@ export interface CausalCopy {
    */
   write(operations: readonly Operation[], done: (result: Result<Dot | undefined>) => void): void
   /** Applies write batches from offline clients. */
-  readonly devices: Devices
+  readonly devices: OfflineClients
   /** Calls back once this replica has `writes`, or with the missing dots after 500 ms or as `deadlineMs` nears. */
   waitFor(writes: readonly Dot[], deadlineMs: number, done: (lacking: readonly Dot[]) => void): void
   /** Reads a CRDT entry's values, synchronously unless a merged state is being installed. Failure: stopping. */
-  read(cell: Uint8Array, done: (result: Result<readonly Held[]>) => void): void
+  read(cell: Uint8Array, done: (result: Result<readonly DottedValue[]>) => void): void
   /** Lists the keys of CRDT entries in a range, in order, up to `maxBytes`. Strips `prefixBytes` from each key. */
-  list(ask: ListAsk, done: (result: Result<Listed>) => void): void
+  list(ask: ListRequest, done: (result: Result<ListResult>) => void): void
   /** Opens a watch from now, or resumes one from a version vector. Failures: too-many-requests, stopping. */
   watch(spec: WatchSpec, sink: WatchSink): Result<Watching>
   /**
@@ -79,11 +79,11 @@ export interface CausalCopy {
    */
   confirm(copies: number, done: (copies: number) => void): void
   /** Polls peers and calls back within a second with each replica's lag, this one first. */
-  measure(done: (copies: readonly CopyDistance[]) => void): void
+  measure(done: (copies: readonly ReplicaLag[]) => void): void
   /** Returns the last known lag of each replica, without polling peers. */
-  distances(): readonly CopyDistance[]
+  distances(): readonly ReplicaLag[]
   /** Call after each change of the peer list. */
-  look(): void
+  updatePeers(): void
   /** Whether this replica covers the peer's last reported version vector. */
   hasAllOf(server: MemberId): boolean
   /**
@@ -92,7 +92,7 @@ export interface CausalCopy {
   canGo(staying: readonly MemberId[]): boolean
   /** Sends every peer a new sync request. A peer that has forgotten this replica responds with its own. */
   askAgain(): void
-  onMessage(from: MemberId, message: CausalMessage): void
+  onMessage(from: MemberId, message: CrdtMessage): void
   onUp(peer: MemberId): void
   onDown(peer: MemberId): void
   onDrain(peer: MemberId): void
@@ -102,10 +102,10 @@ export interface CausalCopy {
   close(): void
 }
 
-export type ListAsk = {
+export type ListRequest = {
   readonly start: Uint8Array
   readonly end: Uint8Array
   readonly prefixBytes: number
   readonly maxBytes: number
 }
-export type Listed = { readonly names: readonly Uint8Array[]; readonly hasMore: boolean }
+export type ListResult = { readonly names: readonly Uint8Array[]; readonly hasMore: boolean }

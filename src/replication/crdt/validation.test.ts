@@ -2,27 +2,27 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY } from '../../platform/base/index.ts'
-import type { CausalMessage, Change, Held, Vector } from '../../protocol/wire/index.ts'
-import type { Solo } from './scene.testkit.ts'
-import { changeOf, has, heldAt, putOf, register, solo, upTo } from './scene.testkit.ts'
+import type { CrdtMessage, Change, DottedValue, VersionVector } from '../../protocol/wire/index.ts'
+import type { ScriptedReplica } from './scene.testkit.ts'
+import { changeOf, has, heldAt, putOf, register, scriptedReplica, upTo } from './scene.testkit.ts'
 import { MAX_NUMBER, whyInvalid } from './validation.ts'
 
 const HUGE = Number.MAX_SAFE_INTEGER
 const REJECTED = ['copy-not-understood']
 const FIRST = { run: 7n, number: 1 }
 
-const change = (effect: Change['effect']): CausalMessage => ({
+const change = (effect: Change['effect']): CrdtMessage => ({
   type: 'changes',
   changes: [{ ...changeOf(1, 'key'), effect }],
 })
 
-function snapshot(vector: Vector, value: Partial<Held> = {}): Extract<CausalMessage, { type: 'cells' }> {
+function snapshot(vector: VersionVector, value: Partial<DottedValue> = {}): Extract<CrdtMessage, { type: 'cells' }> {
   const held = [{ dot: FIRST, timeMs: 1, bytes: EMPTY, shares: [], ...value }]
   return { type: 'cells', stream: 1, sequence: 0, vector, cells: [{ key: register('key'), held }], isLast: true }
 }
 
 /** Overwrites the key and restarts before a checkpoint, so that the write is replayed from the log. */
-function assertWorks({ machines, machine, write, run }: Solo): void {
+function assertWorks({ machines, machine, write, run }: ScriptedReplica): void {
   write(putOf('key', 3))
   write(putOf('other'))
   machines.restart(0)
@@ -35,7 +35,7 @@ function assertWorks({ machines, machine, write, run }: Solo): void {
 
 test('a message with a number out of range changes nothing', () => {
   for (const number of [MAX_NUMBER + 1, HUGE]) {
-    const messages: Record<string, CausalMessage> = {
+    const messages: Record<string, CrdtMessage> = {
       'TTL of a put': change({ type: 'put', timeMs: 1, bytes: EMPTY, endsMs: number }),
       'TTL of an addition': change({ type: 'add', life: FIRST, amount: 1n, endsMs: number }),
       'TTL in a snapshot': snapshot(upTo(1), { endsMs: number }),
@@ -47,7 +47,7 @@ test('a message with a number out of range changes nothing', () => {
       'vector of an answer': { type: 'have', number: 1, vector: upTo(number) },
     }
     for (const [what, message] of Object.entries(messages)) {
-      const replica = solo(1, 100)
+      const replica = scriptedReplica(1, 100)
       replica.say(1, message)
       replica.run(100)
       assert.deepEqual(replica.machine.complaints, REJECTED, what)
@@ -59,7 +59,7 @@ test('a message with a number out of range changes nothing', () => {
 
 test('a snapshot with a value that its vector does not cover is rejected', () => {
   const uncovered = snapshot(upTo(1), { dot: { run: 7n, number: 2 } })
-  const streams: readonly (readonly CausalMessage[])[] = [
+  const streams: readonly (readonly CrdtMessage[])[] = [
     [uncovered],
     [snapshot(upTo(1), { shares: [{ run: 8n, upTo: HUGE, sum: 1n }] })],
     [
@@ -68,7 +68,7 @@ test('a snapshot with a value that its vector does not cover is rejected', () =>
     ],
   ]
   for (const messages of streams) {
-    const replica = solo(1, 100)
+    const replica = scriptedReplica(1, 100)
     for (const message of messages) replica.say(1, message)
     replica.run(100)
     assert.deepEqual([replica.machine.complaints, has(replica.machine, 'key')], [REJECTED, false])
@@ -77,21 +77,21 @@ test('a snapshot with a value that its vector does not cover is rejected', () =>
 })
 
 test('a peer cannot advance the sequence number of this replica', () => {
-  const replica = solo(1, 100)
+  const replica = scriptedReplica(1, 100)
   replica.write(putOf('own'))
   const [actor = 0n] = replica.copy.vector.keys()
-  const claiming = (number: number): CausalMessage => snapshot(new Map([...upTo(1), [actor, number]]))
+  const claiming = (number: number): CrdtMessage => snapshot(new Map([...upTo(1), [actor, number]]))
   for (const number of [2, MAX_NUMBER, HUGE]) replica.say(1, claiming(number))
   replica.run(100)
-  assert.deepEqual([replica.machine.complaints.length, replica.machine.compared], [3, 0])
+  assert.deepEqual([replica.machine.complaints.length, replica.machine.fullSyncs], [3, 0])
   replica.say(1, claiming(1))
   replica.run(100)
-  assert.deepEqual([replica.machine.complaints.length, replica.machine.compared], [3, 1])
+  assert.deepEqual([replica.machine.complaints.length, replica.machine.fullSyncs], [3, 1])
   assertWorks(replica)
 })
 
 test('the largest TTL is accepted, and relayed in a form that the next replica accepts', () => {
-  const replica = solo(2, 100)
+  const replica = scriptedReplica(2, 100)
   replica.say(1, change({ type: 'put', timeMs: MAX_NUMBER, bytes: EMPTY, endsMs: MAX_NUMBER }))
   replica.say(2, { type: 'ask', vector: new Map() })
   replica.run(500)
@@ -103,7 +103,7 @@ test('the largest TTL is accepted, and relayed in a form that the next replica a
 })
 
 test('the lag behind many actors with the largest sequence number can be encoded', () => {
-  const replica = solo(1, 100)
+  const replica = scriptedReplica(1, 100)
   const vector = new Map(Array.from({ length: 100 }, (_, actor) => [BigInt(actor), MAX_NUMBER]))
   replica.say(1, { type: 'ask', vector })
   assert.equal(replica.copy.distances()[0]?.lacks, HUGE)

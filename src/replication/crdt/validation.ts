@@ -2,8 +2,8 @@
  * Validates a peer's message before it changes anything. No replica sends what is rejected here, so the peer is damaged
  * or hostile. Once stored, such a message would break an invariant at each start, and spread by anti-entropy.
  */
-import type { CausalMessage, Cell, Change, Dot, Vector } from '../../protocol/wire/index.ts'
-import { MAX_CELL_BYTES } from './cells.ts'
+import type { CrdtMessage, CrdtEntry, Change, Dot, VersionVector } from '../../protocol/wire/index.ts'
+import { MAX_ENTRY_KEY_BYTES } from './cells.ts'
 import { includes } from './vectors.ts'
 
 /** The largest sequence number, timestamp or TTL. It leaves room to add to them below 2^53, the limit of the encoding. */
@@ -14,7 +14,7 @@ const SEQUENCE_TOO_LARGE = 'a sequence number is too large'
 const TIME_TOO_LARGE = 'a timestamp or TTL is too large'
 
 /** Returns why the message is invalid, or undefined. `lastOwn` is the latest write of this replica's actor. */
-export function whyInvalid(message: CausalMessage, lastOwn: Dot): string | undefined {
+export function whyInvalid(message: CrdtMessage, lastOwn: Dot): string | undefined {
   switch (message.type) {
     case 'ask':
     case 'have':
@@ -45,19 +45,19 @@ function firstReason<T>(items: Iterable<T>, check: (item: T) => string | undefin
   return undefined
 }
 
-function whyInvalidVector(vector: Vector): string | undefined {
+function whyInvalidVector(vector: VersionVector): string | undefined {
   return firstReason(vector.values(), (number) => (number > MAX_NUMBER ? SEQUENCE_TOO_LARGE : undefined))
 }
 
 /** The dots that a change refers to need no check: it is applied only once the replica has them. */
 function whyInvalidChange({ dot, cell, effect }: Change): string | undefined {
-  if (cell.length > MAX_CELL_BYTES) return KEY_TOO_LONG
+  if (cell.length > MAX_ENTRY_KEY_BYTES) return KEY_TOO_LONG
   if (dot.number > MAX_NUMBER) return SEQUENCE_TOO_LARGE
   return effect.type === 'remove' ? undefined : whyInvalidTimes(effect)
 }
 
-function whyInvalidCell({ key, held }: Cell, vector: Vector): string | undefined {
-  if (key.length > MAX_CELL_BYTES) return KEY_TOO_LONG
+function whyInvalidCell({ key, held }: CrdtEntry, vector: VersionVector): string | undefined {
+  if (key.length > MAX_ENTRY_KEY_BYTES) return KEY_TOO_LONG
   return firstReason(held, (value) => {
     // A write that replaces an uncovered dot would be a gap in this replica's own log.
     const isCovered =

@@ -1,24 +1,24 @@
 /** Version vector operations. A version vector maps each actor id to its highest sequence number seen. */
-import type { Dot, Vector } from '../../protocol/wire/index.ts'
+import type { Dot, VersionVector } from '../../protocol/wire/index.ts'
 
-export function includes(vector: Vector, { run, number }: Dot): boolean {
+export function includes(vector: VersionVector, { run, number }: Dot): boolean {
   return (vector.get(run) ?? 0) >= number
 }
 
 /** Whether `vector` dominates or equals `other`. */
-export function covers(vector: Vector, other: Vector): boolean {
+export function covers(vector: VersionVector, other: VersionVector): boolean {
   for (const [run, number] of other) if (!includes(vector, { run, number })) return false
   return true
 }
 
-export function union(a: Vector, b: Vector): Vector {
+export function union(a: VersionVector, b: VersionVector): VersionVector {
   const both = new Map(a)
   for (const [run, number] of b) both.set(run, Math.max(number, both.get(run) ?? 0))
   return both
 }
 
 /** Counts the writes in `vector` that `other` lacks, capped at the largest encodable number. */
-export function lackingIn(other: Vector, vector: Vector): number {
+export function countMissing(other: VersionVector, vector: VersionVector): number {
   let lacking = 0
   for (const [run, number] of vector) lacking += Math.max(0, number - (other.get(run) ?? 0))
   return Math.min(lacking, Number.MAX_SAFE_INTEGER)

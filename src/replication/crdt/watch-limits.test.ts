@@ -2,23 +2,23 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY, text, utf8 } from '../../platform/base/index.ts'
-import { placeOfCell, prefixesOf } from './cells.ts'
-import type { Solo } from './scene.testkit.ts'
-import { cellWith, changeOf, names, putOf, register, solo, upTo } from './scene.testkit.ts'
-import type { Watching, WatchNews, WatchSpec } from './watch-types.ts'
+import { decodeEntryKey, prefixesOf } from './cells.ts'
+import type { ScriptedReplica } from './scene.testkit.ts'
+import { cellWith, changeOf, names, putOf, register, scriptedReplica, upTo } from './scene.testkit.ts'
+import type { Watching, WatchUpdate, WatchSpec } from './watch-types.ts'
 
 type Watch = Watching & {
   hasRoom: boolean
-  readonly news: WatchNews[]
+  readonly news: WatchUpdate[]
   /** Events since the last call: entry names, `reset`, and `whole` for each version vector. */
   told(): readonly string[]
 }
 
 /** Watches the registers with these name prefixes. */
-function watch({ copy }: Solo, beginnings: readonly string[], spec: Partial<WatchSpec> = {}): Watch {
+function watch({ copy }: ScriptedReplica, beginnings: readonly string[], spec: Partial<WatchSpec> = {}): Watch {
   const prefixes = beginnings.map((one) => register(one).subarray(0, -2))
-  const news: WatchNews[] = []
-  const tell = (one: WatchNews): boolean => news.push(one) > 0 && own.hasRoom
+  const news: WatchUpdate[] = []
+  const tell = (one: WatchUpdate): boolean => news.push(one) > 0 && own.hasRoom
   const opened = copy.watch({ prefixes, after: undefined, withExisting: false, ...spec }, { tell, end() {} })
   assert.ok(opened.ok && news.length === 0)
   const told = (): readonly string[] =>
@@ -27,7 +27,7 @@ function watch({ copy }: Solo, beginnings: readonly string[], spec: Partial<Watc
       .flatMap(({ isReset, cells, vector }) =>
         [
           isReset ? ['reset'] : [],
-          cells.map(({ key }) => text(placeOfCell(key)?.name ?? key)),
+          cells.map(({ key }) => text(decodeEntryKey(key)?.name ?? key)),
           vector === undefined ? [] : ['whole'],
         ].flat(),
       )
@@ -36,7 +36,7 @@ function watch({ copy }: Solo, beginnings: readonly string[], spec: Partial<Watc
 }
 
 test('each watcher receives only its own entries, until it closes', () => {
-  const scene = solo(0, 1_000)
+  const scene = scriptedReplica(0, 1_000)
   scene.write(putOf('a0'))
   const all = [['a'], ['a'], ['b'], ['ab', 'c'], ['abcdefg']].map((beginnings) => watch(scene, beginnings))
   const told = (): readonly string[] => all.map((one) => one.told().join(' '))
@@ -58,7 +58,7 @@ test('each watcher receives only its own entries, until it closes', () => {
 })
 
 test('an exact-name watch ignores longer and shorter names', () => {
-  const scene = solo(0, 1_000)
+  const scene = scriptedReplica(0, 1_000)
   const one = watch(scene, [], { prefixes: prefixesOf({ name: utf8('ab'), map: EMPTY, prefix: false }) })
   scene.run(1)
   scene.write(...['a', 'ab', 'abc'].map((name) => putOf(name)))
@@ -66,7 +66,7 @@ test('an exact-name watch ignores longer and shorter names', () => {
 })
 
 test('an initial scan sends every entry once, in bounded batches', () => {
-  const scene = solo(0, 1_000)
+  const scene = scriptedReplica(0, 1_000)
   const [small, large] = [names(2_100, 'b'), names(9, 'd')]
   scene.write(...['a', ...small, 'c', 'e'].map((name) => putOf(name)), ...large.map((name) => putOf(name, 100_000)))
   const one = watch(scene, ['d', 'b'], { withExisting: true })
@@ -80,7 +80,7 @@ test('an initial scan sends every entry once, in bounded batches', () => {
 
 test('a blocked watcher receives nothing until it resumes, then all changes', () => {
   for (const count of [3, 256, 600]) {
-    const scene = solo(0, 1_000)
+    const scene = scriptedReplica(0, 1_000)
     const one = watch(scene, ['n'])
     one.hasRoom = false
     scene.run(1)
@@ -97,7 +97,7 @@ test('a blocked watcher receives nothing until it resumes, then all changes', ()
 
 test('a blocked watcher buffers few keys, and is reset if the log lost the rest', () => {
   for (const count of [256, 257]) {
-    const scene = solo(0, 0)
+    const scene = scriptedReplica(0, 0)
     const one = watch(scene, ['n'])
     one.hasRoom = false
     scene.run(1)
@@ -114,7 +114,7 @@ test('a blocked watcher buffers few keys, and is reset if the log lost the rest'
 })
 
 test('a resumed watcher receives only what it missed, including writes during catch-up', () => {
-  const scene = solo(1, 1_000)
+  const scene = scriptedReplica(1, 1_000)
   scene.write(putOf('n seen'))
   const [own = 0n] = scene.copy.vector.keys()
   scene.write(putOf('n also seen'), putOf('n missed'), putOf('other'))
@@ -134,7 +134,7 @@ test('a resumed watcher receives only what it missed, including writes during ca
 })
 
 test('a resumed watcher that missed nothing gets only a progress notification', () => {
-  const scene = solo(0, 1_000)
+  const scene = scriptedReplica(0, 1_000)
   scene.write(putOf('n'))
   const one = watch(scene, ['n'], { after: scene.copy.vector })
   scene.run(10)
@@ -143,7 +143,7 @@ test('a resumed watcher that missed nothing gets only a progress notification', 
 
 test('a watcher ahead of the replica waits a second, then is reset', () => {
   for (const end of ['arrives', 'never', 'closed', 'compared']) {
-    const scene = solo(1, 1_000)
+    const scene = scriptedReplica(1, 1_000)
     const one = watch(scene, ['n'], { after: upTo(2) })
     scene.say(1, { type: 'changes', changes: [changeOf(1, 'n1')] })
     scene.run(500)
@@ -164,7 +164,7 @@ test('a watcher ahead of the replica waits a second, then is reset', () => {
 })
 
 test('a failed merge pauses watches without resetting them', () => {
-  const scene = solo(1, 1_000)
+  const scene = scriptedReplica(1, 1_000)
   scene.write(putOf('n1'))
   const [old, one] = [watch(scene, ['n']), watch(scene, ['n'], { withExisting: true })]
   scene.machine.strain.failsCommits = true
@@ -174,7 +174,7 @@ test('a failed merge pauses watches without resetting them', () => {
 })
 
 test('an idle watcher gets progress notifications, so it can resume despite compaction', () => {
-  const scene = solo(0, 80)
+  const scene = scriptedReplica(0, 80)
   const [idle, busy] = [watch(scene, ['a']), watch(scene, ['n'])]
   for (const name of names(35)) scene.write(putOf(name))
   const reached = ({ news }: Watch): readonly number[] => news.flatMap(({ vector }) => [...(vector?.values() ?? [])])
@@ -182,7 +182,7 @@ test('an idle watcher gets progress notifications, so it can resume despite comp
 })
 
 test('a replica accepts 10,000 watchers and notifies at most 1,000 per turn', () => {
-  const scene = solo(0, 1_000)
+  const scene = scriptedReplica(0, 1_000)
   const crowd = Array.from({ length: 1_010 }, () => watch(scene, ['n']))
   scene.run(1)
   for (const one of crowd) one.told()
@@ -210,7 +210,7 @@ test('a replica accepts 10,000 watchers and notifies at most 1,000 per turn', ()
 })
 
 test('a watcher gets a version vector only after the last catch-up step', () => {
-  const scene = solo(0, 1_000)
+  const scene = scriptedReplica(0, 1_000)
   const one = watch(scene, ['n'])
   one.hasRoom = false
   scene.run(1)

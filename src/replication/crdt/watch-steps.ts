@@ -1,16 +1,16 @@
 /** Catches up watchers that are new, slow or resuming from another replica: one step for one watcher per turn. */
 import { concatBytes, latin1, logIndex, startsWith } from '../../platform/base/index.ts'
-import type { Cell } from '../../protocol/wire/index.ts'
+import type { CrdtEntry } from '../../protocol/wire/index.ts'
 import type { Timer } from '../../platform/world/index.ts'
 import { changesOf } from './answers.ts'
-import type { CopyState, Mark } from './state.ts'
-import { cellInterval, cellPrefixBytes, readCell, recordKey } from './state.ts'
+import type { CrdtState, Mark } from './state.ts'
+import { entryRange, entryPrefixBytes, readEntry, recordKey } from './state.ts'
 import { includes } from './vectors.ts'
 import type { WatchSink, WatchSpec } from './watch-types.ts'
 
 /** Limit on the bytes that one catch-up step reads from the log or sends. */
 const STEP_BYTES = 262_144
-const STEP_CELLS = 1_000
+const STEP_ENTRIES = 1_000
 const ZERO: Uint8Array = new Uint8Array(1)
 
 export type Watcher = {
@@ -37,10 +37,10 @@ export function isIdle({ dirty, scan, gap, isWaiting, isReading, isBlocked }: Wa
   return dirty.size === 0 && scan === undefined && gap === undefined && !isWaiting && !isReading && !isBlocked
 }
 
-export interface WatchSteps {
-  tell(watcher: Watcher, cells: readonly Cell[]): void
+export interface WatchCatchUp {
+  tell(watcher: Watcher, cells: readonly CrdtEntry[]): void
   /** Marks these CRDT entries dirty, to be sent when the watcher can accept them. */
-  note(watcher: Watcher, cells: readonly Cell[]): void
+  note(watcher: Watcher, cells: readonly CrdtEntry[]): void
   /** Resets the watcher and resends all existing entries. */
   restart(watcher: Watcher): void
   /** Schedules a catch-up step for the watcher. */
@@ -50,13 +50,13 @@ export interface WatchSteps {
 }
 
 type StepsContext = {
-  readonly state: CopyState
+  readonly state: CrdtState
   readonly isReplacing: () => boolean
   /** Returns the mark of the last log entry dispatched to watchers. */
   readonly now: () => Mark
 }
 
-export function createWatchSteps({ state, isReplacing, now }: StepsContext): WatchSteps {
+export function createWatchCatchUp({ state, isReplacing, now }: StepsContext): WatchCatchUp {
   const { options, environment } = state
   const { world, log, engine } = environment
   const ready = new Set<Watcher>()
@@ -92,9 +92,9 @@ export function createWatchSteps({ state, isReplacing, now }: StepsContext): Wat
     ready.add(watcher)
   }
 
-  const tell = (watcher: Watcher, cells: readonly Cell[]): void => send(watcher, cells, false)
+  const tell = (watcher: Watcher, cells: readonly CrdtEntry[]): void => send(watcher, cells, false)
 
-  const send = (watcher: Watcher, cells: readonly Cell[], isReset: boolean): void => {
+  const send = (watcher: Watcher, cells: readonly CrdtEntry[], isReset: boolean): void => {
     const isWhole = !isReset && watcher.dirty.size === 0 && watcher.scan === undefined && watcher.gap === undefined
     watcher.owes = isWhole ? undefined : 'vector'
     const hasRoom = watcher.sink.tell({
@@ -106,20 +106,20 @@ export function createWatchSteps({ state, isReplacing, now }: StepsContext): Wat
     if (!hasRoom) watcher.isBlocked = true
   }
 
-  const takeDirty = (dirty: Watcher['dirty']): readonly Cell[] => {
-    const cells: Cell[] = []
+  const takeDirty = (dirty: Watcher['dirty']): readonly CrdtEntry[] => {
+    const cells: CrdtEntry[] = []
     let sizeBytes = 0
     for (const [name, key] of dirty) {
       if (sizeBytes >= STEP_BYTES) break
       dirty.delete(name)
-      const held = readCell(engine, options, key)
+      const held = readEntry(engine, options, key)
       cells.push({ key, held })
       sizeBytes += held.reduce((sum, { bytes }) => sum + 64 + bytes.length, key.length)
     }
     return cells
   }
 
-  const note = ({ dirty }: Watcher, cells: readonly Pick<Cell, 'key'>[]): void => {
+  const note = ({ dirty }: Watcher, cells: readonly Pick<CrdtEntry, 'key'>[]): void => {
     // Copy the key: it may be a view that would keep a whole network frame in memory.
     for (const { key } of cells) dirty.set(latin1(key), key.slice())
   }
@@ -130,16 +130,16 @@ export function createWatchSteps({ state, isReplacing, now }: StepsContext): Wat
     const wanted = prefixes[prefix]
     if (wanted === undefined) return void (watcher.scan = undefined)
     const start = recordKey(options, 'cell', from.length === 0 ? wanted : from)
-    const cursor = engine.scan(start, cellInterval(options).end, { keysOnly: true })
+    const cursor = engine.scan(start, entryRange(options).end, { keysOnly: true })
     const cells: { readonly key: Uint8Array }[] = []
-    while (cells.length < STEP_CELLS && cursor.next()) {
-      const key = cursor.key.slice(cellPrefixBytes(options))
+    while (cells.length < STEP_ENTRIES && cursor.next()) {
+      const key = cursor.key.slice(entryPrefixBytes(options))
       if (!startsWith(key, wanted)) break
       cells.push({ key })
     }
     cursor.close()
     note(watcher, cells)
-    const last = cells.length < STEP_CELLS ? undefined : cells.at(-1)
+    const last = cells.length < STEP_ENTRIES ? undefined : cells.at(-1)
     watcher.scan =
       last === undefined
         ? { prefix: prefix + 1, from: new Uint8Array(0) }

@@ -1,21 +1,21 @@
 /** Request and event types of watches on a CRDT replica. */
 import type { Failure } from '../../platform/base/index.ts'
-import type { Cell, Vector } from '../../protocol/wire/index.ts'
+import type { CrdtEntry, VersionVector } from '../../protocol/wire/index.ts'
 
 export type WatchSpec = {
   /** Watched key prefixes. None may be a prefix of another. */
   readonly prefixes: readonly Uint8Array[]
   /** Resume point: the last version vector received from any replica. If undefined, start at the next change. */
-  readonly after: Vector | undefined
+  readonly after: VersionVector | undefined
   /** Whether to send all existing CRDT entries first. */
   readonly withExisting: boolean
 }
 
-export type WatchNews = {
+export type WatchUpdate = {
   /** Current values of the changed CRDT entries. An entry without values was removed. */
-  readonly cells: readonly Cell[]
+  readonly cells: readonly CrdtEntry[]
   /** Version vector from which the watch can resume on any replica. Undefined if more entries must follow first. */
-  readonly vector: Vector | undefined
+  readonly vector: VersionVector | undefined
   /** True if the watch was reset: earlier events are void, and all existing entries follow. */
   readonly isReset: boolean
   /** Current time on the replica's TTL clock. */
@@ -24,7 +24,7 @@ export type WatchNews = {
 
 export interface WatchSink {
   /** Delivers events. Returns false for backpressure: no more are sent until `Watching.resume`. */
-  tell(news: WatchNews): boolean
+  tell(news: WatchUpdate): boolean
   /** Closes the watch because the replica is closing. */
   end(why: Failure): void
 }

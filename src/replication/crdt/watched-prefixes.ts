@@ -1,12 +1,12 @@
 /** Index from key prefixes to watchers. Matching a key costs one lookup per distinct prefix length. */
 import { latin1 } from '../../platform/base/index.ts'
-import type { Cell } from '../../protocol/wire/index.ts'
+import type { CrdtEntry } from '../../protocol/wire/index.ts'
 
 export interface WatchedPrefixes<Watcher> {
   add(watcher: Watcher, prefixes: readonly Uint8Array[]): void
   remove(watcher: Watcher, prefixes: readonly Uint8Array[]): void
   /** Groups the CRDT entries by the watchers they match. `cells` is indexed by the latin1 form of the keys. */
-  match(cells: ReadonlyMap<string, Cell>): ReadonlyMap<Watcher, readonly Cell[]>
+  match(cells: ReadonlyMap<string, CrdtEntry>): ReadonlyMap<Watcher, readonly CrdtEntry[]>
 }
 
 export function createWatchedPrefixes<Watcher>(): WatchedPrefixes<Watcher> {
@@ -36,7 +36,7 @@ export function createWatchedPrefixes<Watcher>(): WatchedPrefixes<Watcher> {
       }
     },
     match(cells) {
-      const found = new Map<Watcher, Cell[]>()
+      const found = new Map<Watcher, CrdtEntry[]>()
       if (watchers.size === 0) return found
       for (const [key, cell] of cells)
         for (const length of lengths.keys())

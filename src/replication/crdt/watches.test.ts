@@ -6,19 +6,19 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { latin1, utf8 } from '../../platform/base/index.ts'
-import type { Cell, Vector } from '../../protocol/wire/index.ts'
-import { cellOf } from './cells.ts'
+import type { CrdtEntry, VersionVector } from '../../protocol/wire/index.ts'
+import { encodeEntryKey } from './cells.ts'
 import type { Machine } from './machine.testkit.ts'
-import { assertAtRest, createMachines } from './machine.testkit.ts'
+import { assertIdle, createMachines } from './machine.testkit.ts'
 import { drawsOf, SEED } from './random.testkit.ts'
-import type { CausalCopy } from './types.ts'
-import type { Watching, WatchNews } from './watch-types.ts'
+import type { CrdtReplica } from './types.ts'
+import type { Watching, WatchUpdate } from './watch-types.ts'
 
 const numRuns = Number(process.env['SKEIN_SEEDS'] ?? 300)
 
 const NONE = utf8('')
 const CELLS: readonly Uint8Array[] = ['a', 'ab', 'b', 'c'].map((name) =>
-  cellOf({ type: 'register', name: utf8(name), map: NONE }),
+  encodeEntryKey({ type: 'register', name: utf8(name), map: NONE }),
 )
 /** Common key prefix of the registers `a` and `ab`. */
 const PREFIX = (CELLS[0] as Uint8Array).subarray(0, 2)
@@ -53,7 +53,7 @@ const steps: fc.Arbitrary<readonly Step[]> = fc.array(
 type Known = Map<string, string>
 
 /** Undefined while reads wait for a merged state to be installed. */
-function shown(copy: CausalCopy): Known | undefined {
+function shown(copy: CrdtReplica): Known | undefined {
   const known: Known = new Map()
   let reads = 0
   for (const cell of CELLS.slice(0, 2))
@@ -66,7 +66,7 @@ function shown(copy: CausalCopy): Known | undefined {
 }
 
 const inOrder = (known: Known): Known => new Map([...known].sort(([a], [b]) => (a < b ? -1 : 1)))
-const textOf = (held: Cell['held']): string => held.map(({ bytes }) => latin1(bytes)).join()
+const textOf = (held: CrdtEntry['held']): string => held.map(({ bytes }) => latin1(bytes)).join()
 
 /** A client that mirrors the watched entries. */
 function createMirror(machineOf: () => Machine): {
@@ -78,12 +78,12 @@ function createMirror(machineOf: () => Machine): {
 } {
   const known: Known = new Map()
   const counts = { whole: 0 }
-  let vector: Vector | undefined
-  let copy: CausalCopy | undefined
+  let vector: VersionVector | undefined
+  let copy: CrdtReplica | undefined
   let watching: Watching | undefined
   let isSlow = false
 
-  const take = (from: CausalCopy, { cells, vector: whole, isReset }: WatchNews): boolean => {
+  const take = (from: CrdtReplica, { cells, vector: whole, isReset }: WatchUpdate): boolean => {
     assert.equal(copy, from, 'a closed watch is told nothing')
     if (isReset) {
       vector = undefined
@@ -171,7 +171,7 @@ function tell(history: readonly Step[], first: number, keepEntries: number): voi
   const { copy } = machines.all[place] as Machine
   assert.ok(copy !== undefined && mirror.counts.whole > 0)
   assert.deepEqual(inOrder(mirror.known), shown(copy))
-  for (const machine of machines.all) assertAtRest(machine)
+  for (const machine of machines.all) assertIdle(machine)
 }
 
 test('a watcher that moves between replicas converges with them', () => {

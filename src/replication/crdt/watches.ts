@@ -9,23 +9,23 @@
  */
 import type { LogIndex, Result } from '../../platform/base/index.ts'
 import { err, failure, ok } from '../../platform/base/index.ts'
-import type { Cell, Vector } from '../../protocol/wire/index.ts'
+import type { CrdtEntry, VersionVector } from '../../protocol/wire/index.ts'
 import type { Draft } from './draft.ts'
-import type { CopyState, Mark } from './state.ts'
+import type { CrdtState, Mark } from './state.ts'
 import { covers } from './vectors.ts'
 import { createWatchedPrefixes } from './watched-prefixes.ts'
 import type { Watcher } from './watch-steps.ts'
-import { createWatchSteps, isIdle } from './watch-steps.ts'
+import { createWatchCatchUp, isIdle } from './watch-steps.ts'
 import type { Watching, WatchSink, WatchSpec } from './watch-types.ts'
 
 const MAX_WATCHERS = 10_000
 /** Limit on watchers notified synchronously per log entry. The rest catch up from the log in later turns. */
-const MAX_TOLD_PER_ENTRY = 1_000
+const MAX_NOTIFIED_PER_ENTRY = 1_000
 const MAX_DIRTY = 256
 /** How long a resumed watch waits for writes that it saw on another replica, before it is reset. */
-const PATIENCE_MS = 1_000
+const RESUME_TIMEOUT_MS = 1_000
 /** Idle watchers get a progress notification each time the log grows by this fraction of `keepEntries`. */
-const PROGRESS_PART = 1 / 8
+const PROGRESS_FRACTION = 1 / 8
 
 export interface Watches {
   /** Opens a watch. Failure: too-many-requests. */
@@ -38,22 +38,22 @@ export interface Watches {
 }
 
 /** The state is unreadable while `isReplacing` returns true; `replaced` must be called afterwards. */
-export function createWatches(state: CopyState, isReplacing: () => boolean): Watches {
+export function createWatches(state: CrdtState, isReplacing: () => boolean): Watches {
   const { options, environment } = state
   const { world, engine } = environment
   const all = new Set<Watcher>()
   const waiting = new Set<Watcher>()
   const prefixes = createWatchedPrefixes<Watcher>()
-  const progressEvery = Math.max(1, Math.floor(options.keepEntries * PROGRESS_PART))
+  const progressEvery = Math.max(1, Math.floor(options.keepEntries * PROGRESS_FRACTION))
   /** The last log entry dispatched to watchers. */
   let now: Mark = { index: engine.appliedIndex(options.group), vector: state.vector }
-  const steps = createWatchSteps({ state, isReplacing, now: () => now })
+  const steps = createWatchCatchUp({ state, isReplacing, now: () => now })
 
-  const goOn = (watcher: Watcher, after: Vector): void => {
+  const resumeFrom = (watcher: Watcher, after: VersionVector): void => {
     if (!covers(now.vector, after)) {
       watcher.isWaiting = true
       waiting.add(watcher)
-      watcher.timer ??= world.clock.setTimer(PATIENCE_MS, () => restart(watcher))
+      watcher.timer ??= world.clock.setTimer(RESUME_TIMEOUT_MS, () => restart(watcher))
       return
     }
     stopWaiting(watcher)
@@ -73,7 +73,7 @@ export function createWatches(state: CopyState, isReplacing: () => boolean): Wat
   }
 
   /** Sends or buffers changes for a watcher. Returns false if it must catch up from the log instead. */
-  const hear = (watcher: Watcher, cells: readonly Cell[], isCrowded: boolean): boolean => {
+  const notify = (watcher: Watcher, cells: readonly CrdtEntry[], isCrowded: boolean): boolean => {
     if (watcher.isWaiting || watcher.gap !== undefined) return true
     if (isIdle(watcher)) {
       if (!isCrowded) steps.tell(watcher, cells)
@@ -102,7 +102,7 @@ export function createWatches(state: CopyState, isReplacing: () => boolean): Wat
       }
       all.add(watcher)
       prefixes.add(watcher, spec.prefixes)
-      if (spec.after !== undefined) goOn(watcher, spec.after)
+      if (spec.after !== undefined) resumeFrom(watcher, spec.after)
       else if (spec.withExisting) steps.restart(watcher)
       else steps.wake(watcher)
       return ok({
@@ -121,11 +121,11 @@ export function createWatches(state: CopyState, isReplacing: () => boolean): Wat
       const before = now
       now = { index, vector: draft.vector }
       if (all.size === 0) return
-      for (const watcher of waiting) if (watcher.spec.after !== undefined) goOn(watcher, watcher.spec.after)
+      for (const watcher of waiting) if (watcher.spec.after !== undefined) resumeFrom(watcher, watcher.spec.after)
       const changed = prefixes.match(draft.cells)
-      let told = 0
+      let notified = 0
       for (const [watcher, cells] of changed) {
-        if (hear(watcher, cells, ++told > MAX_TOLD_PER_ENTRY)) continue
+        if (notify(watcher, cells, ++notified > MAX_NOTIFIED_PER_ENTRY)) continue
         watcher.gap = before
         steps.wake(watcher)
       }

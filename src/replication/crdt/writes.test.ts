@@ -2,15 +2,15 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type Result, utf8 } from '../../platform/base/index.ts'
-import type { Dot, Held } from '../../protocol/wire/index.ts'
-import { cellOf } from './cells.ts'
+import type { Dot, DottedValue } from '../../protocol/wire/index.ts'
+import { encodeEntryKey } from './cells.ts'
 import { createDraft, type Operation } from './draft.ts'
-import { shownFirst, sumOf } from './held.ts'
+import { latestFirst, sumOf } from './held.ts'
 import { createMachines, type Machines } from './machine.testkit.ts'
 import { drawsOf } from './random.testkit.ts'
-import { changeOf, has, heldAt, putOf, register, solo } from './scene.testkit.ts'
+import { changeOf, has, heldAt, putOf, register, scriptedReplica } from './scene.testkit.ts'
 
-const cell = cellOf({ type: 'register', name: utf8('title'), map: new Uint8Array() })
+const cell = encodeEntryKey({ type: 'register', name: utf8('title'), map: new Uint8Array() })
 const put = { type: 'put', cell, timeMs: 0, bytes: utf8('Oslo') } as const
 
 /** Runs until the first replica has acknowledged a write. */
@@ -38,7 +38,7 @@ test('a write survives a crash right after its acknowledgement', () => {
   write(machines, [])
   machines.restart(0)
   machines.run(100)
-  let found: readonly Held[] = []
+  let found: readonly DottedValue[] = []
   machines.all[0]?.copy?.read(cell, (held) => (found = held.ok ? held.value : []))
   assert.deepEqual(
     found.map(({ bytes }) => bytes),
@@ -56,7 +56,7 @@ test('a write is acknowledged once, even if the replica then closes', () => {
 })
 
 test('up to 32 MiB of writes queue under engine backpressure, then are batched into 1 MiB entries', () => {
-  const { copy, machine, run, say } = solo(1, 1_000)
+  const { copy, machine, run, say } = scriptedReplica(1, 1_000)
   const large = putOf('a', 400_000)
   for (let round = 1; round <= 2; round++) {
     machine.strain.isUnderPressure = true
@@ -78,7 +78,7 @@ test('up to 32 MiB of writes queue under engine backpressure, then are batched i
 })
 
 test('a replica reports the start and end of write stalls of a second or more', () => {
-  const { copy, machine, run, write } = solo(0, 1_000)
+  const { copy, machine, run, write } = scriptedReplica(0, 1_000)
   const hang = (isHanging: boolean): void => {
     machine.strain.isUnderPressure = isHanging
     copy.onEnginePressure(isHanging)
@@ -98,7 +98,7 @@ test('a replica reports the start and end of write stalls of a second or more', 
 })
 
 test('a no-op write returns no dot and adds no log entry', () => {
-  const { copy, machine, run } = solo(0, 1_000)
+  const { copy, machine, run } = scriptedReplica(0, 1_000)
   const answers: unknown[] = []
   const most = { type: 'add', cell, amount: 2n ** 63n - 1n } as const
   for (const operations of [[{ type: 'remove', cell }], [], [putOf('a'), most, most]] as const)
@@ -113,7 +113,7 @@ test('a no-op write returns no dot and adds no log entry', () => {
 
 test('an operation with a causal context affects only the values it observed', () => {
   const [first, second, gone] = [1, 2, 9].map((number) => ({ run: 1n, number })) as [Dot, Dot, Dot]
-  const after = (...operations: readonly Operation[]): readonly Held[] => {
+  const after = (...operations: readonly Operation[]): readonly DottedValue[] => {
     const draft = createDraft(() => [], new Map())
     for (const operation of operations) draft.write(1n, operation, 0)
     return draft.heldIn(cell)
@@ -141,17 +141,17 @@ test('an operation with a causal context affects only the values it observed', (
 })
 
 test('all replicas order concurrent values alike: by timestamp, then by dot', () => {
-  const valueOf = (timeMs: number, run: bigint, number: number): Held => {
+  const valueOf = (timeMs: number, run: bigint, number: number): DottedValue => {
     return { dot: { run, number }, timeMs, bytes: utf8(''), shares: [] }
   }
   const shown = [valueOf(9, 1n, 1), valueOf(5, 3n, 1), valueOf(5, 2n, 4), valueOf(5, 2n, 3), valueOf(1, 4n, 1)]
   for (const order of [shown, shown.toReversed()])
     for (let i = 0; i < order.length; i++)
-      assert.deepEqual(shownFirst([...order.slice(i), ...order.slice(0, i)]), shown)
+      assert.deepEqual(latestFirst([...order.slice(i), ...order.slice(0, i)]), shown)
 })
 
 test('a replica tracks its growth, so that quotas hold between measurements', () => {
-  const { copy, write } = solo(0, 1_000)
+  const { copy, write } = scriptedReplica(0, 1_000)
   const grown = (operation: Operation): number => {
     const before = copy.grownBytes
     write(operation)
@@ -169,7 +169,7 @@ test('a replica tracks its growth, so that quotas hold between measurements', ()
 
 test('a write issued from the callback of another is applied, even after a no-op', () => {
   for (const first of [put, { type: 'remove', cell } as const]) {
-    const { copy, machine, run } = solo(0, 1_000)
+    const { copy, machine, run } = scriptedReplica(0, 1_000)
     copy.write([first], () => copy.write([putOf('next')], () => undefined))
     run(5)
     assert.ok(has(machine, 'next'))
@@ -181,7 +181,7 @@ test('keys and per-operation overhead count towards the write queue limit, from 
     [17_300, 1_900],
     [530_000, 1],
   ] as const) {
-    const { copy, machine, run, say } = solo(1, 1_000)
+    const { copy, machine, run, say } = scriptedReplica(1, 1_000)
     const operation = { type: 'remove', cell: new Uint8Array(keyBytes) } as const
     const many = <T>(one: T): T[] => Array<T>(count).fill(one)
     const codes: unknown[] = []

@@ -6,14 +6,14 @@
 import type { LogIndex, Result } from '../../platform/base/index.ts'
 import { err, failure, logIndex, ok, term } from '../../platform/base/index.ts'
 import type { EngineWriter } from '../../storage/engine/index.ts'
-import type { Change, Held } from '../../protocol/wire/index.ts'
-import { encodeChanges, encodeHeld, encodeVector } from '../../protocol/wire/index.ts'
+import type { Change, DottedValue } from '../../protocol/wire/index.ts'
+import { encodeChanges, encodeDottedValues, encodeVector } from '../../protocol/wire/index.ts'
 import type { Draft } from './draft.ts'
 import { createDraft } from './draft.ts'
-import { followEnds, isOrdered, writeTime } from './ends.ts'
+import { updateExpiryIndex, isExpiryIndexComplete, writeTime } from './ends.ts'
 import { createStalls } from './stalls.ts'
-import type { CopyState } from './state.ts'
-import { readCell, recordKey } from './state.ts'
+import type { CrdtState } from './state.ts'
+import { readEntry, recordKey } from './state.ts'
 
 /** A CRDT replica's log has no elections, so all entries have the same term. */
 export const TERM: ReturnType<typeof term> = term(1)
@@ -53,7 +53,7 @@ export type Stored = {
 }
 
 /** Calls `stored` after each log entry is durable and applied. */
-export function createWrites(state: CopyState, stored: (entry: Stored) => void): Writes {
+export function createWrites(state: CrdtState, stored: (entry: Stored) => void): Writes {
   const { options, environment } = state
   const { world, log, engine } = environment
   let waiting: LocalWrite[] = []
@@ -89,7 +89,7 @@ export function createWrites(state: CopyState, stored: (entry: Stored) => void):
   const write = (): void => {
     if (isBusy || isPaused || state.isClosed || engine.underPressure || waiting.length === 0) return
     writing = take()
-    const draft = createDraft((cell) => readCell(engine, options, cell), state.vector)
+    const draft = createDraft((cell) => readEntry(engine, options, cell), state.vector)
     const changes = writing.flatMap((job) => job.make(draft))
     if (changes.length === 0) return finish()
     isBusy = true
@@ -112,10 +112,10 @@ export function createWrites(state: CopyState, stored: (entry: Stored) => void):
     if (!isLogFull) stalls.moved()
     for (const { done } of jobs) done(ok())
     if (waiting.length > 0) schedule()
-    if (!isBusy) tellIdle()
+    if (!isBusy) notifyIdle()
   }
 
-  const tellIdle = (): void => {
+  const notifyIdle = (): void => {
     const idle = whenIdle
     whenIdle = undefined
     idle?.()
@@ -158,21 +158,21 @@ export function createWrites(state: CopyState, stored: (entry: Stored) => void):
       stalls.close()
       for (const { done } of begun) done(err(failure('outcome-unknown', 'this copy closed while it wrote to its disk')))
       for (const { done } of unsent) done(err(failure('stopping', 'this copy is closing')))
-      tellIdle()
+      notifyIdle()
     },
   }
 }
 
 /** Applies a draft to the engine once its changes are durable in the log at `index`. */
-export function store(state: CopyState, draft: Draft, index: LogIndex, sizeBytes: number): void {
+export function store(state: CrdtState, draft: Draft, index: LogIndex, sizeBytes: number): void {
   const { options, environment } = state
   environment.engine.applyBatch(options.group, index, (writer) => {
     let hasEnds = false
     for (const cell of draft.cells.values()) {
-      putCell(writer, recordKey(options, 'cell', cell.key), cell.held)
-      hasEnds = followEnds(state, writer, cell) || hasEnds
+      putEntry(writer, recordKey(options, 'cell', cell.key), cell.held)
+      hasEnds = updateExpiryIndex(state, writer, cell) || hasEnds
     }
-    if (hasEnds) writeTime(state, writer, isOrdered(state))
+    if (hasEnds) writeTime(state, writer, isExpiryIndexComplete(state))
     writer.put(recordKey(options, 'vector'), encodeVector(draft.vector))
   })
   state.vector = draft.vector
@@ -182,7 +182,7 @@ export function store(state: CopyState, draft: Draft, index: LogIndex, sizeBytes
   if (marks.length > MAX_MARKS) state.marks = marks.filter((_, place) => place % 2 === 1)
 }
 
-function putCell(writer: EngineWriter, key: Uint8Array, held: readonly Held[]): void {
+function putEntry(writer: EngineWriter, key: Uint8Array, held: readonly DottedValue[]): void {
   if (held.length === 0) writer.remove(key)
-  else writer.put(key, encodeHeld(held))
+  else writer.put(key, encodeDottedValues(held))
 }

@@ -38,17 +38,18 @@ export function firstFollow(space: SpaceId): { readonly key: Uint8Array; readonl
 }
 
 /** Whether the cluster is still before cutover from etcd: clients are rejected and leases do not expire. */
-export const isClosedTo = (record: FollowRecord | undefined): boolean => record !== undefined && record.phase !== 'open'
+export const isBeforeCutover = (record: FollowRecord | undefined): boolean =>
+  record !== undefined && record.phase !== 'open'
 
 /** The error for clients before cutover from etcd, or undefined if the cluster is open. */
-export function refusalOfClients(record: FollowRecord | undefined): Failure | undefined {
+export function checkClientsAllowed(record: FollowRecord | undefined): Failure | undefined {
   if (record === undefined || record.phase === 'open') return undefined
   const why = record.phase === 'cancelled' ? 'was to take the place of an etcd, and was given up' : 'follows an etcd'
   return failure('following', `this cluster ${why}, and answers no clients yet`)
 }
 
 /** Operations that change state owned by the upstream etcd; rejected until cutover. */
-const OF_ETCD: ReadonlySet<Operation['type']> = new Set([
+const UPSTREAM_OPERATIONS: ReadonlySet<Operation['type']> = new Set([
   'put',
   'deleteRange',
   'txn',
@@ -61,12 +62,12 @@ const OF_ETCD: ReadonlySet<Operation['type']> = new Set([
   'auth',
 ])
 
-export function refusalWhileFollowing(record: FollowRecord | undefined, { type }: Operation): Failure | undefined {
-  return OF_ETCD.has(type) ? refusalOfClients(record) : undefined
+export function checkWriteWhileFollowing(record: FollowRecord | undefined, { type }: Operation): Failure | undefined {
+  return UPSTREAM_OPERATIONS.has(type) ? checkClientsAllowed(record) : undefined
 }
 
 /** For each mirroring phase, the phases from which it may be entered. */
-const FROM: Readonly<Record<FollowPhase, readonly FollowPhase[]>> = {
+const ALLOWED_FROM: Readonly<Record<FollowPhase, readonly FollowPhase[]>> = {
   following: ['following', 'equal', 'cancelled'],
   equal: ['following', 'equal'],
   open: ['equal', 'open'],
@@ -83,7 +84,7 @@ export function applyFollow(
   slice: Slice,
 ): Result<Answer> | undefined {
   const { store, follow } = state
-  if (follow === undefined) return err(notMade())
+  if (follow === undefined) return err(notAMirror())
   const remember = (next: FollowRecord): void => {
     state.follow = next
     slice.writer.put(recordKey(space, 'follow', EMPTY), encodeFollowRecord(next))
@@ -102,7 +103,7 @@ export function applyFollow(
   }
   // An equal `turn` marks a retry of a phase change that is already applied.
   if (entry.type === 'phase' && entry.turn !== follow.turn) {
-    const problem = refusalOfStep(follow, store.revision, entry)
+    const problem = checkPhaseChange(follow, store.revision, entry)
     if (problem !== undefined) return err(problem)
     const { phase, etcd, turn, alarm } = entry
     const isNew = phase !== follow.phase || etcd !== follow.etcd
@@ -112,9 +113,9 @@ export function applyFollow(
   return answerOf(state, timeMs, entry.type === 'look')
 }
 
-function refusalOfStep(follow: FollowRecord, revision: number, wanted: FollowStep): Failure | undefined {
+function checkPhaseChange(follow: FollowRecord, revision: number, wanted: FollowStep): Failure | undefined {
   const { phase, etcd, turn } = follow
-  if (!FROM[wanted.phase].includes(phase))
+  if (!ALLOWED_FROM[wanted.phase].includes(phase))
     return failure('invalid-request', `the cluster is ${phase} already, and cannot become ${wanted.phase}`)
   if (turn !== wanted.after)
     return failure('invalid-request', `somebody else has decided meanwhile that the cluster is ${phase}`)
@@ -136,7 +137,7 @@ function answerOf({ store, follow }: Following, nowMs: number, withLeases: boole
   return ok({ body: encodeFollowState({ ...record, revision, compactedRevision, nowMs, leases }), revision })
 }
 
-function notMade(): Failure {
+function notAMirror(): Failure {
   const hint = 'Make one from a snapshot of the etcd: skein restore FILE --up-data DIR --follow'
   return { ...failure('invalid-request', 'this cluster was not made to follow an etcd'), hint }
 }

@@ -2,7 +2,7 @@
 import type { MemberId } from '../../platform/base/index.ts'
 import type { RaftStatus } from '../../raft/index.ts'
 import type { PeerFrame } from '../../protocol/wire/index.ts'
-import { refusalOfForwarded } from './requests.ts'
+import { checkForwardedWrite } from './requests.ts'
 import { receiveSnapshot, senderDown, senderUp } from './snapshots/snapshot-receiver.ts'
 import { neededForSnapshots, onSnapshotAck, onSnapshotProgress, receiverDown } from './snapshots/snapshot-sender.ts'
 import type { ReplicaState } from './state.ts'
@@ -17,7 +17,7 @@ const CLIENTS_WAIT_MS = 1_000
  */
 export function onClientsWait(replica: ReplicaState, from: MemberId): void {
   const untilMs = replica.world.clock.monotonicMs() + CLIENTS_WAIT_MS
-  replica.commitNotices.hurry(from, untilMs)
+  replica.commitNotices.expedite(from, untilMs)
   step(replica, { type: 'clientsWait', at: from, untilMs })
 }
 
@@ -26,10 +26,10 @@ export function onFrame(replica: ReplicaState, from: MemberId, frame: PeerFrame)
   switch (frame.type) {
     case 'proposal':
       onClientsWait(replica, from)
-      replica.routing.onProposal(from, frame, refusalOfForwarded(replica))
+      replica.routing.onProposal(from, frame, checkForwardedWrite(replica))
       return replica.schedule()
     case 'proposalRefused':
-      replica.routing.onRefusal(frame)
+      replica.routing.onRejection(frame)
       return replica.schedule()
     case 'snapshotStart':
     case 'snapshotChunk':

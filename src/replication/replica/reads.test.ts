@@ -56,7 +56,7 @@ test('a replica that cannot advance rejects reads beyond its log and keeps the o
   reads.confirmed(reads.ask(0), logIndex(5))
   add('needs 6')
   reads.confirmed(reads.ask(0), logIndex(6))
-  reads.refuseAfter(logIndex(5), failure('timed-out', 'the disk is full'))
+  reads.rejectAfter(logIndex(5), failure('timed-out', 'the disk is full'))
   assert.deepEqual(seen, [{ name: 'needs 6', ok: false }])
   assert.equal(reads.size(), 1)
   reads.applied(logIndex(5))

@@ -10,21 +10,21 @@
 import type { LogIndex, Result } from '../../platform/base/index.ts'
 import { err, failure, ok } from '../../platform/base/index.ts'
 import type { Failure } from '../../platform/base/index.ts'
-import type { WaitingRequests } from './proposals/waiting.ts'
+import type { PendingRequests } from './proposals/waiting.ts'
 
-type Waiting = { readonly deadlineMs: number; readonly done: (result: Result<void>) => void }
+type PendingRead = { readonly deadlineMs: number; readonly done: (result: Result<void>) => void }
 /** An in-flight ReadIndex request. `askedMs` is undefined if it is due to be resent. */
-type Asked = { readonly askedMs: number | undefined; readonly reads: Waiting[] }
+type ReadIndexRound = { readonly askedMs: number | undefined; readonly reads: PendingRead[] }
 
 /** Maximum concurrent ReadIndex rounds. More would not help: the next starts as soon as one completes. */
 const MAX_CONTEXTS = 2
 
-export interface Reads extends WaitingRequests {
+export interface Reads extends PendingRequests {
   size(): number
   /** How many reads have failed since the start, for the metrics. */
   failed(): number
   /** Adds a read. With `index` (a lease read) it skips the ReadIndex round. */
-  add(read: Waiting, index?: LogIndex): Failure | undefined
+  add(read: PendingRead, index?: LogIndex): Failure | undefined
   /**
    * Whether a ReadIndex request should be sent: new reads are waiting and a round is free, or a response is overdue.
    */
@@ -39,7 +39,7 @@ export interface Reads extends WaitingRequests {
   /** Notes that `index` is applied, so that its reads can be answered. */
   applied(index: LogIndex): void
   /** Fails reads whose read index is beyond `last`, which a server with a full disk cannot reach. */
-  refuseAfter(last: LogIndex, error: Failure): void
+  rejectAfter(last: LogIndex, error: Failure): void
   /** Answers up to `most` reads that are due. Returns whether there are more. */
   release(most: number): boolean
 }
@@ -48,10 +48,10 @@ const OK: Result<void> = ok()
 
 /** A ReadIndex request without a response after `retryAfterMs` is resent; the first response counts. */
 export function createReads(maxReads: number, retryAfterMs: number, space = 'default'): Reads {
-  let fresh: Waiting[] = []
-  const asked = new Map<number, Asked>()
-  let confirmedReads: { index: LogIndex; reads: Waiting[] }[] = []
-  let due: Waiting[] = []
+  let fresh: PendingRead[] = []
+  const rounds = new Map<number, ReadIndexRound>()
+  let confirmedReads: { index: LogIndex; reads: PendingRead[] }[] = []
+  let due: PendingRead[] = []
   let size = 0
   let failed = 0
   let nextContext = 1
@@ -61,33 +61,33 @@ export function createReads(maxReads: number, retryAfterMs: number, space = 'def
   /** Lower bound on the deadlines of pending reads; `expire` recomputes it. */
   let nextDeadline = Number.POSITIVE_INFINITY
 
-  const answer = (reads: readonly Waiting[], result: Result<void>): void => {
+  const answer = (reads: readonly PendingRead[], result: Result<void>): void => {
     size -= reads.length
     if (!result.ok) failed += reads.length
     for (const read of reads) read.done(result)
   }
 
   const again = (context: number): void => {
-    const group = asked.get(context)
+    const group = rounds.get(context)
     if (group === undefined) return
-    asked.delete(context)
+    rounds.delete(context)
     fresh = group.reads.concat(fresh)
   }
 
   const lateContext = (): number | undefined => {
-    if (mayBeLate) for (const [context, { askedMs }] of asked) if (askedMs === undefined) return context
+    if (mayBeLate) for (const [context, { askedMs }] of rounds) if (askedMs === undefined) return context
     mayBeLate = false
     return undefined
   }
 
-  const takeUnconfirmed = (): readonly Waiting[] => {
-    const all = [...fresh, ...[...asked.values()].flatMap((group) => group.reads)]
+  const takeUnconfirmed = (): readonly PendingRead[] => {
+    const all = [...fresh, ...[...rounds.values()].flatMap((group) => group.reads)]
     fresh = []
-    asked.clear()
+    rounds.clear()
     return all
   }
 
-  const confirm = (reads: Waiting[], index: LogIndex): void => {
+  const confirm = (reads: PendingRead[], index: LogIndex): void => {
     const last = confirmedReads.at(-1)
     if (index <= appliedIndex) for (const read of reads) due.push(read)
     else if (last?.index === index) for (const read of reads) last.reads.push(read)
@@ -109,23 +109,23 @@ export function createReads(maxReads: number, retryAfterMs: number, space = 'def
       else confirm([read], index)
       return undefined
     },
-    wantsContext: () => (fresh.length > 0 && asked.size < MAX_CONTEXTS) || lateContext() !== undefined,
-    isStranded: () => fresh.length > 0 && asked.size === 0,
+    wantsContext: () => (fresh.length > 0 && rounds.size < MAX_CONTEXTS) || lateContext() !== undefined,
+    isStranded: () => fresh.length > 0 && rounds.size === 0,
     ask(nowMs) {
       const late = lateContext()
       if (late !== undefined) {
-        asked.set(late, { askedMs: nowMs, reads: asked.get(late)?.reads ?? [] })
+        rounds.set(late, { askedMs: nowMs, reads: rounds.get(late)?.reads ?? [] })
         return late
       }
       const context = nextContext++
-      asked.set(context, { askedMs: nowMs, reads: fresh })
+      rounds.set(context, { askedMs: nowMs, reads: fresh })
       fresh = []
       return context
     },
     confirmed(context, index) {
-      const group = asked.get(context)
+      const group = rounds.get(context)
       if (group === undefined) return
-      asked.delete(context)
+      rounds.delete(context)
       confirm(group.reads, index)
     },
     refused: again,
@@ -137,7 +137,7 @@ export function createReads(maxReads: number, retryAfterMs: number, space = 'def
       confirmedReads = confirmedReads.filter((group) => group.index > index)
       for (const { reads } of ready) for (const read of reads) due.push(read)
     },
-    refuseAfter(last, error) {
+    rejectAfter(last, error) {
       const beyond = confirmedReads.filter((group) => group.index > last)
       if (beyond.length === 0) return
       confirmedReads = confirmedReads.filter((group) => group.index <= last)
@@ -152,28 +152,29 @@ export function createReads(maxReads: number, retryAfterMs: number, space = 'def
     },
     nextDeadline() {
       let next = size === 0 ? Number.POSITIVE_INFINITY : nextDeadline
-      for (const { askedMs } of asked.values()) if (askedMs !== undefined) next = Math.min(next, askedMs + retryAfterMs)
+      for (const { askedMs } of rounds.values())
+        if (askedMs !== undefined) next = Math.min(next, askedMs + retryAfterMs)
       return next
     },
     expire(nowMs) {
-      for (const [context, { askedMs, reads }] of asked) {
+      for (const [context, { askedMs, reads }] of rounds) {
         if (askedMs === undefined || nowMs - askedMs < retryAfterMs) continue
-        asked.set(context, { askedMs: undefined, reads })
+        rounds.set(context, { askedMs: undefined, reads })
         mayBeLate = true
       }
       if (nowMs < nextDeadline) return
       nextDeadline = Number.POSITIVE_INFINITY
-      const split = (reads: readonly Waiting[], late: Waiting[]): Waiting[] =>
+      const split = (reads: readonly PendingRead[], late: PendingRead[]): PendingRead[] =>
         reads.filter((read) => {
           if (read.deadlineMs > nowMs) nextDeadline = Math.min(nextDeadline, read.deadlineMs)
           else late.push(read)
           return read.deadlineMs > nowMs
         })
-      const unconfirmed: Waiting[] = []
-      const unapplied: Waiting[] = []
+      const unconfirmed: PendingRead[] = []
+      const unapplied: PendingRead[] = []
       fresh = split(fresh, unconfirmed)
-      for (const [context, { askedMs, reads }] of asked)
-        asked.set(context, { askedMs, reads: split(reads, unconfirmed) })
+      for (const [context, { askedMs, reads }] of rounds)
+        rounds.set(context, { askedMs, reads: split(reads, unconfirmed) })
       confirmedReads = confirmedReads
         .map(({ index, reads }) => ({ index, reads: split(reads, unapplied) }))
         .filter(({ reads }) => reads.length > 0)

@@ -7,15 +7,15 @@ import type { LogWrite } from '../../storage/wal/index.ts'
 import type { RaftMessage, Ready } from '../../raft/index.ts'
 import { encodeConfig } from '../../raft/index.ts'
 import { answerLost } from './applying/apply-command.ts'
-import { swapped, takeSnapshot } from './snapshots/snapshot-receiver.ts'
+import { onInstalled, takeSnapshot } from './snapshots/snapshot-receiver.ts'
 import { sendSnapshot, stopSending } from './snapshots/snapshot-sender.ts'
 import type { ReplicaState } from './state.ts'
 import { step } from './state.ts'
 
-export function carryOut(replica: ReplicaState, ready: Ready): void {
+export function processReady(replica: ReplicaState, ready: Ready): void {
   const { reads, applier } = replica
-  replica.environment.observer?.ready(ready, replica.raft.standing())
-  followLevel(replica)
+  replica.environment.observer?.ready(ready, replica.raft.basicStatus())
+  syncFeatureLevel(replica)
   if (ready.change !== undefined) onLeadership(replica, ready.change)
   for (const message of ready.messages) {
     if (message.type === 'commit') replica.commitNotices.add(message)
@@ -28,7 +28,7 @@ export function carryOut(replica: ReplicaState, ready: Ready): void {
   if (ready.reads.length > 0 && reads.isStranded()) replica.schedule()
   for (const wanted of ready.entriesWanted) readEntries(replica, wanted)
   if (ready.snapshot === undefined) persist(replica, ready)
-  else swapInSnapshot(replica, ready.snapshot, () => persist(replica, ready))
+  else installSnapshot(replica, ready.snapshot, () => persist(replica, ready))
   if (ready.committed !== undefined) applier.allow(ready.committed.to)
 }
 
@@ -36,8 +36,8 @@ export function carryOut(replica: ReplicaState, ready: Ready): void {
  * Reports the newest configuration's feature level, so that the server disconnects members that do not support it. Must
  * run before a Ready's messages are sent: such a member could no longer read its own log.
  */
-export function followLevel(replica: ReplicaState): void {
-  const { level = 0 } = replica.raft.standing().config
+export function syncFeatureLevel(replica: ReplicaState): void {
+  const { level = 0 } = replica.raft.basicStatus().config
   if (level === replica.level) return
   replica.level = level
   replica.environment.levels?.inForce(level)
@@ -47,10 +47,10 @@ export function followLevel(replica: ReplicaState): void {
  * Installs a snapshot in the engine before the log is reset: a log starting after the engine's index would be
  * unrecoverable.
  */
-function swapInSnapshot(replica: ReplicaState, meta: NonNullable<Ready['snapshot']>, done: () => void): void {
+function installSnapshot(replica: ReplicaState, meta: NonNullable<Ready['snapshot']>, done: () => void): void {
   const { applier, proposals, snapshotReceiver } = replica
   applier.restore(takeSnapshot(snapshotReceiver, meta.index), meta, () => {
-    swapped(snapshotReceiver)
+    onInstalled(snapshotReceiver)
     for (const sequence of proposals.sequences()) {
       if (applier.wasApplied(sequence)) proposals.complete(sequence, answerLost())
     }

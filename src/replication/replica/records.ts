@@ -95,10 +95,10 @@ export function kindOfRecord(key: Uint8Array): RecordKind | undefined {
 }
 
 /** The record key's suffix after its kind byte. */
-export const restOfRecord = (key: Uint8Array): Uint8Array => key.subarray(ANY_SPACE.length + 1)
+export const recordKeySuffix = (key: Uint8Array): Uint8Array => key.subarray(ANY_SPACE.length + 1)
 
 /** Whether the record holds users, roles, or the user numbers that access keys refer to. */
-export function isOfUsers(space: SpaceId, key: Uint8Array): boolean {
+export function isAuthRecord(space: SpaceId, key: Uint8Array): boolean {
   const isIn = (first: RecordKind, last: RecordKind): boolean =>
     compareBytes(key, recordKey(space, first, EMPTY)) >= 0 && compareBytes(key, recordEnd(space, last)) < 0
   return isIn('userNumber', 'lastUser') || isIn('auth', 'authRole')

@@ -14,9 +14,9 @@ import type { Command } from '../../protocol/wire/index.ts'
 import {
   encodeAuthChange,
   encodeCommand,
-  encodeCutEntry,
+  encodeSplitEntry,
   encodeMemberChange,
-  encodePartBounds,
+  encodeShardBounds,
   encodeRestoreEntry,
 } from '../../protocol/wire/index.ts'
 import { readPosition } from './records.ts'
@@ -74,10 +74,10 @@ export function recover(
       return
     }
     const base = { index: applied, term: position.term, config: encodeConfig(position.config) }
-    log.append([{ group: options.group, base, hardState: raised(recovered, applied, position.term) }], () =>
+    log.append([{ group: options.group, base, hardState: recoveredHardState(recovered, applied, position.term) }], () =>
       done(
         ok({
-          hardState: raised(recovered, applied, position.term),
+          hardState: recoveredHardState(recovered, applied, position.term),
           snapshot: { index: applied, term: position.term, config: position.config },
           configEntries: [],
           termRuns: [],
@@ -90,7 +90,7 @@ export function recover(
   }
   done(
     ok({
-      hardState: raised(recovered, applied, makeTerm(0)),
+      hardState: recoveredHardState(recovered, applied, makeTerm(0)),
       snapshot: { index: recovered.base.index, term: recovered.base.term, config: base.value },
       configEntries: recovered.configEntries,
       termRuns: recovered.termRuns,
@@ -102,7 +102,7 @@ export function recover(
 
 type Append = (writes: readonly LogWrite[], done: () => void) => void
 
-const NOBODY: Config = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
+const EMPTY_CONFIG: Config = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
 /** The term of a group's bootstrap entries. */
 const FIRST_TERM = makeTerm(1)
 
@@ -120,12 +120,12 @@ function begin(options: ReplicaOptions, append: Append, done: (result: Result<Ra
   const isJoining = entries.length === 0
   const lastIndex = logIndex(entries.length)
   const hardState = { term: isJoining ? makeTerm(0) : FIRST_TERM, vote: undefined, commit: lastIndex }
-  const base = { index: zero, term: makeTerm(0), config: encodeConfig(NOBODY) }
+  const base = { index: zero, term: makeTerm(0), config: encodeConfig(EMPTY_CONFIG) }
   append([{ group: options.group, base, ...(!isJoining && { entries }), hardState }], () =>
     done(
       ok({
         hardState,
-        snapshot: { index: zero, term: makeTerm(0), config: NOBODY },
+        snapshot: { index: zero, term: makeTerm(0), config: EMPTY_CONFIG },
         configEntries: entries.slice(0, 1),
         termRuns: isJoining ? [] : [{ term: FIRST_TERM, firstIndex: logIndex(1) }],
         lastIndex,
@@ -149,7 +149,7 @@ function firstEntry({ space, bootstrap = [] }: ReplicaOptions): Entry {
     index: logIndex(1),
     term: FIRST_TERM,
     type: 'config',
-    data: encodeConfigEntry({ ...NOBODY, voters }, command),
+    data: encodeConfigEntry({ ...EMPTY_CONFIG, voters }, command),
   }
 }
 
@@ -177,8 +177,8 @@ function boundsEntries({ space, bootstrap = [], bounds, isHeir = false }: Replic
     const data = encodeCommand({ ...originOf(bootstrap, place), kind, space, body })
     return { index: logIndex(place + 1), term: FIRST_TERM, type: 'normal', data }
   }
-  const own = entry(1, 'bounds', encodePartBounds(bounds))
-  return isHeir ? [own, entry(2, 'cut', encodeCutEntry({ type: 'receive' }))] : [own]
+  const own = entry(1, 'bounds', encodeShardBounds(bounds))
+  return isHeir ? [own, entry(2, 'cut', encodeSplitEntry({ type: 'receive' }))] : [own]
 }
 
 type Founders = NonNullable<ReplicaOptions['bootstrap']>
@@ -195,7 +195,7 @@ function originOf(founders: Founders, sequence: number): Omit<Command, 'kind' | 
 }
 
 /** Raises the hard state to cover the applied entries, which are committed. A vote is dropped if the term rises. */
-function raised(recovered: RecoveredGroup, applied: LogIndex, atLeast: Term): RaftStart['hardState'] {
+function recoveredHardState(recovered: RecoveredGroup, applied: LogIndex, atLeast: Term): RaftStart['hardState'] {
   const { term, vote, commit, promiseMs } = recovered.hardState
   return {
     term: term >= atLeast ? term : atLeast,

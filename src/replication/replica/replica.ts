@@ -4,7 +4,7 @@
  */
 import type { Result } from '../../platform/base/index.ts'
 import { err, invariant, ok } from '../../platform/base/index.ts'
-import { jobEndsIn, countWorkers, queueFigures } from '../../storage/mvcc/index.ts'
+import { jobOutcomesIn, countWorkers, readQueueMetrics } from '../../storage/mvcc/index.ts'
 import type { RaftOptions, RaftStart } from '../../raft/index.ts'
 import { createRaft } from '../../raft/index.ts'
 import type { World } from '../../platform/world/index.ts'
@@ -14,24 +14,24 @@ import { createCommitNotices } from './proposals/commit-notices.ts'
 import type { Consistency } from './upkeep/consistency.ts'
 import { createConsistency } from './upkeep/consistency.ts'
 import { createDiskStalls } from './upkeep/disk-stalls.ts'
-import type { LeaseKeeper } from './leases/lease-keeper.ts'
-import { isClosedTo, refusalOfClients } from './follow.ts'
-import { createLeaseKeeper } from './leases/lease-keeper.ts'
+import type { LeaseManager } from './leases/lease-keeper.ts'
+import { isBeforeCutover, checkClientsAllowed } from './follow.ts'
+import { createLeaseManager } from './leases/lease-keeper.ts'
 import type { MemberChanges } from './members/member-changes.ts'
 import { createMemberChanges } from './members/member-changes.ts'
 import { neededByFollowers, onClientsWait, onFrame, onPeerDown, onPeerUp, successor } from './peers.ts'
 import { createProposalRouting } from './proposals/proposal-routing.ts'
 import { createProposals } from './proposals/proposals.ts'
 import { createReads } from './reads.ts'
-import { followLevel, send } from './ready.ts'
+import { syncFeatureLevel, send } from './ready.ts'
 import { recover } from './recovery.ts'
-import { confirmLeadership, confirmRead, propose, readRefusal, STOPPING, transferLeadership } from './requests.ts'
+import { confirmLeadership, confirmRead, propose, checkReadable, STOPPING, transferLeadership } from './requests.ts'
 import { closeReceiver, createSnapshotReceiver, openSnapshots } from './snapshots/snapshot-receiver.ts'
-import { closeSender, createSnapshotSender, goOnSending } from './snapshots/snapshot-sender.ts'
+import { closeSender, createSnapshotSender, resumeSending } from './snapshots/snapshot-sender.ts'
 import type { ReplicaState } from './state.ts'
 import { step } from './state.ts'
-import type { TimeNotes } from './upkeep/time-notes.ts'
-import { createTimeNotes } from './upkeep/time-notes.ts'
+import type { RevisionTimestamps } from './upkeep/time-notes.ts'
+import { createRevisionTimestamps } from './upkeep/time-notes.ts'
 import { createWritability, type Writability } from './upkeep/writability.ts'
 import { hashScope } from './spaces/cuts.ts'
 import { isRestoring, restoreRefusal } from './spaces/restoring.ts'
@@ -80,10 +80,10 @@ function startReplica(
   const { group, self } = options
   const state = createState(world, options, environment, start)
   environment.observer?.started(self, start)
-  followLevel(state)
+  syncFeatureLevel(state)
   invariant(environment.engine.appliedIndex(group) >= start.snapshot.index, 'engine-covers-log-base', `group ${group}`)
   state.schedule()
-  return faceOf(state)
+  return replicaInterface(state)
 }
 
 function raftOptionsOf(
@@ -142,7 +142,7 @@ function createState(
       step(state, { type: 'message', message }),
     ),
     consistency: openConsistency(() => state, { world, options, environment, raft, applier }),
-    timeNotes: openTimeNotes(() => state, { world, environment, applier }),
+    revisionTimestamps: openTimeNotes(() => state, { world, environment, applier }),
     writability: openWritability(world, options, environment),
     logWrites: createDiskStalls(world.clock, electionTimeoutMs),
     logReads: createDiskStalls(world.clock, electionTimeoutMs),
@@ -161,21 +161,21 @@ function createState(
       world.endOfTurn(run)
     },
     timer: undefined,
-    heldTimer: undefined,
+    delayedAppendTimer: undefined,
     resumeAtMs: undefined,
     deadlinesCheckedMs: nowMs(),
     authListeners: new Set(),
-    cutListeners: new Set(),
+    splitListeners: new Set(),
     jobListeners: new Set(),
     isClosed: false,
   }
   return state
 }
 
-type ApplierParts = Pick<ReplicaState, 'world' | 'options' | 'environment' | 'raft' | 'proposals' | 'reads'>
+type ApplierDependencies = Pick<ReplicaState, 'world' | 'options' | 'environment' | 'raft' | 'proposals' | 'reads'>
 
 /** Creates the applier and wires its callbacks to proposals, reads, leases and listeners. */
-function openApplier(replica: () => ReplicaState, start: RaftStart, parts: ApplierParts): Applier {
+function openApplier(replica: () => ReplicaState, start: RaftStart, parts: ApplierDependencies): Applier {
   const { world, options, environment, raft, proposals, reads } = parts
   const applier = createApplier(world, options, environment, start, {
     tail: (from, through) => raft.tail(from, through),
@@ -188,11 +188,11 @@ function openApplier(replica: () => ReplicaState, start: RaftStart, parts: Appli
     onLease: (change) => replica().leases.onLease(change),
     onAnswer: (sequence, result) => proposals.complete(sequence, result),
     onWritten(changes) {
-      const ends = replica().role === 'leader' ? jobEndsIn(changes) : []
+      const ends = replica().role === 'leader' ? jobOutcomesIn(changes) : []
       if (ends.length > 0) environment.onJobEnds?.(ends)
     },
     onJob() {
-      for (const heard of replica().jobListeners) heard()
+      for (const listener of replica().jobListeners) listener()
     },
     wake: () => replica().schedule(),
     onMembers: () => environment.onMembers(applier.members.membership),
@@ -202,7 +202,7 @@ function openApplier(replica: () => ReplicaState, start: RaftStart, parts: Appli
     },
     onRestored: () => replica().leases.onLeadership(),
     onCuts() {
-      for (const changed of Array.from(replica().cutListeners)) changed()
+      for (const changed of Array.from(replica().splitListeners)) changed()
     },
   })
   return applier
@@ -220,8 +220,8 @@ function openMemberChanges(
     applier,
     nowMs,
     levelOf: (member) => environment.levels?.of(member),
-    hasSaid: (member) => environment.levels?.hasSaid(member) === true,
-    isOfCopies: environment.levels === undefined,
+    hasReportedLevel: (member) => environment.levels?.hasSaid(member) === true,
+    isSpaceGroup: environment.levels === undefined,
     mayHaveFiles: (server) => environment.mayHaveFiles?.(server) === true,
     step: (input) => step(replica(), input),
     proposeOwn: (bytes, deadlineMs, done) =>
@@ -256,9 +256,9 @@ function openWritability(
 function openTimeNotes(
   replica: () => ReplicaState,
   { world, environment, applier }: Pick<ReplicaState, 'world' | 'environment' | 'applier'>,
-): TimeNotes {
+): RevisionTimestamps {
   const nowMs = (): number => world.clock.monotonicMs()
-  return createTimeNotes({
+  return createRevisionTimestamps({
     clock: world.clock,
     store: () => applier.store,
     mayNote: () =>
@@ -275,16 +275,16 @@ function openLeases(
   applier: Applier,
   options: ReplicaOptions,
   { transport }: ReplicaEnvironment,
-): LeaseKeeper {
+): LeaseManager {
   const nowMs = (): number => replica().world.clock.monotonicMs()
-  return createLeaseKeeper({
+  return createLeaseManager({
     group: options.group,
     incarnation: options.incarnation,
     extendMs: options.raft.electionTimeoutMs,
     retryAfterMs: options.raft.electionTimeoutMs / 2,
     now: nowMs,
     store: () => applier.store,
-    isHeld: () => isClosedTo(applier.follow) || isRestoring(applier.restoreRecord),
+    isExpirySuspended: () => isBeforeCutover(applier.follow) || isRestoring(applier.restoreRecord),
     transport,
     propose: (kind, bytes, done) =>
       propose(replica(), { kind, bytes, session: undefined, deadlineMs: nowMs() + LEASE_PROPOSAL_MS }, done),
@@ -293,7 +293,7 @@ function openLeases(
   })
 }
 
-function faceOf(replica: ReplicaState): Replica {
+function replicaInterface(replica: ReplicaState): Replica {
   const { applier, environment, leases, options, snapshotSender, world } = replica
   return {
     group: options.group,
@@ -307,11 +307,11 @@ function faceOf(replica: ReplicaState): Replica {
       return applier.cuts
     },
     onCuts(changed) {
-      replica.cutListeners.add(changed)
-      return () => void replica.cutListeners.delete(changed)
+      replica.splitListeners.add(changed)
+      return () => void replica.splitListeners.delete(changed)
     },
     alarms: () => applier.alarms.list(),
-    refusalOfClients: () => refusalOfClients(applier.follow) ?? restoreRefusal(applier.restoreRecord),
+    refusalOfClients: () => checkClientsAllowed(applier.follow) ?? restoreRefusal(applier.restoreRecord),
     following: () => applier.follow,
     spaces: () => applier.catalogue.spaces,
     drained: () => applier.catalogue.drained,
@@ -328,9 +328,9 @@ function faceOf(replica: ReplicaState): Replica {
       replica.authListeners.add(changed)
       return () => void replica.authListeners.delete(changed)
     },
-    onJobs(heard) {
-      replica.jobListeners.add(heard)
-      return () => void replica.jobListeners.delete(heard)
+    onJobs(listener) {
+      replica.jobListeners.add(listener)
+      return () => void replica.jobListeners.delete(listener)
     },
     timeMs: () => timeOf(replica),
     watches: applier.watches,
@@ -339,8 +339,8 @@ function faceOf(replica: ReplicaState): Replica {
     propose: (request, done) => propose(replica, request, done),
     linearizable: (deadlineMs, done, trustsClocks) => confirmRead(replica, deadlineMs, done, trustsClocks),
     askLease(ask, deadlineMs, done) {
-      const refusal = readRefusal(replica)
-      if (refusal !== undefined) return done(err(refusal))
+      const rejection = checkReadable(replica)
+      if (rejection !== undefined) return done(err(rejection))
       leases.ask(ask, deadlineMs, done)
       return replica.schedule()
     },
@@ -353,7 +353,7 @@ function faceOf(replica: ReplicaState): Replica {
       step(replica, { type: 'message', message })
     },
     onFrame: (from, frame) => onFrame(replica, from, frame),
-    onBulkDrain: (peer) => goOnSending(snapshotSender, peer),
+    onBulkDrain: (peer) => resumeSending(snapshotSender, peer),
     onPeerUp: (peer, lane) => onPeerUp(replica, peer, lane),
     onPeerDown: (peer, lane) => onPeerDown(replica, peer, lane),
     onEngineDurable() {
@@ -384,7 +384,7 @@ function timeOf({ applier, environment, world }: ReplicaState): number {
 }
 
 function statusOf({ raft, applier, role, leader, term, proposals, reads, leases }: ReplicaState): ReplicaStatus {
-  const { lastIndex, persisted, commit, config } = raft.standing()
+  const { lastIndex, persisted, commit, config } = raft.basicStatus()
   return {
     role,
     leader,
@@ -419,7 +419,7 @@ function statsOf(replica: ReplicaState): ReplicaStats {
       const { engine } = environment
       return {
         nowMs,
-        figures: queueFigures(engine, options.space, applier.store, nowMs),
+        figures: readQueueMetrics(engine, options.space, applier.store, nowMs),
         workersOf: (queue) => countWorkers(engine, options.space, applier.store, queue),
       }
     },
@@ -434,7 +434,7 @@ function close(replica: ReplicaState): void {
   if (replica.isClosed) return
   replica.isClosed = true
   replica.timer?.handle.cancel()
-  replica.heldTimer?.handle.cancel()
+  replica.delayedAppendTimer?.handle.cancel()
   // Report the end of write availability: if a write was already stalled, the outage began before this shutdown.
   replica.writability.ended(replica.world.clock.monotonicMs())
   replica.commitNotices.close()
@@ -442,6 +442,6 @@ function close(replica: ReplicaState): void {
   closeSender(replica.snapshotSender)
   closeReceiver(replica.snapshotReceiver)
   replica.consistency.close()
-  replica.timeNotes.close()
+  replica.revisionTimestamps.close()
   for (const requests of replica.waiting) requests.failAll(STOPPING)
 }

@@ -47,7 +47,7 @@ export function isDiskFull({ isLogFull, role, logWrites, raft }: ReplicaState): 
  * The error for forwarded writes if the leader's disk is full, otherwise undefined. While a leader transfer is possible
  * the error is retryable, so that clients do not fail although a quorum can write.
  */
-export function refusalOfForwarded({ isLogFull, role, logWrites, raft }: ReplicaState): Failure | undefined {
+export function checkForwardedWrite({ isLogFull, role, logWrites, raft }: ReplicaState): Failure | undefined {
   if (!isLogFull || role !== 'leader') return undefined
   const { config, transferee } = raft.status()
   if (config.voters.length === 1 || (logWrites.isStalled() && transferee === undefined)) {
@@ -57,7 +57,7 @@ export function refusalOfForwarded({ isLogFull, role, logWrites, raft }: Replica
   return failure('transfer-in-progress', 'the leader has no space left on its disk and looks for another one to lead')
 }
 
-function writeRefusal(replica: ReplicaState, nowMs: number): Failure | undefined {
+function checkWritable(replica: ReplicaState, nowMs: number): Failure | undefined {
   const { enginePressureSinceMs } = replica
   if (replica.isClosed) return STOPPING
   if (isDiskFull(replica)) {
@@ -77,8 +77,8 @@ const CHECKED: ReadonlySet<CommandKind> = new Set(['space', 'auth'])
 
 export function propose(replica: ReplicaState, request: ProposalRequest, done: (result: Result<Answer>) => void): void {
   const { proposals, options, world, environment } = replica
-  const refusal = writeRefusal(replica, world.clock.monotonicMs()) ?? proposals.admit(request.bytes.length)
-  if (refusal !== undefined) return done(err(refusal))
+  const rejection = checkWritable(replica, world.clock.monotonicMs()) ?? proposals.admit(request.bytes.length)
+  if (rejection !== undefined) return done(err(rejection))
   const level = COMMAND_LEVELS[request.kind] ?? 0
   // Callers must call `Levels.need` first, or an older member could no longer read its log. Only the home group's
   // configuration has a feature level, so other groups are not checked.
@@ -115,10 +115,10 @@ export function confirmRead(
   const { environment, raft, reads, world } = replica
   const mayTrust = trustsClocks && environment.mayAskPromises?.() === true
   // Lease read: the clock is read after the request arrived, so a valid leader lease covers every earlier write.
-  const index = mayTrust ? raft.indexByClock(world.clock.monotonicMs()) : undefined
+  const index = mayTrust ? raft.leaseReadIndex(world.clock.monotonicMs()) : undefined
   if (index !== undefined) world.probe?.('read-by-clock')
-  const refusal = readRefusal(replica) ?? reads.add({ deadlineMs, done }, index)
-  if (refusal !== undefined) done(err(refusal))
+  const rejection = checkReadable(replica) ?? reads.add({ deadlineMs, done }, index)
+  if (rejection !== undefined) done(err(rejection))
   else replica.schedule()
 }
 
@@ -131,12 +131,12 @@ export function confirmLeadership(
   deadlineMs: number,
   done: (result: Result<void>) => void,
 ): void {
-  const refusal = replica.isClosed ? STOPPING : replica.reads.add({ deadlineMs, done })
-  if (refusal !== undefined) done(err(refusal))
+  const rejection = replica.isClosed ? STOPPING : replica.reads.add({ deadlineMs, done })
+  if (rejection !== undefined) done(err(rejection))
   else replica.schedule()
 }
 
-export function readRefusal(replica: ReplicaState): Failure | undefined {
+export function checkReadable(replica: ReplicaState): Failure | undefined {
   if (replica.isClosed) return STOPPING
   return isLeaderless(replica, replica.world.clock.monotonicMs()) ? noLeader(replica) : undefined
 }

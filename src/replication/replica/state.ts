@@ -10,18 +10,18 @@ import type { Applier } from './applying/applier.ts'
 import type { CommitNotices } from './proposals/commit-notices.ts'
 import type { Consistency } from './upkeep/consistency.ts'
 import type { DiskStalls } from './upkeep/disk-stalls.ts'
-import type { LeaseKeeper } from './leases/lease-keeper.ts'
+import type { LeaseManager } from './leases/lease-keeper.ts'
 import type { MemberChanges } from './members/member-changes.ts'
 import type { ProposalRouting } from './proposals/proposal-routing.ts'
 import type { Proposals } from './proposals/proposals.ts'
 import type { Reads } from './reads.ts'
 import type { SnapshotReceiver } from './snapshots/snapshot-receiver.ts'
 import type { SnapshotSender } from './snapshots/snapshot-sender.ts'
-import type { TimeNotes } from './upkeep/time-notes.ts'
+import type { RevisionTimestamps } from './upkeep/time-notes.ts'
 import type { Transfers } from './members/transfers.ts'
 import type { Writability } from './upkeep/writability.ts'
 import type { ReplicaEnvironment, ReplicaOptions } from './types.ts'
-import type { WaitingRequests } from './proposals/waiting.ts'
+import type { PendingRequests } from './proposals/waiting.ts'
 
 export type ReplicaState = {
   readonly world: World
@@ -33,18 +33,18 @@ export type ReplicaState = {
 
   readonly proposals: Proposals
   readonly reads: Reads
-  readonly leases: LeaseKeeper
+  readonly leases: LeaseManager
   readonly transfers: Transfers
   readonly memberChanges: MemberChanges
   /** The five request queues above. Leases come first: closing them still issues reads, which must be open. */
-  readonly waiting: readonly WaitingRequests[]
+  readonly waiting: readonly PendingRequests[]
 
   readonly routing: ProposalRouting
   readonly commitNotices: CommitNotices
   readonly snapshotSender: SnapshotSender
   readonly snapshotReceiver: SnapshotReceiver
   readonly consistency: Consistency
-  readonly timeNotes: TimeNotes
+  readonly revisionTimestamps: RevisionTimestamps
   readonly writability: Writability
   /** Detect stalled WAL writes and reads. A leader with a stalled disk must transfer leadership. */
   readonly logWrites: DiskStalls
@@ -69,14 +69,14 @@ export type ReplicaState = {
   isScheduled: boolean
   timer: { readonly atMs: number; readonly handle: Timer } | undefined
   /** Fires when delayed appends to a follower are due (lazy replication). */
-  heldTimer: ReplicaState['timer']
+  delayedAppendTimer: ReplicaState['timer']
   /** When paused requests are retried. */
   resumeAtMs: number | undefined
   deadlinesCheckedMs: number
   /** Called when users or roles may have changed. */
   readonly authListeners: Set<() => void>
   /** Called when this shard's split state may have changed. */
-  readonly cutListeners: Set<() => void>
+  readonly splitListeners: Set<() => void>
   /** Called whenever a queue gains a ready or delayed job. */
   readonly jobListeners: Set<() => void>
   isClosed: boolean

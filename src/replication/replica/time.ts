@@ -10,15 +10,15 @@
 export type Clocks = { readonly voters: number; readonly known: readonly number[] }
 
 /** 1 January 2025. An earlier clock was never set, as on a machine without an RTC battery. */
-const FIRST_MS = 1_735_689_600_000
-const SLOW = 0.5
+const MIN_VALID_TIME_MS = 1_735_689_600_000
+const SLEW_RATE = 0.5
 
 /**
  * The median of the clocks, or undefined if fewer than a majority are known. Of two middle ones the nearer to `nearMs`
  * counts, so that one of two servers cannot move the time by itself.
  */
 export function medianOf({ voters, known }: Clocks, nearMs: number): number | undefined {
-  const clocks = known.filter((clockMs) => clockMs >= FIRST_MS).toSorted((a, b) => a - b)
+  const clocks = known.filter((clockMs) => clockMs >= MIN_VALID_TIME_MS).toSorted((a, b) => a - b)
   if (clocks.length * 2 <= voters) return undefined
   const upper = clocks[Math.floor(clocks.length / 2)]
   const lower = clocks[Math.floor((clocks.length - 1) / 2)]
@@ -43,7 +43,7 @@ export function createClusterTime(appliedMs: number, startMs: number): ClusterTi
   const exactly = (nowMs: number, clocks: Clocks): number => {
     const passedMs = nowMs - last.atMs
     const clockMs = medianOf(clocks, last.timeMs + passedMs)
-    if (clockMs !== undefined) return Math.max(clockMs, last.timeMs + passedMs * SLOW)
+    if (clockMs !== undefined) return Math.max(clockMs, last.timeMs + passedMs * SLEW_RATE)
     return last.timeMs === 0 ? 0 : last.timeMs + passedMs
   }
 

@@ -5,11 +5,11 @@
  */
 import type { MemberId } from '../../platform/base/index.ts'
 import { failure } from '../../platform/base/index.ts'
-import { carryOut } from './ready.ts'
+import { processReady } from './ready.ts'
 import { isLeaderless, noLeader } from './requests.ts'
 import { ALARM_TYPE } from '../../protocol/etcd/index.ts'
 import type { ReplicaState } from './state.ts'
-import type { WriteRefusal } from './upkeep/writability.ts'
+import type { WriteBlockReason } from './upkeep/writability.ts'
 import { step } from './state.ts'
 
 /** Minimum interval between deadline checks, and the pause before retrying a rejected request. */
@@ -31,41 +31,41 @@ export function runTurn(replica: ReplicaState): void {
   const { raft, applier } = replica
   replica.isScheduled = false
   if (replica.isClosed) return
-  if (replica.leader !== undefined) handOver(replica, replica.leader)
-  for (let ready = raft.ready(); ready !== undefined; ready = raft.ready()) carryOut(replica, ready)
+  if (replica.leader !== undefined) forwardToLeader(replica, replica.leader)
+  for (let ready = raft.ready(); ready !== undefined; ready = raft.ready()) processReady(replica, ready)
   if (replica.role === 'leader') leaveLeadershipIfBlocked(replica)
   applier.slice()
-  if (replica.isLogFull) replica.reads.refuseAfter(raft.standing().persisted, LACKS_LAST_WRITES)
-  applier.tellWatchers()
+  if (replica.isLogFull) replica.reads.rejectAfter(raft.basicStatus().persisted, LACKS_LAST_WRITES)
+  applier.notifyWatchers()
   // Clients get their answers before commit notices are sent, because a notice only saves a follower some milliseconds.
   replica.commitNotices.flush()
   const leadsWholeState = replica.role === 'leader' && applier.appliedTerm === replica.term
   replica.leases.turn(leadsWholeState ? replica.term : undefined)
-  replica.timeNotes.turn(leadsWholeState ? replica.term : undefined)
-  if (leadsWholeState) followWrites(replica)
+  replica.revisionTimestamps.turn(leadsWholeState ? replica.term : undefined)
+  if (leadsWholeState) trackWriteAvailability(replica)
   if (replica.reads.release(READS_PER_TURN)) replica.schedule()
   startTimer(replica)
-  followHeld(replica)
+  armDelayedAppendTimer(replica)
 }
 
-function refusalOf({ alarms }: ReplicaState['applier']): WriteRefusal | undefined {
+function alarmRejection({ alarms }: ReplicaState['applier']): WriteBlockReason | undefined {
   const [first] = alarms.list()
   return first && (first.alarm === ALARM_TYPE.corrupt ? 'damage' : 'quota')
 }
 
-function followWrites({ writability, raft, applier, term, isLogFull }: ReplicaState): void {
-  const { lastIndex } = raft.standing()
+function trackWriteAvailability({ writability, raft, applier, term, isLogFull }: ReplicaState): void {
+  const { lastIndex } = raft.basicStatus()
   writability.turn({
     term,
     lastIndex,
     appliedIndex: applier.appliedIndex,
     isFull: isLogFull,
-    refusal: refusalOf(applier),
+    refusal: alarmRejection(applier),
   })
 }
 
 /** Passes queued proposals, lease requests and reads to the leader, which may be this server. */
-function handOver(replica: ReplicaState, leader: MemberId): void {
+function forwardToLeader(replica: ReplicaState, leader: MemberId): void {
   const { reads, raft, world } = replica
   const isSelf = leader === replica.options.self
   if (isSelf) replica.routing.toOwnCore()
@@ -139,18 +139,18 @@ function startTimer(replica: ReplicaState): void {
  * Arms the timer for delayed appends. It is separate because it is usually cancelled and must not be rounded up to
  * `timerGridMs`.
  */
-function followHeld(replica: ReplicaState): void {
+function armDelayedAppendTimer(replica: ReplicaState): void {
   const atMs = replica.raft.heldUntilMs()
-  if (atMs === (replica.heldTimer?.atMs ?? Number.POSITIVE_INFINITY)) return
-  replica.heldTimer?.handle.cancel()
-  replica.heldTimer = undefined
+  if (atMs === (replica.delayedAppendTimer?.atMs ?? Number.POSITIVE_INFINITY)) return
+  replica.delayedAppendTimer?.handle.cancel()
+  replica.delayedAppendTimer = undefined
   if (atMs === Number.POSITIVE_INFINITY) return
   const { clock } = replica.world
   const handle = clock.setTimer(Math.max(0, atMs - clock.monotonicMs()), () => {
-    replica.heldTimer = undefined
+    replica.delayedAppendTimer = undefined
     step(replica, { type: 'tick' })
   })
-  replica.heldTimer = { atMs, handle }
+  replica.delayedAppendTimer = { atMs, handle }
 }
 
 function onTimer(replica: ReplicaState): void {

@@ -14,32 +14,32 @@ import type { RecoveredGroup, WriteAheadLog } from '../../storage/wal/index.ts'
 import type { LeaseTimes } from './leases/lease-asks.ts'
 import type {
   HashKind,
-  JobEnds,
+  JobOutcomes,
   KeysHash,
   MvccStore,
-  QueueFigures,
+  QueueMetrics,
   WatchHub,
   WatchStats,
 } from '../../storage/mvcc/index.ts'
 import type { Auth } from './users/auth.ts'
 import type { Clocks } from './time.ts'
-import type { UserRights } from './spaces/space-rights.ts'
+import type { UserPermissions } from './spaces/space-rights.ts'
 import type { UserNumbers } from './spaces/user-numbers.ts'
-import type { Config, RaftMessage, RaftOptions, RaftStart, RaftStanding, Ready, Role } from '../../raft/index.ts'
+import type { Config, RaftMessage, RaftOptions, RaftStart, RaftBasicStatus, Ready, Role } from '../../raft/index.ts'
 import type { AlarmMember } from '../../protocol/etcd/index.ts'
 import type {
   ClientSession,
   CommandKind,
   CommandUser,
   FollowRecord,
-  PartBounds,
-  PartCuts,
+  ShardBounds,
+  ShardSplits,
   PeerFrame,
   SpaceRecord,
 } from '../../protocol/wire/index.ts'
 import type { Tasks } from '../../platform/tasks/index.ts'
 import type { Membership } from './members/members.ts'
-import type { WritesTold } from './upkeep/writability.ts'
+import type { WriteAvailabilityEvent } from './upkeep/writability.ts'
 
 /** An encoded response without its header, and the store's revision after it. */
 export type Answer = { readonly body: Uint8Array; readonly revision: number }
@@ -70,7 +70,7 @@ export type ReplicaOptions = {
   /** Bootstraps the group with authentication and this root password hash. Must be equal on all founding members. */
   readonly rootPasswordHash?: string | undefined
   /** The initial key range of a new shard. Must be equal on all founding members. */
-  readonly bounds?: PartBounds | undefined
+  readonly bounds?: ShardBounds | undefined
   /** Whether this is a child shard, which rejects clients until it has received its keys from its parent. */
   readonly isHeir?: boolean | undefined
   /** The space was created for a restore, and rejects clients until that is finished. The same on all replicas. */
@@ -119,9 +119,9 @@ export type ReplicaEnvironment = {
   readonly mayHaveFiles?: (server: MemberId) => boolean
   readonly onChange: (change: { role: Role; leader: MemberId | undefined; term: Term }) => void
   /** Called on the leader when the group's write availability changes. */
-  readonly onWrites?: (told: WritesTold) => void
+  readonly onWrites?: (told: WriteAvailabilityEvent) => void
   /** Called on the leader with the counts of completed and failed queue jobs. */
-  readonly onJobEnds?: (ends: readonly JobEnds[]) => void
+  readonly onJobEnds?: (ends: readonly JobOutcomes[]) => void
   /** Omitted for groups whose configuration has no feature level. */
   readonly levels?: GroupLevels | undefined
   readonly observer?: ReplicaObserver | undefined
@@ -158,7 +158,7 @@ export type ReplicaObserver = {
   /** Called when the replica starts, with its recovered Raft state. */
   started(self: MemberId, start: RaftStart): void
   /** Called with each Ready before it is processed. */
-  ready(ready: Ready, standing: RaftStanding): void
+  ready(ready: Ready, standing: RaftBasicStatus): void
   /** Called once this Ready and all earlier ones are durable, before the dependent messages are sent. */
   persisted(ready: number): void
   /** Called when a slice of entries, or a received snapshot, was applied. */
@@ -217,7 +217,7 @@ export type ReplicaStats = {
   /** Reads queue metrics and the cluster time. */
   readonly queues: () => {
     readonly nowMs: number
-    readonly figures: readonly QueueFigures[]
+    readonly figures: readonly QueueMetrics[]
     /** Counts the clients whose workers have waited for a job of this queue lately. */
     readonly workersOf: (queue: string) => number
   }
@@ -228,9 +228,9 @@ export interface Replica {
   /** The state as applied so far. A received snapshot replaces it as a whole, so never keep it for a later turn. */
   readonly store: MvccStore
   /** The group's key range, if it is a shard. */
-  readonly bounds: PartBounds | undefined
+  readonly bounds: ShardBounds | undefined
   /** The shard's split state. Immutable: each change creates a new object. */
-  readonly cuts: PartCuts
+  readonly cuts: ShardSplits
   /** Subscribes to changes of the shard's split state. Returns an unsubscribe function. */
   onCuts(changed: () => void): () => void
   /** The error for clients while the cluster mirrors an etcd or the space is being restored, otherwise undefined. */
@@ -248,7 +248,7 @@ export interface Replica {
   /** Whether the space was created for a restore. */
   isReserved(space: GroupId): boolean
   /** The users of `default` who may use an available space, besides root. */
-  rightsIn(space: GroupId): UserRights
+  rightsIn(space: GroupId): UserPermissions
   /** Numeric ids of the users of `default`. A snapshot install replaces this object, so do not keep it across turns. */
   readonly userNumbers: UserNumbers
   /** Users and roles as applied here so far. A received snapshot replaces them, so never keep this for a later turn. */
@@ -256,10 +256,10 @@ export interface Replica {
   /** Subscribes to changes of users and roles. Returns an unsubscribe function. */
   onAuth(changed: () => void): () => void
   /**
-   * Subscribes to new ready or delayed jobs. `heard` runs during apply, so it must only record the event. Returns an
+   * Subscribes to new ready or delayed jobs. `listener` runs during apply, so it must only record the event. Returns an
    * unsubscribe function.
    */
-  onJobs(heard: () => void): () => void
+  onJobs(listener: () => void): () => void
   /** The cluster's time as this server knows it, or 0 if there is none yet. */
   timeMs(): number
   /** Sends watchers every applied change, also those that a received snapshot skipped. */
@@ -271,7 +271,7 @@ export interface Replica {
   propose(request: ProposalRequest, done: (result: Result<Answer>) => void): void
   /**
    * Calls `done` once the local state includes every write acknowledged before this call (ReadIndex, Raft section 8).
-   * With `trustsClocks` a leader does a lease read instead, which relies on the members' clocks (`Raft.indexByClock`).
+   * With `trustsClocks` a leader does a lease read instead, which relies on the members' clocks (`Raft.leaseReadIndex`).
    */
   linearizable(deadlineMs: number, done: (result: Result<void>) => void, trustsClocks?: boolean): void
   /**

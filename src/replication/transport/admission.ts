@@ -31,9 +31,9 @@ export function createAdmission(
         answer(equalBytes(candidate, instance))
         return () => {}
       }
-      const asksAnew = waiting.size === 0 || hasFailed
+      const shouldPersist = waiting.size === 0 || hasFailed
       waiting.add(answer)
-      if (asksAnew) {
+      if (shouldPersist) {
         hasFailed = false
         onInstance(peer, instance, (isPersisted) => {
           hasFailed = !isPersisted
@@ -41,7 +41,7 @@ export function createAdmission(
           persisted = instance
           const answers = [...waiting]
           waiting.clear()
-          for (const tell of answers) tell(true)
+          for (const callback of answers) callback(true)
         })
       }
       return () => void waiting.delete(answer)

@@ -7,7 +7,7 @@ import type { Connection, ConnectionHandlers, Timer } from '../../platform/world
 import type { Context } from './context.ts'
 
 /** `addressAt` returns the address for the nth dial of an attempt. */
-export type Way = { readonly addressAt: (dials: number) => string; readonly timeoutMs: number }
+export type DialPlan = { readonly addressAt: (dials: number) => string; readonly timeoutMs: number }
 
 /**
  * Calls `opened` once, with the first connection or the last failure; it returns the connection's handlers. Returns a
@@ -15,7 +15,7 @@ export type Way = { readonly addressAt: (dials: number) => string; readonly time
  */
 export function connect(
   { world, options }: Pick<Context, 'world' | 'options'>,
-  { addressAt, timeoutMs }: Way,
+  { addressAt, timeoutMs }: DialPlan,
   opened: (dialled: Result<Connection>, address: string) => ConnectionHandlers | undefined,
 ): () => void {
   const endMs = world.clock.monotonicMs() + timeoutMs

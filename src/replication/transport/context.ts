@@ -1,8 +1,8 @@
 /** State shared by all peer connections of one member. */
 import type { MemberId } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import type { Party } from './handshake.ts'
-import type { Refusals } from './refusals.ts'
+import type { LocalMember } from './handshake.ts'
+import type { RejectionReporter } from './refusals.ts'
 import type { LinkSession } from './session.ts'
 import type { LinksHandlers, LinksOptions } from './types.ts'
 
@@ -10,8 +10,8 @@ export type Context = {
   readonly world: World
   readonly options: LinksOptions
   readonly handlers: LinksHandlers
-  readonly party: Party
-  readonly refusals: Refusals
+  readonly party: LocalMember
+  readonly refusals: RejectionReporter
   /** Returns the number of the next dial of this process. */
   nextAttempt(): number
   /** Schedules one flush of the session's queue at the end of the turn. */

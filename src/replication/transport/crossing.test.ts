@@ -1,16 +1,16 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { considerOffer, type Offer, type Standing } from './crossing.ts'
+import { resolveCollision, type Offer, type CurrentSession } from './crossing.ts'
 
 const bytes = (size: number, byte: number): Uint8Array => new Uint8Array(size).fill(byte)
 const [NOW, BEFORE] = [bytes(8, 1), bytes(8, 2)]
 const [THIS, OTHER] = [bytes(16, 1), bytes(16, 2)]
 
 const offer = (of: Partial<Offer> = {}): Offer => ({ process: NOW, attempt: 5, last: OTHER, ...of })
-const ours: Standing = { id: THIS, process: NOW, dialledBy: 'us', attempt: 9 }
-const theirs: Standing = { id: THIS, process: NOW, dialledBy: 'them', attempt: 5 }
+const ours: CurrentSession = { id: THIS, process: NOW, dialledBy: 'us', attempt: 9 }
+const theirs: CurrentSession = { id: THIS, process: NOW, dialledBy: 'them', attempt: 5 }
 
-const TABLE: readonly (readonly [string, 'accept' | 'busy', Parameters<typeof considerOffer>])[] = [
+const TABLE: readonly (readonly [string, 'accept' | 'busy', Parameters<typeof resolveCollision>])[] = [
   ['nothing is open, nothing on its way', 'accept', [offer(), undefined, undefined, true]],
   ['both have said their last word: the lower keeps its own', 'busy', [offer(), undefined, NOW, true]],
   ['both have said their last word: the higher gives in', 'accept', [offer(), undefined, NOW, false]],
@@ -34,5 +34,5 @@ const TABLE: readonly (readonly [string, 'accept' | 'busy', Parameters<typeof co
 ]
 
 for (const [story, verdict, given] of TABLE) {
-  test(`crossing dials: ${story}: ${verdict}`, () => assert.equal(considerOffer(...given), verdict))
+  test(`crossing dials: ${story}: ${verdict}`, () => assert.equal(resolveCollision(...given), verdict))
 }

@@ -12,7 +12,7 @@ import { equalBytes } from '../../platform/base/index.ts'
 export type Offer = { readonly process: Uint8Array; readonly attempt: number; readonly last: Uint8Array }
 
 /** The currently open session: the peer's incarnation, which side dialled, and that dial's number. */
-export type Standing = {
+export type CurrentSession = {
   readonly id: Uint8Array
   readonly process: Uint8Array
   readonly dialledBy: 'us' | 'them'
@@ -20,17 +20,17 @@ export type Standing = {
 }
 
 /** `committedTo` is the peer incarnation to which our own dial has sent its last handshake message. */
-export function considerOffer(
+export function resolveCollision(
   offer: Offer,
-  standing: Standing | undefined,
+  current: CurrentSession | undefined,
   committedTo: Uint8Array | undefined,
   isLower: boolean,
 ): 'accept' | 'busy' {
-  if (standing === undefined) {
+  if (current === undefined) {
     return isLower && committedTo !== undefined && equalBytes(committedTo, offer.process) ? 'busy' : 'accept'
   }
-  if (!equalBytes(standing.process, offer.process)) return 'accept'
+  if (!equalBytes(current.process, offer.process)) return 'accept'
   // A process makes one dial at a time. So a later dial means that it has lost the session of the earlier one.
-  if (standing.dialledBy === 'them') return offer.attempt > standing.attempt ? 'accept' : 'busy'
-  return equalBytes(offer.last, standing.id) ? 'accept' : 'busy'
+  if (current.dialledBy === 'them') return offer.attempt > current.attempt ? 'accept' : 'busy'
+  return equalBytes(offer.last, current.id) ? 'accept' : 'busy'
 }

@@ -3,7 +3,7 @@ import { createHmac } from 'node:crypto'
 import { test, type TestContext } from 'node:test'
 import fc from 'fast-check'
 import { concatBytes, utf8 } from '../../platform/base/index.ts'
-import { RECORD_BYTES } from '../../protocol/wire/index.ts'
+import { MAX_RECORD_BYTES } from '../../protocol/wire/index.ts'
 import { createFrameReader, createRecordWriter, type FrameReader, RECORD_HEAD_BYTES } from './framing.ts'
 import { createTagger } from './secrets.ts'
 import { SEED } from '../../platform/base/property-seed.testkit.ts'
@@ -26,7 +26,7 @@ function read(reader: FrameReader, chunks: Iterable<Uint8Array>): Uint8Array[] {
 }
 
 /** Splits the bytes into pieces, cycling through `sizes`. */
-function* cut(bytes: Uint8Array, sizes: readonly number[]): Generator<Uint8Array> {
+function* splitInto(bytes: Uint8Array, sizes: readonly number[]): Generator<Uint8Array> {
   let at = 0
   for (let i = 0; at < bytes.length; i++) {
     const size = sizes[i % sizes.length] ?? 1
@@ -37,7 +37,7 @@ function* cut(bytes: Uint8Array, sizes: readonly number[]): Generator<Uint8Array
 
 const someFrame = fc.oneof(
   fc.uint8Array({ maxLength: 40 }),
-  fc.integer({ min: 0, max: 3 * RECORD_BYTES }).map((size) => new Uint8Array(size).map((_, i) => i * 7 + size)),
+  fc.integer({ min: 0, max: 3 * MAX_RECORD_BYTES }).map((size) => new Uint8Array(size).map((_, i) => i * 7 + size)),
 )
 
 test('frames round-trip however they are batched and split', () => {
@@ -54,10 +54,10 @@ test('frames round-trip however they are batched and split', () => {
         const stream: Uint8Array[] = []
         for (const [i, frames] of writes.entries()) {
           stream.push(writer.frames(frames.map((frame, j) => split(frame, parts[(i + j) % parts.length] ?? 1))))
-          if (i % 2 === 0) stream.push(writer.beat())
+          if (i % 2 === 0) stream.push(writer.heartbeat())
         }
         const reader = readerOf()
-        assert.deepEqual(read(reader, cut(concatBytes(stream), sizes)), writes.flat())
+        assert.deepEqual(read(reader, splitInto(concatBytes(stream), sizes)), writes.flat())
         assert.equal(reader.failure, undefined)
       },
     ),
@@ -67,12 +67,12 @@ test('frames round-trip however they are batched and split', () => {
 
 function split(frame: Uint8Array, parts: number): Uint8Array[] {
   const size = Math.max(1, Math.ceil(frame.length / Math.max(1, parts)))
-  return [...cut(frame, [size])]
+  return [...splitInto(frame, [size])]
 }
 
 test('a record is length, tag and length-prefixed frames, and the tag matches node:crypto', () => {
   const writer = writerOf()
-  writer.beat()
+  writer.heartbeat()
   const out = writer.frames([[utf8('ab'), utf8('c')], []])
   const body = Uint8Array.of(0, 0, 0, 3, 97, 98, 99, 0, 0, 0, 0)
   const sequence = Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 1)
@@ -105,7 +105,7 @@ function small(): { stream: Uint8Array; records: Uint8Array[]; frames: Uint8Arra
   const frames = [utf8('first'), utf8('second, longer'), utf8('third')]
   const records = [
     writer.frames(frames.slice(0, 2).map((frame) => [frame])),
-    writer.beat(),
+    writer.heartbeat(),
     writer.frames(frames.slice(2).map((frame) => [frame])),
   ]
   return { stream: concatBytes(records), records, frames }
@@ -142,7 +142,7 @@ test('dropped, replayed, reordered and cross-session or reflected records are de
 
 test('a corrupt record length is detected at once, whatever the size', () => {
   for (const sizeBytes of [0, 1, 100, 4_095, 32_768, 65_536 - 4]) {
-    const record = sizeBytes === 0 ? writerOf().beat() : writerOf().frames([[new Uint8Array(sizeBytes)]])
+    const record = sizeBytes === 0 ? writerOf().heartbeat() : writerOf().frames([[new Uint8Array(sizeBytes)]])
     for (let bit = 0; bit < 32; bit++) {
       const head = record.slice(0, RECORD_HEAD_BYTES)
       head[bit >> 3] = (head[bit >> 3] as number) ^ (1 << (bit & 7))
@@ -176,7 +176,7 @@ test('hostile bytes never throw and never yield a forged frame', () => {
         const bytes = concatBytes([stream.subarray(0, keep), junk])
         if (stream.subarray(0, bytes.length).every((byte, i) => byte === bytes[i])) return
         const clean = read(readerOf(), [stream.subarray(0, keep)])
-        const got = read(readerOf(), cut(bytes, sizes))
+        const got = read(readerOf(), splitInto(bytes, sizes))
         // The changed bytes may happen to complete a record.
         assert.ok(got.length <= 3 && got.length >= clean.length)
         assert.deepEqual(got.slice(0, clean.length), clean)
@@ -197,7 +197,7 @@ function copiedBytes(t: TestContext, run: () => void): number {
 test('a large fragmented frame is copied at most twice, and contiguous small frames hardly at all', (t) => {
   const bigBytes = 4 * 1_048_576
   const big = writerOf().frames([[new Uint8Array(bigBytes)]])
-  const chunks = [...cut(big, [1000])]
+  const chunks = [...splitInto(big, [1000])]
   const reader = readerOf(bigBytes)
   let frames = 0
   const ofBig = copiedBytes(t, () => {
@@ -208,7 +208,7 @@ test('a large fragmented frame is copied at most twice, and contiguous small fra
   })
   assert.equal(frames, 1)
   // The hash also copies a few bytes at the ends of each record, which is not the reader's doing.
-  const records = Math.ceil(bigBytes / RECORD_BYTES) + 1
+  const records = Math.ceil(bigBytes / MAX_RECORD_BYTES) + 1
   assert.ok(ofBig <= 2 * big.length + records * 128, `${ofBig} of ${big.length}`)
 
   const many = writerOf().frames(Array.from({ length: 500 }, () => [new Uint8Array(100)]))

@@ -9,7 +9,7 @@
  * Source: the TLS 1.3 record layer (RFC 8446 section 5).
  */
 import { createSlab, EMPTY, failure, type Failure, readU32, writeU32 } from '../../platform/base/index.ts'
-import { lengthWord, RECORD_BYTES, recordLength } from '../../protocol/wire/index.ts'
+import { lengthWord, MAX_RECORD_BYTES, recordLength } from '../../protocol/wire/index.ts'
 import { equalProofs, TAG_BYTES, type Tagger } from './secrets.ts'
 
 const LENGTH_BYTES = 4
@@ -27,7 +27,7 @@ export function lengthOf(parts: Parts): number {
 export interface RecordWriter {
   /** Returns the records of these frames in one array, so that they leave in one write. */
   frames(frames: readonly Parts[]): Uint8Array
-  beat(): Uint8Array
+  heartbeat(): Uint8Array
 }
 
 export function createRecordWriter(tag: Tagger): RecordWriter {
@@ -38,7 +38,7 @@ export function createRecordWriter(tag: Tagger): RecordWriter {
     frames(frames) {
       let streamBytes = 0
       for (const parts of frames) streamBytes += LENGTH_BYTES + lengthOf(parts)
-      const out = makeBytes(streamBytes + Math.ceil(streamBytes / RECORD_BYTES) * RECORD_HEAD_BYTES)
+      const out = makeBytes(streamBytes + Math.ceil(streamBytes / MAX_RECORD_BYTES) * RECORD_HEAD_BYTES)
       let leftBytes = streamBytes
       let at = 0
       let begin = 0
@@ -47,7 +47,7 @@ export function createRecordWriter(tag: Tagger): RecordWriter {
       const openRecord = (): void => {
         begin = at
         at += RECORD_HEAD_BYTES
-        end = at + Math.min(leftBytes, RECORD_BYTES)
+        end = at + Math.min(leftBytes, MAX_RECORD_BYTES)
         leftBytes -= end - at
       }
       const closeRecord = (): void => {
@@ -78,7 +78,7 @@ export function createRecordWriter(tag: Tagger): RecordWriter {
       closeRecord()
       return out
     },
-    beat() {
+    heartbeat() {
       const out = new Uint8Array(RECORD_HEAD_BYTES)
       writeU32(out, 0, lengthWord(0))
       out.set(tag(sequence++, EMPTY), LENGTH_BYTES)
@@ -140,7 +140,7 @@ export function createFrameReader(tag: Tagger, maxFrameBytes: number): FrameRead
     if (headBytes < RECORD_HEAD_BYTES) return false
     const word = readU32(head, 0)
     const sizeBytes = recordLength(word)
-    if (sizeBytes > RECORD_BYTES || word !== lengthWord(sizeBytes)) {
+    if (sizeBytes > MAX_RECORD_BYTES || word !== lengthWord(sizeBytes)) {
       fail("a record's length was changed on its way")
       return false
     }

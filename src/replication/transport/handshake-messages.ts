@@ -3,7 +3,7 @@
  * the first is preceded by magic bytes. The layout of `refusal` is frozen, so any two versions can exchange a reason.
  */
 import { type FailureCode } from '../../platform/base/index.ts'
-import { MAGIC, recognisePeer } from './recognise.ts'
+import { MAGIC, detectPeer } from './recognise.ts'
 import { PROOF_BYTES } from './secrets.ts'
 import type { Lane } from './types.ts'
 
@@ -60,7 +60,7 @@ export type RefusalReason =
   | 'instance'
   | 'busy'
 /** Rejection reasons that are reported. `busy` is routine. */
-export type Grounds = Exclude<RefusalReason, 'busy'>
+export type ReportedReason = Exclude<RefusalReason, 'busy'>
 export type Refusal = {
   readonly type: 'refusal'
   readonly reason: RefusalReason
@@ -82,7 +82,7 @@ const REASONS: readonly RefusalReason[] = [
   'busy',
 ]
 
-export const REFUSAL_CODES: Readonly<Record<Grounds, FailureCode>> = {
+export const REFUSAL_CODES: Readonly<Record<ReportedReason, FailureCode>> = {
   'wrong-cluster': 'wrong-cluster',
   'wrong-member': 'wrong-cluster',
   'unknown-member': 'wrong-cluster',
@@ -186,7 +186,7 @@ export type Decoded =
  * magic bytes.
  */
 export function decodeMessage(bytes: Uint8Array, first: boolean): Decoded {
-  if (first && recognisePeer(bytes) === 'no') return { type: 'malformed' }
+  if (first && detectPeer(bytes) === 'no') return { type: 'malformed' }
   const begin = first ? MAGIC.length : 0
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   if (bytes.length < begin + LENGTH_BYTES) return { type: 'need-more' }

@@ -5,14 +5,14 @@ import fc from 'fast-check'
 import { concatBytes, utf8 } from '../../platform/base/index.ts'
 import {
   type AcceptorHandshake,
-  type Agreement,
+  type SessionKeys,
   createAcceptorHandshake,
   createDiallerHandshake,
   type DiallerHandshake,
   encodeRefusal,
   NO_SESSION,
-  type Party,
-  type Proven,
+  type LocalMember,
+  type AuthenticatedPeer,
   type Step,
 } from './handshake.ts'
 import { decodeMessage, encodeMessage, type HandshakeMessage, MAX_MESSAGE_BYTES } from './handshake-messages.ts'
@@ -22,7 +22,7 @@ import { SEED } from '../../platform/base/property-seed.testkit.ts'
 
 const fill = (size: number, byte: number): Uint8Array => new Uint8Array(size).fill(byte)
 
-const DIALLER: Party = {
+const DIALLER: LocalMember = {
   cluster: 0xc1n,
   self: 1n,
   instance: fill(16, 1),
@@ -31,11 +31,18 @@ const DIALLER: Party = {
   highest: 4,
   key: fill(32, 9),
 }
-const ACCEPTOR: Party = { ...DIALLER, self: 2n, instance: fill(16, 2), process: fill(8, 2), lowest: 2, highest: 3 }
+const ACCEPTOR: LocalMember = {
+  ...DIALLER,
+  self: 2n,
+  instance: fill(16, 2),
+  process: fill(8, 2),
+  lowest: 2,
+  highest: 3,
+}
 
-const dial = (party: Partial<Party> = {}, lane: Lane = 'control', nonce = 11): DiallerHandshake =>
+const dial = (party: Partial<LocalMember> = {}, lane: Lane = 'control', nonce = 11): DiallerHandshake =>
   createDiallerHandshake({ ...DIALLER, ...party }, 2n, lane, 5, fill(32, nonce))
-const answer = (party: Partial<Party> = {}, nonce = 22): AcceptorHandshake =>
+const answer = (party: Partial<LocalMember> = {}, nonce = 22): AcceptorHandshake =>
   createAcceptorHandshake({ ...ACCEPTOR, ...party }, fill(32, nonce))
 
 type Outcome = {
@@ -44,8 +51,16 @@ type Outcome = {
    * applied.
    */
   readonly said: readonly Uint8Array[]
-  readonly dialler: { readonly end: Step; readonly who: Proven | undefined; readonly agreement: Agreement | undefined }
-  readonly acceptor: { readonly end: Step; readonly who: Proven | undefined; readonly agreement: Agreement | undefined }
+  readonly dialler: {
+    readonly end: Step
+    readonly who: AuthenticatedPeer | undefined
+    readonly agreement: SessionKeys | undefined
+  }
+  readonly acceptor: {
+    readonly end: Step
+    readonly who: AuthenticatedPeer | undefined
+    readonly agreement: SessionKeys | undefined
+  }
 }
 
 /** Runs a whole handshake. `change` plays an attacker on the way, who sees each message and decides what arrives. */
@@ -54,22 +69,22 @@ function shake(
   acceptor: AcceptorHandshake,
   change: (message: Uint8Array, at: number) => Uint8Array = (message) => message,
 ): Outcome {
-  const said: Uint8Array[] = []
+  const transcript: Uint8Array[] = []
   const carry = (message: Uint8Array): Uint8Array => {
-    said.push(message.slice())
-    return change(message.slice(), said.length - 1)
+    transcript.push(message.slice())
+    return change(message.slice(), transcript.length - 1)
   }
   const nothing = { end: { type: 'wait' }, who: undefined, agreement: undefined } as const
   const greeted = acceptor.receive(carry(dialler.hello))
-  if (greeted.type !== 'send') return { said, dialler: nothing, acceptor: { ...nothing, end: greeted } }
+  if (greeted.type !== 'send') return { said: transcript, dialler: nothing, acceptor: { ...nothing, end: greeted } }
   const challenged = dialler.receive(carry(greeted.bytes))
   if (challenged.type !== 'proved') {
-    return { said, dialler: { ...nothing, end: challenged }, acceptor: { ...nothing, end: greeted } }
+    return { said: transcript, dialler: { ...nothing, end: challenged }, acceptor: { ...nothing, end: greeted } }
   }
   const finished = acceptor.receive(carry(dialler.finish(fill(16, 77))))
   if (finished.type !== 'proved') {
     return {
-      said,
+      said: transcript,
       dialler: { ...nothing, end: challenged, who: challenged.who },
       acceptor: { ...nothing, end: finished },
     }
@@ -77,7 +92,7 @@ function shake(
   const { bytes, agreement } = acceptor.accept()
   const opened = dialler.receive(carry(bytes))
   return {
-    said,
+    said: transcript,
     dialler: {
       end: opened,
       who: challenged.who,
@@ -88,8 +103,8 @@ function shake(
 }
 
 test('both sides authenticate, learn the peer’s identity, and share a session', () => {
-  const { said, dialler, acceptor } = shake(dial(), answer())
-  assert.equal(said.length, 4)
+  const { said: transcript, dialler, acceptor } = shake(dial(), answer())
+  assert.equal(transcript.length, 4)
   assert.deepEqual(dialler.who, {
     member: 2n,
     instance: fill(16, 2),
@@ -132,8 +147,8 @@ test('session keys depend on both nonces, the lane and the member ids', () => {
 })
 
 test('the receiver detects every bit flip in every message', () => {
-  const { said } = shake(dial(), answer())
-  for (const [at, message] of said.entries()) {
+  const { said: transcript } = shake(dial(), answer())
+  for (const [at, message] of transcript.entries()) {
     for (let bit = 0; bit < message.length * 8; bit++) {
       const { dialler, acceptor } = shake(dial(), answer(), (bytes, now) => {
         if (now === at) bytes[bit >> 3] = (bytes[bit >> 3] as number) ^ (1 << (bit & 7))
@@ -149,9 +164,9 @@ test('the receiver detects every bit flip in every message', () => {
 })
 
 test('both dialler and acceptor detect a wrong cluster key', () => {
-  const { dialler, said } = shake(dial({ key: fill(32, 8) }), answer())
+  const { dialler, said: transcript } = shake(dial({ key: fill(32, 8) }), answer())
   assert.equal(dialler.end.type === 'refuse' && dialler.end.reason, 'proof')
-  assert.equal(said.length, 2)
+  assert.equal(transcript.length, 2)
   // A dialler that does not check the proof still gets no further.
   const acceptor = answer()
   acceptor.receive(dial().hello)
@@ -160,8 +175,8 @@ test('both dialler and acceptor detect a wrong cluster key', () => {
 })
 
 test('replayed dialler and acceptor messages are rejected', () => {
-  const { said } = shake(dial(), answer())
-  const [hello, challenge, finish, ready] = said as [Uint8Array, Uint8Array, Uint8Array, Uint8Array]
+  const { said: transcript } = shake(dial(), answer())
+  const [hello, challenge, finish, ready] = transcript as [Uint8Array, Uint8Array, Uint8Array, Uint8Array]
   const acceptor = answer({}, 23)
   assert.equal(acceptor.receive(hello).type, 'send')
   const end = acceptor.receive(finish)
@@ -291,8 +306,8 @@ test('messages arrive in any pieces, and what follows the last one is kept', () 
 })
 
 test('out-of-order messages are rejected in every stage', () => {
-  const { said } = shake(dial(), answer())
-  const [hello, challenge, finish, ready] = said as [Uint8Array, Uint8Array, Uint8Array, Uint8Array]
+  const { said: transcript } = shake(dial(), answer())
+  const [hello, challenge, finish, ready] = transcript as [Uint8Array, Uint8Array, Uint8Array, Uint8Array]
   for (const wrong of [finish, ready]) assert.equal(dial().receive(wrong).type, 'malformed')
   for (const wrong of [challenge, finish, ready]) assert.equal(answer().receive(wrong).type, 'malformed')
   for (const wrong of [challenge, ready]) {
@@ -309,19 +324,24 @@ test('out-of-order messages are rejected in every stage', () => {
 
 test('hostile bytes in every stage: never an exception, never a proof', () => {
   const { dialler: refusing, acceptor: refused } = proven()
-  const said = [...shake(dial(), answer()).said, refused.farewell(), refused.disown(), refusing.disown()]
+  const transcript = [
+    ...shake(dial(), answer()).said,
+    refused.rejectRemoved(),
+    refused.rejectInstance(),
+    refusing.rejectInstance(),
+  ]
   const stages: readonly (() => { receive(bytes: Uint8Array): Step })[] = [
     dial,
     () => {
       const dialler = dial()
-      dialler.receive(said[1] as Uint8Array)
+      dialler.receive(transcript[1] as Uint8Array)
       dialler.finish(NO_SESSION)
       return dialler
     },
     answer,
     () => {
       const acceptor = answer()
-      acceptor.receive(said[0] as Uint8Array)
+      acceptor.receive(transcript[0] as Uint8Array)
       return acceptor
     },
   ]
@@ -329,9 +349,12 @@ test('hostile bytes in every stage: never an exception, never a proof', () => {
     fc.uint8Array({ maxLength: 600 }),
     // A genuine message in which some bytes are changed.
     fc
-      .tuple(fc.nat(said.length - 1), fc.array(fc.tuple(fc.nat(200), fc.nat(255)), { minLength: 1, maxLength: 3 }))
+      .tuple(
+        fc.nat(transcript.length - 1),
+        fc.array(fc.tuple(fc.nat(200), fc.nat(255)), { minLength: 1, maxLength: 3 }),
+      )
       .map(([at, edits]) => {
-        const message = (said[at] as Uint8Array).slice()
+        const message = (transcript[at] as Uint8Array).slice()
         for (const [place, byte] of edits) message[place % message.length] = byte
         return message
       }),
@@ -340,7 +363,7 @@ test('hostile bytes in every stage: never an exception, never a proof', () => {
     fc.property(fc.nat(stages.length - 1), fc.array(bytes, { minLength: 1, maxLength: 5 }), (stage, chunks) => {
       const handshake = (stages[stage] as (typeof stages)[number])()
       for (const chunk of chunks) {
-        if (said.some((message) => equalProofs(message, chunk))) return
+        if (transcript.some((message) => equalProofs(message, chunk))) return
         const step = handshake.receive(chunk)
         assert.ok(!['open', 'proved', 'removed', 'changed'].includes(step.type))
         if (step.type !== 'wait' && step.type !== 'send') return
@@ -490,7 +513,7 @@ function proven(): { readonly dialler: DiallerHandshake; readonly acceptor: Acce
 
 test('a removed member gets an authenticated removal notice', () => {
   const { dialler, acceptor } = proven()
-  assert.deepEqual(dialler.receive(acceptor.farewell()), { type: 'removed' })
+  assert.deepEqual(dialler.receive(acceptor.rejectRemoved()), { type: 'removed' })
 })
 
 test('a removal notice cannot be forged without the key or replayed from another handshake', () => {
@@ -499,43 +522,44 @@ test('a removal notice cannot be forged without the key or replayed from another
   const greeted = answer().receive(other.hello)
   assert.equal(other.receive(greeted.type === 'send' ? greeted.bytes : new Uint8Array(0)).type, 'proved')
   other.finish(NO_SESSION)
-  assert.equal(other.receive(acceptor.farewell()).type, 'malformed')
-  for (let at = 3; at < acceptor.farewell().length; at++) {
+  assert.equal(other.receive(acceptor.rejectRemoved()).type, 'malformed')
+  for (let at = 3; at < acceptor.rejectRemoved().length; at++) {
     const { dialler, acceptor: one } = proven()
-    const forged = one.farewell()
+    const forged = one.rejectRemoved()
     forged[at] = (forged[at] as number) ^ 1
     assert.notEqual(dialler.receive(forged).type, 'removed', `byte ${at}`)
   }
   // The message comes before anything is proved, so it is out of turn.
-  assert.equal(dial().receive(acceptor.farewell()).type, 'malformed')
+  assert.equal(dial().receive(acceptor.rejectRemoved()).type, 'malformed')
 })
 
 test('an instance id mismatch is reported with authentication, in both dial directions', () => {
   const dialled = challenged()
-  assert.deepEqual(dialled.acceptor.receive(dialled.dialler.disown()), { type: 'changed', by: 1n })
+  assert.deepEqual(dialled.acceptor.receive(dialled.dialler.rejectInstance()), { type: 'changed', by: 1n })
   const { dialler, acceptor } = proven()
-  assert.deepEqual(dialler.receive(acceptor.disown()), { type: 'changed', by: 2n })
+  assert.deepEqual(dialler.receive(acceptor.rejectInstance()), { type: 'changed', by: 2n })
 })
 
 test('an instance mismatch notice cannot be forged without the key or replayed from another handshake', () => {
   const { acceptor } = challenged(12)
-  const late = acceptor.receive(challenged().dialler.disown())
+  const late = acceptor.receive(challenged().dialler.rejectInstance())
   assert.equal(late.type === 'refuse' && late.reason, 'proof')
   const other = challenged(12)
   other.dialler.finish(NO_SESSION)
-  assert.equal(other.dialler.receive(proven().acceptor.disown()).type, 'malformed')
+  assert.equal(other.dialler.receive(proven().acceptor.rejectInstance()).type, 'malformed')
   // A last message is valid in one direction only, and none is valid as another one.
   const echoed = proven()
-  assert.equal(echoed.dialler.receive(challenged().dialler.disown()).type, 'malformed')
-  const farewell = proven().acceptor.farewell()
-  farewell[2] = proven().acceptor.disown()[2] as number
+  assert.equal(echoed.dialler.receive(challenged().dialler.rejectInstance()).type, 'malformed')
+  const farewell = proven().acceptor.rejectRemoved()
+  farewell[2] = proven().acceptor.rejectInstance()[2] as number
   assert.equal(proven().dialler.receive(farewell).type, 'malformed')
-  for (let at = 3; at < challenged().dialler.disown().length; at++) {
+  for (let at = 3; at < challenged().dialler.rejectInstance().length; at++) {
     const { dialler, acceptor: one } = challenged()
-    const forged = dialler.disown()
+    const forged = dialler.rejectInstance()
     forged[at] = (forged[at] as number) ^ 1
     assert.notEqual(one.receive(forged).type, 'changed', `byte ${at}`)
   }
   // The message comes before anything is proved, so it is out of turn.
-  for (const one of [dial(), answer()]) assert.equal(one.receive(challenged().dialler.disown()).type, 'malformed')
+  for (const one of [dial(), answer()])
+    assert.equal(one.receive(challenged().dialler.rejectInstance()).type, 'malformed')
 })

@@ -19,7 +19,7 @@ import {
   type Decoded,
   decodeMessage,
   encodeMessage,
-  type Grounds,
+  type ReportedReason,
   type Introduction,
   MAX_MESSAGE_BYTES,
   type Refusal,
@@ -31,7 +31,7 @@ import { equalProofs, PROOF_BYTES, prove } from './secrets.ts'
 import type { Lane } from './types.ts'
 
 /** The local member's identity, protocol range and cluster key. */
-export type Party = {
+export type LocalMember = {
   readonly cluster: bigint
   readonly self: bigint
   readonly instance: Uint8Array
@@ -42,7 +42,7 @@ export type Party = {
 }
 
 /** A peer that has proved possession of the cluster key. */
-export type Proven = {
+export type AuthenticatedPeer = {
   readonly member: bigint
   readonly instance: Uint8Array
   readonly process: Uint8Array
@@ -55,7 +55,7 @@ export type Proven = {
 }
 
 /** The result of a completed handshake: session id and keys. */
-export type Agreement = {
+export type SessionKeys = {
   readonly id: Uint8Array
   readonly sendKey: Uint8Array
   readonly receiveKey: Uint8Array
@@ -66,10 +66,10 @@ export type Agreement = {
 export type Step =
   | { readonly type: 'wait' }
   | { readonly type: 'send'; readonly bytes: Uint8Array }
-  | { readonly type: 'proved'; readonly who: Proven }
-  | { readonly type: 'open'; readonly agreement: Agreement }
+  | { readonly type: 'proved'; readonly who: AuthenticatedPeer }
+  | { readonly type: 'open'; readonly agreement: SessionKeys }
   /** `claimed` is the peer's unauthenticated identity. `bytes` is the rejection message to send. */
-  | { readonly type: 'refuse'; readonly reason: Grounds; readonly claimed: Claimed; readonly bytes: Uint8Array }
+  | { readonly type: 'refuse'; readonly reason: ReportedReason; readonly claimed: Claimed; readonly bytes: Uint8Array }
   | { readonly type: 'refused'; readonly refusal: Refusal }
   /** An authenticated member reports that this server was removed from the cluster. */
   | { readonly type: 'removed' }
@@ -101,44 +101,47 @@ export const NO_SESSION: Uint8Array = new Uint8Array(SESSION_BYTES)
 /** A peer that sends more than this without an answer does not speak this protocol. */
 const MAX_WAITING_BYTES = 2 * (MAGIC.length + MAX_MESSAGE_BYTES)
 
-export function encodeRefusal(party: Party, reason: RefusalReason): Uint8Array {
+export function encodeRefusal(party: LocalMember, reason: RefusalReason): Uint8Array {
   const { cluster, self: member, lowest, highest } = party
   return encodeMessage({ type: 'refusal', reason, cluster, member, lowest, highest })
 }
 
-function introduce(party: Party, nonce: Uint8Array): Introduction {
+function introduce(party: LocalMember, nonce: Uint8Array): Introduction {
   const { self: member, instance, process, lowest, highest } = party
   return { member, instance, process, lowest, highest, nonce }
 }
 
 /** Returns the highest version that both sides speak, or undefined if there is none. */
-function choose(a: { lowest: number; highest: number }, b: { lowest: number; highest: number }): number | undefined {
+function negotiateProtocol(
+  a: { lowest: number; highest: number },
+  b: { lowest: number; highest: number },
+): number | undefined {
   const protocol = Math.min(a.highest, b.highest)
   return protocol >= Math.max(a.lowest, b.lowest) ? protocol : undefined
 }
 
 /** Fills in a message's last field with the proof over the transcript up to that field. */
-function withProof(key: Uint8Array, label: string, said: readonly Uint8Array[], message: Uint8Array): Uint8Array {
-  const proof = prove(key, label, [...said, message.subarray(0, -PROOF_BYTES)])
+function withProof(key: Uint8Array, label: string, transcript: readonly Uint8Array[], message: Uint8Array): Uint8Array {
+  const proof = prove(key, label, [...transcript, message.subarray(0, -PROOF_BYTES)])
   message.set(proof, message.length - PROOF_BYTES)
   return message
 }
 
-function isProven(key: Uint8Array, label: string, said: readonly Uint8Array[], message: Uint8Array): boolean {
-  const proof = prove(key, label, [...said, message.subarray(0, -PROOF_BYTES)])
+function isProven(key: Uint8Array, label: string, transcript: readonly Uint8Array[], message: Uint8Array): boolean {
+  const proof = prove(key, label, [...transcript, message.subarray(0, -PROOF_BYTES)])
   return equalProofs(proof, message.subarray(-PROOF_BYTES))
 }
 
-function agree(
+function deriveSessionKeys(
   key: Uint8Array,
-  said: readonly Uint8Array[],
+  transcript: readonly Uint8Array[],
   role: 'dialler' | 'acceptor',
   rest: Uint8Array,
-): Agreement {
-  const toAcceptor = prove(key, LABEL.toAcceptor, said)
-  const toDialler = prove(key, LABEL.toDialler, said)
+): SessionKeys {
+  const toAcceptor = prove(key, LABEL.toAcceptor, transcript)
+  const toDialler = prove(key, LABEL.toDialler, transcript)
   return {
-    id: prove(key, LABEL.session, said).subarray(0, SESSION_BYTES),
+    id: prove(key, LABEL.session, transcript).subarray(0, SESSION_BYTES),
     sendKey: role === 'dialler' ? toAcceptor : toDialler,
     receiveKey: role === 'dialler' ? toDialler : toAcceptor,
     rest,
@@ -169,22 +172,22 @@ function createInbox(): {
 
 const malformed = (message: string): Step => ({ type: 'malformed', message })
 
-function disowning(key: Uint8Array, said: readonly Uint8Array[]): Uint8Array {
-  return withProof(key, LABEL.changed, said, encodeMessage({ type: 'changed', proof: NO_PROOF }))
+function encodeInstanceChanged(key: Uint8Array, transcript: readonly Uint8Array[]): Uint8Array {
+  return withProof(key, LABEL.changed, transcript, encodeMessage({ type: 'changed', proof: NO_PROOF }))
 }
 
 export interface DiallerHandshake {
   /** The first bytes to send. */
   readonly hello: Uint8Array
   receive(bytes: Uint8Array): Step
-  /** Call this or `disown` after `proved`. It returns the bytes to send. */
+  /** Call this or `rejectInstance` after `proved`. It returns the bytes to send. */
   finish(last: Uint8Array): Uint8Array
   /** Returns the authenticated `changed` message: the acceptor's instance id differs from the pinned one. */
-  disown(): Uint8Array
+  rejectInstance(): Uint8Array
 }
 
 export function createDiallerHandshake(
-  party: Party,
+  party: LocalMember,
   to: bigint,
   lane: Lane,
   attempt: number,
@@ -193,7 +196,7 @@ export function createDiallerHandshake(
   const { cluster, key } = party
   const hello = encodeMessage({ type: 'hello', lane, cluster, to, attempt, ...introduce(party, nonce) })
   const inbox = createInbox()
-  let said: readonly Uint8Array[] = [hello]
+  let transcript: readonly Uint8Array[] = [hello]
   let stage: 'challenge' | 'asking' | 'ready' = 'challenge'
 
   return {
@@ -207,63 +210,65 @@ export function createDiallerHandshake(
       if (message.type === 'refusal') return { type: 'refused', refusal: message }
       if (stage === 'challenge' && message.type === 'challenge') {
         const { member, lowest, highest, protocol, instance, process } = message
-        const refuse = (reason: Grounds): Step => ({
+        const refuse = (reason: ReportedReason): Step => ({
           type: 'refuse',
           reason,
           claimed: { member, lowest, highest },
           bytes: encodeRefusal(party, reason),
         })
-        if (!isProven(key, LABEL.challenge, said, raw)) return refuse('proof')
+        if (!isProven(key, LABEL.challenge, transcript, raw)) return refuse('proof')
         if (member !== to) return refuse('wrong-member')
-        if (choose(party, message) !== protocol) return refuse('version')
-        said = [...said, raw]
+        if (negotiateProtocol(party, message) !== protocol) return refuse('version')
+        transcript = [...transcript, raw]
         stage = 'asking'
         return { type: 'proved', who: { member, instance, process, lane, protocol, attempt, last: NO_SESSION } }
       }
       if (stage === 'ready' && message.type === 'ready') {
-        if (!isProven(key, LABEL.ready, said, raw)) return malformed('the last proof is wrong')
-        return { type: 'open', agreement: agree(key, said, 'dialler', inbox.rest()) }
+        if (!isProven(key, LABEL.ready, transcript, raw)) return malformed('the last proof is wrong')
+        return { type: 'open', agreement: deriveSessionKeys(key, transcript, 'dialler', inbox.rest()) }
       }
       if (stage === 'ready' && message.type === 'removed') {
-        return isProven(key, LABEL.removed, said, raw) ? { type: 'removed' } : malformed('the last proof is wrong')
+        return isProven(key, LABEL.removed, transcript, raw)
+          ? { type: 'removed' }
+          : malformed('the last proof is wrong')
       }
       if (stage === 'ready' && message.type === 'changed') {
-        return isProven(key, LABEL.changed, said, raw)
+        return isProven(key, LABEL.changed, transcript, raw)
           ? { type: 'changed', by: to }
           : malformed('the last proof is wrong')
       }
       return malformed(`a ${message.type} out of turn`)
     },
     finish(last) {
-      const finish = withProof(key, LABEL.finish, said, encodeMessage({ type: 'finish', last, proof: NO_PROOF }))
-      said = [...said, finish]
+      const finish = withProof(key, LABEL.finish, transcript, encodeMessage({ type: 'finish', last, proof: NO_PROOF }))
+      transcript = [...transcript, finish]
       stage = 'ready'
       return finish
     },
-    disown: () => disowning(key, said),
+    rejectInstance: () => encodeInstanceChanged(key, transcript),
   }
 }
 
 export interface AcceptorHandshake {
   receive(bytes: Uint8Array): Step
   /**
-   * Call this, `farewell` or `disown` after `proved`. It returns the bytes to send, and the session that is open now.
+   * Call this, `rejectRemoved` or `rejectInstance` after `proved`. It returns the bytes to send, and the session that is open now.
    */
-  accept(): { readonly bytes: Uint8Array; readonly agreement: Agreement }
+  accept(): { readonly bytes: Uint8Array; readonly agreement: SessionKeys }
   /** Returns the authenticated `removed` message: the dialler is no longer a member. */
-  farewell(): Uint8Array
+  rejectRemoved(): Uint8Array
   /** Returns the authenticated `changed` message: the dialler's instance id differs from the pinned one. */
-  disown(): Uint8Array
+  rejectInstance(): Uint8Array
 }
 
-export function createAcceptorHandshake(party: Party, nonce: Uint8Array): AcceptorHandshake {
+export function createAcceptorHandshake(party: LocalMember, nonce: Uint8Array): AcceptorHandshake {
   const { key } = party
   const inbox = createInbox()
-  let said: readonly Uint8Array[] = []
+  let transcript: readonly Uint8Array[] = []
   let stage: 'hello' | 'finish' | 'asking' = 'hello'
-  let proven: Omit<Proven, 'last'> | undefined
+  let proven: Omit<AuthenticatedPeer, 'last'> | undefined
 
-  const refuse = (reason: Grounds, claimed: Claimed): Step => ({
+  const refuse = (reason: ReportedReason, claimed: Claimed): Step => ({
     type: 'refuse',
     reason,
     claimed,
@@ -283,29 +288,29 @@ export function createAcceptorHandshake(party: Party, nonce: Uint8Array): Accept
         const claimed = { member, cluster, lowest, highest }
         if (cluster !== party.cluster) return refuse('wrong-cluster', claimed)
         if (message.to !== party.self || member === party.self) return refuse('wrong-member', claimed)
-        const protocol = choose(party, message)
+        const protocol = negotiateProtocol(party, message)
         if (protocol === undefined) return refuse('version', claimed)
         const bare = encodeMessage({ type: 'challenge', protocol, proof: NO_PROOF, ...introduce(party, nonce) })
         const challenge = withProof(key, LABEL.challenge, [raw], bare)
-        said = [raw, challenge]
+        transcript = [raw, challenge]
         proven = { member, instance, process, lane, protocol, attempt }
         stage = 'finish'
         return { type: 'send', bytes: challenge }
       }
       if (stage === 'finish' && (message.type === 'finish' || message.type === 'changed') && proven !== undefined) {
-        if (!isProven(key, LABEL[message.type], said, raw)) return refuse('proof', { member: proven.member })
+        if (!isProven(key, LABEL[message.type], transcript, raw)) return refuse('proof', { member: proven.member })
         if (message.type === 'changed') return { type: 'changed', by: proven.member }
-        said = [...said, raw]
+        transcript = [...transcript, raw]
         stage = 'asking'
         return { type: 'proved', who: { ...proven, last: message.last } }
       }
       return malformed(`a ${message.type} out of turn`)
     },
-    disown: () => disowning(key, said),
-    farewell: () => withProof(key, LABEL.removed, said, encodeMessage({ type: 'removed', proof: NO_PROOF })),
+    rejectInstance: () => encodeInstanceChanged(key, transcript),
+    rejectRemoved: () => withProof(key, LABEL.removed, transcript, encodeMessage({ type: 'removed', proof: NO_PROOF })),
     accept() {
-      const bytes = withProof(key, LABEL.ready, said, encodeMessage({ type: 'ready', proof: NO_PROOF }))
-      return { bytes, agreement: agree(key, said, 'acceptor', inbox.rest()) }
+      const bytes = withProof(key, LABEL.ready, transcript, encodeMessage({ type: 'ready', proof: NO_PROOF }))
+      return { bytes, agreement: deriveSessionKeys(key, transcript, 'acceptor', inbox.rest()) }
     },
   }
 }

@@ -6,12 +6,12 @@
 import { failure, memberId } from '../../platform/base/index.ts'
 import type { Connection, ConnectionHandlers } from '../../platform/world/index.ts'
 import type { Context, Remote } from './context.ts'
-import { createAcceptorHandshake, encodeRefusal, type Proven, type Step } from './handshake.ts'
-import { NONCE_BYTES, type Grounds } from './handshake-messages.ts'
+import { createAcceptorHandshake, encodeRefusal, type AuthenticatedPeer, type Step } from './handshake.ts'
+import { NONCE_BYTES, type ReportedReason } from './handshake-messages.ts'
 import { considerDialler, type Link, openLink } from './link.ts'
-import { certificateRefusal, ourRefusal, theirRefusal } from './refusals.ts'
+import { certificateRejection, rejectedByUs, rejectedByPeer } from './refusals.ts'
 
-export const MAX_UNPROVEN = 256
+export const MAX_UNAUTHENTICATED = 256
 
 export interface Incoming {
   accept(connection: Connection, firstBytes: Uint8Array): ConnectionHandlers
@@ -23,12 +23,12 @@ export interface Incoming {
  */
 export function createIncoming(
   context: Context,
-  find: (who: Proven) => Link | undefined,
+  find: (who: AuthenticatedPeer) => Link | undefined,
   wasRemoved: (member: bigint) => boolean,
 ): Incoming {
   const { world, options, party, refusals } = context
   /** Unauthenticated connections, oldest first. */
-  const unproven = new Set<() => void>()
+  const unauthenticated = new Set<() => void>()
   let closed = false
 
   const accept = (connection: Connection, firstBytes: Uint8Array): ConnectionHandlers => {
@@ -47,7 +47,7 @@ export function createIncoming(
     }
     const leave = (): void => {
       timer.cancel()
-      unproven.delete(drop)
+      unauthenticated.delete(drop)
     }
     const drop = (): void => {
       decide()
@@ -60,21 +60,21 @@ export function createIncoming(
       connection.close()
     }
     let timer = world.clock.setTimer(options.longestHandshakeMs, drop)
-    let askedMs = 0
+    let challengeSentMs = 0
     let roundTripMs = 0
 
-    const refuseProven = (reason: Grounds, who: Proven, remote: Remote | undefined): void => {
-      refuse(reason === 'instance' ? handshake.disown() : encodeRefusal(party, reason))
-      refusals.report(remote?.id, ourRefusal(reason, address, { member: who.member }, party, undefined))
+    const refuseProven = (reason: ReportedReason, who: AuthenticatedPeer, remote: Remote | undefined): void => {
+      refuse(reason === 'instance' ? handshake.rejectInstance() : encodeRefusal(party, reason))
+      refusals.report(remote?.id, rejectedByUs(reason, address, { member: who.member }, party, undefined))
     }
 
-    const admit = (who: Proven): void => {
+    const admit = (who: AuthenticatedPeer): void => {
       const remote = find(who)?.remote
-      if (remote === undefined && wasRemoved(who.member)) return refuse(handshake.farewell())
+      if (remote === undefined && wasRemoved(who.member)) return refuse(handshake.rejectRemoved())
       if (remote === undefined && context.handlers.onStranger(memberId(who.member))) return admit(who)
       if (remote === undefined) return refuseProven('unknown-member', who, undefined)
       // The dialler is authenticated, so a flood of unauthenticated connections must not evict it.
-      unproven.delete(drop)
+      unauthenticated.delete(drop)
       withdraw = remote.admission.ask(who.instance, (admitted) => {
         if (over) return
         // The peers may have changed while the instance id was stored.
@@ -104,24 +104,24 @@ export function createIncoming(
           // Restart the timeout (this happens once): a distant peer may need nearly all of it for each reply.
           timer.cancel()
           timer = world.clock.setTimer(options.longestHandshakeMs, drop)
-          askedMs = world.clock.monotonicMs()
+          challengeSentMs = world.clock.monotonicMs()
           return
         case 'proved':
-          roundTripMs = world.clock.monotonicMs() - askedMs
+          roundTripMs = world.clock.monotonicMs() - challengeSentMs
           return admit(step.who)
         case 'refuse':
           refuse(step.bytes)
-          return refusals.report(undefined, ourRefusal(step.reason, address, step.claimed, party, undefined))
+          return refusals.report(undefined, rejectedByUs(step.reason, address, step.claimed, party, undefined))
         case 'refused': {
           const { reason } = step.refusal
           drop()
-          if (reason !== 'busy') refusals.report(undefined, theirRefusal({ ...step.refusal, reason }, address, party))
+          if (reason !== 'busy') refusals.report(undefined, rejectedByPeer({ ...step.refusal, reason }, address, party))
           return
         }
         case 'changed':
           drop()
           context.handlers.onChanged(memberId(step.by))
-          return refusals.report(undefined, theirRefusal({ reason: 'instance', member: step.by }, address, party))
+          return refusals.report(undefined, rejectedByPeer({ reason: 'instance', member: step.by }, address, party))
         case 'malformed':
           world.diagnostics.log('info', 'peer-not-understood', { address, message: step.message })
           drop()
@@ -137,11 +137,11 @@ export function createIncoming(
     } else if (problem !== undefined) {
       drop()
       // The handshake has no rejection code for certificates, and older members would not understand a new one.
-      refusals.report(undefined, certificateRefusal(address, problem))
+      refusals.report(undefined, certificateRejection(address, problem))
     } else {
-      const [oldest] = unproven
-      if (unproven.size >= MAX_UNPROVEN) oldest?.()
-      unproven.add(drop)
+      const [oldest] = unauthenticated
+      if (unauthenticated.size >= MAX_UNAUTHENTICATED) oldest?.()
+      unauthenticated.add(drop)
       take(handshake.receive(firstBytes))
     }
     return {
@@ -164,7 +164,7 @@ export function createIncoming(
     accept,
     close() {
       closed = true
-      for (const drop of unproven) drop()
+      for (const drop of unauthenticated) drop()
     },
   }
 }

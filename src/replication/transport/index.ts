@@ -15,7 +15,7 @@
  * collisions).
  */
 export { createLinks } from './links.ts'
-export { createOnlooker } from './onlooker.ts'
-export { recognisePeer } from './recognise.ts'
-export { accessKeySecret, equalProofs, proveKey, signForDevice, signToken } from './secrets.ts'
+export { createPassiveDecoder } from './onlooker.ts'
+export { detectPeer } from './recognise.ts'
+export { accessKeySecret, equalProofs, proveKey, signOfflineToken, signToken } from './secrets.ts'
 export type { CreateLinks, Lane, Links, LinksHandlers, LinksOptions, Peer } from './types.ts'

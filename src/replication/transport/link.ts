@@ -5,14 +5,14 @@
 import { failure } from '../../platform/base/index.ts'
 import type { Connection, ConnectionHandlers, Timer } from '../../platform/world/index.ts'
 import type { Context, Remote } from './context.ts'
-import { considerOffer, type Standing } from './crossing.ts'
+import { resolveCollision, type CurrentSession } from './crossing.ts'
 import { lengthOf, type Parts } from './framing.ts'
-import { type Agreement, NO_SESSION, type Proven } from './handshake.ts'
+import { type SessionKeys, NO_SESSION, type AuthenticatedPeer } from './handshake.ts'
 import { dialOut, type Outgoing } from './outgoing.ts'
 import { createSession, endSession, type LinkSession, queuedBytes, sendOn } from './session.ts'
 import type { Lane, LinkStats } from './types.ts'
 
-type Open = Standing & { readonly session: LinkSession; readonly protocol: number }
+type Open = CurrentSession & { readonly session: LinkSession; readonly protocol: number }
 
 export type Link = {
   readonly context: Context
@@ -72,14 +72,14 @@ export function createLink(context: Context, remote: Remote, lane: Lane, onUp: (
 }
 
 export function startLink(link: Link): void {
-  dialAfter(link, link.isLower ? 0 : link.context.options.redialMinMs + pauseMs(link))
+  dialAfter(link, link.isLower ? 0 : link.context.options.redialMinMs + backoffMs(link))
 }
 
 /** Skips the backoff and dials now, because the peer is known to be up or has a new address. */
-export function hurry(link: Link): void {
+export function redialNow(link: Link): void {
   if (link.redial === undefined && (link.open !== undefined || link.outgoing !== undefined)) return
   link.failures = 0
-  dialAfter(link, link.isLower ? 0 : pauseMs(link))
+  dialAfter(link, link.isLower ? 0 : backoffMs(link))
 }
 
 export function sendFrame({ open, context, remote, lane }: Link, frame: Parts): 'sent' | 'full' | 'down' {
@@ -94,9 +94,9 @@ export function sendFrame({ open, context, remote, lane }: Link, frame: Parts): 
 }
 
 /** Decides whether an authenticated incoming connection may take over the lane. */
-export function considerDialler(link: Link, who: Proven): 'accept' | 'busy' {
+export function considerDialler(link: Link, who: AuthenticatedPeer): 'accept' | 'busy' {
   const committedTo = link.outgoing === link.awaited ? undefined : link.outgoing?.committedTo
-  const answer = considerOffer(who, link.open, committedTo, link.isLower)
+  const answer = resolveCollision(who, link.open, committedTo, link.isLower)
   if (answer === 'busy') link.awaited = link.outgoing
   return answer
 }
@@ -105,8 +105,8 @@ export function considerDialler(link: Link, who: Proven): 'accept' | 'busy' {
 export function openLink(
   link: Link,
   connection: Connection,
-  { process, attempt, protocol }: Proven,
-  agreement: Agreement,
+  { process, attempt, protocol }: AuthenticatedPeer,
+  agreement: SessionKeys,
   dialledBy: 'us' | 'them',
 ): ConnectionHandlers {
   const { context, remote, lane } = link
@@ -126,7 +126,7 @@ export function openLink(
       if (link.open?.session !== session) return
       retire(link, link.open)
       handlers.onDown(remote.id, lane, reason, link.heardMs)
-      dialAfter(link, link.isLower ? pauseMs(link) / 2 : options.redialMinMs + pauseMs(link))
+      dialAfter(link, link.isLower ? backoffMs(link) / 2 : options.redialMinMs + backoffMs(link))
     },
   })
   // The peer's first heartbeat takes a round trip to arrive.
@@ -142,7 +142,7 @@ export function openLink(
 }
 
 /** Closes the connection if its protocol version is below our current minimum. `onDown` follows. */
-export function endIfTooOld(link: Link): void {
+export function closeIfTooOld(link: Link): void {
   const { open, context, remote, lane } = link
   if (open === undefined || open.protocol >= context.party.lowest) return
   retire(link, open, 'reset')
@@ -174,7 +174,7 @@ export function statsOf({ remote, lane, open, sentBefore, receivedBefore, dials 
 }
 
 /** Exponential backoff from `redialMinMs` to `redialMaxMs`, with jitter so that peers do not dial in lockstep. */
-function pauseMs({ context, failures }: Link, isLongest = false): number {
+function backoffMs({ context, failures }: Link, isLongest = false): number {
   const { redialMinMs, redialMaxMs } = context.options
   const wholeMs = isLongest ? redialMaxMs : Math.min(redialMaxMs, redialMinMs * 2 ** Math.min(failures, 30))
   return wholeMs * (0.5 + 0.5 * context.world.random.fraction())
@@ -184,7 +184,7 @@ function pauseMs({ context, failures }: Link, isLongest = false): number {
  * The next dial's per-message timeout. Some dials get an exponentially longer one, in case the peer is distant. That
  * would delay recovery from a partition, so it is rarer once a round-trip time is known.
  */
-function patienceMs({ context, slow, roundTripMs }: Link): number {
+function dialTimeoutMs({ context, slow, roundTripMs }: Link): number {
   const { handshakeTimeoutMs, longestHandshakeMs } = context.options
   const every = roundTripMs === undefined ? 2 : 8
   const doublings = (slow + 1) % every === 0 ? Math.min((slow + 1) / every, 30) : 0
@@ -205,7 +205,7 @@ function dial(link: Link): void {
   // The peer has no known address, so it must dial itself.
   if (address === undefined) return
   link.dials++
-  const timeoutMs = patienceMs(link)
+  const timeoutMs = dialTimeoutMs(link)
   const beganMs = context.world.clock.monotonicMs()
   link.outgoing = dialOut(
     context,
@@ -221,7 +221,7 @@ function dial(link: Link): void {
       },
       onFailed(reason, isRefused) {
         link.outgoing = undefined
-        const delayMs = pauseMs(link, isRefused)
+        const delayMs = backoffMs(link, isRefused)
         link.failures++
         if (context.world.clock.monotonicMs() - beganMs >= timeoutMs) link.slow++
         context.world.diagnostics.log('debug', 'peer-not-reached', { peer: remote.id, lane, message: reason.message })

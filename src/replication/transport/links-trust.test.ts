@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { clusterId, concatBytes, text } from '../../platform/base/index.ts'
 import type { Connection, World } from '../../platform/world/index.ts'
 import { RECORD_HEAD_BYTES } from './framing.ts'
-import { MAX_UNPROVEN } from './incoming.ts'
+import { MAX_UNAUTHENTICATED } from './incoming.ts'
 import { type Cluster, createCluster, type Member, type Overrides, PORT } from './links.testkit.ts'
 import { MAGIC } from './recognise.ts'
 
@@ -324,7 +324,7 @@ test('unauthenticated connections are bounded in number and time, and members st
   a.start()
   let open = 0
   let ended = 0
-  const strangers = 4 * MAX_UNPROVEN
+  const strangers = 4 * MAX_UNAUTHENTICATED
   for (let i = 0; i < strangers; i++) {
     cluster.simulation.at(100 + i / 10, () => {
       m.world.network.dial(`a:${PORT}`, { timeoutMs: 1000 }, (dialled) => {
@@ -340,7 +340,7 @@ test('unauthenticated connections are bounded in number and time, and members st
   cluster.until(() => a.isUp(b) && b.isUp(a), 100)
   cluster.run(210 - cluster.simulation.nowMs)
   assert.equal(open, strangers)
-  assert.ok(open - ended <= MAX_UNPROVEN + 20, `${open - ended} strangers are open`)
+  assert.ok(open - ended <= MAX_UNAUTHENTICATED + 20, `${open - ended} strangers are open`)
   // Each connection has the time that is allowed for a handshake.
   cluster.run(1500)
   assert.equal(ended, strangers)

@@ -10,7 +10,7 @@ import {
 } from '../../platform/base/index.ts'
 import { createSimulation, type SimProcess, type Simulation, type SimulationOptions } from '../../lab/index.ts'
 import type { TlsOptions, World } from '../../platform/world/index.ts'
-import { createLinks, type Lane, type Links, type LinksOptions, recognisePeer } from './index.ts'
+import { createLinks, type Lane, type Links, type LinksOptions, detectPeer } from './index.ts'
 
 export const PORT = 7000
 export const CLUSTER: ClusterId = clusterId(0xc1n)
@@ -83,7 +83,7 @@ export function serve(
           joined.set(prefix)
           joined.set(bytes, prefix.length)
           prefix = joined
-          const recognised = recognisePeer(prefix)
+          const recognised = detectPeer(prefix)
           if (recognised === 'yes') handlers = accept(connection, prefix)
           else if (recognised === 'no') connection.reset()
         },

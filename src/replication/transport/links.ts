@@ -3,17 +3,17 @@ import { equalBytes, invariant, type MemberId, type Writable } from '../../platf
 import type { Timer } from '../../platform/world/index.ts'
 import { createAdmission, type PeerAdmission } from './admission.ts'
 import type { Context } from './context.ts'
-import type { Party } from './handshake.ts'
+import type { LocalMember } from './handshake.ts'
 import { INSTANCE_BYTES, PROCESS_BYTES } from './handshake-messages.ts'
 import { createIncoming } from './incoming.ts'
-import { createLink, endIfTooOld, hurry, type Link, sendFrame, startLink, statsOf, stopLink } from './link.ts'
-import { createRefusals } from './refusals.ts'
+import { createLink, closeIfTooOld, redialNow, type Link, sendFrame, startLink, statsOf, stopLink } from './link.ts'
+import { createRejectionReporter } from './refusals.ts'
 import { flush, type LinkSession, pause, resume, tick, TICK_MS } from './session.ts'
 import type { CreateLinks, Lane, Links, Peer } from './types.ts'
 
 export const KEY_BYTES = 32
 
-type Neighbour = {
+type PeerState = {
   readonly id: MemberId
   addresses: readonly string[]
   readonly admission: PeerAdmission
@@ -23,15 +23,15 @@ type Neighbour = {
 export const createLinks: CreateLinks = (world, options, handlers) => {
   invariant(options.clusterKey.length === KEY_BYTES, 'cluster-key-length', `${options.clusterKey.length} bytes`)
   invariant(options.instance.length === INSTANCE_BYTES, 'instance-length', `${options.instance.length} bytes`)
-  const neighbours = new Map<bigint, Neighbour>()
-  let gone: ReadonlySet<bigint> = new Set()
+  const peerStates = new Map<bigint, PeerState>()
+  let removedMembers: ReadonlySet<bigint> = new Set()
   let closed = false
   let attempts = 0
   /** Sessions with frames that were queued in this turn. */
   let unwritten: LinkSession[] = []
   let ticker: Timer | undefined
 
-  const party: Writable<Party> = {
+  const party: Writable<LocalMember> = {
     cluster: options.cluster,
     self: options.self,
     instance: options.instance,
@@ -53,7 +53,7 @@ export const createLinks: CreateLinks = (world, options, handlers) => {
     options,
     handlers,
     party,
-    refusals: createRefusals(world, (peer, reason) => handlers.onRefused(peer, reason)),
+    refusals: createRejectionReporter(world, (peer, reason) => handlers.onRefused(peer, reason)),
     nextAttempt: () => ++attempts,
     flushSoon(session) {
       if (session.isFlushPlanned) return
@@ -63,37 +63,37 @@ export const createLinks: CreateLinks = (world, options, handlers) => {
   }
   const incoming = createIncoming(
     context,
-    (who) => neighbours.get(who.member)?.lanes[who.lane],
-    (member) => gone.has(member),
+    (who) => peerStates.get(who.member)?.lanes[who.lane],
+    (member) => removedMembers.has(member),
   )
 
-  const addNeighbour = (peer: Peer): Neighbour => {
+  const addPeer = (peer: Peer): PeerState => {
     const admission = createAdmission(peer.id, peer.instance, (id, instance, done) =>
       handlers.onInstance(id, instance, done),
     )
-    const remote = { id: peer.id, address: (failures: number) => addressAt(neighbour, failures), admission }
+    const remote = { id: peer.id, address: (failures: number) => addressAt(peerState, failures), admission }
     const laneOf = (lane: Lane, other: Lane): Link =>
       // A peer that answers on one lane will answer on the other as well.
-      createLink(context, remote, lane, () => hurry(neighbour.lanes[other]))
-    const neighbour: Neighbour = {
+      createLink(context, remote, lane, () => redialNow(peerState.lanes[other]))
+    const peerState: PeerState = {
       id: peer.id,
       addresses: addressesOf(peer),
       admission,
       lanes: { control: laneOf('control', 'bulk'), bulk: laneOf('bulk', 'control') },
     }
-    neighbours.set(peer.id, neighbour)
-    for (const link of lanesOf(neighbour)) startLink(link)
-    return neighbour
+    peerStates.set(peer.id, peerState)
+    for (const link of lanesOf(peerState)) startLink(link)
+    return peerState
   }
 
-  const remove = (neighbour: Neighbour): void => {
-    neighbours.delete(neighbour.id)
-    context.refusals.forget(neighbour.id)
-    for (const link of lanesOf(neighbour)) stopLink(link, false)
+  const remove = (peerState: PeerState): void => {
+    peerStates.delete(peerState.id)
+    context.refusals.forget(peerState.id)
+    for (const link of lanesOf(peerState)) stopLink(link, false)
   }
 
-  const isOther = (neighbour: Neighbour, peer: Peer): boolean => {
-    const { instance } = neighbour.admission
+  const isOtherInstance = (peerState: PeerState, peer: Peer): boolean => {
+    const { instance } = peerState.admission
     return peer.instance !== undefined && instance !== undefined && !equalBytes(instance, peer.instance)
   }
 
@@ -102,44 +102,44 @@ export const createLinks: CreateLinks = (world, options, handlers) => {
       const nowMs = world.clock.monotonicMs()
       const stalledMs = Math.max(0, nowMs - lastMs - 2 * TICK_MS)
       tickFrom(nowMs)
-      for (const neighbour of neighbours.values()) {
-        for (const { open } of lanesOf(neighbour)) if (open !== undefined) tick(open.session, nowMs, stalledMs)
+      for (const peerState of peerStates.values()) {
+        for (const { open } of lanesOf(peerState)) if (open !== undefined) tick(open.session, nowMs, stalledMs)
       }
     })
   }
   tickFrom(world.clock.monotonicMs())
 
   const sessionOf = (peer: MemberId, lane: Lane): LinkSession | undefined =>
-    neighbours.get(peer)?.lanes[lane].open?.session
+    peerStates.get(peer)?.lanes[lane].open?.session
 
   const links: Links = {
     setPeers(peers, removed = new Set()) {
       if (closed) return
-      gone = removed
+      removedMembers = removed
       const ids = new Set<bigint>(peers.map(({ id }) => id))
-      for (const neighbour of neighbours.values()) if (!ids.has(neighbour.id)) remove(neighbour)
+      for (const peerState of peerStates.values()) if (!ids.has(peerState.id)) remove(peerState)
       for (const peer of peers) {
         invariant(peer.id !== options.self, 'peer-is-another', `member ${peer.id}`)
-        const known = neighbours.get(peer.id)
-        if (known === undefined || isOther(known, peer)) {
+        const known = peerStates.get(peer.id)
+        if (known === undefined || isOtherInstance(known, peer)) {
           if (known !== undefined) remove(known)
-          addNeighbour(peer)
+          addPeer(peer)
         } else if (known.addresses.join() !== addressesOf(peer).join()) {
           known.addresses = addressesOf(peer)
-          for (const link of lanesOf(known)) hurry(link)
+          for (const link of lanesOf(known)) redialNow(link)
         }
       }
     },
     send(to, lane, parts) {
-      const link = neighbours.get(to)?.lanes[lane]
+      const link = peerStates.get(to)?.lanes[lane]
       return link === undefined ? 'down' : sendFrame(link, parts)
     },
     requireProtocol(lowest) {
       party.lowest = lowest
-      for (const neighbour of neighbours.values()) for (const link of lanesOf(neighbour)) endIfTooOld(link)
+      for (const peerState of peerStates.values()) for (const link of lanesOf(peerState)) closeIfTooOld(link)
     },
     isUp: (peer, lane) => sessionOf(peer, lane) !== undefined,
-    stats: () => [...neighbours.values()].flatMap((neighbour) => lanesOf(neighbour).map(statsOf)),
+    stats: () => [...peerStates.values()].flatMap((peerState) => lanesOf(peerState).map(statsOf)),
     pause(peer, lane) {
       const session = sessionOf(peer, lane)
       if (session !== undefined) pause(session)
@@ -153,9 +153,9 @@ export const createLinks: CreateLinks = (world, options, handlers) => {
       closed = true
       ticker?.cancel()
       incoming.close()
-      const all = [...neighbours.values()]
-      neighbours.clear()
-      for (const neighbour of all) for (const link of lanesOf(neighbour)) stopLink(link, true)
+      const all = [...peerStates.values()]
+      peerStates.clear()
+      for (const peerState of all) for (const link of lanesOf(peerState)) stopLink(link, true)
     },
   }
   return { links, accept: (connection, firstBytes) => incoming.accept(connection, firstBytes) }
@@ -165,10 +165,10 @@ function addressesOf({ address, alternatives = [] }: Peer): readonly string[] {
   return address === undefined ? [] : [...new Set([address, ...alternatives])]
 }
 
-function addressAt({ addresses }: Neighbour, failures: number): string | undefined {
+function addressAt({ addresses }: PeerState, failures: number): string | undefined {
   return addresses[failures % addresses.length]
 }
 
-function lanesOf(neighbour: Neighbour): readonly Link[] {
-  return [neighbour.lanes.control, neighbour.lanes.bulk]
+function lanesOf(peerState: PeerState): readonly Link[] {
+  return [peerState.lanes.control, peerState.lanes.bulk]
 }

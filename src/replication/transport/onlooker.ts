@@ -11,7 +11,7 @@ import { decodeMessage } from './handshake-messages.ts'
 const HANDSHAKE_MESSAGES = 2
 const LENGTH_BYTES = 4
 
-export type Overheard =
+export type ObservedMessage =
   | { readonly type: 'handshake'; readonly what: string }
   /** The bytes of a frame, for `decodePeerFrame`. */
   | { readonly type: 'frame'; readonly bytes: Uint8Array }
@@ -22,13 +22,13 @@ export type Overheard =
  * Returns a decoder that takes bytes and yields the messages they complete; malformed input silences it. `isDialler`
  * selects the direction from the dialler.
  */
-export function createOnlooker(isDialler: boolean): (bytes: Uint8Array) => readonly Overheard[] {
+export function createPassiveDecoder(isDialler: boolean): (bytes: Uint8Array) => readonly ObservedMessage[] {
   let left = EMPTY
   let stream = EMPTY
   let handshakes = 0
   let isLost = false
 
-  const handshake = (): readonly Overheard[] | undefined => {
+  const handshake = (): readonly ObservedMessage[] | undefined => {
     const decoded = decodeMessage(left, isDialler && handshakes === 0)
     if (decoded.type === 'need-more') return undefined
     if (decoded.type !== 'message') {
@@ -39,7 +39,7 @@ export function createOnlooker(isDialler: boolean): (bytes: Uint8Array) => reado
     left = left.subarray(decoded.raw.length)
     return [{ type: 'handshake', what: decoded.message.type }]
   }
-  const record = (): readonly Overheard[] | undefined => {
+  const record = (): readonly ObservedMessage[] | undefined => {
     if (left.length < RECORD_HEAD_BYTES) return undefined
     const end = RECORD_HEAD_BYTES + recordLength(lengthAt(left, 0))
     if (left.length < end) return undefined
@@ -47,7 +47,7 @@ export function createOnlooker(isDialler: boolean): (bytes: Uint8Array) => reado
     left = left.subarray(end)
     if (body.length === 0) return [{ type: 'beat' }]
     stream = stream.length === 0 ? body : concatBytes([stream, body])
-    const frames: Overheard[] = []
+    const frames: ObservedMessage[] = []
     while (stream.length >= LENGTH_BYTES) {
       const frameEnd = LENGTH_BYTES + lengthAt(stream, 0)
       if (stream.length < frameEnd) break
@@ -60,13 +60,13 @@ export function createOnlooker(isDialler: boolean): (bytes: Uint8Array) => reado
   return (bytes) => {
     if (isLost) return []
     left = left.length === 0 ? bytes : concatBytes([left, bytes])
-    const heard: Overheard[] = []
+    const observed: ObservedMessage[] = []
     for (;;) {
       const more = handshakes < HANDSHAKE_MESSAGES ? handshake() : record()
       if (more === undefined) break
-      heard.push(...more)
+      observed.push(...more)
     }
-    return heard
+    return observed
   }
 }
 

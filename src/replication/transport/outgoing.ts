@@ -1,18 +1,23 @@
 /** One outgoing connection attempt: the dial and the dialler's side of the handshake, with a timeout per message. */
 import { failure, type Failure, tlsHintFor } from '../../platform/base/index.ts'
 import type { Connection, ConnectionHandlers, Timer } from '../../platform/world/index.ts'
-import { connect, type Way } from './connecting.ts'
+import { connect, type DialPlan } from './connecting.ts'
 import type { Context, Remote } from './context.ts'
-import { type Agreement, createDiallerHandshake, type Proven, type Step } from './handshake.ts'
+import { type SessionKeys, createDiallerHandshake, type AuthenticatedPeer, type Step } from './handshake.ts'
 import { NONCE_BYTES } from './handshake-messages.ts'
-import { ourRefusal, theirRefusal } from './refusals.ts'
+import { rejectedByUs, rejectedByPeer } from './refusals.ts'
 import type { Lane } from './types.ts'
 
 export interface OutgoingEvents {
   /** Returns this lane's last session id. Called once the peer is authenticated and admitted. */
   last(): Uint8Array
   /** Takes over the authenticated connection and returns its event handlers. */
-  onOpen(connection: Connection, who: Proven, agreement: Agreement, roundTripMs: number): ConnectionHandlers
+  onOpen(
+    connection: Connection,
+    who: AuthenticatedPeer,
+    agreement: SessionKeys,
+    roundTripMs: number,
+  ): ConnectionHandlers
   /** `refused` means that an immediate retry will not help. */
   onFailed(reason: Failure, refused: boolean): void
 }
@@ -24,16 +29,22 @@ export interface Outgoing {
   abandon(): void
 }
 
-export function dialOut(context: Context, remote: Remote, lane: Lane, way: Way, events: OutgoingEvents): Outgoing {
+export function dialOut(
+  context: Context,
+  remote: Remote,
+  lane: Lane,
+  plan: DialPlan,
+  events: OutgoingEvents,
+): Outgoing {
   const { world, party, refusals, handlers } = context
-  const { timeoutMs } = way
-  let address = way.addressAt(0)
+  const { timeoutMs } = plan
+  let address = plan.addressAt(0)
   const attempt = context.nextAttempt()
   const handshake = createDiallerHandshake(party, remote.id, lane, attempt, world.random.bytes(NONCE_BYTES))
   let connection: Connection | undefined
   let over = false
   let session: ConnectionHandlers | undefined
-  let who: Proven | undefined
+  let who: AuthenticatedPeer | undefined
   let committedTo: Uint8Array | undefined
   let withdraw = (): void => {}
 
@@ -72,15 +83,15 @@ export function dialOut(context: Context, remote: Remote, lane: Lane, way: Way, 
     timer = limit()
   }
 
-  let askedMs = 0
+  let helloSentMs = 0
   let roundTripMs = 0
-  const admit = (proven: Proven): void => {
+  const admit = (proven: AuthenticatedPeer): void => {
     who = proven
     withdraw = remote.admission.ask(proven.instance, (admitted) => {
       if (over) return
       if (!admitted) {
-        const why = ourRefusal('instance', address, { member: proven.member }, party, remote.id)
-        refuse(handshake.disown(), why)
+        const why = rejectedByUs('instance', address, { member: proven.member }, party, remote.id)
+        refuse(handshake.rejectInstance(), why)
         return
       }
       committedTo = proven.process
@@ -95,7 +106,7 @@ export function dialOut(context: Context, remote: Remote, lane: Lane, way: Way, 
         return
       case 'proved':
         renew()
-        roundTripMs = world.clock.monotonicMs() - askedMs
+        roundTripMs = world.clock.monotonicMs() - helloSentMs
         return admit(step.who)
       case 'open':
         if (connection === undefined || who === undefined) return
@@ -107,18 +118,18 @@ export function dialOut(context: Context, remote: Remote, lane: Lane, way: Way, 
         session = events.onOpen(connection, who, step.agreement, roundTripMs)
         return
       case 'refuse':
-        return refuse(step.bytes, ourRefusal(step.reason, address, step.claimed, party, remote.id))
+        return refuse(step.bytes, rejectedByUs(step.reason, address, step.claimed, party, remote.id))
       case 'refused': {
         const { reason } = step.refusal
         if (reason === 'busy') {
           fail(failure('connection-lost', `${address} already has a connection with this server`), false)
           return
         }
-        return refused(theirRefusal({ ...step.refusal, reason }, address, party))
+        return refused(rejectedByPeer({ ...step.refusal, reason }, address, party))
       }
       case 'changed':
         handlers.onChanged(remote.id)
-        return refused(theirRefusal({ reason: 'instance', member: remote.id }, address, party))
+        return refused(rejectedByPeer({ reason: 'instance', member: remote.id }, address, party))
       case 'removed':
         fail(failure('member-removed', `${address} says that this server was removed from the cluster`), true)
         handlers.onRemoved(remote.id)
@@ -131,7 +142,7 @@ export function dialOut(context: Context, remote: Remote, lane: Lane, way: Way, 
     }
   }
 
-  const stopConnecting = connect(context, way, (dialled, reached) => {
+  const stopConnecting = connect(context, plan, (dialled, reached) => {
     address = reached
     if (!dialled.ok) {
       const why = dialled.error
@@ -143,7 +154,7 @@ export function dialOut(context: Context, remote: Remote, lane: Lane, way: Way, 
     }
     connection = dialled.value
     renew()
-    askedMs = world.clock.monotonicMs()
+    helloSentMs = world.clock.monotonicMs()
     connection.write(handshake.hello)
     return {
       onData(bytes) {

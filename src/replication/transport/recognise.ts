@@ -8,7 +8,7 @@ import { startsWith } from '../../platform/base/index.ts'
 export const MAGIC: Uint8Array = Uint8Array.of(0, 0x73, 0x6b, 0x65, 0x69, 0x6e, 13, 10)
 
 /** Returns 'need-more' only while `bytes` is a proper prefix of `MAGIC`. */
-export function recognisePeer(bytes: Uint8Array): 'yes' | 'no' | 'need-more' {
+export function detectPeer(bytes: Uint8Array): 'yes' | 'no' | 'need-more' {
   if (startsWith(bytes, MAGIC)) return 'yes'
   return startsWith(MAGIC, bytes) ? 'need-more' : 'no'
 }

@@ -5,37 +5,37 @@ import {
   levelOf,
   type MemberId,
   VERSION,
-  versionKnowing,
+  versionAtLevel,
   withTlsHint,
 } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import type { Claimed, Party } from './handshake.ts'
-import { type Refusal, REFUSAL_CODES, type Grounds } from './handshake-messages.ts'
+import type { Claimed, LocalMember } from './handshake.ts'
+import { type Refusal, REFUSAL_CODES, type ReportedReason } from './handshake-messages.ts'
 
 /** Minimum interval between identical reports about one peer. */
 const REPEAT_MS = 60_000
 /** Maximum distinct reports per `REPEAT_MS`, for each peer and for all unknown hosts together. */
-const MOST_TOLD = 64
+const MAX_REPORTS = 64
 
 const hex = (id: bigint | undefined): string => (id === undefined ? 'unknown' : id.toString(16))
 const range = (of: { readonly lowest?: number; readonly highest?: number }): string =>
   of.lowest === undefined ? 'unknown protocols' : `protocols ${of.lowest} to ${of.highest}`
 
 /** Says which server is too old and what to do. Operators see this message without a separate hint. */
-function versions(theirs: Claimed, party: Party): string {
+function versions(theirs: Claimed, party: LocalMember): string {
   const ranges = `that server speaks ${range(theirs)}, this one ${range(party)}`
   if (theirs.highest === undefined || theirs.lowest === undefined) return `${ranges}: install the same version on both`
   return theirs.highest < party.lowest
-    ? `that server is too old for what this cluster uses (it runs ${versionKnowing(levelOf(theirs.highest))}; ${ranges}): install ${VERSION} there`
+    ? `that server is too old for what this cluster uses (it runs ${versionAtLevel(levelOf(theirs.highest))}; ${ranges}): install ${VERSION} there`
     : `this server is too old for what the cluster uses (it runs ${VERSION}; ${ranges}): install the cluster's version here`
 }
 
 /** The error for a peer that we reject. `expected` is the member that we dialled. */
-export function ourRefusal(
-  reason: Grounds,
+export function rejectedByUs(
+  reason: ReportedReason,
   address: string,
   claimed: Claimed,
-  party: Party,
+  party: LocalMember,
   expected: bigint | undefined,
 ): Failure {
   const member = hex(claimed.member ?? expected)
@@ -45,77 +45,80 @@ export function ourRefusal(
     reason,
     ...(claimed.member === undefined ? {} : { member: claimed.member }),
   }
-  const say = (message: string): Failure => failure(REFUSAL_CODES[reason], message, details)
+  const toFailure = (message: string): Failure => failure(REFUSAL_CODES[reason], message, details)
   switch (reason) {
     case 'wrong-cluster':
-      return say(`${address} belongs to cluster ${hex(claimed.cluster)}, this server to ${hex(party.cluster)}`)
+      return toFailure(`${address} belongs to cluster ${hex(claimed.cluster)}, this server to ${hex(party.cluster)}`)
     case 'wrong-member':
       return expected === undefined
-        ? say(`member ${member} at ${address} takes this server for another member`)
-        : say(`${address} is member ${hex(claimed.member)}, not ${hex(expected)}`)
+        ? toFailure(`member ${member} at ${address} takes this server for another member`)
+        : toFailure(`${address} is member ${hex(claimed.member)}, not ${hex(expected)}`)
     case 'unknown-member':
-      return say(`member ${member} at ${address} is not a member that this server knows`)
+      return toFailure(`member ${member} at ${address} is not a member that this server knows`)
     case 'version':
-      return say(`the server at ${address} cannot take part: ${versions(claimed, party)}`)
+      return toFailure(`the server at ${address} cannot take part: ${versions(claimed, party)}`)
     case 'proof':
-      return say(`${address}, which says it is member ${member}, does not have this cluster's key`)
+      return toFailure(`${address}, which says it is member ${member}, does not have this cluster's key`)
     case 'instance':
-      return say(`member ${member} at ${address} has another instance id than before: it has lost its disk`)
+      return toFailure(`member ${member} at ${address} has another instance id than before: it has lost its disk`)
     default:
       return reason satisfies never
   }
 }
 
 /** The error for a peer without a valid member certificate. `problem` completes the message. */
-export function certificateRefusal(address: string, problem: string): Failure {
+export function certificateRejection(address: string, problem: string): Failure {
   const details = { address, by: 'us', reason: 'certificate' }
   return withTlsHint(failure('certificate-refused', `the member at ${address} ${problem}`, details))
 }
 
 /** The error for a peer rejecting us. Unauthenticated, except for `instance` in a `changed` message. */
-export function theirRefusal(
-  refusal: Claimed & Pick<Refusal, 'member'> & { readonly reason: Grounds },
+export function rejectedByPeer(
+  refusal: Claimed & Pick<Refusal, 'member'> & { readonly reason: ReportedReason },
   address: string,
-  party: Party,
+  party: LocalMember,
 ): Failure {
   const { reason, member } = refusal
-  const say = (why: string): Failure =>
+  const toFailure = (why: string): Failure =>
     failure(REFUSAL_CODES[reason], `${address} refuses this server: ${why}`, { address, by: 'them', reason, member })
   switch (reason) {
     case 'wrong-cluster':
-      return say(`it belongs to cluster ${hex(refusal.cluster)}, this server to ${hex(party.cluster)}`)
+      return toFailure(`it belongs to cluster ${hex(refusal.cluster)}, this server to ${hex(party.cluster)}`)
     case 'wrong-member':
-      return say(`it is member ${hex(member)}, or reached another member than it dialled`)
+      return toFailure(`it is member ${hex(member)}, or reached another member than it dialled`)
     case 'unknown-member':
-      return say('it does not know this server as a member')
+      return toFailure('it does not know this server as a member')
     case 'version':
-      return say(versions(refusal, party))
+      return toFailure(versions(refusal, party))
     case 'proof':
-      return say("this server does not have that cluster's key")
+      return toFailure("this server does not have that cluster's key")
     case 'instance':
-      return say('this server has another instance id than before: it has lost its disk')
+      return toFailure('this server has another instance id than before: it has lost its disk')
     default:
       return reason satisfies never
   }
 }
 
-export interface Refusals {
+export interface RejectionReporter {
   report(peer: MemberId | undefined, reason: Failure): void
   /** Resets a peer's rate limit. Call when it connects. */
   forget(peer: MemberId): void
 }
 
 /** Reports each rejection at most once a minute per peer or unknown host, in bounded memory. */
-export function createRefusals(world: World, tell: (peer: MemberId | undefined, reason: Failure) => void): Refusals {
-  const toldMs = new Map<MemberId | undefined, Map<string, number>>()
+export function createRejectionReporter(
+  world: World,
+  onReport: (peer: MemberId | undefined, reason: Failure) => void,
+): RejectionReporter {
+  const reportedMs = new Map<MemberId | undefined, Map<string, number>>()
 
-  const isNews = (peer: MemberId | undefined, key: string, nowMs: number): boolean => {
-    let ofPeer = toldMs.get(peer)
-    if (ofPeer === undefined) toldMs.set(peer, (ofPeer = new Map()))
+  const shouldReport = (peer: MemberId | undefined, key: string, nowMs: number): boolean => {
+    let ofPeer = reportedMs.get(peer)
+    if (ofPeer === undefined) reportedMs.set(peer, (ofPeer = new Map()))
     const last = ofPeer.get(key)
     if (last !== undefined && nowMs - last < REPEAT_MS) return false
-    if (ofPeer.size >= MOST_TOLD) for (const [old, atMs] of ofPeer) if (nowMs - atMs >= REPEAT_MS) ofPeer.delete(old)
-    if (ofPeer.size >= MOST_TOLD) return false
+    if (ofPeer.size >= MAX_REPORTS) for (const [old, atMs] of ofPeer) if (nowMs - atMs >= REPEAT_MS) ofPeer.delete(old)
+    if (ofPeer.size >= MAX_REPORTS) return false
     ofPeer.set(key, nowMs)
     return true
   }
@@ -125,8 +128,8 @@ export function createRefusals(world: World, tell: (peer: MemberId | undefined, 
       const { address, by } = reason.details ?? {}
       // Strip the ephemeral port.
       const host = peer === undefined ? String(address).replace(/:\d+$/, '') : ''
-      if (isNews(peer, `${reason.code} ${String(by)} ${host}`, world.clock.monotonicMs())) tell(peer, reason)
+      if (shouldReport(peer, `${reason.code} ${String(by)} ${host}`, world.clock.monotonicMs())) onReport(peer, reason)
     },
-    forget: (peer) => void toldMs.delete(peer),
+    forget: (peer) => void reportedMs.delete(peer),
   }
 }

@@ -35,7 +35,7 @@ export function signToken(key: Uint8Array, token: Uint8Array): Uint8Array {
 }
 
 /** Signs an offline client's access token. Never valid as a user's auth token. */
-export function signForDevice(key: Uint8Array, token: Uint8Array): Uint8Array {
+export function signOfflineToken(key: Uint8Array, token: Uint8Array): Uint8Array {
   return prove(key, 'skein device token', [token])
 }
 

@@ -12,13 +12,13 @@ import {
   type Parts,
   type RecordWriter,
 } from './framing.ts'
-import type { Agreement } from './handshake.ts'
+import type { SessionKeys } from './handshake.ts'
 import { createTagger } from './secrets.ts'
 
 /** How often `tick` is called. */
 export const TICK_MS = 250
 /** Idle time after which a heartbeat is sent. */
-const BEAT_MS = 500
+const HEARTBEAT_MS = 500
 /** A session closes at most `SILENCE_MS` + 2 `TICK_MS` after the peer was last heard. */
 export const SILENCE_MS = 3_000
 /** One turn writes at most this much, unless a single frame is larger, so that no turn takes long. */
@@ -64,7 +64,7 @@ export type LinkSession = {
 export function createSession(
   world: World,
   connection: Connection,
-  { sendKey, receiveKey }: Agreement,
+  { sendKey, receiveKey }: SessionKeys,
   limits: SessionLimits,
   events: SessionEvents,
 ): LinkSession {
@@ -80,7 +80,7 @@ export function createSession(
       onData: (bytes) => receive(session, bytes),
       onDrain() {
         session.isBlocked = false
-        tellDrain(session)
+        notifyDrain(session)
       },
       onClose: (reason) =>
         finish(session, reason ?? failure('connection-lost', `${connection.remoteAddress} ended the connection`)),
@@ -118,7 +118,7 @@ export function sendOn(session: LinkSession, frame: Parts): 'sent' | 'full' {
 export function flush(session: LinkSession): boolean {
   if (session.isEnded || session.pending.length === 0) return false
   writePending(session)
-  if (session.pending.length === 0) tellDrain(session)
+  if (session.pending.length === 0) notifyDrain(session)
   return session.pending.length > 0
 }
 
@@ -139,7 +139,7 @@ export function tick(session: LinkSession, nowMs: number, stalledMs: number): vo
   }
   // Under backpressure a heartbeat would only queue; the pending bytes already show liveness.
   const isIdle = session.pending.length === 0 && !session.isBlocked
-  if (isIdle && nowMs - session.sentMs >= BEAT_MS) write(session, session.writer.beat())
+  if (isIdle && nowMs - session.sentMs >= HEARTBEAT_MS) write(session, session.writer.heartbeat())
 }
 
 export function pause(session: LinkSession): void {
@@ -211,7 +211,7 @@ function write(session: LinkSession, bytes: Uint8Array): void {
   session.isBlocked = !session.connection.write(bytes)
 }
 
-function tellDrain(session: LinkSession): void {
+function notifyDrain(session: LinkSession): void {
   if (!session.wantsDrain || session.isBlocked || session.isEnded) return
   session.wantsDrain = false
   session.events.onDrain()

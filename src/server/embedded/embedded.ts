@@ -70,7 +70,7 @@ export type ToThread = { readonly type: 'stop' }
 type OnEvent = (event: ServerEvent) => void
 
 /** Hints that name options of the library. The usual hints for these codes name options of the command line. */
-const FIXES: Partial<Readonly<Record<FailureCode, string>>> = {
+const LIBRARY_HINTS: Partial<Readonly<Record<FailureCode, string>>> = {
   'address-in-use': 'Stop it, or choose another port in the option `listen`.',
   'insecure-address': 'Listen on loopback, give the option `tls`, or `insecure: true` if the network is trusted.',
   'data-in-use': 'Stop that process, or choose another `dataDirectory`.',
@@ -78,8 +78,8 @@ const FIXES: Partial<Readonly<Record<FailureCode, string>>> = {
   'wrong-cluster': 'Check the addresses in the option `join`.',
 }
 
-function refusal(error: Failure): SkeinError {
-  const fix = error.hint === FAILURES[error.code].hint ? FIXES[error.code] : undefined
+function startError(error: Failure): SkeinError {
+  const fix = error.hint === FAILURES[error.code].hint ? LIBRARY_HINTS[error.code] : undefined
   return new SkeinError(fix === undefined ? error : { ...error, hint: fix })
 }
 
@@ -98,7 +98,7 @@ export function startHere(options: ServerOptions, onEvent: OnEvent): Promise<Run
     const started = (result: Result<RunningServer>): void => {
       if (!result.ok) {
         world.stop()
-        return reject(refusal(result.error))
+        return reject(startError(result.error))
       }
       const running = result.value
       resolve(
@@ -154,7 +154,7 @@ export function startInThread(
             return
           case 'refused':
             isExpected = true
-            reject(refusal(message.error))
+            reject(startError(message.error))
             void thread.end()
             return
           case 'status':

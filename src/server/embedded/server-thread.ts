@@ -11,28 +11,28 @@ const host = insideThread()
 if (host !== undefined) run(host)
 
 function run(port: NonNullable<typeof host>): void {
-  const tell = (message: FromThread): void => port.send(message)
+  const send = (message: FromThread): void => port.send(message)
   const world = openNodeWorld({
     tracing: loadTracing(),
     onFail(violation) {
-      tell({ type: 'failed', invariant: violation.invariant, message: violation.message })
+      send({ type: 'failed', invariant: violation.invariant, message: violation.message })
       port.close()
     },
   })
   let status: (() => ServerStatus) | undefined
-  let told = ''
-  const tellStatus = (): void => {
+  let lastSent = ''
+  const sendStatus = (): void => {
     if (status === undefined) return
     const now = status()
     const shown = Object.values(now).join(' ')
-    if (shown === told) return
-    told = shown
-    tell({ type: 'status', status: now })
+    if (shown === lastSent) return
+    lastSent = shown
+    send({ type: 'status', status: now })
   }
-  const tellOften = (): void => {
+  const pollStatus = (): void => {
     world.clock.setTimer(STATUS_EVERY_MS, () => {
-      tellStatus()
-      tellOften()
+      sendStatus()
+      pollStatus()
     })
   }
   startServer(
@@ -41,24 +41,24 @@ function run(port: NonNullable<typeof host>): void {
     (event) => {
       // Failures are already reported through the World's `onFail`.
       if (event.type === 'failed') return
-      tellStatus()
-      tell({ type: 'event', event })
+      sendStatus()
+      send({ type: 'event', event })
     },
     (result) => {
       if (!result.ok) {
-        tell({ type: 'refused', error: result.error })
+        send({ type: 'refused', error: result.error })
         world.stop()
         return port.close()
       }
       const running = result.value
       status = () => running.status()
-      tell({ type: 'started', address: running.address, status: status() })
-      tellOften()
+      send({ type: 'started', address: running.address, status: status() })
+      pollStatus()
       port.onMessage((message) => {
         if ((message as ToThread).type !== 'stop') return
         running.stop(() => {
-          tellStatus()
-          tell({ type: 'stopped' })
+          sendStatus()
+          send({ type: 'stopped' })
           world.stop()
           port.close()
         })

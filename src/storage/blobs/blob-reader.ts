@@ -3,11 +3,11 @@ import type { Done, Result } from '../../platform/base/index.ts'
 import { EMPTY, ok } from '../../platform/base/index.ts'
 import type { DiskFile } from '../../platform/world/index.ts'
 import type { ChunkContext } from './layout.ts'
-import { CHECK_BYTES, checked, damaged, pathOf, SLICE_BLOCKS } from './layout.ts'
-import type { ChunkName, BlobName, BlobReading } from './types.ts'
+import { BLOCK_CHECKSUM_BYTES, verifyBlocks, damaged, pathOf, BLOCKS_PER_IO } from './layout.ts'
+import type { ChunkName, BlobName, BlobReader } from './types.ts'
 
-export function readBlob(context: ChunkContext, blob: BlobName, from: number, to: number): BlobReading {
-  const { disk, sizes, turnstile } = context
+export function readBlob(context: ChunkContext, blob: BlobName, from: number, to: number): BlobReader {
+  const { disk, sizes, semaphore } = context
   let at = from
   let open: { readonly name: ChunkName; readonly file: DiskFile } | undefined
   let isClosed = false
@@ -28,12 +28,12 @@ export function readBlob(context: ChunkContext, blob: BlobName, from: number, to
     const within = at - name.number * sizes.chunkBytes
     const first = Math.floor(within / sizes.blockBytes)
     const wanted = Math.min(to - at, sizes.chunkBytes - within)
-    const blocks = Math.min(SLICE_BLOCKS, Math.ceil((within + wanted) / sizes.blockBytes) - first)
-    const step = CHECK_BYTES + sizes.blockBytes
-    turnstile<Uint8Array>(
+    const blocks = Math.min(BLOCKS_PER_IO, Math.ceil((within + wanted) / sizes.blockBytes) - first)
+    const step = BLOCK_CHECKSUM_BYTES + sizes.blockBytes
+    semaphore<Uint8Array>(
       (ended) => file.read(first * step, blocks * step, ended),
       (read) => {
-        const content = read.ok ? checked(context, name, first, read.value) : read
+        const content = read.ok ? verifyBlocks(context, name, first, read.value) : read
         if (!content.ok) return end(done, content)
         const skip = within - first * sizes.blockBytes
         const count = Math.min(wanted, blocks * sizes.blockBytes - skip)
@@ -50,14 +50,14 @@ export function readBlob(context: ChunkContext, blob: BlobName, from: number, to
       isBusy = true
       // Never call back synchronously.
       if (at >= to)
-        return turnstile<Uint8Array>(
+        return semaphore<Uint8Array>(
           (ended) => context.endOfTurn(() => ended(ok(EMPTY))),
           (empty) => end(done, empty),
         )
       const name = { blob, number: Math.floor(at / sizes.chunkBytes) }
       if (open?.name.number === name.number) return readBlocks(open, done)
       release()
-      return turnstile<DiskFile>(
+      return semaphore<DiskFile>(
         (ended) => disk.open(pathOf(context, name), { create: false }, ended),
         (opened) => {
           if (!opened.ok) return end(done, opened)

@@ -3,13 +3,13 @@ import type { Done, Failure, Result } from '../../platform/base/index.ts'
 import type { ChunkFile } from './chunk-file.ts'
 import { openChunkFile } from './chunk-file.ts'
 import type { ChunkContext } from './layout.ts'
-import { directoryOf, SLICE_BLOCKS } from './layout.ts'
+import { directoryOf, BLOCKS_PER_IO } from './layout.ts'
 import type { BlobEvents, BlobName, BlobWriter } from './types.ts'
 
-/** Backpressure starts when this many writes of `SLICE_BLOCKS` blocks are buffered. */
-const WAITING_SLICES = 2
+/** Backpressure starts when this many writes of `BLOCKS_PER_IO` blocks are buffered. */
+const MAX_BUFFERED_WRITES = 2
 
-type Heard = BlobEvents & {
+type WriterEvents = BlobEvents & {
   /** The write was aborted, leaving `chunks` files to remove. No further I/O follows, so they can then be rewritten. */
   readonly onEnd: (chunks: number) => void
 }
@@ -21,11 +21,11 @@ type Heard = BlobEvents & {
 export function createBlobWriter(
   context: ChunkContext,
   blob: BlobName,
-  { onRoom, onFailure, onEnd }: Heard,
+  { onRoom: onDrain, onFailure, onEnd }: WriterEvents,
   first: number = 0,
 ): BlobWriter & { readonly begin: Done<void>; readonly fail: (why: Failure) => void } {
-  const { disk, sizes, turnstile } = context
-  const sliceBytes = SLICE_BLOCKS * sizes.blockBytes
+  const { disk, sizes, semaphore } = context
+  const sliceBytes = BLOCKS_PER_IO * sizes.blockBytes
   const queue = new ByteQueue()
   let file: ChunkFile | undefined
   let [chunks, writtenBytes] = [first, 0]
@@ -50,12 +50,12 @@ export function createBlobWriter(
   }
   /** Continues after a disk operation, unless it failed or the blob was aborted meanwhile. */
   const then =
-    <T>(goOn: (value: T) => void) =>
+    <T>(proceed: (value: T) => void) =>
     (result: Result<T>): void => {
       isBusy = false
       if (isOver) return onEnd(chunks)
       if (!result.ok) return fail(result.error)
-      goOn(result.value)
+      proceed(result.value)
       return step()
     }
 
@@ -74,8 +74,8 @@ export function createBlobWriter(
     whole.complete(then(() => {}))
   }
 
-  const syncNames = (done: () => void): void =>
-    turnstile<void>(
+  const syncDirectory = (done: () => void): void =>
+    semaphore<void>(
       (ended) => disk.syncDirectory(directoryOf(context, blob.shard), ended),
       then(() => {
         isOver = true
@@ -85,23 +85,23 @@ export function createBlobWriter(
 
   const step = (): void => {
     if (isBusy || isOver) return
-    if (isFull && queue.sizeBytes < sliceBytes * WAITING_SLICES) {
+    if (isFull && queue.sizeBytes < sliceBytes * MAX_BUFFERED_WRITES) {
       isFull = false
-      onRoom()
+      onDrain()
       // The callback may have aborted the blob or written to it.
       if (isBusy || isOver) return
     }
     const isLast = finished !== undefined
-    const room = sizes.chunkBytes - writtenBytes
-    if (file !== undefined && (room === 0 || (isLast && queue.sizeBytes === 0))) {
+    const remainingBytes = sizes.chunkBytes - writtenBytes
+    if (file !== undefined && (remainingBytes === 0 || (isLast && queue.sizeBytes === 0))) {
       isBusy = true
       return complete(file)
     }
     if (isLast && queue.sizeBytes === 0) {
       isBusy = true
-      return syncNames(finished as () => void)
+      return syncDirectory(finished as () => void)
     }
-    const nextBytes = Math.min(sliceBytes, room)
+    const nextBytes = Math.min(sliceBytes, remainingBytes)
     if (queue.sizeBytes === 0 || (queue.sizeBytes < nextBytes && !isLast)) return undefined
     isBusy = true
     if (file === undefined) return open()
@@ -123,8 +123,8 @@ export function createBlobWriter(
       if (isOver) return true
       queue.push(bytes)
       step()
-      // Stay full until `onRoom`: a paused caller may still receive bytes from the network.
-      if (queue.sizeBytes >= sliceBytes * WAITING_SLICES) isFull = true
+      // Stay full until `onDrain`: a paused caller may still receive bytes from the network.
+      if (queue.sizeBytes >= sliceBytes * MAX_BUFFERED_WRITES) isFull = true
       return !isFull
     },
     finish(done) {

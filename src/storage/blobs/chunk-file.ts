@@ -5,7 +5,7 @@ import type { Done, Result } from '../../platform/base/index.ts'
 import { err, failure, ok } from '../../platform/base/index.ts'
 import type { DiskFile } from '../../platform/world/index.ts'
 import type { ChunkContext } from './layout.ts'
-import { CHECK_BYTES, pathOf, UNFINISHED, withChecks } from './layout.ts'
+import { BLOCK_CHECKSUM_BYTES, pathOf, TEMP_SUFFIX, addBlockChecksums } from './layout.ts'
 import type { ChunkName } from './types.ts'
 
 export interface ChunkFile {
@@ -16,19 +16,21 @@ export interface ChunkFile {
   drop(): void
 }
 
-const NO_ROOM: Result<never> = err(failure('disk-full', 'files leave the rest of the disk to the log and the database'))
+const NO_SPACE: Result<never> = err(
+  failure('disk-full', 'files leave the rest of the disk to the log and the database'),
+)
 
 export function openChunkFile(context: ChunkContext, name: ChunkName, done: Done<ChunkFile>): void {
-  const { disk, turnstile } = context
-  if (!context.hasRoom()) return context.endOfTurn(() => done(NO_ROOM))
+  const { disk, semaphore } = context
+  if (!context.hasRoom()) return context.endOfTurn(() => done(NO_SPACE))
   const path = pathOf(context, name)
-  turnstile<DiskFile>(
-    (ended) => disk.open(`${path}${UNFINISHED}`, { create: true }, ended),
+  semaphore<DiskFile>(
+    (ended) => disk.open(`${path}${TEMP_SUFFIX}`, { create: true }, ended),
     (opened) => {
       if (!opened.ok) return done(opened)
       const file = opened.value
       // An earlier attempt may have left a longer file.
-      return turnstile<void>(
+      return semaphore<void>(
         (ended) => file.truncate(0, ended),
         (emptied) => {
           if (emptied.ok) return done(ok(chunkFile(context, name, path, file)))
@@ -41,20 +43,20 @@ export function openChunkFile(context: ChunkContext, name: ChunkName, done: Done
 }
 
 function chunkFile(context: ChunkContext, name: ChunkName, path: string, file: DiskFile): ChunkFile {
-  const { disk, turnstile, sizes } = context
+  const { disk, semaphore, sizes } = context
   let blocks = 0
   let isWriting = false
   let isDropped = false
-  const discard = (): void => file.close(() => disk.remove(`${path}${UNFINISHED}`, () => {}))
+  const discard = (): void => file.close(() => disk.remove(`${path}${TEMP_SUFFIX}`, () => {}))
   return {
     append(pieces, done) {
-      const blobs = withChecks(context, name, blocks, pieces)
-      const offset = blocks * (CHECK_BYTES + sizes.blockBytes)
+      const blobs = addBlockChecksums(context, name, blocks, pieces)
+      const offset = blocks * (BLOCK_CHECKSUM_BYTES + sizes.blockBytes)
       let sizeBytes = 0
       for (const piece of pieces) sizeBytes += piece.length
       blocks += Math.ceil(sizeBytes / sizes.blockBytes)
       isWriting = true
-      turnstile<void>(
+      semaphore<void>(
         (ended) => file.write(offset, blobs, ended),
         (written) => {
           isWriting = false
@@ -65,14 +67,14 @@ function chunkFile(context: ChunkContext, name: ChunkName, path: string, file: D
     },
     complete(done) {
       const named: Done<void> = (result) => {
-        if (!result.ok) disk.remove(`${path}${UNFINISHED}`, () => {})
+        if (!result.ok) disk.remove(`${path}${TEMP_SUFFIX}`, () => {})
         done(result)
       }
-      turnstile<void>(
+      semaphore<void>(
         (ended) => file.datasync(ended),
         (synced) =>
           file.close((closed) => {
-            if (synced.ok && closed.ok) disk.rename(`${path}${UNFINISHED}`, path, named)
+            if (synced.ok && closed.ok) disk.rename(`${path}${TEMP_SUFFIX}`, path, named)
             else named(synced.ok ? closed : synced)
           }),
       )

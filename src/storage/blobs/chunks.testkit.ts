@@ -4,7 +4,7 @@ import type { Result } from '../../platform/base/index.ts'
 import { concatBytes, toHex } from '../../platform/base/index.ts'
 import type { SimProcess, Simulation } from '../../lab/index.ts'
 import { createSimulation } from '../../lab/index.ts'
-import type { ChunkStore, BlobName, BlobReading } from './index.ts'
+import type { ChunkStore, BlobName, BlobReader } from './index.ts'
 import { createChunkStore } from './index.ts'
 import type { Sizes } from './layout.ts'
 
@@ -38,7 +38,7 @@ export function write(b: Bench, name: BlobName, content: Uint8Array, pieceBytes 
   return (
     ask<boolean>(b, (done) => {
       let at = 0
-      const goOn = (): void => {
+      const proceed = (): void => {
         while (at < content.length) {
           const piece = content.slice(at, at + pieceBytes)
           at += piece.length
@@ -46,14 +46,14 @@ export function write(b: Bench, name: BlobName, content: Uint8Array, pieceBytes 
         }
         writer.finish(() => done(true))
       }
-      const writer = b.store.begin(name, { onRoom: goOn, onFailure: () => done(false) })
-      goOn()
+      const writer = b.store.begin(name, { onRoom: proceed, onFailure: () => done(false) })
+      proceed()
     }) === true
   )
 }
 
 export function read(b: Bench, name: BlobName, from: number, to: number): Result<Uint8Array> | undefined {
-  const reading: BlobReading = b.store.read(name, from, to)
+  const reading: BlobReader = b.store.read(name, from, to)
   const blobs: Uint8Array[] = []
   return ask<Result<Uint8Array>>(b, (done) => {
     const next = (): void =>

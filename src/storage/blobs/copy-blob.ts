@@ -1,16 +1,16 @@
 /** Copies a blob, e.g. to keep only a byte range of it or to store it elsewhere. */
 import type { Result } from '../../platform/base/index.ts'
 import { err, ok } from '../../platform/base/index.ts'
-import type { BlobReading, Blobs, WrittenBlob } from './types.ts'
+import type { BlobReader, Blobs, WrittenBlob } from './types.ts'
 
 /** Streams `reading` into a new blob, also passing the bytes to `onBytes`. */
 export function copyBlob(
   begin: Blobs['begin'],
-  reading: BlobReading,
+  reading: BlobReader,
   done: (copy: Result<WrittenBlob, 'unreadable' | 'unsaved'>) => void,
   onBytes: (bytes: Uint8Array) => void = () => {},
 ): void {
-  const goOn = (): void =>
+  const proceed = (): void =>
     reading.next((read) => {
       if (!read.ok) {
         copy.drop()
@@ -18,14 +18,14 @@ export function copyBlob(
       }
       if (read.value.length === 0) return copy.finish((written) => done(ok(written)))
       onBytes(read.value)
-      return copy.write(read.value) ? goOn() : undefined
+      return copy.write(read.value) ? proceed() : undefined
     })
   const copy = begin({
-    onRoom: goOn,
+    onRoom: proceed,
     onFailure() {
       reading.close()
       done(err('unsaved'))
     },
   })
-  goOn()
+  proceed()
 }

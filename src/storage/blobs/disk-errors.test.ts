@@ -45,19 +45,19 @@ test('a blob write fails and leaves nothing behind if any disk operation fails',
       const b = counted(which)
       let seen = 0
       b.server.disk.fault = (what) => (what === operation && ++seen === which ? 'disk-failed' : undefined)
-      const heard: string[] = []
-      const writer = b.store.begin(blob(1), { onRoom() {}, onFailure: ({ code }) => void heard.push(code) })
+      const events: string[] = []
+      const writer = b.store.begin(blob(1), { onRoom() {}, onFailure: ({ code }) => void events.push(code) })
       writer.write(contentOf(100))
-      writer.finish(() => void heard.push('whole'))
+      writer.finish(() => void events.push('whole'))
       b.simulation.run()
       b.server.disk.fault = undefined
       const when = `${operation} ${which}`
       if (seen < which) {
-        assert.deepEqual(heard, ['whole'], when)
+        assert.deepEqual(events, ['whole'], when)
         break
       }
       failed.set(operation, which)
-      assert.deepEqual([heard, listed(b), b.server.disk.files(), b.open.size], [['disk-failed'], [], [], 0], when)
+      assert.deepEqual([events, listed(b), b.server.disk.files(), b.open.size], [['disk-failed'], [], [], 0], when)
       assert.equal(b.store.stateOf(blob(1)), undefined, when)
       assert.ok(write(b, blob(1), contentOf(100)), `${when}: it can be written again`)
     }

@@ -9,16 +9,23 @@
  * Source: Ghemawat et al., "The Google File System" (SOSP 2003), sections 2.5 and 5.2.
  */
 export { copyBlob } from './copy-blob.ts'
-export { CHECK_BYTES, checked, directoryOf, SHARDS, SIZES, withChecks } from './layout.ts'
+export {
+  BLOCK_CHECKSUM_BYTES,
+  verifyBlocks,
+  directoryOf,
+  PLACEMENT_GROUPS,
+  SIZES,
+  addBlockChecksums,
+} from './layout.ts'
 export { createChunkStore } from './store.ts'
-export type { Turnstile } from './turnstile.ts'
-export { createTurnstile } from './turnstile.ts'
+export type { Semaphore } from './turnstile.ts'
+export { createSemaphore } from './turnstile.ts'
 export type {
   ChunkName,
   ChunkStore,
   BlobEvents,
   BlobName,
-  BlobReading,
+  BlobReader,
   Blobs,
   BlobUpload,
   BlobWriter,

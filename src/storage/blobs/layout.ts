@@ -8,25 +8,25 @@
 import type { Result } from '../../platform/base/index.ts'
 import { err, failure, readU32, utf8, writeU32 } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import type { Turnstile } from './turnstile.ts'
+import type { Semaphore } from './turnstile.ts'
 import type { ChunkName } from './types.ts'
 
-export const SHARDS = 256
+export const PLACEMENT_GROUPS = 256
 
 export type Sizes = { readonly chunkBytes: number; readonly blockBytes: number }
 export const SIZES: Sizes = { chunkBytes: 8_388_608, blockBytes: 65_536 }
 
 /** Size of the checksum before each block. */
-export const CHECK_BYTES = 4
+export const BLOCK_CHECKSUM_BYTES = 4
 /** Blocks per read or write. */
-export const SLICE_BLOCKS = 4
+export const BLOCKS_PER_IO = 4
 /** Suffix of incomplete chunk files. */
-export const UNFINISHED = '.new'
+export const TEMP_SUFFIX = '.new'
 
 export type ChunkContext = Pick<World, 'disk' | 'checksum' | 'endOfTurn'> & {
   readonly sizes: Sizes
   readonly directory: string
-  readonly turnstile: Turnstile
+  readonly semaphore: Semaphore
   /** Whether the disk has free space for another chunk. */
   readonly hasRoom: () => boolean
 }
@@ -45,16 +45,16 @@ export function chunkOf(shard: number, file: string): ChunkName | undefined {
   return id === undefined ? undefined : { blob: { shard, id }, number: Number(number) }
 }
 
-type Checking = Pick<ChunkContext, 'checksum' | 'sizes'>
+type ChecksumContext = Pick<ChunkContext, 'checksum' | 'sizes'>
 
 /** The CRC seed of a block. */
-function seedOf({ checksum }: Checking, { blob, number }: ChunkName, block: number): number {
+function seedOf({ checksum }: ChecksumContext, { blob, number }: ChunkName, block: number): number {
   return checksum(utf8(`${blob.id}-${number}-${block}`))
 }
 
 /** Prefixes each block of `pieces` with its checksum. `block` is the number of the first. */
-export function withChecks(
-  context: Checking,
+export function addBlockChecksums(
+  context: ChecksumContext,
   name: ChunkName,
   block: number,
   pieces: readonly Uint8Array[],
@@ -62,11 +62,11 @@ export function withChecks(
   const { checksum, sizes } = context
   const blobs: Uint8Array[] = []
   let [next, left, sum] = [block, 0, 0]
-  let check = new Uint8Array(CHECK_BYTES)
+  let check = new Uint8Array(BLOCK_CHECKSUM_BYTES)
   for (const piece of pieces) {
     for (let at = 0; at < piece.length;) {
       if (left === 0) {
-        check = new Uint8Array(CHECK_BYTES)
+        check = new Uint8Array(BLOCK_CHECKSUM_BYTES)
         blobs.push(check)
         sum = seedOf(context, name, next++)
         left = sizes.blockBytes
@@ -83,18 +83,23 @@ export function withChecks(
 }
 
 /** Verifies and strips the block checksums. Works in place, because allocating costs more than moving the blocks. */
-export function checked(context: Checking, name: ChunkName, block: number, bytes: Uint8Array): Result<Uint8Array> {
-  let end = CHECK_BYTES
-  const step = CHECK_BYTES + context.sizes.blockBytes
+export function verifyBlocks(
+  context: ChecksumContext,
+  name: ChunkName,
+  block: number,
+  bytes: Uint8Array,
+): Result<Uint8Array> {
+  let end = BLOCK_CHECKSUM_BYTES
+  const step = BLOCK_CHECKSUM_BYTES + context.sizes.blockBytes
   for (let at = 0; at < bytes.length; at += step) {
-    const content = bytes.subarray(at + CHECK_BYTES, at + step)
+    const content = bytes.subarray(at + BLOCK_CHECKSUM_BYTES, at + step)
     const number = block + at / step
     if (content.length === 0 || readU32(bytes, at) !== context.checksum(content, seedOf(context, name, number)))
       return damaged(name, `block ${number} has another checksum`)
     if (at > 0) bytes.set(content, end)
     end += content.length
   }
-  return { ok: true, value: bytes.subarray(CHECK_BYTES, end) }
+  return { ok: true, value: bytes.subarray(BLOCK_CHECKSUM_BYTES, end) }
 }
 
 export function damaged({ blob, number }: ChunkName, why: string): Result<never> {

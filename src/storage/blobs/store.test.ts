@@ -168,20 +168,24 @@ test('a writer buffers a bounded amount and always signals when it can take more
 
 test('an upload fails before it uses reserved disk space', () => {
   const { simulation, server } = bench()
-  let hasRoom = true
-  const b = { simulation, server, store: createChunkStore(server.world, 'files', SIZES, () => (hasRoom ? 100 : 0)) }
+  let hasFreeSpace = true
+  const b = {
+    simulation,
+    server,
+    store: createChunkStore(server.world, 'files', SIZES, () => (hasFreeSpace ? 100 : 0)),
+  }
   assert.ok(write(b, blob(1), contentOf(100)))
   const failures: string[] = []
   const writer = b.store.begin(blob(2), { onRoom() {}, onFailure: ({ code }) => void failures.push(code) })
   writer.write(contentOf(60))
   simulation.run()
-  hasRoom = false
+  hasFreeSpace = false
   writer.write(contentOf(60))
   writer.finish(() => assert.fail('there is no room'))
   simulation.run()
   assert.deepEqual([failures, listed(b)], [['disk-full'], ['01-0', '01-1', '01-2']])
   assert.ok(ask<Result<void>>(b, (done) => b.store.remove(blob(1), 3, done))?.ok)
-  hasRoom = true
+  hasFreeSpace = true
   assert.ok(write(b, blob(2), contentOf(100)))
 })
 
@@ -236,16 +240,16 @@ test('dropping a blob during a stalled chunk write does not remove a repaired ch
 test('a blob removed while being written never completes', () => {
   for (const isFinishing of [false, true]) {
     const b = bench()
-    const heard: string[] = []
-    const writer = b.store.begin(blob(1), { onRoom() {}, onFailure: ({ code }) => void heard.push(code) })
+    const events: string[] = []
+    const writer = b.store.begin(blob(1), { onRoom() {}, onFailure: ({ code }) => void events.push(code) })
     writer.write(contentOf(100))
     b.simulation.run({ until: () => b.server.disk.files().some(({ path }) => path.endsWith('-1')) })
-    if (isFinishing) writer.finish(() => void heard.push('whole'))
+    if (isFinishing) writer.finish(() => void events.push('whole'))
     assert.ok(ask<Result<void>>(b, (done) => b.store.remove(blob(1), 2, done))?.ok)
     writer.write(contentOf(100))
-    writer.finish(() => void heard.push('whole'))
+    writer.finish(() => void events.push('whole'))
     b.simulation.run()
-    assert.deepEqual([heard, b.server.disk.files(), b.store.stateOf(blob(1))], [['not-found'], [], undefined])
+    assert.deepEqual([events, b.server.disk.files(), b.store.stateOf(blob(1))], [['not-found'], [], undefined])
   }
 })
 

@@ -3,38 +3,38 @@ import type { Done, Failure } from '../../platform/base/index.ts'
 import { failure, ok } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { ChunkContext, Sizes } from './layout.ts'
-import { chunkOf, directoryOf, pathOf, SIZES, UNFINISHED } from './layout.ts'
+import { chunkOf, directoryOf, pathOf, SIZES, TEMP_SUFFIX } from './layout.ts'
 import { readBlob } from './blob-reader.ts'
 import { createBlobWriter } from './blob-writer.ts'
-import { createTurnstile } from './turnstile.ts'
+import { createSemaphore } from './turnstile.ts'
 import type { ChunkName, ChunkStore, BlobEvents, BlobName, BlobWriter } from './types.ts'
 
 /** Maximum number of concurrent disk operations. */
-const PLACES = 2
-const MOST_KNOWN = 100_000
+const MAX_CONCURRENT_IO = 2
+const MAX_RECENT_BLOBS = 100_000
 /**
  * New blobs are rejected above this write backlog. An upload completes once two servers have it, so the slowest of
  * three disks could otherwise fall behind without bound.
  */
-const MOST_WAITING_BYTES = 268_435_456
+const MAX_BACKLOG_BYTES = 268_435_456
 
-/** Creates the blob store. It starts no new chunk unless `roomBytes()` is positive. */
+/** Creates the blob store. It starts no new chunk unless `freeBytes()` is positive. */
 export function createChunkStore(
   world: World,
   directory: string,
   sizes: Sizes = SIZES,
-  roomBytes: () => number = () => Number.POSITIVE_INFINITY,
+  freeBytes: () => number = () => Number.POSITIVE_INFINITY,
 ): ChunkStore {
   const { disk, checksum } = world
-  const hasRoom = (): boolean => roomBytes() > 0
+  const hasFreeSpace = (): boolean => freeBytes() > 0
   const context: ChunkContext = {
     disk,
     checksum,
     endOfTurn: world.endOfTurn,
     sizes,
     directory,
-    turnstile: createTurnstile(PLACES),
-    hasRoom,
+    semaphore: createSemaphore(MAX_CONCURRENT_IO),
+    hasRoom: hasFreeSpace,
   }
   /** Placement groups whose directory is known to exist. */
   const made = new Set<number>()
@@ -59,7 +59,7 @@ export function createChunkStore(
   const removeAll = (paths: readonly string[], done: Done<void>): void => {
     const path = paths.at(-1)
     if (path === undefined) return world.endOfTurn(() => done(ok()))
-    return context.turnstile<void>(
+    return context.semaphore<void>(
       (ended) => disk.remove(path, ended),
       (removed) => {
         if (removed.ok || removed.error.code === 'not-found') removeAll(paths.slice(0, -1), done)
@@ -74,14 +74,14 @@ export function createChunkStore(
       done,
     )
 
-  const write = (blob: BlobName, heard: BlobEvents, chunk: number | undefined): BlobWriter => {
+  const write = (blob: BlobName, events: BlobEvents, chunk: number | undefined): BlobWriter => {
     const key = chunk === undefined ? blob.id : `${blob.id}-${chunk}`
     const ended = (): void => void writing.delete(key)
     const writer = createBlobWriter(
       context,
       blob,
       {
-        ...heard,
+        ...events,
         onEnd(chunks) {
           // A failed chunk repair must not remove the blob's other chunks.
           if (chunks === 0 || chunk !== undefined) ended()
@@ -110,25 +110,25 @@ export function createChunkStore(
   const remember = ({ id }: BlobName): void => {
     known.add(id)
     const [oldest] = known
-    if (known.size > MOST_KNOWN && oldest !== undefined) known.delete(oldest)
+    if (known.size > MAX_RECENT_BLOBS && oldest !== undefined) known.delete(oldest)
   }
 
-  const refuse = ({ onFailure }: BlobEvents, why: Failure): BlobWriter => {
+  const rejectWrite = ({ onFailure }: BlobEvents, why: Failure): BlobWriter => {
     world.endOfTurn(() => onFailure(why))
     return { waitingBytes: 0, write: () => false, finish() {}, drop() {} }
   }
 
   const store: ChunkStore = {
-    begin(blob, heard) {
+    begin(blob, events) {
       let waitingBytes = 0
       for (const writer of writing.values()) waitingBytes += writer.waitingBytes
-      return waitingBytes < MOST_WAITING_BYTES ? write(blob, heard, undefined) : refuse(heard, TOO_SLOW)
+      return waitingBytes < MAX_BACKLOG_BYTES ? write(blob, events, undefined) : rejectWrite(events, TOO_SLOW)
     },
     stateOf: (blob) => (writersOf(blob).length > 0 ? 'coming' : known.has(blob.id) ? 'here' : undefined),
-    restore({ blob, number }, heard) {
+    restore({ blob, number }, events) {
       if (writing.has(blob.id) || writing.has(`${blob.id}-${number}`))
-        return refuse(heard, failure('already-exists', `the part ${blob.id} is being written`))
-      return write(blob, heard, number)
+        return rejectWrite(events, failure('already-exists', `the part ${blob.id} is being written`))
+      return write(blob, events, number)
     },
     read: (blob, from, to) => readBlob(context, blob, from, to),
     remove(blob, chunks, done) {
@@ -139,12 +139,12 @@ export function createChunkStore(
     },
     list(shard, done) {
       const within = directoryOf(context, shard)
-      context.turnstile<string[]>(
+      context.semaphore<string[]>(
         (ended) => disk.list(within, ended),
         (names) => {
           if (!names.ok) return done(names.error.code === 'not-found' ? ok([]) : names)
           const left = names.value.filter((name) => {
-            const chunk = name.endsWith(UNFINISHED) ? chunkOf(shard, name.slice(0, -UNFINISHED.length)) : undefined
+            const chunk = name.endsWith(TEMP_SUFFIX) ? chunkOf(shard, name.slice(0, -TEMP_SUFFIX.length)) : undefined
             return chunk !== undefined && writersOf(chunk.blob).length === 0
           })
           const chunks = names.value.flatMap((name): ChunkName[] => {
@@ -158,7 +158,7 @@ export function createChunkStore(
         },
       )
     },
-    hasRoom,
+    hasRoom: hasFreeSpace,
     chunkBytes: sizes.chunkBytes,
   }
   return store

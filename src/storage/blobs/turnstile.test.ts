@@ -1,16 +1,16 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { err, failure, ok, type Result } from '../../platform/base/index.ts'
-import { createTurnstile } from './turnstile.ts'
+import { createSemaphore } from './turnstile.ts'
 
 test('concurrency never exceeds the permits, and every operation runs even if others fail', () => {
   for (const places of [1, 2, 3]) {
-    const turnstile = createTurnstile(places)
+    const semaphore = createSemaphore(places)
     const running: ((result: Result<number>) => void)[] = []
     const begun: number[] = []
     const ended: string[] = []
     for (let i = 0; i < 7; i++)
-      turnstile<number>(
+      semaphore<number>(
         (done) => {
           begun.push(i)
           running.push(done)

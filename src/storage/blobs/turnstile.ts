@@ -2,9 +2,9 @@
 import type { Done } from '../../platform/base/index.ts'
 
 /** Runs an operation as soon as a permit is free. */
-export type Turnstile = <T>(run: (ended: Done<T>) => void, done: Done<T>) => void
+export type Semaphore = <T>(run: (ended: Done<T>) => void, done: Done<T>) => void
 
-export function createTurnstile(places: number): Turnstile {
+export function createSemaphore(permits: number): Semaphore {
   const waiting: (() => void)[] = []
   let running = 0
   return (run, done) => {
@@ -16,7 +16,7 @@ export function createTurnstile(places: number): Turnstile {
         done(result)
       })
     }
-    if (running < places) begin()
+    if (running < permits) begin()
     else waiting.push(begin)
   }
 }

@@ -31,7 +31,7 @@ export interface BlobWriter {
   drop(): void
 }
 
-export interface BlobReading {
+export interface BlobReader {
   /** Reads the next checksum-verified bytes; empty means EOF. One call at a time, and none after a failure. */
   next(done: Done<Uint8Array>): void
   /** Closes the file. A pending `next` never calls back. */
@@ -59,9 +59,9 @@ export type BlobUpload = Omit<BlobWriter, 'finish'> & {
 /** Blob storage, whichever servers hold the replicas. */
 export interface Blobs {
   /**
-   * Starts an upload. A finished blob must be committed by a transaction (`keepingBlob`) or abandoned with `giveUp`.
+   * Starts an upload. A finished blob must be committed by a transaction (`commitBlobOps`) or abandoned with `giveUp`.
    */
-  begin(heard: BlobEvents): BlobUpload
+  begin(events: BlobEvents): BlobUpload
   /**
    * Call after the transaction to commit the blob failed, possibly because its placement group changed. Yields the same
    * blob if it is still sufficiently replicated, or else a new copy. Yields undefined, and abandons the blob, if the
@@ -71,18 +71,18 @@ export interface Blobs {
   /** Abandons a finished blob. A no-op if a transaction has committed it. */
   giveUp(blob: BlobName): void
   /** Reads the byte range `[from, to)`. */
-  read(blob: BlobName, from: number, to: number): BlobReading
+  read(blob: BlobName, from: number, to: number): BlobReader
 }
 
 /** The blobs on one server's disk. */
 export interface ChunkStore {
-  begin(blob: BlobName, heard: BlobEvents): BlobWriter
+  begin(blob: BlobName, events: BlobEvents): BlobWriter
   /** Reads the byte range `[from, to)`. */
-  read(blob: BlobName, from: number, to: number): BlobReading
+  read(blob: BlobName, from: number, to: number): BlobReader
   /** `here` if completed since startup, `coming` if being written, undefined if only the disk can tell. */
   stateOf(blob: BlobName): 'here' | 'coming' | undefined
   /** Rewrites one missing or corrupt chunk from that chunk's bytes. Fails while the blob is being written. */
-  restore(chunk: ChunkName, heard: BlobEvents): BlobWriter
+  restore(chunk: ChunkName, events: BlobEvents): BlobWriter
   /** Removes up to `chunks` chunk files. Missing files are not an error. */
   remove(blob: BlobName, chunks: number, done: Done<void>): void
   /** Whether the disk has free space for more chunks. */

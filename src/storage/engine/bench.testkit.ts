@@ -25,7 +25,7 @@ const OPTIONS = {
 } as const
 
 /** No operation takes this long in the simulated world. */
-const PATIENCE_MS = 60_000
+const TIMEOUT_MS = 60_000
 
 export function memoryBench(seed: Seed): Promise<Bench> {
   return simulatedBench(seed, (world, options, done) => openMemoryEngine(world, options, done), {
@@ -59,7 +59,7 @@ async function simulatedBench(
       state.value = value
       state.done = true
     })
-    const untilMs = simulation.nowMs + PATIENCE_MS
+    const untilMs = simulation.nowMs + TIMEOUT_MS
     while (!state.done && simulation.nowMs < untilMs) {
       simulation.run({ until: () => state.done, untilMs: Math.min(untilMs, simulation.nowMs + 100) })
       await Promise.resolve()
@@ -95,11 +95,11 @@ async function simulatedBench(
 /** A crash is the death of the process: the next one finds the files as they were written so far. */
 export async function lmdbBench(): Promise<Bench> {
   const root = mkdtempSync(join(tmpdir(), 'skein-engine-'))
-  let life = 0
+  let generation = 0
   let violation: unknown
   let world = openNodeWorld({ directory: root, onFail: (failed) => (violation = failed) })
   let running: Engine | undefined
-  const directory = (): string => join(root, `${life}`)
+  const directory = (): string => join(root, `${generation}`)
   const check = (): void => {
     if (violation !== undefined) throw violation
   }
@@ -131,7 +131,7 @@ export async function lmdbBench(): Promise<Bench> {
     },
     async crash() {
       const from = directory()
-      life++
+      generation++
       mkdirSync(directory())
       copyFileSync(join(from, 'data.mdb'), join(directory(), 'data.mdb'))
       await stop()

@@ -230,16 +230,16 @@ for (const [kind, makeBench] of [
     const bench = await makeBench()
     const engine = await opened(bench, PATIENT)
     const seen: string[] = []
-    const goOn = (done: () => void) => (): void => {
+    const proceed = (done: () => void) => (): void => {
       const index = engine.appliedIndex(G1)
       seen.push(`${index} ${list(engine)}`)
       apply(engine, index + 1, { k: 'next' })
       done()
     }
     apply(engine, 1, { k1: 'first' })
-    await bench.wait<void>((done) => engine.checkpoint(goOn(done)))
-    await bench.wait<void>((done) => engine.openRestore(G1, utf8('k'), utf8('l')).commit(logIndex(7), goOn(done)))
-    await bench.wait<void>((done) => engine.erase(G1, utf8('k'), utf8('l'), goOn(done)))
+    await bench.wait<void>((done) => engine.checkpoint(proceed(done)))
+    await bench.wait<void>((done) => engine.openRestore(G1, utf8('k'), utf8('l')).commit(logIndex(7), proceed(done)))
+    await bench.wait<void>((done) => engine.erase(G1, utf8('k'), utf8('l'), proceed(done)))
     await checkpoint(bench, engine)
     assert.deepEqual([seen, engine.appliedIndex(G1), list(engine)], [['1 k1=first', '7 ', '0 '], 1, 'k=next'])
     await bench.end()

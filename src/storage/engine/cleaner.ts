@@ -2,7 +2,7 @@
 import { compareBytes, EMPTY } from '../../platform/base/index.ts'
 import type { Committer } from './committer.ts'
 import { isRouted, type RouteChanges } from './route-changes.ts'
-import type { RoutePart } from './routes.ts'
+import type { SlotRange } from './routes.ts'
 import { FIRST_DATA_SLOT, type Store } from './store.ts'
 
 /** Maximum number of pairs deleted per commit. */
@@ -17,7 +17,7 @@ export interface Cleaner {
 export function createCleaner(store: Store, committer: Committer, changes: RouteChanges): Cleaner {
   let isCleaning = false
   let isClosed = false
-  const goOn = (): void => {
+  const proceed = (): void => {
     isCleaning = false
     clean()
   }
@@ -26,18 +26,18 @@ export function createCleaner(store: Store, committer: Committer, changes: Route
     const part = changes.routes.garbage.find((each) => !changes.staged.has(each))
     if (part === undefined || isCleaning || isClosed) return
     isCleaning = true
-    if (isAlone(changes, part.slot)) return emptySlot(changes, part.slot, goOn)
+    if (isOnlyGarbage(changes, part.slot)) return emptySlot(changes, part.slot, proceed)
     const keys = keysOf(store, part)
-    if (keys.length === 0) return forget(changes, part, goOn)
+    if (keys.length === 0) return forget(changes, part, proceed)
     return committer.push({
       write(transaction) {
         for (const key of keys) transaction.remove(part.slot, key)
       },
-      done: goOn,
+      done: proceed,
     })
   }
 
-  clearUnknown(store, committer, changes)
+  clearOrphanedSlots(store, committer, changes)
   clean()
   return {
     clean,
@@ -48,7 +48,7 @@ export function createCleaner(store: Store, committer: Committer, changes: Route
 }
 
 /** Whether a slot holds nothing but garbage. */
-function isAlone({ routes, staged }: RouteChanges, slot: number): boolean {
+function isOnlyGarbage({ routes, staged }: RouteChanges, slot: number): boolean {
   return !isRouted(routes, slot) && [...staged].every((part) => part.slot !== slot)
 }
 
@@ -58,7 +58,7 @@ function emptySlot(changes: RouteChanges, slot: number, done: () => void): void 
   let isStillAlone: boolean | undefined
   changes.push({
     make(before) {
-      isStillAlone ??= isAlone(changes, slot)
+      isStillAlone ??= isOnlyGarbage(changes, slot)
       return isStillAlone ? { ...before, garbage: before.garbage.filter((part) => part.slot !== slot) } : before
     },
     write(transaction) {
@@ -68,7 +68,7 @@ function emptySlot(changes: RouteChanges, slot: number, done: () => void): void 
   })
 }
 
-function forget(changes: RouteChanges, part: RoutePart, done: () => void): void {
+function forget(changes: RouteChanges, part: SlotRange, done: () => void): void {
   changes.push({
     make: (before) => ({ ...before, garbage: before.garbage.filter((other) => other !== part) }),
     write() {},
@@ -76,7 +76,7 @@ function forget(changes: RouteChanges, part: RoutePart, done: () => void): void 
   })
 }
 
-function keysOf(store: Store, { slot, start, end }: RoutePart): Uint8Array[] {
+function keysOf(store: Store, { slot, start, end }: SlotRange): Uint8Array[] {
   const options = { reverse: false, exclusive: false, limit: CLEAN_PAIRS, until: end, keysOnly: true }
   return store
     .read(slot, start, options)
@@ -85,7 +85,7 @@ function keysOf(store: Store, { slot, start, end }: RoutePart): Uint8Array[] {
 }
 
 /** Clears slots orphaned by versions before 0.3.0, which gave each restore its own slot without recording it. */
-function clearUnknown(store: Store, committer: Committer, changes: RouteChanges): void {
+function clearOrphanedSlots(store: Store, committer: Committer, changes: RouteChanges): void {
   for (let slot = FIRST_DATA_SLOT; slot < store.slots; slot++) {
     if (!changes.isUnused(slot)) continue
     if (store.read(slot, EMPTY, { reverse: false, exclusive: false, limit: 1 }).length === 0) continue

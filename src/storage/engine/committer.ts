@@ -29,14 +29,14 @@ export interface Committer {
 /** Same buckets as etcd's backend commit duration metric. */
 export const COMMIT_BOUNDS: readonly number[] = exponentialBounds(0.001, 2, 14)
 /** Maximum number of commits in flight, which also bounds the store's memory. */
-const MAX_UNDER_WAY = 8
+const MAX_IN_FLIGHT = 8
 const FULL_RETRY_MS = 500
 /** Timeout for a retry after a full disk. LMDB may never call back once it has failed permanently. */
 const RETRY_LIMIT_MS = 120_000
 
 export function createCommitter(world: World, store: Store, onRefused: (why: Failure) => void): Committer {
   let waiting: Commit[] = []
-  const underWay: Commit[] = []
+  const inFlight: Commit[] = []
   const seconds = new Histogram(COMMIT_BOUNDS)
   let feeding = false
   /** Failed commits, in order, held until the others in flight settle. */
@@ -48,14 +48,14 @@ export function createCommitter(world: World, store: Store, onRefused: (why: Fai
 
   const pump = (): void => {
     if (feeding || refused.length > 0 || retry !== undefined) return
-    if (waiting.length === 0 || underWay.length >= MAX_UNDER_WAY) return
+    if (waiting.length === 0 || inFlight.length >= MAX_IN_FLIGHT) return
     feeding = true
     world.endOfTurn(() => {
       feeding = false
       if (refused.length > 0) return
       const commit = waiting.shift()
       if (commit === undefined) return
-      underWay.push(commit)
+      inFlight.push(commit)
       commit.beganMs = world.clock.monotonicMs()
       store.commit(commit.write, (result) => settle(commit, result.ok ? undefined : result.error))
       pump()
@@ -65,19 +65,19 @@ export function createCommitter(world: World, store: Store, onRefused: (why: Fai
   const settle = (commit: Commit, failed: Failure | undefined): void => {
     limit?.cancel()
     limit = undefined
-    invariant(underWay.shift() === commit, 'commits-in-order')
+    invariant(inFlight.shift() === commit, 'commits-in-order')
     if (failed === undefined) {
       invariant(refused.length === 0, 'nothing-overtakes-a-refused-commit')
       refusal = undefined
       if (commit.beganMs !== undefined) seconds.observe((world.clock.monotonicMs() - commit.beganMs) / 1000)
       commit.done()
-      if (ended !== undefined && underWay.length + waiting.length === 0) return ended()
+      if (ended !== undefined && inFlight.length + waiting.length === 0) return ended()
       return pump()
     }
     invariant(failed.code === 'disk-full', 'engine-commits', failed.message)
     refusal = failed
     refused.push(commit)
-    if (underWay.length > 0) return
+    if (inFlight.length > 0) return
     waiting = [...refused, ...waiting]
     refused = []
     world.diagnostics.log('error', 'checkpoint-failed', { code: failed.code, message: failed.message })
@@ -86,10 +86,10 @@ export function createCommitter(world: World, store: Store, onRefused: (why: Fai
       waiting = []
       return ended()
     }
-    retry = world.clock.setTimer(FULL_RETRY_MS, again)
+    retry = world.clock.setTimer(FULL_RETRY_MS, retryCommits)
   }
 
-  const again = (): void => {
+  const retryCommits = (): void => {
     retry = undefined
     limit = world.clock.setTimer(RETRY_LIMIT_MS, () =>
       invariant(false, 'engine-commits', `no commit ended within ${RETRY_LIMIT_MS} ms of a full disk`),
@@ -103,7 +103,7 @@ export function createCommitter(world: World, store: Store, onRefused: (why: Fai
       pump()
     },
     get length() {
-      return waiting.length + underWay.length + refused.length
+      return waiting.length + inFlight.length + refused.length
     },
     get refusal() {
       return refusal
@@ -111,12 +111,12 @@ export function createCommitter(world: World, store: Store, onRefused: (why: Fai
     seconds,
     end(done) {
       // If `end` is called from a commit's callback, both it and `settle` see the end. Call `done` only once.
-      let isTold = false
+      let isReported = false
       ended = () => {
-        if (!isTold) done()
-        isTold = true
+        if (!isReported) done()
+        isReported = true
       }
-      if (underWay.length + refused.length === 0 && (waiting.length === 0 || retry !== undefined)) {
+      if (inFlight.length + refused.length === 0 && (waiting.length === 0 || retry !== undefined)) {
         retry?.cancel()
         waiting = []
         ended()

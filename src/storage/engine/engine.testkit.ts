@@ -124,17 +124,17 @@ export function engineSuite(kind: string, makeBench: () => Promise<Bench>): void
         writer.note(utf8('note'), utf8('all gone'))
       })
       apply(engine, 3, { b: '2' })
-      const judge = (reader: EngineReader): void => {
+      const checkReader = (reader: EngineReader): void => {
         if (value(reader, 'note') === 'all gone') assert.equal(list(reader), 'b=2 note=all gone')
       }
       assert.equal(value(engine, 'b'), '2')
-      judge(engine)
+      checkReader(engine)
       const view = engine.openSnapshot()
       assert.ok(view.ok)
-      judge(view.value.reader)
+      checkReader(view.value.reader)
       await checkpoint(bench, engine)
       assert.equal(list(engine), 'b=2 note=all gone')
-      judge(view.value.reader)
+      checkReader(view.value.reader)
       view.value.close()
       await bench.crash()
       const again = await opened(bench)

@@ -7,7 +7,7 @@ import { compareBytes } from '../../platform/base/index.ts'
 import type { Committer } from './committer.ts'
 import { removeIndex } from './records.ts'
 import type { RouteChanges } from './route-changes.ts'
-import { overlaps, partsOf, reroute, type RoutePart, type Routes } from './routes.ts'
+import { overlaps, slotRangesOf, reroute, type SlotRange, type Routes } from './routes.ts'
 import { FIRST_DATA_SLOT, type Store } from './store.ts'
 
 const PAIRS_PER_COMMIT = 1024
@@ -19,17 +19,17 @@ export type ErasureContext = {
 }
 
 /** Erases a key range. Earlier batches must be flushed first, and none may touch the range until `done`. */
-export function eraseInterval(
+export function eraseRange(
   context: ErasureContext,
   group: GroupId,
-  { start, end }: Pick<RoutePart, 'start' | 'end'>,
+  { start, end }: Pick<SlotRange, 'start' | 'end'>,
   done: () => void,
 ): void {
   const { store, committer, changes } = context
   const options = { reverse: false, exclusive: false, limit: PAIRS_PER_COMMIT, until: end, keysOnly: true }
 
   const removeSome = (): void => {
-    for (const part of partsOf(changes.routes, start, end)) {
+    for (const part of slotRangesOf(changes.routes, start, end)) {
       const found = store.read(part.slot, part.start, options).filter(({ key }) => compareBytes(key, part.end) < 0)
       if (found.length === 0) continue
       committer.push({
@@ -54,8 +54,8 @@ export function eraseInterval(
  * restore data in that range, which would become visible.
  */
 function withoutSlot(changes: RouteChanges, before: Routes, start: Uint8Array, end: Uint8Array): Routes {
-  const isInFirst = (part: RoutePart): boolean => part.slot === FIRST_DATA_SLOT
-  if (partsOf(before, start, end).every(isInFirst)) return before
+  const isInFirst = (part: SlotRange): boolean => part.slot === FIRST_DATA_SLOT
+  if (slotRangesOf(before, start, end).every(isInFirst)) return before
   if ([...before.garbage, ...changes.staged].some((part) => isInFirst(part) && overlaps(part, start, end)))
     return before
   const { routes, garbage } = reroute(before, start, end, FIRST_DATA_SLOT)

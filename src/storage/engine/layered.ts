@@ -11,7 +11,7 @@ import { MergedCursor } from './merged-cursor.ts'
 import type { Overlay } from './overlay.ts'
 import { readRecords } from './records.ts'
 import { createRestores } from './restores.ts'
-import { partsOf, type Routes, slotOf } from './routes.ts'
+import { slotRangesOf, type Routes, slotOf } from './routes.ts'
 import type { Store, StoreView } from './store.ts'
 import { storeCursor } from './store-cursor.ts'
 import type { Engine, EngineOptions, EngineReader, EngineSnapshot, EngineWriter } from './types.ts'
@@ -22,7 +22,7 @@ const MAX_SNAPSHOTS = 4
 const MISSING: unique symbol = Symbol('missing')
 
 /** What a reader sees: the overlays (newest first), the store's routes, and optionally a pinned view of the store. */
-type Shown = {
+type ReaderSources = {
   readonly layers: () => readonly Overlay['map'][]
   readonly routes: () => Routes
   readonly generation: () => number
@@ -30,7 +30,7 @@ type Shown = {
   readonly view: StoreView | undefined
 }
 
-function readerOver(store: Store, { layers, routes, generation, version, view }: Shown): EngineReader {
+function readerOver(store: Store, { layers, routes, generation, version, view }: ReaderSources): EngineReader {
   return {
     get(key) {
       for (const layer of layers()) {
@@ -44,7 +44,7 @@ function readerOver(store: Store, { layers, routes, generation, version, view }:
       return new MergedCursor(
         () => [
           ...layers().map((layer) => layer.cursor(start, end, reverse)),
-          storeCursor(store, partsOf(routes(), start, end), scanOptions, view),
+          storeCursor(store, slotRangesOf(routes(), start, end), scanOptions, view),
         ],
         generation,
         version,
@@ -136,8 +136,8 @@ export function openLayeredEngine(world: World, options: EngineOptions, store: S
       invariant(!isClosed, 'engine-open')
       checkpoints.request(done)
     },
-    openSnapshot(most = MAX_SNAPSHOTS): Result<EngineSnapshot> {
-      if (views.size >= most)
+    openSnapshot(max = MAX_SNAPSHOTS): Result<EngineSnapshot> {
+      if (views.size >= max)
         return err(failure('too-many-requests', `${views.size} snapshots are open, the limit is ${MAX_SNAPSHOTS}`))
       const view = store.pin()
       views.add(view)

@@ -7,7 +7,7 @@ import * as image from './lmdb-image.testkit.ts'
 import { BIG, HEADER_BYTES, OVERFLOW, PAGE_BYTES, type Tree, TREE } from './lmdb-pages.ts'
 import { createSeparators } from './lmdb-separators.ts'
 
-const { branch, chain, FULL_PAGE, imageOf, large, leaf, numbers, pair, recordOf, small, soundPlan, verdictOn } = image
+const { branch, chain, FULL_PAGE, imageOf, large, leaf, numbers, pair, recordOf, small, validPlan, verdictOn } = image
 
 type Change = (plan: Plan) => unknown
 const page =
@@ -23,20 +23,20 @@ const data =
   (plan) =>
     plan.trees.set('data\0', { ...(plan.trees.get('data\0') as Tree), ...changes })
 const free = (...list: readonly number[]): Change => page(15, leaf(small(numbers(5), numbers(...list))))
-const EMPTY_TREE = soundPlan().trees.get('empty\0') as Tree
+const EMPTY_TREE = validPlan().trees.get('empty\0') as Tree
 const third =
   (name: string): Change =>
   (plan) =>
     plan.trees.delete('empty\0') && plan.trees.set(name, EMPTY_TREE)
 
 function verdictAfter(...changes: readonly Change[]): string {
-  const plan = soundPlan()
+  const plan = validPlan()
   for (const change of changes) change(plan)
   return verdictOn(imageOf(plan)).replace(/^engine-damaged: data.mdb is damaged: page (\d+) should have /, '$1: ')
 }
 
 test('valid LMDB files pass the check', () => {
-  const sound: readonly (readonly Change[])[] = [
+  const verify: readonly (readonly Change[])[] = [
     [],
     [meta({ transactions: [8, 7] })],
     // A copy has written only one of its meta pages.
@@ -53,7 +53,7 @@ test('valid LMDB files pass the check', () => {
     ],
     [page(14, branch(['', 16])), (plan) => (plan.free = { ...plan.free, leaves: 1, entries: 1 })],
   ]
-  for (const [i, changes] of sound.entries()) assert.equal(verdictAfter(...changes), 'sound', `file ${i}`)
+  for (const [i, changes] of verify.entries()) assert.equal(verdictAfter(...changes), 'sound', `file ${i}`)
 })
 
 const DAMAGES: readonly (readonly [Change, string])[] = [
@@ -131,7 +131,7 @@ test('each kind of corruption is detected and reported with its page', () => {
 })
 
 test('corrupting any byte that LMDB relies on is detected, and never crashes the check', () => {
-  const plan = soundPlan()
+  const plan = validPlan()
   const bytes = imageOf(plan)
   const places: number[] = []
   const add = (number: number, from: number, length: number): void =>
@@ -168,7 +168,7 @@ test('corrupting any byte that LMDB relies on is detected, and never crashes the
 
 test('nodes that leave a gap in their page or overrun it are rejected', () => {
   const at = 8 * PAGE_BYTES
-  const upper = imageOf(soundPlan()).readUInt16LE(at + 22)
+  const upper = imageOf(validPlan()).readUInt16LE(at + 22)
   const changes: readonly (readonly [place: number, to: number])[] = [
     [20, 5],
     [20, upper + 2],
@@ -179,7 +179,7 @@ test('nodes that leave a gap in their page or overrun it are rejected', () => {
     [HEADER_BYTES, FULL_PAGE - 8],
   ]
   for (const [place, to] of changes) {
-    const bytes = imageOf(soundPlan())
+    const bytes = imageOf(validPlan())
     bytes.copy(bytes, at + HEADER_BYTES + upper - 16, at + PAGE_BYTES - 16, at + PAGE_BYTES)
     bytes.writeUInt16LE(to, at + place)
     assert.match(verdictOn(bytes), /page 8 should have nodes within the page$/, `${to} at ${place}`)
@@ -191,17 +191,17 @@ test('a newer LMDB format is distinguished from an older one, and an oversized f
     [3, /^data-newer: data.mdb has LMDB's format 3/],
     [1, /^engine-damaged: .* LMDB's format 2$/],
   ] as const) {
-    const bytes = imageOf(soundPlan())
+    const bytes = imageOf(validPlan())
     bytes.writeUInt32LE(format, PAGE_BYTES + HEADER_BYTES + 4)
     assert.match(verdictOn(bytes, { wholeBytes: 0 }), verdict)
   }
-  const bytes = imageOf(soundPlan()).fill(0, 2 * PAGE_BYTES)
+  const bytes = imageOf(validPlan()).fill(0, 2 * PAGE_BYTES)
   assert.equal(verdictOn(bytes, { wholeBytes: bytes.length - 1 }), 'sound')
   assert.match(verdictOn(bytes, { wholeBytes: bytes.length }), /^engine-damaged/)
 })
 
 test('any failed read is reported unchanged, and stops further reads', () => {
-  const bytes = imageOf(soundPlan())
+  const bytes = imageOf(validPlan())
   for (let failing = 1; ; failing++) {
     let reads = 0
     const onRead = () => (++reads === failing ? err(failure('disk-failed', 'no answer')) : undefined)
@@ -214,7 +214,7 @@ test('any failed read is reported unchanged, and stops further reads', () => {
 test('a large file is read in bounded runs, two at a time, and corruption is found in each', () => {
   const count = 600
   const keyOf = (i: number): string => `k${String(i).padStart(4, '0')}`
-  const plan = soundPlan()
+  const plan = validPlan()
   const [leaves, values] = [30, 30 + count]
   const all = Array.from({ length: count }, (_, i) => i)
   plan.pages.set(4, branch(['', 5], [keyOf(200), 6], [keyOf(400), 7]))

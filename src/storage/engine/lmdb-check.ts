@@ -13,20 +13,20 @@ import { PAGE_BYTES } from './lmdb-pages.ts'
 import {
   beginCheck,
   type Check,
-  type Large,
+  type OverflowValue,
   type LmdbCheckOptions,
   type Pages,
   type Problem,
-  takeBranch,
-  takeLarge,
-  takeLeaf,
+  checkBranch,
+  checkOverflow,
+  checkLeaf,
   type Visit,
   type Walk,
-  wrong,
+  reportProblem,
 } from './lmdb-expected.ts'
 
 /** Pages to read, and the function that receives them. */
-export type Reading = {
+export type PageRead = {
   readonly page: number
   readonly pages: number
   /** Receives the bytes of exactly these pages, or fewer if the file ends. */
@@ -35,7 +35,7 @@ export type Reading = {
 
 export interface LmdbCheck {
   /** Returns the next pages to read, or undefined when finished or blocked on outstanding reads. */
-  next(): Reading | undefined
+  next(): PageRead | undefined
   /** The first problem that was found. */
   readonly problem: Problem | undefined
 }
@@ -47,7 +47,7 @@ const RUN_PAGES = 256
 type Plan = {
   readonly check: Check
   isVisiting: boolean
-  underWay: number
+  inFlight: number
   /** Next page numbers at which to look for leaves and overflow values. */
   leavesFrom: number
   largeFrom: number
@@ -55,7 +55,7 @@ type Plan = {
 
 export function createLmdbCheck(options: LmdbCheckOptions): LmdbCheck {
   const check = beginCheck(options)
-  const plan: Plan = { check, isVisiting: false, underWay: 0, leavesFrom: 0, largeFrom: 0 }
+  const plan: Plan = { check, isVisiting: false, inFlight: 0, leavesFrom: 0, largeFrom: 0 }
   return {
     next() {
       if (check.problem !== undefined || plan.isVisiting) return undefined
@@ -63,7 +63,7 @@ export function createLmdbCheck(options: LmdbCheckOptions): LmdbCheck {
       if (visit !== undefined) return nextVisit(plan, visit)
       const leaves = nextLeaves(plan)
       // Overflow pages are found through the leaves, so they are read last.
-      if (plan.underWay > 0) return leaves
+      if (plan.inFlight > 0) return leaves
       const next = nextLarge(plan)
       if (next === undefined) checkTotals(check)
       return next
@@ -75,32 +75,32 @@ export function createLmdbCheck(options: LmdbCheckOptions): LmdbCheck {
 }
 
 /** Requests pages. `taken` is called if the file has all of them. */
-function reading(plan: Plan, page: number, pages: number, taken: (pages: Pages) => void): Reading {
+function reading(plan: Plan, page: number, pages: number, taken: (pages: Pages) => void): PageRead {
   const { check } = plan
-  plan.underWay++
+  plan.inFlight++
   return {
     page,
     pages,
     take(bytes) {
-      plan.underWay--
+      plan.inFlight--
       if (check.problem !== undefined) return
-      if (bytes.length < pages * PAGE_BYTES) return wrong(check, page, 'a page, and the file ends')
+      if (bytes.length < pages * PAGE_BYTES) return reportProblem(check, page, 'a page, and the file ends')
       taken({ bytes, view: new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength) })
       return undefined
     },
   }
 }
 
-function nextVisit(plan: Plan, visit: Visit): Reading {
+function nextVisit(plan: Plan, visit: Visit): PageRead {
   plan.isVisiting = true
   return reading(plan, visit.page, 1, (pages) => {
     plan.isVisiting = false
-    if (visit.depth > 1) takeBranch(plan.check, visit, pages)
-    else takeLeaf(plan.check, visit, pages, 0)
+    if (visit.depth > 1) checkBranch(plan.check, visit, pages)
+    else checkLeaf(plan.check, visit, pages, 0)
   })
 }
 
-function nextLeaves(plan: Plan): Reading | undefined {
+function nextLeaves(plan: Plan): PageRead | undefined {
   const { check } = plan
   const { filePages, leafAt, walkOf, separators } = check
   while (plan.leavesFrom < filePages && leafAt[plan.leavesFrom] === 0) plan.leavesFrom++
@@ -115,18 +115,18 @@ function nextLeaves(plan: Plan): Reading | undefined {
       if (leaf < 0) continue
       const walk = walkOf[leaf] as Walk
       const high = walkOf[leaf + 1] === walk ? separators.get(leaf + 1) : undefined
-      takeLeaf(check, { walk, page, low: separators.get(leaf), high }, pages, (page - first) * PAGE_BYTES)
+      checkLeaf(check, { walk, page, low: separators.get(leaf), high }, pages, (page - first) * PAGE_BYTES)
     }
   })
 }
 
-function nextLarge(plan: Plan): Reading | undefined {
+function nextLarge(plan: Plan): PageRead | undefined {
   const { check } = plan
   const { filePages, large, largeAt } = check
   while (plan.largeFrom < filePages && largeAt[plan.largeFrom] === 0) plan.largeFrom++
   const first = plan.largeFrom
   if (first === filePages) return undefined
-  const together: Large[] = []
+  const together: OverflowValue[] = []
   let end = first
   for (; plan.largeFrom < Math.min(filePages, first + RUN_PAGES); plan.largeFrom++) {
     const one = large[(largeAt[plan.largeFrom] as number) - 1]
@@ -136,18 +136,18 @@ function nextLarge(plan: Plan): Reading | undefined {
   }
   return reading(plan, first, end - first, (pages) => {
     for (const one of together)
-      if (check.problem === undefined) takeLarge(check, one, pages, (one.page - first) * PAGE_BYTES)
+      if (check.problem === undefined) checkOverflow(check, one, pages, (one.page - first) * PAGE_BYTES)
   })
 }
 
 /** Compares each tree's recorded page and entry counts with those found. */
 function checkTotals(check: Check): void {
   const { walks, trees } = check
-  if (walks.length !== trees.size + 2) wrong(check, 0, `${trees.size} trees, and has ${walks.length - 2}`)
+  if (walks.length !== trees.size + 2) reportProblem(check, 0, `${trees.size} trees, and has ${walks.length - 2}`)
   for (const { content, tree, branches, leaves, overflowPages, entries } of walks) {
     const said = [tree.branches, tree.leaves, tree.overflowPages, tree.entries].join(', ')
     const found = [branches, leaves, overflowPages, entries].join(', ')
     const expected = `a tree of ${content} with ${said} branches, leaves, other pages and pairs, and has ${found}`
-    if (said !== found) wrong(check, tree.root ?? 0, expected)
+    if (said !== found) reportProblem(check, tree.root ?? 0, expected)
   }
 }

@@ -5,7 +5,7 @@ import { setImmediate as turn } from 'node:timers/promises'
 import type { Done } from '../../platform/base/index.ts'
 import { err, failure, ok } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import { commit, commitsInto, holdBack, letIn } from './lmdb-commits.ts'
+import { commit, commitsInto, pauseCommits, resumeCommits } from './lmdb-commits.ts'
 import type { Databases } from './lmdb-databases.ts'
 import { causeOf } from './lmdb-failure.ts'
 
@@ -125,14 +125,14 @@ test('defragmentation waits for in-flight commits, and later commits wait for it
     const { commits, attempts, add, end } = begin()
     let copies = 0
     for (const name of ['a', 'b']) add(name)
-    holdBack(commits, () => copies++)
+    pauseCommits(commits, () => copies++)
     attempts.shift()?.end(true)
     await turn()
     assert.equal(copies, 0)
     await end(outcome)
     add('c')
     assert.deepEqual([copies, await end()], [1, []])
-    letIn(commits)
+    resumeCommits(commits)
     assert.deepEqual([await end(), copies], [[outcome === true ? 7 : 6], 1])
   }
 })

@@ -6,10 +6,10 @@ import type { Failure, Result } from '../../platform/base/index.ts'
 import { err, invariant, ok } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { CHAIN_KEY, CHAIN_START, type Databases } from './lmdb-databases.ts'
-import { causeOf, explain, probeSpace, problem } from './lmdb-failure.ts'
+import { causeOf, classifyFailure, probeSpace, commitFailure } from './lmdb-failure.ts'
 import type { Store } from './store.ts'
 
-type UnderWay = { readonly done: (result: Result<void>) => void; result: Result<void> | undefined }
+type InFlightCommit = { readonly done: (result: Result<void>) => void; result: Result<void> | undefined }
 /** Submits a commit to LMDB, or fails it with `full`. */
 type Attempt = (full: Failure | undefined) => void
 
@@ -21,10 +21,10 @@ export type Commits = {
   /** Sequence numbers of the last durable and the last issued commit. */
   durable: number
   issued: number
-  readonly underWay: UnderWay[]
+  readonly inFlight: InFlightCommit[]
   /** The error of a failed commit, kept while later ones are still in flight. */
   broken: Failure | undefined
-  /** Commit attempts held back until `letIn`. Undefined when commits are not paused. */
+  /** Commit attempts held back until `resumeCommits`. Undefined when commits are not paused. */
   gate: Attempt[] | undefined
   /** The last attempt hit a full disk. The next one probes for space first, because LMDB logs every failure. */
   wasFull: boolean
@@ -42,7 +42,7 @@ export function commitsInto(world: World, directory: string, live: Databases): C
     live,
     durable,
     issued: durable,
-    underWay: [],
+    inFlight: [],
     broken: undefined,
     gate: undefined,
     wasFull: false,
@@ -51,12 +51,12 @@ export function commitsInto(world: World, directory: string, live: Databases): C
   }
 }
 
-export function commit(commits: Commits, write: Parameters<Store['commit']>[0], done: UnderWay['done']): void {
-  const { world, directory, underWay } = commits
+export function commit(commits: Commits, write: Parameters<Store['commit']>[0], done: InFlightCommit['done']): void {
+  const { world, directory, inFlight } = commits
   invariant(commits.broken === undefined, 'lmdb-commit-after-failure')
   const after = commits.issued++
-  const one: UnderWay = { done, result: undefined }
-  underWay.push(one)
+  const one: InFlightCommit = { done, result: undefined }
+  inFlight.push(one)
   const settled = (result: Result<void>): void => world.endOfTurn(() => settle(commits, one, result))
   const attempt: Attempt = (full) => {
     if (full === undefined) attemptOnce(commits, after, write, settled)
@@ -67,12 +67,12 @@ export function commit(commits: Commits, write: Parameters<Store['commit']>[0], 
   commits.gate = [attempt]
   return probeSpace(world, directory, (full) => {
     commits.wasFull = full !== undefined
-    letIn(commits, full)
+    resumeCommits(commits, full)
   })
 }
 
-/** Pauses new commits until `letIn`, and calls `then` once none is in flight. */
-export function holdBack(commits: Commits, then: () => void): void {
+/** Pauses new commits until `resumeCommits`, and calls `then` once none is in flight. */
+export function pauseCommits(commits: Commits, then: () => void): void {
   const { world } = commits
   commits.gate = []
   if (commits.attempts === 0) world.endOfTurn(then)
@@ -80,7 +80,7 @@ export function holdBack(commits: Commits, then: () => void): void {
 }
 
 /** Resumes paused commits, or fails them with `full`. */
-export function letIn(commits: Commits, full?: Failure): void {
+export function resumeCommits(commits: Commits, full?: Failure): void {
   const waiting = commits.gate ?? []
   commits.gate = undefined
   for (const attempt of waiting) attempt(full)
@@ -93,9 +93,9 @@ function attemptOnce(
   settled: (result: Result<void>) => void,
 ): void {
   const { world, directory } = commits
-  const { chain, transaction, whenHeard } = commits.live
+  const { chain, transaction, whenReported } = commits.live
   const refused = (cause: unknown): void =>
-    explain(world, directory, cause, (explained) => {
+    classifyFailure(world, directory, cause, (explained) => {
       const why = explained.code === 'disk-full' ? (fatalError(commits.live) ?? explained) : explained
       commits.wasFull = why.code === 'disk-full'
       settled(err(why))
@@ -114,35 +114,35 @@ function attemptOnce(
     })
     .then(
       (isDone) => {
-        settled(isDone ? ok() : err(problem('the commit before it failed')))
+        settled(isDone ? ok() : err(commitFailure('the commit before it failed')))
         ended()
       },
       (error: unknown) => {
-        causeOf(world, error, whenHeard, refused)
+        causeOf(world, error, whenReported, refused)
         ended()
       },
     )
 }
 
 /** Calls back in commit order. After a failure, LMDB's promises may settle out of order. */
-function settle(commits: Commits, one: UnderWay, result: Result<void>): void {
-  const { live, underWay } = commits
+function settle(commits: Commits, one: InFlightCommit, result: Result<void>): void {
+  const { live, inFlight } = commits
   one.result = result
   live.sizes.wholeBytes = undefined
   live.sizes.inUseBytes = undefined
-  while (underWay[0]?.result !== undefined) {
-    const first = underWay.shift() as UnderWay
+  while (inFlight[0]?.result !== undefined) {
+    const first = inFlight.shift() as InFlightCommit
     const ended = first.result as Result<void>
     if (ended.ok) {
       invariant(commits.broken === undefined, 'lmdb-chain-holds')
       commits.durable++
     } else commits.broken ??= ended.error
-    const told: Result<void> = commits.broken === undefined ? ok() : err(commits.broken)
-    if (underWay.length === 0) {
+    const outcome: Result<void> = commits.broken === undefined ? ok() : err(commits.broken)
+    if (inFlight.length === 0) {
       commits.issued = commits.durable
       commits.broken = undefined
     }
-    first.done(told)
+    first.done(outcome)
   }
 }
 
@@ -156,6 +156,6 @@ function fatalError({ root, chain }: Databases): Failure | undefined {
     chain.getEntry(CHAIN_KEY)
     return undefined
   } catch (error) {
-    return problem(error)
+    return commitFailure(error)
   }
 }

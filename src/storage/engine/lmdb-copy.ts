@@ -3,7 +3,7 @@ import type { Failure, Result } from '../../platform/base/index.ts'
 import { err, invariant, ok } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { CHAIN_KEY, type Databases, LOCK, openDatabases, TREES } from './lmdb-databases.ts'
-import { causeOf, explain, problem } from './lmdb-failure.ts'
+import { causeOf, classifyFailure, commitFailure } from './lmdb-failure.ts'
 import { checkFile, fileAfter, setCurrentFile } from './lmdb-file.ts'
 
 /** An lmdb method missing from its published types. */
@@ -22,20 +22,20 @@ export function copyFile(
   const { disk } = world
   const name = fileAfter(from.name)
   const path = `${directory}/${name}`
-  const giveUp = (why: Failure): void => disk.remove(path, () => disk.remove(`${path}${LOCK}`, () => done(err(why))))
+  const abort = (why: Failure): void => disk.remove(path, () => disk.remove(`${path}${LOCK}`, () => done(err(why))))
   const count = (): void => {
     let copy: Databases
     try {
       copy = openDatabases(world, directory, name)
     } catch (error) {
-      return giveUp(problem(error))
+      return abort(commitFailure(error))
     }
     const abandon = (why: Failure): void =>
       void copy.root.close().then(
-        () => world.endOfTurn(() => giveUp(why)),
+        () => world.endOfTurn(() => abort(why)),
         (error: unknown) => world.endOfTurn(() => invariant(false, 'lmdb-closes', String(error))),
       )
-    const { chain, whenHeard } = copy
+    const { chain, whenReported } = copy
     // The first transaction in a compacted copy must be small. The copy has no free pages, so if the free list needed a
     // page of its own, LMDB would search the unwritten list, read invalid memory and crash.
     return void chain.put(CHAIN_KEY, CHAIN_KEY, chain.getEntry(CHAIN_KEY)?.version as number).then(
@@ -49,19 +49,20 @@ export function copyFile(
             return abandon(set.error)
           }),
         ),
-      (error: unknown) => causeOf(world, error, whenHeard, (cause) => explain(world, directory, cause, abandon)),
+      (error: unknown) =>
+        causeOf(world, error, whenReported, (cause) => classifyFailure(world, directory, cause, abandon)),
     )
   }
   const makeDurable = (): void =>
     disk.open(path, { create: false }, (opened) => {
-      if (!opened.ok) return giveUp(opened.error)
+      if (!opened.ok) return abort(opened.error)
       const copy = opened.value
       return copy.datasync((synced) =>
         copy.close(() => {
-          if (!synced.ok) return giveUp(synced.error)
+          if (!synced.ok) return abort(synced.error)
           return disk.syncDirectory(directory, (named) => {
-            if (!named.ok) return giveUp(named.error)
-            return checkFile(world, path, TREES, 0, (checked) => (checked.ok ? count() : giveUp(checked.error)))
+            if (!named.ok) return abort(named.error)
+            return checkFile(world, path, TREES, 0, (checked) => (checked.ok ? count() : abort(checked.error)))
           })
         }),
       )
@@ -71,7 +72,7 @@ export function copyFile(
     const copied = (from.root as unknown as Copying).backup(path, true)
     copied.then(
       () => world.endOfTurn(makeDurable),
-      (error: unknown) => world.endOfTurn(() => giveUp(problem(error))),
+      (error: unknown) => world.endOfTurn(() => abort(commitFailure(error))),
     )
   })
 }

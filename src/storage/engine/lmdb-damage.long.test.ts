@@ -92,12 +92,12 @@ test('after any corruption, opening yields the written data or a clear error, an
     const LAST = 35
     mkdirSync(join(directory, 'data'))
     execFileSync(process.execPath, [PROGRAM, 'run', join(directory, 'data'), String(LAST)])
-    const sound = readFileSync(join(directory, 'data', 'data.mdb'))
-    const pages = sound.length / PAGE_BYTES
+    const verify = readFileSync(join(directory, 'data', 'data.mdb'))
+    const pages = verify.length / PAGE_BYTES
     const images: (Image & { readonly how: string })[] = []
     for (let run = 0; run < 25 * factor; run++) {
       const drawn = (what: number, below: number): number => draws.integer(run * 8 + what, below)
-      const image = Buffer.from(sound)
+      const image = Buffer.from(verify)
       const kind = run % KINDS.length
       const page = drawn(0, run % 7 === 0 ? 2 : pages)
       const at = page * PAGE_BYTES + drawn(1, kind === 0 ? 200 : PAGE_BYTES)
@@ -113,9 +113,9 @@ test('after any corruption, opening yields the written data or a clear error, an
     // Changes the number of pages that a large value claims to have. Only freeing the value reads this number.
     for (let page = 2, left = 4; page < pages && left > 0; page++) {
       const at = page * PAGE_BYTES
-      if (sound.readUInt16LE(at + 18) !== OVERFLOW) continue
+      if (verify.readUInt16LE(at + 18) !== OVERFLOW) continue
       left--
-      images.push({ image: flip(Buffer.from(sound), at + 22, 8), floor: LAST, last: LAST + 10, how: `value ${page}` })
+      images.push({ image: flip(Buffer.from(verify), at + 22, 8), floor: LAST, last: LAST + 10, how: `value ${page}` })
     }
     const verdicts = await new Checker(directory).verdicts(images)
     const wrong = verdicts.flatMap((verdict, i) =>

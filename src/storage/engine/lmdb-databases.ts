@@ -4,8 +4,8 @@ import type { Database, RootDatabase } from 'lmdb'
 import type { World } from '../../platform/world/index.ts'
 import type { TreeContent } from './lmdb-expected.ts'
 import { PAGE_BYTES } from './lmdb-pages.ts'
-import { arenaEncoder, type ReadMode, type Sound, soundValue, type Stored } from './lmdb-values.ts'
-import { type WhenHeard, type Writer, writeInTurn } from './lmdb-writer.ts'
+import { arenaEncoder, type ReadMode, type VerifyValue, verifyValue, type Stored } from './lmdb-values.ts'
+import { type WhenReported, type Writer, serializeWrites } from './lmdb-writer.ts'
 import { META_SLOT, type StoreTransaction } from './store.ts'
 
 /** One slot (LMDB database) for metadata, the rest for data. Limits how many key ranges can be restored. */
@@ -28,8 +28,8 @@ export type Databases = {
   /** Adds changes to the transaction that the library is collecting. */
   readonly transaction: StoreTransaction
   readonly reading: ReadMode
-  readonly sound: Sound
-  readonly whenHeard: WhenHeard
+  readonly verify: VerifyValue
+  readonly whenReported: WhenReported
   /** Cached because every write needs the sizes. Reset to undefined by each commit. */
   readonly sizes: { wholeBytes: number | undefined; inUseBytes: number | undefined }
 }
@@ -53,7 +53,7 @@ export function openDatabases(world: World, directory: string, name: string, isN
     useWritemap: false,
     mapAsync: false,
   } as Parameters<typeof openLibrary>[0])
-  const whenHeard = writeInTurn((root as unknown as { readonly env: Writer }).env)
+  const whenReported = serializeWrites((root as unknown as { readonly env: Writer }).env)
   const slots: Slot[] = []
   const reading: ReadMode = { isHeadWanted: false }
   for (let slot = 0; slot < SLOTS; slot++) {
@@ -64,9 +64,9 @@ export function openDatabases(world: World, directory: string, name: string, isN
     slots.push(root.openDB<Stored, Uint8Array>(options))
   }
   const chain = root.openDB<Uint8Array, Uint8Array>({ name: 'chain', ...BINARY, useVersions: true })
-  const sound: Databases['sound'] = (key, stored) => soundValue(world.checksum, key, stored, path)
+  const verify: Databases['verify'] = (key, stored) => verifyValue(world.checksum, key, stored, path)
   const sizes = { wholeBytes: undefined, inUseBytes: undefined }
-  return { name, path, root, slots, chain, transaction: changesOf(slots), reading, sound, whenHeard, sizes }
+  return { name, path, root, slots, chain, transaction: changesOf(slots), reading, verify, whenReported, sizes }
 }
 
 function changesOf(slots: readonly Slot[]): StoreTransaction {

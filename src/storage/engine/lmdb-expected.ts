@@ -14,7 +14,7 @@ import {
   OVERFLOW,
   overflowPagesAt,
   pagesOf,
-  PLACE_BYTES,
+  OVERFLOW_REF_BYTES,
   type Tree,
   TREE,
   treeAt,
@@ -39,7 +39,7 @@ export type LmdbCheckOptions = {
 
 /** Each value of `pairs` ends with a checksum of key and value, big-endian. */
 export const CHECKSUM_BYTES = 4
-const DEEPEST = 32
+const MAX_DEPTH = 32
 const FLAGS: { readonly [content in TreeContent]: number } = { free: 8, trees: 0, pairs: 0, chain: 0x100 }
 /** Masks out the environment flags, which LMDB stores with those of the free list's tree. */
 const FLAGS_OF_FREE = 0x20ff
@@ -65,7 +65,7 @@ export type Visit = {
   readonly low: Uint8Array
   readonly high: Uint8Array | undefined
 }
-export type Large = {
+export type OverflowValue = {
   readonly page: number
   readonly pages: number
   readonly sizeBytes: number
@@ -85,7 +85,7 @@ export type Check = LmdbCheckOptions & {
   readonly walkOf: Walk[]
   readonly leafAt: Uint32Array
   /** Overflow values, and for each page the 1-based index of the value that starts there. Avoids a sort. */
-  readonly large: Large[]
+  readonly large: OverflowValue[]
   readonly largeAt: Uint32Array
 }
 
@@ -107,24 +107,24 @@ export function beginCheck(options: LmdbCheckOptions): Check {
     large: [],
     largeAt: new Uint32Array(filePages),
   }
-  enter(check, 'free', meta.free, 0)
-  enter(check, 'trees', meta.main, 0)
+  enterTree(check, 'free', meta.free, 0)
+  enterTree(check, 'trees', meta.main, 0)
   return check
 }
 
-export function wrong(check: Check, page: number, expected: string): void {
+export function reportProblem(check: Check, page: number, expected: string): void {
   check.problem ??= { page, expected }
 }
 
 /** Marks pages as referenced by page `by`. Records a problem and returns false if out of range or already used. */
-function use(check: Check, page: number, pages: number, by: number, last: number): boolean {
+function markUsed(check: Check, page: number, pages: number, by: number, last: number): boolean {
   if (page < 2 || page + pages - 1 > last) {
-    wrong(check, by, `pages from 2 to ${last}, and names ${page}`)
+    reportProblem(check, by, `pages from 2 to ${last}, and names ${page}`)
     return false
   }
   for (let one = page; one < page + pages; one++) {
     if (check.used[one] !== 0) {
-      wrong(check, by, `pages that nothing else uses, and names ${one}`)
+      reportProblem(check, by, `pages that nothing else uses, and names ${one}`)
       return false
     }
     check.used[one] = 1
@@ -133,15 +133,15 @@ function use(check: Check, page: number, pages: number, by: number, last: number
 }
 
 /** Starts checking a tree referenced by page `by`. */
-export function enter(check: Check, content: TreeContent, tree: Tree, by: number): void {
+export function enterTree(check: Check, content: TreeContent, tree: Tree, by: number): void {
   const flags = content === 'free' ? tree.flags & FLAGS_OF_FREE : tree.flags
-  if (flags !== FLAGS[content]) return wrong(check, by, `a tree of ${content}, and has the flags ${tree.flags}`)
+  if (flags !== FLAGS[content]) return reportProblem(check, by, `a tree of ${content}, and has the flags ${tree.flags}`)
   const walk: Walk = { content, tree, branches: 0, leaves: 0, overflowPages: 0, entries: 0 }
   check.walks.push(walk)
   const { root, depth } = tree
   if (root === undefined) return undefined
-  if (depth < 1 || depth > DEEPEST) return wrong(check, by, `a tree with a depth, and says ${depth}`)
-  if (use(check, root, 1, by, check.filePages - 1))
+  if (depth < 1 || depth > MAX_DEPTH) return reportProblem(check, by, `a tree with a depth, and says ${depth}`)
+  if (markUsed(check, root, 1, by, check.filePages - 1))
     check.visits.push({ walk, page: root, depth, low: NO_KEY, high: undefined })
   return undefined
 }
@@ -151,15 +151,15 @@ function isSound(check: Check, view: DataView, at: number, page: number, kind: t
   const why =
     headProblem(view, at, page, kind, check.meta.transaction) ??
     (nodesFit(view, at, kind === LEAF) ? undefined : 'nodes within the page')
-  if (why !== undefined) wrong(check, page, why)
+  if (why !== undefined) reportProblem(check, page, why)
   return why === undefined
 }
 
-export function takeBranch(check: Check, { walk, page, depth, low, high }: Visit, { bytes, view }: Pages): void {
+export function checkBranch(check: Check, { walk, page, depth, low, high }: Visit, { bytes, view }: Pages): void {
   if (!isSound(check, view, 0, page, BRANCH)) return
   walk.branches++
   const count = countAt(view, 0)
-  if (count < 2 && walk.content !== 'free') return wrong(check, page, 'at least two branches')
+  if (count < 2 && walk.content !== 'free') return reportProblem(check, page, 'at least two branches')
   const order = orderOf(walk.content)
   const below: Visit[] = []
   let from = low
@@ -169,9 +169,9 @@ export function takeBranch(check: Check, { walk, page, depth, low, high }: Visit
     // The first branch has no key of its own.
     const key = i === 0 ? low : keyAt(bytes, view, node)
     if (i > 0 && (order(from, key) >= 0 || (high !== undefined && order(key, high) >= 0)))
-      return wrong(check, page, 'keys in order')
+      return reportProblem(check, page, 'keys in order')
     from = key
-    if (!use(check, child, 1, page, check.filePages - 1)) return undefined
+    if (!markUsed(check, child, 1, page, check.filePages - 1)) return undefined
     if (depth === 2 && walk.content === 'pairs') {
       check.leafAt[child] = check.separators.add(key) + 1
       check.walkOf.push(walk)
@@ -183,12 +183,12 @@ export function takeBranch(check: Check, { walk, page, depth, low, high }: Visit
   return undefined
 }
 
-export function takeLeaf(check: Check, visit: Omit<Visit, 'depth'>, pages: Pages, at: number): void {
+export function checkLeaf(check: Check, visit: Omit<Visit, 'depth'>, pages: Pages, at: number): void {
   const { walk, page, low, high } = visit
   const { bytes, view } = pages
   if (!isSound(check, view, at, page, LEAF)) return
   const count = countAt(view, at)
-  if (count === 0) return wrong(check, page, 'at least one pair')
+  if (count === 0) return reportProblem(check, page, 'at least one pair')
   walk.leaves++
   walk.entries += count
   const order = orderOf(walk.content)
@@ -197,15 +197,17 @@ export function takeLeaf(check: Check, visit: Omit<Visit, 'depth'>, pages: Pages
     const node = nodeAt(view, at, i)
     const key = keyAt(bytes, view, node)
     const compared = order(before, key)
-    if (compared > 0 || (compared === 0 && i > 0) || key.length === 0) return wrong(check, page, 'keys in order')
+    if (compared > 0 || (compared === 0 && i > 0) || key.length === 0)
+      return reportProblem(check, page, 'keys in order')
     before = key
-    takeNode(check, visit, pages, node, key)
+    checkNode(check, visit, pages, node, key)
   }
-  if (high !== undefined && order(before, high) >= 0) return wrong(check, page, 'keys before those of the next page')
+  if (high !== undefined && order(before, high) >= 0)
+    return reportProblem(check, page, 'keys before those of the next page')
   return undefined
 }
 
-function takeNode(
+function checkNode(
   check: Check,
   { walk, page }: Pick<Visit, 'walk' | 'page'>,
   { bytes, view }: Pages,
@@ -217,11 +219,11 @@ function takeNode(
   const flags = view.getUint16(node + 4, true)
   const valueAt = node + NODE_BYTES + key.length
   if (flags === BIG && (content === 'pairs' || content === 'free')) {
-    const [first, pages] = [u64(view, valueAt), u64(view, valueAt + PLACE_BYTES - 8)]
+    const [first, pages] = [u64(view, valueAt), u64(view, valueAt + OVERFLOW_REF_BYTES - 8)]
     // There may be more pages than needed, if a small value has replaced a larger one.
     if (pages < pagesOf(sizeBytes))
-      return wrong(check, page, `${pagesOf(sizeBytes)} pages for a value, and says ${pages}`)
-    if (!use(check, first, pages, page, check.filePages - 1)) return undefined
+      return reportProblem(check, page, `${pagesOf(sizeBytes)} pages for a value, and says ${pages}`)
+    if (!markUsed(check, first, pages, page, check.filePages - 1)) return undefined
     walk.overflowPages += pages
     check.largeAt[first] = check.large.push({
       page: first,
@@ -232,26 +234,26 @@ function takeNode(
     return undefined
   }
   if (flags !== (content === 'trees' ? TREE : 0))
-    return wrong(check, page, `values of ${content}, and has the flags ${flags}`)
+    return reportProblem(check, page, `values of ${content}, and has the flags ${flags}`)
   switch (content) {
     case 'pairs': {
       const sumAt = valueAt + sizeBytes - CHECKSUM_BYTES
       const isWhole =
         sizeBytes >= CHECKSUM_BYTES &&
         check.checksum(bytes.subarray(node + NODE_BYTES, sumAt)) === view.getUint32(sumAt)
-      return isWhole ? undefined : wrong(check, page, 'values that fit their checksums')
+      return isWhole ? undefined : reportProblem(check, page, 'values that fit their checksums')
     }
     case 'free':
-      return takeFree(check, page, view, valueAt, sizeBytes)
+      return checkFreeList(check, page, view, valueAt, sizeBytes)
     case 'trees':
-      return takeTree(check, page, key, treeAt(view, valueAt, sizeBytes))
+      return checkTreeRecord(check, page, key, treeAt(view, valueAt, sizeBytes))
     case 'chain': {
       const isNumber =
         key.length === 1 &&
         key[0] === 1 &&
         sizeBytes === CHAIN_VALUE_BYTES &&
         Number.isSafeInteger(view.getFloat64(valueAt, true))
-      return isNumber ? undefined : wrong(check, page, 'the number of the last commit')
+      return isNumber ? undefined : reportProblem(check, page, 'the number of the last commit')
     }
     default:
       return content satisfies never
@@ -259,48 +261,49 @@ function takeNode(
 }
 
 /** Checks a record of LMDB's main database. Its key is a tree's name plus a zero byte. */
-function takeTree(check: Check, page: number, key: Uint8Array, tree: Tree | undefined): void {
+function checkTreeRecord(check: Check, page: number, key: Uint8Array, tree: Tree | undefined): void {
   const name = String.fromCharCode(...key.subarray(0, -1))
   const content = check.trees.get(name)
   if (content === undefined || key.at(-1) !== 0 || tree === undefined)
-    return wrong(check, page, `records of the engine's trees, and has one of "${name}"`)
-  return enter(check, content, tree, page)
+    return reportProblem(check, page, `records of the engine's trees, and has one of "${name}"`)
+  return enterTree(check, content, tree, page)
 }
 
 /**
  * Checks a list of free pages: a count, then numbers. A positive number is a free page. A negative one is the length
  * of a run of pages, whose first page follows. Zeros have no meaning.
  */
-function takeFree(check: Check, page: number, view: DataView, from: number, sizeBytes: number): void {
+function checkFreeList(check: Check, page: number, view: DataView, from: number, sizeBytes: number): void {
   const count = sizeBytes < 8 ? Number.POSITIVE_INFINITY : u64(view, from)
-  if ((count + 1) * 8 > sizeBytes) return wrong(check, page, 'a list of free pages that ends')
+  if ((count + 1) * 8 > sizeBytes) return reportProblem(check, page, 'a list of free pages that ends')
   const end = from + (count + 1) * 8
   for (let at = from + 8; at < end; at += 8) {
     const entry = view.getUint32(at, true) + view.getInt32(at + 4, true) * 2 ** 32
     if (entry === 0) continue
     if (entry < 0) at += 8
-    if (at >= end) return wrong(check, page, 'a list of free pages that ends')
-    if (!use(check, entry < 0 ? u64(view, at) : entry, Math.max(1, -entry), page, check.meta.lastPage)) return undefined
+    if (at >= end) return reportProblem(check, page, 'a list of free pages that ends')
+    if (!markUsed(check, entry < 0 ? u64(view, at) : entry, Math.max(1, -entry), page, check.meta.lastPage))
+      return undefined
   }
   return undefined
 }
 
-export function takeLarge(
+export function checkOverflow(
   check: Check,
-  { page, pages, sizeBytes, seed }: Large,
+  { page, pages, sizeBytes, seed }: OverflowValue,
   { bytes, view }: Pages,
   at: number,
 ): void {
   const why = headProblem(view, at, page, OVERFLOW, check.meta.transaction)
-  if (why !== undefined) return wrong(check, page, why)
+  if (why !== undefined) return reportProblem(check, page, why)
   // LMDB trusts this page count when it frees the value.
   if (overflowPagesAt(view, at) !== pages)
-    return wrong(check, page, `${pages} pages, and says ${overflowPagesAt(view, at)}`)
+    return reportProblem(check, page, `${pages} pages, and says ${overflowPagesAt(view, at)}`)
   const from = at + HEADER_BYTES
-  if (seed === undefined) return takeFree(check, page, view, from, sizeBytes)
+  if (seed === undefined) return checkFreeList(check, page, view, from, sizeBytes)
   const sumAt = from + sizeBytes - CHECKSUM_BYTES
   if (check.checksum(bytes.subarray(from, sumAt), seed) !== view.getUint32(sumAt))
-    return wrong(check, page, 'a value that fits its checksum')
+    return reportProblem(check, page, 'a value that fits its checksum')
   return undefined
 }
 

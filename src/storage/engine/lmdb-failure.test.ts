@@ -3,16 +3,16 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createSimulation } from '../../lab/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
-import { causeOf, explain } from './lmdb-failure.ts'
-import type { WhenHeard } from './lmdb-writer.ts'
+import { causeOf, classifyFailure } from './lmdb-failure.ts'
+import type { WhenReported } from './lmdb-writer.ts'
 
 test('a commit failure without a cause counts as an I/O error, which is fatal unless the disk is full', async () => {
   const simulation = createSimulation({ seed: 'cause', yieldMacrotask })
   const { world, disk } = simulation.process('server')
-  const codeOf = (commitError: Promise<never>, whenHeard: WhenHeard = (then) => then()): Promise<string> =>
+  const codeOf = (commitError: Promise<never>, whenReported: WhenReported = (then) => then()): Promise<string> =>
     new Promise((resolve) => {
-      causeOf(world, Object.assign(new Error('Commit failed'), { commitError }), whenHeard, (cause) =>
-        explain(world, 'data', cause, ({ code }) => resolve(code)),
+      causeOf(world, Object.assign(new Error('Commit failed'), { commitError }), whenReported, (cause) =>
+        classifyFailure(world, 'data', cause, ({ code }) => resolve(code)),
       )
     })
   const never = new Promise<never>(() => undefined)

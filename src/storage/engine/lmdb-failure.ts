@@ -2,7 +2,7 @@
 import type { Failure, Result } from '../../platform/base/index.ts'
 import { failure, messageOf } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import type { WhenHeard } from './lmdb-writer.ts'
+import type { WhenReported } from './lmdb-writer.ts'
 
 const SHORT_WRITE = /EIO|Input\/output error/i
 const PROBE_FILE = 'space.probe'
@@ -10,7 +10,7 @@ const PROBE_PART: Uint8Array = new Uint8Array(256 * 1024)
 const PROBE_PARTS = 32
 const FULL = /MDB_MAP_FULL|ENOSPC|EDQUOT|No space left|quota exceeded/i
 /** Stands in for a missing LMDB error. Treated like a short write, so a free-space probe decides. */
-const UNTOLD = new Error('Input/output error, of which the library said no more')
+const UNKNOWN_IO_ERROR = new Error('Input/output error, of which the library said no more')
 
 /**
  * Finds the cause of a rejected commit. For some errors lmdb never settles `commitError`, so stop waiting once it has
@@ -19,24 +19,24 @@ const UNTOLD = new Error('Input/output error, of which the library said no more'
 export function causeOf(
   world: Pick<World, 'endOfTurn'>,
   error: unknown,
-  whenHeard: WhenHeard,
+  whenReported: WhenReported,
   then: (cause: unknown) => void,
 ): void {
   const cause = (error as { readonly commitError?: Promise<never> }).commitError
   if (cause === undefined) return then(error)
-  let isTold = false
-  const tell = (why: unknown): void => {
-    if (isTold) return
-    isTold = true
+  let isReported = false
+  const report = (why: unknown): void => {
+    if (isReported) return
+    isReported = true
     then(why)
   }
-  cause.then(tell, tell)
-  whenHeard(() => world.endOfTurn(() => tell(UNTOLD)))
+  cause.then(report, report)
+  whenReported(() => world.endOfTurn(() => report(UNKNOWN_IO_ERROR)))
 }
 
 /** Classifies a commit error. LMDB reports a short write as EIO even on a full disk, so probe for free space. */
-export function explain(world: World, directory: string, cause: unknown, then: (why: Failure) => void): void {
-  const why = problem(cause)
+export function classifyFailure(world: World, directory: string, cause: unknown, then: (why: Failure) => void): void {
+  const why = commitFailure(cause)
   if (why.code === 'disk-full' || !SHORT_WRITE.test(why.message)) return then(why)
   probeSpace(world, directory, (full) => then(full ?? why))
 }
@@ -58,7 +58,7 @@ export function probeSpace(world: World, directory: string, then: (full: Failure
   })
 }
 
-export function problem(error: unknown): Failure {
+export function commitFailure(error: unknown): Failure {
   const message = messageOf(error)
   return failure(FULL.test(message) ? 'disk-full' : 'disk-failed', `the engine cannot commit: ${message}`)
 }

@@ -70,9 +70,9 @@ export function removeOthers(
 }
 
 /** Concurrent reads, so that I/O overlaps with checking. */
-const READS = 2
+const MAX_CONCURRENT_READS = 2
 /** Trailing free pages may never have been written, so the last page may lie this far past the end of the file. */
-const MOST_UNWRITTEN_PAGES = 1 << 20
+const MAX_UNWRITTEN_PAGES = 1 << 20
 
 /**
  * Verifies, over many turns, that the file is safe for LMDB to open. Above `wholeBytes` only the meta pages are
@@ -128,7 +128,7 @@ function newestMeta(head: Uint8Array, filePages: number, path: string): Result<M
   if ((!isOther && Math.abs(even.transaction - odd.transaction) !== 1) || newest.transaction % 2 !== page)
     return damaged(path, { page, expected: 'two transactions that follow each other' })
   const { lastPage } = newest
-  if (lastPage < 1 || lastPage >= filePages + MOST_UNWRITTEN_PAGES)
+  if (lastPage < 1 || lastPage >= filePages + MAX_UNWRITTEN_PAGES)
     return damaged(path, { page, expected: `a last page within the file, and says ${lastPage}` })
   return ok(newest)
 }
@@ -138,22 +138,22 @@ function isUnwritten({ transaction, main }: Meta): boolean {
 }
 
 function readAll(file: DiskFile, check: LmdbCheck, done: (result: Result<void>) => void): void {
-  let underWay = 0
+  let inFlight = 0
   let failed: Failure | undefined
-  const mayRead = (): boolean => underWay < READS && failed === undefined
+  const mayRead = (): boolean => inFlight < MAX_CONCURRENT_READS && failed === undefined
   const pump = (): void => {
     while (mayRead()) {
       const reading = check.next()
       if (reading === undefined) break
-      underWay++
+      inFlight++
       file.read(reading.page * PAGE_BYTES, reading.pages * PAGE_BYTES, (read) => {
-        underWay--
+        inFlight--
         if (read.ok) reading.take(read.value)
         else failed = read.error
         pump()
       })
     }
-    if (underWay > 0) return
+    if (inFlight > 0) return
     if (failed !== undefined) done(err(failed))
     else done(check.problem === undefined ? ok() : damaged(file.path, check.problem))
   }

@@ -73,7 +73,7 @@ export function recordOf({ flags, depth, branches, leaves, overflowPages, entrie
 /** The largest value that fits in one overflow page. */
 export const FULL_PAGE: number = PAGE_BYTES - HEAD
 
-export function soundPlan(): Plan {
+export function validPlan(): Plan {
   const one = { flags: 0, depth: 1, branches: 0, leaves: 1, overflowPages: 0, entries: 1 }
   const pages = new Map<number, Page>([
     [3, leaf(chain())],

@@ -14,7 +14,7 @@ export const PAGE_BYTES = 4096
 export const HEADER_BYTES = 24
 export const NODE_BYTES = 8
 /** Size of a leaf's reference to overflow pages. */
-export const PLACE_BYTES = 24
+export const OVERFLOW_REF_BYTES = 24
 
 export const BRANCH = 1
 export const LEAF = 2
@@ -133,7 +133,7 @@ export function nodesFit(view: DataView, at: number, isLeaf: boolean): boolean {
     if (start < upper || start % 2 !== 0 || start + NODE_BYTES > room) return false
     const node = at + HEADER_BYTES + start
     let sizeBytes = NODE_BYTES + view.getUint16(node + 6, true)
-    if (isLeaf) sizeBytes += view.getUint16(node + 4, true) === BIG ? PLACE_BYTES : view.getUint32(node, true)
+    if (isLeaf) sizeBytes += view.getUint16(node + 4, true) === BIG ? OVERFLOW_REF_BYTES : view.getUint32(node, true)
     if (start + sizeBytes > room) return false
     filled += sizeBytes + (sizeBytes % 2)
   }

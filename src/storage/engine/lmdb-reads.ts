@@ -21,7 +21,7 @@ function rangeOf(
   }
 }
 
-export function readRun({ slots, sound }: Databases, slot: number, run: Run, pinned?: Transaction): Pair[] {
+export function readRun({ slots, verify }: Databases, slot: number, run: Run, pinned?: Transaction): Pair[] {
   const from = slots[slot] as Slot
   const pairs: Pair[] = []
   if (run.reverse && run.start.length === 0) return pairs
@@ -33,7 +33,7 @@ export function readRun({ slots, sound }: Databases, slot: number, run: Run, pin
   const { maxBytes = Number.POSITIVE_INFINITY } = run
   let sizeBytes = 0
   for (const { key, value: stored } of from.getRange(range)) {
-    const value = sound(key, stored)
+    const value = verify(key, stored)
     pairs.push({ key, value })
     sizeBytes += value.length
     if (sizeBytes >= maxBytes) break

@@ -12,7 +12,7 @@ import { openNodeWorld } from '../../platform/world/node/index.ts'
 import { TREES } from './lmdb-databases.ts'
 import { verdictOn } from './lmdb-image.testkit.ts'
 import { HEADER_BYTES, OVERFLOW, PAGE_BYTES } from './lmdb-pages.ts'
-import { writeInTurn } from './lmdb-writer.ts'
+import { serializeWrites } from './lmdb-writer.ts'
 import { openLmdbStore } from './lmdb.ts'
 import { FIRST_DATA_SLOT, type Store } from './store.ts'
 import { HEAD_BYTES } from './types.ts'
@@ -149,7 +149,7 @@ test('lmdb writes one transaction at a time, even if one starts from another’s
       assert.equal(running.length, 1, `${address} runs beside another one`)
     },
   }
-  const whenHeard = writeInTurn(writer)
+  const whenReported = serializeWrites(writer)
   const heard: string[] = []
   const end = (): unknown => running.shift()?.(0)
   writer.startWriting(1, () => {
@@ -157,9 +157,9 @@ test('lmdb writes one transaction at a time, even if one starts from another’s
     writer.startWriting(3, () => heard.push('3'))
   })
   writer.startWriting(2, () => heard.push('2'))
-  whenHeard(() => heard.push('told of 1'))
+  whenReported(() => heard.push('told of 1'))
   for (let i = 0; i < 3; i++) end()
-  whenHeard(() => heard.push('nothing runs'))
+  whenReported(() => heard.push('nothing runs'))
   assert.deepEqual(
     [begun, heard],
     [
@@ -177,12 +177,12 @@ test('startup detects nearly every corrupt key or value byte, anywhere in the fi
   await told<void>((done) => store.compact(done))
   await told<void>((done) => store.close(done))
   const name = readdirSync(directory).find((one) => one.startsWith('data-') && one.endsWith('.mdb'))
-  const sound = new Uint8Array(readFileSync(join(directory, name ?? '')))
-  const isSound = (): boolean => verdictOn(sound, { trees: TREES, checksum: world.checksum }) === 'sound'
+  const verify = new Uint8Array(readFileSync(join(directory, name ?? '')))
+  const isSound = (): boolean => verdictOn(verify, { trees: TREES, checksum: world.checksum }) === 'sound'
   assert.ok(isSound())
-  const view = new DataView(sound.buffer)
+  const view = new DataView(verify.buffer)
   const kinds = new Map<number, { noticed: number; passed: number }>()
-  for (let page = 2; page < sound.length / PAGE_BYTES; page++) {
+  for (let page = 2; page < verify.length / PAGE_BYTES; page++) {
     const at = page * PAGE_BYTES
     if (view.getUint32(at, true) !== page) continue
     const kind = view.getUint16(at + 18, true)
@@ -192,10 +192,10 @@ test('startup detects nearly every corrupt key or value byte, anywhere in the fi
     kinds.set(kind, counts)
     for (const part of [0, 0.3, 0.7, 0.95]) {
       const place = at + from + Math.floor(part * (PAGE_BYTES - from))
-      sound[place] = (sound[place] as number) ^ 0x41
+      verify[place] = (verify[place] as number) ^ 0x41
       if (isSound()) counts.passed++
       else counts.noticed++
-      sound[place] = sound[place] ^ 0x41
+      verify[place] = verify[place] ^ 0x41
     }
   }
   assert.deepEqual(

@@ -12,14 +12,14 @@ export type ReadMode = { isHeadWanted: boolean }
 
 type Checksum = World['checksum']
 /** Returns the value of a stored pair after checking its checksum. */
-export type Sound = (key: Uint8Array, stored: Stored) => Uint8Array
+export type VerifyValue = (key: Uint8Array, stored: Stored) => Uint8Array
 /** A value and its stored checksum, which is undefined if the bytes are too few for one. */
 export type Stored = { readonly value: Uint8Array; readonly sum: number | undefined }
 
 /** Verifies a value's checksum. On a mismatch the server stops rather than serve corrupt data. */
-export function soundValue(checksum: Checksum, key: Uint8Array, { value, sum }: Stored, path: string): Uint8Array {
-  const isSound = checksum(value, checksum(key)) === sum
-  invariant(isSound, 'engine-value-sound', () => `${path} has changed on the disk: replace this member`)
+export function verifyValue(checksum: Checksum, key: Uint8Array, { value, sum }: Stored, path: string): Uint8Array {
+  const isIntact = checksum(value, checksum(key)) === sum
+  invariant(isIntact, 'engine-value-sound', () => `${path} has changed on the disk: replace this member`)
   return value
 }
 
@@ -27,7 +27,7 @@ export function soundValue(checksum: Checksum, key: Uint8Array, { value, sum }: 
  * Copies a value out of LMDB's buffer, without its checksum. A subarray of a full copy would be slower: V8 would have
  * to move the small array off-heap.
  */
-export function taken(bytes: Uint8Array, sizeBytes: number): Stored {
+export function copyStored(bytes: Uint8Array, sizeBytes: number): Stored {
   const end = sizeBytes - CHECKSUM_BYTES
   const value = Uint8Array.prototype.slice.call(bytes, 0, Math.max(0, end))
   return { value, sum: end < 0 ? undefined : readU32(bytes, end) }
@@ -73,7 +73,7 @@ export function arenaEncoder(
       arena.end = at
       return arena
     },
-    decode: (bytes, sizeBytes) => (reading.isHeadWanted ? headOf(bytes, sizeBytes) : taken(bytes, sizeBytes)),
+    decode: (bytes, sizeBytes) => (reading.isHeadWanted ? headOf(bytes, sizeBytes) : copyStored(bytes, sizeBytes)),
   }
 }
 

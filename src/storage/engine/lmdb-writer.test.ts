@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { setImmediate as immediate } from 'node:timers/promises'
 import { open } from 'lmdb'
-import { type Writer, writeInTurn } from './lmdb-writer.ts'
+import { type Writer, serializeWrites } from './lmdb-writer.ts'
 
 /** Delays the moment at which the library learns how a transaction has ended. */
 class Held {
@@ -43,7 +43,7 @@ test('an lmdb transaction starts only after the previous result was handled', as
   const root = open<number, string>(options)
   const { env } = root as unknown as { env: Writer }
   const held = new Held(env)
-  writeInTurn(env)
+  serializeWrites(env)
   try {
     const ended = held.next()
     const first = root.put('a', 1)

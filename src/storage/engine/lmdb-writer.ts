@@ -8,26 +8,26 @@
 
 /** The method that the library calls to write a transaction. It is not part of its published types. */
 export type Writer = {
-  /** `told` receives 0 or an error number. */
-  startWriting(address: number, told: (status: number) => unknown): void
+  /** `onStatus` receives 0 or an error number. */
+  startWriting(address: number, onStatus: (status: number) => unknown): void
 }
 
 /** Calls back, possibly synchronously, once lmdb has handled the results of all finished transactions. */
-export type WhenHeard = (then: () => void) => void
+export type WhenReported = (then: () => void) => void
 
-export function writeInTurn(writer: Writer): WhenHeard {
+export function serializeWrites(writer: Writer): WhenReported {
   const begin = writer.startWriting.bind(writer)
   const waiting: (() => void)[] = []
   let listening: (() => void)[] = []
   let isWriting = false
-  const start = (address: number, told: (status: number) => unknown): void => {
+  const start = (address: number, onStatus: (status: number) => unknown): void => {
     isWriting = true
     begin(address, (status) => {
-      told(status)
+      onStatus(status)
       isWriting = false
-      const heard = listening
+      const callbacks = listening
       listening = []
-      for (const then of heard) then()
+      for (const then of callbacks) then()
       waiting.shift()?.()
     })
   }

@@ -15,14 +15,14 @@ import type { Transaction } from 'lmdb'
 import type { Result } from '../../platform/base/index.ts'
 import { err, failure, invariant, ok } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import { commit, commitsInto, holdBack, letIn } from './lmdb-commits.ts'
+import { commit, commitsInto, pauseCommits, resumeCommits } from './lmdb-commits.ts'
 import { copyFile } from './lmdb-copy.ts'
 import { CHAIN_KEY, CHAIN_START, type Databases, LOCK, openDatabases, SLOTS, TREES } from './lmdb-databases.ts'
-import { problem } from './lmdb-failure.ts'
+import { commitFailure } from './lmdb-failure.ts'
 import { checkFile, currentFile, FILE, NEW_FILE, removeOthers } from './lmdb-file.ts'
 import { PAGE_BYTES } from './lmdb-pages.ts'
 import { EVERYTHING, readHeads, readRun } from './lmdb-reads.ts'
-import { taken } from './lmdb-values.ts'
+import { copyStored } from './lmdb-values.ts'
 import { META_SLOT, type Store, type StoreView } from './store.ts'
 
 /** The longest key that lmdb accepts with pages of 4096 bytes. */
@@ -32,7 +32,7 @@ const MAX_NEW_FILE_BYTES = 16 * 1024 * 1024
 /**
  * Files up to this size are fully verified on every start (about 400 MB/s), larger ones only after an unclean shutdown.
  */
-const CHEAP_BYTES = 2 ** 31
+const MAX_ALWAYS_VERIFIED_BYTES = 2 ** 31
 
 /** lmdb methods missing from its published types. */
 type Untyped = {
@@ -56,13 +56,19 @@ export function openLmdbStore(world: World, directory: string, done: (result: Re
       if (!current.ok) return done(current)
       const name = current.value
       const path = `${directory}/${name}`
-      const endedWell = !names.includes(`${name}${LOCK}`)
-      checkFile(world, path, TREES, endedWell ? CHEAP_BYTES : Number.POSITIVE_INFINITY, (checked) => {
-        if (!checked.ok) return done(checked)
-        removeOthers(world, directory, names, name, () => {
-          done(openFile(world, directory, name))
-        })
-      })
+      const wasCleanShutdown = !names.includes(`${name}${LOCK}`)
+      checkFile(
+        world,
+        path,
+        TREES,
+        wasCleanShutdown ? MAX_ALWAYS_VERIFIED_BYTES : Number.POSITIVE_INFINITY,
+        (checked) => {
+          if (!checked.ok) return done(checked)
+          removeOthers(world, directory, names, name, () => {
+            done(openFile(world, directory, name))
+          })
+        },
+      )
     })
   disk.makeDirectory(directory, (made) => {
     if (!made.ok) return done(made)
@@ -130,9 +136,9 @@ function storeOver(world: World, directory: string, databases: Databases): Store
     slots: SLOTS,
     get(slot, key, view) {
       const pin = view && views.get(view)
-      const { slots, sound } = pin?.of ?? commits.live
+      const { slots, verify } = pin?.of ?? commits.live
       const read = (slots[slot] as unknown as Untyped).getBinaryFast(key, pin && { transaction: pin.pinned })
-      return read && sound(key, taken(read, read.length))
+      return read && verify(key, copyStored(read, read.length))
     },
     read(slot, from, options, view) {
       const { reverse, limit, until, keysOnly = false, headsOnly = false } = options
@@ -171,11 +177,11 @@ function storeOver(world: World, directory: string, databases: Databases): Store
       isCompacting = true
       const end = (result: Result<void>): void => {
         isCompacting = false
-        letIn(commits)
+        resumeCommits(commits)
         done(result)
         closeWanted?.()
       }
-      return holdBack(commits, () => {
+      return pauseCommits(commits, () => {
         // On a full disk there is no space for a copy, and pending commits take priority.
         if (commits.wasFull)
           return end(err(failure('disk-full', 'the disk is full: the engine cannot make a copy of itself')))
@@ -196,7 +202,7 @@ function storeOver(world: World, directory: string, databases: Databases): Store
         const unlock = (): void => world.disk.remove(`${path}${LOCK}`, () => done(ok()))
         root.close().then(
           () => world.endOfTurn(unlock),
-          (error: unknown) => world.endOfTurn(() => done(err(problem(error)))),
+          (error: unknown) => world.endOfTurn(() => done(err(commitFailure(error)))),
         )
       }
       if (isCompacting) closeWanted = end

@@ -116,8 +116,8 @@ function engineOver(memory: Memory): Engine {
       invariant(to >= (applied.get(group) ?? 0), 'applied-never-back', () => `group ${group}: ${to}`)
       applied.set(group, to)
       memory.freshBytes += bytes
-      planCheckpoint(memory)
-      relieve(memory)
+      scheduleCheckpoint(memory)
+      updatePressure(memory)
     },
     appliedIndex: (group) => applied.get(group) ?? logIndex(0),
     durableIndex: (group) => memory.durable.get(group) ?? logIndex(0),
@@ -125,7 +125,7 @@ function engineOver(memory: Memory): Engine {
       return memory.underPressure
     },
     checkpoint: (done) => checkpoint(memory, done),
-    openSnapshot: (most = MAX_SNAPSHOTS) => openSnapshot(memory, most),
+    openSnapshot: (max = MAX_SNAPSHOTS) => openSnapshot(memory, max),
     openRestore(group, start, end) {
       let staged = new OrderedMap<Uint8Array>()
       return {
@@ -169,8 +169,8 @@ function engineOver(memory: Memory): Engine {
   }
 }
 
-function openSnapshot(memory: Memory, most: number): Result<EngineSnapshot> {
-  if (memory.snapshots >= most)
+function openSnapshot(memory: Memory, max: number): Result<EngineSnapshot> {
+  if (memory.snapshots >= max)
     return err(failure('too-many-requests', `${memory.snapshots} snapshots are open, the limit is ${MAX_SNAPSHOTS}`))
   memory.snapshots++
   const frozen = memory.content.map.snapshot()
@@ -187,14 +187,14 @@ function openSnapshot(memory: Memory, most: number): Result<EngineSnapshot> {
 }
 
 /** Schedules a checkpoint after `checkpointDelayMs`, however small the changes. */
-function planCheckpoint(memory: Memory): void {
+function scheduleCheckpoint(memory: Memory): void {
   const { world, options, timer, isRunning, isClosed } = memory
   if (timer !== undefined || isRunning || isClosed) return
   memory.timer = world.clock.setTimer(options.checkpointDelayMs, () => checkpoint(memory))
 }
 
 /** Updates backpressure, and starts a checkpoint once enough has changed. */
-function relieve(memory: Memory): void {
+function updatePressure(memory: Memory): void {
   const { options } = memory
   const underPressure = memory.freshBytes + memory.frozenBytes > options.maxOverlayBytes
   if (underPressure !== memory.underPressure) {
@@ -239,19 +239,19 @@ function checkpoint(memory: Memory, done?: (result: Result<void>) => void): void
         world.diagnostics.log('error', 'checkpoint-failed', { code, message })
       }
       memory.frozenBytes = 0
-      for (const tell of waiting) tell(result)
+      for (const callback of waiting) callback(result)
       if (result.ok) options.onDurable()
-      if (!memory.isClosed) goOn(memory)
+      if (!memory.isClosed) proceed(memory)
     })
   })
 }
 
 /** Starts or schedules the next checkpoint after one completes. */
-function goOn(memory: Memory): void {
-  relieve(memory)
+function proceed(memory: Memory): void {
+  updatePressure(memory)
   const { waiting, unswapped, hasFailed, freshBytes } = memory
   if (waiting.length > 0 || (unswapped.length > 0 && !hasFailed)) checkpoint(memory)
-  else if (freshBytes > 0 || unswapped.length > 0) planCheckpoint(memory)
+  else if (freshBytes > 0 || unswapped.length > 0) scheduleCheckpoint(memory)
 }
 
 function swapInto({ map, applied }: Content, { group, index, start, end, pairs }: Swap): void {

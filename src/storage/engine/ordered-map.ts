@@ -9,7 +9,7 @@ const LEAF_SIZE = 128
 /** The epoch of a leaf shared by several maps. It matches no map, which forces a copy on write. */
 const SHARED = -1
 /** The number of cached search positions, and the key byte that selects one. */
-const PLACES = 16
+const CACHED_POSITIONS = 16
 const REGION_BYTE = 3
 /** Slots to scan past a cached position before falling back to a full search. */
 const NEAR_SLOTS = 3
@@ -38,8 +38,8 @@ export class OrderedMap<V> implements MapReader<V> {
    * The last search position per key region. Writes read a key before changing it and mostly append, so most searches
    * take two comparisons instead of a dozen.
    */
-  private readonly nearLeaves: (Leaf<V> | undefined)[] = Array.from({ length: PLACES }, () => undefined)
-  private readonly nearSlots: number[] = Array.from({ length: PLACES }, () => 0)
+  private readonly nearLeaves: (Leaf<V> | undefined)[] = Array.from({ length: CACHED_POSITIONS }, () => undefined)
+  private readonly nearSlots: number[] = Array.from({ length: CACHED_POSITIONS }, () => 0)
 
   constructor() {
     this.leaves = [{ keys: [], values: [], epoch: 0 }]
@@ -119,8 +119,8 @@ export class OrderedMap<V> implements MapReader<V> {
     if (leaf.keys.length <= LEAF_SIZE) return
     const at = this.leafFor(key)
     // Keys are often inserted in order, so split the last leaf at its end instead of in half.
-    const cut = at === this.leaves.length - 1 && slot === leaf.keys.length - 1 ? LEAF_SIZE - 1 : LEAF_SIZE >> 1
-    const right = { keys: leaf.keys.splice(cut), values: leaf.values.splice(cut), epoch: this.epoch }
+    const splitAt = at === this.leaves.length - 1 && slot === leaf.keys.length - 1 ? LEAF_SIZE - 1 : LEAF_SIZE >> 1
+    const right = { keys: leaf.keys.splice(splitAt), values: leaf.values.splice(splitAt), epoch: this.epoch }
     this.leaves.splice(at + 1, 0, right)
   }
 
@@ -206,7 +206,7 @@ export class OrderedMap<V> implements MapReader<V> {
  * speed.
  */
 function regionOf(key: Uint8Array): number {
-  return (key.length + (key[REGION_BYTE] ?? 0)) % PLACES
+  return (key.length + (key[REGION_BYTE] ?? 0)) % CACHED_POSITIONS
 }
 
 /** Scans for a key's slot near slot `from`. Returns undefined if it is far away or may be in another leaf. */

@@ -29,13 +29,13 @@ function readAfter(write: (transaction: StoreTransaction) => void): string {
   return 'ok'
 }
 
-function sound(transaction: StoreTransaction): void {
+function verify(transaction: StoreTransaction): void {
   putRoutes(transaction, ROUTES)
   putIndex(transaction, groupId(7), logIndex(12))
 }
 
 test('metadata records round-trip, and each corrupt one is named', () => {
-  assert.equal(readAfter(sound), 'ok')
+  assert.equal(readAfter(verify), 'ok')
   const number = (value: number): Uint8Array => new Uint8Array(new Float64Array([value]).buffer).reverse()
   const cases: readonly (readonly [key: readonly number[], value: Uint8Array, expected: RegExp])[] = [
     [[1], Uint8Array.of(2), /^data-newer: data has format 2/],
@@ -55,7 +55,7 @@ test('metadata records round-trip, and each corrupt one is named', () => {
   for (const [key, value, expected] of cases)
     assert.match(
       readAfter((transaction) => {
-        sound(transaction)
+        verify(transaction)
         transaction.put(META_SLOT, Uint8Array.from(key), value)
       }),
       expected,

@@ -11,7 +11,7 @@ const ROUTES_KEY: Uint8Array = Uint8Array.of(2)
 const INDEX_KIND = 3
 const INDEX_KEY_BYTES = 5
 const INDEX_BYTES = 8
-const MOST_GROUPS = 1_000_000
+const MAX_GROUPS = 1_000_000
 
 export type Records = { readonly applied: Map<GroupId, LogIndex>; readonly routes: Routes }
 
@@ -27,7 +27,7 @@ export function readRecords(store: Store, path: string): Result<Records> {
   const beyond = [...routes.routes, ...routes.garbage].some(({ slot }) => slot < FIRST_DATA_SLOT || slot >= store.slots)
   if (beyond) return damaged('its record of routes names a slot that does not exist')
   const applied = new Map<GroupId, LogIndex>()
-  const options = { reverse: false, exclusive: false, limit: MOST_GROUPS }
+  const options = { reverse: false, exclusive: false, limit: MAX_GROUPS }
   for (const { key, value } of store.read(META_SLOT, Uint8Array.of(INDEX_KIND), options)) {
     if (key[0] !== INDEX_KIND) break
     const index = value.length === INDEX_BYTES ? viewOf(value).getFloat64(0) : -1

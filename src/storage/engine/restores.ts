@@ -8,11 +8,11 @@ import { compareBytes, err, invariant, ok } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { type Cleaner, createCleaner } from './cleaner.ts'
 import type { Committer } from './committer.ts'
-import { eraseInterval } from './erasure.ts'
+import { eraseRange } from './erasure.ts'
 import { putIndex } from './records.ts'
 import { createRouteChanges, type RouteChanges } from './route-changes.ts'
 import { reroute, type Routes } from './routes.ts'
-import { abandon, beginStaging, flushChunk, onRoom, stage, type Staging } from './staging.ts'
+import { abandon, beginStaging, flushChunk, whenWritable, stage, type Staging } from './staging.ts'
 import type { Store } from './store.ts'
 import type { EngineRestore } from './types.ts'
 
@@ -41,7 +41,7 @@ type State = {
   readonly hooks: RestoreHooks
   readonly swapping: Set<GroupId>
   /** Groups to erase once their restore completes. */
-  readonly doomed: Map<GroupId, () => void>
+  readonly pendingErases: Map<GroupId, () => void>
 }
 
 export function createRestores(
@@ -53,7 +53,16 @@ export function createRestores(
 ): Restores {
   const changes = createRouteChanges(committer, first)
   const cleaner = createCleaner(store, committer, changes)
-  const state: State = { world, store, committer, changes, cleaner, hooks, swapping: new Set(), doomed: new Map() }
+  const state: State = {
+    world,
+    store,
+    committer,
+    changes,
+    cleaner,
+    hooks,
+    swapping: new Set(),
+    pendingErases: new Map(),
+  }
   return {
     get routes() {
       return changes.routes
@@ -76,7 +85,7 @@ function open(state: State, group: GroupId, start: Uint8Array, end: Uint8Array):
       invariant(isOpen, 'restore-open')
       return stage(store, staging, key, value)
     },
-    onDrain: (callback) => onRoom(world, staging, callback),
+    onDrain: (callback) => whenWritable(world, staging, callback),
     commit(index, done) {
       invariant(isOpen, 'restore-open')
       isOpen = false
@@ -93,7 +102,7 @@ function open(state: State, group: GroupId, start: Uint8Array, end: Uint8Array):
 
 /** Swaps the staged pairs in as the key range's live data. */
 function swap(state: State, group: GroupId, staging: Staging, index: LogIndex, done: () => void): void {
-  const { changes, cleaner, hooks, swapping, doomed } = state
+  const { changes, cleaner, hooks, swapping, pendingErases } = state
   const { part } = staging
   if (part === undefined) return
   invariant(!swapping.has(group), 'one-swap-at-a-time', () => `group ${group}`)
@@ -111,8 +120,8 @@ function swap(state: State, group: GroupId, staging: Staging, index: LogIndex, d
         changes.staged.delete(part)
         hooks.swapped(group, index)
         done()
-        const eraseNow = doomed.get(group)
-        doomed.delete(group)
+        const eraseNow = pendingErases.get(group)
+        pendingErases.delete(group)
         eraseNow?.()
         cleaner.clean()
       },
@@ -121,11 +130,11 @@ function swap(state: State, group: GroupId, staging: Staging, index: LogIndex, d
 }
 
 function erase(state: State, group: GroupId, interval: Staging['interval'], done: () => void): void {
-  const { store, committer, changes, cleaner, hooks, swapping, doomed } = state
-  if (swapping.has(group)) return void doomed.set(group, () => erase(state, group, interval, done))
+  const { store, committer, changes, cleaner, hooks, swapping, pendingErases } = state
+  if (swapping.has(group)) return void pendingErases.set(group, () => erase(state, group, interval, done))
   swapping.add(group)
   return hooks.flush(() =>
-    eraseInterval({ store, committer, changes }, group, interval, () => {
+    eraseRange({ store, committer, changes }, group, interval, () => {
       swapping.delete(group)
       hooks.swapped(group, undefined)
       done()

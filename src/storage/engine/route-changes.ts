@@ -7,7 +7,7 @@
  */
 import type { Committer } from './committer.ts'
 import { putRoutes } from './records.ts'
-import { overlaps, partsOf, type RoutePart, type Routes } from './routes.ts'
+import { overlaps, slotRangesOf, type SlotRange, type Routes } from './routes.ts'
 import { FIRST_DATA_SLOT, type StoreTransaction } from './store.ts'
 
 export type RouteChange = {
@@ -20,7 +20,7 @@ export type RouteChange = {
 export interface RouteChanges {
   /** The routes that are durable. */
   readonly routes: Routes
-  readonly staged: Set<RoutePart>
+  readonly staged: Set<SlotRange>
   push(change: RouteChange): void
   /** Whether the slot has no live, garbage or staged range. */
   isUnused(slot: number): boolean
@@ -32,7 +32,7 @@ export function createRouteChanges(committer: Committer, first: Routes): RouteCh
   let routes = first
   /** The routes being committed, or else the current ones. */
   let latest = first
-  const staged = new Set<RoutePart>()
+  const staged = new Set<SlotRange>()
   const waiting: RouteChange[] = []
   let isChanging = false
 
@@ -57,7 +57,7 @@ export function createRouteChanges(committer: Committer, first: Routes): RouteCh
     })
   }
 
-  const leftIn = (slot: number): RoutePart[] => [...latest.garbage, ...staged].filter((part) => part.slot === slot)
+  const leftIn = (slot: number): SlotRange[] => [...latest.garbage, ...staged].filter((part) => part.slot === slot)
 
   return {
     get routes() {
@@ -70,7 +70,7 @@ export function createRouteChanges(committer: Committer, first: Routes): RouteCh
     },
     isUnused: (slot) => !isRouted(latest, slot) && leftIn(slot).length === 0,
     isFree: (slot, from, to) =>
-      partsOf(latest, from, to).every((part) => part.slot !== slot) &&
+      slotRangesOf(latest, from, to).every((part) => part.slot !== slot) &&
       leftIn(slot).every((part) => !overlaps(part, from, to)),
   }
 }

@@ -8,23 +8,23 @@
 import { compareBytes, EMPTY, invariant } from '../../platform/base/index.ts'
 
 /** The keys [start, end) are in `slot`. */
-export type RoutePart = { readonly slot: number; readonly start: Uint8Array; readonly end: Uint8Array }
+export type SlotRange = { readonly slot: number; readonly start: Uint8Array; readonly end: Uint8Array }
 
 /** A route ends at the start of the next one. The first one starts at the empty key. */
 type Route = { readonly slot: number; readonly start: Uint8Array }
 
-export type Routes = { readonly routes: readonly Route[]; readonly garbage: readonly RoutePart[] }
+export type Routes = { readonly routes: readonly Route[]; readonly garbage: readonly SlotRange[] }
 
 const FORMAT = 1
 /** A key that is above every possible key. */
-export const TOP: Uint8Array = new Uint8Array(2048).fill(255)
+export const MAX_KEY: Uint8Array = new Uint8Array(2048).fill(255)
 
 export function wholeRoute(slot: number): Routes {
   return { routes: [{ slot, start: EMPTY }], garbage: [] }
 }
 
 function endOf({ routes }: Routes, at: number): Uint8Array {
-  return routes[at + 1]?.start ?? TOP
+  return routes[at + 1]?.start ?? MAX_KEY
 }
 
 export function slotOf({ routes }: Routes, key: Uint8Array): number {
@@ -42,15 +42,15 @@ function routeAt(routes: readonly Route[], key: Uint8Array): number {
   return low
 }
 
-export function overlaps(part: RoutePart, start: Uint8Array, end: Uint8Array): boolean {
+export function overlaps(part: SlotRange, start: Uint8Array, end: Uint8Array): boolean {
   return compareBytes(part.start, end) < 0 && compareBytes(start, part.end) < 0
 }
 
 /** Splits [start, end) by slots, in key order. Returns at least one part. */
-export function partsOf(all: Routes, start: Uint8Array, end: Uint8Array): RoutePart[] {
+export function slotRangesOf(all: Routes, start: Uint8Array, end: Uint8Array): SlotRange[] {
   const { routes } = all
   if (routes.length === 1) return [{ slot: (routes[0] as Route).slot, start, end }]
-  const parts: RoutePart[] = []
+  const parts: SlotRange[] = []
   for (let at = routeAt(routes, start); at < routes.length; at++) {
     const { slot, start: routeStart } = routes[at] as Route
     if (compareBytes(routeStart, end) >= 0) break
@@ -69,12 +69,12 @@ export function reroute(all: Routes, start: Uint8Array, end: Uint8Array, slot: n
   const add = (next: Route): void => {
     if (routes.at(-1)?.slot !== next.slot) routes.push(next)
   }
-  for (const part of partsOf(all, EMPTY, start)) if (compareBytes(part.start, part.end) < 0) add(part)
+  for (const part of slotRangesOf(all, EMPTY, start)) if (compareBytes(part.start, part.end) < 0) add(part)
   add({ slot, start })
-  if (compareBytes(end, TOP) < 0) for (const part of partsOf(all, end, TOP)) add(part)
+  if (compareBytes(end, MAX_KEY) < 0) for (const part of slotRangesOf(all, end, MAX_KEY)) add(part)
   return {
     routes: routes.map((route) => ({ slot: route.slot, start: route.start })),
-    garbage: [...all.garbage, ...partsOf(all, start, end)],
+    garbage: [...all.garbage, ...slotRangesOf(all, start, end)],
   }
 }
 
@@ -128,7 +128,7 @@ export function decodeRoutes(bytes: Uint8Array): Routes | undefined {
     invariant(bytes[0] === FORMAT, 'routes-record')
     const routes: Route[] = []
     for (let count = view.getUint32(1); count > 0; count--) routes.push({ slot: u16(), start: key() })
-    const garbage: RoutePart[] = []
+    const garbage: SlotRange[] = []
     at += 4
     for (let count = view.getUint32(at - 4); count > 0; count--) garbage.push({ slot: u16(), start: key(), end: key() })
     return routes.length > 0 && at === bytes.length ? { routes, garbage } : undefined

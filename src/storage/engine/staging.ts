@@ -6,7 +6,7 @@ import { compareBytes, EMPTY, type Failure, failure, invariant } from '../../pla
 import type { World } from '../../platform/world/index.ts'
 import type { Committer } from './committer.ts'
 import { type RouteChanges, slotFor } from './route-changes.ts'
-import type { RoutePart } from './routes.ts'
+import type { SlotRange } from './routes.ts'
 import { FIRST_DATA_SLOT, type Pair, type Store } from './store.ts'
 
 /** Size limits of one staging commit. */
@@ -16,9 +16,9 @@ const CHUNK_PAIRS = 4096
 const MAX_CHUNKS = 2
 
 export type Staging = {
-  readonly interval: Pick<RoutePart, 'start' | 'end'>
+  readonly interval: Pick<SlotRange, 'start' | 'end'>
   /** The key range and its assigned slot, or undefined if no slot was free. */
-  readonly part: RoutePart | undefined
+  readonly part: SlotRange | undefined
   readonly refusal: Failure | undefined
   readonly commit: (pairs: readonly Pair[], done: () => void) => void
   isMarked: boolean
@@ -37,7 +37,7 @@ export function beginStaging(
   store: Store,
   committer: Committer,
   changes: RouteChanges,
-  interval: Pick<RoutePart, 'start' | 'end'>,
+  interval: Pick<SlotRange, 'start' | 'end'>,
 ): Staging {
   const slot = slotFor(changes, store.slots, interval.start, interval.end)
   const part = slot === undefined ? undefined : { slot, ...interval }
@@ -81,7 +81,7 @@ export function beginStaging(
   return staging
 }
 
-/** Stages a pair. Returns false if the caller should wait for `onRoom`. */
+/** Stages a pair. Returns false if the caller should wait for `whenWritable`. */
 export function stage(store: Store, staging: Staging, key: Uint8Array, value: Uint8Array): boolean {
   const { start, end } = staging.interval
   invariant(key.length > 0 && key.length <= store.maxKeyBytes, 'engine-key-size', () => `${key.length} bytes`)
@@ -116,7 +116,7 @@ function commitChunk(staging: Staging, pairs: readonly Pair[]): void {
 }
 
 /** Calls back when more pairs can be staged. */
-export function onRoom(world: World, staging: Staging, callback: () => void): void {
+export function whenWritable(world: World, staging: Staging, callback: () => void): void {
   if (staging.chunks < MAX_CHUNKS) world.endOfTurn(callback)
   else staging.drained = callback
 }

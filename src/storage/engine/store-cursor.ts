@@ -4,12 +4,12 @@
  */
 import { compareBytes } from '../../platform/base/index.ts'
 import type { MapCursor } from './ordered-map.ts'
-import type { RoutePart } from './routes.ts'
+import type { SlotRange } from './routes.ts'
 import type { Pair, Store, StoreView } from './store.ts'
 import type { ScanOptions } from './types.ts'
 
 const FIRST_RUN = 1
-const LONGEST_RUN = 256
+const MAX_RUN = 256
 const GROWTH = 8
 /** Maximum value bytes per run. Otherwise one step over large values could take an election timeout. */
 const RUN_BYTES = 256 * 1024
@@ -17,7 +17,7 @@ const RUN_BYTES = 256 * 1024
 /** Opens a cursor over `parts`, which must be in key order and must not overlap. */
 export function storeCursor(
   store: Store,
-  parts: readonly RoutePart[],
+  parts: readonly SlotRange[],
   options: ScanOptions,
   view: StoreView | undefined,
 ): MapCursor<Uint8Array> {
@@ -25,11 +25,11 @@ export function storeCursor(
   const cursors = parts.map((part) => new StoreCursor(store, part, options, view))
   if (cursors.length === 1) return cursors[0] as StoreCursor
   if (reverse) cursors.reverse()
-  return new PartsCursor(cursors, reverse)
+  return new ConcatCursor(cursors, reverse)
 }
 
 class StoreCursor implements MapCursor<Uint8Array> {
-  readonly part: RoutePart
+  readonly part: SlotRange
   private readonly store: Store
   private readonly reverse: boolean
   private readonly keysOnly: boolean
@@ -41,14 +41,14 @@ class StoreCursor implements MapCursor<Uint8Array> {
   private length: number
   private began = false
 
-  constructor(store: Store, part: RoutePart, options: ScanOptions, view: StoreView | undefined) {
+  constructor(store: Store, part: SlotRange, options: ScanOptions, view: StoreView | undefined) {
     this.store = store
     this.part = part
     this.reverse = options.reverse === true
     this.keysOnly = options.keysOnly === true
     this.headsOnly = options.headsOnly === true
     this.view = view
-    this.firstRun = this.keysOnly || this.headsOnly ? LONGEST_RUN : FIRST_RUN
+    this.firstRun = this.keysOnly || this.headsOnly ? MAX_RUN : FIRST_RUN
     this.length = this.firstRun
   }
 
@@ -67,7 +67,7 @@ class StoreCursor implements MapCursor<Uint8Array> {
     if (++this.at < this.run.length) return this.inside()
     // A short run is the last one, unless the byte limit cut it off.
     if (this.run.length < this.length && !isLarge(this.run)) return false
-    this.length = Math.min(LONGEST_RUN, this.length * GROWTH)
+    this.length = Math.min(MAX_RUN, this.length * GROWTH)
     return this.fetch(current.key, true)
   }
 
@@ -111,7 +111,7 @@ function isLarge(run: readonly Pair[]): boolean {
 }
 
 /** Concatenates the cursors of several key ranges. */
-class PartsCursor implements MapCursor<Uint8Array> {
+class ConcatCursor implements MapCursor<Uint8Array> {
   private readonly cursors: readonly StoreCursor[]
   private readonly reverse: boolean
   private at = 0

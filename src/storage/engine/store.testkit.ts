@@ -12,7 +12,7 @@ const SLOTS = 8
 const TOP = new Uint8Array(64).fill(255)
 
 type Slots = readonly OrderedMap<Uint8Array>[]
-type UnderWay = { readonly apply: () => void; readonly done: (result: Result<void>) => void }
+type InFlightCommit = { readonly apply: () => void; readonly done: (result: Result<void>) => void }
 
 export type TestDisk = {
   full: boolean
@@ -35,8 +35,8 @@ export type TestDisk = {
 export function createTestDisk(seed: Seed): TestDisk {
   const draws = drawsOf(seed, 'disk-crash', 'test-store')
   let crashes = 0
-  let underWay: UnderWay[] = []
-  let life = 0
+  let inFlight: InFlightCommit[] = []
+  let incarnation = 0
   let largestCommit = 0
   let largestReadBytes = 0
   const slots: OrderedMap<Uint8Array>[] = Array.from({ length: SLOTS }, () => new OrderedMap())
@@ -54,13 +54,13 @@ export function createTestDisk(seed: Seed): TestDisk {
       return largestReadBytes
     },
     crash() {
-      const happened = draws.integer(crashes++, underWay.length + 1)
-      for (const { apply } of underWay.slice(0, happened)) apply()
-      underWay = []
-      life++
+      const happened = draws.integer(crashes++, inFlight.length + 1)
+      for (const { apply } of inFlight.slice(0, happened)) apply()
+      inFlight = []
+      incarnation++
     },
     open(world) {
-      const mine = ++life
+      const mine = ++incarnation
       const views = new Map<StoreView, Slots>()
       const of = (view: StoreView | undefined): Slots => {
         const pinned = view === undefined ? slots : views.get(view)
@@ -69,17 +69,17 @@ export function createTestDisk(seed: Seed): TestDisk {
       }
       /** Ends the oldest running commit. If the disk is full, it and all later ones fail. */
       const end = (): void => {
-        if (life !== mine) return
+        if (incarnation !== mine) return
         if (disk.full) {
-          const failed = underWay
-          underWay = []
+          const failed = inFlight
+          inFlight = []
           for (const { done } of failed) done(err(failure('disk-full', 'the disk of the test is full')))
           return
         }
-        const first = underWay.shift()
+        const first = inFlight.shift()
         first?.apply()
         first?.done(ok())
-        if (underWay.length > 0) world.clock.setTimer(disk.commitMs, end)
+        if (inFlight.length > 0) world.clock.setTimer(disk.commitMs, end)
       }
       return {
         maxKeyBytes: 1978,
@@ -106,7 +106,7 @@ export function createTestDisk(seed: Seed): TestDisk {
           const steps: (() => void)[] = []
           const at = (slot: number): OrderedMap<Uint8Array> => slots[slot] as OrderedMap<Uint8Array>
           let sizeBytes = 0
-          invariant(life === mine, 'commit-after-close')
+          invariant(incarnation === mine, 'commit-after-close')
           write({
             put(slot, key, value) {
               sizeBytes += value.length
@@ -121,14 +121,14 @@ export function createTestDisk(seed: Seed): TestDisk {
           const apply = (): void => {
             for (const step of steps) step()
           }
-          if (underWay.push({ apply, done }) === 1) world.clock.setTimer(disk.commitMs, end)
+          if (inFlight.push({ apply, done }) === 1) world.clock.setTimer(disk.commitMs, end)
         },
         sizeBytes: () => 4096,
         inUseBytes: () => 4096,
         compact: (done) => world.endOfTurn(() => done(ok())),
         close(done) {
-          invariant(underWay.length === 0, 'close-during-commit')
-          life++
+          invariant(inFlight.length === 0, 'close-during-commit')
+          incarnation++
           world.endOfTurn(() => done(ok()))
         },
       }

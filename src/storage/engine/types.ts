@@ -96,10 +96,10 @@ export interface Engine extends EngineReader {
   /** Makes everything durable that was applied before. Several calls may share one commit. */
   checkpoint(done: (result: Result<void>) => void): void
   /**
-   * Opens a point-in-time view, e.g. to send a snapshot. Fails with too-many-requests if too many are open. `most`
+   * Opens a point-in-time view, e.g. to send a snapshot. Fails with too-many-requests if too many are open. `max`
    * lowers that limit for this call, to reserve views for other callers.
    */
-  openSnapshot(most?: number): Result<EngineSnapshot>
+  openSnapshot(max?: number): Result<EngineSnapshot>
   openRestore(group: GroupId, start: Uint8Array, end: Uint8Array): EngineRestore
   /**
    * Durably deletes a key range and then the group's applied index. Apply nothing to the group until `done`. A crash

@@ -15,7 +15,7 @@ import type { RangeRequest } from '../../protocol/etcd/index.ts'
 import { SORT_ORDER, SORT_TARGET } from '../../protocol/etcd/index.ts'
 import type { RangeCursor } from './index.ts'
 import { MAX_RESPONSE_BYTES, MAX_SORTED_PAIRS } from './index.ts'
-import { createKnownCounts } from './known-counts.ts'
+import { createRangeCountCache } from './known-counts.ts'
 import { createCollector } from './range.ts'
 import { encodeStored } from './stored.ts'
 
@@ -96,7 +96,7 @@ test('a read of the latest revision survives three compactions and fails on the 
 })
 
 test('the range count cache evicts the oldest entry and skips small counts', () => {
-  const counts = createKnownCounts()
+  const counts = createRangeCountCache()
   const [key, end] = [utf8('a'), utf8('b')]
   counts.note(key, end, 1, 999)
   assert.equal(counts.get(key, end, 1), undefined)

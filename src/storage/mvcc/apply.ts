@@ -17,16 +17,16 @@ import { encodeLeaseGrantResponse } from '../../protocol/etcd/index.ts'
 import type { ClockNote, FollowEntry, LeaseCheckpoints, LeaseExpiry } from '../../protocol/wire/index.ts'
 import type { CompactionState } from './compaction.ts'
 import { readCompaction, writeCompaction } from './compaction.ts'
-import { makeFollowed } from './followed.ts'
+import { applyMirroredRevision } from './followed.ts'
 import type { LeaseChange, StoredLeases } from './leases.ts'
 import { MAX_PAIRS_PER_WRITE } from './limits.ts'
-import type { RevisionNotes } from './revision-notes.ts'
+import type { RevisionMetadata } from './revision-notes.ts'
 import { revisionCompacted, revisionInFuture } from './revisions.ts'
 import type { Slice, Work } from './slice.ts'
 import { CHANGE_STEPS } from './slice.ts'
-import { countLost, takeAlone, takeJobs } from './take.ts'
+import { countLostAttempt, soleTake, takeJobs } from './take.ts'
 import { checkLease, runTransaction } from './transaction.ts'
-import type { StoreParts } from './unfinished.ts'
+import type { StoreContext } from './unfinished.ts'
 import type { WrittenChange } from './write.ts'
 import { Write } from './write.ts'
 
@@ -46,12 +46,12 @@ export type MvccOperation =
   /** Records which revision is current at `timeMs`, the cluster time (0 if not yet known). */
   | { readonly type: 'clock'; readonly request: ClockNote; readonly timeMs: number }
   /** Changes mirrored from the upstream etcd that this cluster follows. */
-  | { readonly type: 'followed'; readonly request: FollowNews }
+  | { readonly type: 'followed'; readonly request: MirroredChanges }
 
-type FollowNews = Extract<FollowEntry, { type: 'news' }>
+type MirroredChanges = Extract<FollowEntry, { type: 'news' }>
 
 /** An encoded response without its header, and the store's revision after the request. */
-export type Answered = { readonly body: Uint8Array; readonly revision: number }
+export type ApplyResponse = { readonly body: Uint8Array; readonly revision: number }
 
 export type StoreOptions = {
   /** Called inside `apply`, in order, with the changes of each write that creates a revision. */
@@ -69,14 +69,14 @@ export type StoreOptions = {
   /** Overrides `MAX_INDEXED` in tests. Must be equal on all replicas. */
   readonly maxIndexed?: number
   /** Test override: maximum key-value pairs per batch that a shard split transfers. */
-  readonly maxPairsHanded?: number
+  readonly maxPairsPerTransfer?: number
 }
 
 /** Everything that the store of a space keeps in memory. The keys themselves are in the engine. */
-export type StoreState = StoreParts & {
+export type StoreState = StoreContext & {
   readonly options: StoreOptions
   readonly leases: StoredLeases
-  readonly notes: RevisionNotes
+  readonly notes: RevisionMetadata
   revision: number
   compactedRevision: number
   /** Progress of removing compacted versions. */
@@ -89,11 +89,15 @@ export type StoreState = StoreParts & {
   /** Work budget and engine writer of the current turn. Set on every apply. */
   slice: Slice | undefined
   /** The write in progress, if it spans several time slices. */
-  running: { readonly type: MvccOperation['type']; readonly work: Work<Result<Answered>> } | undefined
+  running: { readonly type: MvccOperation['type']; readonly work: Work<Result<ApplyResponse>> } | undefined
 }
 
 /** Returns undefined if the request is not finished. Then the next call must have the same operation. */
-export function applySlice(state: StoreState, operation: MvccOperation, slice: Slice): Result<Answered> | undefined {
+export function applySlice(
+  state: StoreState,
+  operation: MvccOperation,
+  slice: Slice,
+): Result<ApplyResponse> | undefined {
   invariant(state.leftover === undefined, 'leftovers-taken-back')
   state.slice = slice
   if (state.running === undefined) {
@@ -112,7 +116,7 @@ export function applySlice(state: StoreState, operation: MvccOperation, slice: S
 /**
  * Starts a request. Returns the result of a request that needs one turn, or the work of one that may need several.
  */
-function start(state: StoreState, operation: MvccOperation): Result<Answered> | Work<Result<Answered>> {
+function start(state: StoreState, operation: MvccOperation): Result<ApplyResponse> | Work<Result<ApplyResponse>> {
   switch (operation.type) {
     case 'put':
       return put(state, operation.request)
@@ -121,7 +125,7 @@ function start(state: StoreState, operation: MvccOperation): Result<Answered> | 
     case 'txn':
       return change(state, (write) => runTransaction(write, operation.request, state, state.leases))
     case 'do':
-      return carryOut(state, operation.request, operation.timeMs)
+      return runTxnWithTake(state, operation.request, operation.timeMs)
     case 'compact':
       return compact(state, operation.request.revision)
     case 'leaseGrant':
@@ -136,7 +140,7 @@ function start(state: StoreState, operation: MvccOperation): Result<Answered> | 
       state.notes.noteTime(state.revision, operation.timeMs, sliceOf(state).writer)
       return ok({ body: EMPTY, revision: state.revision })
     case 'followed':
-      return follow(state, operation.request)
+      return applyMirrored(state, operation.request)
     default:
       return operation satisfies never
   }
@@ -163,7 +167,7 @@ function finish(state: StoreState, write: Write): void {
   else state.options.onWritten?.(write.changes)
 }
 
-function put(state: StoreState, request: PutRequest): Result<Answered> {
+function put(state: StoreState, request: PutRequest): Result<ApplyResponse> {
   const problem = checkLease(request, state.leases)
   if (problem !== undefined) return err(problem)
   const write = begin(state)
@@ -173,7 +177,7 @@ function put(state: StoreState, request: PutRequest): Result<Answered> {
   return ok({ body: body.value, revision: state.revision })
 }
 
-function* change(state: StoreState, make: (write: Write) => Work<Result<Uint8Array>>): Work<Result<Answered>> {
+function* change(state: StoreState, make: (write: Write) => Work<Result<Uint8Array>>): Work<Result<ApplyResponse>> {
   const write = begin(state)
   const body = yield* make(write)
   if (!body.ok) {
@@ -184,7 +188,7 @@ function* change(state: StoreState, make: (write: Write) => Work<Result<Uint8Arr
   return ok({ body: body.value, revision: state.revision })
 }
 
-function* carryOut(state: StoreState, request: TxnRequest, timeMs: number): Work<Result<Answered>> {
+function* runTxnWithTake(state: StoreState, request: TxnRequest, timeMs: number): Work<Result<ApplyResponse>> {
   const { leases, queues } = state
   // Leases granted for `take` outlive a failed transaction and simply expire.
   for (const op of request.success) {
@@ -192,15 +196,15 @@ function* carryOut(state: StoreState, request: TxnRequest, timeMs: number): Work
     const granted = grant(state, { id: op.take.lease, ttl: BigInt(op.take.ttl) })
     if (!granted.ok) return granted
   }
-  const alone = takeAlone(request)
+  const alone = soleTake(request)
   // Only a lone `take` backfills the queue index: in a larger transaction that would delay the other operations, so
   // those see the queue as not ready.
   if (alone !== undefined && timeMs > 0) yield* queues.prepare(alone.queue, state.revision, () => sliceOf(state))
-  const take = (write: Write, asked: TakeRequest): Result<Uint8Array> => takeJobs(write, queues, asked, timeMs)
+  const take = (write: Write, requested: TakeRequest): Result<Uint8Array> => takeJobs(write, queues, requested, timeMs)
   return yield* change(state, (write) => runTransaction(write, request, state, leases, take))
 }
 
-function grant(state: StoreState, { id, ttl, name = '' }: LeaseGrantRequest): Result<Answered> {
+function grant(state: StoreState, { id, ttl, name = '' }: LeaseGrantRequest): Result<ApplyResponse> {
   const granted = state.leases.grant({ id, ttl: Number(ttl), holder: name }, sliceOf(state).writer)
   if (!granted.ok) return granted
   state.options.onLease?.({ type: 'granted', lease: granted.value })
@@ -208,7 +212,7 @@ function grant(state: StoreState, { id, ttl, name = '' }: LeaseGrantRequest): Re
 }
 
 /** Deletes the keys of a lease and then the lease itself. */
-function* revoke(state: StoreState, id: bigint): Work<Result<Answered>> {
+function* revoke(state: StoreState, id: bigint): Work<Result<ApplyResponse>> {
   const { leases, queues } = state
   if (!leases.has(id)) return err(failure('lease-not-found', `there is no lease ${id}`, { etcd: 'ErrLeaseNotFound' }))
   const write = begin(state)
@@ -218,7 +222,7 @@ function* revoke(state: StoreState, id: bigint): Work<Result<Answered>> {
     const most = Math.max(1, Math.ceil(sliceOf(state).left / CHANGE_STEPS))
     const mayBeMore = leases.visitKeys(id, last, most, (key) => keys.push(key))
     const deleted = write.deleteKeys(keys)
-    for (const key of keys.slice(0, deleted)) countLost(write, queues, key)
+    for (const key of keys.slice(0, deleted)) countLostAttempt(write, queues, key)
     if (deleted === keys.length && !mayBeMore) break
     last = keys[deleted - 1]
     yield* write.pause()
@@ -229,7 +233,7 @@ function* revoke(state: StoreState, id: bigint): Work<Result<Answered>> {
   return ok({ body: EMPTY, revision: state.revision })
 }
 
-function* expire(state: StoreState, { ids }: LeaseExpiry): Work<Result<Answered>> {
+function* expire(state: StoreState, { ids }: LeaseExpiry): Work<Result<ApplyResponse>> {
   for (const id of ids) {
     if (sliceOf(state).left <= 0) yield
     // A missing lease is not an error: it was revoked meanwhile, or this expiry is being replayed.
@@ -239,7 +243,7 @@ function* expire(state: StoreState, { ids }: LeaseExpiry): Work<Result<Answered>
 }
 
 /** Applies changes from the upstream etcd. Skips revisions already applied: the mirroring may have restarted. */
-function* follow(state: StoreState, { revisions, granted, gone }: FollowNews): Work<Result<Answered>> {
+function* applyMirrored(state: StoreState, { revisions, granted, gone }: MirroredChanges): Work<Result<ApplyResponse>> {
   const { leases } = state
   for (const { id, ttl } of granted) {
     const problem = leases.has(id) ? undefined : grant(state, { id, ttl: BigInt(ttl) })
@@ -249,7 +253,7 @@ function* follow(state: StoreState, { revisions, granted, gone }: FollowNews): W
     if (revision.main <= state.revision) continue
     if (revision.main !== state.revision + 1)
       return err(failure('invalid-request', `revision ${revision.main} does not follow ${state.revision}`))
-    const made = yield* change(state, (write) => makeFollowed(write, revision, () => sliceOf(state).left))
+    const made = yield* change(state, (write) => applyMirroredRevision(write, revision, () => sliceOf(state).left))
     if (!made.ok) return made
   }
   for (const id of gone) {
@@ -261,21 +265,21 @@ function* follow(state: StoreState, { revisions, granted, gone }: FollowNews): W
   return ok({ body: EMPTY, revision: state.revision })
 }
 
-function checkpoint(state: StoreState, { checkpoints }: LeaseCheckpoints): Result<Answered> {
+function checkpoint(state: StoreState, { checkpoints }: LeaseCheckpoints): Result<ApplyResponse> {
   for (const { id, remaining } of checkpoints)
     if (state.leases.checkpoint(id, remaining, sliceOf(state).writer))
       state.options.onLease?.({ type: 'checkpointed', id, remaining })
   return ok({ body: EMPTY, revision: state.revision })
 }
 
-function compact(state: StoreState, asked: number): Result<Answered> {
+function compact(state: StoreState, requested: number): Result<ApplyResponse> {
   const { reader, space, compaction, compactedRevision } = state
-  if (asked <= compactedRevision) return err(revisionCompacted(asked, compactedRevision))
-  if (asked > state.revision) return err(revisionInFuture(asked, state.revision))
-  state.compaction = { ...compaction, compacted: asked }
-  state.compactedRevision = asked
+  if (requested <= compactedRevision) return err(revisionCompacted(requested, compactedRevision))
+  if (requested > state.revision) return err(revisionInFuture(requested, state.revision))
+  state.compaction = { ...compaction, compacted: requested }
+  state.compactedRevision = requested
   // Use the removal progress stored in the engine, which may lag `compaction`: versions discarded since then may still
   // be there, so the record must not claim they are gone.
-  writeCompaction(sliceOf(state).writer, space, { ...readCompaction(reader, space), compacted: asked })
+  writeCompaction(sliceOf(state).writer, space, { ...readCompaction(reader, space), compacted: requested })
   return ok({ body: EMPTY, revision: state.revision })
 }

@@ -19,7 +19,7 @@ import {
   exportedChanges,
   exportedLeases,
   type MvccOperation,
-  queueFigures,
+  readQueueMetrics,
   revisionsOf,
 } from './index.ts'
 import { kindInterval, newestKey, recordKindOf } from './keys.ts'
@@ -66,7 +66,7 @@ test('no call leaves an engine cursor open, except an incomplete removal of old 
     () => [store.sample(ALL, () => 0.5), revisionsOf(engine, SPACE), testStore(engine)],
     () => [store.handover.page(ALL), store.handover.changes(ALL, { main: 0, sub: 0 })],
     () => [store.leases.visit(undefined, 1, () => {}), store.leases.visitKeys(7n, undefined, 1, () => {})],
-    () => [queueFigures(engine, SPACE, store, 0), countWorkers(engine, SPACE, store, 'q')],
+    () => [readQueueMetrics(engine, SPACE, store, 0), countWorkers(engine, SPACE, store, 'q')],
     () => [...exportedChanges(engine, SPACE), ...exportedLeases(engine, SPACE)],
     () => store.apply({ type: 'leaseRevoke', request: { id: 7n } }, writer),
     () => [compact(store.revision), removeOldVersions(1)],
@@ -175,7 +175,7 @@ test('queue metrics cover a bounded number of queues, repeating jobs and workers
     '5',
   )
   putMany(subject, [...numbered(1_001, (number) => `10000/workers/${number}`), '10001/workers/a', '10001/workers0'])
-  const figures = queueFigures(engine, SPACE, store, 0)
+  const figures = readQueueMetrics(engine, SPACE, store, 0)
   const workers = ['10000', '10001', '10002'].map((queue) => countWorkers(engine, SPACE, store, queue))
   assert.deepEqual([figures.length, figures[0]?.ticks.length, workers], [100, 100, [1_000, 1, 0]])
 })

@@ -2,9 +2,9 @@
  * Tracks which watch streams still need to be notified of the last compaction, and the grace period during which old
  * versions are kept for lagging watchers.
  */
-import { MAX_TURNS_OF_GRACE } from './limits.ts'
+import { MAX_GRACE_TURNS } from './limits.ts'
 
-export class CompactionNews<Stream> {
+export class CompactionNotices<Stream> {
   readonly #uninformed = new Set<Stream>()
   #compacted: number
   #turnsOfGrace = 0
@@ -19,23 +19,23 @@ export class CompactionNews<Stream> {
   }
 
   /** Call once per turn with the current compacted revision and the streams that want compaction notices. */
-  look(compacted: number, streams: Iterable<Stream>): void {
+  beginTurn(compacted: number, streams: Iterable<Stream>): void {
     if (compacted === this.#compacted) {
       if (this.#turnsOfGrace > 0) this.#turnsOfGrace--
       return
     }
     this.#compacted = compacted
-    this.#turnsOfGrace = MAX_TURNS_OF_GRACE
+    this.#turnsOfGrace = MAX_GRACE_TURNS
     for (const stream of streams) this.#uninformed.add(stream)
   }
 
   /** Whether removal of compacted versions should still wait for lagging watchers. */
-  isGrace(compacted: number): boolean {
+  inGracePeriod(compacted: number): boolean {
     return this.#turnsOfGrace > 0 || compacted !== this.#compacted
   }
 
   /** Notifies the synced streams of the compaction. The others are notified in a later turn. */
-  tell(isSynced: (stream: Stream) => boolean, inform: (stream: Stream) => void): void {
+  notify(isSynced: (stream: Stream) => boolean, inform: (stream: Stream) => void): void {
     for (const stream of this.#uninformed) {
       if (!isSynced(stream)) continue
       this.#uninformed.delete(stream)

@@ -10,7 +10,7 @@ import { COMPARE_RESULT, COMPARE_TARGET } from '../../protocol/etcd/index.ts'
 const ABSENT: KeyValue = { key: EMPTY, createRevision: 0, modRevision: 0, version: 0, value: EMPTY, lease: 0n }
 
 /** Whether the condition holds if no key exists in its range. */
-export function holdsForNothing(compare: Compare): boolean {
+export function holdsForEmptyRange(compare: Compare): boolean {
   return compare.target !== COMPARE_TARGET.value && holds(compare, ABSENT)
 }
 

@@ -19,7 +19,7 @@ import {
   exportedLeases,
   importedCompaction,
   kindInterval,
-  newestOf,
+  liveRecordOf,
   revisionsOf,
   openStore,
 } from './index.ts'
@@ -100,8 +100,8 @@ function check(asked: readonly Operation[], cleaning: 'none' | 'begun' | 'done')
     },
     { ...numbers, keys: revision === 1 ? 0 : store.keyCount },
   )
-  // The same records also yield the newest state through `newestOf`.
-  const newest = copy.pairs.flatMap(({ key, value }) => newestOf(key, value) ?? [])
+  // The same records also yield the newest state through `liveRecordOf`.
+  const newest = copy.pairs.flatMap(({ key, value }) => liveRecordOf(key, value) ?? [])
   const present = range(Uint8Array.of(0), Uint8Array.of(0))
   assert.ok(typeof present !== 'string')
   assert.deepEqual(

@@ -10,13 +10,13 @@ import { isTombstone } from './stored.ts'
 import type { Write } from './write.ts'
 
 /** Applies one upstream revision. Fails with `invalid-request` if the store has diverged or a key is too long. */
-export function* makeFollowed(
+export function* applyMirroredRevision(
   write: Write,
   { main, changes }: FollowedRevision,
   left: () => number,
 ): Work<Result<Uint8Array>> {
   for (const change of changes) {
-    const made = makeChange(write, change)
+    const made = applyMirroredChange(write, change)
     if (!made.ok) return made
     if (left() <= 0) yield* write.pause()
   }
@@ -24,7 +24,7 @@ export function* makeFollowed(
   return ok(EMPTY)
 }
 
-function makeChange(write: Write, { key, value, lease }: FollowedChange): Result<Uint8Array> {
+function applyMirroredChange(write: Write, { key, value, lease }: FollowedChange): Result<Uint8Array> {
   if (value !== undefined)
     return write.put({ key, value, lease, prevKv: false, ignoreValue: false, ignoreLease: false })
   const before = write.newest(key)

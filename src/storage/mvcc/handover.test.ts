@@ -5,12 +5,12 @@ import { putOp, type TestStore, testStore } from '../../../test/support/mvcc-req
 import { EMPTY, spaceId, utf8 } from '../../platform/base/index.ts'
 import { drawsOf } from '../../lab/index.ts'
 import type { RangeResponse } from '../../protocol/etcd/index.ts'
-import type { ChangeAt, Handover } from './index.ts'
+import type { ChangePosition, RangeTransfer } from './index.ts'
 import { kindInterval } from './keys.ts'
 
 const NAMES = 'abcdefghijkl'
 const KEYS = { start: utf8('d'), end: utf8('i') }
-type Pairs = ReturnType<Handover['page']>['pairs']
+type Pairs = ReturnType<RangeTransfer['page']>['pairs']
 
 type Draw = (below: number) => number
 
@@ -52,25 +52,25 @@ function removeOld({ store, engine }: TestStore, draw: Draw): void {
 }
 
 /** Transfers the range while the parent is being written to. Returns the transferred pages. */
-function handOver(giver: TestStore, taker: TestStore, draw: Draw, end: Uint8Array): readonly Pairs[] {
-  const { handover } = giver.store
+function handOver(parent: TestStore, child: TestStore, draw: Draw, end: Uint8Array): readonly Pairs[] {
+  const { handover } = parent.store
   const taken: Pairs[] = []
   const take = (pairs: Pairs): void => {
     taken.push(pairs)
-    taker.store.handover.take(pairs, taker.engine.writer)
+    child.store.handover.take(pairs, child.engine.writer)
   }
-  let change: ChangeAt = { main: giver.store.revision + 1, sub: 0 }
+  let change: ChangePosition = { main: parent.store.revision + 1, sub: 0 }
   for (let start: Uint8Array | undefined = KEYS.start; start !== undefined;) {
     const { pairs, next } = handover.page({ start, end })
     take(pairs)
     start = next
-    for (let i = draw(3); i > 0; i--) write(giver, draw)
+    for (let i = draw(3); i > 0; i--) write(parent, draw)
   }
-  for (let round = 0; change.main <= giver.store.revision; round++) {
+  for (let round = 0; change.main <= parent.store.revision; round++) {
     const { pairs, next } = handover.changes({ start: KEYS.start, end }, change)
     take(pairs)
     change = next
-    if (round < 20) for (let i = draw(3); i > 0; i--) write(giver, draw)
+    if (round < 20) for (let i = draw(3); i > 0; i--) write(parent, draw)
   }
   return taken
 }
@@ -80,32 +80,32 @@ test('the child store ends up with the range and the parent without it', () => {
     const draw = drawing(seed)
     const end = seed % 3 === 0 ? EMPTY : KEYS.end
     const until = end.length === 0 ? Uint8Array.of(0) : end
-    const [giver, taker] = [0, 1].map(() => testStore(undefined, [], { maxPairsHanded: 1 + draw(3) }))
-    assert.ok(giver !== undefined && taker !== undefined)
-    for (let i = 0; i < 30; i++) write(giver, draw)
-    const taken = handOver(giver, taker, draw, end)
+    const [parent, child] = [0, 1].map(() => testStore(undefined, [], { maxPairsPerTransfer: 1 + draw(3) }))
+    assert.ok(parent !== undefined && child !== undefined)
+    for (let i = 0; i < 30; i++) write(parent, draw)
+    const taken = handOver(parent, child, draw, end)
     // Replaying old pages changes nothing.
-    for (const pairs of taken.toReversed()) taker.store.handover.take(pairs, taker.engine.writer)
-    const { revision } = giver.store
-    taker.store.handover.open(revision, taker.engine.writer)
-    const handed = found(giver, KEYS.start, until)
+    for (const pairs of taken.toReversed()) child.store.handover.take(pairs, child.engine.writer)
+    const { revision } = parent.store
+    child.store.handover.open(revision, child.engine.writer)
+    const handed = found(parent, KEYS.start, until)
     const isWhole = (when: string): void => {
-      assert.deepEqual(found(taker, ...ALL), handed, `seed ${seed}, ${when}`)
-      assert.deepEqual([taker.store.revision, taker.store.compactedRevision], [revision, revision])
-      assert.equal(taker.store.keyCount, handed.length, `seed ${seed}, ${when}`)
+      assert.deepEqual(found(child, ...ALL), handed, `seed ${seed}, ${when}`)
+      assert.deepEqual([child.store.revision, child.store.compactedRevision], [revision, revision])
+      assert.equal(child.store.keyCount, handed.length, `seed ${seed}, ${when}`)
     }
     isWhole('at once')
-    removeOld(taker, draw)
+    removeOld(child, draw)
     isWhole('without old versions')
-    assert.equal(revisionsIn(taker), handed.length, `seed ${seed}: nothing is left of versions that were replaced`)
+    assert.equal(revisionsIn(child), handed.length, `seed ${seed}: nothing is left of versions that were replaced`)
 
-    const kept = found(giver, ...ALL).filter((kv) => !handed.some(({ key }) => Buffer.compare(key, kv.key) === 0))
-    giver.store.handover.discard({ start: KEYS.start, end }, revision, giver.engine.writer)
-    assert.ok(giver.store.handover.hasDiscarded() && giver.store.revision === revision + 1)
-    removeOld(giver, draw)
-    assert.deepEqual(found(giver, ...ALL), kept, `seed ${seed}`)
-    assert.equal(giver.store.keyCount, kept.length)
-    assert.ok(!giver.store.hasOldVersions())
+    const kept = found(parent, ...ALL).filter((kv) => !handed.some(({ key }) => Buffer.compare(key, kv.key) === 0))
+    parent.store.handover.discard({ start: KEYS.start, end }, revision, parent.engine.writer)
+    assert.ok(parent.store.handover.hasDiscarded() && parent.store.revision === revision + 1)
+    removeOld(parent, draw)
+    assert.deepEqual(found(parent, ...ALL), kept, `seed ${seed}`)
+    assert.equal(parent.store.keyCount, kept.length)
+    assert.ok(!parent.store.hasOldVersions())
   }
 })
 
@@ -121,7 +121,7 @@ test('a transferred page is limited in bytes, and a larger pair is sent alone', 
     start = next
   }
   const changes: number[] = []
-  for (let from: ChangeAt = { main: 2, sub: 0 }; from.main <= store.revision;) {
+  for (let from: ChangePosition = { main: 2, sub: 0 }; from.main <= store.revision;) {
     const { pairs, next } = store.handover.changes(keys, from)
     changes.push(pairs.length)
     from = next

@@ -7,7 +7,7 @@
  */
 import { compareBytes, latin1 } from '../../platform/base/index.ts'
 import type { EngineWriter } from '../engine/index.ts'
-import type { TakenPair } from '../../protocol/wire/index.ts'
+import type { SplitPair } from '../../protocol/wire/index.ts'
 import type { StoreState } from './apply.ts'
 import { readCompaction, writeCompaction } from './compaction.ts'
 import type { Interval } from './keys.ts'
@@ -26,47 +26,50 @@ import {
 import { isTombstone, storedMain, storedSub } from './stored.ts'
 
 /** The key range `[start, end)`. An empty `end` means unbounded. */
-export type HandedKeys = { readonly start: Uint8Array; readonly end: Uint8Array }
+export type TransferRange = { readonly start: Uint8Array; readonly end: Uint8Array }
 /** The position of a change: main and sub revision. */
-export type ChangeAt = { readonly main: number; readonly sub: number }
+export type ChangePosition = { readonly main: number; readonly sub: number }
 
 /** Limits for one step of a range transfer. A step always reads at least one record. */
 const MAX_PAIRS = 400
 const MAX_BYTES = 256 * 1024
 const MAX_RECORDS = 4_000
 
-export interface Handover {
+export interface RangeTransfer {
   /**
    * Reads one page of the range's newest versions. `next` is the key to resume from, or undefined at the end. No write
    * may be in progress.
    */
-  page(keys: HandedKeys): { readonly pairs: readonly TakenPair[]; readonly next: Uint8Array | undefined }
+  page(keys: TransferRange): { readonly pairs: readonly SplitPair[]; readonly next: Uint8Array | undefined }
   /**
    * Reads the newest versions of keys in the range changed at or after `from`. `next` is the first unread change. No
    * write may be in progress.
    */
-  changes(keys: HandedKeys, from: ChangeAt): { readonly pairs: readonly TakenPair[]; readonly next: ChangeAt }
+  changes(
+    keys: TransferRange,
+    from: ChangePosition,
+  ): { readonly pairs: readonly SplitPair[]; readonly next: ChangePosition }
   /** Stores pairs from the parent shard; an older version never replaces a newer one. Call inside `applyBatch`. */
-  take(pairs: readonly TakenPair[], writer: EngineWriter): void
+  take(pairs: readonly SplitPair[], writer: EngineWriter): void
   /** Continues from `revision`, the parent shard's last. Everything up to it counts as compacted. */
   open(revision: number, writer: EngineWriter): void
   /**
    * Drops a transferred range, unchanged since `revision`, and compacts the whole store past that revision. The pairs
    * are removed in the background, with old versions.
    */
-  discard(keys: HandedKeys, revision: number, writer: EngineWriter): void
+  discard(keys: TransferRange, revision: number, writer: EngineWriter): void
   /** Resumes removing a dropped key range after the store is reopened. */
-  resumeDiscard(keys: HandedKeys): void
+  resumeDiscard(keys: TransferRange): void
   /** Whether pairs dropped by `discard` still await removal. */
   hasDiscarded(): boolean
   /** Removes up to `maxRecords` records dropped by `discard`, at this replica's own pace. Returns true when done. */
   removeDiscarded(maxRecords: number, writer: EngineWriter): boolean
 }
 
-export function createHandover(state: StoreState): Handover {
+export function createRangeTransfer(state: StoreState): RangeTransfer {
   const { reader, space, options } = state
-  const maxPairs = options.maxPairsHanded ?? MAX_PAIRS
-  const intervalOf = ({ start, end }: HandedKeys): Interval => ({
+  const maxPairs = options.maxPairsPerTransfer ?? MAX_PAIRS
+  const intervalOf = ({ start, end }: TransferRange): Interval => ({
     start: versionsStart(space, start),
     end: end.length === 0 ? versionsEnd(space) : versionsStart(space, end),
   })
@@ -75,7 +78,7 @@ export function createHandover(state: StoreState): Handover {
   return {
     page(keys) {
       const { start, end } = intervalOf(keys)
-      const pairs: TakenPair[] = []
+      const pairs: SplitPair[] = []
       let sizeBytes = 0
       const cursor = reader.scan(start, end)
       let isMore = cursor.next()
@@ -95,7 +98,7 @@ export function createHandover(state: StoreState): Handover {
       return { pairs, next }
     },
     changes({ start, end }, from) {
-      const found = new Map<string, TakenPair>()
+      const found = new Map<string, SplitPair>()
       let next = from
       let sizeBytes = 0
       const cursor = reader.scan(revisionKey(space, from.main, from.sub), revisionKey(space, state.revision + 1, 0))
@@ -118,7 +121,7 @@ export function createHandover(state: StoreState): Handover {
       return { pairs: Array.from(found.values()), next: isMore ? next : { main: state.revision + 1, sub: 0 } }
     },
     take(pairs, writer) {
-      for (const pair of pairs) takePair(state, pair, writer)
+      for (const pair of pairs) ingestPair(state, pair, writer)
     },
     open(revision, writer) {
       // Transferred tombstones are not tracked, so the removal of old versions must scan all keys.
@@ -159,7 +162,7 @@ export function createHandover(state: StoreState): Handover {
   }
 }
 
-function takePair(state: StoreState, { key, stored }: TakenPair, writer: EngineWriter): void {
+function ingestPair(state: StoreState, { key, stored }: SplitPair, writer: EngineWriter): void {
   const { reader, space } = state
   const record = newestKey(space, key)
   const before = reader.get(record)

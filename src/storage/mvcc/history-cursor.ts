@@ -9,17 +9,17 @@ import type { HistoryChange, HistoryRequest } from '../../protocol/wire/index.ts
 import { encodeHistoryResponse } from '../../protocol/wire/index.ts'
 import { revisionKey, revisionMain, revisionSub } from './keys.ts'
 import type { RangeCursor, RevisionView } from './range-cursor.ts'
-import type { RevisionNotes } from './revision-notes.ts'
+import type { RevisionMetadata } from './revision-notes.ts'
 import { revisionCompacted } from './revisions.ts'
 import { isTombstone, stepsOf, storedKeyValue } from './stored.ts'
 import { versionAt } from './versions.ts'
 
 /** Limits of one history response: changes, bytes, and revision index records scanned. */
-const MOST_CHANGES = 1_000
-const MOST_BYTES = 1024 * 1024
-const MOST_LOOKS = 100_000
+const MAX_CHANGES = 1_000
+const MAX_BYTES = 1024 * 1024
+const MAX_SCANNED = 100_000
 /** Finding a version, its time and its user takes about as long as reading this many records of the index. */
-const LOOKS_PER_CHANGE = 10
+const SCAN_COST_PER_CHANGE = 10
 
 /** `nowMs` is the cluster time, reported for recent changes that the leader has not timestamped yet. */
 export type HistoryQuery = HistoryRequest & { readonly nowMs: number }
@@ -29,7 +29,7 @@ type Position = { readonly main: number; readonly sub: number }
 export function openHistory(
   reader: EngineReader,
   space: SpaceId,
-  store: RevisionView & { readonly notes: Pick<RevisionNotes, 'timeOf' | 'userOf' | 'firstAfter'> },
+  store: RevisionView & { readonly notes: Pick<RevisionMetadata, 'timeOf' | 'userOf' | 'firstAfter'> },
   request: HistoryQuery,
 ): RangeCursor {
   const { notes, revision } = store
@@ -42,11 +42,11 @@ export function openHistory(
   const isCut = request.revision === 0 && Math.max(asked, 2) < store.compactedRevision
   const changes: HistoryChange[] = []
   let next: Position | undefined = isCut ? { main: store.compactedRevision, sub: 0 } : { main: asked, sub: request.sub }
-  let looks = 0
+  let scanned = 0
   let sizeBytes = 0
   let problem: Failure | undefined
 
-  const isAsked = (key: Uint8Array): boolean => {
+  const isInRange = (key: Uint8Array): boolean => {
     if (rangeEnd.length === 0) return compareBytes(key, first) === 0
     if (compareBytes(key, first) < 0) return false
     return (rangeEnd.length === 1 && rangeEnd[0] === 0) || compareBytes(key, rangeEnd) < 0
@@ -56,7 +56,7 @@ export function openHistory(
     const stored = versionAt(reader, space, key, main, sub)
     // A concurrent compaction may have removed the change. The next response reports the gap.
     if (stored === undefined) return
-    looks += LOOKS_PER_CHANGE + stepsOf(stored)
+    scanned += SCAN_COST_PER_CHANGE + stepsOf(stored)
     const noted = notes.timeOf(main)
     const isDeletion = isTombstone(stored)
     const timeMs = noted === undefined ? nowMs : noted.isKnown ? noted.timeMs : 0
@@ -65,17 +65,17 @@ export function openHistory(
     sizeBytes += key.length + stored.length
   }
 
-  const isFull = (): boolean => changes.length >= MOST_CHANGES || sizeBytes >= MOST_BYTES || looks >= MOST_LOOKS
+  const isFull = (): boolean => changes.length >= MAX_CHANGES || sizeBytes >= MAX_BYTES || scanned >= MAX_SCANNED
 
   /** Scans changes until the response is full or the time slice is used up. Returns the resume position. */
-  const visit = ({ main, sub }: Position, mostLooks: number): Position | undefined => {
+  const visit = ({ main, sub }: Position, maxScanned: number): Position | undefined => {
     const cursor = reader.scan(revisionKey(space, main, sub), revisionKey(space, revision + 1, 0))
-    const until = looks + mostLooks
+    const until = scanned + maxScanned
     let isMore = cursor.next()
-    while (isMore && looks < until && !isFull()) {
-      looks++
+    while (isMore && scanned < until && !isFull()) {
+      scanned++
       const key = cursor.value.subarray(1)
-      if (isAsked(key)) add(key, { main: revisionMain(cursor.key), sub: revisionSub(cursor.key) })
+      if (isInRange(key)) add(key, { main: revisionMain(cursor.key), sub: revisionSub(cursor.key) })
       isMore = cursor.next()
     }
     const rest = isMore ? { main: revisionMain(cursor.key), sub: revisionSub(cursor.key) } : undefined

@@ -4,15 +4,15 @@ import { test } from 'node:test'
 import { deleteOp, putOp, shown, testStore, txnRequest } from '../../../test/support/mvcc-requests.ts'
 import { text, utf8 } from '../../platform/base/index.ts'
 import type { RequestOp } from '../../protocol/etcd/index.ts'
-import { type JobEnds, jobEndsIn, newestOf } from './index.ts'
+import { type JobOutcomes, jobOutcomesIn, liveRecordOf } from './index.ts'
 import { readSettings } from './queue-settings.ts'
 
 test('a job counts as done or as failed only if it leaves its queue together with its claim', () => {
   const ending = (queue: string, id: string): RequestOp[] =>
     [`${queue}/jobs/${id}`, `${queue}/claims/${id}`].map((key) => deleteOp(key))
-  const endsOf = (operations: readonly RequestOp[]): readonly JobEnds[] => {
-    let ends: readonly JobEnds[] = []
-    const { put, txn } = testStore(undefined, [], { onWritten: (changes) => void (ends = jobEndsIn(changes)) })
+  const endsOf = (operations: readonly RequestOp[]): readonly JobOutcomes[] => {
+    let ends: readonly JobOutcomes[] = []
+    const { put, txn } = testStore(undefined, [], { onWritten: (changes) => void (ends = jobOutcomesIn(changes)) })
     for (const queue of ['ä', 'b', ''])
       for (const key of ['jobs/1', 'claims/1', 'jobs/2', 'claims/2', 'jobs/3']) put(`${queue}/${key}`, '')
     txn([], operations)
@@ -63,7 +63,7 @@ test('the records of a backup give each key that exists once, with its newest va
   const { engine, put, deleteRange } = testStore(undefined, [7n])
   for (const value of ['old', 'new']) for (const key of ['a', 'a\0', 'a\0\0b', 'gone']) put(key, value, { lease: 7n })
   deleteRange('gone')
-  const found = engine.pairs.flatMap(({ key, value }) => newestOf(key, value) ?? [])
+  const found = engine.pairs.flatMap(({ key, value }) => liveRecordOf(key, value) ?? [])
   assert.deepEqual(
     found.map((one) => (one.type === 'pair' ? `${text(one.pair.key)}=${text(one.pair.value)}` : one.lease)),
     ['a=new', 'a\0=new', 'a\0\0b=new', { id: 7n, ttl: 60, remaining: 0 }],

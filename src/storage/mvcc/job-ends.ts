@@ -6,12 +6,12 @@ import { fromLatin1, latin1, text } from '../../platform/base/index.ts'
 import { isTombstone } from './stored.ts'
 import type { WrittenChange } from './write.ts'
 
-export type JobEnds = { readonly queue: string; readonly done: number; readonly failed: number }
+export type JobOutcomes = { readonly queue: string; readonly done: number; readonly failed: number }
 
 const CLAIMS = '/claims/'
 
 /** Counts, per queue, the jobs that one write's `changes` complete or dead-letter. Cheap if there are none. */
-export function jobEndsIn(changes: readonly WrittenChange[]): readonly JobEnds[] {
+export function jobOutcomesIn(changes: readonly WrittenChange[]): readonly JobOutcomes[] {
   let keys: ReadonlyMap<string, boolean> | undefined
   const ends = new Map<string, { done: number; failed: number }>()
   for (const { key, stored, before } of changes) {

@@ -6,27 +6,27 @@
 import { latin1 } from '../../platform/base/index.ts'
 
 /** Maximum cache entries. Each holds two keys, up to 4 kB. */
-const MOST = 256
+const MAX_ENTRIES = 256
 /** Smaller counts are not cached: recounting is cheap. */
-const FEWEST_KEYS = 1_000
+const MIN_CACHED_COUNT = 1_000
 
-export interface KnownCounts {
+export interface RangeCountCache {
   /** Returns the number of keys in `[key, rangeEnd)` at the revision `main`, or undefined if it is not known. */
   get(key: Uint8Array, rangeEnd: Uint8Array, main: number): number | undefined
   note(key: Uint8Array, rangeEnd: Uint8Array, main: number, count: number): void
 }
 
-export function createKnownCounts(): KnownCounts {
+export function createRangeCountCache(): RangeCountCache {
   const counts = new Map<string, number>()
   const nameOf = (key: Uint8Array, rangeEnd: Uint8Array, main: number): string =>
     `${main} ${key.length} ${latin1(key)}${latin1(rangeEnd)}`
   return {
     get: (key, rangeEnd, main) => (counts.size === 0 ? undefined : counts.get(nameOf(key, rangeEnd, main))),
     note(key, rangeEnd, main, count) {
-      if (count < FEWEST_KEYS) return
+      if (count < MIN_CACHED_COUNT) return
       counts.set(nameOf(key, rangeEnd, main), count)
       const [oldest] = counts.keys()
-      if (counts.size > MOST && oldest !== undefined) counts.delete(oldest)
+      if (counts.size > MAX_ENTRIES && oldest !== undefined) counts.delete(oldest)
     },
   }
 }

@@ -53,7 +53,7 @@ export const MAX_WATCHERS_PER_SLICE: number = 1_000
 export const MAX_DELIVERIES_PER_TURN: number = 20_000
 
 /** After a compaction, removal of old versions waits at most this many turns for lagging watchers. */
-export const MAX_TURNS_OF_GRACE: number = 200
+export const MAX_GRACE_TURNS: number = 200
 
 /** Maximum ids of compacted watchers that a stream remembers. An id is dropped when the client cancels it. */
 export const MAX_COMPACTED_IDS: number = 1_000

@@ -33,7 +33,7 @@ import {
 import { decodeLease, LEASE_RECORD_BYTES } from './leases.ts'
 import { MAX_LEASE_TTL } from './limits.ts'
 import { TIME_NOTE_BYTES } from './revision-notes.ts'
-import { encodedKeyValue, isTombstone, STORED_LEAD, storedLease, storedMain, storedSub } from './stored.ts'
+import { encodedKeyValue, isTombstone, STORED_HEADER_BYTES, storedLease, storedMain, storedSub } from './stored.ts'
 
 export type LoadedCounts = { readonly keys: number; readonly leases: number }
 
@@ -115,7 +115,7 @@ function isValid(space: SpaceId, record: BackupPair, previous: Uint8Array, revis
 }
 
 function isValidVersion(space: SpaceId, { key, value }: BackupPair, previous: Uint8Array, revision: number): boolean {
-  if (value.length < STORED_LEAD) return false
+  if (value.length < STORED_HEADER_BYTES) return false
   const main = storedMain(value)
   if (main < 2 || main > revision) return false
   const isNewest = isNewestKey(key)

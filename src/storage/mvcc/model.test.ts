@@ -38,10 +38,10 @@ import {
   decodeRangeResponse,
   decodeTxnResponse,
   RANGE_DEFAULTS,
-  readsOnly,
+  isReadOnlyTxn,
 } from '../../protocol/etcd/index.ts'
 import type { RangeRequest } from '../../protocol/etcd/index.ts'
-import type { Answered, MvccOperation, MvccStore, RangeCursor } from './index.ts'
+import type { ApplyResponse, MvccOperation, MvccStore, RangeCursor } from './index.ts'
 import { openStore, validateTxn } from './index.ts'
 import { revisionKey, revisionMain, versionsEnd, versionsStart } from './keys.ts'
 
@@ -157,7 +157,7 @@ const DECODE = {
   leaseRevoke: decodeLeaseRevokeResponse,
 } as const
 
-function decoded(type: Operation['type'], result: Result<Answered>): object {
+function decoded(type: Operation['type'], result: Result<ApplyResponse>): object {
   if (!result.ok) return { error: nameOf(result) }
   const response = DECODE[type](result.value.body)
   assert.ok(response.ok)
@@ -224,10 +224,10 @@ class Run {
   }
 
   #ask(asked: Operation, sliced: number, reopens: readonly boolean[] = []): void {
-    const apply = (write: MvccOperation): Result<Answered> => this.#applyInSlices(write, sliced, reopens)
+    const apply = (write: MvccOperation): Result<ApplyResponse> => this.#applyInSlices(write, sliced, reopens)
     const answer = decoded(asked.type, execute(this.#store, apply, asked, sliced))
     assert.deepEqual(answer, this.#model.execute(asked), JSON.stringify(asked, jsonable))
-    if (asked.type === 'txn' && readsOnly(asked.request) && validateTxn(asked.request).ok) {
+    if (asked.type === 'txn' && isReadOnlyTxn(asked.request) && validateTxn(asked.request).ok) {
       // The read-only path, which bypasses the log, must give the same response.
       assert.deepEqual(decoded('txn', readRange(this.#store, asked.request, sliced)), answer)
       Run.readOnly++
@@ -240,8 +240,8 @@ class Run {
   }
 
   /** Applies a write in time slices, with restarts and reads in between. */
-  #applyInSlices(write: MvccOperation, left: number, reopens: readonly boolean[]): Result<Answered> {
-    const apply = (): Result<Answered> | undefined =>
+  #applyInSlices(write: MvccOperation, left: number, reopens: readonly boolean[]): Result<ApplyResponse> {
+    const apply = (): Result<ApplyResponse> | undefined =>
       this.#subject.batch((writer) => {
         const applied = this.#store.applySlice(write, { writer, left })
         this.#store.saveCount(writer)

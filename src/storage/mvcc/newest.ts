@@ -8,11 +8,11 @@ import type { Lease } from './leases.ts'
 import { decodeLease } from './leases.ts'
 import { isTombstone, storedKeyValue } from './stored.ts'
 
-export type Newest =
+export type LiveRecord =
   | { readonly type: 'pair'; readonly pair: KeyValue }
   | { readonly type: 'lease'; readonly lease: Lease }
 
-export function newestOf(key: Uint8Array, value: Uint8Array): Newest | undefined {
+export function liveRecordOf(key: Uint8Array, value: Uint8Array): LiveRecord | undefined {
   const kind = recordKindOf(key)
   if (kind === 'lease') return { type: 'lease', lease: decodeLease(leaseIdOf(key), value) }
   if (kind !== 'version' || !isNewestKey(key) || isTombstone(value)) return undefined

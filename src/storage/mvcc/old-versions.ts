@@ -28,12 +28,12 @@ import { isTombstone, stepsOf, storedMain, storedSub } from './stored.ts'
 import { supersededAt } from './versions.ts'
 
 /** Memory limit for a pass's cache of cleaned keys. An evicted key is looked up again. */
-const MAX_KNOWN_BYTES = 4 * 1024 * 1024
-const KNOWN_BYTES = 200
+const MAX_CACHE_BYTES = 4 * 1024 * 1024
+const CACHE_ENTRY_BYTES = 200
 /** Finding a key takes about as long as reading this many records of a scan. */
 const LOOKUP_RECORDS = 4
 
-export interface OldVersions {
+export interface VersionGc {
   /** Scans about `maxRecords` records and removes compacted versions. Stores and returns the new progress. */
   slice(state: CompactionState, maxRecords: number, writer: EngineWriter): CompactionState
 }
@@ -44,11 +44,11 @@ type Revision = { readonly main: number; readonly sub: number }
  * Per-key state of a pass. `shown` is the version visible at the compacted revision; removal of older versions resumes
  * at record `rest`.
  */
-type Known = { shown: Revision | undefined; rest: Uint8Array | undefined }
+type KeyState = { shown: Revision | undefined; rest: Uint8Array | undefined }
 
-export function createOldVersions(reader: EngineReader, space: SpaceId): OldVersions {
+export function createVersionGc(reader: EngineReader, space: SpaceId): VersionGc {
   /** Keys seen by the pass up to `passTarget`. Later writes do not invalidate these entries. */
-  const known = new Map<string, Known>()
+  const known = new Map<string, KeyState>()
   let knownBytes = 0
   let passTarget: number | undefined
   /** Remaining record budget of the current time slice. */
@@ -62,13 +62,13 @@ export function createOldVersions(reader: EngineReader, space: SpaceId): OldVers
     knownBytes = 0
   }
 
-  const remember = (name: string, of: Known): void => {
-    if (knownBytes > MAX_KNOWN_BYTES) forget()
+  const remember = (name: string, of: KeyState): void => {
+    if (knownBytes > MAX_CACHE_BYTES) forget()
     known.set(name, of)
-    knownBytes += name.length + KNOWN_BYTES
+    knownBytes += name.length + CACHE_ENTRY_BYTES
   }
 
-  const lookUp = (record: Uint8Array, target: number): Known => {
+  const lookUp = (record: Uint8Array, target: number): KeyState => {
     left -= LOOKUP_RECORDS
     const newest = reader.get(record)
     if (newest !== undefined) left -= stepsOf(newest)
@@ -79,7 +79,7 @@ export function createOldVersions(reader: EngineReader, space: SpaceId): OldVers
   }
 
   /** Removes one key's compacted versions, starting at `from`. Returns the record to resume at, or undefined. */
-  const removeHidden = (
+  const removeObsolete = (
     record: Uint8Array,
     from: Uint8Array,
     shown: Revision,
@@ -108,7 +108,7 @@ export function createOldVersions(reader: EngineReader, space: SpaceId): OldVers
   }
 
   /** Removes the version visible at the compacted revision if it is a tombstone: no older versions remain to mask. */
-  const removeDeletion = (record: Uint8Array, { main, sub }: Revision, writer: EngineWriter): boolean => {
+  const removeTombstone = (record: Uint8Array, { main, sub }: Revision, writer: EngineWriter): boolean => {
     const newest = reader.get(record)
     const isNewest = newest !== undefined && storedMain(newest) === main && storedSub(newest) === sub
     const of = isNewest ? record : supersededKey(record, main, sub)
@@ -119,7 +119,7 @@ export function createOldVersions(reader: EngineReader, space: SpaceId): OldVers
   }
 
   /** Removes all compacted versions of a key. `changed` is the value of its entry in the revision index. */
-  const clear = (changed: Uint8Array, target: number, writer: EngineWriter): Known => {
+  const clear = (changed: Uint8Array, target: number, writer: EngineWriter): KeyState => {
     const name = latin1(changed, changed.length, 1)
     const before = known.get(name)
     if (before !== undefined && before.rest === undefined) return before
@@ -127,14 +127,14 @@ export function createOldVersions(reader: EngineReader, space: SpaceId): OldVers
     const of = before ?? lookUp(record, target)
     if (before === undefined) remember(name, of)
     if (of.shown === undefined || of.rest === undefined) return of
-    of.rest = removeHidden(record, of.rest, of.shown, target, writer)
-    if (of.rest === undefined && of.shown.main !== target && removeDeletion(record, of.shown, writer))
+    of.rest = removeObsolete(record, of.rest, of.shown, target, writer)
+    if (of.rest === undefined && of.shown.main !== target && removeTombstone(record, of.shown, writer))
       of.shown = undefined
     return of
   }
 
   /** Moves the cursor to the first change at or after `from`. Returns false if there is none up to the target. */
-  const stand = (from: Revision, target: number): boolean => {
+  const seekTo = (from: Revision, target: number): boolean => {
     // The cursor is usually still positioned from the previous time slice.
     if (walk !== undefined && isSame(at, from)) return true
     walk?.close()
@@ -166,7 +166,7 @@ export function createOldVersions(reader: EngineReader, space: SpaceId): OldVers
       left = maxRecords
       // Removed after the scan, because every write forces a cursor to seek again.
       const hidden: Uint8Array[] = []
-      let isMore = stand(underWay ? state : { main: Math.max(0, state.finished), sub: 0 }, target)
+      let isMore = seekTo(underWay ? state : { main: Math.max(0, state.finished), sub: 0 }, target)
       while (isMore && left > 0) {
         left--
         const { key: record, value } = walk as EngineCursor

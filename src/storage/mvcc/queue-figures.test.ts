@@ -5,13 +5,13 @@ import { spaceId, term, utf8 } from '../../platform/base/index.ts'
 import { putRequest } from '../../../test/support/mvcc-requests.ts'
 import { createSortedEngine } from '../../../test/support/sorted-engine.ts'
 import type { EngineReader } from '../engine/index.ts'
-import type { QueueFigures } from './index.ts'
-import { openStore, queueFigures } from './index.ts'
+import type { QueueMetrics } from './index.ts'
+import { openStore, readQueueMetrics } from './index.ts'
 
 const SPACE = spaceId(0)
 
 /** Metrics of two queues, one with `jobs` jobs, and the number of records read to compute them. */
-function figuresWith(jobs: number): { readonly figures: readonly QueueFigures[]; readonly reads: number } {
+function metricsWith(jobs: number): { readonly figures: readonly QueueMetrics[]; readonly reads: number } {
   const engine = createSortedEngine()
   const { writer } = engine
   const store = openStore(engine, SPACE)
@@ -46,18 +46,18 @@ function figuresWith(jobs: number): { readonly figures: readonly QueueFigures[];
       return cursor
     },
   }
-  return { figures: queueFigures(counting, SPACE, store, 9_000), reads }
+  return { figures: readQueueMetrics(counting, SPACE, store, 9_000), reads }
 }
 
 test('queue metrics report the next job’s wait and when repeating jobs are due', () => {
-  assert.deepEqual(figuresWith(5).figures, [
+  assert.deepEqual(metricsWith(5).figures, [
     { name: 'idle', waitsSinceMs: undefined, ticks: [] },
     { name: 'mails', waitsSinceMs: 2_000, ticks: [{ name: 'nightly', dueMs: 5_000 }] },
   ])
 })
 
 test('queue metrics need no more reads for a backlog a thousand times larger', () => {
-  const few = figuresWith(2).reads
+  const few = metricsWith(2).reads
   assert.ok(few > 0)
-  assert.equal(figuresWith(2_000).reads, few)
+  assert.equal(metricsWith(2_000).reads, few)
 })

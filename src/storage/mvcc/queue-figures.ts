@@ -11,7 +11,7 @@ import type { MvccStore } from './store.ts'
 import { storedKey, storedValue } from './stored.ts'
 import { versionInterval, visitLive } from './versions.ts'
 
-export type QueueFigures = {
+export type QueueMetrics = {
   readonly name: string
   /** Cluster time at which the next job became ready. Undefined if no job is waiting. */
   readonly waitsSinceMs: number | undefined
@@ -20,10 +20,10 @@ export type QueueFigures = {
 }
 
 /** Maximum queues reported, and maximum repeating jobs across all queues. */
-const MOST_QUEUES = 100
-const MOST_TICKS = 100
+const MAX_QUEUES = 100
+const MAX_TICKS = 100
 /** Scan budget in records for schedule or worker keys; tombstones count too. */
-const STEPS = 1_000
+const MAX_SCAN_STEPS = 1_000
 /** Key range where clients store each repeating job's next run time, in Unix milliseconds. */
 const NEXT = { from: utf8('next/'), to: utf8('next0') } as const
 
@@ -31,22 +31,22 @@ const NEXT = { from: utf8('next/'), to: utf8('next0') } as const
 const WORKERS = { from: 'workers/', to: 'workers0' } as const
 
 /** Returns metrics for the queues that servers index. `nowMs` is the cluster time. */
-export function queueFigures(
+export function readQueueMetrics(
   reader: EngineReader,
   space: SpaceId,
   { notes, revision }: Pick<MvccStore, 'notes' | 'revision'>,
   nowMs: number,
-): readonly QueueFigures[] {
+): readonly QueueMetrics[] {
   const index = new QueueIndex(reader, space)
   const prefixes: Uint8Array[] = []
   const cursor = reader.scan(queueKey(space, new Uint8Array(0)), queuesEnd(space), { keysOnly: true })
-  while (prefixes.length < MOST_QUEUES && cursor.next()) {
+  while (prefixes.length < MAX_QUEUES && cursor.next()) {
     const prefix = queuePrefix(cursor.key)
     if (prefix.length > 0) prefixes.push(prefix)
   }
   cursor.close()
-  const budget = { left: STEPS }
-  let ticksLeft = MOST_TICKS
+  const budget = { left: MAX_SCAN_STEPS }
+  let ticksLeft = MAX_TICKS
   return prefixes.map((prefix) => {
     const ticks: { name: string; dueMs: number }[] = []
     const from = concatBytes([prefix, NEXT.from])
@@ -71,6 +71,6 @@ export function countWorkers(
 ): number {
   let count = 0
   const interval = versionInterval(space, utf8(`${queue}/${WORKERS.from}`), utf8(`${queue}/${WORKERS.to}`))
-  visitLive(reader, interval, revision, { left: STEPS }, () => ++count > 0)
+  visitLive(reader, interval, revision, { left: MAX_SCAN_STEPS }, () => ++count > 0)
   return count
 }

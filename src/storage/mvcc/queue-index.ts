@@ -68,7 +68,7 @@ export type IndexedQueue = {
 }
 
 /** Size of the cache of list heads. A miss only slows the next job lookup. */
-const MAX_FRONTS = 10_000
+const MAX_CACHED_HEADS = 10_000
 
 export class QueueIndex {
   readonly #reader: EngineReader
@@ -146,7 +146,7 @@ export class QueueIndex {
     const cursor = this.#reader.scan(this.#fronts.get(name) ?? start, end, { keysOnly: true })
     const itemAt = READY_BYTES + (list === 'free' ? ORDER_BYTES : 0)
     let more = cursor.next()
-    if (this.#fronts.size >= MAX_FRONTS) this.#fronts.clear()
+    if (this.#fronts.size >= MAX_CACHED_HEADS) this.#fronts.clear()
     this.#fronts.set(name, more ? cursor.key : end)
     while (more && visit(cursor.key.subarray(itemAt))) more = cursor.next()
     cursor.close()
@@ -257,7 +257,7 @@ export class QueueIndex {
    */
   #freeKey({ number }: IndexedQueue, id: Uint8Array, job: Uint8Array): Uint8Array {
     const key = readyKey(this.#space, number, LIST.free, ORDER_BYTES + id.length)
-    key[READY_BYTES] = priorityPlace(id)
+    key[READY_BYTES] = priorityRank(id)
     writeU53(key, READY_BYTES + 1, storedLayout(job).createRevision)
     writeU32(key, READY_BYTES + 9, storedSub(job))
     key.set(id, READY_BYTES + ORDER_BYTES)
@@ -284,7 +284,7 @@ function sectionAt(key: Uint8Array, slash: number): Section | undefined {
 }
 
 /** 0 for the highest priority, and NO_PRIORITY for jobs without one. */
-function priorityPlace(id: Uint8Array): number {
+function priorityRank(id: Uint8Array): number {
   const text = latin1(id)
   if (!WITH_PRIORITY.test(text)) return NO_PRIORITY
   const digit = Number(text[1])

@@ -18,9 +18,9 @@ const MAX_BYTES = 1_024
 export function readSettings(written: Uint8Array): QueueSettings {
   if (written.length > MAX_BYTES) return NO_SETTINGS
   try {
-    const said: unknown = JSON.parse(documentText(written))
-    if (typeof said !== 'object' || said === null) return NO_SETTINGS
-    return { isPaused: 'paused' in said && said.paused === true, written }
+    const parsed: unknown = JSON.parse(documentText(written))
+    if (typeof parsed !== 'object' || parsed === null) return NO_SETTINGS
+    return { isPaused: 'paused' in parsed && parsed.paused === true, written }
   } catch {
     return NO_SETTINGS
   }

@@ -10,8 +10,8 @@ import type { RangeRequest } from '../../protocol/etcd/index.ts'
 import { SORT_ORDER, SORT_TARGET } from '../../protocol/etcd/index.ts'
 import type { Interval } from './keys.ts'
 import { newestKey, versionsAfter } from './keys.ts'
-import type { KnownCounts } from './known-counts.ts'
-import { answerPoint, createCollector } from './range.ts'
+import type { RangeCountCache } from './known-counts.ts'
+import { pointResponse, createCollector } from './range.ts'
 import { revisionCompacted, revisionInFuture } from './revisions.ts'
 import { storedKey } from './stored.ts'
 import { countLive, liveVersion, versionInterval, visitLive } from './versions.ts'
@@ -45,7 +45,7 @@ export function openRange(
   space: SpaceId,
   store: RevisionView,
   request: RangeRequest,
-  counts: KnownCounts,
+  counts: RangeCountCache,
 ): RangeCursor {
   // Most reads concern a single key, which takes one lookup and no collector.
   if (request.rangeEnd.length === 0) return new PointCursor(reader, space, store, request)
@@ -159,6 +159,6 @@ class PointCursor implements RangeCursor {
     const main = asked > 0 ? asked : revision
     if (main < compactedRevision) return err(revisionCompacted(main, compactedRevision))
     const stored = liveVersion(this.#reader, this.#space, this.#request.key, main)
-    return ok({ body: answerPoint(this.#request, stored), revision })
+    return ok({ body: pointResponse(this.#request, stored), revision })
   }
 }

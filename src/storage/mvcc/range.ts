@@ -15,7 +15,7 @@ import { RangeBody, SORT_ORDER, SORT_TARGET } from '../../protocol/etcd/index.ts
 import { MAX_RESPONSE_BYTES, MAX_SORTED_PAIRS } from './limits.ts'
 import type { Sorter } from './sort.ts'
 import { createSorter } from './sort.ts'
-import { STORED_LEAD, storedLayout, storedValue } from './stored.ts'
+import { STORED_HEADER_BYTES, storedLayout, storedValue } from './stored.ts'
 
 /** A stored pair, the value by which it is sorted, and its position in key order. */
 type Entry = { readonly stored: Uint8Array; readonly by: number | Uint8Array; readonly place: number }
@@ -106,7 +106,7 @@ export function createCollector(request: RangeRequest): RangeCollector {
 }
 
 /** Makes the response's body for a range of one key. */
-export function answerPoint(request: RangeRequest, stored: Uint8Array | undefined): Uint8Array {
+export function pointResponse(request: RangeRequest, stored: Uint8Array | undefined): Uint8Array {
   const body = new RangeBody()
   if (stored === undefined) return body.finish(false, 0)
   const shown = !request.countOnly && (!isFiltered(request) || passes(request, storedLayout(stored)))
@@ -115,9 +115,9 @@ export function answerPoint(request: RangeRequest, stored: Uint8Array | undefine
 }
 
 function addPair(body: RangeBody, stored: Uint8Array, keysOnly: boolean): void {
-  if (!keysOnly) return body.add(stored, STORED_LEAD, stored.length)
+  if (!keysOnly) return body.add(stored, STORED_HEADER_BYTES, stored.length)
   const { valueFieldFrom, valueEnd } = storedLayout(stored)
-  body.add(stored, STORED_LEAD, stored.length, valueFieldFrom, valueEnd)
+  body.add(stored, STORED_HEADER_BYTES, stored.length, valueFieldFrom, valueEnd)
 }
 
 function isFiltered(request: RangeRequest): boolean {

@@ -17,7 +17,7 @@ import type { Slice } from './slice.ts'
 
 type TimeNote = { readonly revision: number; readonly isFirst: boolean; readonly timeMs: number }
 
-export interface RevisionNotes {
+export interface RevisionMetadata {
   /** The newest timestamped revision, or undefined if there is none yet. */
   readonly newest: number | undefined
   /**
@@ -41,7 +41,7 @@ const FIRST = 1
 export const TIME_NOTE_BYTES = 9
 const KINDS = ['time', 'user'] as const
 
-export function openRevisionNotes(reader: EngineReader, space: SpaceId): RevisionNotes {
+export function openRevisionMetadata(reader: EngineReader, space: SpaceId): RevisionMetadata {
   const end = Number.MAX_SAFE_INTEGER
 
   /** The first time note at or after a revision. */

@@ -2,12 +2,12 @@
 import type { Failure } from '../../platform/base/index.ts'
 import { failure } from '../../platform/base/index.ts'
 
-export function revisionInFuture(asked: number, current: number): Failure {
-  const text = `revision ${asked} was asked for, the store is at ${current}`
+export function revisionInFuture(requested: number, current: number): Failure {
+  const text = `revision ${requested} was asked for, the store is at ${current}`
   return failure('future-revision', text, { etcd: 'ErrFutureRev', revision: current })
 }
 
-export function revisionCompacted(asked: number, compacted: number): Failure {
-  const text = `revision ${asked} was asked for, the store is compacted at ${compacted}`
+export function revisionCompacted(requested: number, compacted: number): Failure {
+  const text = `revision ${requested} was asked for, the store is compacted at ${compacted}`
   return failure('compacted', text, { etcd: 'ErrCompacted', compacted })
 }

@@ -8,7 +8,7 @@
 import { compareBytes, concatBytes } from '../../platform/base/index.ts'
 import type { EngineReader } from '../engine/index.ts'
 import type { StoreState } from './apply.ts'
-import type { HandedKeys } from './handover.ts'
+import type { TransferRange } from './handover.ts'
 import { newestKey, revisionKey, revisionMain, revisionSub } from './keys.ts'
 import { isTombstone, storedKeyValue, storedMain, storedSub } from './stored.ts'
 
@@ -30,15 +30,16 @@ const MAX_BYTES = 8 * 1024 * 1024
 
 type Source = Pick<StoreState, 'reader' | 'space' | 'revision'>
 /** An inclusive range of revisions not yet sampled. */
-type Unknown = { readonly from: number; readonly to: number }
+type UnsampledRange = { readonly from: number; readonly to: number }
 type Drawn = { readonly found: SampledKey | undefined; readonly factor: number }
 
 /** `fraction` returns random numbers from 0 up to, but without, 1. */
-export function sampleKeys(source: Source, keys: HandedKeys, fraction: () => number): readonly SampledKey[] {
+export function sampleKeys(source: Source, keys: TransferRange, fraction: () => number): readonly SampledKey[] {
   const drawn: Drawn[] = []
-  let unknown: readonly Unknown[] = [{ from: 0, to: source.revision }]
+  let unknown: readonly UnsampledRange[] = [{ from: 0, to: source.revision }]
   let readBytes = 0
-  const chanceOf = ({ from, to }: Unknown): number => Math.log1p((to - from + 1) / (source.revision - to + HALF_AGE))
+  const chanceOf = ({ from, to }: UnsampledRange): number =>
+    Math.log1p((to - from + 1) / (source.revision - to + HALF_AGE))
   while (unknown.length > 0 && drawn.length < MAX_DRAWS && readBytes < MAX_BYTES) {
     const whole = unknown.reduce((sum, one) => sum + chanceOf(one), 0)
     const { gap, at } = draw(unknown, chanceOf, fraction() * whole)
@@ -75,10 +76,10 @@ export function sampleWrites(
 
 /** Weighted choice: finds the gap at `position` in the cumulative weights, and the offset within it. */
 function draw(
-  unknown: readonly Unknown[],
-  chanceOf: (gap: Unknown) => number,
+  unknown: readonly UnsampledRange[],
+  chanceOf: (gap: UnsampledRange) => number,
   position: number,
-): { readonly gap: Unknown; readonly at: number } {
+): { readonly gap: UnsampledRange; readonly at: number } {
   let at = position
   for (const gap of unknown) {
     const chance = chanceOf(gap)
@@ -86,7 +87,7 @@ function draw(
     at -= chance
   }
   // Floating-point rounding can overshoot the last gap.
-  return { gap: unknown.at(-1) as Unknown, at: 0 }
+  return { gap: unknown.at(-1) as UnsampledRange, at: 0 }
 }
 
 /**
@@ -104,7 +105,7 @@ function weighed(drawn: readonly Drawn[], isAll: boolean): readonly SampledKey[]
 /** Within the gap, finds the first revision at or after `at` and the last one before it (`from - 1` if none). */
 function revisionsAround(
   { reader, space }: Source,
-  { from, to }: Unknown,
+  { from, to }: UnsampledRange,
   at: number,
 ): { readonly before: number; readonly main: number | undefined } {
   const next = firstIn(reader, revisionKey(space, at, 0), revisionKey(space, to + 1, 0), false)
@@ -126,7 +127,7 @@ function firstIn(reader: EngineReader, start: Uint8Array, end: Uint8Array, rever
 /** Samples one key that the revision changed, scaling its size by the revision's number of changes. */
 function keyOfRevision(
   { reader, space }: Source,
-  keys: HandedKeys,
+  keys: TransferRange,
   main: number,
   fraction: () => number,
 ): (SampledKey & { readonly readBytes: number }) | undefined {
@@ -150,6 +151,6 @@ function keyOfRevision(
   return { key, revision: main, isNew, bytes: count * bytes, readBytes: stored.length }
 }
 
-function isWithin({ start, end }: HandedKeys, key: Uint8Array): boolean {
+function isWithin({ start, end }: TransferRange, key: Uint8Array): boolean {
   return compareBytes(key, start) >= 0 && (end.length === 0 || compareBytes(key, end) < 0)
 }

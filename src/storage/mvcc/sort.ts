@@ -21,11 +21,11 @@ export function createSorter<T>(
   onDropped: (entry: T) => void,
 ): Sorter<T> {
   const entries: T[] = []
-  /** The first `heaped` entries form the heap. The entries behind them are sorted already. */
-  let heaped = 0
+  /** The first `heapSize` entries form the heap. The entries behind them are sorted already. */
+  let heapSize = 0
 
   /** Sift-up: inserts `entry` into the heap at the hole `from`. */
-  const rise = (entry: T, from: number): void => {
+  const siftUp = (entry: T, from: number): void => {
     let at = from
     while (at > 0) {
       const above = (at - 1) >> 1
@@ -39,17 +39,17 @@ export function createSorter<T>(
   /** Replaces the heap's root: moves the hole down to a leaf along the larger children, then sifts `entry` up. */
   const replaceTop = (entry: T): void => {
     let at = 0
-    for (let below = 1; below < heaped; below = 2 * at + 1) {
-      if (below + 1 < heaped && order(entries[below + 1] as T, entries[below] as T) > 0) below++
+    for (let below = 1; below < heapSize; below = 2 * at + 1) {
+      if (below + 1 < heapSize && order(entries[below + 1] as T, entries[below] as T) > 0) below++
       entries[at] = entries[below] as T
       at = below
     }
-    rise(entry, at)
+    siftUp(entry, at)
   }
 
   return {
     add(entry) {
-      if (heaped < limit) return rise(entry, heaped++)
+      if (heapSize < limit) return siftUp(entry, heapSize++)
       const last = entries[0] as T
       if (order(entry, last) > 0) return onDropped(entry)
       replaceTop(entry)
@@ -57,13 +57,13 @@ export function createSorter<T>(
     },
     size: () => entries.length,
     settle(budget) {
-      for (; heaped > 1 && budget.left > 0; budget.left--) {
+      for (; heapSize > 1 && budget.left > 0; budget.left--) {
         const last = entries[0] as T
-        const moved = entries[--heaped] as T
+        const moved = entries[--heapSize] as T
         replaceTop(moved)
-        entries[heaped] = last
+        entries[heapSize] = last
       }
-      return heaped <= 1
+      return heapSize <= 1
     },
     sorted: entries,
   }

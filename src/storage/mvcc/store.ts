@@ -6,34 +6,34 @@ import type { Result, SpaceId } from '../../platform/base/index.ts'
 import { invariant } from '../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../engine/index.ts'
 import type { RangeRequest, TxnRequest } from '../../protocol/etcd/index.ts'
-import type { Answered, MvccOperation, StoreOptions, StoreState } from './apply.ts'
+import type { ApplyResponse, MvccOperation, StoreOptions, StoreState } from './apply.ts'
 import { applySlice } from './apply.ts'
 import { readCompaction } from './compaction.ts'
 import { openEtcdHash } from './etcd-hash.ts'
 import type { Checksum, HashCursor, HashScope } from './hash.ts'
 import { openHash } from './hash.ts'
-import type { HandedKeys, Handover } from './handover.ts'
-import { createHandover } from './handover.ts'
+import type { TransferRange, RangeTransfer } from './handover.ts'
+import { createRangeTransfer } from './handover.ts'
 import type { HistoryQuery } from './history-cursor.ts'
 import { openHistory } from './history-cursor.ts'
 import { keyCountKey, keyCountRecord, revisionKey, revisionMain, revisionSub } from './keys.ts'
-import { createKnownCounts } from './known-counts.ts'
+import { createRangeCountCache } from './known-counts.ts'
 import type { Leases } from './leases.ts'
 import { openLeases } from './leases.ts'
 import type { Loading } from './loading.ts'
 import { createLoading } from './loading.ts'
-import { createOldVersions } from './old-versions.ts'
+import { createVersionGc } from './old-versions.ts'
 import { QueueIndex } from './queue-index.ts'
 import type { RangeCursor } from './range-cursor.ts'
 import { openRange } from './range-cursor.ts'
-import type { RevisionNotes } from './revision-notes.ts'
-import { openRevisionNotes } from './revision-notes.ts'
+import type { RevisionMetadata } from './revision-notes.ts'
+import { openRevisionMetadata } from './revision-notes.ts'
 import type { SampledKey } from './sample.ts'
 import { sampleKeys, sampleWrites } from './sample.ts'
 import type { Slice } from './slice.ts'
 import { encodedKeyValue, isTombstone } from './stored.ts'
 import { openReadOnly } from './txn-cursor.ts'
-import { readUnfinished, takeBack, writeUnfinished } from './unfinished.ts'
+import { readUnfinished, rollBack, writeUnfinished } from './unfinished.ts'
 import { liveVersion, versionAt } from './versions.ts'
 
 /** Read-only requests, which bypass the Raft log and run in time slices. */
@@ -59,12 +59,12 @@ export interface MvccStore {
    * nothing. Failures: invalid-request (ErrKeyNotFound, or a key that is too long), lease-not-found, lease-exists,
    * compacted, future-revision, request-too-large, too-many-requests.
    */
-  apply(operation: MvccOperation, writer: EngineWriter): Result<Answered>
+  apply(operation: MvccOperation, writer: EngineWriter): Result<ApplyResponse>
   /**
    * Applies as much of a request as the time slice allows. Returns undefined if incomplete: its changes are not yet
    * visible, and the caller must pass the same operation again, before any other, until it gets a result.
    */
-  applySlice(operation: MvccOperation, slice: Slice): Result<Answered> | undefined
+  applySlice(operation: MvccOperation, slice: Slice): Result<ApplyResponse> | undefined
   /** False while the engine holds an incomplete write, when a snapshot of it would be inconsistent. */
   isWhole(): boolean
   /**
@@ -112,16 +112,16 @@ export interface MvccStore {
    */
   visitChanges(from: number, through: number, visit: (change: Change) => boolean): void
   /** Estimates a range's size and key distribution by sampling. `fraction` returns random numbers in [0, 1). */
-  sample(keys: HandedKeys, fraction: () => number): readonly SampledKey[]
+  sample(keys: TransferRange, fraction: () => number): readonly SampledKey[]
   /** Samples up to `count` writes after revision `after` and returns one key of each, oldest first. */
   sampleWrites(after: number, count: number, fraction: () => number): readonly Uint8Array[]
   /** Transfers key ranges between stores during a shard split. */
-  readonly handover: Handover
+  readonly handover: RangeTransfer
   /** Takes the records of a backup. */
   readonly loading: Loading
   readonly leases: Leases
   /** When revisions were made, and by whom. */
-  readonly notes: Pick<RevisionNotes, 'newest' | 'timeOf' | 'userOf' | 'firstAfter'>
+  readonly notes: Pick<RevisionMetadata, 'newest' | 'timeOf' | 'userOf' | 'firstAfter'>
   /** The index of unclaimed and delayed queue jobs. */
   readonly queues: Pick<QueueIndex, 'find' | 'visit' | 'settings'>
   /** The encoded KeyValue that a key had at `revision`, which must be readable. Undefined if the key did not exist. */
@@ -140,7 +140,7 @@ export function openStore(engine: EngineReader, space: SpaceId, options: StoreOp
     space,
     options,
     leases: openLeases(engine, space),
-    notes: openRevisionNotes(engine, space),
+    notes: openRevisionMetadata(engine, space),
     queues: new QueueIndex(engine, space, options),
     revision: newest,
     compactedRevision: compaction.compacted,
@@ -152,9 +152,9 @@ export function openStore(engine: EngineReader, space: SpaceId, options: StoreOp
     running: undefined,
   }
   const { leases, notes, queues } = state
-  const counts = createKnownCounts()
-  const oldVersions = createOldVersions(engine, space)
-  const handover = createHandover(state)
+  const counts = createRangeCountCache()
+  const oldVersions = createVersionGc(engine, space)
+  const handover = createRangeTransfer(state)
   // Always save an empty store's count: a child shard without keys inherits its parent's revision, and would otherwise
   // look uncounted on reopening.
   let savedCount = newest === 1 ? undefined : state.keyCount
@@ -192,7 +192,7 @@ export function openStore(engine: EngineReader, space: SpaceId, options: StoreOp
     isWhole: () => state.running === undefined && state.leftover === undefined,
     hasLeftovers: () => state.leftover !== undefined,
     takeBackLeftovers(slice) {
-      if (state.leftover === undefined || !takeBack(state, state.leftover, slice)) return
+      if (state.leftover === undefined || !rollBack(state, state.leftover, slice)) return
       writeUnfinished(slice.writer, space, undefined)
       state.leftover = undefined
     },

@@ -7,7 +7,7 @@ import type { KeyValue, KeyValueLayout } from '../../protocol/etcd/index.ts'
 import { decodeKeyValue, encodeKeyValue, layoutOfKeyValue } from '../../protocol/etcd/index.ts'
 
 /** Bytes of the revision before the KeyValue. */
-export const STORED_LEAD = 12
+export const STORED_HEADER_BYTES = 12
 
 /**
  * Each full block of this many bytes makes reading a version count as one more step, so that a turn does not read too
@@ -17,19 +17,19 @@ const BYTES_PER_STEP = 4096
 
 /** Encodes a pair. `sub` is the number of the change within its main revision, which is the pair's `modRevision`. */
 export function encodeStored(kv: KeyValue, sub: number): Uint8Array {
-  const stored = encodeKeyValue(kv, STORED_LEAD)
+  const stored = encodeKeyValue(kv, STORED_HEADER_BYTES)
   writeRevision(stored, kv.modRevision, sub)
   return stored
 }
 
 export function encodeTombstone(main: number, sub: number): Uint8Array {
-  const stored = new Uint8Array(STORED_LEAD)
+  const stored = new Uint8Array(STORED_HEADER_BYTES)
   writeRevision(stored, main, sub)
   return stored
 }
 
 export function isTombstone(stored: Uint8Array): boolean {
-  return stored.length === STORED_LEAD
+  return stored.length === STORED_HEADER_BYTES
 }
 
 export function storedMain(stored: Uint8Array): number {
@@ -47,11 +47,11 @@ export function stepsOf(stored: Uint8Array): number {
 
 /** The encoded KeyValue, which shares memory with `stored`. */
 export function encodedKeyValue(stored: Uint8Array): Uint8Array {
-  return stored.subarray(STORED_LEAD)
+  return stored.subarray(STORED_HEADER_BYTES)
 }
 
 export function storedLayout(stored: Uint8Array): KeyValueLayout {
-  return layoutOfKeyValue(stored, STORED_LEAD)
+  return layoutOfKeyValue(stored, STORED_HEADER_BYTES)
 }
 
 /** Decodes the pair. The store has encoded it itself, so an error is a broken invariant. */

@@ -15,7 +15,7 @@ import { spaceInterval } from './keys.ts'
 import type { MvccOperation } from './apply.ts'
 import type { MvccStore } from './store.ts'
 import { openStore } from './store.ts'
-import { USUAL_ABOUT } from './take.ts'
+import { DEFAULT_JOB_METADATA } from './take.ts'
 
 const SPACE = spaceId(3)
 const QUEUE = 'a/jobs/b'
@@ -299,7 +299,8 @@ function run(actions: readonly Action[]): void {
           const job = name.slice(key('claims', '').length)
           const about = key('about', job)
           const isLost = isReady || isRegistered
-          if (isLost && model.pairs.has(key('jobs', job)) && !model.pairs.has(about)) model.put(about, USUAL_ABOUT)
+          if (isLost && model.pairs.has(key('jobs', job)) && !model.pairs.has(about))
+            model.put(about, DEFAULT_JOB_METADATA)
         }
       model.end()
       grant(one.lease)

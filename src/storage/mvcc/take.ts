@@ -19,12 +19,12 @@ import type { Write } from './write.ts'
 /** The digits of a time in `due/TIME-ID`. */
 const TIME_DIGITS = 15
 /** Retry delay for a delayed job whose id is in use by another job. */
-const TAKEN_MS = 1_000
+const ID_CONFLICT_DELAY_MS = 1_000
 
 const NOTHING = { isPreparing: false, waiting: 0, nextDueMs: 0, settings: EMPTY } as const
 
 /** Returns the `take` request if it is the transaction's only content. */
-export function takeAlone({ compare, success, failure }: TxnRequest): TakeRequest | undefined {
+export function soleTake({ compare, success, failure }: TxnRequest): TakeRequest | undefined {
   const [op] = success
   return compare.length === 0 && success.length === 1 && failure.length === 0 && op?.type === 'take'
     ? op.take
@@ -40,7 +40,7 @@ export function takeJobs(write: Write, queues: QueueIndex, request: TakeRequest,
   if (isPaused) return write.response(encodeTakeBody([], { ...NOTHING, timeMs, settings }))
   const taking = { write, queues, queue, timeMs }
   let movedBytes = 0
-  const due = lookAtDue(taking)
+  const due = findDueJobs(taking)
   for (const item of due.items) if (movedBytes < MAX_TAKEN_BYTES) movedBytes += makeReady(taking, item)
   const { chosen, early, waiting } = choose(taking, request)
   for (const { id, job, atMs } of early) postpone(taking, id, job, atMs)
@@ -53,11 +53,11 @@ export function takeJobs(write: Write, queues: QueueIndex, request: TakeRequest,
     jobs.push({ job: encodedKeyValue(job), about: about && encodedKeyValue(about) })
   }
   const hasMoved = due.items.length + early.length > 0
-  const nextDueMs = hasMoved ? lookAtDue(taking).firstMs : due.firstMs
+  const nextDueMs = hasMoved ? findDueJobs(taking).firstMs : due.firstMs
   return write.response(encodeTakeBody(jobs, { isPreparing: false, waiting, nextDueMs, timeMs, settings }))
 }
 
-type Taking = {
+type TakeContext = {
   readonly write: Write
   readonly queues: QueueIndex
   readonly queue: IndexedQueue
@@ -88,7 +88,7 @@ function dueKey(queue: IndexedQueue, atMs: number, id: Uint8Array): Uint8Array {
  * Returns the first delayed jobs whose time has come, as `TIME-ID`, and the time of the first delayed job, or 0 if
  * there is none.
  */
-function lookAtDue({ queues, queue, timeMs }: Taking): {
+function findDueJobs({ queues, queue, timeMs }: TakeContext): {
   readonly items: readonly Uint8Array[]
   readonly firstMs: number
 } {
@@ -104,14 +104,14 @@ function lookAtDue({ queues, queue, timeMs }: Taking): {
 }
 
 /** Promotes a delayed job to ready and returns its stored size. */
-function makeReady({ write, queue, timeMs }: Taking, item: Uint8Array): number {
+function makeReady({ write, queue, timeMs }: TakeContext, item: Uint8Array): number {
   const id = item.subarray(TIME_DIGITS + 1)
   const [due, later, jobs] = [keyOf(queue, 'due', item), keyOf(queue, 'later', id), keyOf(queue, 'jobs', id)]
   if ([due, later, jobs].some((key) => !keyFits(key) || write.hasChanged(key))) return 0
   const waiting = live(write, later)
   if (waiting !== undefined && live(write, jobs) !== undefined) {
     // Another job has the same id, so postpone this one.
-    const again = dueKey(queue, timeMs + TAKEN_MS, id)
+    const again = dueKey(queue, timeMs + ID_CONFLICT_DELAY_MS, id)
     if (write.hasChanged(again)) return 0
     write.put({ ...PUT_DEFAULTS, key: again })
   } else if (waiting !== undefined) {
@@ -123,18 +123,18 @@ function makeReady({ write, queue, timeMs }: Taking, item: Uint8Array): number {
 }
 
 /** An unclaimed job, with its metadata record (`about/ID`) if it has one. */
-type Free = { readonly id: Uint8Array; readonly job: Uint8Array; readonly about: Uint8Array | undefined }
+type ReadyJob = { readonly id: Uint8Array; readonly job: Uint8Array; readonly about: Uint8Array | undefined }
 
 /**
  * Selects the jobs to claim. `early` are jobs that a client with a skewed clock promoted too soon. `waiting` counts the
  * remaining ready jobs without reading their records, which would cost more than the claim.
  */
 function choose(
-  { write, queues, queue, timeMs }: Taking,
+  { write, queues, queue, timeMs }: TakeContext,
   { most, spare }: Pick<TakeRequest, 'most' | 'spare'>,
-): { chosen: readonly Free[]; early: readonly (Free & { readonly atMs: number })[]; waiting: number } {
-  const chosen: Free[] = []
-  const early: (Free & { atMs: number })[] = []
+): { chosen: readonly ReadyJob[]; early: readonly (ReadyJob & { readonly atMs: number })[]; waiting: number } {
+  const chosen: ReadyJob[] = []
+  const early: (ReadyJob & { atMs: number })[] = []
   let sizeBytes = 0
   let waiting = 0
   let isFull = most + spare === 0
@@ -168,8 +168,8 @@ function choose(
 function notBefore(about: Uint8Array | undefined): number {
   if (about === undefined) return 0
   try {
-    const said: unknown = JSON.parse(documentText(storedValue(about)))
-    const atMs: unknown = typeof said === 'object' && said !== null && 'atMs' in said ? said.atMs : 0
+    const parsed: unknown = JSON.parse(documentText(storedValue(about)))
+    const atMs: unknown = typeof parsed === 'object' && parsed !== null && 'atMs' in parsed ? parsed.atMs : 0
     return typeof atMs === 'number' && atMs < 10 ** TIME_DIGITS ? atMs : 0
   } catch {
     return 0
@@ -177,7 +177,7 @@ function notBefore(about: Uint8Array | undefined): number {
 }
 
 /** Moves a job back to the delayed list, due at `atMs`. */
-function postpone({ write, queue }: Taking, id: Uint8Array, job: Uint8Array, atMs: number): void {
+function postpone({ write, queue }: TakeContext, id: Uint8Array, job: Uint8Array, atMs: number): void {
   const [due, later, jobs] = [dueKey(queue, atMs, id), keyOf(queue, 'later', id), keyOf(queue, 'jobs', id)]
   if ([due, later, jobs].some((key) => !keyFits(key) || write.hasChanged(key))) return
   write.put({ ...PUT_DEFAULTS, key: later, value: storedValue(job) })
@@ -186,22 +186,22 @@ function postpone({ write, queue }: Taking, id: Uint8Array, job: Uint8Array, atM
 }
 
 /** The `about/ID` record of a job with default options, as clients write it. */
-export const USUAL_ABOUT = '{"attempts":10,"backoffMs":1000,"backoffFactor":2,"writes":0}'
+export const DEFAULT_JOB_METADATA = '{"attempts":10,"backoffMs":1000,"backoffFactor":2,"writes":0}'
 
 /**
  * Counts a lost worker's attempt if the job has no `about/ID` record yet, so that a poison job is eventually
  * dead-lettered while other jobs need no record. `claim` was just deleted with its lease.
  */
-export function countLost(write: Write, queues: QueueIndex, claim: Uint8Array): void {
+export function countLostAttempt(write: Write, queues: QueueIndex, claim: Uint8Array): void {
   for (const { queue, id } of queues.claimedBy(claim)) {
     const about = keyOf(queue, 'about', id)
     if (live(write, keyOf(queue, 'jobs', id)) === undefined || live(write, about) !== undefined) continue
-    if (!write.hasChanged(about)) write.put({ ...PUT_DEFAULTS, key: about, value: utf8(USUAL_ABOUT) })
+    if (!write.hasChanged(about)) write.put({ ...PUT_DEFAULTS, key: about, value: utf8(DEFAULT_JOB_METADATA) })
   }
 }
 
 /** Counts an attempt by rewriting the job's `about/ID` record, which bumps its version. Returns the record. */
-function count({ write, queue }: Taking, id: Uint8Array): Uint8Array | undefined {
+function count({ write, queue }: TakeContext, id: Uint8Array): Uint8Array | undefined {
   const key = keyOf(queue, 'about', id)
   write.put({ ...PUT_DEFAULTS, key, ignoreValue: true })
   return write.newest(key)

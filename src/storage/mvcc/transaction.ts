@@ -16,7 +16,7 @@ import type {
   TxnRequest,
 } from '../../protocol/etcd/index.ts'
 import { encodeTxnBody, withHeader } from '../../protocol/etcd/index.ts'
-import { holds, holdsForNothing } from './compare.ts'
+import { holds, holdsForEmptyRange } from './compare.ts'
 import type { RevisionView } from './range-cursor.ts'
 import type { Leases } from './leases.ts'
 import { revisionCompacted, revisionInFuture } from './revisions.ts'
@@ -37,7 +37,7 @@ type Decided = { readonly succeeded: boolean; readonly ops: readonly RequestOp[]
 type Take = (write: Write, request: TakeRequest) => Result<Uint8Array>
 
 /** An etcd transaction never contains `take`: its decoder skips that field. */
-const refuseTake: Take = () => err(failure('internal', 'a plain transaction hands out no jobs'))
+const rejectTake: Take = () => err(failure('internal', 'a plain transaction hands out no jobs'))
 
 /** Runs a transaction and returns the body of its response. After a failure the caller must call `write.undo`. */
 export function* runTransaction(
@@ -45,7 +45,7 @@ export function* runTransaction(
   request: TxnRequest,
   store: RevisionView,
   leases: KnownLeases,
-  take: Take = refuseTake,
+  take: Take = rejectTake,
 ): Work<Result<Uint8Array>> {
   const decided = yield* decide(write, request)
   if (!decided.ok) return decided
@@ -85,7 +85,7 @@ function* compareHolds(write: Write, compare: Compare): Work<Result<boolean>> {
     return all
   })
   if (problem !== undefined) return err(problem)
-  return ok(found ? all : holdsForNothing(compare))
+  return ok(found ? all : holdsForEmptyRange(compare))
 }
 
 function findProblem(decided: Decided, check: (op: RequestOp) => Failure | undefined): Failure | undefined {

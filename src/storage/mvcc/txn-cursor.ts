@@ -16,7 +16,7 @@ import type { Work } from './slice.ts'
 import { Write } from './write.ts'
 
 const refuse = (): void => invariant(false, 'reads-only', 'a transaction that only reads has written')
-const NOBODY: EngineWriter = { put: refuse, remove: refuse, discard: refuse, note: refuse }
+const READ_ONLY_WRITER: EngineWriter = { put: refuse, remove: refuse, discard: refuse, note: refuse }
 /** Only puts check leases, and a transaction that only reads has none. */
 const NO_LEASES = { has: (): boolean => false } as const
 
@@ -27,7 +27,7 @@ export function openReadOnly(
   request: TxnRequest,
 ): RangeCursor {
   const parts = { reader, space, queues: new QueueIndex(reader, space) }
-  const slice = { writer: NOBODY, left: 0 }
+  const slice = { writer: READ_ONLY_WRITER, left: 0 }
   let restarts = 0
   let view!: RevisionView
   let write!: Write

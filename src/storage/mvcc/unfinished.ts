@@ -18,7 +18,7 @@ import { storedLease, storedMain, storedSub } from './stored.ts'
 import { supersededAt } from './versions.ts'
 
 /** What a write needs to store its changes and keep the queue index up to date. */
-export type StoreParts = { readonly reader: EngineReader; readonly space: SpaceId; readonly queues: QueueIndex }
+export type StoreContext = { readonly reader: EngineReader; readonly space: SpaceId; readonly queues: QueueIndex }
 
 /** The main revision of the unfinished write, or undefined if there is none. */
 export function readUnfinished(reader: EngineReader, space: SpaceId): number | undefined {
@@ -36,7 +36,7 @@ export function writeUnfinished(writer: EngineWriter, space: SpaceId, main: numb
 }
 
 /** Rolls back revision `main`, last change first, as far as the time slice allows. Returns true when done. */
-export function takeBack(parts: StoreParts, main: number, slice: Slice): boolean {
+export function rollBack(parts: StoreContext, main: number, slice: Slice): boolean {
   const { reader, space } = parts
   const changes: { readonly record: Uint8Array; readonly key: Uint8Array }[] = []
   const most = Math.max(1, Math.ceil(slice.left / CHANGE_STEPS))
@@ -45,15 +45,15 @@ export function takeBack(parts: StoreParts, main: number, slice: Slice): boolean
   cursor.close()
   for (const { record, key } of changes) {
     invariant(revisionMain(record) === main, 'taken-back-in-order')
-    takeBackChange(parts, slice.writer, { key, main, sub: revisionSub(record) })
+    rollBackChange(parts, slice.writer, { key, main, sub: revisionSub(record) })
     slice.writer.remove(record)
   }
   slice.left -= changes.length * CHANGE_STEPS
   return changes.length < most
 }
 
-function takeBackChange(
-  { reader, space, queues }: StoreParts,
+function rollBackChange(
+  { reader, space, queues }: StoreContext,
   writer: EngineWriter,
   { key, main, sub }: { readonly key: Uint8Array; readonly main: number; readonly sub: number },
 ): void {

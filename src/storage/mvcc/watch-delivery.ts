@@ -3,7 +3,7 @@ import { MAX_CHANGES_PER_SLICE, MAX_COMPACTED_IDS, MAX_DELIVERIES_PER_TURN } fro
 import { MAX_SLICE_BYTES, MAX_WATCHERS_PER_SLICE } from './limits.ts'
 import { WatchEvent } from './watch-event.ts'
 import { WatchGroup } from './watch-group.ts'
-import { end, fallBehind, hold, type Hub, type Watcher } from './watchers.ts'
+import { removeWatcher, markUnsynced, hold, type Hub, type Watcher } from './watchers.ts'
 
 /** A key's previous KeyValue (`prev_kv`) for a change at `main`. Undefined if the prior revision is compacted. */
 export function earlierValue({ store }: Hub, key: Uint8Array, main: number): Uint8Array | undefined {
@@ -33,7 +33,7 @@ function deliver(hub: Hub, { stream, id }: Watcher, events: readonly WatchEvent[
 }
 
 /** Delivers new events to synced watchers, in whole revisions, up to the per-turn limit. */
-export function tellFresh(hub: Hub): void {
+export function deliverToSynced(hub: Hub): void {
   const { fresh, synced } = hub
   const batches: Batches = new Map()
   let deliveries = 0
@@ -50,7 +50,7 @@ export function tellFresh(hub: Hub): void {
     // A sink may cancel any watcher while handling events.
     if (watcher.state !== 'synced') continue
     const [oldest] = events
-    if (watcher.stream.isBlocked) fallBehind(hub, watcher, (oldest as WatchEvent).main)
+    if (watcher.stream.isBlocked) markUnsynced(hub, watcher, (oldest as WatchEvent).main)
     else deliver(hub, watcher, events, (events.at(-1) as WatchEvent).main)
   }
   hub.told = hub.fresh.length === 0 || last === undefined ? hub.store.revision : last.main
@@ -60,7 +60,7 @@ export function tellFresh(hub: Hub): void {
  * Selects the unsynced watchers for one slice of history: the longest-waiting one, and all at or after its revision.
  * Cancels watchers whose revision is compacted.
  */
-function chooseBehind(hub: Hub): Watcher[] {
+function selectUnsynced(hub: Hub): Watcher[] {
   const { store, behind } = hub
   const chosen: Watcher[] = []
   let from: number | undefined
@@ -69,7 +69,7 @@ function chooseBehind(hub: Hub): Watcher[] {
       behind.delete(watcher)
       hold(watcher)
     } else if (watcher.next < (watcher.isLate ? store.compactedRevision : store.historyStart())) {
-      endCompacted(hub, watcher)
+      cancelCompacted(hub, watcher)
     } else {
       from ??= watcher.next
       if (watcher.next >= from) chosen.push(watcher)
@@ -79,9 +79,9 @@ function chooseBehind(hub: Hub): Watcher[] {
   return chosen
 }
 
-function endCompacted(hub: Hub, watcher: Watcher): void {
+function cancelCompacted(hub: Hub, watcher: Watcher): void {
   const { stream, id } = watcher
-  end(hub, watcher)
+  removeWatcher(hub, watcher)
   stream.watchers.delete(id)
   const [oldest] = stream.compacted
   if (oldest !== undefined && stream.compacted.size >= MAX_COMPACTED_IDS) stream.compacted.delete(oldest)
@@ -90,8 +90,8 @@ function endCompacted(hub: Hub, watcher: Watcher): void {
 }
 
 /** Delivers one slice of history to unsynced watchers. Those that catch up become synced. */
-export function tellHistory(hub: Hub): void {
-  const chosen = chooseBehind(hub)
+export function deliverHistory(hub: Hub): void {
+  const chosen = selectUnsynced(hub)
   const [first] = chosen
   if (first === undefined) return
   const { revision } = hub.store

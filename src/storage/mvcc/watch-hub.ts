@@ -11,16 +11,24 @@
  */
 import type { Result } from '../../platform/base/index.ts'
 import { compareBytes, err, failure, ok } from '../../platform/base/index.ts'
-import { CompactionNews } from './compaction-news.ts'
+import { CompactionNotices } from './compaction-news.ts'
 import { MAX_CHANGES_PER_SLICE, MAX_SLICE_BYTES, MAX_WATCHERS } from './limits.ts'
 import type { MvccStore } from './store.ts'
 import type { WrittenChange } from './write.ts'
 import { encodedKeyValue, isTombstone, storedMain } from './stored.ts'
-import { earlierValue, tellFresh, tellHistory } from './watch-delivery.ts'
+import { earlierValue, deliverToSynced, deliverHistory } from './watch-delivery.ts'
 import { WatchEvent } from './watch-event.ts'
 import { isUnbounded, WatchGroup } from './watch-group.ts'
 import type { WatchHub, WatchSink, WatchSpec, WatchStats, WatchStream } from './watch-types.ts'
-import { allFallBehind, end, fallBehind, type Hub, release, type Stream, type Watcher } from './watchers.ts'
+import {
+  markAllUnsynced,
+  removeWatcher,
+  markUnsynced,
+  type Hub,
+  release,
+  type Stream,
+  type Watcher,
+} from './watchers.ts'
 
 /** Previous values above this size are not retained; they are re-read if a watcher wants `prev_kv`. */
 const MAX_KEPT_BYTES = 16_384
@@ -37,7 +45,7 @@ export function createWatchHub(store: MvccStore, wake: () => void): WatchHub {
     streams: new Set(),
     awaiting: new Set(),
     unfinished: new Set(),
-    news: new CompactionNews(store.compactedRevision),
+    compactionNotices: new CompactionNotices(store.compactedRevision),
     synced: new WatchGroup(),
     behind: new Set(),
     fresh: [],
@@ -53,7 +61,7 @@ export function createWatchHub(store: MvccStore, wake: () => void): WatchHub {
     record: (changes) => record(hub, changes),
     replaced(next) {
       hub.store = next
-      allFallBehind(hub)
+      markAllUnsynced(hub)
     },
     needsHistory: () => needsHistory(hub),
     turn: () => turn(hub),
@@ -76,13 +84,13 @@ function open(hub: Hub, sink: WatchSink): WatchStream {
     cancel(watchId) {
       const watcher = stream.watchers.get(watchId)
       if (watcher === undefined) return stream.compacted.delete(watchId)
-      end(hub, watcher)
+      removeWatcher(hub, watcher)
       stream.watchers.delete(watchId)
       return true
     },
     isSynced(watchId) {
       const watcher = stream.watchers.get(watchId)
-      return watcher !== undefined && isTold(hub, watcher)
+      return watcher !== undefined && isCaughtUp(hub, watcher)
     },
     whenSynced() {
       hub.awaiting.add(stream)
@@ -92,7 +100,7 @@ function open(hub: Hub, sink: WatchSink): WatchStream {
       if (!stream.isBlocked || !hub.streams.has(stream)) return
       if (hasRest) hub.unfinished.add(stream)
       else release(hub, stream)
-      if (hasRest || hub.behind.size > 0 || hub.news.isWaiting) hub.wake()
+      if (hasRest || hub.behind.size > 0 || hub.compactionNotices.isWaiting) hub.wake()
     },
     close: () => close(hub, stream),
   }
@@ -119,7 +127,7 @@ function create(hub: Hub, stream: Stream, spec: WatchSpec): Result<number> {
   hub.watchers++
   if (next > revision) hub.synced.add(watcher)
   else {
-    fallBehind(hub, watcher, next)
+    markUnsynced(hub, watcher, next)
     hub.wake()
   }
   return ok(id)
@@ -129,8 +137,8 @@ function close(hub: Hub, stream: Stream): void {
   if (!hub.streams.delete(stream)) return
   hub.awaiting.delete(stream)
   hub.unfinished.delete(stream)
-  hub.news.forget(stream)
-  for (const watcher of stream.watchers.values()) end(hub, watcher)
+  hub.compactionNotices.forget(stream)
+  for (const watcher of stream.watchers.values()) removeWatcher(hub, watcher)
   stream.watchers.clear()
 }
 
@@ -153,7 +161,7 @@ function record(hub: Hub, changes: readonly WrittenChange[]): void {
     hub.freshBytes += event.sizeBytes
   }
   // Reading many events again from the store is cheaper than keeping them in memory.
-  if (fresh.length > MAX_CHANGES_PER_SLICE || hub.freshBytes > MAX_SLICE_BYTES) allFallBehind(hub)
+  if (fresh.length > MAX_CHANGES_PER_SLICE || hub.freshBytes > MAX_SLICE_BYTES) markAllUnsynced(hub)
 }
 
 /** Returns a lazy reader of a change's previous KeyValue, without retaining large values. */
@@ -169,25 +177,25 @@ function pairBefore(
 }
 
 function turn(hub: Hub): boolean {
-  const { store, news } = hub
-  news.look(store.compactedRevision, hub.streams)
-  sendRests(hub)
-  if (hub.fresh.length > 0) tellFresh(hub)
+  const { store, compactionNotices: news } = hub
+  news.beginTurn(store.compactedRevision, hub.streams)
+  flushPending(hub)
+  if (hub.fresh.length > 0) deliverToSynced(hub)
   else hub.told = store.revision
-  if (hub.behind.size > 0) tellHistory(hub)
+  if (hub.behind.size > 0) deliverHistory(hub)
   for (const stream of hub.awaiting) {
     if (!isSynced(hub, stream)) continue
     hub.awaiting.delete(stream)
     stream.sink.onSynced(store.revision)
   }
-  news.tell(
+  news.notify(
     (stream) => isSynced(hub, stream),
     ({ sink }) => sink.onCompaction?.(store.revision),
   )
   return hub.fresh.length > 0 || hub.behind.size > 0
 }
 
-function sendRests(hub: Hub): void {
+function flushPending(hub: Hub): void {
   for (const stream of Array.from(hub.unfinished)) {
     hub.unfinished.delete(stream)
     if (stream.sink.onRest?.() !== false) release(hub, stream)
@@ -201,12 +209,12 @@ function isSynced({ fresh }: Hub, stream: Stream): boolean {
   return true
 }
 
-function isTold({ fresh }: Hub, watcher: Watcher): boolean {
+function isCaughtUp({ fresh }: Hub, watcher: Watcher): boolean {
   return watcher.state === 'synced' && fresh.length === 0 && !watcher.stream.isBlocked
 }
 
-function needsHistory({ store, news, behind }: Hub): boolean {
-  if (!news.isGrace(store.compactedRevision)) return false
+function needsHistory({ store, compactionNotices: news, behind }: Hub): boolean {
+  if (!news.inGracePeriod(store.compactedRevision)) return false
   for (const { next, isLate } of behind) if (!isLate && next < store.compactedRevision) return true
   return false
 }

@@ -42,22 +42,22 @@ const spec = (key: string, more: Partial<WatchSpec> = {}): WatchSpec => ({
 })
 
 /** A sink that records events as `id:key@revision`. */
-function sinkInto(told: string[], more: Partial<WatchSink> = {}): WatchSink {
+function sinkInto(received: string[], more: Partial<WatchSink> = {}): WatchSink {
   return {
     onEvents(id, events) {
-      for (const { key, main } of events) told.push(`${id}:${text(key)}@${main}`)
+      for (const { key, main } of events) received.push(`${id}:${text(key)}@${main}`)
       return true
     },
-    onCompacted: (id, revision) => void told.push(`${id} ends at ${revision}`),
-    onSynced: (revision) => void told.push(`synced ${revision}`),
+    onCompacted: (id, revision) => void received.push(`${id} ends at ${revision}`),
+    onSynced: (revision) => void received.push(`synced ${revision}`),
     ...more,
   }
 }
 
 test('a turn delivers a limited number of events, but whole revisions, and the rest follows', () => {
   const { apply, put, hub } = subject()
-  const told: string[] = []
-  const stream = hub.open(sinkInto(told))
+  const received: string[] = []
+  const stream = hub.open(sinkInto(received))
   const watchers = 1_000
   for (let i = 0; i < watchers; i++) assert.ok(stream.create(spec('k', { rangeEnd: utf8('l') })).ok)
   const ops = ['k1', 'k2', 'k3'].map((key) => putOp(key, ''))
@@ -69,33 +69,33 @@ test('a turn delivers a limited number of events, but whole revisions, and the r
   put('other')
   assert.equal(hub.stats().pending, 6 * 3 + 2)
   assert.equal(hub.turn(), false)
-  assert.equal(told.length, 6 * perRevision + watchers)
-  told.length = 0
+  assert.equal(received.length, 6 * perRevision + watchers)
+  received.length = 0
   for (let i = 0; i < 9; i++) apply({ type: 'txn', request: txnRequest([], ops) })
   assert.equal(hub.turn(), true, 'more wait')
-  assert.deepEqual([told.length, new Set(told).size], [first, first])
+  assert.deepEqual([received.length, new Set(received).size], [first, first])
   assert.equal(stream.isSynced(0), false)
   assert.equal(hub.turn(), false)
-  assert.deepEqual([told.length, new Set(told).size], [9 * perRevision, 9 * perRevision])
+  assert.deepEqual([received.length, new Set(received).size], [9 * perRevision, 9 * perRevision])
   assert.equal(stream.isSynced(0), true)
   assert.deepEqual(
     [hub.stats().sent, hub.stats().puts, hub.stats().deletes],
-    [6 * perRevision + watchers + told.length, 47, 0],
+    [6 * perRevision + watchers + received.length, 47, 0],
   )
 })
 
 test('a sink’s pending events are flushed before new ones, however often it blocks', () => {
   const it = subject()
-  const told: string[] = []
+  const received: string[] = []
   let isFull = true
   const stream = it.hub.open(
-    sinkInto(told, {
+    sinkInto(received, {
       onEvents(_id, events) {
-        told.push(`events ${events.length}`)
+        received.push(`events ${events.length}`)
         return !isFull
       },
       onRest() {
-        told.push('rest')
+        received.push('rest')
         return !isFull
       },
     }),
@@ -105,22 +105,22 @@ test('a sink’s pending events are flushed before new ones, however often it bl
   it.hub.turn()
   it.put('k', '2')
   it.hub.turn()
-  assert.deepEqual(told, ['events 1'])
+  assert.deepEqual(received, ['events 1'])
   const { wakes } = it
   stream.resume(true)
   assert.equal(it.wakes, wakes + 1, 'the rest is sent in a turn')
   it.hub.turn()
-  assert.deepEqual(told.splice(1), ['rest'])
+  assert.deepEqual(received.splice(1), ['rest'])
   it.hub.turn()
-  assert.deepEqual(told.splice(1), [], 'it is asked again only when it says so')
+  assert.deepEqual(received.splice(1), [], 'it is asked again only when it says so')
   isFull = false
   stream.resume(true)
   it.hub.turn()
-  assert.deepEqual(told.splice(1), ['rest', 'events 1'])
+  assert.deepEqual(received.splice(1), ['rest', 'events 1'])
   stream.resume()
   stream.resume(true)
   it.hub.turn()
-  assert.deepEqual(told.splice(1), [], 'who takes everything is not asked for a rest')
+  assert.deepEqual(received.splice(1), [], 'who takes everything is not asked for a rest')
   isFull = true
   it.put('k', '3')
   it.hub.turn()
@@ -128,20 +128,20 @@ test('a sink’s pending events are flushed before new ones, however often it bl
   stream.close()
   stream.resume()
   it.hub.turn()
-  assert.deepEqual(told.splice(1), ['events 1'], 'nothing comes after the end')
+  assert.deepEqual(received.splice(1), ['events 1'], 'nothing comes after the end')
 })
 
 test('each stream is notified of a compaction once, when it has caught up', () => {
   const it = subject()
   const heard = (): { readonly told: string[]; readonly sink: WatchSink; isFull: boolean } => {
-    const told: string[] = []
+    const received: string[] = []
     const one = {
-      told,
+      told: received,
       isFull: false,
-      sink: sinkInto(told, { onCompaction: (to) => void told.push(`compacted, ${to}`) }),
+      sink: sinkInto(received, { onCompaction: (to) => void received.push(`compacted, ${to}`) }),
     }
     const { sink } = one
-    const onEvents: WatchSink['onEvents'] = (...told) => sink.onEvents(...told) && !one.isFull
+    const onEvents: WatchSink['onEvents'] = (...received) => sink.onEvents(...received) && !one.isFull
     return Object.assign(one, { sink: { ...sink, onEvents } })
   }
   const [quick, slow, gone] = [heard(), heard(), heard()]
@@ -239,16 +239,16 @@ test('prev_kv is the pair from before the transaction, however large', () => {
 
 test('the hub schedules a turn whenever a stream has output, and answers each progress request once', () => {
   const it = subject()
-  const told: string[] = []
+  const received: string[] = []
   let takes = true
-  const sink = sinkInto(told)
+  const sink = sinkInto(received)
   const stream = it.hub.open({ ...sink, onEvents: (...events) => sink.onEvents(...events) && takes })
   /** Runs the step and returns what the turns that it schedules deliver. */
   const after = (step: () => unknown): readonly string[] => {
     it.wakes = 0
     step()
     if (it.wakes > 0) while (it.hub.turn());
-    return told.splice(0)
+    return received.splice(0)
   }
   const closed = it.hub.open(sink)
   it.put('a')
@@ -272,5 +272,5 @@ test('the hub schedules a turn whenever a stream has output, and answers each pr
   takes = true
   assert.deepEqual([after(() => stream.resume()), stream.isSynced(0)], [['0:a@4', 'synced 4'], true])
   it.hub.turn()
-  assert.deepEqual([told, stream.cancel(0), stream.cancel(0), it.hub.stats().watchers], [[], true, false, 0])
+  assert.deepEqual([received, stream.cancel(0), stream.cancel(0), it.hub.stats().watchers], [[], true, false, 0])
 })

@@ -2,7 +2,7 @@
  * The watch hub's state, and watcher transitions between `synced`, `behind` and `held`. `watch-hub.ts` has the API;
  * `watch-delivery.ts` sends events.
  */
-import type { CompactionNews } from './compaction-news.ts'
+import type { CompactionNotices } from './compaction-news.ts'
 import type { MvccStore } from './store.ts'
 import type { WatchEvent } from './watch-event.ts'
 import type { WatchedRange, WatchGroup } from './watch-group.ts'
@@ -45,7 +45,7 @@ export type Hub = {
   readonly awaiting: Set<Stream>
   /** Streams whose sinks still have accepted events to flush. */
   readonly unfinished: Set<Stream>
-  readonly news: CompactionNews<Stream>
+  readonly compactionNotices: CompactionNotices<Stream>
   readonly synced: WatchGroup<Watcher>
   /** Unsynced watchers on unblocked streams, longest-waiting first. */
   readonly behind: Set<Watcher>
@@ -62,7 +62,7 @@ export type Hub = {
 }
 
 /** Marks a watcher as unsynced, to catch up from history starting at revision `next`. */
-export function fallBehind({ synced, behind }: Hub, watcher: Watcher, next: number): void {
+export function markUnsynced({ synced, behind }: Hub, watcher: Watcher, next: number): void {
   synced.delete(watcher)
   watcher.next = next
   if (watcher.stream.isBlocked) hold(watcher)
@@ -73,11 +73,11 @@ export function fallBehind({ synced, behind }: Hub, watcher: Watcher, next: numb
 }
 
 /** Drops the buffered events; synced watchers then read them from history. */
-export function allFallBehind(hub: Hub): void {
+export function markAllUnsynced(hub: Hub): void {
   const { revision } = hub.store
   for (const watcher of Array.from(hub.synced.all())) {
     const next = Math.max(watcher.next, hub.told + 1)
-    if (next <= revision) fallBehind(hub, watcher, next)
+    if (next <= revision) markUnsynced(hub, watcher, next)
   }
   hub.fresh = []
   hub.freshBytes = 0
@@ -101,7 +101,7 @@ export function release({ behind }: Hub, stream: Stream): void {
 }
 
 /** Removes a watcher from the hub. The caller must also remove it from `stream.watchers`. */
-export function end(hub: Hub, watcher: Watcher): void {
+export function removeWatcher(hub: Hub, watcher: Watcher): void {
   hub.synced.delete(watcher)
   hub.behind.delete(watcher)
   watcher.stream.held.delete(watcher)

@@ -11,7 +11,7 @@ import { encodeDeleteRangeBody, encodePrevKvs, encodePutBody } from '../../proto
 import { newestKey, revisionKey, revisionValue, supersededKey } from './keys.ts'
 import { MAX_RESPONSE_BYTES } from './limits.ts'
 import type { RangeCollector } from './range.ts'
-import { answerPoint, createCollector } from './range.ts'
+import { pointResponse, createCollector } from './range.ts'
 import {
   encodedKeyValue,
   encodeStored,
@@ -25,9 +25,9 @@ import {
   storedMain,
   storedSub,
 } from './stored.ts'
-import type { StoreParts } from './unfinished.ts'
+import type { StoreContext } from './unfinished.ts'
 import type { Slice, Work } from './slice.ts'
-import { moveLease, takeBack, writeUnfinished } from './unfinished.ts'
+import { moveLease, rollBack, writeUnfinished } from './unfinished.ts'
 import { CHANGE_STEPS } from './slice.ts'
 import { checkKeyLength } from './validate.ts'
 import { liveVersion, versionInterval, visitLive } from './versions.ts'
@@ -44,7 +44,7 @@ export type WrittenChange = {
 const LARGE_BYTES = 1_900
 
 export class Write {
-  readonly #parts: StoreParts
+  readonly #parts: StoreContext
   readonly #reader: EngineReader
   readonly #space: SpaceId
   readonly #before: number
@@ -67,7 +67,7 @@ export class Write {
    * `slice` returns the current turn's budget. `before` is the revision before the write. `maxPairs` limits the total
    * pairs read. `isLogged` is false for a read-only transaction, which other replicas do not replay.
    */
-  constructor(parts: StoreParts, slice: () => Slice, before: number, maxPairs: number, isLogged: boolean) {
+  constructor(parts: StoreContext, slice: () => Slice, before: number, maxPairs: number, isLogged: boolean) {
     this.#parts = parts
     this.#reader = parts.reader
     this.#slice = slice
@@ -164,7 +164,7 @@ export class Write {
   deleteKey({ key, prevKv }: Omit<DeleteRangeRequest, 'rangeEnd'>): Result<Uint8Array> {
     const stored = liveVersion(this.#reader, this.#space, key, this.#before + 1)
     if (stored === undefined) return this.response(encodeDeleteRangeBody(0, []))
-    if (prevKv && stored.length > MAX_RESPONSE_BYTES) return err(answerTooLarge())
+    if (prevKv && stored.length > MAX_RESPONSE_BYTES) return err(responseTooLarge())
     this.#delete(storedKey(stored), stored)
     this.#slice().left -= CHANGE_STEPS
     return this.response(encodeDeleteRangeBody(1, prevKv ? [encodePrevKvs([encodedKeyValue(stored)])] : []))
@@ -196,7 +196,7 @@ export class Write {
       deleteFound,
     )
     if (problem !== undefined) return err(problem)
-    if (sizeBytes > MAX_RESPONSE_BYTES) return err(answerTooLarge())
+    if (sizeBytes > MAX_RESPONSE_BYTES) return err(responseTooLarge())
     return this.response(encodeDeleteRangeBody(deleted, prevKvs))
   }
 
@@ -222,7 +222,7 @@ export class Write {
   *range(request: RangeRequest): Work<Result<Uint8Array>> {
     const main = request.revision > 0 ? request.revision : this.revision
     if (request.rangeEnd.length === 0) {
-      return this.response(answerPoint(request, liveVersion(this.#reader, this.#space, request.key, main)))
+      return this.response(pointResponse(request, liveVersion(this.#reader, this.#space, request.key, main)))
     }
     const collector = (this.#collector = createCollector(request))
     // Older servers read every range to its end. A replicated write must do the same, or it could stay below the pair
@@ -259,7 +259,7 @@ export class Write {
   /** Rolls back all changes of this write. */
   *undo(): Work<void> {
     if (this.#count > 0) {
-      while (!takeBack(this.#parts, this.#before + 1, this.#slice())) yield* this.pause()
+      while (!rollBack(this.#parts, this.#before + 1, this.#slice())) yield* this.pause()
       this.#count = 0
     }
     this.finish()
@@ -333,7 +333,7 @@ export class Write {
   response(body: Uint8Array): Result<Uint8Array> {
     this.#responseBytes += body.length
     if (this.#responseBytes <= MAX_RESPONSE_BYTES) return ok(body)
-    return err(answerTooLarge())
+    return err(responseTooLarge())
   }
 }
 
@@ -346,7 +346,7 @@ export function keyNotFound(): Failure {
   return failure('invalid-request', text, { etcd: 'ErrKeyNotFound' })
 }
 
-const answerTooLarge = (): Failure => tooLarge(`answer has more than ${MAX_RESPONSE_BYTES} bytes`)
+const responseTooLarge = (): Failure => tooLarge(`answer has more than ${MAX_RESPONSE_BYTES} bytes`)
 
 function tooLarge(what: string): Failure {
   return failure('request-too-large', `the ${what}: do it in parts`)

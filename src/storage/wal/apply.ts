@@ -1,10 +1,14 @@
 /** Applies a durable record to the log's state in memory. Appending and recovery both use it, so that they agree. */
 import type { GroupId } from '../../platform/base/index.ts'
-import { GroupLog, type Spot } from './group-log.ts'
+import { GroupLog, type BatchPosition } from './group-log.ts'
 import type { LogRecord } from './records.ts'
 
 /** Applies the record. Returns a description of the problem if the record contradicts the state. */
-export function applyRecord(groups: Map<GroupId, GroupLog>, record: LogRecord, spot: Spot): string | undefined {
+export function applyRecord(
+  groups: Map<GroupId, GroupLog>,
+  record: LogRecord,
+  position: BatchPosition,
+): string | undefined {
   const group = groups.get(record.group)
   if (record.type === 'base') {
     if (group === undefined) groups.set(record.group, new GroupLog(record.group, record.base))
@@ -31,10 +35,10 @@ export function applyRecord(groups: Map<GroupId, GroupLog>, record: LogRecord, s
       group.compact(record.base)
       return undefined
     case 'moved':
-      group.fill(record, spot)
+      group.fill(record, position)
       return undefined
     case 'entries':
-      if (group.append(record, spot)) return undefined
+      if (group.append(record, position)) return undefined
       return `entries of group ${record.group} from ${record.entries[0]?.index} after ${group.lastIndex}`
     default:
       return record satisfies never

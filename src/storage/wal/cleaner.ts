@@ -5,8 +5,8 @@
  */
 import type { GroupId } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import type { GroupLog, LogPart, Segment } from './group-log.ts'
-import { readPlace } from './reading.ts'
+import type { GroupLog, Extent, Segment } from './group-log.ts'
+import { readExtent } from './reading.ts'
 import { type LogRecord, recordBytes } from './records.ts'
 import type { Segments } from './segments.ts'
 import type { LogEntry } from './types.ts'
@@ -16,7 +16,7 @@ const CHUNK_BYTES = 256 * 1024
 /** Minimum garbage, in segments, before cleaning starts. */
 const SPARE_SEGMENTS = 4
 
-type Piece = { readonly log: GroupLog; readonly place: LogPart; readonly entries: readonly LogEntry[] }
+type Piece = { readonly log: GroupLog; readonly place: Extent; readonly entries: readonly LogEntry[] }
 
 export class Cleaner {
   private readonly world: World
@@ -27,7 +27,7 @@ export class Cleaner {
   private isReading = false
   private isBroken = false
   private target: Segment | undefined
-  private places: { readonly log: GroupLog; readonly place: LogPart }[] = []
+  private extents: { readonly log: GroupLog; readonly place: Extent }[] = []
   private chunk: Piece[] = []
 
   constructor(
@@ -49,7 +49,7 @@ export class Cleaner {
     if (this.isReading || this.isBroken || this.chunk.length > 0) return
     const oldest = this.segments.list[0]
     if (oldest === undefined || oldest === this.segments.last || oldest.liveBytes === 0 || !this.isWorthIt()) return
-    if (this.target !== oldest || this.places.length === 0) this.choose(oldest)
+    if (this.target !== oldest || this.extents.length === 0) this.choose(oldest)
     this.isReading = true
     this.read(0)
   }
@@ -61,27 +61,27 @@ export class Cleaner {
 
   private choose(segment: Segment): void {
     this.target = segment
-    this.places = []
+    this.extents = []
     for (const log of this.groups.values())
-      for (const place of log.places) if (place.segment === segment) this.places.push({ log, place })
+      for (const extent of log.extents) if (extent.segment === segment) this.extents.push({ log, place: extent })
     // Extents are popped from the end, so descending order reads the file sequentially.
-    this.places.sort((a, b) => b.place.offset - a.place.offset)
+    this.extents.sort((a, b) => b.place.offset - a.place.offset)
   }
 
   private read(bytes: number): void {
-    let next = bytes < CHUNK_BYTES ? this.places.pop() : undefined
-    while (next !== undefined && !this.isLive(next)) next = this.places.pop()
+    let next = bytes < CHUNK_BYTES ? this.extents.pop() : undefined
+    while (next !== undefined && !this.isLive(next)) next = this.extents.pop()
     if (next === undefined) {
       this.isReading = false
       if (this.chunk.length > 0) this.onReady()
       return
     }
     const chosen = next
-    const { log, place } = chosen
-    readPlace(this.world, this.segments, log.group, place, (read) => {
+    const { log, place: extent } = chosen
+    readExtent(this.world, this.segments, log.group, extent, (read) => {
       if (read.ok) {
-        this.chunk.push({ log, place, entries: read.value })
-        return this.read(bytes + place.liveBytes)
+        this.chunk.push({ log, place: extent, entries: read.value })
+        return this.read(bytes + extent.liveBytes)
       }
       if (this.isLive(chosen)) {
         // Live entries are unreadable. Keep the segment; later readers of those entries get the error too.
@@ -92,8 +92,8 @@ export class Cleaner {
     })
   }
 
-  private isLive({ log, place }: { readonly log: GroupLog; readonly place: LogPart }): boolean {
-    return this.groups.get(log.group) === log && log.placeOf(place.last) === place
+  private isLive({ log, place: extent }: { readonly log: GroupLog; readonly place: Extent }): boolean {
+    return this.groups.get(log.group) === log && log.extentOf(extent.last) === extent
   }
 
   get isReady(): boolean {
@@ -110,8 +110,10 @@ export class Cleaner {
     if (!this.isReady) return { records, sizeBytes }
     for (const piece of this.chunk) {
       if (!this.isLive(piece)) continue
-      const { log, place, entries } = piece
-      const live = entries.filter(({ index }) => index > log.base.index && index >= place.first && index <= place.last)
+      const { log, place: extent, entries } = piece
+      const live = entries.filter(
+        ({ index }) => index > log.base.index && index >= extent.first && index <= extent.last,
+      )
       if (live.length === 0) continue
       const record: LogRecord = { type: 'moved', group: log.group, entries: live }
       records.push(record)

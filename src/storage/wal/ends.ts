@@ -13,7 +13,7 @@ type End = {
   lastTerm: number
 }
 
-export class Ends {
+export class AppendValidator {
   private readonly ends = new Map<GroupId, End>()
 
   constructor(groups: Iterable<GroupLog>) {

@@ -141,15 +141,15 @@ test('random corruption recovers an earlier state or is rejected', () => {
   const { files, states } = make(true)
   const known = new Set([undefined, ...states])
   const names = [...files.keys()]
-  const place = fc.record({ file: fc.nat(names.length - 1), at: fc.nat(7 * SECTOR_BYTES), length: fc.nat(6000) })
+  const extent = fc.record({ file: fc.nat(names.length - 1), at: fc.nat(7 * SECTOR_BYTES), length: fc.nat(6000) })
   const damage = fc.oneof(
-    fc.record({ type: fc.constant('zero' as const), place }),
-    fc.record({ type: fc.constant('noise' as const), place, byte: fc.nat(255) }),
-    fc.record({ type: fc.constant('sectorFrom' as const), place, from: place }),
-    fc.record({ type: fc.constant('cut' as const), place }),
-    fc.record({ type: fc.constant('grow' as const), place }),
-    fc.record({ type: fc.constant('remove' as const), place }),
-    fc.record({ type: fc.constant('asAnother' as const), place, from: place }),
+    fc.record({ type: fc.constant('zero' as const), place: extent }),
+    fc.record({ type: fc.constant('noise' as const), place: extent, byte: fc.nat(255) }),
+    fc.record({ type: fc.constant('sectorFrom' as const), place: extent, from: extent }),
+    fc.record({ type: fc.constant('cut' as const), place: extent }),
+    fc.record({ type: fc.constant('grow' as const), place: extent }),
+    fc.record({ type: fc.constant('remove' as const), place: extent }),
+    fc.record({ type: fc.constant('asAnother' as const), place: extent, from: extent }),
   )
   const runs = Number(process.env['SKEIN_SEEDS'] ?? 800)
   let sound = 0

@@ -19,10 +19,10 @@ export type Segment = {
 }
 
 /** The position of a batch. */
-export type Spot = { readonly segment: Segment; readonly offset: number; readonly sizeBytes: number }
+export type BatchPosition = { readonly segment: Segment; readonly offset: number; readonly sizeBytes: number }
 
 /** An extent: consecutive entries of one group within one byte range of a segment. Keeps the index small. */
-export type LogPart = {
+export type Extent = {
   first: LogIndex
   last: LogIndex
   /** Whether the cleaner relocated these entries here. */
@@ -33,12 +33,12 @@ export type LogPart = {
   liveBytes: number
 }
 
-type Run = { readonly term: Term; readonly firstIndex: LogIndex }
+type TermRun = { readonly term: Term; readonly firstIndex: LogIndex }
 type StateRecord = LogRecord & { readonly type: 'state' }
 type EntriesRecord = LogRecord & { readonly type: 'entries' | 'moved' }
 
 /** Maximum size to which an extent grows across batches. Reading one entry may read the whole extent. */
-const SPAN_BYTES = 64 * 1024
+const MAX_EXTENT_BYTES = 64 * 1024
 
 export class GroupLog {
   readonly group: GroupId
@@ -47,10 +47,10 @@ export class GroupLog {
   lastIndex: LogIndex
   lastTerm: Term
   /** Counts truncations of the log's tail. A read in progress must restart when it changes. */
-  cuts = 0
+  truncations = 0
   /** Sorted by index, without overlaps. */
-  places: LogPart[] = []
-  private runs: Run[] = []
+  extents: Extent[] = []
+  private runs: TermRun[] = []
   private configs: LogEntry[] = []
 
   constructor(group: GroupId, base: LogBase) {
@@ -78,7 +78,7 @@ export class GroupLog {
   }
 
   reset(base: LogBase): void {
-    this.cuts++
+    this.truncations++
     this.free()
     this.base = base
     this.lastIndex = base.index
@@ -89,18 +89,18 @@ export class GroupLog {
 
   /** Marks all entries of this group as no longer needed. */
   free(): void {
-    for (const place of this.places) place.segment.liveBytes -= place.liveBytes
-    this.places = []
+    for (const extent of this.extents) extent.segment.liveBytes -= extent.liveBytes
+    this.extents = []
   }
 
   /** Appends entries, first truncating any conflicting suffix. Returns false if that would leave a gap. */
-  append(record: EntriesRecord, { segment, offset, sizeBytes }: Spot): boolean {
+  append(record: EntriesRecord, { segment, offset, sizeBytes }: BatchPosition): boolean {
     const { entries } = record
     const first = (entries[0] as LogEntry).index
     const last = (entries.at(-1) as LogEntry).index
     if (first > this.lastIndex + 1 || first <= this.base.index) return false
-    const cuts = first <= this.lastIndex
-    if (cuts) this.cut(logIndex(first - 1))
+    const truncates = first <= this.lastIndex
+    if (truncates) this.truncate(logIndex(first - 1))
     for (const entry of entries) {
       if (this.runs.at(-1)?.term !== entry.term) this.runs.push({ term: entry.term, firstIndex: entry.index })
       if (entry.type === 'config') this.configs.push(copyOf(entry))
@@ -110,31 +110,31 @@ export class GroupLog {
     const liveBytes = recordBytes(record)
     const endOffset = offset + sizeBytes
     segment.liveBytes += liveBytes
-    const before = this.places.at(-1)
+    const before = this.extents.at(-1)
     const grows =
       before !== undefined &&
-      !cuts &&
+      !truncates &&
       !before.isMoved &&
       before.last === first - 1 &&
       before.segment === segment &&
-      endOffset - before.offset <= SPAN_BYTES
+      endOffset - before.offset <= MAX_EXTENT_BYTES
     if (grows) {
       before.last = last
       before.endOffset = endOffset
       before.liveBytes += liveBytes
-    } else this.places.push({ first, last, isMoved: false, segment, offset, endOffset, liveBytes })
+    } else this.extents.push({ first, last, isMoved: false, segment, offset, endOffset, liveBytes })
     return true
   }
 
-  private cut(index: LogIndex): void {
-    this.cuts++
-    while (this.places.length > 0 && (this.places.at(-1) as LogPart).first > index) {
-      const place = this.places.pop() as LogPart
-      place.segment.liveBytes -= place.liveBytes
+  private truncate(index: LogIndex): void {
+    this.truncations++
+    while (this.extents.length > 0 && (this.extents.at(-1) as Extent).first > index) {
+      const extent = this.extents.pop() as Extent
+      extent.segment.liveBytes -= extent.liveBytes
     }
-    const place = this.places.at(-1)
-    if (place !== undefined && place.last > index) place.last = index
-    while (this.runs.length > 0 && (this.runs.at(-1) as Run).firstIndex > index) this.runs.pop()
+    const extent = this.extents.at(-1)
+    if (extent !== undefined && extent.last > index) extent.last = index
+    while (this.runs.length > 0 && (this.runs.at(-1) as TermRun).firstIndex > index) this.runs.pop()
     while (this.configs.length > 0 && (this.configs.at(-1) as LogEntry).index > index) this.configs.pop()
     this.lastIndex = index
     this.lastTerm = this.runs.at(-1)?.term ?? this.base.term
@@ -146,11 +146,11 @@ export class GroupLog {
     if (index <= this.base.index) return
     this.base = base
     let dropped = 0
-    for (; dropped < this.places.length && (this.places[dropped] as LogPart).last <= index; dropped++) {
-      const place = this.places[dropped] as LogPart
-      place.segment.liveBytes -= place.liveBytes
+    for (; dropped < this.extents.length && (this.extents[dropped] as Extent).last <= index; dropped++) {
+      const extent = this.extents[dropped] as Extent
+      extent.segment.liveBytes -= extent.liveBytes
     }
-    if (dropped > 0) this.places.splice(0, dropped)
+    if (dropped > 0) this.extents.splice(0, dropped)
     this.configs = this.configs.filter((entry) => entry.index > index)
     const under = this.runs.findLast((run) => run.firstIndex <= index + 1)
     const above = this.runs.filter((run) => run.firstIndex > index + 1)
@@ -161,28 +161,28 @@ export class GroupLog {
   /**
    * Indexes entries relocated by the cleaner. Once their original segment is deleted, recovery finds them only here.
    */
-  fill(record: EntriesRecord, { segment, offset, sizeBytes }: Spot): void {
+  fill(record: EntriesRecord, { segment, offset, sizeBytes }: BatchPosition): void {
     const live = record.entries.filter((entry) => entry.index > this.base.index && entry.index <= this.lastIndex)
     const first = live[0]?.index
     const last = live.at(-1)?.index
     if (first === undefined || last === undefined) return
-    const left: LogPart[] = []
-    const right: LogPart[] = []
-    for (const place of this.places) {
-      if (place.last < first) left.push(place)
-      else if (place.first > last) right.push(place)
+    const left: Extent[] = []
+    const right: Extent[] = []
+    for (const extent of this.extents) {
+      if (extent.last < first) left.push(extent)
+      else if (extent.first > last) right.push(extent)
       else {
         // The remainder of a partly replaced extent keeps its full size, since `liveBytes` is only an upper bound.
-        if (place.first < first) left.push({ ...place, last: logIndex(first - 1) })
-        if (place.last > last) right.push({ ...place, first: logIndex(last + 1) })
-        const pieces = (place.first < first ? 1 : 0) + (place.last > last ? 1 : 0)
-        place.segment.liveBytes += (pieces - 1) * place.liveBytes
+        if (extent.first < first) left.push({ ...extent, last: logIndex(first - 1) })
+        if (extent.last > last) right.push({ ...extent, first: logIndex(last + 1) })
+        const pieces = (extent.first < first ? 1 : 0) + (extent.last > last ? 1 : 0)
+        extent.segment.liveBytes += (pieces - 1) * extent.liveBytes
       }
     }
     const liveBytes = recordBytes(record)
     segment.liveBytes += liveBytes
     const endOffset = offset + sizeBytes
-    this.places = [...left, { first, last, isMoved: true, segment, offset, endOffset, liveBytes }, ...right]
+    this.extents = [...left, { first, last, isMoved: true, segment, offset, endOffset, liveBytes }, ...right]
     this.fillRuns(live, first, last)
     this.configs = this.configs.filter((entry) => entry.index < first || entry.index > last)
     for (const entry of live) if (entry.type === 'config') this.configs.push(copyOf(entry))
@@ -190,34 +190,34 @@ export class GroupLog {
   }
 
   private fillRuns(entries: readonly LogEntry[], first: LogIndex, last: LogIndex): void {
-    const pieces: Run[] = this.runs.filter((run) => run.firstIndex < first)
+    const pieces: TermRun[] = this.runs.filter((run) => run.firstIndex < first)
     for (const entry of entries) pieces.push({ term: entry.term, firstIndex: entry.index })
     const after = this.runs.findLast((run) => run.firstIndex <= last + 1)
     if (after !== undefined && last < this.lastIndex) pieces.push({ term: after.term, firstIndex: logIndex(last + 1) })
     pieces.push(...this.runs.filter((run) => run.firstIndex > last + 1))
-    this.runs = pieces.filter((run, i) => i === 0 || run.term !== (pieces[i - 1] as Run).term)
+    this.runs = pieces.filter((run, i) => i === 0 || run.term !== (pieces[i - 1] as TermRun).term)
     if (last === this.lastIndex) this.lastTerm = (entries.at(-1) as LogEntry).term
   }
 
-  placeOf(index: LogIndex): LogPart | undefined {
+  extentOf(index: LogIndex): Extent | undefined {
     let low = 0
-    let high = this.places.length - 1
+    let high = this.extents.length - 1
     while (low < high) {
       const middle = (low + high + 1) >> 1
-      if ((this.places[middle] as LogPart).first <= index) low = middle
+      if ((this.extents[middle] as Extent).first <= index) low = middle
       else high = middle - 1
     }
-    const place = this.places[low]
+    const extent = this.extents[low]
     // The extents cover all entries above the base.
-    return place !== undefined && index <= place.last && index > this.base.index ? place : undefined
+    return extent !== undefined && index <= extent.last && index > this.base.index ? extent : undefined
   }
 
   /** The first entry above the base that no extent covers, if any. */
   firstMissing(): LogIndex | undefined {
     let next = this.base.index + 1
-    for (const place of this.places) {
-      if (place.first > next) return logIndex(next)
-      next = Math.max(next, place.last + 1)
+    for (const extent of this.extents) {
+      if (extent.first > next) return logIndex(next)
+      next = Math.max(next, extent.last + 1)
     }
     return next === this.lastIndex + 1 ? undefined : logIndex(next)
   }

@@ -8,10 +8,10 @@ import type { DiskFile, Timer, World } from '../../platform/world/index.ts'
 import { SECTOR_BYTES } from '../../platform/world/index.ts'
 import { applyRecord } from './apply.ts'
 import { Cleaner } from './cleaner.ts'
-import { Ends } from './ends.ts'
+import { AppendValidator } from './ends.ts'
 import { BATCH_HEADER_BYTES, batchBytes, encodeSegmentHeader, SALT_BYTES, sectors, writeBatchHeader } from './format.ts'
-import type { GroupLog, Segment, Spot } from './group-log.ts'
-import { forget, type KeptPlace, readEntries } from './reading.ts'
+import type { GroupLog, Segment, BatchPosition } from './group-log.ts'
+import { clearExtentCache, type ExtentCache, readEntries } from './reading.ts'
 import { type LogRecord, recordBytes, writeRecord } from './records.ts'
 import type { RecoveredLog } from './recovery.ts'
 import { Segments } from './segments.ts'
@@ -46,7 +46,7 @@ export class Log implements WriteAheadLog {
   private readonly world: World
   private readonly options: LogOptions
   private readonly groups: Map<GroupId, GroupLog>
-  private readonly ends: Ends
+  private readonly ends: AppendValidator
   private readonly segments: Segments
   private readonly writer: Writer
   private readonly cleaner: Cleaner
@@ -67,9 +67,9 @@ export class Log implements WriteAheadLog {
   private nextBatch: number
   private syncedBatch: number
   /** The highest batch recorded on disk as synced. A sync marker has no data to lose, so it covers itself. */
-  private saidSynced: number
+  private recordedSynced: number
   private buffer: Uint8Array = new Uint8Array(16 * SECTOR_BYTES)
-  private readonly kept: KeptPlace = { place: undefined, entries: [] }
+  private readonly extentCache: ExtentCache = { place: undefined, entries: [] }
   private batches = 0
   private entries = 0
   private readonly syncSeconds = new Histogram(SYNC_BOUNDS)
@@ -80,13 +80,13 @@ export class Log implements WriteAheadLog {
     this.world = world
     this.options = options
     this.groups = found.groups
-    this.ends = new Ends(found.groups.values())
+    this.ends = new AppendValidator(found.groups.values())
     this.segments = new Segments(world, options.directory, found.segments)
     this.writer = new Writer(world, options.directory, options.segmentBytes, file)
     this.cleaner = new Cleaner(world, this.segments, this.groups, options.segmentBytes, () => this.idle())
     this.nextBatch = found.lastBatch + 1
     this.syncedBatch = found.lastBatch
-    this.saidSynced = found.isMarked ? found.lastBatch : found.lastBatch - 1
+    this.recordedSynced = found.isMarked ? found.lastBatch : found.lastBatch - 1
     this.recovered = [...found.groups.values()].map((group) => group.recovered())
     this.trim()
     this.idle()
@@ -112,7 +112,8 @@ export class Log implements WriteAheadLog {
   compact(group: GroupId, base: LogBase): void {
     if (this.closing !== undefined || !this.ends.compact(group, base)) return
     // Drop the cached extent if it was compacted: a reader may have stopped halfway and will never finish it.
-    if (this.kept.place !== undefined && this.kept.place.last <= base.index) forget(this.kept)
+    if (this.extentCache.place !== undefined && this.extentCache.place.last <= base.index)
+      clearExtentCache(this.extentCache)
     // The newest compaction of a group replaces an earlier one that still waits, so their number is limited.
     const stale = this.queue.findIndex((item) => item.compacts === group)
     if (stale >= 0) for (const { sizeBytes } of this.queue.splice(stale, 1)) this.waitingBytes -= sizeBytes
@@ -148,7 +149,7 @@ export class Log implements WriteAheadLog {
     if (this.busy || this.full || this.isClosed) return
     if (this.urgent > 0 || (this.closing !== undefined && this.queue.length > 0)) this.begin()
     else if (this.closing === undefined) this.idle()
-    else if (this.saidSynced === this.syncedBatch) this.finish()
+    else if (this.recordedSynced === this.syncedBatch) this.finish()
     else this.begin()
   }
 
@@ -157,7 +158,7 @@ export class Log implements WriteAheadLog {
    * are written with it.
    */
   private idle(): void {
-    const nothing = this.saidSynced === this.syncedBatch && this.queue.length === 0 && !this.cleaner.isReady
+    const nothing = this.recordedSynced === this.syncedBatch && this.queue.length === 0 && !this.cleaner.isReady
     if (this.idleSinceMs !== undefined || this.busy || this.full || this.isClosed || nothing) return
     this.idleSinceMs = this.world.clock.monotonicMs()
     this.marker ??= this.world.clock.setTimer(this.options.markerDelayMs, () => this.onMarker())
@@ -296,15 +297,15 @@ export class Log implements WriteAheadLog {
     const segment = this.segments.last as Segment
     const number = this.nextBatch
     const sizeBytes = batchBytes(payloadBytes)
-    const bytes = this.encode(this.room(sizeBytes), 0, number, segment.salt, records)
-    const spot: Spot = { segment, offset: segment.endBytes, sizeBytes }
+    const bytes = this.encode(this.bufferFor(sizeBytes), 0, number, segment.salt, records)
+    const position: BatchPosition = { segment, offset: segment.endBytes, sizeBytes }
     const beganMs = this.world.clock.monotonicMs()
     this.writer.append(segment, bytes, isSmall, (outcome) => {
       if (outcome === 'durable') {
         let entries = 0
         for (const record of records) {
-          // `Ends` has checked these records before they were written.
-          const wrong = applyRecord(this.groups, record, spot)
+          // `AppendValidator` has checked these records before they were written.
+          const wrong = applyRecord(this.groups, record, position)
           invariant(wrong === undefined, 'log-makes-sense', wrong)
           if (record.type === 'entries') entries += record.entries.length
         }
@@ -328,7 +329,7 @@ export class Log implements WriteAheadLog {
   private synced(number: number, isMarker: boolean): void {
     this.batches++
     this.nextBatch = number + 1
-    this.saidSynced = isMarker ? number : this.syncedBatch
+    this.recordedSynced = isMarker ? number : this.syncedBatch
     this.syncedBatch = number
   }
 
@@ -352,7 +353,7 @@ export class Log implements WriteAheadLog {
     })
   }
 
-  private room(sizeBytes: number): Uint8Array {
+  private bufferFor(sizeBytes: number): Uint8Array {
     if (sizeBytes > MAX_BUFFER_BYTES) return new Uint8Array(sizeBytes)
     if (sizeBytes > this.buffer.length)
       this.buffer = new Uint8Array(Math.min(MAX_BUFFER_BYTES, sectors(Math.max(sizeBytes, 2 * this.buffer.length))))
@@ -389,7 +390,7 @@ export class Log implements WriteAheadLog {
   ): void {
     if (this.closing !== undefined)
       return this.world.endOfTurn(() => done(err(failure('stopping', 'the log is closed'))))
-    const { world, segments, groups, kept } = this
+    const { world, segments, groups, extentCache: kept } = this
     readEntries({ world, segments, groups, kept }, { group, from, through, maxBytes }, done)
   }
 

@@ -9,12 +9,12 @@ import { damaged } from './damage.ts'
 import { segmentName, segmentNumber } from './format.ts'
 
 const NAME = 'newest'
-const MOST_BYTES = 1_024
+const MAX_BYTES = 1_024
 /** The first segment to be recorded. Losing segment 1 leaves an empty WAL, which the server detects anyway. */
-export const FIRST_NOTED = 2
+export const FIRST_RECORDED_SEGMENT = 2
 
 /** Durably records `number` as the newest segment. */
-export function noteNewest(world: World, directory: string, number: number, done: Done<void>): void {
+export function recordNewest(world: World, directory: string, number: number, done: Done<void>): void {
   world.disk.replace(`${directory}/${NAME}`, [utf8(segmentName(number))], done)
 }
 
@@ -27,7 +27,7 @@ export function readNewest(
 ): void {
   if (!names.includes(NAME)) return done(ok(0))
   const path = `${directory}/${NAME}`
-  world.disk.readWhole(path, MOST_BYTES, (read) => {
+  world.disk.readWhole(path, MAX_BYTES, (read) => {
     if (!read.ok) return done(read)
     const number = segmentNumber(strictText(read.value) ?? '')
     return done(number === undefined ? { ok: false, error: damaged(path, 0, 'it names no segment') } : ok(number))

@@ -6,7 +6,7 @@ import { SECTOR_BYTES } from '../../platform/world/index.ts'
 import { damaged } from './damage.ts'
 import { segmentName } from './format.ts'
 import { Log } from './log.ts'
-import { FIRST_NOTED, noteNewest } from './newest.ts'
+import { FIRST_RECORDED_SEGMENT, recordNewest } from './newest.ts'
 import { payloadAt } from './reading.ts'
 import { type RecoveredLog, recoverLog } from './recovery.ts'
 import type { LogOptions, WriteAheadLog } from './types.ts'
@@ -50,8 +50,8 @@ export function openLog(world: World, options: LogOptions, done: (result: Result
 function settleEnd(world: World, directory: string, file: DiskFile, found: RecoveredLog, done: Done<void>): void {
   const last = found.segments.at(-1)?.number ?? 0
   settleTail(world, file, found, (settled) => {
-    if (!settled.ok || last <= found.noted || last < FIRST_NOTED) return done(settled)
-    return noteNewest(world, directory, last, (noted) =>
+    if (!settled.ok || last <= found.noted || last < FIRST_RECORDED_SEGMENT) return done(settled)
+    return recordNewest(world, directory, last, (noted) =>
       done(noted.ok || noted.error.code === 'disk-full' ? ok() : noted),
     )
   })

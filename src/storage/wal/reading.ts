@@ -4,20 +4,20 @@ import { err, failure, logIndex, ok } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { damaged } from './damage.ts'
 import { batchBytes, BATCH_HEADER_BYTES, decodeBatchHeader } from './format.ts'
-import type { GroupLog, LogPart } from './group-log.ts'
+import type { GroupLog, Extent } from './group-log.ts'
 import { decodeRecords } from './records.ts'
 import type { Segments } from './segments.ts'
 import type { LogEntry } from './types.ts'
 
 /** Reads one extent's entries in order. Some may since have been truncated, so the caller must filter. */
-export function readPlace(
+export function readExtent(
   world: World,
   segments: Segments,
   group: GroupId,
-  place: LogPart,
+  extent: Extent,
   done: Done<readonly LogEntry[]>,
 ): void {
-  const { segment, offset, endOffset, isMoved } = place
+  const { segment, offset, endOffset, isMoved } = extent
   segments.use(segment, (opened, release) => {
     if (!opened.ok) {
       release()
@@ -71,17 +71,17 @@ export type ReadRequest = {
 const LARGE_BYTES = 1024 * 1024
 
 /** Caches the last partly read large extent, which would otherwise be re-read and re-verified for each piece. */
-export type KeptPlace = { place: LogPart | undefined; entries: readonly LogEntry[] }
+export type ExtentCache = { place: Extent | undefined; entries: readonly LogEntry[] }
 
 /** The parts of a log that a read uses. */
 type ReadSource = {
   readonly world: World
   readonly segments: Segments
   readonly groups: ReadonlyMap<GroupId, GroupLog>
-  readonly kept: KeptPlace
+  readonly kept: ExtentCache
 }
 
-export function forget(kept: KeptPlace): void {
+export function clearExtentCache(kept: ExtentCache): void {
   kept.place = undefined
   kept.entries = []
 }
@@ -95,31 +95,32 @@ export function readEntries(
   let found: LogEntry[] = []
   let bytes = 0
   let next: number = from
-  let cuts: number | undefined
+  let truncations: number | undefined
   const step = (): void => {
     const log = groups.get(group)
-    if (cuts !== undefined && log?.cuts !== cuts) {
+    if (truncations !== undefined && log?.truncations !== truncations) {
       found = []
       bytes = 0
       next = from
     }
-    cuts = log?.cuts
-    const place = log?.placeOf(logIndex(next))
-    if (log === undefined || place === undefined) {
+    truncations = log?.truncations
+    const extent = log?.extentOf(logIndex(next))
+    if (log === undefined || extent === undefined) {
       if (found.length > 0) return done(ok(found))
       return world.endOfTurn(() => done(err(failure('compacted', `entry ${from} of group ${group} is not in the log`))))
     }
     // The extent may grow during the read; the new entries are not included.
-    const last = Math.min(place.last, through)
+    const last = Math.min(extent.last, through)
     const take: Done<readonly LogEntry[]> = (read) => {
       // The entries were compacted, truncated or relocated during the read, so the result may be stale. Read again.
-      if (groups.get(group) !== log || log.cuts !== cuts || log.placeOf(logIndex(next)) !== place) return step()
+      if (groups.get(group) !== log || log.truncations !== truncations || log.extentOf(logIndex(next)) !== extent)
+        return step()
       if (!read.ok) return done(read)
       for (const entry of read.value) {
         if (entry.index < next || entry.index > last) continue
         if (found.length > 0 && bytes + entry.data.length > maxBytes) {
-          if (place.endOffset - place.offset > LARGE_BYTES) {
-            kept.place = place
+          if (extent.endOffset - extent.offset > LARGE_BYTES) {
+            kept.place = extent
             kept.entries = read.value
           }
           return done(ok(found))
@@ -129,14 +130,14 @@ export function readEntries(
         next++
       }
       if (next <= last) {
-        const where = segments.path(place.segment.number)
-        return done(err(damaged(where, place.offset, `entry ${next} of group ${group} is not where it should be`)))
+        const where = segments.path(extent.segment.number)
+        return done(err(damaged(where, extent.offset, `entry ${next} of group ${group} is not where it should be`)))
       }
-      if (kept.place === place && next > place.last) forget(kept)
+      if (kept.place === extent && next > extent.last) clearExtentCache(kept)
       if (next > through) return done(ok(found))
       step()
     }
-    if (kept.place !== place) return readPlace(world, segments, group, place, take)
+    if (kept.place !== extent) return readExtent(world, segments, group, extent, take)
     const { entries } = kept
     world.endOfTurn(() => take(ok(entries)))
   }

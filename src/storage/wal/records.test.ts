@@ -121,13 +121,13 @@ test('a truncated record, or one with an invalid number, is rejected whatever fo
 test('a record that contradicts earlier ones is reported', () => {
   const isTaken = (record: LogRecord): boolean => {
     const groups = new Map<LogRecord['group'], GroupLog>()
-    const spot = {
+    const position = {
       segment: { number: 1, salt: SALT, endBytes: 0, fileBytes: 0, liveBytes: 0 },
       offset: 0,
       sizeBytes: 0,
     }
-    applyRecord(groups, STATE, spot)
-    return applyRecord(groups, record, spot) === undefined
+    applyRecord(groups, STATE, position)
+    return applyRecord(groups, record, position) === undefined
   }
   const at = (index: number): LogRecord => ({ type: 'entries', group: G1, entries: [entry(index, 3)] })
   const compacted = (index: number): LogRecord => ({ type: 'compacted', group: G1, base: base(index, 3) })

@@ -16,7 +16,7 @@ const TYPE = { base: 1, compacted: 2, hardState: 3, entries: 4, moved: 5, state:
 const RECORD_HEADER_BYTES = 9
 const ENTRY_HEADER_BYTES = 13
 const HARD_STATE_BYTES = 24
-const PROMISE_BYTES = 4
+const LEASE_BYTES = 4
 const BASE_BYTES = 16
 
 export type LogRecord =
@@ -41,7 +41,7 @@ function bodyBytes(record: LogRecord): number {
     case 'compacted':
       return BASE_BYTES + record.base.config.length
     case 'hardState':
-      return HARD_STATE_BYTES + (record.hardState.promiseMs === undefined ? 0 : PROMISE_BYTES)
+      return HARD_STATE_BYTES + (record.hardState.promiseMs === undefined ? 0 : LEASE_BYTES)
     case 'entries':
     case 'moved': {
       let sum = 12
@@ -82,7 +82,7 @@ function writeBody(bytes: Uint8Array, view: DataView, start: number, record: Log
       const at = writeHardState(view, start, record.hardState)
       if (promiseMs === undefined) return at
       view.setUint32(at, promiseMs, true)
-      return at + PROMISE_BYTES
+      return at + LEASE_BYTES
     }
     case 'entries':
     case 'moved': {
@@ -126,7 +126,7 @@ function writeHardState(view: DataView, at: number, { term, vote, commit }: LogH
 }
 
 /** A malformed record. Thrown and caught only in this file. */
-class Nonsense extends Error {}
+class MalformedRecord extends Error {}
 
 /**
  * Decodes the records of a checksum-verified payload, optionally for one group. Returns undefined if malformed. Entry
@@ -147,7 +147,7 @@ export function decodeRecords(payload: Uint8Array, only?: GroupId): LogRecord[] 
       at = end
     }
   } catch (error) {
-    if (error instanceof RangeError || error instanceof Nonsense) return undefined
+    if (error instanceof RangeError || error instanceof MalformedRecord) return undefined
     throw error
   }
   return records
@@ -183,18 +183,18 @@ function readBody(
     case TYPE.removed:
       return { type: 'removed', group }
     default:
-      throw new Nonsense()
+      throw new MalformedRecord()
   }
 }
 
 function count(view: DataView, at: number): number {
   const value = view.getFloat64(at, true)
-  if (!Number.isSafeInteger(value) || value < 0) throw new Nonsense()
+  if (!Number.isSafeInteger(value) || value < 0) throw new MalformedRecord()
   return value
 }
 
 function readBase(bytes: Uint8Array, view: DataView, at: number, end: number): LogBase {
-  if (at + BASE_BYTES > end) throw new Nonsense()
+  if (at + BASE_BYTES > end) throw new MalformedRecord()
   return {
     index: logIndex(count(view, at)),
     term: term(count(view, at + 8)),
@@ -203,12 +203,12 @@ function readBase(bytes: Uint8Array, view: DataView, at: number, end: number): L
 }
 
 function readHardState(view: DataView, at: number, end: number): LogHardState {
-  if (at + HARD_STATE_BYTES > end) throw new Nonsense()
+  if (at + HARD_STATE_BYTES > end) throw new MalformedRecord()
   const vote = view.getBigUint64(at + 8, true)
   const voted: MemberId | undefined = vote === 0n ? undefined : memberId(vote)
   const state = { term: term(count(view, at)), vote: voted, commit: logIndex(count(view, at + 16)) }
   const promiseAt = at + HARD_STATE_BYTES
-  return promiseAt + PROMISE_BYTES > end ? state : { ...state, promiseMs: view.getUint32(promiseAt, true) }
+  return promiseAt + LEASE_BYTES > end ? state : { ...state, promiseMs: view.getUint32(promiseAt, true) }
 }
 
 function readEntries(bytes: Uint8Array, view: DataView, start: number, end: number): LogEntry[] {
@@ -218,7 +218,7 @@ function readEntries(bytes: Uint8Array, view: DataView, start: number, end: numb
   let at = start + 12
   for (let i = 0; i < total; i++) {
     const dataEnd = at + ENTRY_HEADER_BYTES + view.getUint32(at + 9, true)
-    if (dataEnd > end || !Number.isSafeInteger(first + i)) throw new Nonsense()
+    if (dataEnd > end || !Number.isSafeInteger(first + i)) throw new MalformedRecord()
     entries.push({
       index: logIndex(first + i),
       term: term(count(view, at)),
@@ -227,6 +227,6 @@ function readEntries(bytes: Uint8Array, view: DataView, start: number, end: numb
     })
     at = dataEnd
   }
-  if (entries.length === 0 || at !== end) throw new Nonsense()
+  if (entries.length === 0 || at !== end) throw new MalformedRecord()
   return entries
 }

@@ -123,9 +123,9 @@ test('a misread of the last batch is never written back to disk', () => {
       return [world, reads, result.ok ? undefined : result.error]
     }
     const [, reads] = opening(() => {})
-    for (const place of [0.01, 0.2, 0.5]) {
+    for (const extent of [0.01, 0.2, 0.5]) {
       const [world, , error] = opening((bytes, read) => {
-        const at = Math.floor(bytes.length * place)
+        const at = Math.floor(bytes.length * extent)
         if (read === reads - 1) bytes[at] = (bytes[at] ?? 0) ^ 0x40
       })
       assert.equal(stateOf(world.files), states[count], error?.message)

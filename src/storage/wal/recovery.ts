@@ -17,7 +17,7 @@ import { applyRecord } from './apply.ts'
 import { damaged } from './damage.ts'
 import type { BatchHeader, SegmentHeader } from './format.ts'
 import { batchBytes, FORMAT, segmentName, segmentNumber } from './format.ts'
-import type { GroupLog, Segment, Spot } from './group-log.ts'
+import type { GroupLog, Segment, BatchPosition } from './group-log.ts'
 import { readNewest } from './newest.ts'
 import { decodeRecords, type LogRecord } from './records.ts'
 import { type ScanEnd, scanSegment } from './scan.ts'
@@ -68,7 +68,7 @@ class Recovery {
   private readonly segments: Segment[] = []
   private lastBatch: number | undefined
   private isMarked = true
-  private lastSpot: Spot | undefined
+  private lastSpot: BatchPosition | undefined
   /** The end of the valid batches in the newest segment that has any. */
   private end: FileEnd | undefined
   private at = 0
@@ -146,18 +146,18 @@ class Recovery {
   }
 
   private batch(segment: Segment, header: BatchHeader, payload: Uint8Array, offset: number): boolean {
-    const spot = { segment, offset, sizeBytes: batchBytes(payload.length) }
+    const position = { segment, offset, sizeBytes: batchBytes(payload.length) }
     const records = decodeRecords(payload)
     const wrong =
-      records === undefined ? 'a sound batch holds what this version cannot read' : this.apply(records, spot)
+      records === undefined ? 'a sound batch holds what this version cannot read' : this.apply(records, position)
     if (wrong !== undefined) {
       this.refuse(segment.number, offset, wrong)
       return false
     }
     this.lastBatch = header.number
     this.isMarked = payload.length === 0
-    this.lastSpot = spot
-    segment.endBytes = offset + spot.sizeBytes
+    this.lastSpot = position
+    segment.endBytes = offset + position.sizeBytes
     return true
   }
 
@@ -188,9 +188,9 @@ class Recovery {
   }
 
   /** Applies the records. Returns a description of the problem if they contradict the state. */
-  private apply(records: readonly LogRecord[], spot: Spot): string | undefined {
+  private apply(records: readonly LogRecord[], position: BatchPosition): string | undefined {
     for (const record of records) {
-      const wrong = applyRecord(this.groups, record, spot)
+      const wrong = applyRecord(this.groups, record, position)
       if (wrong !== undefined) return wrong
     }
     return undefined

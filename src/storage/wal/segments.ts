@@ -12,7 +12,7 @@ import type { Segment } from './group-log.ts'
 const MAX_OPEN = 8
 
 type Use = (file: Result<DiskFile>, release: () => void) => void
-type Reader = { file: DiskFile | undefined; users: number; isDoomed: boolean; waiting: Use[] }
+type Reader = { file: DiskFile | undefined; users: number; isDeleted: boolean; waiting: Use[] }
 
 export class Segments {
   private readonly world: World
@@ -55,7 +55,7 @@ export class Segments {
   use(segment: Segment, use: Use): void {
     const { number } = segment
     this.inUse++
-    const reader = this.readers.get(number) ?? { file: undefined, users: 0, isDoomed: false, waiting: [] }
+    const reader = this.readers.get(number) ?? { file: undefined, users: 0, isDeleted: false, waiting: [] }
     const isNew = !this.readers.has(number)
     this.readers.delete(number)
     this.readers.set(number, reader)
@@ -75,12 +75,12 @@ export class Segments {
   private release(number: number, reader: Reader): void {
     reader.users--
     this.inUse--
-    if (reader.users === 0 && reader.isDoomed) this.closeReader(number, reader)
+    if (reader.users === 0 && reader.isDeleted) this.closeReader(number, reader)
     for (const [other, idle] of this.readers) {
       if (this.readers.size <= MAX_OPEN) break
       if (idle.users === 0) this.closeReader(other, idle)
     }
-    this.tellIdle()
+    this.notifyIdle()
   }
 
   private closeReader(number: number, reader: Reader): void {
@@ -99,7 +99,7 @@ export class Segments {
     const stop = (message: string): void => {
       this.isRemoving = false
       this.world.diagnostics.log('warn', 'log-segment-not-removed', { file: this.path(oldest.number), message })
-      this.tellIdle()
+      this.notifyIdle()
     }
     this.world.disk.remove(this.path(oldest.number), (removed) => {
       if (!removed.ok && removed.error.code !== 'not-found') return stop(removed.error.message)
@@ -109,11 +109,11 @@ export class Segments {
         this.list.shift()
         const reader = this.readers.get(oldest.number)
         if (reader !== undefined) {
-          reader.isDoomed = true
+          reader.isDeleted = true
           if (reader.users === 0) this.closeReader(oldest.number, reader)
         }
         onRemoved()
-        this.tellIdle()
+        this.notifyIdle()
       })
     })
   }
@@ -121,10 +121,10 @@ export class Segments {
   /** Closes all files as soon as no read and no removal is running. */
   close(done: () => void): void {
     this.whenIdle = done
-    this.tellIdle()
+    this.notifyIdle()
   }
 
-  private tellIdle(): void {
+  private notifyIdle(): void {
     const { whenIdle } = this
     if (whenIdle === undefined || this.inUse > 0 || this.isRemoving) return
     this.whenIdle = undefined

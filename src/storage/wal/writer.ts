@@ -8,7 +8,7 @@ import { InvariantViolation } from '../../platform/base/index.ts'
 import type { DiskFile, World } from '../../platform/world/index.ts'
 import { sectors } from './format.ts'
 import type { Segment } from './group-log.ts'
-import { FIRST_NOTED, noteNewest } from './newest.ts'
+import { FIRST_RECORDED_SEGMENT, recordNewest } from './newest.ts'
 
 const MAX_GROWTH_BYTES = 1024 * 1024
 const MAX_RESERVE_BYTES = 64 * 1024
@@ -83,7 +83,8 @@ export class Writer {
    * there.
    */
   rotate(path: string, segment: Segment, bytes: Uint8Array, done: (outcome: Outcome) => void): void {
-    if (this.refused !== undefined) return this.cutRefused(this.refused, () => this.rotate(path, segment, bytes, done))
+    if (this.refused !== undefined)
+      return this.truncateFailedBatch(this.refused, () => this.rotate(path, segment, bytes, done))
     this.world.disk.open(path, { create: true, durable: true }, (opened) => {
       if (!opened.ok) {
         if (opened.error.code !== 'disk-full') return this.fail('log-segment-failed', opened.error.message)
@@ -107,9 +108,9 @@ export class Writer {
             if (old === undefined) return done('durable')
             return old.close(() => done('durable'))
           }
-          if (segment.number < FIRST_NOTED) return begin()
+          if (segment.number < FIRST_RECORDED_SEGMENT) return begin()
           // Record the segment before using it, so that its loss is always detected.
-          return noteNewest(this.world, this.directory, segment.number, (noted) => {
+          return recordNewest(this.world, this.directory, segment.number, (noted) => {
             if (noted.ok) return begin()
             if (noted.error.code !== 'disk-full') return this.fail('log-note-failed', noted.error.message)
             return this.undoRotation(file, () => done('full'))
@@ -123,7 +124,7 @@ export class Writer {
    * Truncates a failed batch from a finished segment. The next segment's first batch reuses its number, and recovery
    * would confuse the two.
    */
-  private cutRefused(segment: Segment, done: () => void): void {
+  private truncateFailedBatch(segment: Segment, done: () => void): void {
     const file = this.file as DiskFile
     file.truncate(segment.endBytes, (cut) => {
       if (!cut.ok) return this.fail('log-undo-failed', cut.error.message)

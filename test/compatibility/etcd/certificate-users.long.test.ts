@@ -8,12 +8,12 @@ import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import { promisify } from 'node:util'
 import { freePorts } from '../../../src/platform/world/node/index.ts'
-import type { Authority, Pair } from '../../support/certificates.testkit.ts'
-import { createAuthority } from '../../support/certificates.testkit.ts'
+import type { TestCa, Pair } from '../../support/certificates.testkit.ts'
+import { createTestCa } from '../../support/certificates.testkit.ts'
 import type { TestCluster } from '../../support/cluster.testkit.ts'
 import { startCluster } from '../../support/cluster.testkit.ts'
 import { missing } from './etcd.testkit.ts'
-import { argv, PATIENT } from './etcdctl.testkit.ts'
+import { argv, LONG_TIMEOUTS } from './etcdctl.testkit.ts'
 
 const skip = missing('etcd') || missing('etcdctl') || missing('openssl') || missing('curl')
 
@@ -32,7 +32,7 @@ async function run(program: string, args: readonly string[]): Promise<Outcome> {
 
 describe('certificates as users', { skip }, () => {
   const ends: (() => unknown)[] = []
-  let authority: Authority
+  let authority: TestCa
   let skein: TestCluster
   let etcd: string
   const shown = new Map<string, Pair>()
@@ -44,7 +44,7 @@ describe('certificates as users', { skip }, () => {
   const as = (name: string, line: string, endpoint: string): Promise<Outcome> => {
     const { cert, key } = certificate(name)
     const tls = ['--cacert', authority.ca, '--cert', cert, '--key', key]
-    return run('etcdctl', [...PATIENT, '--endpoints', `https://${endpoint}`, ...tls, ...argv(line)])
+    return run('etcdctl', [...LONG_TIMEOUTS, '--endpoints', `https://${endpoint}`, ...tls, ...argv(line)])
   }
   const post = (name: string, path: string, body: object, endpoint: string, token = ''): Promise<Outcome> => {
     const { cert, key } = certificate(name)
@@ -55,7 +55,7 @@ describe('certificates as users', { skip }, () => {
   }
 
   before(async () => {
-    authority = createAuthority({ after: (end) => void ends.push(end as () => unknown) })
+    authority = createTestCa({ after: (end) => void ends.push(end as () => unknown) })
     const files = { ...authority.issue('server'), ca: authority.ca }
     const [client, peer] = await freePorts(2)
     etcd = `127.0.0.1:${client}`
@@ -177,7 +177,7 @@ describe('certificates as users', { skip }, () => {
       const [endpoint = ''] = strict.endpoints
       const ask = ({ cert, key }: Pair, line: string): Promise<Outcome> =>
         run('etcdctl', [
-          ...PATIENT,
+          ...LONG_TIMEOUTS,
           '--endpoints',
           `https://${endpoint}`,
           '--cacert',

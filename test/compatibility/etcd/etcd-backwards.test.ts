@@ -7,24 +7,24 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Pair } from './etcd-pair.testkit.ts'
 import { etcdVersion } from './etcd-server.testkit.ts'
-import type { Question } from './etcd-side.testkit.ts'
-import { BEGINNING } from './etcd-steps.testkit.ts'
+import type { EtcdCall } from './etcd-side.testkit.ts'
+import { AUTH_SETUP } from './etcd-steps.testkit.ts'
 
 const skip = etcdVersion() === undefined ? 'etcd is not installed' : false
 
 const DENIED = { refusal: { code: 7, message: 'etcdserver: permission denied' } }
 
-const deletion = (key: string, rangeEnd: string): Question => ({
+const deletion = (key: string, rangeEnd: string): EtcdCall => ({
   service: 'KV',
   method: 'DeleteRange',
   request: { key: Buffer.from(key), rangeEnd: Buffer.from(rangeEnd) },
 })
-const auth = (method: string, request: Question['request']): Question => ({ service: 'Auth', method, request })
+const auth = (method: string, request: EtcdCall['request']): EtcdCall => ({ service: 'Auth', method, request })
 
 test('a range that ends before it begins is allowed if its start is', { skip }, async () => {
   const pair = await Pair.open(new Map())
   try {
-    for (const question of BEGINNING) await pair.same('root', question)
+    for (const question of AUTH_SETUP) await pair.same('root', question)
     await pair.same('root', { service: 'KV', method: 'Put', request: { key: Buffer.from('a') } })
 
     // The user ann may write [a, b) and b.

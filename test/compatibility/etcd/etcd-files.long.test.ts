@@ -6,7 +6,7 @@ import assert from 'node:assert/strict'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
-import { freeRow, skein, startCluster, temporaryDirectory } from '../../../src/cli/cli.testkit.ts'
+import { freePortRange, skein, startCluster, temporaryDirectory } from '../../../src/cli/cli.testkit.ts'
 import { withWorld } from '../../../src/cli/client-session.ts'
 import type { EtcdCluster } from './etcd.testkit.ts'
 import { missing, startEtcd } from './etcd.testkit.ts'
@@ -99,7 +99,7 @@ describe('files of etcd 3.4', { skip }, () => {
   /** Makes a cluster of Skein from the file, and calls `use` with one of its servers. */
   async function restored(name: string, file: string, use: (endpoint: string) => Promise<void>): Promise<void> {
     const up = join(directory.path, name)
-    const port = String(await freeRow(1))
+    const port = String(await freePortRange(1))
     const made = await skein(['restore', file, '--up-data', up, '--servers', '1', '--port', port])
     assert.equal(made.code, 0, made.stderr)
     assert.match(
@@ -149,7 +149,7 @@ describe('files of etcd 3.4', { skip }, () => {
   })
 
   test('a snapshot fills a space of a running cluster', async () => {
-    const port = String(await freeRow(1))
+    const port = String(await freePortRange(1))
     const running = await startCluster(['--servers', '1', '--port', port, '--data', join(directory.path, 'running')])
     try {
       const at = ['--endpoints', running.ready.servers[0]?.address ?? '']

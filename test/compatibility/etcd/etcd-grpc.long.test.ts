@@ -29,7 +29,7 @@ const many = (count: number, make: (i: number) => Plain): Plain[] => Array.from(
 const exists = (name: string): Plain => ({ key: bytes(name), result: 1, target: 0, version: '0' })
 
 /** The largest and the smallest int64. Clients send them if they mean no bound. */
-const MOST = '9223372036854775807'
+const MAX_INT64 = '9223372036854775807'
 const LEAST = '-9223372036854775808'
 
 /** Each call builds on the state left by the previous ones. */
@@ -67,9 +67,13 @@ const TABLE: readonly Call[] = [
   ['KV', 'Range', key('a', { revision: '2' })],
   ['KV', 'Range', key('a', { revision: '99999' })],
   ['KV', 'Range', key('a', { revision: '-1' })],
-  ['KV', 'Range', key('a', { rangeEnd: bytes('z'), limit: MOST })],
-  ['KV', 'Range', key('a', { rangeEnd: bytes('z'), limit: LEAST, maxModRevision: MOST, minCreateRevision: LEAST })],
-  ['KV', 'Range', key('a', { revision: MOST })],
+  ['KV', 'Range', key('a', { rangeEnd: bytes('z'), limit: MAX_INT64 })],
+  [
+    'KV',
+    'Range',
+    key('a', { rangeEnd: bytes('z'), limit: LEAST, maxModRevision: MAX_INT64, minCreateRevision: LEAST }),
+  ],
+  ['KV', 'Range', key('a', { revision: MAX_INT64 })],
   ['KV', 'Range', key('a', { revision: LEAST })],
   ['KV', 'Range', key('a', { serializable: true })],
   ['KV', 'DeleteRange', key('')],
@@ -82,7 +86,7 @@ const TABLE: readonly Call[] = [
   ['KV', 'Txn', txn([{ key: bytes('a'), result: 0, target: 4, lease: '0' }], [opRange('a')])],
   ['KV', 'Txn', txn([{ key: bytes('a'), result: 3, target: 4, lease: '0' }], [opRange('a')])],
   ['KV', 'Txn', txn([{ key: bytes('a'), rangeEnd: bytes('z'), result: 1, target: 2, modRevision: '1' }], [])],
-  ['KV', 'Txn', txn([{ key: bytes('a'), result: 2, target: 2, modRevision: MOST }], [])],
+  ['KV', 'Txn', txn([{ key: bytes('a'), result: 2, target: 2, modRevision: MAX_INT64 }], [])],
   ['KV', 'Txn', txn([exists('')], [])],
   ['KV', 'Txn', txn([], [opPut('')])],
   ['KV', 'Txn', txn([], [opRange('')])],
@@ -149,7 +153,7 @@ const TABLE: readonly Call[] = [
   ],
   ['KV', 'Txn', txn([], [opRange('a', { revision: '99999' })])],
   ['KV', 'Compact', { revision: '99999' }],
-  ['KV', 'Compact', { revision: MOST }],
+  ['KV', 'Compact', { revision: MAX_INT64 }],
   ['KV', 'Compact', { revision: '3' }],
   ['KV', 'Compact', { revision: '3' }],
   ['KV', 'Compact', { revision: '2' }],

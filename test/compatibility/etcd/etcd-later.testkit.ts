@@ -4,7 +4,7 @@
  * `server/etcdserver/apply_auth.go`, `server/etcdserver/v3_server.go`.
  */
 import type { Refusal } from './etcd-server.testkit.ts'
-import type { Question, Side, Who } from './etcd-side.testkit.ts'
+import type { EtcdCall, Side, Caller } from './etcd-side.testkit.ts'
 import { LEASES } from '../../support/mvcc-operations.testkit.ts'
 
 type Keys = { readonly key?: Buffer | undefined; readonly rangeEnd?: Buffer }
@@ -17,38 +17,38 @@ type Op = {
 }
 type Txn = { readonly compare?: readonly Keys[]; readonly success?: readonly Op[]; readonly failure?: readonly Op[] }
 
-const LIMITS_OF_USERS = /permission denied|user name is empty|invalid auth token|revision in header is old/
+const AUTH_ERRORS = /permission denied|user name is empty|invalid auth token|revision in header is old/
 /** Never granted, so a put with this lease always fails, but only after etcd's permission check. */
 const NO_LEASE = '987654321'
 
 const ANY_KEY = Buffer.from('a')
 
-const kv = (method: string, request: Question['request']): Question => ({ service: 'KV', method, request })
+const kv = (method: string, request: EtcdCall['request']): EtcdCall => ({ service: 'KV', method, request })
 const rangeOf = ({ key, rangeEnd }: Keys): Keys => ({ ...(key && { key }), ...(rangeEnd && { rangeEnd }) })
-const mayRead = (keys: Keys): Question => kv('Range', { ...rangeOf(keys), countOnly: true })
-const mayWrite = ({ key }: Keys): Question => kv('Put', { ...rangeOf({ key }), lease: NO_LEASE })
-const mayDelete = (keys: Keys): Question =>
+const mayRead = (keys: Keys): EtcdCall => kv('Range', { ...rangeOf(keys), countOnly: true })
+const mayWrite = ({ key }: Keys): EtcdCall => kv('Put', { ...rangeOf({ key }), lease: NO_LEASE })
+const mayDelete = (keys: Keys): EtcdCall =>
   kv('Txn', {
     success: [{ requestPut: { ...rangeOf({ key: keys.key }), lease: NO_LEASE } }],
     failure: [{ requestDeleteRange: rangeOf(keys) }],
   })
-const IS_ROOT: Question = { service: 'Auth', method: 'UserList', request: {} }
-const isUser = (who: Who): Question => ({ service: 'Auth', method: 'UserGet', request: { name: who } })
+const IS_ROOT: EtcdCall = { service: 'Auth', method: 'UserList', request: {} }
+const isUser = (who: Caller): EtcdCall => ({ service: 'Auth', method: 'UserGet', request: { name: who } })
 
 /**
  * etcd 3.5's error for a call with auth enabled, or undefined if 3.4.23 behaves the same. `keysOf` returns a lease's
  * keys.
  */
-export async function laterRefusal(
+export async function rejectionSince35(
   etcd: Side,
-  who: Who,
-  question: Question,
+  who: Caller,
+  question: EtcdCall,
   keysOf: (lease: string) => Promise<readonly Buffer[]>,
 ): Promise<Refusal | undefined> {
   if (await isMalformed(etcd, question)) return undefined
   for await (const need of needsOf(who, question, keysOf)) {
     const answer = await etcd.ask(who, need)
-    if ('refusal' in answer && LIMITS_OF_USERS.test(answer.refusal.message)) return answer.refusal
+    if ('refusal' in answer && AUTH_ERRORS.test(answer.refusal.message)) return answer.refusal
   }
   return undefined
 }
@@ -56,7 +56,7 @@ export async function laterRefusal(
 /**
  * etcd 3.5's error for a permission without keys. 3.4.23 accepts an empty range, and panics on a missing permission.
  */
-export function refusalOfPermission({ method, request }: Question): Refusal | undefined {
+export function permissionRejection({ method, request }: EtcdCall): Refusal | undefined {
   if (method !== 'RoleGrantPermission') return undefined
   if (request['perm'] === undefined) return { code: 3, message: 'etcdserver: permission not given' }
   const { key, rangeEnd = Buffer.of() } = request['perm'] as Keys
@@ -69,22 +69,22 @@ function isOpen(rangeEnd: Buffer): boolean {
 }
 
 /** Whether a transaction is malformed, which etcd checks before permissions. */
-async function isMalformed(etcd: Side, { method, request }: Question): Promise<boolean> {
+async function isMalformed(etcd: Side, { method, request }: EtcdCall): Promise<boolean> {
   if (method !== 'Txn') return false
   const compare = (request as Txn).compare ?? []
   const answer = await etcd.ask(
     'nobody',
     kv(method, { ...request, compare: compare.length > 0 ? compare : [{ key: ANY_KEY }] }),
   )
-  return !('refusal' in answer && LIMITS_OF_USERS.test(answer.refusal.message))
+  return !('refusal' in answer && AUTH_ERRORS.test(answer.refusal.message))
 }
 
 async function* needsOf(
-  who: Who,
-  { method, request }: Question,
+  who: Caller,
+  { method, request }: EtcdCall,
   keysOf: (lease: string) => Promise<readonly Buffer[]>,
-): AsyncGenerator<Question> {
-  const ofLease = async (lease: string, may: (keys: Keys) => Question): Promise<Question[]> =>
+): AsyncGenerator<EtcdCall> {
+  const ofLease = async (lease: string, may: (keys: Keys) => EtcdCall): Promise<EtcdCall[]> =>
     (await keysOf(lease)).map((key) => may({ key }))
   switch (method) {
     case 'Compact':
@@ -116,11 +116,11 @@ async function* needsOf(
   }
 }
 
-function needsOfTxn({ compare = [], success = [], failure = [] }: Txn): Question[] {
+function needsOfTxn({ compare = [], success = [], failure = [] }: Txn): EtcdCall[] {
   return [...compare.map(mayRead), ...[...success, ...failure].flatMap(needsOfOp)]
 }
 
-function needsOfOp({ requestRange, requestPut, requestDeleteRange, requestTxn }: Op): Question[] {
+function needsOfOp({ requestRange, requestPut, requestDeleteRange, requestTxn }: Op): EtcdCall[] {
   if (requestRange !== undefined) return [mayRead(requestRange)]
   if (requestPut !== undefined)
     return [mayWrite(requestPut), ...(requestPut.prevKv === true ? [mayRead(requestPut)] : [])]

@@ -9,10 +9,10 @@ import { startCluster } from '../../support/cluster.testkit.ts'
 import type { Difference } from './etcd-differences.ts'
 import type { Plain } from './etcd-proto.ts'
 import { toPlain } from './etcd-proto.ts'
-import { laterRefusal, refusalOfPermission } from './etcd-later.testkit.ts'
+import { rejectionSince35, permissionRejection } from './etcd-later.testkit.ts'
 import type { EtcdAnswer, EtcdServer, Refusal } from './etcd-server.testkit.ts'
 import { quickDirectory, startEtcdServer } from './etcd-server.testkit.ts'
-import type { Question, Who } from './etcd-side.testkit.ts'
+import type { EtcdCall, Caller } from './etcd-side.testkit.ts'
 import { Side } from './etcd-side.testkit.ts'
 import type { Operation } from '../../support/mvcc-operations.testkit.ts'
 
@@ -26,12 +26,12 @@ const METHODS: Readonly<Record<Operation['type'], readonly ['KV' | 'Lease', stri
   leaseRevoke: ['Lease', 'LeaseRevoke'],
 }
 
-export function questionOf({ type, request }: Operation): Question {
+export function questionOf({ type, request }: Operation): EtcdCall {
   const [service, method] = METHODS[type]
   return { service, method, request: toPlain(request) }
 }
 
-function isEmptyTxn({ method, request }: Question): boolean {
+function isEmptyTxn({ method, request }: EtcdCall): boolean {
   return method === 'Txn' && Object.keys(request).length === 0
 }
 
@@ -66,7 +66,7 @@ export class Pair {
   }
 
   /** Calls both servers, asserts that their responses are equal, and returns the response. */
-  async same(who: Who, question: Question): Promise<EtcdAnswer> {
+  async same(who: Caller, question: EtcdCall): Promise<EtcdAnswer> {
     const refusal = await this.laterRefusal(who, question)
     const [actual, expected] = await Promise.all([
       this.skein.ask(who, question),
@@ -94,12 +94,12 @@ export class Pair {
   }
 
   /** etcd 3.5's error for the call, or undefined if the installed etcd behaves like 3.5. */
-  async laterRefusal(who: Who, question: Question): Promise<Refusal | undefined> {
+  async laterRefusal(who: Caller, question: EtcdCall): Promise<Refusal | undefined> {
     const refusal = this.isAuthEnabled
-      ? await laterRefusal(this.etcd, who, question, (lease) => this.#keysOf(lease))
+      ? await rejectionSince35(this.etcd, who, question, (lease) => this.#keysOf(lease))
       : undefined
     if (refusal !== undefined) this.allow(isEmptyTxn(question) ? 'an empty transaction' : 'a refusal since 3.5')
-    const ofPermission = refusal === undefined ? refusalOfPermission(question) : undefined
+    const ofPermission = refusal === undefined ? permissionRejection(question) : undefined
     if (ofPermission !== undefined) this.allow('a permission for no key')
     return refusal ?? ofPermission
   }
@@ -107,7 +107,7 @@ export class Pair {
   /** Deletes all keys, leases, users and roles on both servers. */
   async empty(): Promise<void> {
     await this.#beTester()
-    const ask = async (service: Question['service'], method: string, request: Plain = {}): Promise<Plain> => {
+    const ask = async (service: EtcdCall['service'], method: string, request: Plain = {}): Promise<Plain> => {
       const answer = await this.same('tester', { service, method, request })
       assert.ok('response' in answer, `${method}: ${JSON.stringify(answer)}`)
       return answer.response
@@ -127,7 +127,7 @@ export class Pair {
     rmSync(this.#directory, { recursive: true, force: true })
   }
 
-  #note({ method, request }: Question, response: Plain): void {
+  #note({ method, request }: EtcdCall, response: Plain): void {
     const header = response['header'] as { readonly revision: string } | null
     this.revision = Math.max(this.revision, Number(header?.revision ?? 0))
     if (method === 'Compact') this.compacted = Number(request['revision'])

@@ -4,7 +4,7 @@ import type { RangeRequest, TxnRequest } from '../../../src/protocol/etcd/index.
 import type { Pair } from './etcd-pair.testkit.ts'
 import { questionOf } from './etcd-pair.testkit.ts'
 import type { Sequence, Step } from './etcd-steps.testkit.ts'
-import { BEGINNING } from './etcd-steps.testkit.ts'
+import { AUTH_SETUP } from './etcd-steps.testkit.ts'
 import { Watches } from './etcd-watches.testkit.ts'
 import { placed, placedRevision } from '../../support/mvcc-operations.testkit.ts'
 
@@ -12,7 +12,7 @@ import { placed, placedRevision } from '../../support/mvcc-operations.testkit.ts
 export async function compare(pair: Pair, { isAuthEnabled, steps }: Sequence): Promise<void> {
   const watches = new Watches(pair)
   try {
-    if (isAuthEnabled) for (const question of BEGINNING) await pair.same('root', question)
+    if (isAuthEnabled) for (const question of AUTH_SETUP) await pair.same('root', question)
     for (const step of steps) await take(pair, watches, step)
     await watches.finish()
     await pair.empty()

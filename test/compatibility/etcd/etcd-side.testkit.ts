@@ -13,11 +13,11 @@ import type { EtcdAnswer } from './etcd-server.testkit.ts'
  * `nobody` sends no token, and `forger` a forged one. `tester` is root, but authenticates again each time. The others
  * send their latest token.
  */
-export type Who = 'nobody' | 'forger' | 'tester' | 'root' | 'ann' | 'bob'
+export type Caller = 'nobody' | 'forger' | 'tester' | 'root' | 'ann' | 'bob'
 
-export type Question = { readonly service: ServiceName; readonly method: string; readonly request: Plain }
+export type EtcdCall = { readonly service: ServiceName; readonly method: string; readonly request: Plain }
 
-const PATIENCE_MS = 60_000
+const TIMEOUT_MS = 60_000
 
 export class Side {
   readonly address: string
@@ -32,7 +32,7 @@ export class Side {
     this.#client = new Client(address, credentials.createInsecure(), { 'grpc.max_receive_message_length': -1 })
   }
 
-  async ask(who: Who, { service, method, request }: Question): Promise<EtcdAnswer> {
+  async ask(who: Caller, { service, method, request }: EtcdCall): Promise<EtcdAnswer> {
     const answer = await this.#call(who, { service, method, request })
     if ('refusal' in answer) return answer
     const { token, ...response } = answer.response
@@ -42,7 +42,7 @@ export class Side {
   }
 
   /** Returns the gRPC metadata that this user sends, with the user's last token. */
-  metadataOf(who: Who): Readonly<Record<string, string>> {
+  metadataOf(who: Caller): Readonly<Record<string, string>> {
     const token = this.#tokens.get(who)
     return { ...this.#metadata, ...(token !== undefined && { token }) }
   }
@@ -55,14 +55,14 @@ export class Side {
     this.#client.close()
   }
 
-  #call(who: Who, { service, method, request }: Question): Promise<EtcdAnswer> {
+  #call(who: Caller, { service, method, request }: EtcdCall): Promise<EtcdAnswer> {
     const definition = etcdService(service)[method]
     assert.ok(definition, `${service}/${method}`)
     const { path, requestSerialize, responseDeserialize, requestStream } = definition
     const metadata = new Metadata()
     const sent = method === 'Authenticate' ? this.#metadata : this.metadataOf(who)
     for (const [name, value] of Object.entries(sent)) metadata.set(name, value)
-    const options = { deadline: Date.now() + PATIENCE_MS }
+    const options = { deadline: Date.now() + TIMEOUT_MS }
     return new Promise((resolve, reject) => {
       const fail = (error: ServiceError): void => {
         const { code, details: message } = error
@@ -93,12 +93,12 @@ export class Side {
 /** Masks ids and terms, and sorts leases and keys, which etcd lists in any order. */
 function comparable(response: Plain): Plain {
   const { header, leases, keys, ...rest } = response
-  const told: Record<string, unknown> = { ...rest, header: plainHeader(header as Plain | null) }
-  if (Array.isArray(leases)) told['leases'] = (leases as readonly Plain[]).map(({ ID }) => String(ID)).sort()
-  if (Array.isArray(keys)) told['keys'] = (keys as readonly Buffer[]).map((key) => key.toString('latin1')).sort()
+  const normalised: Record<string, unknown> = { ...rest, header: plainHeader(header as Plain | null) }
+  if (Array.isArray(leases)) normalised['leases'] = (leases as readonly Plain[]).map(({ ID }) => String(ID)).sort()
+  if (Array.isArray(keys)) normalised['keys'] = (keys as readonly Buffer[]).map((key) => key.toString('latin1')).sort()
   // A live lease's remaining TTL depends on timing, and is not compared.
-  if (rest['grantedTTL'] !== undefined && Number(rest['TTL']) > 0) told['TTL'] = 'some time'
-  return told
+  if (rest['grantedTTL'] !== undefined && Number(rest['TTL']) > 0) normalised['TTL'] = 'some time'
+  return normalised
 }
 
 export function plainHeader(header: Plain | null): Plain | null {

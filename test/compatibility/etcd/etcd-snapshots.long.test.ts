@@ -6,7 +6,7 @@ import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
-import { freeRow, temporaryDirectory } from '../../../src/cli/cli.testkit.ts'
+import { freePortRange, temporaryDirectory } from '../../../src/cli/cli.testkit.ts'
 import type { TestCluster } from '../../support/cluster.testkit.ts'
 import { startCluster } from '../../support/cluster.testkit.ts'
 import { missing, startEtcd } from './etcd.testkit.ts'
@@ -59,7 +59,7 @@ describe('snapshots that etcdctl saves from Skein', { skip: missing('etcdctl') |
   })
 
   test('an etcd starts from the file, and another member gets everything from it', async () => {
-    const port = await freeRow(2)
+    const port = await freePortRange(2)
     const [first, second] = [port, port + 1].map((at) => `http://127.0.0.1:${at}`) as [string, string]
     const data = join(directory.path, 'etcd')
     const member = `--name S1 --initial-cluster S1=${first} --initial-advertise-peer-urls ${first}`

@@ -6,7 +6,7 @@ import fc from 'fast-check'
 import { utf8 } from '../../../src/platform/base/index.ts'
 import { PUT_DEFAULTS, RANGE_DEFAULTS } from '../../../src/protocol/etcd/index.ts'
 import type { Plain } from './etcd-proto.ts'
-import type { Question, Who } from './etcd-side.testkit.ts'
+import type { EtcdCall, Caller } from './etcd-side.testkit.ts'
 import type { Operation } from '../../support/mvcc-operations.testkit.ts'
 import { drawnRevision, etcdOperation, KEYS, LEASES, rangeEnd } from '../../support/mvcc-operations.testkit.ts'
 
@@ -20,9 +20,9 @@ export type WatchStep = {
   readonly filters: readonly number[]
 }
 
-export type Step = { readonly who: Who } & (
+export type Step = { readonly who: Caller } & (
   | { readonly type: 'operation'; readonly operation: Operation }
-  | { readonly type: 'question'; readonly question: Question }
+  | { readonly type: 'question'; readonly question: EtcdCall }
   | WatchStep
   /** Cancels the user's open watch with the index `place`. */
   | { readonly type: 'cancel'; readonly place: number }
@@ -53,13 +53,13 @@ const permission = fc
   .record({ permType: fc.constantFrom(0, 1, 2, 2), range: fc.constantFrom(...RANGES) })
   .map(({ permType, range: [first, end] }) => ({ permType, key: Buffer.from(first), rangeEnd: Buffer.from(end) }))
 
-const ask = (service: Question['service'], method: string, request: fc.Arbitrary<Plain>): fc.Arbitrary<Question> =>
+const ask = (service: EtcdCall['service'], method: string, request: fc.Arbitrary<Plain>): fc.Arbitrary<EtcdCall> =>
   request.map((drawn) => ({ service, method, request: drawn }))
 const nothing = fc.constant({})
 const leaseId = fc.constantFrom(...LEASES, 99n).map(String)
 
 const login = ask('Auth', 'Authenticate', fc.record({ name, password }))
-const authCall: fc.Arbitrary<Question> = fc.oneof(
+const authCall: fc.Arbitrary<EtcdCall> = fc.oneof(
   { weight: 3, arbitrary: login },
   ask('Auth', 'AuthEnable', nothing),
   ask('Auth', 'AuthDisable', nothing),
@@ -90,7 +90,7 @@ const authCall: fc.Arbitrary<Question> = fc.oneof(
   },
 )
 
-const leaseCall: fc.Arbitrary<Question> = fc.oneof(
+const leaseCall: fc.Arbitrary<EtcdCall> = fc.oneof(
   { weight: 3, arbitrary: ask('Lease', 'LeaseTimeToLive', fc.record({ ID: leaseId, keys: fc.boolean() })) },
   { weight: 2, arbitrary: ask('Lease', 'LeaseKeepAlive', fc.record({ ID: leaseId })) },
   ask('Lease', 'LeaseLeases', nothing),
@@ -107,7 +107,7 @@ const watch: fc.Arbitrary<WatchStep> = fc.record({
 })
 
 /** The caller matters only with auth enabled. It is mostly a user with permissions. */
-const who: fc.Arbitrary<Who> = fc.oneof(
+const who: fc.Arbitrary<Caller> = fc.oneof(
   { weight: 8, arbitrary: fc.constant('root' as const) },
   { weight: 8, arbitrary: fc.constant('ann' as const) },
   { weight: 3, arbitrary: fc.constant('bob' as const) },
@@ -115,7 +115,7 @@ const who: fc.Arbitrary<Who> = fc.oneof(
   fc.constant('forger' as const),
 )
 
-const asked = (question: fc.Arbitrary<Question>): fc.Arbitrary<Step> =>
+const asked = (question: fc.Arbitrary<EtcdCall>): fc.Arbitrary<Step> =>
   fc.record({ who, type: fc.constant('question' as const), question })
 
 const step: fc.Arbitrary<Step> = fc.oneof(
@@ -136,12 +136,12 @@ export function sequences(maxSteps: number): fc.Arbitrary<Sequence> {
   })
 }
 
-const auth = (method: string, request: Plain): Question => ({ service: 'Auth', method, request })
-const grant = (role: string, permType: number, key: string, end: string): Question =>
+const auth = (method: string, request: Plain): EtcdCall => ({ service: 'Auth', method, request })
+const grant = (role: string, permType: number, key: string, end: string): EtcdCall =>
   auth('RoleGrantPermission', { name: role, perm: { permType, key: Buffer.from(key), rangeEnd: Buffer.from(end) } })
 
 /** Creates users with different permissions, enables auth and authenticates each user. */
-export const BEGINNING: readonly Question[] = [
+export const AUTH_SETUP: readonly EtcdCall[] = [
   auth('UserAdd', { name: 'root', password: 'one' }),
   auth('UserGrantRole', { user: 'root', role: 'root' }),
   auth('UserAdd', { name: 'ann', password: 'one' }),
@@ -159,7 +159,7 @@ export const BEGINNING: readonly Question[] = [
   auth('Authenticate', { name: 'bob', password: 'two' }),
 ]
 
-const by = (user: Who, question: Question): Step => ({ who: user, type: 'question', question })
+const by = (user: Caller, question: EtcdCall): Step => ({ who: user, type: 'question', question })
 const watching = { type: 'watch', key: utf8('a'), rangeEnd: utf8('b'), prevKv: false, filters: [] } as const
 const emptyTxn: Operation = { type: 'txn', request: { compare: [], success: [], failure: [] } }
 

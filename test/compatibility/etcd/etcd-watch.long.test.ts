@@ -91,7 +91,7 @@ const countOf = (count: number) => (answers: readonly WatchAnswer[]) => answers.
 const eventCount = (count: number) => (answers: readonly WatchAnswer[]) => events(answers) >= count
 
 /** Each scenario runs on both systems and must give equal results. Each uses its own key prefix. */
-const STORIES: Readonly<Record<string, (side: Side) => Promise<unknown>>> = {
+const SCENARIOS: Readonly<Record<string, (side: Side) => Promise<unknown>>> = {
   'a key: put, put again, deleted, not there any more': async (side) => {
     const stream = side.watch()
     stream.send(create('a'))
@@ -332,7 +332,7 @@ describe("etcd's Watch through gRPC", { skip }, () => {
     await Promise.all([skein?.close(), etcd?.close()])
   })
 
-  for (const [name, story] of Object.entries(STORIES)) {
+  for (const [name, story] of Object.entries(SCENARIOS)) {
     test(`as etcd: ${name}`, async () => {
       const [expected, actual] = await Promise.all(
         [theirs, ours].map(async (side) => {

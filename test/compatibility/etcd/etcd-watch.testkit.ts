@@ -17,7 +17,7 @@ export type WatchAnswer = {
 }
 export type WatchedPair = { readonly key: Buffer; readonly value: Buffer; readonly modRevision: string }
 
-const PATIENCE_MS = 60_000
+const TIMEOUT_MS = 60_000
 
 export class WatchClient {
   readonly answers: WatchAnswer[] = []
@@ -79,21 +79,21 @@ export class WatchClient {
 
   /** Waits until the responses so far satisfy `is`. */
   async until(is: (answers: readonly WatchAnswer[]) => boolean): Promise<readonly WatchAnswer[]> {
-    const end = Date.now() + PATIENCE_MS
+    const end = Date.now() + TIMEOUT_MS
     while (!is(this.answers)) {
       if (this.#ended !== undefined) throw new Error(`the stream ended: ${JSON.stringify(this.#ended)}`)
       const left = end - Date.now()
-      if (left <= 0) throw new Error(`not said within ${PATIENCE_MS} ms; so far ${shown(this.answers)}`)
+      if (left <= 0) throw new Error(`not said within ${TIMEOUT_MS} ms; so far ${shown(this.answers)}`)
       await this.#change(left)
     }
     return this.answers
   }
 
   async ended(): Promise<{ readonly code: number; readonly details: string }> {
-    const end = Date.now() + PATIENCE_MS
+    const end = Date.now() + TIMEOUT_MS
     while (this.#ended === undefined) {
       const left = end - Date.now()
-      if (left <= 0) throw new Error(`the stream did not end within ${PATIENCE_MS} ms`)
+      if (left <= 0) throw new Error(`the stream did not end within ${TIMEOUT_MS} ms`)
       await this.#change(left)
     }
     return this.#ended

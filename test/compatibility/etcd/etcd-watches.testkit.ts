@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import type { Plain } from './etcd-proto.ts'
 import type { Pair } from './etcd-pair.testkit.ts'
-import type { Who } from './etcd-side.testkit.ts'
+import type { Caller } from './etcd-side.testkit.ts'
 import { plainHeader } from './etcd-side.testkit.ts'
 import type { WatchStep } from './etcd-steps.testkit.ts'
 import type { WatchAnswer } from './etcd-watch.testkit.ts'
@@ -10,7 +10,7 @@ import { WatchClient } from './etcd-watch.testkit.ts'
 
 type Streams = { readonly ours: WatchClient; readonly theirs: WatchClient }
 type Watch = Streams & {
-  readonly who: Who
+  readonly who: Caller
   readonly id: string
   readonly step: WatchStep
   readonly startRevision: number
@@ -39,22 +39,22 @@ export class Watches {
     this.#pair = pair
   }
 
-  async create(who: Who, step: WatchStep, startRevision: number): Promise<void> {
+  async create(who: Caller, step: WatchStep, startRevision: number): Promise<void> {
     const streams = this.#streamsOf(who)
     const { prevKv, filters } = step
     const range = { key: Buffer.from(step.key), rangeEnd: Buffer.from(step.rangeEnd) }
     const request = { createRequest: { ...range, startRevision: String(startRevision), prevKv, filters } }
     const reason = startRevision < 0 ? COMPACTED : await this.#refusal(who, range)
     if (startRevision < 0) this.#pair.allow('a watch from a negative revision')
-    const told = await created(streams.ours, request)
-    const isRefused = { ...told, watchId: '-1', created: true, canceled: true, cancelReason: reason }
+    const actual = await created(streams.ours, request)
+    const isRefused = { ...actual, watchId: '-1', created: true, canceled: true, cancelReason: reason }
     const expected = reason === undefined ? await created(streams.theirs, request) : isRefused
-    assert.deepEqual(told, expected, `${who} watches ${JSON.stringify(request)}`)
-    if (told['canceled'] === false)
-      this.#open.push({ ...streams, who, id: String(told['watchId']), step, startRevision })
+    assert.deepEqual(actual, expected, `${who} watches ${JSON.stringify(request)}`)
+    if (actual['canceled'] === false)
+      this.#open.push({ ...streams, who, id: String(actual['watchId']), step, startRevision })
   }
 
-  async cancel(who: Who, place: number): Promise<void> {
+  async cancel(who: Caller, place: number): Promise<void> {
     const own = this.#open.filter((watch) => watch.who === who && !isOver(watch))
     const watch = own[place % own.length]
     if (watch === undefined) return
@@ -81,10 +81,10 @@ export class Watches {
         await caughtUp(watch)
         continue
       }
-      const last = changes.findLast((change) => isToldOf(watch, change))
+      const last = changes.findLast((change) => matchesWatch(watch, change))
       if (last === undefined) continue
       for (const client of [watch.ours, watch.theirs])
-        await client.until((answers) => hasEnded(watch.id)(answers) || answers.some(tells(watch.id, last.revision)))
+        await client.until((answers) => hasEnded(watch.id)(answers) || answers.some(delivers(watch.id, last.revision)))
     }
   }
 
@@ -92,13 +92,13 @@ export class Watches {
   async finish(): Promise<void> {
     await this.settle()
     for (const watch of this.#open) {
-      const [told, expected] = [toldTo(watch.ours, watch.id), toldTo(watch.theirs, watch.id)]
+      const [actual, expected] = [deliveredTo(watch.ours, watch.id), deliveredTo(watch.theirs, watch.id)]
       const what = `${watch.who} watches ${JSON.stringify(watch.step)} from ${watch.startRevision}`
-      const isEnded = expected.end === undefined && told.end?.cancelReason.startsWith('rpc error') === true
+      const isEnded = expected.end === undefined && actual.end?.cancelReason.startsWith('rpc error') === true
       if (isEnded) this.#pair.allow('an open watch')
-      assert.deepEqual(told.events, isEnded ? expected.events.slice(0, told.events.length) : expected.events, what)
-      assert.deepEqual(isEnded ? undefined : told.end, expected.end, what)
-      this.#pair.count('events of a watch', told.events.length)
+      assert.deepEqual(actual.events, isEnded ? expected.events.slice(0, actual.events.length) : expected.events, what)
+      assert.deepEqual(isEnded ? undefined : actual.end, expected.end, what)
+      this.#pair.count('events of a watch', actual.events.length)
     }
     this.close()
   }
@@ -112,12 +112,12 @@ export class Watches {
     this.#open = []
   }
 
-  async #refusal(who: Who, range: Plain): Promise<string | undefined> {
+  async #refusal(who: Caller, range: Plain): Promise<string | undefined> {
     const refusal = await this.#pair.laterRefusal(who, { service: 'Watch', method: 'Watch', request: range })
     return refusal && `rpc error: code = ${GO_CODES[refusal.code]} desc = ${refusal.message}`
   }
 
-  #streamsOf(who: Who): Streams {
+  #streamsOf(who: Caller): Streams {
     const { skein, etcd } = this.#pair
     const name = JSON.stringify([who, skein.metadataOf(who)])
     const known = this.#streams.get(name)
@@ -142,12 +142,12 @@ const hasEnded =
   (answers: readonly WatchAnswer[]): boolean =>
     answers.some(({ watchId, created: isCreated, canceled }) => canceled && !isCreated && watchId === id)
 
-const tells =
+const delivers =
   (id: string, revision: number) =>
   ({ watchId, events }: WatchAnswer): boolean =>
     watchId === id && events.some(({ kv }) => kv.modRevision === String(revision))
 
-function isToldOf({ step, startRevision }: Watch, { key, isPut, revision }: Change): boolean {
+function matchesWatch({ step, startRevision }: Watch, { key, isPut, revision }: Change): boolean {
   if (revision < startRevision || step.filters.includes(isPut ? NO_PUT : NO_DELETE)) return false
   const [from, end] = [Buffer.from(step.key), Buffer.from(step.rangeEnd)]
   if (end.length === 0) return key.equals(from.length === 0 ? Buffer.of(0) : from)
@@ -156,7 +156,7 @@ function isToldOf({ step, startRevision }: Watch, { key, isPut, revision }: Chan
 
 /** Whether a watch is over, which includes one that only Skein cancelled because its user lost read permission. */
 function isOver({ id, ours, theirs }: Watch): boolean {
-  const reason = toldTo(ours, id).end?.cancelReason ?? ''
+  const reason = deliveredTo(ours, id).end?.cancelReason ?? ''
   return reason.startsWith('rpc error') || (hasEnded(id)(ours.answers) && hasEnded(id)(theirs.answers))
 }
 
@@ -164,14 +164,14 @@ function isOver({ id, ours, theirs }: Watch): boolean {
  * Waits until etcd has delivered as many events as Skein did before cancelling. etcd replays history later than Skein.
  */
 async function caughtUp({ id, ours, theirs }: Watch): Promise<void> {
-  const count = toldTo(ours, id).events.length
-  await theirs.until((answers) => hasEnded(id)(answers) || toldTo(theirs, id).events.length >= count)
+  const count = deliveredTo(ours, id).events.length
+  await theirs.until((answers) => hasEnded(id)(answers) || deliveredTo(theirs, id).events.length >= count)
 }
 
 type End = Pick<WatchAnswer, 'compactRevision' | 'cancelReason'>
 
 /** A watch's events regardless of batching, and its cancellation. Asserts that no revision spans two responses. */
-function toldTo(
+function deliveredTo(
   client: WatchClient,
   id: string,
 ): { readonly events: readonly unknown[]; readonly end: End | undefined } {

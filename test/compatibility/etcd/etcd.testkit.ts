@@ -27,12 +27,12 @@ export type EtcdCluster = {
   close(): Promise<void>
 }
 
-const PATIENCE_MS = 60_000
+const TIMEOUT_MS = 60_000
 /** Long enough to keep the leader through a brief stall. Skein clusters that are compared with etcd use it too. */
 export const ELECTION_TIMEOUT_MS = 3_000
 
 async function healthy(endpoints: readonly string[]): Promise<void> {
-  const end = Date.now() + PATIENCE_MS
+  const end = Date.now() + TIMEOUT_MS
   for (;;) {
     const answers = await Promise.all(
       endpoints.map((endpoint) =>
@@ -42,7 +42,7 @@ async function healthy(endpoints: readonly string[]): Promise<void> {
       ),
     )
     if (answers.every(Boolean)) return
-    if (Date.now() > end) throw new Error(`etcd did not become healthy within ${PATIENCE_MS} ms`)
+    if (Date.now() > end) throw new Error(`etcd did not become healthy within ${TIMEOUT_MS} ms`)
     await new Promise((resolve) => setTimeout(resolve, 50))
   }
 }

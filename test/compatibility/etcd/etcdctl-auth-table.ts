@@ -146,7 +146,7 @@ export const AUTH_ROWS: readonly Row[] = [
 /**
  * etcd 3.4.23 allows these to anyone. Later versions and Skein require a user, root, or permission on the lease's keys.
  */
-export const SHUT_SINCE: readonly (readonly [args: string, refusal: RegExp])[] = [
+export const RESTRICTED_AFTER_3_4: readonly (readonly [args: string, refusal: RegExp])[] = [
   ['member list', /user name is empty/],
   ['endpoint status', /user name is empty/],
   ['alarm list', /user name is empty/],

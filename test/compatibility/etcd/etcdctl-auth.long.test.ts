@@ -8,7 +8,7 @@ import type { TestCluster } from '../../support/cluster.testkit.ts'
 import { startCluster } from '../../support/cluster.testkit.ts'
 import type { EtcdCluster } from './etcd.testkit.ts'
 import { missing, startEtcd } from './etcd.testkit.ts'
-import { AUTH_ROWS, SHUT_SINCE } from './etcdctl-auth-table.ts'
+import { AUTH_ROWS, RESTRICTED_AFTER_3_4 } from './etcdctl-auth-table.ts'
 import { etcdctl, normalised } from './etcdctl.testkit.ts'
 
 const skip = missing('etcdctl') || missing('etcd')
@@ -36,7 +36,7 @@ describe('users and roles by etcdctl 3.4', { skip }, () => {
   test('calls that etcd 3.4 allows without permission are denied', async () => {
     for (const line of ['user add root:secret', 'user grant-role root root', 'user add ann:pa55', 'auth enable'])
       assert.equal((await etcdctl(skein.endpoints, line)).status, 0, line)
-    for (const [line, refusal] of SHUT_SINCE) {
+    for (const [line, refusal] of RESTRICTED_AFTER_3_4) {
       const { stdout, stderr } = await etcdctl(skein.endpoints, line)
       assert.match(stdout + stderr, refusal, line)
     }

@@ -11,7 +11,7 @@ import { startCluster } from '../../support/cluster.testkit.ts'
 import type { EtcdCluster } from './etcd.testkit.ts'
 import { ELECTION_TIMEOUT_MS, missing, startEtcd } from './etcd.testkit.ts'
 import type { Outcome } from './etcdctl.testkit.ts'
-import { argv, etcdctl, normalised, PATIENT } from './etcdctl.testkit.ts'
+import { argv, etcdctl, normalised, LONG_TIMEOUTS } from './etcdctl.testkit.ts'
 
 const PATIENCE_MS = 60_000
 
@@ -108,7 +108,7 @@ describe('etcdctl 3.4 lease', { skip }, () => {
   }
 
   test('as etcd: lease keep-alive, until the lease is revoked', async () => {
-    const story = async (side: Side): Promise<unknown> => {
+    const scenario = async (side: Side): Promise<unknown> => {
       await asked(side, 'lease grant 15')
       const id = side.ids.at(-1) as bigint
       const keeping = running(side.endpoints(), `lease keep-alive ${id.toString(16)}`)
@@ -119,12 +119,12 @@ describe('etcdctl 3.4 lease', { skip }, () => {
       const lines = [...new Set(stdout.split('\n'))].join('\n')
       return shown(side, 'lease keep-alive', { status, stdout: lines, stderr })
     }
-    const [expected, actual] = await Promise.all([story(theirs), story(ours)])
+    const [expected, actual] = await Promise.all([scenario(theirs), scenario(ours)])
     assert.deepEqual(actual, expected)
   })
 
   test('as etcd: a lease expires with its keys', async () => {
-    const story = async (side: Side): Promise<unknown> => {
+    const scenario = async (side: Side): Promise<unknown> => {
       await asked(side, 'lease grant 2')
       const id = `#${side.ids.length - 1}`
       const watching = running(side.endpoints(), 'watch gone')
@@ -143,12 +143,12 @@ describe('etcdctl 3.4 lease', { skip }, () => {
         await asked(side, 'lease list'),
       ]
     }
-    const [expected, actual] = await Promise.all([story(theirs), story(ours)])
+    const [expected, actual] = await Promise.all([scenario(theirs), scenario(ours)])
     assert.deepEqual(actual, expected)
   })
 
   test('as etcd: elect, and the next one when the first is gone', async () => {
-    const story = async (side: Side): Promise<unknown> => {
+    const scenario = async (side: Side): Promise<unknown> => {
       const first = running(side.endpoints(), 'elect e one')
       await first.lines(2)
       const second = running(side.endpoints(), 'elect e two')
@@ -157,7 +157,7 @@ describe('etcdctl 3.4 lease', { skip }, () => {
       const observed = await asked(side, 'get e --prefix --print-value-only')
       return [firstSaid, observed, shown(side, 'elect', await second.end())]
     }
-    const [expected, actual] = await Promise.all([story(theirs), story(ours)])
+    const [expected, actual] = await Promise.all([scenario(theirs), scenario(ours)])
     assert.deepEqual(actual, expected)
   })
 })
@@ -221,7 +221,7 @@ function running(
   /** Waits until the command ends by itself. */
   readonly exit: () => Promise<Outcome>
 } {
-  const child = spawn('etcdctl', [...PATIENT, `--endpoints=${endpoints.join(',')}`, ...argv(line)], {
+  const child = spawn('etcdctl', [...LONG_TIMEOUTS, `--endpoints=${endpoints.join(',')}`, ...argv(line)], {
     env: { ...process.env, ETCDCTL_API: '3' },
   })
   children.push(child)

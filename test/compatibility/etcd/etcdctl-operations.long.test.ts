@@ -21,7 +21,7 @@ import { allListed, startCluster } from '../../support/cluster.testkit.ts'
 import type { EtcdCluster } from './etcd.testkit.ts'
 import { ELECTION_TIMEOUT_MS, missing, startEtcd } from './etcd.testkit.ts'
 import type { Outcome } from './etcdctl.testkit.ts'
-import { etcdctl, normalised, normalisedSet, PATIENT } from './etcdctl.testkit.ts'
+import { etcdctl, normalised, normalisedSet, LONG_TIMEOUTS } from './etcdctl.testkit.ts'
 
 const PATIENCE_MS = 60_000
 /** A check works for a minute. The rest is for what comes before and after it, and for a busy machine. */
@@ -206,7 +206,7 @@ function running(
   until(is: (stdout: string) => boolean): Promise<void>
   end(): Promise<Outcome>
 } {
-  const child = spawn('etcdctl', [...PATIENT, `--endpoints=${endpoints.join(',')}`, ...line.split(' ')], {
+  const child = spawn('etcdctl', [...LONG_TIMEOUTS, `--endpoints=${endpoints.join(',')}`, ...line.split(' ')], {
     env: { ...process.env, ETCDCTL_API: '3' },
   })
   children.push(child)

@@ -6,7 +6,7 @@ import type { TestCluster } from '../../support/cluster.testkit.ts'
 import { startCluster } from '../../support/cluster.testkit.ts'
 import type { EtcdCluster } from './etcd.testkit.ts'
 import { ELECTION_TIMEOUT_MS, missing, startEtcd } from './etcd.testkit.ts'
-import { argv, etcdctl, normalised, PATIENT } from './etcdctl.testkit.ts'
+import { argv, etcdctl, normalised, LONG_TIMEOUTS } from './etcdctl.testkit.ts'
 
 const PATIENCE_MS = 60_000
 
@@ -94,7 +94,7 @@ async function watched(endpoints: readonly string[], row: Row): ReturnType<typeo
   await run(row.before)
   const child = spawn(
     'etcdctl',
-    [...PATIENT, `--endpoints=${endpoints.join(',')}`, 'watch', ...argv(placed(row.line))],
+    [...LONG_TIMEOUTS, `--endpoints=${endpoints.join(',')}`, 'watch', ...argv(placed(row.line))],
     {
       env: { ...process.env, ETCDCTL_API: '3' },
     },

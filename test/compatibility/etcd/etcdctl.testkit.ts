@@ -6,7 +6,7 @@ import type { Plain } from './etcd-proto.ts'
 export type Outcome = { readonly status: number | null; readonly stdout: string; readonly stderr: string }
 
 /** On a busy machine etcdctl's own timeouts of a few seconds are too short. */
-export const PATIENT: readonly string[] = ['--dial-timeout=20s', '--command-timeout=20s']
+export const LONG_TIMEOUTS: readonly string[] = ['--dial-timeout=20s', '--command-timeout=20s']
 /** A command that takes longer than this counts as hung. */
 const HANG_MS = 60_000
 
@@ -23,7 +23,7 @@ export function etcdctl(
   limitMs: number = HANG_MS,
 ): Promise<Outcome> {
   return new Promise((resolve, reject) => {
-    const child = spawn('etcdctl', [...PATIENT, `--endpoints=${endpoints.join(',')}`, ...argv(line)], {
+    const child = spawn('etcdctl', [...LONG_TIMEOUTS, `--endpoints=${endpoints.join(',')}`, ...argv(line)], {
       env: { ...process.env, ETCDCTL_API: '3' },
     })
     const hang = setTimeout(() => child.kill('SIGKILL'), limitMs)

@@ -34,10 +34,10 @@ describe("PostgreSQL's primary", { skip: missingDatabases(), concurrency: true }
     rmSync(directory, { recursive: true, force: true })
   })
 
-  test('in the space default', async () => story('main', cluster.endpoints))
-  test('in a space of its own', async () => story('other', ofSpace))
+  test('in the space default', async () => scenario('main', cluster.endpoints))
+  test('in a space of its own', async () => scenario('other', ofSpace))
 
-  async function story(scope: string, hosts: readonly string[]): Promise<void> {
+  async function scenario(scope: string, hosts: readonly string[]): Promise<void> {
     const [api1, api2, sql1, sql2] = (await freePorts(4)) as [number, number, number, number]
     const primary = new Database({ scope, name: `${scope}1`, directory, apiPort: api1, sqlPort: sql1, hosts })
     const standby = new Database({ scope, name: `${scope}2`, directory, apiPort: api2, sqlPort: sql2, hosts })

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { missing } from './etcd.testkit.ts'
 import {
-  give,
+  chownToPostgres,
   killAll,
   makeDatabase,
   missingPostgres,
@@ -45,7 +45,7 @@ export class Database {
     const file = join(this.#home, 'patroni.json')
     // Patroni reads YAML, which includes JSON.
     writeFileSync(file, JSON.stringify(configuration(place, this.#home)))
-    give(this.#home, file)
+    chownToPostgres(this.#home, file)
   }
 
   /** The recent output of Patroni and PostgreSQL. */

@@ -6,7 +6,7 @@ import { test } from 'node:test'
 import { text } from '../../../src/platform/base/index.ts'
 import { connectClient } from '../../../src/client/index.ts'
 import { freePorts, openNodeWorld } from '../../../src/platform/world/node/index.ts'
-import { createAuthority, textsOf } from '../../support/certificates.testkit.ts'
+import { createTestCa, textsOf } from '../../support/certificates.testkit.ts'
 import { allListed, startCluster } from '../../support/cluster.testkit.ts'
 import { missing } from './etcd.testkit.ts'
 import { etcdctl } from './etcdctl.testkit.ts'
@@ -91,7 +91,7 @@ test(
   'a space is used through any server where clients and members must show certificates',
   { skip: missing('openssl') },
   async (t) => {
-    const authority = createAuthority(t)
+    const authority = createTestCa(t)
     const files = { ...authority.issue('server'), ca: authority.ca }
     const ports = (await freePorts(4)).map((port) => `127.0.0.1:${port}`)
     const cluster = await startCluster(4, (place) => ({

@@ -13,7 +13,7 @@ import { type Client, codecs, Skein } from '../../../src/index.ts'
 import { buildOlder, missing, type Release, RELEASES } from './older.testkit.ts'
 import { type ServerProcesses, serverProcesses } from '../../support/processes.testkit.ts'
 
-const TODAYS = fileURLToPath(new URL('../../../src/cli/main.js', import.meta.url))
+const CURRENT_CLI = fileURLToPath(new URL('../../../src/cli/main.js', import.meta.url))
 
 type Ran = { readonly code: number; readonly stdout: string; readonly said: string }
 
@@ -132,7 +132,7 @@ const WITH_SPACES: readonly (readonly string[])[] = [
 /**
  * Backs up everything with a CLI that predates sharded spaces. It must save the other spaces, then report the omission.
  */
-async function saveWithoutWide(older: string, all: string, to: readonly string[], client: Client): Promise<void> {
+async function backUpWithoutSharded(older: string, all: string, to: readonly string[], client: Client): Promise<void> {
   const partly = await run(older, 'backup', all, '--all-spaces', ...to)
   assert.notEqual(partly.code, 0)
   assert.match(partly.said, /the space users is wide/)
@@ -157,9 +157,9 @@ async function usesSpaces(
 
   const all = join(servers.directory, 'all')
   if (knowsWide) await works(older, 'backup', all, '--all-spaces', ...to)
-  else await saveWithoutWide(older, all, to, client)
+  else await backUpWithoutSharded(older, all, to, client)
 
-  for (const program of [older, TODAYS]) {
+  for (const program of [older, CURRENT_CLI]) {
     const other = await startToday(t, 1)
     const into = ['--all-spaces', '--copies', '1', '--endpoints', other.servers.endpoints.join()]
     await works(program, 'restore', all, ...into)
@@ -188,8 +188,8 @@ for (const release of RELEASES) {
     await works(older, 'backup', 'status', file)
     for (const programs of [
       { restore: older, server: older },
-      { restore: older, server: TODAYS },
-      { restore: TODAYS, server: TODAYS },
+      { restore: older, server: CURRENT_CLI },
+      { restore: CURRENT_CLI, server: CURRENT_CLI },
     ])
       assert.deepEqual(await restored(t, file, programs), before)
     if (knowsSpaces) await usesSpaces(t, { older, knowsWide }, servers, client)

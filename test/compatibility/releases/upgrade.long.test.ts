@@ -8,12 +8,12 @@ import { execFile } from 'node:child_process'
 import { test, type TestContext } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { firstWith, KNOWN_LEVEL, VERSION } from '../../../src/platform/base/index.ts'
+import { firstVersionWith, MAX_SUPPORTED_LEVEL, VERSION } from '../../../src/platform/base/index.ts'
 import { type Client, Skein, SkeinError } from '../../../src/index.ts'
-import { judgeUnderLoad } from '../../chaos/kills.ts'
+import { checkUnderLoad } from '../../chaos/kills.ts'
 import { buildOlder, missing, type Release, RELEASES } from './older.testkit.ts'
 import { type ServerProcesses, serverProcesses } from '../../support/processes.testkit.ts'
-import { startFilesLoad } from '../../support/files-load.testkit.ts'
+import { startObjectsLoad } from '../../support/files-load.testkit.ts'
 import { s3Client } from '../../support/s3.testkit.ts'
 
 const SERVERS = [0, 1, 2] as const
@@ -21,7 +21,7 @@ const SEED = 1
 const CLI = fileURLToPath(new URL('../../../src/cli/main.js', import.meta.url))
 
 /** Retries, because on a busy machine a space's election may outlast the request's timeout. */
-async function onceLed<T>(ask: () => Promise<T>): Promise<T> {
+async function retryUntilLeader<T>(ask: () => Promise<T>): Promise<T> {
   for (;;) {
     try {
       return await ask()
@@ -111,7 +111,7 @@ async function raiseLevel({ older, servers, client, restart }: Cluster): Promise
   // Server S3 has reported its feature level, and is down while the cluster's level rises.
   await servers.stop(2)
   await create()
-  await onceLed(async () => client.space('orders').put('first', 'order'))
+  await retryUntilLeader(async () => client.space('orders').put('first', 'order'))
   let heard = ''
   servers.start(2, { program: older, onText: (text) => (heard += text) })
   // The older version explains its refusal in these words.
@@ -129,7 +129,7 @@ async function raiseLevel({ older, servers, client, restart }: Cluster): Promise
   assert.match(said, /identity\.json has format 3; this version knows up to 2/)
   servers.start(1)
   await servers.healthy(1)
-  assert.equal((await onceLed(async () => client.space('orders').get('first')))?.version, 1)
+  assert.equal((await retryUntilLeader(async () => client.space('orders').get('first')))?.version, 1)
 }
 
 /** Retries `skein upgrade finish` until the server has learnt that all others are upgraded. */
@@ -141,7 +141,7 @@ async function finishUpgrade({ servers: { endpoints } }: Pick<Cluster, 'servers'
       (error: { readonly stderr: string }) => error.stderr,
     )
     if (refusal === undefined) return
-    assert.ok(refusal.includes(`install ${firstWith(KNOWN_LEVEL)} or newer on S`), refusal)
+    assert.ok(refusal.includes(`install ${firstVersionWith(MAX_SUPPORTED_LEVEL)} or newer on S`), refusal)
   }
 }
 
@@ -154,13 +154,13 @@ async function keepFiles(cluster: Cluster): Promise<void> {
   await restart(2)
   await finishUpgrade(cluster)
   await create()
-  const load = startFilesLoad(s3Client(endpoints[0] as string, await client.accessKeys.create()), 'photos', endpoints)
+  const load = startObjectsLoad(s3Client(endpoints[0] as string, await client.accessKeys.create()), 'photos', endpoints)
   try {
     await servers.stop(2)
     let said = ''
     servers.start(2, { program: older, onText: (text) => (said += text) })
     assert.notEqual(await servers.ended(2), 0)
-    assert.match(said, new RegExp(`level ${KNOWN_LEVEL}\\b`))
+    assert.match(said, new RegExp(`level ${MAX_SUPPORTED_LEVEL}\\b`))
     servers.start(2)
     await servers.healthy(2)
   } finally {
@@ -178,10 +178,10 @@ for (const release of RELEASES) {
       const cluster = await startOlder(t, release)
       const { older, servers, client, restart } = cluster
       const carts = client.space('carts', { kind: 'available' })
-      const report = await judgeUnderLoad(servers, SEED, async () => {
+      const report = await checkUnderLoad(servers, SEED, async () => {
         if (knowsSpaces) {
           await client.spaces.create('orders')
-          await onceLed(async () => client.space('orders').put('first', 'order'))
+          await retryUntilLeader(async () => client.space('orders').put('first', 'order'))
           await client.spaces.create('carts', { kind: 'available' })
           await carts.counter('visits').add()
         }
@@ -197,7 +197,7 @@ for (const release of RELEASES) {
         await useOlderClient(cluster)
         if (!knowsSpaces) return raiseLevel(cluster)
         if (!knowsFiles) await keepFiles(cluster)
-        assert.equal((await onceLed(async () => client.space('orders').get('first')))?.version, 1)
+        assert.equal((await retryUntilLeader(async () => client.space('orders').get('first')))?.version, 1)
         assert.equal(await carts.counter('visits').get({ atMostStaleMs: 0 }), 2)
         await listByOlder(cluster)
       })
@@ -221,7 +221,7 @@ for (const release of RELEASES.filter(({ knowsFiles }) => knowsFiles)) {
       for (const i of SERVERS) await servers.healthy(i)
       await client.buckets.create('photos')
       const s3 = s3Client(endpoints[0] as string, await client.accessKeys.create())
-      const load = startFilesLoad(s3, 'photos', endpoints)
+      const load = startObjectsLoad(s3, 'photos', endpoints)
       try {
         for (const i of SERVERS) await restart(i)
         for (const i of SERVERS) await restart(i, older)

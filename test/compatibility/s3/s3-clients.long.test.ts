@@ -58,17 +58,17 @@ after(async () => {
 })
 
 /** The number of blob chunks on the third server's disk. */
-const piecesThere = (): number =>
+const chunksOnDisk = (): number =>
   existsSync(join(servers.directory, 'S3', 'files'))
     ? readdirSync(join(servers.directory, 'S3', 'files'), { recursive: true }).length
     : 0
 
 /** Runs `work`, kills the third server once it has this many new chunks, and restarts it. */
 async function whileOneDies<T>(work: () => Promise<T>, pieces: number = 3): Promise<T> {
-  const wanted = piecesThere() + pieces
+  const wanted = chunksOnDisk() + pieces
   const state = { isOver: false }
   const kill = async (): Promise<void> => {
-    while (!state.isOver && piecesThere() < wanted) await pause(10)
+    while (!state.isOver && chunksOnDisk() < wanted) await pause(10)
     await servers.kill(2)
   }
   const [result] = await Promise.all([work().finally(() => (state.isOver = true)), kill()])

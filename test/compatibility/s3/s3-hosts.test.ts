@@ -21,7 +21,7 @@ import type { Client } from '../../../src/index.ts'
 import { Skein } from '../../../src/index.ts'
 import type { TestCluster } from '../../support/cluster.testkit.ts'
 import { startCluster } from '../../support/cluster.testkit.ts'
-import type { S3Answer, S3Client } from '../../support/s3.testkit.ts'
+import type { S3Response, S3Client } from '../../support/s3.testkit.ts'
 import { s3Client } from '../../support/s3.testkit.ts'
 
 /** The buckets `member` and `member.s3` collide with prefixes of the server's host names. */
@@ -73,8 +73,8 @@ const under = (
   path: string,
   body: string | Buffer = '',
   more: Readonly<Record<string, string>> = {},
-): Promise<S3Answer> => s3(method, path, { body, fields: { ...more, host: `${host}:${port}` } })
-const keysIn = (listing: S3Answer): readonly (string | undefined)[] =>
+): Promise<S3Response> => s3(method, path, { body, fields: { ...more, host: `${host}:${port}` } })
+const keysIn = (listing: S3Response): readonly (string | undefined)[] =>
   Array.from(listing.body.matchAll(/<Key>([^<]*)/g), ([, key]) => key)
 
 test('the AWS SDK works as it does without settings', async () => {

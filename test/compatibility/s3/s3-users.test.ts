@@ -54,7 +54,7 @@ async function answers(s3: S3Client, asked: readonly Asked[]): Promise<readonly 
 }
 
 /** Polls, because a change to users takes a moment to reach other servers. */
-async function comesTo(s3: S3Client, asked: Asked, wanted: unknown): Promise<void> {
+async function eventually(s3: S3Client, asked: Asked, wanted: unknown): Promise<void> {
   const untilMs = Date.now() + 10_000
   let [seen] = await answers(s3, [asked])
   while (seen !== wanted && Date.now() < untilMs) [seen] = await answers(s3, [asked])
@@ -73,7 +73,7 @@ test('an access key has its user’s permissions on each bucket, through every s
     ['POST', '/photos/b?uploads'],
   ]
   const denied = 'AccessDenied'
-  await comesTo(s3, ['GET', '/photos/a'], denied)
+  await eventually(s3, ['GET', '/photos/a'], denied)
   assert.deepEqual(await answers(s3, asked), [denied, denied, denied, denied, denied, denied])
   assert.deepEqual(await ann.buckets.list(), [])
 
@@ -112,7 +112,7 @@ test('an access key has its user’s permissions on each bucket, through every s
 test('permissions are checked when a request is applied, however long its body takes', async () => {
   const bob = await keyOf(root, 'bob')
   await root.buckets.allow('photos', 'bob', 'readwrite')
-  await comesTo(bob, ['GET', '/photos/a'], 200)
+  await eventually(bob, ['GET', '/photos/a'], 200)
   const body = 'x'.repeat(200_000)
   const put = (beforeBody: () => Promise<unknown>): ReturnType<S3Client> =>
     bob('PUT', '/photos/late', { body, fields: { expect: '100-continue' }, beforeBody })
@@ -120,7 +120,7 @@ test('permissions are checked when a request is applied, however long its body t
   await root.buckets.allow('photos', 'bob', 'readwrite')
   const end = async (): Promise<void> => {
     await root.users.delete('bob')
-    await comesTo(bob, ['GET', '/photos/a'], 'InvalidAccessKeyId')
+    await eventually(bob, ['GET', '/photos/a'], 'InvalidAccessKeyId')
   }
   assert.equal((await put(end)).code, 'InvalidAccessKeyId')
   assert.equal((await all('GET', '/photos/late')).code, 'NoSuchKey')
@@ -130,12 +130,12 @@ test('access keys and permissions are deleted with their user, even if the name 
   await root.users.add('eve', 'secret')
   const first = await keyOf(root, 'eve')
   await root.buckets.allow('photos', 'eve', 'readwrite')
-  await comesTo(first, ['GET', '/photos/a'], 200)
+  await eventually(first, ['GET', '/photos/a'], 200)
   await root.users.delete('eve')
   await root.users.add('eve', 'secret')
   const second = await keyOf(root, 'eve')
-  await comesTo(second, ['GET', '/photos/a'], 'AccessDenied')
-  await comesTo(first, ['GET', '/photos/a'], 'InvalidAccessKeyId')
+  await eventually(second, ['GET', '/photos/a'], 'AccessDenied')
+  await eventually(first, ['GET', '/photos/a'], 'InvalidAccessKeyId')
   assert.ok((await root.buckets.users('photos')).every(({ name }) => name !== 'eve'))
 })
 
@@ -170,7 +170,7 @@ test('access keys that predate users have no access, and root’s have full acce
   await root.users.add('deputy', 'secret')
   await root.users.grant('deputy', 'root')
   const deputy = await keyOf(root, 'deputy')
-  await comesTo(deputy, ['GET', '/photos/a'], 200)
+  await eventually(deputy, ['GET', '/photos/a'], 200)
   assert.deepEqual(
     await answers(deputy, [
       ['GET', '/photos/a'],
@@ -179,7 +179,7 @@ test('access keys that predate users have no access, and root’s have full acce
     [200, 200],
   )
   await root.users.revoke('deputy', 'root')
-  await comesTo(deputy, ['GET', '/photos/a'], 'AccessDenied')
+  await eventually(deputy, ['GET', '/photos/a'], 'AccessDenied')
   assert.deepEqual(
     await answers(deputy, [
       ['GET', '/photos/a'],
@@ -220,7 +220,7 @@ test('only root can change versioning or delete versions', async () => {
   const body = '<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>'
   assert.equal((await ann('PUT', '/kept?versioning', { body })).code, 'AccessDenied')
   assert.equal((await all('PUT', '/kept?versioning', { body })).status, 200)
-  await comesTo(ann, ['PUT', '/kept/hers'], 200)
+  await eventually(ann, ['PUT', '/kept/hers'], 200)
   const id = String((await ann('HEAD', '/kept/hers')).fields['x-amz-version-id'])
   const version = `/kept/hers?versionId=${id}`
   assert.equal((await ann('DELETE', version)).code, 'AccessDenied')

@@ -6,7 +6,7 @@ import type { Client } from '../../../src/index.ts'
 import { Skein } from '../../../src/index.ts'
 import type { TestCluster } from '../../support/cluster.testkit.ts'
 import { startCluster } from '../../support/cluster.testkit.ts'
-import type { S3Answer, S3Client } from '../../support/s3.testkit.ts'
+import type { S3Response, S3Client } from '../../support/s3.testkit.ts'
 import { s3Client } from '../../support/s3.testkit.ts'
 
 let cluster: TestCluster
@@ -30,7 +30,7 @@ async function turn(status: string): Promise<void> {
   assert.equal((await s3('PUT', '/photos?versioning', { body })).status, 200)
 }
 
-const idOf = ({ fields }: S3Answer): string => String(fields['x-amz-version-id'])
+const idOf = ({ fields }: S3Response): string => String(fields['x-amz-version-id'])
 
 test('a deleted object shows its delete marker, its versions stay readable, and copying one restores it', async () => {
   const first = await s3('PUT', '/photos/cat', { body: 'one' })
@@ -54,9 +54,9 @@ test('a deleted object shows its delete marker, its versions stay readable, and 
 
 test('a retried put returns the version of its first attempt', async () => {
   const fields = { 'amz-sdk-invocation-id': 'call' }
-  const put = (): Promise<S3Answer> => s3('PUT', '/photos/again', { body: 'x', fields })
+  const put = (): Promise<S3Response> => s3('PUT', '/photos/again', { body: 'x', fields })
   assert.equal(idOf(await put()), idOf(await put()))
-  const remove = (): Promise<S3Answer> => s3('DELETE', '/photos/again', { fields })
+  const remove = (): Promise<S3Response> => s3('DELETE', '/photos/again', { fields })
   assert.equal(idOf(await remove()), idOf(await remove()))
   const lock = { 'if-none-match': '*' }
   assert.equal((await s3('PUT', '/photos/again', { body: 'x', fields: lock })).status, 200, 'a marker is no object')
@@ -89,7 +89,7 @@ test('responses report lifecycle expiration, through every server', async () => 
     `<Expiration><Days>${days}</Days></Expiration></Rule>`
   const rules = `<LifecycleConfiguration>${rule('a', 3)}${rule('a/b', 1)}</LifecycleConfiguration>`
   assert.equal((await s3('PUT', '/logs?lifecycle', { body: rules })).status, 200)
-  const told = ({ fields }: S3Answer): string => String(fields['x-amz-expiration'])
+  const told = ({ fields }: S3Response): string => String(fields['x-amz-expiration'])
   const put = await s3('PUT', '/logs/a/b/c', { body: 'x' })
   assert.match(told(put), /^expiry-date="\w{3}, \d\d \w{3} \d{4} 00:00:00 GMT", rule-id="a%2Fb"$/)
   const days = (Date.parse(told(put).split('"')[1] ?? '') - Date.now()) / 86_400_000

@@ -9,7 +9,7 @@ import type { Client } from '../../../src/index.ts'
 import { Skein } from '../../../src/index.ts'
 import type { TestCluster } from '../../support/cluster.testkit.ts'
 import { startCluster } from '../../support/cluster.testkit.ts'
-import type { S3Answer, S3Client } from '../../support/s3.testkit.ts'
+import type { S3Response, S3Client } from '../../support/s3.testkit.ts'
 import { s3Client } from '../../support/s3.testkit.ts'
 
 let cluster: TestCluster
@@ -300,7 +300,7 @@ test('a large object comes back through every server, whole and in ranges', asyn
 })
 
 test('no-op options are accepted, and unsupported ones are rejected with a hint', async () => {
-  const put = (fields: Readonly<Record<string, string>>): Promise<S3Answer> =>
+  const put = (fields: Readonly<Record<string, string>>): Promise<S3Response> =>
     s3('PUT', '/photos/wishes', { body: 'x', fields })
   for (const fields of [
     { 'x-amz-tagging': '' },

@@ -52,8 +52,8 @@ export const APPLICATION_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/member/requests/job-lines.ts',
-        text: 'const TAKES_MS = 50',
-        replacement: 'const TAKES_MS = 5_000',
+        text: 'const CLAIM_TIMEOUT_MS = 50',
+        replacement: 'const CLAIM_TIMEOUT_MS = 5_000',
       },
     ],
     scenario: 'application',

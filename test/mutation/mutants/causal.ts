@@ -8,7 +8,7 @@ const FOUND_BY = {
   },
 } as const
 
-export const CAUSAL_MUTANTS: readonly Mutant[] = [
+export const CRDT_MUTANTS: readonly Mutant[] = [
   {
     name: 'available-counter-forgets-server',
     mistake: 'a comparison keeps one share of a counter, and forgets what other servers have added',
@@ -63,8 +63,8 @@ export const CAUSAL_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/crdt/recovery.ts',
-        text: 'run: drawRun(world.random.bytes(8)),',
-        replacement: 'run: Array.from(readVector(engine, options).keys())[0] ?? drawRun(world.random.bytes(8)),',
+        text: 'run: drawActorId(world.random.bytes(8)),',
+        replacement: 'run: Array.from(readVector(engine, options).keys())[0] ?? drawActorId(world.random.bytes(8)),',
       },
     ],
     ...FOUND_BY,
@@ -100,8 +100,8 @@ export const CAUSAL_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/crdt/answers.ts',
-        text: 'const isCut = !covers(theirs, state.floor.vector)',
-        replacement: 'const isCut = false',
+        text: 'const isCompacted = !covers(theirs, state.floor.vector)',
+        replacement: 'const isCompacted = false',
       },
     ],
     ...FOUND_BY,
@@ -209,8 +209,8 @@ export const CAUSAL_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/crdt/held.ts',
-        text: 'return inOrder([...rest, ending({ dot, timeMs: effect.timeMs',
-        replacement: 'return inOrder([ending({ dot, timeMs: effect.timeMs',
+        text: 'return inOrder([...rest, withExpiry({ dot, timeMs: effect.timeMs',
+        replacement: 'return inOrder([withExpiry({ dot, timeMs: effect.timeMs',
       },
     ],
     scenario: 'available',
@@ -238,8 +238,8 @@ export const CAUSAL_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/crdt/copy.ts',
-        text: 'unwritten === 0 && !comparisons',
-        replacement: '!comparisons',
+        text: 'unwritten === 0 && !fullSyncSender',
+        replacement: '!fullSyncSender',
       },
     ],
     test: {
@@ -253,8 +253,8 @@ export const CAUSAL_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/spaces/catalogue-follower.ts',
-        text: "if (space?.kind !== 'available') leave(follower, one)",
-        replacement: "if (space?.kind !== 'available' || now === undefined) leave(follower, one)",
+        text: "if (space?.kind !== 'available') deleteReplica(reconciler, one)",
+        replacement: "if (space?.kind !== 'available' || now === undefined) deleteReplica(reconciler, one)",
       },
     ],
     test: {

@@ -169,8 +169,8 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/client/locks/held.ts',
-        text: 'held: stillThere(place),',
-        replacement: 'held: stillThere({ key: new Uint8Array(1), token: 0 }),',
+        text: 'held: stillExists(place),',
+        replacement: 'held: stillExists({ key: new Uint8Array(1), token: 0 }),',
       },
     ],
     scenario: 'lock',

@@ -1,15 +1,15 @@
 /** Mutants in lease reads. */
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
-const PROMISES = 'src/raft/promises.ts'
+const LEADER_LEASE = 'src/raft/promises.ts'
 
-export const CLOCK_MUTANTS: readonly Mutant[] = [
+export const LEASE_READ_MUTANTS: readonly Mutant[] = [
   {
     name: 'lease-beyond-drift',
     mistake: 'a leader relies on its lease for longer than clocks allow',
     edits: [
       {
-        file: PROMISES,
+        file: LEADER_LEASE,
         text: '(1 - options.maxDriftPpm / 1_000_000)',
         replacement: '(1 + options.maxDriftPpm / 1_000_000)',
       },
@@ -22,7 +22,7 @@ export const CLOCK_MUTANTS: readonly Mutant[] = [
   {
     name: 'lease-without-promises',
     mistake: 'a leader answers by its clock, whatever the others have promised',
-    edits: [{ file: PROMISES, text: '&& leaseHolds(core) ? core.commit', replacement: '? core.commit' }],
+    edits: [{ file: LEADER_LEASE, text: '&& leaseHolds(core) ? core.commit', replacement: '? core.commit' }],
     scenario: 'clocks',
     check: 'linearizable',
     seeds: 20,
@@ -30,7 +30,9 @@ export const CLOCK_MUTANTS: readonly Mutant[] = [
   {
     name: 'promise-forgotten',
     mistake: 'a follower promises to help no election, and does not keep that',
-    edits: [{ file: PROMISES, text: 'Math.max(core.promisedUntil, core.now + durationMs)', replacement: 'core.now' }],
+    edits: [
+      { file: LEADER_LEASE, text: 'Math.max(core.leaseGrantedUntil, core.now + durationMs)', replacement: 'core.now' },
+    ],
     test: {
       file: 'src/raft/leader-lost.test.ts',
       name: 'followers that granted a leader lease wait it out, and campaign right after',

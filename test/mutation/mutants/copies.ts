@@ -1,15 +1,15 @@
 /** Mutants in adding and removing the replicas of available spaces. */
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
-export const COPIES_MUTANTS: readonly Mutant[] = [
+export const CRDT_REPLICA_MUTANTS: readonly Mutant[] = [
   {
     name: 'copy-gone-though-others-are-away',
     mistake: 'a copy is deleted although those that stay cannot be reached, and lack what it took last',
     edits: [
       {
         file: 'src/replication/crdt/exchange.ts',
-        text: 'union(all, known.get(peer) ?? NOTHING), NOTHING)',
-        replacement: 'union(all, known.get(peer) ?? state.vector), NOTHING)',
+        text: 'union(all, known.get(peer) ?? EMPTY_VECTOR), EMPTY_VECTOR)',
+        replacement: 'union(all, known.get(peer) ?? state.vector), EMPTY_VECTOR)',
       },
     ],
     scenario: 'copies',

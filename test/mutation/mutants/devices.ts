@@ -23,7 +23,7 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/crdt/devices.ts',
-        text: 'batch.door === door && batch.attempt > (refused.get(latin1(batch.device)) ?? 0)',
+        text: 'batch.door === door && batch.attempt > (fenced.get(latin1(batch.device)) ?? 0)',
         replacement: 'batch.door === door',
       },
     ],
@@ -63,8 +63,8 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/client/offline/outcomes.ts',
-        text: 'return state.mirror.includes(name) ? arrived(',
-        replacement: "return name !== '' ? arrived(",
+        text: 'return state.mirror.includes(name) ? confirmWrite(',
+        replacement: "return name !== '' ? confirmWrite(",
       },
     ],
     test: {
@@ -103,9 +103,9 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/client/offline/outcomes.ts',
-        text: '      if (answer.known < lastBefore(batch)) sendAgain(',
+        text: '      if (answer.known < lastAcceptedBatch(batch)) resendLost(',
         replacement:
-          '      for (const name of answer.lacking) forget(state, name, records)\n      if (answer.known < lastBefore(batch)) sendAgain(',
+          '      for (const name of answer.lacking) dropLostDependency(state, name, records)\n      if (answer.known < lastAcceptedBatch(batch)) resendLost(',
       },
     ],
     test: { file: 'src/client/offline/answers.test.ts', name: 'writes that all replicas lost with a disk are resent' },
@@ -144,9 +144,9 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/client/offline/pulling.ts',
-        text: '    if (seen.length > 0 || isReset) note.seen(records, state.mirror.seen)\n',
+        text: '    if (seen.length > 0 || isReset) stage.seen(records, state.mirror.seen)\n',
         replacement:
-          '    const apart: Records = new Map()\n    note.seen(apart, state.mirror.seen)\n    commit(state, apart)\n',
+          '    const apart: Records = new Map()\n    stage.seen(apart, state.mirror.seen)\n    commit(state, apart)\n',
       },
     ],
     test: {
@@ -187,7 +187,7 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/client/offline/device.ts',
-        text: 'store: inOrder(surroundings.store)',
+        text: 'store: withCommitQueue(surroundings.store)',
         replacement: 'store: surroundings.store',
       },
     ],

@@ -7,20 +7,20 @@ const found = (check: string, seeds: number): { scenario: string; check: string;
   seeds,
 })
 
-export const FILE_VERSION_MUTANTS: readonly Mutant[] = [
+export const OBJECT_VERSION_MUTANTS: readonly Mutant[] = [
   {
     name: 'files-version-overwritten',
     mistake: 'a server that has not heard that a bucket keeps versions writes over the current one',
     edits: [
-      { file: 'src/objects/s3/versions/settings.ts', text: 'deleting(bucketKey(bucket)),', replacement: '' },
-      { file: 'src/objects/s3/writing.ts', text: 'neverKept(ask.bucket), ', replacement: '' },
+      { file: 'src/objects/s3/versions/settings.ts', text: 'deleteOp(bucketKey(bucket)),', replacement: '' },
+      { file: 'src/objects/s3/writing.ts', text: 'neverVersioned(req.bucket), ', replacement: '' },
     ],
     ...found('version', 30),
   },
   {
     name: 'files-late-write-replaces-version',
     mistake: 'a bucket that keeps versions still has the record that writes of older servers demand',
-    edits: [{ file: 'src/objects/s3/versions/settings.ts', text: 'deleting(bucketKey(bucket)),', replacement: '' }],
+    edits: [{ file: 'src/objects/s3/versions/settings.ts', text: 'deleteOp(bucketKey(bucket)),', replacement: '' }],
     test: {
       file: 'src/objects/s3/versions/settings.test.ts',
       name: 'an older server’s delayed write fails on a versioned bucket, and its delayed CreateBucket hides nothing',
@@ -33,7 +33,7 @@ export const FILE_VERSION_MUTANTS: readonly Mutant[] = [
       {
         file: 'src/objects/s3/versions/steps.ts',
         text: '...(content === undefined && !isNull ? []',
-        replacement: '...(content === undefined && !isNull ? freeing(nullBlobs)',
+        replacement: '...(content === undefined && !isNull ? freeBlobsOps(nullBlobs)',
       },
     ],
     test: {
@@ -47,7 +47,7 @@ export const FILE_VERSION_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/objects/s3/versions/steps.ts',
-        text: "isNull && oldNull !== '' ?",
+        text: "isNull && oldNull !== ''\n      ?",
         replacement: "isNull && oldNull === '!' ?",
       },
     ],
@@ -98,7 +98,7 @@ export const FILE_VERSION_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/objects/s3/versions/undelete.ts',
-        text: 'unchanged(markerKey(ask.bucket, ask.key), marker.modRevision),',
+        text: 'unchanged(markerKey(req.bucket, req.key), marker.modRevision),',
         replacement: '',
       },
     ],
@@ -132,7 +132,11 @@ export const FILE_VERSION_MUTANTS: readonly Mutant[] = [
     name: 'files-check-skips-versions',
     mistake: 'the check of all files leaves out the content of versions that have an id',
     edits: [
-      { file: 'src/objects/s3/checking.ts', text: '[LISTS, NAMED_LISTS] as const', replacement: '[LISTS] as const' },
+      {
+        file: 'src/objects/s3/checking.ts',
+        text: '[BLOB_LISTS, VERSION_BLOB_LISTS] as const',
+        replacement: '[BLOB_LISTS] as const',
+      },
     ],
     test: {
       file: 'src/objects/s3/checking.test.ts',

@@ -1,7 +1,7 @@
 /** Object storage mutants that show only with very many objects, or after a whole day. */
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
-export const MANY_FILES_MUTANTS: readonly Mutant[] = [
+export const MANY_OBJECTS_MUTANTS: readonly Mutant[] = [
   {
     name: 'many-files-first-page-compared',
     mistake: 'a server reads only the first page of the records of a shard, and takes all other files for surplus',
@@ -23,7 +23,7 @@ export const MANY_FILES_MUTANTS: readonly Mutant[] = [
       {
         file: 'src/objects/placement-groups/comparisons.ts',
         text: 'const shard of all()',
-        replacement: 'const shard of all().slice(0, AT_ONCE)',
+        replacement: 'const shard of all().slice(0, MAX_CONCURRENT)',
       },
     ],
     scenario: 'many-files',

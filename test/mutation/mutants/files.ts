@@ -7,15 +7,15 @@ const found = (check: string, seeds: number): { scenario: string; check: string;
   seeds,
 })
 
-export const FILES_MUTANTS: readonly Mutant[] = [
+export const OBJECT_MUTANTS: readonly Mutant[] = [
   {
     name: 'files-condition-judged-before',
     mistake: 'the condition of a write is judged before the transaction, and not in it',
     edits: [
       {
         file: 'src/objects/s3/writing.ts',
-        text: '[unchanged(headKey(ask.bucket, ask.key), seen.modRevision)]',
-        replacement: '[unchanged(headKey(ask.bucket, ask.key), seen.modRevision)].slice(1)',
+        text: '[unchanged(headKey(req.bucket, req.key), seen.modRevision)]',
+        replacement: '[unchanged(headKey(req.bucket, req.key), seen.modRevision)].slice(1)',
       },
     ],
     ...found('lock', 10),
@@ -40,7 +40,7 @@ export const FILES_MUTANTS: readonly Mutant[] = [
       {
         file: 'src/objects/s3/writing.ts',
         text: 'tries > 1 ? heads.map(',
-        replacement: 'tries > TRIES ? heads.map(',
+        replacement: 'tries > MAX_ATTEMPTS ? heads.map(',
       },
     ],
     test: {
@@ -63,7 +63,9 @@ export const FILES_MUTANTS: readonly Mutant[] = [
   {
     name: 'files-answered-after-one-disk',
     mistake: 'a blob of an object counts once one server has it on disk',
-    edits: [{ file: 'src/platform/base/defaults.ts', text: 'SAFE_COPIES = 2', replacement: 'SAFE_COPIES = 1' }],
+    edits: [
+      { file: 'src/platform/base/defaults.ts', text: 'MIN_SAFE_REPLICAS = 2', replacement: 'MIN_SAFE_REPLICAS = 1' },
+    ],
     ...found('outlives', 10),
   },
   {
@@ -73,7 +75,7 @@ export const FILES_MUTANTS: readonly Mutant[] = [
       {
         file: 'src/objects/placement-groups/records.ts',
         text: 'Math.max(1, count(able()))',
-        replacement: 'neededCopies(record)',
+        replacement: 'requiredReplicas(record)',
       },
     ],
     test: {
@@ -87,8 +89,8 @@ export const FILES_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/objects/placement-groups/shard-reading.ts',
-        text: '[range(shardKey(number)), ...pages]',
-        replacement: '[range(shardKey(number)), ...pages].map((one) => ({ ...one, serializable: true }))',
+        text: '[range(placementGroupKey(number)), ...pages]',
+        replacement: '[range(placementGroupKey(number)), ...pages].map((one) => ({ ...one, serializable: true }))',
       },
     ],
     test: {
@@ -132,8 +134,9 @@ export const FILES_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/objects/s3/writing.ts',
-        text: 'compare: [isFirst(blobKey(blob)), unchanged(shardKey(blob.shard), blob.shardRevision)]',
-        replacement: 'compare: [isFirst(blobKey(blob)), unchanged(shardKey(blob.shard), blob.shardRevision)].slice(2)',
+        text: 'compare: [isFirstVersion(blobKey(blob)), unchanged(placementGroupKey(blob.shard), blob.shardRevision)]',
+        replacement:
+          'compare: [isFirstVersion(blobKey(blob)), unchanged(placementGroupKey(blob.shard), blob.shardRevision)].slice(2)',
       },
     ],
     test: {
@@ -159,8 +162,8 @@ export const FILES_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/objects/s3/writing.ts',
-        text: 'judge(context, change, now.value, done) : done(CHANGED)',
-        replacement: 'judge(context, change, now.value, done) : write(context, change, now.value, done)',
+        text: 'checkAndWrite(context, change, now.value, done) : done(CHANGED)',
+        replacement: 'checkAndWrite(context, change, now.value, done) : write(context, change, now.value, done)',
       },
     ],
     test: {
@@ -275,8 +278,8 @@ export const FILES_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/objects/placement-groups/rooms.ts',
-        text: 'roomAndOne === 0 ? ENDLESS : roomAndOne - 1',
-        replacement: 'roomAndOne < 0 ? roomAndOne : ENDLESS',
+        text: 'roomAndOne === 0 ? UNLIMITED : roomAndOne - 1',
+        replacement: 'roomAndOne < 0 ? roomAndOne : UNLIMITED',
       },
     ],
     test: {
@@ -318,11 +321,11 @@ export const FILES_MUTANTS: readonly Mutant[] = [
     mistake:
       'pruning lists the backups before it has the lock, and deletes the content of one that completes meanwhile',
     edits: [
-      { file: 'src/ops/backup/forget.ts', text: 'const all = await readMoments(context)', replacement: '' },
+      { file: 'src/ops/backup/forget.ts', text: 'const all = await readManifests(context)', replacement: '' },
       {
         file: 'src/ops/backup/forget.ts',
         text: 'const lock = await takeLock(',
-        replacement: 'const all = await readMoments(context); const lock = await takeLock(',
+        replacement: 'const all = await readManifests(context); const lock = await takeLock(',
       },
     ],
     test: {
@@ -337,7 +340,7 @@ export const FILES_MUTANTS: readonly Mutant[] = [
       {
         file: 'src/objects/s3/saving/restored-file.ts',
         text: 'if (there !== undefined && !replaces)',
-        replacement: 'if (there !== undefined && !replaces && there.modRevision < heldSince)',
+        replacement: 'if (there !== undefined && !replaces && there.modRevision < pinRevision)',
       },
     ],
     test: {

@@ -1,7 +1,7 @@
 /** Mutants in the transport between members. */
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
-export const LINKS_MUTANTS: readonly Mutant[] = [
+export const TRANSPORT_MUTANTS: readonly Mutant[] = [
   {
     name: 'changed-record-taken',
     mistake: 'members do not look at the tags of what they are sent: whatever somebody on the line changed is taken',

@@ -3,7 +3,7 @@ import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const SCAN = 'src/storage/wal/scan.ts'
 
-export const LOG_MUTANTS: readonly Mutant[] = [
+export const WAL_MUTANTS: readonly Mutant[] = [
   {
     name: 'ack-before-fdatasync',
     mistake: 'batches are acknowledged that are written and not synced',
@@ -58,8 +58,8 @@ export const LOG_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/storage/wal/writer.ts',
-        text: 'if (this.refused !== undefined) return this.cutRefused',
-        replacement: 'if (this.refused !== undefined && segment.number < 0) return this.cutRefused',
+        text: "if (this.refused !== undefined)\n      return this.truncateFailedBatch",
+        replacement: 'if (this.refused !== undefined && segment.number < 0) return this.truncateFailedBatch',
       },
     ],
     test: {
@@ -75,7 +75,7 @@ export const LOG_MUTANTS: readonly Mutant[] = [
         file: 'src/storage/wal/reading.ts',
         text: 'if (!read.ok) return done(read)\n      for (const entry of read.value) {\n        if (entry.index < next || entry.index > last) continue',
         replacement:
-          'if (!read.ok) return done(read)\n      const last = Math.min(place.last, through)\n      for (const entry of read.value) {\n        if (entry.index < next || entry.index > last) continue',
+          'if (!read.ok) return done(read)\n      const last = Math.min(extent.last, through)\n      for (const entry of read.value) {\n        if (entry.index < next || entry.index > last) continue',
       },
     ],
     test: { file: 'src/storage/wal/log.test.ts', name: 'a read concurrent with an append finds every entry' },

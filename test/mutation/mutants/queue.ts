@@ -51,7 +51,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/replica/time.ts',
-        text: 'Math.max(clockMs, last.timeMs + passedMs * SLOW)',
+        text: 'Math.max(clockMs, last.timeMs + passedMs * SLEW_RATE)',
         replacement: 'clockMs',
       },
     ],

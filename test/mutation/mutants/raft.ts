@@ -57,7 +57,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
         file: COMMIT,
         text: '  updatePeers(core, true)\n  return index',
         replacement:
-          '  updatePeers(core, true)\n  if (isJoint(config) && config.autoLeave) appendConfig(core, leave(config))\n  return index',
+          '  updatePeers(core, true)\n  if (isJoint(config) && config.autoLeave) appendConfig(core, leaveJointConfig(config))\n  return index',
       },
     ],
     scenario: 'members',
@@ -70,8 +70,8 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: QUORUM,
-        text: 'Math.min(reachedByHalf(config.voters, value), reachedByHalf(config.votersOutgoing, value))',
-        replacement: 'reachedByHalf(config.voters, value)',
+        text: 'Math.min(reachedByMajority(config.voters, value), reachedByMajority(config.votersOutgoing, value))',
+        replacement: 'reachedByMajority(config.voters, value)',
       },
     ],
     scenario: 'members',

@@ -128,9 +128,9 @@ export const RARE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/replica/members/member-rules.ts',
-        text: "case 'update':\n      return refuseUrls(change.peerUrls, id, known, health.config) ?? ok(same)",
+        text: "case 'update':\n      return checkPeerUrls(change.peerUrls, id, known, health.config) ?? ok(same)",
         replacement:
-          "case 'update':\n      return refuseUrls(change.peerUrls, id, known, health.config) ?? ok(afterPromotion(id, record, health.config))",
+          "case 'update':\n      return checkPeerUrls(change.peerUrls, id, known, health.config) ?? ok(afterPromotion(id, record, health.config))",
       },
     ],
     test: {
@@ -291,8 +291,8 @@ export const RARE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/raft/election.ts',
-        text: 'if (hasPromised(core)) return true',
-        replacement: 'if (hasPromised(core) && !received.preVote) return true',
+        text: 'if (hasGrantedLease(core)) return true',
+        replacement: 'if (hasGrantedLease(core) && !received.preVote) return true',
       },
     ],
     test: {
@@ -303,7 +303,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
   {
     name: 'restart-before-lease-durable',
     mistake: 'a lease promise is confirmed before its write has begun',
-    edits: [{ file: 'src/raft/promises.ts', text: 'core.durablePromiseMs >= leastMs && ', replacement: '' }],
+    edits: [{ file: 'src/raft/promises.ts', text: 'core.durableGrantMs >= minMs && ', replacement: '' }],
     test: {
       file: 'src/raft/dissertation-reads.test.ts',
       name: '6.4.1: a follower whose disk has not stored the promise before a restart does not confirm it afterwards',
@@ -313,7 +313,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
     name: 'restart-shortens-lease',
     mistake: 'a shorter lease promise replaces a longer one on disk',
     edits: [
-      { file: 'src/raft/promises.ts', text: 'Math.max(promiseInForce(core), durationMs)', replacement: 'durationMs' },
+      { file: 'src/raft/promises.ts', text: 'Math.max(activeGrantMs(core), durationMs)', replacement: 'durationMs' },
     ],
     test: {
       file: 'src/raft/dissertation-reads.test.ts',
@@ -363,7 +363,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
     name: 'compacted-waiter-without-key',
     mistake: 'a waiter gets the lock although its own key is gone',
     edits: [
-      { file: 'src/client/locks/line.ts', text: 'ranges, { signal }, place))', replacement: 'ranges, { signal }))' },
+      { file: 'src/client/locks/line.ts', text: "ranges, { signal }, place),\n  )", replacement: 'ranges, { signal }))' },
     ],
     test: {
       file: 'src/client/locks/compaction.test.ts',

@@ -165,9 +165,9 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: KEEPER,
-        text: 'keeper.confirm(keeper.now() + CONFIRM_MS, (confirmed) => {',
+        text: 'manager.confirm(manager.now() + CONFIRM_MS, (confirmed) => {',
         replacement:
-          ';((_atMs: number, done: (result: Result<void>) => void) => done({ ok: true, value: undefined }))(keeper.now() + CONFIRM_MS, (confirmed) => {',
+          ';((_atMs: number, done: (result: Result<void>) => void) => done({ ok: true, value: undefined }))(manager.now() + CONFIRM_MS, (confirmed) => {',
       },
     ],
     test: {
@@ -196,8 +196,8 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: KEEPER,
-        text: '      load(keeper, keeper.leading)\n',
-        replacement: '      if (leads < 0) load(keeper, keeper.leading)\n',
+        text: '      load(manager, manager.leading)\n',
+        replacement: '      if (leads < 0) load(manager, manager.leading)\n',
       },
     ],
     scenario: 'lease',
@@ -226,7 +226,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/replica/reads.ts',
-        text: 'asked.set(context, { askedMs: undefined, reads })',
+        text: 'rounds.set(context, { askedMs: undefined, reads })',
         replacement: 'if (reads.length > 0) again(context)',
       },
     ],

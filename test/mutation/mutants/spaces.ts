@@ -51,7 +51,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
   {
     name: 'replaced-server-leaves-with-copies',
     mistake: 'a server that was replaced leaves as soon as its successor votes, whatever is still on it',
-    edits: [{ file: CHANGES, text: 'isHeld: hasCopies', replacement: 'isHeld: (server) => server < 0n' }],
+    edits: [{ file: CHANGES, text: 'holdsData: hasReplicas', replacement: 'holdsData: (server) => server < 0n' }],
     scenario: 'leaving',
     check: 'majority',
     seeds: 3,
@@ -144,8 +144,8 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/spaces/catalogue-follower.ts',
-        text: 'if (isDifferent) confirm(follower)',
-        replacement: 'if (isDifferent) settle(follower)',
+        text: 'if (isDifferent) confirm(reconciler)',
+        replacement: 'if (isDifferent) applyCatalogue(reconciler)',
       },
     ],
     scenario: 'spaces',
@@ -159,7 +159,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/spaces/catalogue-follower.ts',
-        text: '(begin) => note(follower, one, begin)',
+        text: '(begin) => persistReplica(reconciler, one, begin)',
         replacement: '(begin) => begin()',
       },
     ],

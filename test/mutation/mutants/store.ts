@@ -106,7 +106,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
   {
     name: 'watch-misses-snapshot',
     mistake: 'watchers are not told what a received snapshot skipped',
-    edits: [{ file: HUB, text: 'hub.store = next\n      allFallBehind(hub)', replacement: 'hub.store = next' }],
+    edits: [{ file: HUB, text: 'hub.store = next\n      markAllUnsynced(hub)', replacement: 'hub.store = next' }],
     test: {
       file: 'src/storage/mvcc/watch.test.ts',
       name: 'changes skipped by a snapshot install are delivered from history',

@@ -115,8 +115,8 @@ export const USERS_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: USERS,
-        text: "commonName === '' || metadata.has(PASSED_ON_METADATA)",
-        replacement: "commonName === '' || metadata.has(`${PASSED_ON_METADATA}-by`)",
+        text: "commonName === '' || metadata.has(FORWARDED_METADATA)",
+        replacement: "commonName === '' || metadata.has(`${FORWARDED_METADATA}-by`)",
       },
     ],
     ...found('caller', 5),

@@ -17,7 +17,7 @@ const EXPIRY = {
   test: { file: 'src/replication/crdt/expiry.test.ts', name: 'no value expires early, and every value expires' },
 } as const
 
-export const VALUES_MUTANTS: readonly Mutant[] = [
+export const CRDT_READ_MUTANTS: readonly Mutant[] = [
   {
     name: 'available-client-wanders',
     mistake: 'a client of an available space asks another server for each call',
@@ -33,8 +33,8 @@ export const VALUES_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/crdt/arrivals.ts',
-        text: 'patienceMs <= 0',
-        replacement: 'patienceMs < 1_000',
+        text: 'waitMs <= 0',
+        replacement: 'waitMs < 1_000',
       },
     ],
     test: {
@@ -57,7 +57,7 @@ export const VALUES_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/crdt/answers.ts',
-        text: 'settled = state.vector\n      answerAll()',
+        text: 'relayable = state.vector\n      answerAll()',
         replacement: '',
       },
     ],

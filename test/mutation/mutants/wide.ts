@@ -1,16 +1,16 @@
 /** Mutants in sharded spaces and shard splits. */
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
-const PARTS = {
+const SHARD_BOUNDS = {
   file: 'src/cluster/spaces/parts/wide.test.ts',
   name: 'a shard rejects keys outside its range',
 } as const
 
-const CUT = {
+const SPLIT = {
   file: 'src/replication/replica/spaces/cuts.test.ts',
   name: 'the child ends up with the parent’s data despite writes, duplicates and restarts',
 } as const
-const CUT_ENDS = {
+const SPLIT_OUTCOME = {
   file: 'src/replication/replica/spaces/cuts.test.ts',
   name: 'of an abort and a cutover, the first in the log wins',
 } as const
@@ -18,7 +18,7 @@ const CUT_ENDS = {
 const PAUSES = 'src/cluster/spaces/parts/growth-pauses.test.ts'
 const CHOICE = 'src/replication/replica/spaces/cut-choice.test.ts'
 
-export const WIDE_MUTANTS: readonly Mutant[] = [
+export const SHARDING_MUTANTS: readonly Mutant[] = [
   {
     name: 'wide-token-ahead-of-reader',
     mistake:
@@ -45,7 +45,7 @@ export const WIDE_MUTANTS: readonly Mutant[] = [
         replacement: 'const first = store.revision + 1',
       },
     ],
-    test: CUT,
+    test: SPLIT,
   },
   {
     name: 'cut-removes-old-versions',
@@ -57,7 +57,7 @@ export const WIDE_MUTANTS: readonly Mutant[] = [
         replacement: "return running === undefined && gifts.some(({ phase }) => phase === 'closed')",
       },
     ],
-    test: CUT,
+    test: SPLIT,
   },
   {
     name: 'cut-dropped-after-give',
@@ -69,7 +69,7 @@ export const WIDE_MUTANTS: readonly Mutant[] = [
         replacement: 'if (highest === entry.heir) return { highest, gifts: [] }',
       },
     ],
-    test: CUT_ENDS,
+    test: SPLIT_OUTCOME,
   },
   {
     name: 'cut-discards-before-open',
@@ -81,7 +81,7 @@ export const WIDE_MUTANTS: readonly Mutant[] = [
         replacement: "return withPhase(cuts, entry, 'closed', 'discarded')",
       },
     ],
-    test: CUT_ENDS,
+    test: SPLIT_OUTCOME,
   },
   {
     name: 'cut-refuses-repeated-writes',
@@ -90,10 +90,8 @@ export const WIDE_MUTANTS: readonly Mutant[] = [
       {
         file: 'src/replication/replica/applying/apply-command.ts',
         text: '    if (earlier !== undefined) {',
-        replacement: `    const asked = operationOf(command)
-    const { bounds, cuts } = state
-    const isHere = bounds === undefined || !asked.ok || misplacedChange({ bounds, cuts }, asked.value) === undefined
-    if (earlier !== undefined && isHere) {`,
+        replacement:
+          '    const asked = operationOf(command)\n    const { bounds, cuts } = state\n    const isHere = bounds === undefined || !asked.ok || checkWriteInShard({ bounds, cuts }, asked.value) === undefined\n    if (earlier !== undefined && isHere) {',
       },
     ],
     test: {
@@ -107,9 +105,9 @@ export const WIDE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/member/requests/key-reads.ts',
-        text: 'bounds === undefined ? undefined : misplacedRead({ bounds, cuts }, job.read.request)',
+        text: 'bounds === undefined ? undefined : checkReadInShard({ bounds, cuts }, job.read.request)',
         replacement:
-          'bounds === undefined || job.isLong ? undefined : misplacedRead({ bounds, cuts }, job.read.request)',
+          'bounds === undefined || job.isLong ? undefined : checkReadInShard({ bounds, cuts }, job.read.request)',
       },
     ],
     test: {
@@ -127,7 +125,7 @@ export const WIDE_MUTANTS: readonly Mutant[] = [
         replacement: 'bounds !== undefined && !store.isWhole()',
       },
     ],
-    test: PARTS,
+    test: SHARD_BOUNDS,
   },
   {
     name: 'wide-part-reads-anything',
@@ -135,12 +133,12 @@ export const WIDE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/member/requests/key-reads.ts',
-        text: 'bounds === undefined ? undefined : misplacedRead({ bounds, cuts }, job.read.request)',
+        text: 'bounds === undefined ? undefined : checkReadInShard({ bounds, cuts }, job.read.request)',
         replacement:
-          'bounds !== undefined ? undefined : misplacedRead({ bounds: bounds as never, cuts }, job.read.request)',
+          'bounds !== undefined ? undefined : checkReadInShard({ bounds: bounds as never, cuts }, job.read.request)',
       },
     ],
-    test: PARTS,
+    test: SHARD_BOUNDS,
   },
   {
     name: 'wide-transaction-over-folders',
@@ -148,8 +146,8 @@ export const WIDE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/protocol/wire/folders.ts',
-        text: 'if (!equalBytes(folderOf(key), folder)) return false',
-        replacement: 'if (!equalBytes(folderOf(key), folder)) return true',
+        text: 'if (!equalBytes(partitionKeyOf(key), partitionKey)) return false',
+        replacement: 'if (!equalBytes(partitionKeyOf(key), partitionKey)) return true',
       },
     ],
     test: {
@@ -247,8 +245,8 @@ export const WIDE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/spaces/parts/growth.ts',
-        text: 'one.untilMs = nowMs() + growingPauseMs',
-        replacement: 'one.untilMs = nowMs() + 0 * growingPauseMs',
+        text: 'one.untilMs = nowMs() + jitteredBackoffMs',
+        replacement: 'one.untilMs = nowMs() + 0 * jitteredBackoffMs',
       },
     ],
     test: { file: PAUSES, name: 'rejected splits are retried with growing backoff' },
@@ -260,7 +258,7 @@ export const WIDE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/replica/spaces/cut-choice.ts',
-        text: 'if (end !== undefined && end.share >= END)',
+        text: 'if (end !== undefined && end.share >= TAIL_FRACTION)',
         replacement: 'if (end !== undefined && end.share > 1)',
       },
     ],
@@ -272,8 +270,8 @@ export const WIDE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/replica/spaces/cut-choice.ts',
-        text: 'isShared(folders.slice(0, half), one) && isShared(folders.slice(half), one)',
-        replacement: 'isShared(folders, one)',
+        text: 'isShared(partitionKeys.slice(0, half), one) && isShared(partitionKeys.slice(half), one)',
+        replacement: 'isShared(partitionKeys, one)',
       },
     ],
     test: {

@@ -7,13 +7,13 @@ import { render } from 'preact'
 import { useState } from 'preact/hooks'
 import type { BreakCommand, BreakServer, BreakState } from '../../../src/protocol/wire/index.ts'
 import { Login } from '../login.tsx'
-import { useAnswers } from '../poll.ts'
+import { usePolledRequest } from '../poll.ts'
 import { BREAK_SPACES } from '../../../src/protocol/wire/index.ts'
 import { openBrowserWorld } from '../world.ts'
 import { createClients, type Kind } from './clients.ts'
 import { Diagram } from './diagram.tsx'
 import { Note } from './note.tsx'
-import { obey } from './supervisor.ts'
+import { sendCommand } from './supervisor.ts'
 
 const PACE = { everyMs: 1_000, times: 1 }
 
@@ -73,11 +73,11 @@ function Row({ server, does, onClosed }: RowProps): JSX.Element {
 }
 
 function Page(): JSX.Element {
-  const { value: state, problem, refresh } = useAnswers(async () => obey({ do: 'look' }), [], PACE)
+  const { value: state, problem, refresh } = usePolledRequest(async () => sendCommand({ do: 'look' }), [], PACE)
   const [refusal, setRefusal] = useState('')
   const [closed, setClosed] = useState<Kind>()
   const does = (command: BreakCommand): void => {
-    obey(command)
+    sendCommand(command)
       .then(() => setRefusal(''))
       .catch((error: Error) => setRefusal(error.message))
       .finally(refresh)

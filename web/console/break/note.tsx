@@ -4,7 +4,7 @@ import { useEffect, useState } from 'preact/hooks'
 import { SkeinError, text } from '../../../src/platform/base/index.ts'
 import type { Client } from '../../../src/client/index.ts'
 import { BREAK_SPACES } from '../../../src/protocol/wire/index.ts'
-import { useAnswers } from '../poll.ts'
+import { usePolledRequest } from '../poll.ts'
 import { needsLogin } from '../problem.tsx'
 import { clockTime, span } from '../units.ts'
 import type { Kind } from './clients.ts'
@@ -44,7 +44,7 @@ function refusal(code: string, time: string, server: string): string {
 }
 
 export function Note({ client, server, kind, onClosed }: Props): JSX.Element {
-  const { value, problem, refresh } = useAnswers(async () => read(client, kind), [client, kind], PACE)
+  const { value, problem, refresh } = usePolledRequest(async () => read(client, kind), [client, kind], PACE)
   useEffect(() => {
     if (needsLogin(problem)) onClosed()
   }, [problem])

@@ -4,14 +4,14 @@ import { type Axis, placeOf } from './axis.ts'
 
 export type Band = { readonly fromMs: number; readonly toMs: number }
 
-type AcrossProps = {
+type OverlaysProps = {
   readonly axis: Axis
   readonly outages: readonly Band[]
   readonly unknown: readonly Band[]
   readonly atMs: number | undefined
 }
 
-export function Across({ axis, outages, unknown, atMs }: AcrossProps): JSX.Element {
+export function Overlays({ axis, outages, unknown, atMs }: OverlaysProps): JSX.Element {
   const bandOf = (name: string, { fromMs, toMs }: Band): JSX.Element => {
     const from = placeOf(axis, fromMs)
     return <rect key={`${name} ${fromMs}`} class={name} x={`${from}%`} width={`${placeOf(axis, toMs) - from}%`} />
@@ -44,7 +44,7 @@ function isNear(one: Group, next: Group): boolean {
 }
 
 /** Draws the outage numbers above the timeline. */
-export function Numbers({ axis, outages }: Pick<AcrossProps, 'axis' | 'outages'>): JSX.Element {
+export function Numbers({ axis, outages }: Pick<OverlaysProps, 'axis' | 'outages'>): JSX.Element {
   const groups: Group[] = []
   for (const [i, { fromMs, toMs }] of outages.entries()) {
     const at = Math.min(LAST, (placeOf(axis, fromMs) + placeOf(axis, toMs)) / 2)

@@ -15,7 +15,7 @@ const TICKS_MS: readonly number[] = [
   ...[1, 3, 6, 12].map((hours) => hours * HOUR_MS),
   ...[1, 7, 14].map((days) => days * DAY_MS),
 ]
-const MOST_TICKS = 7
+const MAX_TICKS = 7
 /** Ticks within this fraction of either end are dropped, because their labels would overflow. */
 const END = 0.03
 
@@ -28,9 +28,9 @@ export function placeOf({ fromMs, toMs }: Axis, ms: number): number {
 export function ticksOf({ fromMs, toMs, isRun }: Axis): readonly number[] {
   const lengthMs = toMs - fromMs
   const zoneMs = (ms: number): number => (isRun === true ? 0 : new Date(ms).getTimezoneOffset() * MINUTE_MS)
-  const stepMs = TICKS_MS.find((step) => lengthMs / step <= MOST_TICKS) ?? lengthMs
+  const stepMs = TICKS_MS.find((step) => lengthMs / step <= MAX_TICKS) ?? lengthMs
   const first = Math.ceil((fromMs - zoneMs(fromMs)) / stepMs)
-  return Array.from({ length: MOST_TICKS + 2 }, (_, i) => {
+  return Array.from({ length: MAX_TICKS + 2 }, (_, i) => {
     const localMs = (first + i) * stepMs
     // Daylight saving time may change between two ticks.
     return localMs + zoneMs(localMs + zoneMs(toMs))
@@ -38,7 +38,7 @@ export function ticksOf({ fromMs, toMs, isRun }: Axis): readonly number[] {
 }
 
 /** Formats a timestamp with a precision that suits the axis length. */
-export function momentOn({ fromMs, toMs, isRun }: Axis, ms: number): string {
+export function formatTimeOn({ fromMs, toMs, isRun }: Axis, ms: number): string {
   if (isRun === true) return `${(ms / 1_000).toFixed(2)}\u00a0s`
   const lengthMs = toMs - fromMs
   const at = new Date(ms)

@@ -1,6 +1,6 @@
 /** A step chart of one metric: each value covers an interval. */
 import type { JSX } from 'preact'
-import { type Axis, momentOn } from './axis.ts'
+import { type Axis, formatTimeOn } from './axis.ts'
 
 export type Plot = {
   readonly title: string
@@ -27,7 +27,7 @@ export function extremeOf({
 
 /** The height of the maximum in SVG units, and the padding above it. */
 const TOP = 100
-const ROOM = 12
+const TOP_PADDING = 12
 
 function heightOf({ powers }: Plot, top: number): (value: number) => number {
   if (powers === undefined) return (value) => (value / top) * TOP
@@ -54,7 +54,7 @@ export function Curve({ plot }: { readonly plot: Plot }): JSX.Element {
   }
   if (isOpen) area += `V${TOP}Z`
   return (
-    <svg viewBox={`0 ${-ROOM} ${values.length} ${TOP + ROOM}`} preserveAspectRatio="none">
+    <svg viewBox={`0 ${-TOP_PADDING} ${values.length} ${TOP + TOP_PADDING}`} preserveAspectRatio="none">
       <path class="area" d={area} />
       <path class="edge" d={edge} />
     </svg>
@@ -74,5 +74,5 @@ export function summaryOf(plot: Plot, axis: Axis): string {
   if (found === undefined) return `${plot.title}: not recorded`
   if (found.value === 0) return `${plot.title}: none`
   const atMs = axis.fromMs + ((found.at + 0.5) / plot.values.length) * (axis.toMs - axis.fromMs)
-  return `${plot.title}: ${mostIn(plot)} at ${momentOn(axis, atMs)}`
+  return `${plot.title}: ${mostIn(plot)} at ${formatTimeOn(axis, atMs)}`
 }

@@ -3,12 +3,12 @@ import type { RefObject, TargetedPointerEvent } from 'preact'
 import { useState } from 'preact/hooks'
 import type { Axis } from './axis.ts'
 
-export type ChosenStep = {
+export type TimelineCursor = {
   /** Undefined if no step is selected. */
   readonly step: number | undefined
   readonly choose: (step: number | undefined) => void
   /** Pointer handlers for the element that wraps all rows. */
-  readonly hearers: {
+  readonly handlers: {
     readonly onPointerMove: (event: TargetedPointerEvent<HTMLElement>) => void
     readonly onPointerDown: (event: TargetedPointerEvent<HTMLElement>) => void
     readonly onPointerLeave: () => void
@@ -16,12 +16,12 @@ export type ChosenStep = {
 }
 
 /** `slider` must be as wide as the charts. */
-export function useStep(
+export function useCursor(
   { fromMs, toMs }: Axis,
   steps: number,
   slider: RefObject<HTMLInputElement | null>,
   onMoment?: (atMs: number) => void,
-): ChosenStep {
+): TimelineCursor {
   /** The hovered step, which overrides the selected one. */
   const [pointed, setPointed] = useState<number>()
   // The selection is stored as a timestamp, so that it scrolls with the axis.
@@ -41,7 +41,7 @@ export function useStep(
   return {
     step: pointed ?? (chosen === undefined ? undefined : Math.min(steps - 1, chosen)),
     choose,
-    hearers: {
+    handlers: {
       onPointerMove(event) {
         const under = stepUnder(event)
         if (event.pointerType === 'mouse') setPointed(under)

@@ -4,11 +4,11 @@
  */
 import type { ComponentChildren, JSX } from 'preact'
 import { useRef } from 'preact/hooks'
-import { Across, type Band, Numbers, Patterns } from './across.tsx'
-import { type Axis, momentOn, placeOf, tickOn, ticksOf } from './axis.ts'
+import { Overlays, type Band, Numbers, Patterns } from './across.tsx'
+import { type Axis, formatTimeOn, placeOf, tickOn, ticksOf } from './axis.ts'
 import { Bars, type Lane, type LaneState, stateIn } from './lane.tsx'
 import { Curve, mostIn, type Plot, summaryOf } from './plot.tsx'
-import { useStep } from './step.ts'
+import { useCursor } from './step.ts'
 
 type Props = {
   readonly axis: Axis
@@ -23,7 +23,7 @@ type Props = {
   readonly outages?: readonly Band[]
   readonly unknown?: readonly Band[]
   /** Legend labels. Required if there are lanes. */
-  readonly words?: StripWords
+  readonly words?: TimelineLabels
   /** If set, only this server's metrics are plotted. */
   readonly server?: string | undefined
   /** Called when the user clicks a server's name. */
@@ -34,7 +34,7 @@ type Props = {
   readonly children?: ComponentChildren
 }
 
-export type StripWords = {
+export type TimelineLabels = {
   /** Legend label for a leader, such as `leads default`. */
   readonly leads: string
   /** The word before an outage's number. */
@@ -43,14 +43,14 @@ export type StripWords = {
   readonly outages: string
 }
 
-const SAID: { readonly [State in LaneState]: string } = { leads: 'leads', runs: '', down: 'down' }
+const STATE_LABELS: { readonly [State in LaneState]: string } = { leads: 'leads', runs: '', down: 'down' }
 
-export function Strip(props: Props): JSX.Element {
+export function Timeline(props: Props): JSX.Element {
   const { axis, nowMs, plots, lanes = [], others = 0, outages = [], unknown = [] } = props
   const { words, server, onServer, children } = props
   const slider = useRef<HTMLInputElement>(null)
   const steps = plots[0]?.values.length ?? 1
-  const { step, choose, hearers } = useStep(axis, steps, slider, props.onMoment)
+  const { step, choose, handlers: hearers } = useCursor(axis, steps, slider, props.onMoment)
   const stepMs = (axis.toMs - axis.fromMs) / steps
   const beginMs = axis.fromMs + (step ?? 0) * stepMs
   const time = step === undefined ? { fromMs: nowMs - 1, toMs: nowMs } : { fromMs: beginMs, toMs: beginMs + stepMs }
@@ -62,7 +62,7 @@ export function Strip(props: Props): JSX.Element {
     return value == null ? '–' : write(value)
   })
   const states = lanes.map((lane) => stateIn(lane, time))
-  const moment = atMs !== undefined ? momentOn(axis, atMs) : axis.isRun === true ? 'The end' : 'Now'
+  const moment = atMs !== undefined ? formatTimeOn(axis, atMs) : axis.isRun === true ? 'The end' : 'Now'
   const told = [
     ...outages.flatMap(({ fromMs, toMs }, i) =>
       fromMs < time.toMs && toMs > time.fromMs ? `${words?.outage} ${i + 1}` : [],
@@ -73,7 +73,7 @@ export function Strip(props: Props): JSX.Element {
       return state === 'leads' ? `${name} leads` : state === 'down' ? `${name} is down` : []
     }),
   ]
-  const across = <Across axis={axis} outages={outages} unknown={unknown} atMs={atMs} />
+  const across = <Overlays axis={axis} outages={outages} unknown={unknown} atMs={atMs} />
   return (
     <div class="strip" {...hearers}>
       <Patterns />
@@ -97,7 +97,7 @@ export function Strip(props: Props): JSX.Element {
       {lanes.map((lane, i) => (
         <div class="part lane" key={lane.name}>
           <Name name={lane.name} server={server} onServer={onServer}>
-            {SAID[states[i] ?? 'runs']}
+            {STATE_LABELS[states[i] ?? 'runs']}
           </Name>
           <svg class="track" aria-hidden="true">
             {across}

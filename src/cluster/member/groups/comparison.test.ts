@@ -4,7 +4,7 @@ import { compareBytes, utf8 } from '../../../platform/base/index.ts'
 import { connectClient } from '../../../client/index.ts'
 import type { SimServer } from '../../../lab/index.ts'
 import { ALARM_TYPE } from '../../../protocol/etcd/index.ts'
-import { SMALL, story } from '../scenario.testkit.ts'
+import { SMALL, clusterTest } from '../scenario.testkit.ts'
 
 const CHECKPOINT = 'data/engine/memory.checkpoint'
 const COMPARED = { server: { ...SMALL, corruptCheckMs: 500 } }
@@ -29,7 +29,7 @@ async function damage(server: SimServer, value: string): Promise<void> {
 }
 
 for (const who of ['follower', 'leader'] as const) {
-  story(
+  clusterTest(
     `a ${who} whose data was changed behind its back is found, named, and nothing is written`,
     COMPARED,
     async (it) => {
@@ -60,7 +60,7 @@ for (const who of ['follower', 'leader'] as const) {
   )
 }
 
-story('equal replicas never mismatch under writes, compactions and restarts', COMPARED, async (it) => {
+clusterTest('equal replicas never mismatch under writes, compactions and restarts', COMPARED, async (it) => {
   for (let round = 0; round < 5; round++) {
     const leader = await it.leader()
     await it.fill(leader, 150)

@@ -10,7 +10,7 @@ import type { RaftMessage } from '../../../raft/index.ts'
 import type { Transport } from '../../../replication/replica/index.ts'
 import type { SpaceRecord } from '../../../protocol/wire/index.ts'
 
-export interface CopyAddresses {
+export interface ReplicaAddresses {
   /** The server hosting the replica, if known. */
   serverOf(copy: MemberId): MemberId | undefined
   copyAt(server: MemberId): MemberId | undefined
@@ -20,7 +20,7 @@ export interface CopyAddresses {
   others(): readonly MemberId[]
 }
 
-export type CopyAddressesContext = {
+export type ReplicaAddressesContext = {
   readonly group: GroupId
   readonly spaces: () => readonly SpaceRecord[]
   /** Ids of replicas permanently removed from the group. */
@@ -29,7 +29,7 @@ export type CopyAddressesContext = {
 }
 
 /** Maps a space's replica ids to servers. Once the space is deleted, no id resolves. */
-export function createCopyAddresses({ group, spaces, removed, peers }: CopyAddressesContext): CopyAddresses {
+export function createReplicaAddresses({ group, spaces, removed, peers }: ReplicaAddressesContext): ReplicaAddresses {
   let known: readonly SpaceRecord[] | undefined
   let record: SpaceRecord | undefined
   /** By server, replicas that sent a message but are missing from the catalogue. */
@@ -73,15 +73,15 @@ export function createCopyAddresses({ group, spaces, removed, peers }: CopyAddre
 /**
  * Message types broadcast for an unlisted replica: small, and they need a reply. Others follow a reply or are retried.
  */
-const OPENERS: ReadonlySet<RaftMessage['type']> = new Set(['vote', 'heartbeat'])
+const BROADCAST_TYPES: ReadonlySet<RaftMessage['type']> = new Set(['vote', 'heartbeat'])
 
 /** Wraps a server-addressed transport so that it addresses replicas. */
-export function throughServers(transport: Transport, { serverOf, others }: CopyAddresses): Transport {
+export function throughServers(transport: Transport, { serverOf, others }: ReplicaAddresses): Transport {
   return {
     sendRaft(to, message) {
       const server = serverOf(to)
       if (server !== undefined) transport.sendRaft(server, message)
-      else if (OPENERS.has(message.type)) for (const other of others()) transport.sendRaft(other, message)
+      else if (BROADCAST_TYPES.has(message.type)) for (const other of others()) transport.sendRaft(other, message)
     },
     sendControl(to, frame) {
       const server = serverOf(to)

@@ -18,7 +18,7 @@ import type { Links } from '../../../replication/transport/index.ts'
 import type { Replica } from '../../../replication/replica/index.ts'
 import { decodeRangeResponse, encodePutRequest } from '../../../protocol/etcd/index.ts'
 import { putRequest, rangeRequest } from '../../../../test/support/mvcc-requests.ts'
-import { createCopyAddresses } from './copy-addresses.ts'
+import { createReplicaAddresses } from './copy-addresses.ts'
 import { createGroups, type Groups } from './groups.ts'
 import { LIMITS } from '../limits.ts'
 import { openStorage, type Storage } from '../storage/storage.ts'
@@ -172,7 +172,7 @@ test('messages to or from an earlier replica do not reach the current one', () =
     { id: other, server: there, state: 'stays' as const, reason: 'created' as const },
   ]
   const record = { number: group, name: 'orders', wanted: 2, version: 1, copies, founders: [] }
-  const addresses = createCopyAddresses({
+  const addresses = createReplicaAddresses({
     group,
     spaces: () => [record],
     removed: () => new Set([earlier, otherEarlier]),

@@ -8,16 +8,16 @@ import type { Lane } from '../../../replication/transport/index.ts'
 import type { RecoveredGroup } from '../../../storage/wal/index.ts'
 import type {
   GroupLevels,
-  JobEnds,
+  JobOutcomes,
   Replica,
   ReplicaEnvironment,
   ReplicaOptions,
-  WritesTold,
+  WriteAvailabilityEvent,
 } from '../../../replication/replica/index.ts'
 import { openReplica, restoredInterval } from '../../../replication/replica/index.ts'
 import type { PeerFrame } from '../../../protocol/wire/index.ts'
 import type { World } from '../../../platform/world/index.ts'
-import type { CopyAddresses } from './copy-addresses.ts'
+import type { ReplicaAddresses } from './copy-addresses.ts'
 import { throughServers } from './copy-addresses.ts'
 import type { Storage } from '../storage/storage.ts'
 import type { ServerTransport } from './transport.ts'
@@ -39,11 +39,11 @@ export type GroupEnvironment = Omit<
   | 'onJobEnds'
 > & {
   /** Maps the group's replicas to servers. If omitted, replica ids equal member ids. */
-  readonly addresses?: CopyAddresses
+  readonly addresses?: ReplicaAddresses
 }
 
 /** A serving local replica, with its group's mapping from servers to replica ids. */
-export type ServingCopy = {
+export type ServingReplica = {
   readonly replica: Replica
   readonly self: MemberId
   readonly copyAt: (server: MemberId) => MemberId | undefined
@@ -51,7 +51,7 @@ export type ServingCopy = {
 
 export interface Groups {
   /** All serving replicas, the home group's first. */
-  all(): readonly ServingCopy[]
+  all(): readonly ServingReplica[]
   /** The local replica, or undefined if it is absent or not serving yet. */
   get(group: GroupId): Replica | undefined
   /** Whether the WAL has records of this group. */
@@ -76,20 +76,20 @@ export interface Groups {
 }
 
 /** The environment shared by all replicas. */
-type OfAllGroups = Pick<ReplicaEnvironment, 'clocks' | 'mayNoteTime' | 'mayAskPromises' | 'tasks'> & {
+type SharedEnvironment = Pick<ReplicaEnvironment, 'clocks' | 'mayNoteTime' | 'mayAskPromises' | 'tasks'> & {
   /** Network distance to another server, on the scale of `ReplicaEnvironment`. */
   readonly distanceTo: (server: MemberId) => number | undefined
   /** Reports changes in the write availability of a group that this server leads. */
-  readonly onWrites: (group: GroupId, told: WritesTold) => void
+  readonly onWrites: (group: GroupId, told: WriteAvailabilityEvent) => void
   /** Reports finished queue jobs of a group that this server leads. */
-  readonly onJobEnds: (group: GroupId, ends: readonly JobEnds[]) => void
+  readonly onJobEnds: (group: GroupId, ends: readonly JobOutcomes[]) => void
 }
 
 /** An open replica, possibly not serving yet. */
-type Copy = {
+type LocalReplica = {
   readonly replica: Replica
   readonly self: MemberId
-  readonly addresses: CopyAddresses | undefined
+  readonly addresses: ReplicaAddresses | undefined
   readonly stopListening: () => void
 }
 
@@ -98,11 +98,11 @@ export function createGroups(
   storage: Storage,
   transport: Pick<ServerTransport, 'of'>,
   levelsOf: (group: GroupId) => GroupLevels,
-  { onWrites, onJobEnds, distanceTo, ...common }: OfAllGroups,
+  { onWrites, onJobEnds, distanceTo, ...common }: SharedEnvironment,
 ): Groups {
   const { log, engine } = storage
-  const serving = new Map<GroupId, Copy>()
-  const opened = new Map<GroupId, Copy>()
+  const serving = new Map<GroupId, LocalReplica>()
+  const opened = new Map<GroupId, LocalReplica>()
   /** Groups recovered from the WAL at startup, minus those erased since. */
   const recovered = new Map(log.recovered.map((one) => [one.group, one]))
   let isClosed = false
@@ -116,7 +116,7 @@ export function createGroups(
   }
 
   /** Calls `tell` for each local replica, with the id of its peer replica on `server`. */
-  const tellAll = (server: MemberId, tell: (replica: Replica, peer: MemberId) => void): void => {
+  const notifyReplicas = (server: MemberId, tell: (replica: Replica, peer: MemberId) => void): void => {
     for (const { replica, addresses } of serving.values()) {
       const peer = addresses === undefined ? server : addresses.copyAt(server)
       if (peer !== undefined) tell(replica, peer)
@@ -145,8 +145,8 @@ export function createGroups(
           const server = addresses === undefined ? copy : addresses.serverOf(copy)
           return server === undefined ? undefined : distanceTo(server)
         },
-        onWrites: (told: WritesTold) => onWrites(group, told),
-        onJobEnds: (ends: readonly JobEnds[]) => onJobEnds(group, ends),
+        onWrites: (told: WriteAvailabilityEvent) => onWrites(group, told),
+        onJobEnds: (ends: readonly JobOutcomes[]) => onJobEnds(group, ends),
         log,
         engine,
         recovered: recovered.get(group),
@@ -199,8 +199,8 @@ export function createGroups(
       const sender = copy.addresses === undefined ? from : copy.addresses.copyAt(from)
       if (sender !== undefined && !namesAnother(frame, sender)) copy.replica.onFrame(sender, frame)
     },
-    onPeerUp: (server, lane) => tellAll(server, (replica, peer) => replica.onPeerUp(peer, lane)),
-    onPeerDown: (server, lane) => tellAll(server, (replica, peer) => replica.onPeerDown(peer, lane)),
-    onBulkDrain: (server) => tellAll(server, (replica, peer) => replica.onBulkDrain(peer)),
+    onPeerUp: (server, lane) => notifyReplicas(server, (replica, peer) => replica.onPeerUp(peer, lane)),
+    onPeerDown: (server, lane) => notifyReplicas(server, (replica, peer) => replica.onPeerDown(peer, lane)),
+    onBulkDrain: (server) => notifyReplicas(server, (replica, peer) => replica.onBulkDrain(peer)),
   }
 }

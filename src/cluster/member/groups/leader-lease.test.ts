@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { connectClient } from '../../../client/index.ts'
 import type { SimServer } from '../../../lab/index.ts'
-import { type Story, story } from '../scenario.testkit.ts'
+import { type ClusterTest, clusterTest } from '../scenario.testkit.ts'
 
 /** The leader's election timeout minus clock drift. */
 const LEASE_MS = 900
@@ -11,7 +11,7 @@ const LEASE_MS = 900
  * Isolates the leader and restarts the only follower that it still reached, while the third server campaigns often.
  * Returns how long that one needs to be elected.
  */
-async function failoverMs(it: Story, trustClocks: boolean): Promise<number> {
+async function failoverMs(it: ClusterTest, trustClocks: boolean): Promise<number> {
   const { simulation } = it
   const leader = await it.leader()
   const [follower, rival] = (await it.followers()) as [SimServer, SimServer]
@@ -36,10 +36,14 @@ async function failoverMs(it: Story, trustClocks: boolean): Promise<number> {
   return simulation.nowMs - isolatedMs
 }
 
-story('a follower that restarts within a lease helps to elect no other leader before it expires', {}, async (it) => {
-  assert.ok((await failoverMs(it, true)) > LEASE_MS)
-})
+clusterTest(
+  'a follower that restarts within a lease helps to elect no other leader before it expires',
+  {},
+  async (it) => {
+    assert.ok((await failoverMs(it, true)) > LEASE_MS)
+  },
+)
 
-story('without a lease, the same restart lets another leader be elected sooner', {}, async (it) => {
+clusterTest('without a lease, the same restart lets another leader be elected sooner', {}, async (it) => {
   assert.ok((await failoverMs(it, false)) < LEASE_MS)
 })

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import type { SimServer } from '../../../lab/index.ts'
-import { type Story, story } from '../scenario.testkit.ts'
+import { type ClusterTest, clusterTest } from '../scenario.testkit.ts'
 
 /** Longer than `checkpointDelayMs`, after which the engine is durable and the log is compacted. */
 const CHECKPOINT_MS = 600
@@ -12,14 +12,14 @@ const REFUSED = { problems: /does not start: log-damaged/ } as const
 
 type Pair = { readonly leader: SimServer; readonly follower: SimServer }
 
-const caughtUp = (it: Story, { leader, follower }: Pair): Promise<void> =>
+const caughtUp = (it: ClusterTest, { leader, follower }: Pair): Promise<void> =>
   it.until(
     'the follower has caught up',
     () => follower.running?.status().revision === leader.running?.status().revision,
   )
 
 /** Returns a follower that is down, and needs entries that the leader has compacted. */
-async function fallBehind(it: Story): Promise<Pair> {
+async function fallBehind(it: ClusterTest): Promise<Pair> {
   const leader = await it.leader()
   const [follower] = (await it.followers()) as [SimServer]
   await it.simulation.sleep(1_000)
@@ -31,7 +31,7 @@ async function fallBehind(it: Story): Promise<Pair> {
   return { leader, follower }
 }
 
-async function installSnapshot(it: Story, pair: Pair): Promise<void> {
+async function installSnapshot(it: ClusterTest, pair: Pair): Promise<void> {
   pair.follower.start()
   await caughtUp(it, pair)
   await it.simulation.sleep(CHECKPOINT_MS)
@@ -39,7 +39,7 @@ async function installSnapshot(it: Story, pair: Pair): Promise<void> {
 }
 
 /** Writes in the term and configuration of the snapshot, so that nothing else makes the applier store its position. */
-async function loseLogTail(it: Story, pair: Pair, term: number | undefined): Promise<void> {
+async function loseLogTail(it: ClusterTest, pair: Pair, term: number | undefined): Promise<void> {
   const { leader, follower } = pair
   await it.fill(leader, 5)
   await it.simulation.sleep(CHECKPOINT_MS)
@@ -57,14 +57,18 @@ async function loseLogTail(it: Story, pair: Pair, term: number | undefined): Pro
   assert.equal(await it.put(leader, 'after', 'the others go on'), 'ok')
 }
 
-story('a server does not start if its log lacks entries that it applied after a snapshot', REFUSED, async (it) => {
-  const pair = await fallBehind(it)
-  const term = pair.leader.running?.status().term
-  await installSnapshot(it, pair)
-  await loseLogTail(it, pair, term)
-})
+clusterTest(
+  'a server does not start if its log lacks entries that it applied after a snapshot',
+  REFUSED,
+  async (it) => {
+    const pair = await fallBehind(it)
+    const term = pair.leader.running?.status().term
+    await installSnapshot(it, pair)
+    await loseLogTail(it, pair, term)
+  },
+)
 
-story('a restart right after a snapshot does not excuse a later loss of the log tail', REFUSED, async (it) => {
+clusterTest('a restart right after a snapshot does not excuse a later loss of the log tail', REFUSED, async (it) => {
   const pair = await fallBehind(it)
   const term = pair.leader.running?.status().term
   await installSnapshot(it, pair)

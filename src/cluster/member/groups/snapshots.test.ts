@@ -3,10 +3,10 @@ import assert from 'node:assert/strict'
 import { SkeinError } from '../../../platform/base/index.ts'
 import { connectClient } from '../../../client/index.ts'
 import type { SimServer } from '../../../lab/index.ts'
-import { SMALL, type Story, story } from '../scenario.testkit.ts'
+import { SMALL, type ClusterTest, clusterTest } from '../scenario.testkit.ts'
 
 /** Keeps a follower down until the leader has compacted the entries it needs. */
-async function fallBehind(it: Story, sizeBytes = 200): Promise<{ leader: SimServer; behind: SimServer }> {
+async function fallBehind(it: ClusterTest, sizeBytes = 200): Promise<{ leader: SimServer; behind: SimServer }> {
   const [behind] = (await it.followers()) as [SimServer]
   behind.crash()
   const leader = await it.leader()
@@ -18,13 +18,13 @@ async function fallBehind(it: Story, sizeBytes = 200): Promise<{ leader: SimServ
   return { leader, behind }
 }
 
-const caughtUp = (it: Story, server: SimServer): Promise<void> =>
+const caughtUp = (it: ClusterTest, server: SimServer): Promise<void> =>
   it.until(`${server.name} has caught up`, () => {
     const revisions = it.cluster.servers.map((one) => one.running?.status().revision)
     return server.running !== undefined && new Set(revisions).size === 1
   })
 
-story('a follower that is a little behind catches up from the log', {}, async (it) => {
+clusterTest('a follower that is a little behind catches up from the log', {}, async (it) => {
   const [behind] = (await it.followers()) as [SimServer]
   behind.crash()
   await it.fill(await it.leader(), 30)
@@ -33,7 +33,7 @@ story('a follower that is a little behind catches up from the log', {}, async (i
   assert.equal(it.count('snapshot-begins'), 0)
 })
 
-story('a follower that is far behind gets a snapshot, once', {}, async (it) => {
+clusterTest('a follower that is far behind gets a snapshot, once', {}, async (it) => {
   const { behind } = await fallBehind(it)
   behind.start()
   await caughtUp(it, behind)
@@ -41,7 +41,7 @@ story('a follower that is far behind gets a snapshot, once', {}, async (it) => {
   assert.equal(it.count('snapshot-sent', { success: true }), 1)
 })
 
-story('snapshot: a write that it contains and the follower resends is applied once', {}, async (it) => {
+clusterTest('snapshot: a write that it contains and the follower resends is applied once', {}, async (it) => {
   const [behind] = (await it.followers()) as [SimServer]
   const leader = await it.leader()
   const others = it.cluster.servers.filter((server) => server !== behind)
@@ -72,7 +72,7 @@ story('snapshot: a write that it contains and the follower resends is applied on
   client.close()
 })
 
-story('snapshot: slow backups leave an engine snapshot for a follower', {}, async (it) => {
+clusterTest('snapshot: slow backups leave an engine snapshot for a follower', {}, async (it) => {
   const { leader, behind } = await fallBehind(it, 6_000)
   const link = it.simulation.link(leader.name, 'client')
   const { profile } = link
@@ -100,7 +100,7 @@ story('snapshot: slow backups leave an engine snapshot for a follower', {}, asyn
   await it.simulation.sleep(20_000)
 })
 
-story('snapshot: the log is retained for a follower that catches up under write load', {}, async (it) => {
+clusterTest('snapshot: the log is retained for a follower that catches up under write load', {}, async (it) => {
   const { leader, behind } = await fallBehind(it)
   const slow = { ...it.simulation.link(leader.name, behind.name).profile, bytesPerMs: 130 }
   it.simulation.link(leader.name, behind.name).profile = slow
@@ -113,7 +113,7 @@ story('snapshot: the log is retained for a follower that catches up under write 
   assert.equal(it.count('snapshot-begins'), 1)
 })
 
-story('snapshot: the sender crashes in the middle', { servers: 5 }, async (it) => {
+clusterTest('snapshot: the sender crashes in the middle', { servers: 5 }, async (it) => {
   const { leader, behind } = await fallBehind(it, 2_000)
   it.onLog(({ event }) => {
     if (event === 'snapshot-begins' && leader.up) {
@@ -126,7 +126,7 @@ story('snapshot: the sender crashes in the middle', { servers: 5 }, async (it) =
   await it.until('another one sends', () => it.count('snapshot-sent', { success: true }) === 1)
 })
 
-story('snapshot: the sender loses leadership in the middle, and stops', { servers: 5 }, async (it) => {
+clusterTest('snapshot: the sender loses leadership in the middle, and stops', { servers: 5 }, async (it) => {
   const { leader, behind } = await fallBehind(it, 2_000)
   for (const other of it.cluster.servers)
     if (other !== leader)
@@ -141,7 +141,7 @@ story('snapshot: the sender loses leadership in the middle, and stops', { server
   await it.until('the stream ended', () => it.count('snapshot-sent', { why: 'leadership lost' }) === 1)
 })
 
-story('snapshot: a slow transfer completes although it outlasts the stall timeout', {}, async (it) => {
+clusterTest('snapshot: a slow transfer completes although it outlasts the stall timeout', {}, async (it) => {
   const { leader, behind } = await fallBehind(it, 2_000)
   const link = it.simulation.link(leader.name, behind.name)
   const { profile } = link
@@ -153,7 +153,7 @@ story('snapshot: a slow transfer completes although it outlasts the stall timeou
   link.profile = profile
 })
 
-story('snapshot: the connection is lost repeatedly mid-transfer', {}, async (it) => {
+clusterTest('snapshot: the connection is lost repeatedly mid-transfer', {}, async (it) => {
   const { leader, behind } = await fallBehind(it, 2_000)
   let losses = 0
   it.onLog(({ event }) => {
@@ -167,7 +167,7 @@ story('snapshot: the connection is lost repeatedly mid-transfer', {}, async (it)
   assert.ok(it.count('snapshot-sent', { success: false }) >= 4)
 })
 
-story('snapshot: the follower loses power after each disk operation', {}, async (it) => {
+clusterTest('snapshot: the follower loses power after each disk operation', {}, async (it) => {
   const { behind } = await fallBehind(it)
   let begun = false
   let operations = 0
@@ -202,13 +202,13 @@ story('snapshot: the follower loses power after each disk operation', {}, async 
   }
 })
 
-function isThere(it: Story, server: SimServer): boolean {
+function isThere(it: ClusterTest, server: SimServer): boolean {
   const status = server.running?.status()
   const leader = it.cluster.leader()?.running?.status()
   return status !== undefined && leader !== undefined && status.revision === leader.revision
 }
 
-story('snapshot: reads during installation see the old or the new state, never a mix', {}, async (it) => {
+clusterTest('snapshot: reads during installation see the old or the new state, never a mix', {}, async (it) => {
   const [behind] = (await it.followers()) as [SimServer]
   const leader = await it.leader()
   assert.equal(await it.put(leader, 'steady', '0'), 'ok')
@@ -237,7 +237,7 @@ story('snapshot: reads during installation see the old or the new state, never a
   behind.process.disk.profile = profile
 })
 
-story('snapshot: its receiver stops gracefully in the middle, and comes back', {}, async (it) => {
+clusterTest('snapshot: its receiver stops gracefully in the middle, and comes back', {}, async (it) => {
   const { behind } = await fallBehind(it, 2_000)
   it.onLog(({ process, event }) => {
     if (process === behind.name && event === 'snapshot-begins' && it.count('snapshot-begins') === 1)
@@ -249,7 +249,7 @@ story('snapshot: its receiver stops gracefully in the middle, and comes back', {
   await caughtUp(it, behind)
 })
 
-story('snapshot: its sender stops gracefully in the middle', {}, async (it) => {
+clusterTest('snapshot: its sender stops gracefully in the middle', {}, async (it) => {
   const { leader, behind } = await fallBehind(it, 2_000)
   it.onLog(({ event }) => {
     if (event === 'snapshot-begins' && leader.up) it.simulation.at(it.simulation.nowMs + 0.5, () => leader.stop())
@@ -259,7 +259,7 @@ story('snapshot: its sender stops gracefully in the middle', {}, async (it) => {
   await it.until('the other two lead', () => it.cluster.leader() !== undefined)
 })
 
-story(
+clusterTest(
   'large entries do not grow the log without bound when a follower is slow',
   { server: { tuning: { ...SMALL.tuning, keepEntries: 1_000, maxHeldLogBytes: 1_000_000 } } },
   async (it) => {

@@ -4,13 +4,13 @@
  */
 import type { MemberId } from '../../../platform/base/index.ts'
 import type { World } from '../../../platform/world/index.ts'
-import type { ServingCopy } from './groups.ts'
+import type { ServingReplica } from './groups.ts'
 import type { ServerTransport } from './transport.ts'
 
 /** How long to wait for shutdown notices from members that stop at the same time. */
 const NOTICE_MS = 25
 /** Leader transfer timeout, as a fraction of the election timeout. */
-const HANDOVER_PART = 0.6
+const TRANSFER_TIMEOUT_FRACTION = 0.6
 
 export interface Stopper {
   peerStops(peer: MemberId): void
@@ -21,19 +21,19 @@ export interface Stopper {
 export function createStopper(
   world: World,
   transport: ServerTransport,
-  copies: () => readonly ServingCopy[],
+  copies: () => readonly ServingReplica[],
   electionTimeoutMs: number,
 ): Stopper {
   const stopping = new Set<MemberId>()
 
-  const transfer = ({ replica, self, copyAt }: ServingCopy, done: () => void): void => {
+  const transfer = ({ replica, self, copyAt }: ServingReplica, done: () => void): void => {
     const { role, config } = replica.status()
     if (role !== 'leader') return done()
     const excluded = new Set(Array.from(stopping, copyAt).filter((copy) => copy !== undefined))
     const staying = config.voters.filter((voter) => voter !== self && !excluded.has(voter))
     const successor = replica.successor(excluded)
     if (successor === undefined || staying.length <= config.voters.length / 2) return done()
-    const deadlineMs = world.clock.monotonicMs() + electionTimeoutMs * HANDOVER_PART
+    const deadlineMs = world.clock.monotonicMs() + electionTimeoutMs * TRANSFER_TIMEOUT_FRACTION
     return replica.transferLeadership(successor, deadlineMs, ({ ok }) => {
       if (ok) world.probe?.('leadership-handed-over')
       world.diagnostics.log('info', 'leadership-handed-over', { group: replica.group, to: successor, success: ok })

@@ -1,13 +1,13 @@
 /** Graceful shutdown of one or all servers, also under load. */
 import assert from 'node:assert/strict'
 import { LAN, type SimServer } from '../../../lab/index.ts'
-import { story } from '../scenario.testkit.ts'
+import { clusterTest } from '../scenario.testkit.ts'
 
 /** The supervisor's stop deadline, minus the time that processes need to exit. */
 const ALL_STOP_MS = 1_500
 
 for (const servers of [3, 5, 7]) {
-  story(`the leader of ${servers} stops: another one leads before anybody misses it`, { servers }, async (it) => {
+  clusterTest(`the leader of ${servers} stops: another one leads before anybody misses it`, { servers }, async (it) => {
     const leader = await it.leader()
     const [other] = (await it.followers()) as [SimServer]
     await it.fill(leader, 20)
@@ -20,7 +20,7 @@ for (const servers of [3, 5, 7]) {
   })
 }
 
-story('a stopping leader always transfers leadership, even right after a quorum check', {}, async (it) => {
+clusterTest('a stopping leader always transfers leadership, even right after a quorum check', {}, async (it) => {
   const ROUNDS = 16
   const { servers } = it.cluster
   // Delay heartbeat responses, so that no follower counts as active for a while after each quorum check.
@@ -40,7 +40,7 @@ story('a stopping leader always transfers leadership, even right after a quorum 
 })
 
 for (const servers of [1, 2, 3, 5, 7]) {
-  story(`all ${servers} are stopped at once: soon over, nothing is lost`, { servers }, async (it) => {
+  clusterTest(`all ${servers} are stopped at once: soon over, nothing is lost`, { servers }, async (it) => {
     const leader = await it.leader()
     await it.fill(leader, 50)
     const asked = it.simulation.nowMs
@@ -53,7 +53,7 @@ for (const servers of [1, 2, 3, 5, 7]) {
   })
 }
 
-story('all are stopped one after another, 100 ms apart', { servers: 5 }, async (it) => {
+clusterTest('all are stopped one after another, 100 ms apart', { servers: 5 }, async (it) => {
   const leader = await it.leader()
   await it.fill(leader, 20)
   const asked = it.simulation.nowMs
@@ -65,7 +65,7 @@ story('all are stopped one after another, 100 ms apart', { servers: 5 }, async (
   assert.ok(it.simulation.nowMs - asked < 500 + ALL_STOP_MS)
 })
 
-story('every call of stop completes, also a repeated one and one after shutdown', {}, async (it) => {
+clusterTest('every call of stop completes, also a repeated one and one after shutdown', {}, async (it) => {
   const [one] = (await it.followers()) as [SimServer]
   const { running } = one
   assert.ok(running !== undefined)
@@ -78,7 +78,7 @@ story('every call of stop completes, also a repeated one and one after shutdown'
   one.crash({ keepWrites: true, silent: false })
 })
 
-story('writes in flight when the leader stops all get a definite outcome', {}, async (it) => {
+clusterTest('writes in flight when the leader stops all get a definite outcome', {}, async (it) => {
   const leader = await it.leader()
   const [other] = (await it.followers()) as [SimServer]
   const open = Array.from({ length: 50 }, (_, i) => it.put(other, `k${i}`, 'v'))
@@ -90,7 +90,7 @@ story('writes in flight when the leader stops all get a definite outcome', {}, a
   )
 })
 
-story('a server that starts while all others stop does not delay them', {}, async (it) => {
+clusterTest('a server that starts while all others stop does not delay them', {}, async (it) => {
   const [late, other] = (await it.followers()) as [SimServer, SimServer]
   const leader = await it.leader()
   late.crash({ silent: false })

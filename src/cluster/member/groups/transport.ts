@@ -56,7 +56,7 @@ function inFrames(messages: readonly GroupMessage[], send: (frame: readonly Grou
  * Whether a home group frame claims another sender. `groups.ts` checks other groups per message, so that an unknown
  * replica does not cause home group messages in the same frame to be dropped.
  */
-function speaksForAnother(frame: PeerFrame, from: MemberId): boolean {
+function hasWrongSender(frame: PeerFrame, from: MemberId): boolean {
   if (frame.type === 'raft')
     return frame.messages.some(({ group, message }) => group === HOME_GROUP && message.from !== from)
   return 'group' in frame && frame.group === HOME_GROUP && namesAnother(frame, from)
@@ -103,7 +103,7 @@ export function createTransport(world: World, links: Links, peers: () => readonl
         return undefined
       }
       const frame = decoded.value
-      if (speaksForAnother(frame, from)) {
+      if (hasWrongSender(frame, from)) {
         world.diagnostics.log('error', 'peer-speaks-for-another', { from })
         return undefined
       }

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict'
 import { connectClient } from '../../../client/index.ts'
 import type { SimServer } from '../../../lab/index.ts'
-import { story } from '../scenario.testkit.ts'
+import { clusterTest } from '../scenario.testkit.ts'
 
-story('a write that reaches the log twice takes effect once', {}, async (it) => {
+clusterTest('a write that reaches the log twice takes effect once', {}, async (it) => {
   const [follower] = (await it.followers()) as [SimServer]
   const leader = await it.leader()
   const { world } = it.simulation.process('writer')

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict'
 import { connectClient } from '../../../client/index.ts'
 import type { SimServer } from '../../../lab/index.ts'
-import { type Story, story } from '../scenario.testkit.ts'
+import { type ClusterTest, clusterTest } from '../scenario.testkit.ts'
 
-async function urlsOf({ simulation }: Story, { name }: SimServer, asked: SimServer): Promise<readonly string[]> {
+async function urlsOf({ simulation }: ClusterTest, { name }: SimServer, asked: SimServer): Promise<readonly string[]> {
   const client = connectClient(simulation.process('operator').world, { endpoints: [asked.address] })
   await client.get('anything')
   const { members } = await client.memberList()
@@ -12,7 +12,7 @@ async function urlsOf({ simulation }: Story, { name }: SimServer, asked: SimServ
   return members.find((member) => member.name === name)?.peerUrls ?? []
 }
 
-story('a server that restarts before publishing its new address publishes it later', {}, async (it) => {
+clusterTest('a server that restarts before publishing its new address publishes it later', {}, async (it) => {
   await it.leader()
   const [moving, ...others] = it.cluster.servers as [SimServer, SimServer, SimServer]
   for (const server of it.cluster.servers) server.crash()
@@ -42,7 +42,7 @@ story('a server that restarts before publishing its new address publishes it lat
   assert.ok((await urlsOf(it, moving, others[0])).includes(chosen))
 })
 
-story('a server that moves away and back is listed at its current address', {}, async (it) => {
+clusterTest('a server that moves away and back is listed at its current address', {}, async (it) => {
   await it.leader()
   const [moving] = it.cluster.servers as [SimServer]
   const first = moving.address

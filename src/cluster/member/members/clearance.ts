@@ -5,17 +5,17 @@
 import type { MemberId, Result } from '../../../platform/base/index.ts'
 import { err, failure, ok } from '../../../platform/base/index.ts'
 import type { Replica } from '../../../replication/replica/index.ts'
-import { isRemovalRefused } from '../../../replication/replica/index.ts'
-import { encodeSpaceChange, FILES_SPACE } from '../../../protocol/wire/index.ts'
+import { isRemovalRejected } from '../../../replication/replica/index.ts'
+import { encodeSpaceChange, OBJECT_METADATA_SPACE } from '../../../protocol/wire/index.ts'
 import type { MemberState } from '../member.ts'
 
 /** Catalogue polling interval during a drain. */
-const LOOK_MS = 50
+const POLL_MS = 50
 /** Maximum number of spaces named in the error. */
 const MAX_NAMES = 5
 
 /** `undo` cancels the drain. Call it if the member is not removed after all. */
-export type Cleared = { readonly undo: () => void }
+export type Drained = { readonly undo: () => void }
 
 const ifLost = (name: string, id: MemberId): string =>
   `${name} does not answer, and may have writes that no other server has. If its disk is gone: skein member remove ${id.toString(16)} --disk-lost`
@@ -24,12 +24,12 @@ const ifLost = (name: string, id: MemberId): string =>
  * Drains the member and calls back once it has no replicas. After a timeout the drain continues, and a retry waits for
  * it. Errors: config-change-refused (names the spaces), and those of any write.
  */
-export function clearOfCopies(
+export function drainMember(
   { world, settings, directory, links, self, listener }: MemberState,
   home: Replica,
   id: MemberId,
   deadlineMs: number,
-  done: (result: Result<Cleared>) => void,
+  done: (result: Result<Drained>) => void,
 ): void {
   const untilMs = Math.min(deadlineMs, world.clock.monotonicMs() + settings.requestTimeoutMs)
   const spacesThere = (): readonly string[] => {
@@ -37,7 +37,9 @@ export function clearOfCopies(
       .spaces()
       .flatMap(({ name, copies }) => (copies.some(({ server }) => server === id) ? [name] : []))
     // Blobs are spread over more servers than the object metadata space.
-    return names.includes(FILES_SPACE) || !listener().mayHaveFiles(id) ? names : [...names, FILES_SPACE]
+    return names.includes(OBJECT_METADATA_SPACE) || !listener().mayHaveFiles(id)
+      ? names
+      : [...names, OBJECT_METADATA_SPACE]
   }
   /** An unreachable server may hold unreplicated writes of an available space. */
   const isWaitedFor = (): boolean =>
@@ -52,7 +54,7 @@ export function clearOfCopies(
     const names = spacesThere()
     if (names.length === 0) return done(ok({ undo }))
     // Give up early enough for the error to reach the client before its deadline.
-    if (world.clock.monotonicMs() + 2 * LOOK_MS < untilMs) return void world.clock.setTimer(LOOK_MS, () => wait(undo))
+    if (world.clock.monotonicMs() + 2 * POLL_MS < untilMs) return void world.clock.setTimer(POLL_MS, () => wait(undo))
     const member = directory.nameOf(id)
     const more = names.length > MAX_NAMES ? ` and ${names.length - MAX_NAMES} more` : ''
     const which = `${names.slice(0, MAX_NAMES).join(', ')}${more}`
@@ -67,7 +69,7 @@ export function clearOfCopies(
     const { config, membership } = home.status()
     const isActive = (member: MemberId): boolean => member === self || links.isUp(member, 'control')
     // Skip the drain: the leader will reject the removal.
-    if (isRemovalRefused(id, membership.members, { config, isActive })) return done(ok({ undo: () => undefined }))
+    if (isRemovalRejected(id, membership.members, { config, isActive })) return done(ok({ undo: () => undefined }))
     if (home.drained().has(id)) return wait(() => undefined)
     // Drain even a member without replicas, so that a concurrently created space places none there.
     return drain(true, (drained) => (drained.ok ? wait(() => drain(false, () => undefined)) : done(drained)))

@@ -6,14 +6,14 @@ import type { MemberId } from '../../../platform/base/index.ts'
 import { LEVELS } from '../../../platform/base/index.ts'
 import type { Clocks, Replica } from '../../../replication/replica/index.ts'
 import { medianOf } from '../../../replication/replica/index.ts'
-import type { EndStep, Tasks } from '../../../platform/tasks/index.ts'
+import type { StepDone, Tasks } from '../../../platform/tasks/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import type { Levels } from './levels.ts'
 import type { ServerTransport } from '../groups/transport.ts'
 
-const TELL_EVERY_MS = 10_000
+const SEND_EVERY_MS = 10_000
 /** Polls for the feature level at which members start exchanging clocks. */
-const LOOK_EVERY_MS = 1_000
+const POLL_MS = 1_000
 
 export interface MemberClocks {
   /**
@@ -51,21 +51,21 @@ export function createMemberClocks({
   const { clock } = world
   /** Each member's wall clock minus the local monotonic clock. */
   const ahead = new Map<MemberId, number>()
-  let toldMs = Number.NEGATIVE_INFINITY
+  let sentMs = Number.NEGATIVE_INFINITY
 
   const isAllowed = (): boolean => levels.current >= LEVELS.commands
-  const tell = (to: readonly MemberId[]): void => {
+  const sendClock = (to: readonly MemberId[]): void => {
     const frame = { type: 'clock', wallMs: Math.max(0, Math.floor(clock.wallMs())) } as const
     for (const peer of to) transport.send(peer, frame)
   }
-  const step = (ended: EndStep): void => {
-    if (isAllowed() && clock.monotonicMs() - toldMs >= TELL_EVERY_MS) {
-      toldMs = clock.monotonicMs()
-      tell(peers())
+  const step = (ended: StepDone): void => {
+    if (isAllowed() && clock.monotonicMs() - sentMs >= SEND_EVERY_MS) {
+      sentMs = clock.monotonicMs()
+      sendClock(peers())
     }
     ended()
   }
-  tasks.begin({ name: 'tell-clocks', everyMs: LOOK_EVERY_MS, step })
+  tasks.begin({ name: 'tell-clocks', everyMs: POLL_MS, step })
 
   const look = (): Clocks => {
     const nowMs = clock.monotonicMs()
@@ -86,7 +86,7 @@ export function createMemberClocks({
     look,
     heard: (from, wallMs) => void ahead.set(from, wallMs - clock.monotonicMs()),
     onUp(peer) {
-      if (isAllowed()) tell([peer])
+      if (isAllowed()) sendClock([peer])
     },
   }
 }

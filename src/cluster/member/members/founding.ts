@@ -2,13 +2,13 @@
  * Raises a new cluster to the newest feature level. An upgraded cluster instead waits for the operator, because raising
  * the level rules out a downgrade.
  */
-import { NEWEST_FUNCTION } from '../../../platform/base/index.ts'
-import type { EndStep } from '../../../platform/tasks/index.ts'
+import { NEWEST_FEATURE } from '../../../platform/base/index.ts'
+import type { StepDone } from '../../../platform/tasks/index.ts'
 import { UNTIL_WOKEN } from '../../../platform/tasks/index.ts'
 import { HOME_GROUP } from '../groups/home-group.ts'
 import type { MemberState } from '../member.ts'
 
-const AGAIN_MS = 1_000
+const RETRY_MS = 1_000
 
 /** Whether the cluster has no writes and this is the first incarnation of a bootstrap member. */
 export function isNewCluster({ options, identity, groups }: MemberState): boolean {
@@ -18,19 +18,19 @@ export function isNewCluster({ options, identity, groups }: MemberState): boolea
 }
 
 /** Call on becoming leader. Waits for unstarted members, and keeps the level if one runs an older version. */
-export function found(member: MemberState): void {
+export function raiseInitialLevel(member: MemberState): void {
   const { world, levels, settings, groups, tasks } = member
   const home = groups.get(HOME_GROUP)
   if (home === undefined || !isNewCluster(member)) return
-  const step = (ended: EndStep): void => {
-    if (home.status().role !== 'leader' || levels.isAnyOlder(NEWEST_FUNCTION)) return raising.end()
+  const step = (ended: StepDone): void => {
+    if (home.status().role !== 'leader' || levels.isAnyOlder(NEWEST_FEATURE)) return raising.end()
     const untilMs = world.clock.monotonicMs() + settings.requestTimeoutMs
-    return levels.need(NEWEST_FUNCTION, untilMs, (result) => {
+    return levels.need(NEWEST_FEATURE, untilMs, (result) => {
       ended(result)
       if (result.ok) raising.end()
     })
   }
-  const pauses = { firstMs: AGAIN_MS, longestMs: AGAIN_MS }
-  const raising = tasks.begin({ name: 'raise-level', everyMs: UNTIL_WOKEN, pauses, step })
+  const pauses = { firstMs: RETRY_MS, longestMs: RETRY_MS }
+  const raising = tasks.begin({ name: 'raise-level', everyMs: UNTIL_WOKEN, backoff: pauses, step })
   world.endOfTurn(raising.wake)
 }

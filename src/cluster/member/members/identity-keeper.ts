@@ -6,13 +6,13 @@ import { saveIdentity } from './identity.ts'
 import type { Saver } from '../storage/saver.ts'
 import { createSaver } from '../storage/saver.ts'
 
-export interface IdentityKeeper extends Pick<Saver, 'whenIdle'> {
+export interface IdentityStore extends Pick<Saver, 'whenIdle'> {
   readonly current: Identity
   /** Updates fields of the identity. `done` gets the result of persisting them. */
   change(part: Partial<Identity>, done: (saved: Result<void>) => void): void
 }
 
-export function createIdentityKeeper(world: World, directory: string, first: Identity): IdentityKeeper {
+export function createIdentityStore(world: World, directory: string, first: Identity): IdentityStore {
   let current = first
   const saver = createSaver((done) =>
     saveIdentity(world, directory, current, (saved) => {

@@ -1,18 +1,18 @@
 /** Server identity: persistence, mismatched directories, and lost disks. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { KNOWN_LEVEL, type Result, text, utf8 } from '../../../platform/base/index.ts'
+import { MAX_SUPPORTED_LEVEL, type Result, text, utf8 } from '../../../platform/base/index.ts'
 import { createSimulation, type SimServer } from '../../../lab/index.ts'
 import type { World } from '../../../platform/world/index.ts'
-import type { Beginning, Identity, Wanted } from './identity.ts'
+import type { BootstrapInfo, Identity, ExpectedIdentity } from './identity.ts'
 import { clusterIdOf, memberIdOf, openIdentity, saveIdentity } from './identity.ts'
 import { openServer } from '../../spaces/index.ts'
-import { type Story, story } from '../scenario.testkit.ts'
+import { type ClusterTest, clusterTest } from '../scenario.testkit.ts'
 
 const MEMBERS = [{ name: 'S1', address: 'S1:2379' }]
 const CLUSTER = clusterIdOf('', MEMBERS)
-const EXPECTED: Wanted = { name: 'S1', address: 'S1:2379', token: '' }
-const BEGINNING: Beginning = {
+const EXPECTED: ExpectedIdentity = { name: 'S1', address: 'S1:2379', token: '' }
+const BEGINNING: BootstrapInfo = {
   cluster: CLUSTER,
   member: memberIdOf(CLUSTER, 'S1'),
   token: '',
@@ -22,7 +22,7 @@ const BEGINNING: Beginning = {
 
 function rig(): {
   readonly world: World
-  readonly open: (wanted?: Wanted) => Result<Identity>
+  readonly open: (wanted?: ExpectedIdentity) => Result<Identity>
   readonly read: () => string
   readonly write: (content: string) => void
   readonly save: (identity: Identity) => void
@@ -86,12 +86,12 @@ test('pre-feature-level versions reject the directory only once the level is rai
   const first = open()
   assert.ok(first.ok)
   assert.match(read(), /"format": 2/)
-  save({ ...first.value, level: KNOWN_LEVEL })
+  save({ ...first.value, level: MAX_SUPPORTED_LEVEL })
   const second = open()
   assert.ok(second.ok)
   assert.match(read(), /"format": 3/)
-  assert.equal(second.value.level, KNOWN_LEVEL)
-  save({ ...first.value, level: KNOWN_LEVEL + 1 })
+  assert.equal(second.value.level, MAX_SUPPORTED_LEVEL)
+  save({ ...first.value, level: MAX_SUPPORTED_LEVEL + 1 })
   assert.equal(codeOf(open()), 'data-newer')
 })
 
@@ -182,14 +182,14 @@ test('a data directory serves one server at a time', () => {
   assert.deepEqual(results, ['ok', 'data-in-use', 'ok'])
 })
 
-async function wipe(it: Story, server: SimServer, directory = 'data'): Promise<void> {
+async function wipe(it: ClusterTest, server: SimServer, directory = 'data'): Promise<void> {
   server.crash({ silent: false })
   server.process.disk.lose(directory)
   await it.simulation.sleep(50)
   server.start()
 }
 
-story(
+clusterTest(
   'a server with a wiped disk is rejected, does not vote, and gets recovery advice',
   { problems: /wrong-instance|raft promises: .* starts with/ },
   async (it) => {
@@ -223,7 +223,7 @@ story(
   },
 )
 
-story(
+clusterTest(
   'a server whose WAL is missing fails to start and says why',
   { problems: /does not start: log-damaged/ },
   async (it) => {
@@ -239,7 +239,7 @@ story(
   },
 )
 
-story('a server whose storage engine is missing recovers from a complete WAL', {}, async (it) => {
+clusterTest('a server whose storage engine is missing recovers from a complete WAL', {}, async (it) => {
   const leader = await it.leader()
   const [one] = (await it.followers()) as [SimServer]
   await it.fill(leader, 30)
@@ -248,7 +248,7 @@ story('a server whose storage engine is missing recovers from a complete WAL', {
   await it.until('it caught up', () => one.running?.status().revision === leader.running?.status().revision)
 })
 
-story(
+clusterTest(
   'a server whose storage engine is missing fails to start if the WAL is compacted',
   { problems: /does not start: engine-damaged/ },
   async (it) => {

@@ -10,8 +10,8 @@ import {
   err,
   failure,
   fromHex,
-  KNOWN_LEVEL,
-  levelNewer,
+  MAX_SUPPORTED_LEVEL,
+  unsupportedLevel,
   memberId,
   ok,
   text,
@@ -25,19 +25,19 @@ import { sha256 } from '@noble/hashes/sha2.js'
 export type BootstrapMember = { readonly name: string; readonly address: Address }
 
 /** A member as known at this server's first start. */
-export type FirstMember = { readonly id: MemberId; readonly name: string; readonly address: Address }
+export type InitialMember = { readonly id: MemberId; readonly name: string; readonly address: Address }
 
 /** The bootstrap information for a server with an empty data directory. */
-export type Beginning = {
+export type BootstrapInfo = {
   readonly cluster: ClusterId
   readonly member: MemberId
   /** The cluster token if this server bootstrapped the cluster, undefined if it joined. */
   readonly token: string | undefined
   readonly joined: boolean
-  readonly members: readonly FirstMember[]
+  readonly members: readonly InitialMember[]
 }
 
-export type Identity = Omit<Beginning, 'members'> & {
+export type Identity = Omit<BootstrapInfo, 'members'> & {
   readonly name: string
   /** 16 random bytes. */
   readonly instance: Uint8Array
@@ -57,14 +57,14 @@ export type Identity = Omit<Beginning, 'members'> & {
    * directory, as they cannot read its WAL.
    */
   readonly level: number
-  readonly bootstrap: readonly FirstMember[]
+  readonly bootstrap: readonly InitialMember[]
   /** Peers' instance ids. Each is durable before that peer's first message is answered. */
   readonly peers: ReadonlyMap<MemberId, Uint8Array>
   /** The feature level that each peer reported when it last connected. */
   readonly peerLevels: ReadonlyMap<MemberId, number>
 }
 
-export type Wanted = { readonly name: string; readonly address: Address; readonly token: string | undefined }
+export type ExpectedIdentity = { readonly name: string; readonly address: Address; readonly token: string | undefined }
 
 const FILE = 'identity.json'
 /** The identity file's content until a restore completes. */
@@ -91,7 +91,7 @@ export function memberIdOf(cluster: ClusterId, name: string): MemberId {
 }
 
 /** The cluster id in a space's response headers. It differs for each generation of the space. */
-export function lifeIdOf(cluster: ClusterId, space: GroupId): ClusterId {
+export function generationIdOf(cluster: ClusterId, space: GroupId): ClusterId {
   return clusterId(idOf(['skein space', cluster.toString(16), `${space}`]))
 }
 
@@ -116,8 +116,8 @@ export function readIdentity(
 export function openIdentity(
   world: World,
   directory: string,
-  wanted: Wanted,
-  begin: (done: (result: Result<Beginning>) => void) => void,
+  wanted: ExpectedIdentity,
+  begin: (done: (result: Result<BootstrapInfo>) => void) => void,
   done: (result: Result<Identity>) => void,
 ): void {
   const save = (identity: Identity): void =>
@@ -145,7 +145,11 @@ export function openIdentity(
   })
 }
 
-function refusalOf(found: Identity, wanted: Wanted, directory: string): ReturnType<typeof failure> | undefined {
+function refusalOf(
+  found: Identity,
+  wanted: ExpectedIdentity,
+  directory: string,
+): ReturnType<typeof failure> | undefined {
   const of = `of cluster ${found.cluster.toString(16)}`
   if (found.name !== wanted.name)
     return failure('data-mismatch', `${directory} holds server ${found.name} ${of}, but this is to be ${wanted.name}`)
@@ -173,12 +177,12 @@ export function lostDiskFailure(identity: Identity, directory: string): ReturnTy
     ...failure('wrong-instance', `${why}, and what it has begun anew in ${directory} is another one; it stops`, {
       member,
     }),
-    hint: `Start it on its old directory where that still exists. Else ${giveItsPlace(name, address)}`,
+    hint: `Start it on its old directory where that still exists. Else ${replaceMemberHint(name, address)}`,
   }
 }
 
 /** The hint for replacing a member that has lost its disk. */
-export function giveItsPlace(name: string, address: Address): string {
+export function replaceMemberHint(name: string, address: Address): string {
   return `give its place to a new one: skein member replace ${name} NEW ${address} --endpoints ANOTHER-SERVER, then start NEW on an empty directory as that command says.`
 }
 
@@ -269,7 +273,7 @@ function parse(world: World, bytes: Uint8Array, path: string): Result<Identity> 
     return err(damaged(path, 'address or token is no text'))
   if (typeof level !== 'number' || !Number.isSafeInteger(level) || level < 0)
     return err(damaged(path, 'level is no number'))
-  if (level > KNOWN_LEVEL) return err(levelNewer(level, path))
+  if (level > MAX_SUPPORTED_LEVEL) return err(unsupportedLevel(level, path))
   if (bootstrap === undefined) return err(damaged(path, 'bootstrap is no list of members'))
   if (typeof peers !== 'object' || peers === null) return err(damaged(path, 'peers is no object'))
   const known = parsePeers(peers, fields.get('peerLevels') ?? {}, path)
@@ -316,9 +320,9 @@ function parsePeers(peers: object, levels: unknown, path: string): Result<Pick<I
   return ok({ peers: known, peerLevels })
 }
 
-function parseBootstrap(value: unknown): readonly FirstMember[] | undefined {
+function parseBootstrap(value: unknown): readonly InitialMember[] | undefined {
   if (!Array.isArray(value)) return undefined
-  const members: FirstMember[] = []
+  const members: InitialMember[] = []
   for (const one of value as unknown[]) {
     const { id, name, address } = Object(one) as Partial<Record<string, unknown>>
     const parsed = parseId(id)

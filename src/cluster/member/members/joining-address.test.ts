@@ -4,19 +4,19 @@ import { codeOf } from '../../../platform/base/refusals.testkit.ts'
 import type { Client } from '../../../client/index.ts'
 import { connectClient } from '../../../client/index.ts'
 import type { SimServer } from '../../../lab/index.ts'
-import { type Story, story } from '../scenario.testkit.ts'
+import { type ClusterTest, clusterTest } from '../scenario.testkit.ts'
 
 const WRONG = 'http://typo:2379'
 const RIGHT = 'http://S4:2379'
 
-const operator = ({ simulation, cluster }: Story): Client =>
+const operator = ({ simulation, cluster }: ClusterTest): Client =>
   connectClient(simulation.process('operator').world, { endpoints: cluster.endpoints })
 
-const isVoter = ({ cluster }: Story, id: bigint): boolean =>
+const isVoter = ({ cluster }: ClusterTest, id: bigint): boolean =>
   Array.from(cluster.configs()).some(({ voters }) => voters.some((voter) => voter === id))
 
 /** Returns the id of the new member, which differs from before only by its address. */
-async function addAndCorrect(it: Story, client: Client, replaces?: bigint): Promise<bigint> {
+async function addAndCorrect(it: ClusterTest, client: Client, replaces?: bigint): Promise<bigint> {
   const request = { peerUrls: [WRONG], isLearner: false, ...(replaces !== undefined && { replaces }) }
   const { member } = await client.memberAdd(request)
   assert.ok(member?.joining)
@@ -32,14 +32,14 @@ async function addAndCorrect(it: Story, client: Client, replaces?: bigint): Prom
   return id
 }
 
-async function startAndVote(it: Story, id: bigint): Promise<void> {
+async function startAndVote(it: ClusterTest, id: bigint): Promise<void> {
   const server = it.cluster.join('S4')
   await it.until('it votes', () => isVoter(it, id) && server.running?.status().isLearner === false)
   assert.equal(server.running?.memberId, id)
   assert.equal(await it.put(server, 'key', 'through the new server'), 'ok')
 }
 
-story('a joining server whose address is corrected is promoted once it has caught up', {}, async (it) => {
+clusterTest('a joining server whose address is corrected is promoted once it has caught up', {}, async (it) => {
   await it.leader()
   const client = operator(it)
   const id = await addAndCorrect(it, client)
@@ -49,30 +49,34 @@ story('a joining server whose address is corrected is promoted once it has caugh
   client.close()
 })
 
-story('a successor whose address is corrected still replaces its predecessor, also after restarts', {}, async (it) => {
-  await it.leader()
-  await it.simulation.sleep(1_000)
-  const [first, second, dead] = it.cluster.servers as [SimServer, SimServer, SimServer]
-  const replaced = dead.running?.memberId ?? assert.fail('it runs')
-  dead.member?.retire()
-  it.lose(dead)
-  await it.leader()
-  const client = operator(it)
-  const id = await addAndCorrect(it, client, replaced)
-  // After a checkpoint the correction is read from the engine, and not applied again from the log.
-  await it.simulation.sleep(1_000)
-  for (const server of [first, second]) {
-    server.crash()
-    server.start()
-  }
-  await it.leader()
-  await startAndVote(it, id)
-  await it.simulation.sleep(3_000)
-  assert.deepEqual((await client.memberList()).members.map(({ name }) => name).toSorted(), ['S1', 'S2', 'S4'])
-  client.close()
-})
+clusterTest(
+  'a successor whose address is corrected still replaces its predecessor, also after restarts',
+  {},
+  async (it) => {
+    await it.leader()
+    await it.simulation.sleep(1_000)
+    const [first, second, dead] = it.cluster.servers as [SimServer, SimServer, SimServer]
+    const replaced = dead.running?.memberId ?? assert.fail('it runs')
+    dead.member?.retire()
+    it.lose(dead)
+    await it.leader()
+    const client = operator(it)
+    const id = await addAndCorrect(it, client, replaced)
+    // After a checkpoint the correction is read from the engine, and not applied again from the log.
+    await it.simulation.sleep(1_000)
+    for (const server of [first, second]) {
+      server.crash()
+      server.start()
+    }
+    await it.leader()
+    await startAndVote(it, id)
+    await it.simulation.sleep(3_000)
+    assert.deepEqual((await client.memberList()).members.map(({ name }) => name).toSorted(), ['S1', 'S2', 'S4'])
+    client.close()
+  },
+)
 
-story('a learner whose address is corrected keeps its name and stays a learner', {}, async (it) => {
+clusterTest('a learner whose address is corrected keeps its name and stays a learner', {}, async (it) => {
   const leader = await it.leader()
   const client = operator(it)
   const { member } = await client.memberAdd({ peerUrls: [RIGHT], isLearner: true })

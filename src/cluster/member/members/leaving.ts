@@ -3,7 +3,7 @@ import { lostDiskFailure, removedFailure } from './identity.ts'
 import type { MemberState } from '../member.ts'
 
 /** Retry interval for persisting the removal on a full disk. The server keeps running until it succeeds. */
-const SAVE_AGAIN_MS = 1_000
+const SAVE_RETRY_MS = 1_000
 
 /** Permanently stops a server that was removed, or that lost its disk and bootstrapped again. */
 export function leave(member: MemberState, why: 'removed' | 'lostDisk'): void {
@@ -16,7 +16,7 @@ export function leave(member: MemberState, why: 'removed' | 'lostDisk'): void {
     if (member.isClosed) return
     identity.change({ [why]: true }, (saved) => {
       // Unless the removal is persisted, members removed together could elect their own leader after a restart.
-      if (!saved.ok && saved.error.code === 'disk-full') world.clock.setTimer(SAVE_AGAIN_MS, save)
+      if (!saved.ok && saved.error.code === 'disk-full') world.clock.setTimer(SAVE_RETRY_MS, save)
       else member.onEvent({ type: 'removed', reason })
     })
   }

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { concatBytes, EMPTY, memberId, protocolOf, type Result, VERSION } from '../../../platform/base/index.ts'
-import { connectClient, createServerConnection, type Ended } from '../../../client/index.ts'
+import { connectClient, createServerConnection, type CallResult } from '../../../client/index.ts'
 import { startServer } from '../../../server/index.ts'
 import { drawsOf, type SimServer } from '../../../lab/index.ts'
 import { type CreateLinks, createLinks } from '../../../replication/transport/index.ts'
@@ -12,7 +12,7 @@ import { decodePeerFrame } from '../../../protocol/wire/index.ts'
 import { restoreServer, type RunningServer, type ServerOptions } from '../index.ts'
 import type { Identity } from './identity.ts'
 import { createLevels } from './levels.ts'
-import { type Story, story as anyStory } from '../scenario.testkit.ts'
+import { type ClusterTest, clusterTest as anyStory } from '../scenario.testkit.ts'
 
 /** New clusters start at the newest feature level, so these start as if upgraded. */
 const story: typeof anyStory = (name, options, tell) =>
@@ -25,14 +25,14 @@ const olderLinks: CreateLinks = (world, options, handlers) => {
 }
 
 /** Restarts the server as an older version. The returned function upgrades it at its next start. */
-async function downgrade(it: Story, server: SimServer): Promise<() => void> {
+async function downgrade(it: ClusterTest, server: SimServer): Promise<() => void> {
   const upgrade = server.configure?.(() => ({ createLinks: olderLinks }))
   assert.ok(upgrade !== undefined)
   await restart(it, server)
   return upgrade
 }
 
-async function restart(it: Story, server: SimServer): Promise<void> {
+async function restart(it: ClusterTest, server: SimServer): Promise<void> {
   await it.leader()
   server.stop()
   await it.until(`${server.name} has stopped`, () => !server.up)
@@ -41,14 +41,14 @@ async function restart(it: Story, server: SimServer): Promise<void> {
 }
 
 /** Returns 'ok' or the error message. */
-async function need(it: Story, server: SimServer): Promise<string> {
+async function need(it: ClusterTest, server: SimServer): Promise<string> {
   let answer: Result<void> | undefined
   server.running?.need('spaces', Number.POSITIVE_INFINITY, (result) => (answer = result))
   await it.until('the need is answered', () => answer !== undefined)
   return answer?.ok === false ? `${answer.error.code}: ${answer.error.message}` : 'ok'
 }
 
-const levels = (it: Story): readonly (number | undefined)[] =>
+const levels = (it: ClusterTest): readonly (number | undefined)[] =>
   it.cluster.servers.map((server) => server.running?.status().level)
 
 story('a feature is rejected until the last server is upgraded, whichever server leads or is asked', {}, async (it) => {
@@ -76,13 +76,13 @@ story('a feature is rejected until the last server is upgraded, whichever server
 })
 
 /** The result of `etcdctl downgrade validate`: the cluster version, or the error. */
-async function backTo(it: Story, server: SimServer, version: string, action = 0): Promise<string> {
+async function backTo(it: ClusterTest, server: SimServer, version: string, action = 0): Promise<string> {
   const { world } = it.simulation.process('operator')
   const connection = createServerConnection(world, server.address, undefined, 1_000)
   const asked = { path: '/etcdserverpb.Maintenance/Downgrade', metadata: () => new Map<string, string>() }
   const deadlineMs = world.clock.monotonicMs() + 5_000
   const message = encodeDowngradeRequest({ action, version })
-  const ended = await new Promise<Ended>((done) => connection.call({ ...asked, message, deadlineMs }, done))
+  const ended = await new Promise<CallResult>((done) => connection.call({ ...asked, message, deadlineMs }, done))
   connection.close()
   const answer = decodeDowngradeResponse(ended.message ?? EMPTY)
   return ended.status.code === 0 && answer.ok ? answer.value.version : ended.status.message

@@ -2,21 +2,21 @@
  * Cluster feature levels: which features a mixed-version cluster may use. platform/base/levels.ts lists them; ARCHITECTURE.md,
  * "How do members of different versions work together?", explains the rule.
  */
-import type { Failure, GroupId, LeveledFunction, MemberId, Result } from '../../../platform/base/index.ts'
+import type { Failure, GroupId, GatedFeature, MemberId, Result } from '../../../platform/base/index.ts'
 import {
   describeLevel,
   err,
   failure,
-  KNOWN_LEVEL,
+  MAX_SUPPORTED_LEVEL,
   levelOf,
   LEVELS,
   needsUpgrade,
   ok,
   protocolOf,
-  versionKnowing,
+  versionAtLevel,
 } from '../../../platform/base/index.ts'
 import type { Links, LinksOptions } from '../../../replication/transport/index.ts'
-import type { IdentityKeeper } from './identity-keeper.ts'
+import type { IdentityStore } from './identity-keeper.ts'
 import type { GroupLevels, Membership, Replica } from '../../../replication/replica/index.ts'
 import { encodeMemberChange } from '../../../protocol/wire/index.ts'
 
@@ -29,11 +29,11 @@ export interface Levels {
    * Enables a feature permanently, raising the cluster feature level (a write) if needed. Use the feature only after
    * `done` succeeds. Errors: `unimplemented`, naming the servers to upgrade, and those of any write.
    */
-  readonly need: (name: LeveledFunction, deadlineMs: number, done: (result: Result<void>) => void) => void
+  readonly need: (name: GatedFeature, deadlineMs: number, done: (result: Result<void>) => void) => void
   /** The `unimplemented` error for a feature above the cluster's level, with the remedy. */
-  lacking(name: LeveledFunction): Failure
+  lacking(name: GatedFeature): Failure
   /** Whether any member has reported a level too low for this feature. */
-  isAnyOlder(name: LeveledFunction): boolean
+  isAnyOlder(name: GatedFeature): boolean
   /** Records a peer's handshake protocol, which implies its feature level. */
   heard(member: MemberId, protocol: number): void
   heardVersion(member: MemberId, version: string): void
@@ -45,7 +45,7 @@ export interface Levels {
 export type LevelsContext = {
   readonly self: MemberId
   readonly links: Pick<Links, 'requireProtocol'>
-  readonly identity: Pick<IdentityKeeper, 'current' | 'change'>
+  readonly identity: Pick<IdentityStore, 'current' | 'change'>
   readonly home: () => Replica | undefined
   readonly requestTimeoutMs: number
   readonly nowMs: () => number
@@ -56,7 +56,7 @@ export type LevelsContext = {
  * persisted cluster level.
  */
 export function protocols(level: number): Pick<LinksOptions, 'lowestProtocol' | 'highestProtocol'> {
-  return { lowestProtocol: protocolOf(level), highestProtocol: protocolOf(KNOWN_LEVEL) }
+  return { lowestProtocol: protocolOf(level), highestProtocol: protocolOf(MAX_SUPPORTED_LEVEL) }
 }
 
 export function createLevels({ self, links, identity, home, requestTimeoutMs, nowMs }: LevelsContext): Levels {
@@ -82,7 +82,7 @@ export function createLevels({ self, links, identity, home, requestTimeoutMs, no
    * A peer's last reported level, also from before a restart, so that a member that is down does not block every
    * feature.
    */
-  const lastSaid = (member: MemberId): number | undefined =>
+  const lastReportedLevel = (member: MemberId): number | undefined =>
     heard.get(member) ?? identity.current.peerLevels.get(member)
 
   const current = (): number => home()?.status().membership.level ?? identity.current.level
@@ -93,7 +93,7 @@ export function createLevels({ self, links, identity, home, requestTimeoutMs, no
     },
     get common() {
       const others = (home()?.status().membership.members ?? []).filter(({ id }) => id !== self)
-      return Math.max(current(), Math.min(KNOWN_LEVEL, ...others.map(({ id }) => heard.get(id) ?? 0)))
+      return Math.max(current(), Math.min(MAX_SUPPORTED_LEVEL, ...others.map(({ id }) => heard.get(id) ?? 0)))
     },
     need(name, deadlineMs, done) {
       const level = LEVELS[name]
@@ -144,11 +144,11 @@ export function createLevels({ self, links, identity, home, requestTimeoutMs, no
     },
     heardVersion: (member, version) => void versions.set(member, version),
     versionOf(member) {
-      const level = lastSaid(member)
-      return versions.get(member) ?? (level === undefined ? undefined : versionKnowing(level))
+      const level = lastReportedLevel(member)
+      return versions.get(member) ?? (level === undefined ? undefined : versionAtLevel(level))
     },
     ofGroup: (group) => ({
-      of: lastSaid,
+      of: lastReportedLevel,
       hasSaid: (member) => heard.has(member),
       inForce(level) {
         inForce.set(group, level)

@@ -6,9 +6,9 @@ import { encodeMemberListResponse } from '../../../protocol/etcd/index.ts'
 import type { MemberChange } from '../../../protocol/wire/index.ts'
 import { encodeMemberChange } from '../../../protocol/wire/index.ts'
 import type { World } from '../../../platform/world/index.ts'
-import { clearOfCopies } from './clearance.ts'
+import { drainMember } from './clearance.ts'
 import type { MemberState } from '../member.ts'
-import type { MemberAsk, Requests } from '../requests.ts'
+import type { MemberChangeRequest, Requests } from '../requests.ts'
 import { createSessionCheck } from '../requests/session-check.ts'
 import type { ServedSpace } from '../space-copy.ts'
 
@@ -50,7 +50,7 @@ export function createMemberRequests(
       }
       if (ask.type !== 'remove') return change(done)
       const wasMember = home.status().membership.members.some(({ id }) => id === ask.id)
-      return clearOfCopies(member, home, ask.id, deadlineMs, (cleared) => {
+      return drainMember(member, home, ask.id, deadlineMs, (cleared) => {
         if (!cleared.ok) return done(cleared)
         return change((result) => {
           // A replaced member removes itself, possibly concurrently: treat that as success.
@@ -89,7 +89,7 @@ export function createMemberRequests(
 }
 
 /** Builds the membership change for a request. A new member gets a random id. */
-function changeOf(world: World, ask: MemberAsk): MemberChange {
+function changeOf(world: World, ask: MemberChangeRequest): MemberChange {
   if (ask.type !== 'add') return ask
   const random = world.random.bytes(8)
   const drawn = new DataView(random.buffer, random.byteOffset).getBigUint64(0)

@@ -6,25 +6,25 @@ import { connectClient } from '../../../client/index.ts'
 import type { SimServer } from '../../../lab/index.ts'
 import type { Member } from '../../../protocol/etcd/index.ts'
 import { codeOf } from '../../../platform/base/refusals.testkit.ts'
-import { type Story, story } from '../scenario.testkit.ts'
+import { type ClusterTest, clusterTest } from '../scenario.testkit.ts'
 
-function operator(it: Story): Client {
+function operator(it: ClusterTest): Client {
   const endpoints = it.cluster.servers.filter((server) => !server.removed).map(({ address }) => address)
   return connectClient(it.simulation.process('operator').world, { endpoints, timeoutMs: 10_000 })
 }
 
-async function members(it: Story, server?: SimServer): Promise<readonly Member[]> {
+async function members(it: ClusterTest, server?: SimServer): Promise<readonly Member[]> {
   const client = server === undefined ? operator(it) : clientOf(it, server)
   const { members } = await client.memberList()
   client.close()
   return members
 }
 
-function clientOf(it: Story, server: SimServer): Client {
+function clientOf(it: ClusterTest, server: SimServer): Client {
   return connectClient(it.simulation.process('operator').world, { endpoints: [server.address], timeoutMs: 10_000 })
 }
 
-async function idOf(it: Story, name: string): Promise<bigint> {
+async function idOf(it: ClusterTest, name: string): Promise<bigint> {
   const found = (await members(it)).find((member) => member.name === name)
   assert.ok(found !== undefined, `no member ${name}`)
   return found.id
@@ -33,7 +33,7 @@ async function idOf(it: Story, name: string): Promise<bigint> {
 const votes = (server: SimServer): boolean => server.running?.status().isLearner === false
 const url = (name: string): string => `http://${name}:2379`
 
-story('a server joins, catches up and is needed for quorum after a dead one is removed', {}, async (it) => {
+clusterTest('a server joins, catches up and is needed for quorum after a dead one is removed', {}, async (it) => {
   const leader = await it.leader()
   await it.fill(leader, 300)
   const fourth = it.cluster.join('S4')
@@ -56,7 +56,7 @@ story('a server joins, catches up and is needed for quorum after a dead one is r
   await it.until('it hears that it was removed', () => dead.removed)
 })
 
-story('one server grows to three and five, and shrinks to three again', { servers: 1 }, async (it) => {
+clusterTest('one server grows to three and five, and shrinks to three again', { servers: 1 }, async (it) => {
   const [first] = it.cluster.servers as [SimServer]
   await it.leader()
   await it.fill(first, 100)
@@ -76,7 +76,7 @@ story('one server grows to three and five, and shrinks to three again', { server
   assert.equal((await members(it)).length, 3)
 })
 
-story('a dead server is replaced in one step without any failure margin', {}, async (it) => {
+clusterTest('a dead server is replaced in one step without any failure margin', {}, async (it) => {
   const leader = await it.leader()
   const [dead, other] = (await it.followers()) as [SimServer, SimServer]
   await it.fill(leader, 100)
@@ -102,7 +102,7 @@ story('a dead server is replaced in one step without any failure margin', {}, as
   await it.until('the old one hears of it', () => dead.removed)
 })
 
-story('a member added at a never-started member’s address is not mistaken for it', {}, async (it) => {
+clusterTest('a member added at a never-started member’s address is not mistaken for it', {}, async (it) => {
   const client = clientOf(it, await it.leader())
   const { member } = await client.memberAdd({ peerUrls: [url('S4')] })
   assert.ok(member !== undefined)
@@ -115,7 +115,7 @@ story('a member added at a never-started member’s address is not mistaken for 
   assert.equal(it.count('peer-refused'), 0)
 })
 
-story(
+clusterTest(
   'servers with wrong addresses report it, and connect once that is fixed',
   { problems: /^peers: S\d refused a peer: wrong-cluster/ },
   async (it) => {
@@ -143,7 +143,7 @@ story(
   },
 )
 
-story('changes that endanger the quorum are rejected, as in etcd', {}, async (it) => {
+clusterTest('changes that endanger the quorum are rejected, as in etcd', {}, async (it) => {
   const leader = await it.leader()
   const client = clientOf(it, leader)
   await it.simulation.sleep(2_000)
@@ -165,24 +165,28 @@ story('changes that endanger the quorum are rejected, as in etcd', {}, async (it
   assert.equal(await codeOf(client.memberRemove(learner.id)), 'member-not-found')
 })
 
-story('a removal is rejected right after another member goes down, as it would lose the quorum', {}, async (it) => {
-  const leader = await it.leader()
-  const client = clientOf(it, leader)
-  await it.simulation.sleep(2_000)
-  const [one, other] = (await it.followers()) as [SimServer, SimServer]
-  const id = await idOf(it, other.name)
-  one.crash({ silent: true })
-  assert.equal(await codeOf(client.memberRemove(id)), 'unhealthy-cluster')
-  assert.equal(await it.put(leader, 'two of three go on', 'x'), 'ok')
-  one.start()
-  await it.until('it follows', () => one.running?.status().leader !== undefined)
-  await it.simulation.sleep(1_000)
-  const beganMs = it.simulation.nowMs
-  assert.equal(await codeOf(client.memberRemove(id)), 'ok')
-  assert.ok(it.simulation.nowMs - beganMs < 500, `${it.simulation.nowMs - beganMs} ms`)
-})
+clusterTest(
+  'a removal is rejected right after another member goes down, as it would lose the quorum',
+  {},
+  async (it) => {
+    const leader = await it.leader()
+    const client = clientOf(it, leader)
+    await it.simulation.sleep(2_000)
+    const [one, other] = (await it.followers()) as [SimServer, SimServer]
+    const id = await idOf(it, other.name)
+    one.crash({ silent: true })
+    assert.equal(await codeOf(client.memberRemove(id)), 'unhealthy-cluster')
+    assert.equal(await it.put(leader, 'two of three go on', 'x'), 'ok')
+    one.start()
+    await it.until('it follows', () => one.running?.status().leader !== undefined)
+    await it.simulation.sleep(1_000)
+    const beganMs = it.simulation.nowMs
+    assert.equal(await codeOf(client.memberRemove(id)), 'ok')
+    assert.ok(it.simulation.nowMs - beganMs < 500, `${it.simulation.nowMs - beganMs} ms`)
+  },
+)
 
-story('a queued membership change takes effect although its server keeps writing', {}, async (it) => {
+clusterTest('a queued membership change takes effect although its server keeps writing', {}, async (it) => {
   const servers = (await it.followers()) as [SimServer, SimServer]
   // Wait until the servers have published their addresses.
   await it.simulation.sleep(3_000)
@@ -203,7 +207,7 @@ story('a queued membership change takes effect although its server keeps writing
     await client.memberUpdate({ id: ids[i] as bigint, peerUrls: [url((servers[i] as SimServer).name)] })
 })
 
-story('a learner stays one until it is promoted', {}, async (it) => {
+clusterTest('a learner stays one until it is promoted', {}, async (it) => {
   const leader = await it.leader()
   const client = clientOf(it, leader)
   await it.fill(leader, 200)
@@ -216,7 +220,7 @@ story('a learner stays one until it is promoted', {}, async (it) => {
   await it.until('it votes', () => votes(learner))
 })
 
-story('the last voter cannot be removed, and the leader can', { servers: 1 }, async (it) => {
+clusterTest('the last voter cannot be removed, and the leader can', { servers: 1 }, async (it) => {
   const [first] = it.cluster.servers as [SimServer]
   await it.leader()
   const client = clientOf(it, first)
@@ -231,7 +235,7 @@ story('the last voter cannot be removed, and the leader can', { servers: 1 }, as
   await it.until('the first one stops', () => first.removed)
 })
 
-story('a removed server with a full disk stops once it has persisted its removal', {}, async (it) => {
+clusterTest('a removed server with a full disk stops once it has persisted its removal', {}, async (it) => {
   await it.leader()
   const [gone] = (await it.followers()) as [SimServer]
   const { disk } = gone.process
@@ -245,7 +249,7 @@ story('a removed server with a full disk stops once it has persisted its removal
   assert.match(text(disk.peek('data/identity.json') ?? new Uint8Array()), /"removed": ?true/)
 })
 
-story('a returning server finds the cluster although all members it knew are gone', {}, async (it) => {
+clusterTest('a returning server finds the cluster although all members it knew are gone', {}, async (it) => {
   const leader = await it.leader()
   const [away] = (await it.followers()) as [SimServer]
   await it.fill(leader, 100)
@@ -267,7 +271,7 @@ story('a returning server finds the cluster although all members it knew are gon
   await it.until('it follows a leader that it did not know', () => away.running?.status().leader !== undefined)
 })
 
-story('peers use a member’s new address once the change is committed', {}, async (it) => {
+clusterTest('peers use a member’s new address once the change is committed', {}, async (it) => {
   const leader = await it.leader()
   const client = clientOf(it, leader)
   const id = await idOf(it, 'S2')

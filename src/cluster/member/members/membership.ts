@@ -13,13 +13,13 @@ import { memberMessage } from '../../../replication/replica/index.ts'
 import type { Member } from '../../../protocol/etcd/index.ts'
 import type { Address, Timer, World } from '../../../platform/world/index.ts'
 import { addressOfUrl } from '../../../platform/world/index.ts'
-import type { BootstrapMember, FirstMember, Identity } from './identity.ts'
-import { giveItsPlace } from './identity.ts'
+import type { BootstrapMember, InitialMember, Identity } from './identity.ts'
+import { replaceMemberHint } from './identity.ts'
 
 /** A further guest evicts the oldest. */
 const MAX_GUESTS = 8
 /** How long a removed member stays connected, so that it learns of its removal. */
-const FAREWELL_MS = 1_000
+const REMOVED_LINGER_MS = 1_000
 
 export interface Directory {
   /** Call with each newly applied membership. */
@@ -103,7 +103,7 @@ export function createDirectory({
   }
 
   /** Bootstrap members that are neither in the applied membership nor removed. */
-  const unknown = (ids: ReadonlySet<MemberId>): readonly FirstMember[] =>
+  const unknown = (ids: ReadonlySet<MemberId>): readonly InitialMember[] =>
     // A membership that contains this server supersedes the bootstrap list.
     ids.has(self) ? [] : identity().bootstrap.filter(({ id }) => !ids.has(id) && !membership.removed.has(id))
 
@@ -129,7 +129,7 @@ export function createDirectory({
 
   const part = (gone: readonly Peer[]): void => {
     parting = [...parting, ...gone]
-    farewell ??= world.clock.setTimer(FAREWELL_MS, () => {
+    farewell ??= world.clock.setTimer(REMOVED_LINGER_MS, () => {
       farewell = undefined
       parting = []
       setPeers()
@@ -202,7 +202,7 @@ export function createDirectory({
 }
 
 /** A warning if the member list in the startup options differs from the replicated membership. */
-export function disagreement(given: readonly BootstrapMember[], { members }: Membership): string | undefined {
+export function memberListMismatch(given: readonly BootstrapMember[], { members }: Membership): string | undefined {
   if (given.length === 0 || members.length === 0) return undefined
   const staying = members.filter(({ leaves }) => !leaves)
   const differences = [
@@ -231,6 +231,6 @@ export function afterLostDisk(reason: Failure, name: string, address: Address): 
       'wrong-instance',
       `${name} has lost its disk: the other members know another instance of it, and accept nothing from this one`,
     ),
-    hint: `Start it on its old directory where that still exists. Else stop it, and ${giveItsPlace(name, address)}`,
+    hint: `Start it on its old directory where that still exists. Else stop it, and ${replaceMemberHint(name, address)}`,
   }
 }

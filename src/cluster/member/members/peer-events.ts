@@ -31,7 +31,7 @@ export function linksHandlers(member: () => MemberState): LinksHandlers {
       if (lane !== 'control') return
       clocks.onUp(peer)
       pastExchange.onUp(peer, protocol)
-      past.tell({ type: 'back', server: directory.nameOf(peer) })
+      past.record({ type: 'back', server: directory.nameOf(peer) })
     },
     onDown(peer, lane, reason, heardMs) {
       const { world, directory, groups, listener, past, pastExchange } = member()
@@ -40,7 +40,7 @@ export function linksHandlers(member: () => MemberState): LinksHandlers {
       listener().onDown(peer, lane)
       if (lane !== 'control') return
       pastExchange.onDown(peer)
-      past.tell({ type: 'away', server: directory.nameOf(peer), sinceMs: heardMs })
+      past.record({ type: 'away', server: directory.nameOf(peer), sinceMs: heardMs })
     },
     onDrain(peer, lane) {
       if (lane !== 'bulk') return

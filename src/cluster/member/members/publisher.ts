@@ -7,14 +7,14 @@ import type { MemberId } from '../../../platform/base/index.ts'
 import { equalBytes, ok } from '../../../platform/base/index.ts'
 import type { MemberView, Replica } from '../../../replication/replica/index.ts'
 import { encodeMemberChange } from '../../../protocol/wire/index.ts'
-import type { EndStep, Task, Tasks } from '../../../platform/tasks/index.ts'
+import type { StepDone, Task, Tasks } from '../../../platform/tasks/index.ts'
 import { UNTIL_WOKEN } from '../../../platform/tasks/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 
 /** Delay before rechecking that the membership has the published values. */
-const AGAIN_MS = 1_000
+const RETRY_MS = 1_000
 
-export type Card = {
+export type MemberAttributes = {
   readonly id: MemberId
   readonly name: string
   readonly peerUrl: string
@@ -27,7 +27,7 @@ export type Card = {
 export type PublishingContext = {
   readonly world: Pick<World, 'clock' | 'diagnostics'>
   readonly tasks: Tasks
-  readonly card: Card
+  readonly card: MemberAttributes
   /** Returns this server's entry in the membership. */
   readonly own: () => MemberView | undefined
   readonly home: () => Pick<Replica, 'propose'> | undefined
@@ -37,7 +37,7 @@ export type PublishingContext = {
 }
 
 /** Publishes what has changed, if anything. Wake the task whenever the membership or the leader has changed. */
-export function publishCard(context: PublishingContext): Task {
+export function publishAttributes(context: PublishingContext): Task {
   const { world, tasks, card, own, home, requestTimeoutMs, onAddressKnown } = context
   let hasMoved = card.hasMoved
 
@@ -58,7 +58,7 @@ export function publishCard(context: PublishingContext): Task {
     return encodeMemberChange({ type: 'publish', id, name, peerUrls, clientUrls: [clientUrl], instance })
   }
 
-  const step = (ended: EndStep): void => {
+  const step = (ended: StepDone): void => {
     const change = wanted()
     if (change === undefined) return ended(ok(), UNTIL_WOKEN)
     const deadlineMs = world.clock.monotonicMs() + requestTimeoutMs
@@ -70,7 +70,7 @@ export function publishCard(context: PublishingContext): Task {
         hasMoved = false
         onAddressKnown()
       }
-      ended(result, AGAIN_MS)
+      ended(result, RETRY_MS)
     })
   }
   return tasks.begin({ name: 'publish-addresses', everyMs: UNTIL_WOKEN, step })

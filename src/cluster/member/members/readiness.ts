@@ -19,11 +19,11 @@ const RECENT = 2
 const JOINING = 'joining: it has no vote yet'
 
 /** The conditions of readiness: being a voter, and having applied all committed entries. */
-export type ReadyPart = 'vote' | 'data'
+export type ReadyCondition = 'vote' | 'data'
 
 export interface Readiness {
   /** The reason the server is not ready, or undefined. `part` restricts the check to one condition. */
-  problem(part?: ReadyPart): string | undefined
+  problem(part?: ReadyCondition): string | undefined
   /** Rechecks after a leader change. */
   look(): void
 }

@@ -2,16 +2,16 @@
 import type { MemberId } from '../../../platform/base/index.ts'
 import { memberId } from '../../../platform/base/index.ts'
 import { spaceNameOf } from '../../../replication/replica/index.ts'
-import type { AskedHistory, PartOfPast, PastEvent, SpaceOfPast } from '../../../protocol/wire/index.ts'
+import type { EventHistoryQuery, HistoryShard, HistoryEvent, HistorySpace } from '../../../protocol/wire/index.ts'
 import { HOME_GROUP } from '../groups/home-group.ts'
 import type { MemberState } from '../member.ts'
 import { queuesOf } from './queues.ts'
-import type { Remembered } from './remembered.ts'
+import type { HistoryView } from './remembered.ts'
 
 /** Events or spaces serialized per chunk. */
 const PIECE = 100
 
-export function remembered(member: MemberState): Remembered {
+export function historyViewOf(member: MemberState): HistoryView {
   const { past, clocks, directory, links, self } = member
   const members = directory.list().map(({ id }) => memberId(id))
   const isSilent = (id: MemberId): boolean => id !== self && !links.isUp(id, 'control')
@@ -24,11 +24,11 @@ export function remembered(member: MemberState): Remembered {
   }
 }
 
-/** Yields the JSON of a `HistoryAnswer` in chunks that are each cheap to produce. */
+/** Yields the JSON of a `EventHistoryResponse` in chunks that are each cheap to produce. */
 export function* historyOf(
   member: MemberState,
-  { after, figures, also }: AskedHistory,
-  partsOf: (events: readonly PastEvent[]) => readonly PartOfPast[],
+  { after, figures, also }: EventHistoryQuery,
+  partsOf: (events: readonly HistoryEvent[]) => readonly HistoryShard[],
 ): Generator<string, void, void> {
   const { past, clocks, settings } = member
   const { mark, events } = past.since(after)
@@ -70,10 +70,10 @@ function* pieces<T>(all: readonly T[], write: (one: T) => string): Generator<str
 const nameIn = ({ settings, directory, self }: MemberState, id: MemberId): string =>
   id === self ? settings.name : directory.nameOf(id)
 
-function spacesOf(member: MemberState): readonly (readonly [number, SpaceOfPast])[] {
+function spacesOf(member: MemberState): readonly (readonly [number, HistorySpace])[] {
   const home = member.groups.get(HOME_GROUP)
   const nameOf = (id: MemberId): string => nameIn(member, id)
-  const all: [number, SpaceOfPast][] = [
+  const all: [number, HistorySpace][] = [
     [HOME_GROUP, { name: 'default', servers: home?.status().config.voters.map(nameOf) ?? [] }],
   ]
   for (const space of home?.spaces() ?? [])

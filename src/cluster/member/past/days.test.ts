@@ -4,12 +4,12 @@ import { test } from 'node:test'
 import { createSimulation } from '../../../lab/index.ts'
 import type { DaysOfSpace } from '../../../protocol/wire/index.ts'
 import { yieldMacrotask } from '../../../platform/world/node/index.ts'
-import { createDays, type KeptDays } from './days.ts'
+import { createDailyDowntime, type DailyDowntime } from './days.ts'
 
 const DAY_MS = 86_400_000
 const MIDNIGHT_MS = 20_000 * DAY_MS
 
-type Stage = { wallMs: number; open(): Promise<KeptDays>; close(days: KeptDays): Promise<void> }
+type Stage = { wallMs: number; open(): Promise<DailyDowntime>; close(days: DailyDowntime): Promise<void> }
 
 function stage(name: string, act: (stage: Stage) => Promise<void>): void {
   test(name, async () => {
@@ -18,7 +18,7 @@ function stage(name: string, act: (stage: Stage) => Promise<void>): void {
     const stage: Stage = {
       wallMs: MIDNIGHT_MS,
       async open() {
-        const days = createDays({ world, directory: 'data', owner: 'a', wallMs: () => stage.wallMs })
+        const days = createDailyDowntime({ world, directory: 'data', owner: 'a', wallMs: () => stage.wallMs })
         assert.equal(days.isReady(), false)
         await simulation.sleep(100)
         assert.equal(days.isReady(), true)
@@ -33,7 +33,7 @@ function stage(name: string, act: (stage: Stage) => Promise<void>): void {
   })
 }
 
-const told = (days: KeptDays): Readonly<Record<string, DaysOfSpace>> =>
+const told = (days: DailyDowntime): Readonly<Record<string, DaysOfSpace>> =>
   (JSON.parse(`{${[...days.tell()].join('')}}`) as { readonly days: Record<string, DaysOfSpace> }).days
 
 stage('an outage over midnight counts on both days, and no outage counts twice', async ({ open, close }) => {

@@ -17,7 +17,7 @@ const CELLS = FIRST + DAYS
 const CELL_BYTES = 4
 const PIECE = 50
 
-export interface KeptDays {
+export interface DailyDowntime {
   /** Whether the file is loaded. Add nothing before. */
   isReady(): boolean
   has(space: number): boolean
@@ -41,7 +41,7 @@ type DaysContext = {
   readonly wallMs: () => number
 }
 
-export function createDays({ world, directory, owner, wallMs }: DaysContext): KeptDays {
+export function createDailyDowntime({ world, directory, owner, wallMs }: DaysContext): DailyDowntime {
   const rowOf = new Map<number, number>()
   let isLoaded = false
   const rowBytes = CELLS * CELL_BYTES

@@ -1,35 +1,35 @@
 /**
- * Persists the event history across restarts, in at most `MOST_BYTES`.
+ * Persists the event history across restarts, in at most `MAX_BYTES`.
  *
  * The file is never fsynced, as no guarantee depends on it: a process kill loses nothing, a power failure a few
  * seconds. Lines with a bad checksum are skipped. After a write error the server continues and retries later.
  */
 import { strictText, utf8 } from '../../../platform/base/index.ts'
-import type { PastEvent } from '../../../protocol/wire/index.ts'
-import { decodePastEvent, encodePastEvent } from '../../../protocol/wire/index.ts'
+import type { HistoryEvent } from '../../../protocol/wire/index.ts'
+import { decodeHistoryEvent, encodeHistoryEvent } from '../../../protocol/wire/index.ts'
 import type { DiskFile, World } from '../../../platform/world/index.ts'
 
 const FILE = 'past.events'
-const MOST_BYTES = 256 * 1024
+const MAX_BYTES = 256 * 1024
 /** A full file is rewritten with the newest events, up to this size. */
-const KEPT_BYTES = MOST_BYTES / 2
+const KEPT_BYTES = MAX_BYTES / 2
 /** The first line holds the liveness heartbeat and is overwritten in place, so its size is fixed. */
 const FIRST_LINE_BYTES = 128
-const AGAIN_MS = 60_000
+const RETRY_MS = 60_000
 const SUM_CHARS = 8
 
 /** The last liveness heartbeat of an incarnation. */
-export type LastSign = { readonly atMs: number; readonly hasStopped: boolean }
-export type KeptEvents = {
-  readonly events: readonly PastEvent[]
+export type LastHeartbeat = { readonly atMs: number; readonly hasStopped: boolean }
+export type StoredEvents = {
+  readonly events: readonly HistoryEvent[]
   /** Some events were unreadable. */
   readonly isDamaged: boolean
-  readonly lastSign: LastSign | undefined
+  readonly lastSign: LastHeartbeat | undefined
 }
 
 export interface EventsFile {
-  add(events: readonly PastEvent[]): void
-  sign(last: LastSign): void
+  add(events: readonly HistoryEvent[]): void
+  sign(last: LastHeartbeat): void
   /** Calls back once pending writes have completed or failed. */
   close(done: () => void): void
 }
@@ -38,27 +38,27 @@ type EventsFileContext = {
   readonly world: Pick<World, 'clock' | 'disk' | 'checksum' | 'diagnostics'>
   readonly directory: string
   /** All known events, for rewriting the file. */
-  readonly all: () => readonly PastEvent[]
+  readonly all: () => readonly HistoryEvent[]
 }
 
-export function openEventsFile(context: EventsFileContext, done: (kept: KeptEvents) => void): EventsFile {
+export function openEventsFile(context: EventsFileContext, done: (kept: StoredEvents) => void): EventsFile {
   const { world, directory, all } = context
   const { clock, disk, diagnostics } = world
   const path = `${directory}/${FILE}`
   let file: DiskFile | undefined
   let sizeBytes = 0
-  let unsaved: PastEvent[] = []
-  let sign: LastSign | undefined
+  let unsaved: HistoryEvent[] = []
+  let sign: LastHeartbeat | undefined
   /** The heartbeat currently in the file's first line. */
-  let signed: LastSign | undefined
-  let isAnew = false
+  let signed: LastHeartbeat | undefined
+  let needsRewrite = false
   let isBusy = true
   let hasFailed = false
   let againMs = 0
   let whenClosed: (() => void) | undefined
 
   const seal = (text: string): string => `${world.checksum(utf8(text)).toString(16).padStart(SUM_CHARS, '0')} ${text}`
-  const lineOf = (event: PastEvent): Uint8Array => utf8(`${seal(encodePastEvent(event))}\n`)
+  const lineOf = (event: HistoryEvent): Uint8Array => utf8(`${seal(encodeHistoryEvent(event))}\n`)
   const firstLine = (): Uint8Array =>
     utf8(`${(signed === undefined ? '' : seal(JSON.stringify(signed))).padEnd(FIRST_LINE_BYTES - 1)}\n`)
   const unsealed = (line: string): string | undefined => {
@@ -68,9 +68,9 @@ export function openEventsFile(context: EventsFileContext, done: (kept: KeptEven
 
   const failed = (message: string): void => {
     // The retry rewrites the whole file, so pending events need not be queued.
-    isAnew = true
+    needsRewrite = true
     unsaved = []
-    againMs = clock.monotonicMs() + AGAIN_MS
+    againMs = clock.monotonicMs() + RETRY_MS
     if (!hasFailed) diagnostics.log('warn', 'past-not-saved', { message })
     hasFailed = true
   }
@@ -96,7 +96,7 @@ export function openEventsFile(context: EventsFileContext, done: (kept: KeptEven
     }
     unsaved = []
     // Events that arrive during the rewrite are appended afterwards.
-    isAnew = false
+    needsRewrite = false
     // Always write the first line, or the first event would be parsed as the heartbeat.
     write(0, [firstLine(), ...lines], () => {
       hasFailed = false
@@ -113,11 +113,11 @@ export function openEventsFile(context: EventsFileContext, done: (kept: KeptEven
   const next = (): void => {
     if (isBusy) return
     const mayWrite = file !== undefined && clock.monotonicMs() >= againMs
-    if (mayWrite && isAnew) return writeAll()
+    if (mayWrite && needsRewrite) return writeAll()
     if (mayWrite && unsaved.length > 0) {
       const lines = unsaved.map(lineOf)
       const bytes = lines.reduce((sum, line) => sum + line.length, 0)
-      if (sizeBytes + bytes > MOST_BYTES) return writeAll()
+      if (sizeBytes + bytes > MAX_BYTES) return writeAll()
       unsaved = []
       return write(sizeBytes, lines, () => void (sizeBytes += bytes))
     }
@@ -133,12 +133,12 @@ export function openEventsFile(context: EventsFileContext, done: (kept: KeptEven
     else file.close(tell)
   }
 
-  disk.readWhole(path, 2 * MOST_BYTES, (read) => {
+  disk.readWhole(path, 2 * MAX_BYTES, (read) => {
     const lines = read.ok ? linesIn(read.value) : []
     const texts = lines.map(unsealed)
-    const events = texts.slice(1).flatMap((text) => (text === undefined ? [] : (decodePastEvent(text) ?? [])))
+    const events = texts.slice(1).flatMap((text) => (text === undefined ? [] : (decodeHistoryEvent(text) ?? [])))
     sizeBytes = read.ok ? read.value.length : 0
-    isAnew = sizeBytes < FIRST_LINE_BYTES || texts.includes(undefined)
+    needsRewrite = sizeBytes < FIRST_LINE_BYTES || texts.includes(undefined)
     const isDamaged = texts.slice(1).includes(undefined)
     signed = texts[0] === undefined ? undefined : asSign(texts[0])
     done({ events, isDamaged, lastSign: signed })
@@ -153,7 +153,7 @@ export function openEventsFile(context: EventsFileContext, done: (kept: KeptEven
   return {
     add(events) {
       // A pending rewrite includes all known events, so they need not be queued.
-      if (!isAnew) unsaved.push(...events)
+      if (!needsRewrite) unsaved.push(...events)
       next()
     },
     sign(last) {
@@ -178,7 +178,7 @@ function linesIn(bytes: Uint8Array): readonly string[] {
   return lines
 }
 
-function asSign(text: string): LastSign | undefined {
+function asSign(text: string): LastHeartbeat | undefined {
   // A newer version may have written another format.
   const found = /^\{"atMs":(\d{1,15}),"hasStopped":(true|false)\}$/.exec(text)
   return found === null ? undefined : { atMs: Number(found[1]), hasStopped: found[2] === 'true' }

@@ -6,15 +6,15 @@ import { LEVELS, memberId, protocolOf } from '../../../platform/base/index.ts'
 import { createSimulation, type SimProcess } from '../../../lab/index.ts'
 import { createTasks } from '../../../platform/tasks/index.ts'
 import { yieldMacrotask } from '../../../platform/world/node/index.ts'
-import type { PastExchange } from './exchange.ts'
-import { createPastExchange } from './exchange.ts'
-import type { Past } from './past.ts'
-import { createPast } from './past.ts'
+import type { EventExchange } from './exchange.ts'
+import { createEventExchange } from './exchange.ts'
+import type { EventHistory } from './past.ts'
+import { createEventHistory } from './past.ts'
 
 /** Well below the one-minute anti-entropy interval. */
 const SOON_MS = 1_000
 
-type Side = { readonly id: MemberId; readonly past: Past; readonly exchange: PastExchange }
+type Side = { readonly id: MemberId; readonly past: EventHistory; readonly exchange: EventExchange }
 type Stage = {
   /** Starts an incarnation of a server, with no connections. */
   readonly open: (machine: SimProcess, run: number) => Side
@@ -32,7 +32,7 @@ function stage(name: string, act: (stage: Stage) => Promise<void>): void {
     const open = (machine: SimProcess, run: number): Side => {
       const { world } = machine
       const id = memberId(BigInt(machines.indexOf(machine) + 1))
-      const exchange = createPastExchange({
+      const exchange = createEventExchange({
         tasks: createTasks(world),
         transport: {
           send(to, frame) {
@@ -44,15 +44,15 @@ function stage(name: string, act: (stage: Stage) => Promise<void>): void {
         },
         past: () => past,
       })
-      const past = createPast({
+      const past = createEventHistory({
         world,
         directory: 'data',
         name: machine.name,
         run: `${id}.${run}`,
         agreedMs: () => world.clock.wallMs(),
-        onTold: exchange.tell,
+        onRecorded: exchange.tell,
       })
-      past.tell({ type: 'started' })
+      past.record({ type: 'started' })
       return { id, past, exchange }
     }
     await simulation.runAsync(async () => {
@@ -91,14 +91,14 @@ stage('a server that is connected before it has read its file lacks nothing, and
   connect(one, other)
   await sleep(SOON_MS)
   disconnect(one, other)
-  one.past.tell({ type: 'away', server: 'S2', sinceMs: 0 })
-  other.past.tell({ type: 'away', server: 'S1', sinceMs: 0 })
+  one.past.record({ type: 'away', server: 'S2', sinceMs: 0 })
+  other.past.record({ type: 'away', server: 'S1', sinceMs: 0 })
   await sleep(SOON_MS)
   machines[1].crash({ keepWrites: true, silent: false })
   machines[1].restart()
   const restarted = open(machines[1], 2)
   connect(one, restarted)
-  one.past.tell({ type: 'back', server: 'S2' })
+  one.past.record({ type: 'back', server: 'S2' })
   await sleep(SOON_MS)
   assert.equal(eventsOf(one).length, 6)
   assert.deepEqual(eventsOf(restarted), eventsOf(one))
@@ -110,7 +110,7 @@ stage('what damaged lines had comes back from the others, once', async (it) => {
   const other = open(machines[1], 1)
   connect(one, other)
   for (const server of ['S3', 'S4', 'S5']) {
-    one.past.tell({ type: 'back', server })
+    one.past.record({ type: 'back', server })
     await sleep(SOON_MS)
   }
   machines[1].crash({ keepWrites: true, silent: false })

@@ -5,18 +5,18 @@
 import type { MemberId } from '../../../platform/base/index.ts'
 import { LEVELS, protocolOf } from '../../../platform/base/index.ts'
 import type { Tasks } from '../../../platform/tasks/index.ts'
-import type { PastEvent, PeerFrame } from '../../../protocol/wire/index.ts'
-import { decodePastEvent, encodePastEvent } from '../../../protocol/wire/index.ts'
+import type { HistoryEvent, PeerFrame } from '../../../protocol/wire/index.ts'
+import { decodeHistoryEvent, encodeHistoryEvent } from '../../../protocol/wire/index.ts'
 import type { ServerTransport } from '../groups/transport.ts'
-import type { Past } from './past.ts'
+import type { EventHistory } from './past.ts'
 
 const COMPARE_EVERY_MS = 60_000
 /** Bounds the work per frame. */
 const EVENTS_PER_FRAME = 200
 
-export interface PastExchange {
+export interface EventExchange {
   /** Pushes new local events to the peers. */
-  tell(events: readonly PastEvent[]): void
+  tell(events: readonly HistoryEvent[]): void
   onFrame(from: MemberId, frame: Extract<PeerFrame, { type: 'pastKnown' | 'pastEvents' }>): void
   onUp(peer: MemberId, protocol: number): void
   onDown(peer: MemberId): void
@@ -25,19 +25,19 @@ export interface PastExchange {
 type ExchangeContext = {
   readonly tasks: Tasks
   readonly transport: Pick<ServerTransport, 'send'>
-  readonly past: () => Pick<Past, 'hear' | 'known' | 'missing' | 'whenRead'>
+  readonly past: () => Pick<EventHistory, 'hear' | 'known' | 'missing' | 'whenRead'>
 }
 
-export function createPastExchange({ tasks, transport, past }: ExchangeContext): PastExchange {
+export function createEventExchange({ tasks, transport, past }: ExchangeContext): EventExchange {
   /** Connected peers whose version supports the event exchange. */
   const peers = new Set<MemberId>()
   /** Peers that have all events so far. Others get no pushes until they report what they lack, which avoids gaps. */
   const current = new Set<MemberId>()
   const compare = (peer: MemberId): void =>
     past().whenRead(() => void transport.send(peer, { type: 'pastKnown', ...past().known() }))
-  const send = (peer: MemberId, events: readonly PastEvent[]): void => {
+  const send = (peer: MemberId, events: readonly HistoryEvent[]): void => {
     for (let from = 0; from < events.length; from += EVENTS_PER_FRAME) {
-      const texts = events.slice(from, from + EVENTS_PER_FRAME).map(encodePastEvent)
+      const texts = events.slice(from, from + EVENTS_PER_FRAME).map(encodeHistoryEvent)
       if (transport.send(peer, { type: 'pastEvents', events: texts }) !== 'sent') return void current.delete(peer)
     }
   }
@@ -59,7 +59,7 @@ export function createPastExchange({ tasks, transport, past }: ExchangeContext):
           current.add(from)
           send(from, past().missing(frame))
         })
-      return past().hear(frame.events.flatMap((text) => decodePastEvent(text) ?? []))
+      return past().hear(frame.events.flatMap((text) => decodeHistoryEvent(text) ?? []))
     },
     onUp(peer, protocol) {
       if (protocol < protocolOf(LEVELS.events)) return

@@ -4,10 +4,10 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import { SEED } from '../../../platform/base/property-seed.testkit.ts'
 import { createSimulation, type SimProcess } from '../../../lab/index.ts'
-import type { HistoryAnswer, PastFigure } from '../../../protocol/wire/index.ts'
-import { foldFigures, PAST_FIGURE_NAMES, PAST_FIGURES, PAST_STEPS } from '../../../protocol/wire/index.ts'
+import type { EventHistoryResponse, HistoryMetric } from '../../../protocol/wire/index.ts'
+import { aggregateMetric, HISTORY_METRIC_NAMES, HISTORY_METRICS, HISTORY_STEPS } from '../../../protocol/wire/index.ts'
 import { yieldMacrotask } from '../../../platform/world/node/index.ts'
-import { createFigures, type KeptFigures } from './figures.ts'
+import { createMetricsHistory, type MetricsHistory } from './figures.ts'
 
 const FILE = 'data/past.figures'
 const FILE_BYTES = 673_920
@@ -19,8 +19,8 @@ type Stage = {
   readonly machine: SimProcess
   /** The cluster's median wall time. */
   wallMs: number
-  open(run: number, owner?: string): Promise<KeptFigures>
-  close(figures: KeptFigures): Promise<void>
+  open(run: number, owner?: string): Promise<MetricsHistory>
+  close(figures: MetricsHistory): Promise<void>
   sleep(ms: number): Promise<void>
 }
 
@@ -34,7 +34,7 @@ async function onStage(act: (stage: Stage) => Promise<void>): Promise<void> {
     sleep,
     async open(run, owner = 'a') {
       const { world } = machine
-      const figures = createFigures({ world, directory: 'data', owner, run, wallMs: () => stage.wallMs })
+      const figures = createMetricsHistory({ world, directory: 'data', owner, run, wallMs: () => stage.wallMs })
       await sleep(100)
       return figures
     },
@@ -48,14 +48,14 @@ async function onStage(act: (stage: Stage) => Promise<void>): Promise<void> {
 
 /** Returns a sample with a distinct value for each metric. */
 const valuesOf = (ranMs: number, seed: number): number[] =>
-  PAST_FIGURE_NAMES.map((_, i) => (i === 0 ? ranMs : (seed * (i + 7)) % 97))
+  HISTORY_METRIC_NAMES.map((_, i) => (i === 0 ? ranMs : (seed * (i + 7)) % 97))
 
 type Columns = Readonly<Record<string, readonly (number | null)[]>>
 type Told = { readonly from: number; readonly columns: Columns }
 
-function ask(figures: KeptFigures, stepMs: number, fromMs = 0, names = PAST_FIGURE_NAMES): Told {
+function ask(figures: MetricsHistory, stepMs: number, fromMs = 0, names = HISTORY_METRIC_NAMES): Told {
   const text = [...figures.tell({ stepMs, fromMs, names })].join('')
-  const { from = 0, columns = {} } = JSON.parse(`{${text}}`) as Partial<HistoryAnswer>
+  const { from = 0, columns = {} } = JSON.parse(`{${text}}`) as Partial<EventHistoryResponse>
   return { from, columns }
 }
 
@@ -67,23 +67,23 @@ class Model {
   readonly #steps = new Map<string, readonly number[]>()
 
   add(atMs: number, values: readonly number[]): void {
-    for (const { stepMs } of PAST_STEPS) {
+    for (const { stepMs } of HISTORY_STEPS) {
       const key = `${stepMs} ${Math.floor(atMs / stepMs)}`
       const old = this.#steps.get(key)
-      const folds = Object.values(PAST_FIGURES)
+      const folds = Object.values(HISTORY_METRICS)
       this.#steps.set(
         key,
-        old === undefined ? values : folds.map((fold, i) => foldFigures(fold, old[i] ?? 0, values[i] ?? 0)),
+        old === undefined ? values : folds.map((fold, i) => aggregateMetric(fold, old[i] ?? 0, values[i] ?? 0)),
       )
     }
   }
 
-  tell(nowMs: number, stepMs: number, fromMs: number, names: readonly PastFigure[]): Told {
+  tell(nowMs: number, stepMs: number, fromMs: number, names: readonly HistoryMetric[]): Told {
     const last = Math.floor(nowMs / stepMs)
-    const rows = PAST_STEPS.find((one) => one.stepMs === stepMs)?.rows ?? 0
+    const rows = HISTORY_STEPS.find((one) => one.stepMs === stepMs)?.rows ?? 0
     const from = Math.min(last, Math.max(last - rows + 1, Math.floor(fromMs / stepMs)))
     const columns = names.map((name) => {
-      const at = PAST_FIGURE_NAMES.indexOf(name)
+      const at = HISTORY_METRIC_NAMES.indexOf(name)
       const column = Array.from({ length: last - from + 1 }, (_, i) => {
         const value = this.#steps.get(`${stepMs} ${from + i}`)?.[at]
         return value === undefined ? null : Number(value.toPrecision(4))
@@ -105,9 +105,9 @@ test('results match the reference model, also across restarts', async () => {
     restarts: fc.integer({ min: 0, max: 9 }).map((n) => n === 0),
   })
   const query = fc.record({
-    stepMs: fc.constantFrom(...PAST_STEPS.map(({ stepMs }) => stepMs)),
+    stepMs: fc.constantFrom(...HISTORY_STEPS.map(({ stepMs }) => stepMs)),
     backMs: fc.integer({ min: -HOUR_MS, max: 100 * 24 * HOUR_MS }),
-    names: fc.uniqueArray(fc.constantFrom(...PAST_FIGURE_NAMES), { minLength: 1, maxLength: 4 }),
+    names: fc.uniqueArray(fc.constantFrom(...HISTORY_METRIC_NAMES), { minLength: 1, maxLength: 4 }),
   })
   await fc.assert(
     fc.asyncProperty(fc.array(step, { maxLength: 60 }), fc.array(query, { maxLength: 4 }), async (steps, queries) =>
@@ -141,7 +141,7 @@ test('a server that is killed at any moment loses less than a minute', async () 
       for (let ms = 0; ms < livedMs; ms += 1_000) {
         await stage.sleep(1_000)
         stage.wallMs += 1_000
-        first.add(PAST_FIGURE_NAMES.map((name) => (name === 'ranMs' ? 1_000 : 1)))
+        first.add(HISTORY_METRIC_NAMES.map((name) => (name === 'ranMs' ? 1_000 : 1)))
       }
       stage.machine.crash({ keepWrites: true, silent: false })
       stage.machine.restart()
@@ -229,7 +229,7 @@ test('a clock that is set back an hour, or to 2040 and back, counts nothing twic
       const work = (minutes: number): void => {
         for (let i = 0; i < minutes * 12; i++) {
           stage.wallMs += 5_000
-          figures.add(PAST_FIGURE_NAMES.map((name) => (name === 'ranMs' ? 5_000 : 1)))
+          figures.add(HISTORY_METRIC_NAMES.map((name) => (name === 'ranMs' ? 5_000 : 1)))
         }
       }
       work(90)
@@ -237,7 +237,7 @@ test('a clock that is set back an hour, or to 2040 and back, counts nothing twic
       work(1)
       stage.wallMs += backMs
       work(45)
-      for (const { stepMs } of PAST_STEPS)
+      for (const { stepMs } of HISTORY_STEPS)
         for (const ranMs of ask(figures, stepMs).columns['ranMs'] ?? [])
           assert.ok((ranMs ?? 0) <= stepMs + 5_000, `${ranMs} ms in a step of ${stepMs} ms`)
     })

@@ -4,8 +4,8 @@
  * Time buckets ("steps") are numbered by the cluster's median clock. Each row stores its bucket number, which
  * identifies stale rows.
  */
-import type { PastFigure } from '../../../protocol/wire/index.ts'
-import { foldFigures, PAST_FIGURE_NAMES, PAST_FIGURES, PAST_STEPS } from '../../../protocol/wire/index.ts'
+import type { HistoryMetric } from '../../../protocol/wire/index.ts'
+import { aggregateMetric, HISTORY_METRIC_NAMES, HISTORY_METRICS, HISTORY_STEPS } from '../../../protocol/wire/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import type { RowsFile } from './rows-file.ts'
 import { openRowsFile } from './rows-file.ts'
@@ -15,11 +15,11 @@ const FILE = 'past.figures'
 const STEP = 1
 const RUN = 2
 const FIRST = 3
-const CELLS = FIRST + PAST_FIGURE_NAMES.length
+const CELLS = FIRST + HISTORY_METRIC_NAMES.length
 const CELL_BYTES = 4
-const ROWS = PAST_STEPS.reduce((sum, { rows }) => sum + rows, 0)
-const RAN = FIRST + PAST_FIGURE_NAMES.indexOf('ranMs')
-const FOLDS = Object.values(PAST_FIGURES)
+const ROWS = HISTORY_STEPS.reduce((sum, { rows }) => sum + rows, 0)
+const RAN = FIRST + HISTORY_METRIC_NAMES.indexOf('ranMs')
+const FOLDS = Object.values(HISTORY_METRICS)
 /** A smaller backward clock step is treated as a correction: time holds still until the clock catches up. */
 const CORRECTION_MS = 10_000
 /**
@@ -29,21 +29,21 @@ const ACROSS_MS = 1_000
 /** Values serialized per chunk. */
 const PIECE = 500
 
-export type AskedFigures = {
+export type MetricsQuery = {
   readonly stepMs: number
   readonly fromMs: number
-  readonly names: readonly PastFigure[]
+  readonly names: readonly HistoryMetric[]
 }
 
-export interface KeptFigures {
-  /** Adds a sample covering the time since the last one. Values are in `PAST_FIGURES` order; NaN means unknown. */
+export interface MetricsHistory {
+  /** Adds a sample covering the time since the last one. Values are in `HISTORY_METRICS` order; NaN means unknown. */
   add(values: ArrayLike<number>): void
   /** Yields the buckets since a time as JSON chunks, without the enclosing braces. */
-  tell(asked: AskedFigures): Generator<string, void, void>
+  tell(asked: MetricsQuery): Generator<string, void, void>
   close(done: () => void): void
 }
 
-type FiguresContext = {
+type MetricsHistoryContext = {
   readonly world: Pick<World, 'clock' | 'disk' | 'checksum' | 'diagnostics' | 'endOfTurn'>
   readonly directory: string
   /** Permanent id of this server. Rows written by another are ignored. */
@@ -54,7 +54,7 @@ type FiguresContext = {
   readonly wallMs: () => number
 }
 
-export function createFigures({ world, directory, owner, run, wallMs }: FiguresContext): KeptFigures {
+export function createMetricsHistory({ world, directory, owner, run, wallMs }: MetricsHistoryContext): MetricsHistory {
   let isLoaded = false
   const file: RowsFile = openRowsFile(
     {
@@ -90,7 +90,7 @@ export function createFigures({ world, directory, owner, run, wallMs }: FiguresC
       const wasSetBack = middleMs < lastMs - CORRECTION_MS
       lastMs = wasSetBack ? middleMs : Math.max(lastMs, middleMs)
       let first = 0
-      for (const [i, { stepMs, rows }] of PAST_STEPS.entries()) {
+      for (const [i, { stepMs, rows }] of HISTORY_STEPS.entries()) {
         const step = Math.floor(lastMs / stepMs)
         const row = first + (step % rows)
         const at = row * CELLS
@@ -100,20 +100,20 @@ export function createFigures({ world, directory, owner, run, wallMs }: FiguresC
         whole[at + STEP] = step
         whole[at + RUN] = run
         for (const [j, fold] of FOLDS.entries())
-          cells[at + FIRST + j] = foldFigures(fold, cells[at + FIRST + j] as number, values[j] as number)
+          cells[at + FIRST + j] = aggregateMetric(fold, cells[at + FIRST + j] as number, values[j] as number)
         file.changed(row)
         first += rows
       }
     },
     *tell({ stepMs, fromMs, names }) {
-      const place = PAST_STEPS.findIndex((one) => one.stepMs === stepMs)
-      const { rows } = PAST_STEPS[place] ?? PAST_STEPS[0]
-      const first = PAST_STEPS.slice(0, place).reduce((sum, one) => sum + one.rows, 0)
+      const place = HISTORY_STEPS.findIndex((one) => one.stepMs === stepMs)
+      const { rows } = HISTORY_STEPS[place] ?? HISTORY_STEPS[0]
+      const first = HISTORY_STEPS.slice(0, place).reduce((sum, one) => sum + one.rows, 0)
       const last = Math.floor(wallMs() / stepMs)
       const from = Math.min(last, Math.max(last - rows + 1, Math.floor(fromMs / stepMs)))
       yield `"stepMs":${stepMs},"from":${from},"columns":{`
       for (const [i, name] of names.entries()) {
-        const cell = FIRST + PAST_FIGURE_NAMES.indexOf(name)
+        const cell = FIRST + HISTORY_METRIC_NAMES.indexOf(name)
         let text = `${i === 0 ? '' : ','}"${name}":[`
         for (let step = from; step <= last; step++) {
           const at = (first + (step % rows)) * CELLS

@@ -4,12 +4,12 @@ import { test } from 'node:test'
 import { groupId } from '../../../platform/base/index.ts'
 import { createSimulation } from '../../../lab/index.ts'
 import { yieldMacrotask } from '../../../platform/world/node/index.ts'
-import { createJobs, type KeptJobs } from './jobs.ts'
+import { createJobCounts, type JobCounts } from './jobs.ts'
 
 const HOUR_MS = 3_600_000
 const HOME = groupId(1)
 
-type Stage = { wallMs: number; open(): Promise<KeptJobs>; close(jobs: KeptJobs): Promise<void> }
+type Stage = { wallMs: number; open(): Promise<JobCounts>; close(jobs: JobCounts): Promise<void> }
 
 function stage(name: string, act: (stage: Stage) => Promise<void>): void {
   test(name, async () => {
@@ -18,7 +18,7 @@ function stage(name: string, act: (stage: Stage) => Promise<void>): void {
     const stage: Stage = {
       wallMs: 500_000 * HOUR_MS,
       async open() {
-        const jobs = createJobs({ world, directory: 'data', owner: 'a', wallMs: () => stage.wallMs })
+        const jobs = createJobCounts({ world, directory: 'data', owner: 'a', wallMs: () => stage.wallMs })
         await simulation.sleep(100)
         return jobs
       },

@@ -4,7 +4,7 @@
  */
 import type { GroupId } from '../../../platform/base/index.ts'
 import { strictText, utf8 } from '../../../platform/base/index.ts'
-import type { JobEnds } from '../../../replication/replica/index.ts'
+import type { JobOutcomes } from '../../../replication/replica/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import type { RowsFile } from './rows-file.ts'
 import { openRowsFile } from './rows-file.ts'
@@ -22,7 +22,7 @@ const DONE = NAME + NAME_BYTES / CELL_BYTES
 const FAILED = DONE + HOURS
 const CELLS = FAILED + HOURS
 /** Limit on queues that are counted as candidates for a row. */
-const MOST_OTHERS = 1_000
+const MAX_CANDIDATES = 1_000
 
 /** One queue's hourly job counts on this server. Hours before tracking began are null. */
 export type CountedJobs = {
@@ -34,9 +34,9 @@ export type CountedJobs = {
   readonly failed: readonly (number | null)[]
 }
 
-export interface KeptJobs {
+export interface JobCounts {
   /** Counts finished jobs of a space that this server leads. */
-  ended(space: GroupId, ends: readonly JobEnds[]): void
+  ended(space: GroupId, ends: readonly JobOutcomes[]): void
   /** Drops the queues of deleted spaces. */
   keepOnly(spaces: ReadonlySet<number>): void
   /** Each queue's counts for the last week, up to the current hour. */
@@ -55,7 +55,7 @@ type JobsContext = {
   readonly wallMs: () => number
 }
 
-export function createJobs({ world, directory, owner, wallMs }: JobsContext): KeptJobs {
+export function createJobCounts({ world, directory, owner, wallMs }: JobsContext): JobCounts {
   const rowOf = new Map<string, number>()
   /** Job counts of queues without a row, since each was first seen. */
   const others = new Map<string, number>()
@@ -134,7 +134,7 @@ export function createJobs({ world, directory, owner, wallMs }: JobsContext): Ke
         const count = (others.get(key) ?? 0) + done + failed
         const row = rowOf.get(key) ?? begin(space, queue, count)
         if (row === undefined) {
-          if (others.size >= MOST_OTHERS) others.clear()
+          if (others.size >= MAX_CANDIDATES) others.clear()
           others.set(key, count)
           continue
         }

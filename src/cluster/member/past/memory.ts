@@ -2,60 +2,60 @@
  * The in-memory event history of all servers. Peers compare the highest event number per incarnation (a version
  * vector), so there must be no gap below it that a peer could fill.
  */
-import type { PastEvent } from '../../../protocol/wire/index.ts'
-import type { KeptEvents } from './events-file.ts'
+import type { HistoryEvent } from '../../../protocol/wire/index.ts'
+import type { StoredEvents } from './events-file.ts'
 
-const MOST_EVENTS = 2_000
+const MAX_EVENTS = 2_000
 /** Cap on connection events, so that a flapping link cannot evict all others. */
-const MOST_OF_CONNECTIONS = 1_000
+const MAX_CONNECTION_EVENTS = 1_000
 
-export type KnownPast = {
+export type EventSummary = {
   /** The history is full, and events older than this are not wanted. */
   readonly sinceMs: number
   /** The highest event number of each incarnation. */
   readonly runs: readonly { readonly run: string; readonly number: number }[]
 }
 
-export interface Memory {
-  add(event: PastEvent): void
+export interface EventBuffer {
+  add(event: HistoryEvent): void
   /** Loads the persisted events. Call it before adding any others. */
-  restore(kept: KeptEvents): void
+  restore(kept: StoredEvents): void
   /** Merges a peer's events and returns the new ones. Each incarnation's events must arrive in order. */
-  hear(events: readonly PastEvent[]): readonly PastEvent[]
+  hear(events: readonly HistoryEvent[]): readonly HistoryEvent[]
   /** Returns all events, the oldest first. */
-  all(): readonly PastEvent[]
-  since(mark?: string): { readonly mark: string; readonly events: readonly PastEvent[] }
-  known(): KnownPast
-  missing(than: KnownPast): readonly PastEvent[]
+  all(): readonly HistoryEvent[]
+  since(mark?: string): { readonly mark: string; readonly events: readonly HistoryEvent[] }
+  known(): EventSummary
+  missing(than: EventSummary): readonly HistoryEvent[]
 }
 
 /** An event and its local arrival index. */
-type Known = { readonly event: PastEvent; readonly place: number }
+type Known = { readonly event: HistoryEvent; readonly place: number }
 
-const keyOf = ({ run, number }: PastEvent): string => `${run} ${number}`
+const keyOf = ({ run, number }: HistoryEvent): string => `${run} ${number}`
 
 /** `run` identifies this incarnation. Cursors ("marks") are valid only within it. */
-export function createMemory(run: string): Memory {
+export function createEventBuffer(run: string): EventBuffer {
   const known: Known[] = []
   let places = 0
   /** The highest event number per incarnation, including evicted events. */
   const newest = new Map<string, number>()
   /** Events salvaged from a damaged file, to deduplicate when peers resend everything. */
-  let saved: ReadonlyMap<string, PastEvent> = new Map()
+  let saved: ReadonlyMap<string, HistoryEvent> = new Map()
 
-  const note = ({ run: one, number }: PastEvent): void => {
+  const note = ({ run: one, number }: HistoryEvent): void => {
     newest.set(one, Math.max(number, newest.get(one) ?? 0))
     const [oldestRun] = newest.keys()
-    if (newest.size > MOST_EVENTS && oldestRun !== undefined) newest.delete(oldestRun)
+    if (newest.size > MAX_EVENTS && oldestRun !== undefined) newest.delete(oldestRun)
   }
-  const add = (event: PastEvent): void => {
+  const add = (event: HistoryEvent): void => {
     note(event)
     let at = known.length
     while (at > 0 && (known[at - 1] as Known).event.atMs > event.atMs) at--
     known.splice(at, 0, { event, place: places++ })
-    if (known.length <= MOST_EVENTS) return
+    if (known.length <= MAX_EVENTS) return
     const isAboutConnection = ({ event: { type } }: Known): boolean => type === 'away' || type === 'back'
-    const hasMany = known.filter(isAboutConnection).length > MOST_OF_CONNECTIONS
+    const hasMany = known.filter(isAboutConnection).length > MAX_CONNECTION_EVENTS
     known.splice(hasMany ? known.findIndex(isAboutConnection) : 0, 1)
   }
 
@@ -84,7 +84,7 @@ export function createMemory(run: string): Memory {
       return { mark: `${run}:${places}`, events }
     },
     known: () => ({
-      sinceMs: known.length < MOST_EVENTS ? 0 : Math.max(0, known[0]?.event.atMs ?? 0),
+      sinceMs: known.length < MAX_EVENTS ? 0 : Math.max(0, known[0]?.event.atMs ?? 0),
       runs: Array.from(newest, ([one, number]) => ({ run: one, number })),
     }),
     missing({ sinceMs, runs }) {

@@ -8,7 +8,7 @@ import { HOME_GROUP } from '../groups/home-group.ts'
 import type { MemberState } from '../member.ts'
 
 /** Call whenever a local replica learns of a leader. */
-export function tellOfOlderLeader(
+export function recordOlderLeader(
   { past, levels, directory, self }: Pick<MemberState, 'past' | 'levels' | 'directory' | 'self'>,
   group: GroupId,
   leader: MemberId | undefined,

@@ -3,29 +3,29 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { groupId, term, utf8 } from '../../../platform/base/index.ts'
 import { createSimulation, type SimProcess } from '../../../lab/index.ts'
-import type { PastEvent } from '../../../protocol/wire/index.ts'
+import type { HistoryEvent } from '../../../protocol/wire/index.ts'
 import { yieldMacrotask } from '../../../platform/world/node/index.ts'
-import type { KeptEvents } from './events-file.ts'
+import type { StoredEvents } from './events-file.ts'
 import { openEventsFile } from './events-file.ts'
-import type { Past } from './past.ts'
-import { createPast } from './past.ts'
+import type { EventHistory } from './past.ts'
+import { createEventHistory } from './past.ts'
 
 const FILE = 'data/past.events'
 
-type Stage = { readonly machine: SimProcess; open(run: number): Past; sleep(ms: number): Promise<void> }
+type Stage = { readonly machine: SimProcess; open(run: number): EventHistory; sleep(ms: number): Promise<void> }
 
 function stage(name: string, act: (stage: Stage) => Promise<void>): void {
   test(name, async () => {
     const simulation = createSimulation({ seed: 1, yieldMacrotask })
     const machine = simulation.process('S1')
-    const open = (run: number): Past =>
-      createPast({
+    const open = (run: number): EventHistory =>
+      createEventHistory({
         world: machine.world,
         directory: 'data',
         name: 'S1',
         run: `a.${run}`,
         agreedMs: () => machine.world.clock.wallMs(),
-        onTold: () => undefined,
+        onRecorded: () => undefined,
       })
     const sleep = async (ms: number): Promise<void> => simulation.sleep(ms)
     const made = new Promise<void>((done) => machine.world.disk.makeDirectory('data', () => done()))
@@ -35,13 +35,13 @@ function stage(name: string, act: (stage: Stage) => Promise<void>): void {
     })
   })
 }
-const types = (past: Past): readonly string[] => past.since().events.map(({ type }) => type)
+const types = (past: EventHistory): readonly string[] => past.since().events.map(({ type }) => type)
 
 stage(
   'a killed process loses nothing, and its next run knows when it was last alive',
   async ({ machine, open, sleep }) => {
     const first = open(1)
-    first.tell({ type: 'started' })
+    first.record({ type: 'started' })
     for (const space of [3, 1, 2]) first.tellOfSpace(groupId(space), { type: 'leads', term: term(4) })
     await sleep(5_500)
     const diedMs = machine.world.clock.wallMs()
@@ -49,7 +49,7 @@ stage(
     await sleep(10_000)
     machine.restart()
     const second = open(2)
-    second.tell({ type: 'started' })
+    second.record({ type: 'started' })
     await sleep(100)
     assert.deepEqual(types(second), ['started', 'leads', 'started'])
     const [, leads, started] = second.since().events
@@ -61,7 +61,7 @@ stage(
 
 stage('events of a space keep their order, also if they are told together', async ({ open, sleep }) => {
   const past = open(1)
-  past.tell({ type: 'started' })
+  past.record({ type: 'started' })
   for (const told of [{ type: 'serves' }, { type: 'stuck', sinceMs: 0 }, { type: 'serves' }] as const)
     for (const space of [3, 4]) past.tellOfSpace(groupId(space), told)
   await sleep(100)
@@ -70,7 +70,7 @@ stage('events of a space keep their order, also if they are told together', asyn
 
 stage('starts that fail say nothing, and do not hide when the server last ran', async ({ machine, open, sleep }) => {
   const first = open(1)
-  first.tell({ type: 'started' })
+  first.record({ type: 'started' })
   await sleep(1_000)
   const diedMs = machine.world.clock.wallMs()
   machine.crash({ keepWrites: true, silent: false })
@@ -78,14 +78,14 @@ stage('starts that fail say nothing, and do not hide when the server last ran', 
     await sleep(10_000)
     machine.restart()
     const failing = open(run)
-    failing.tell({ type: 'back', server: 'S2' })
+    failing.record({ type: 'back', server: 'S2' })
     await sleep(1_000)
     if (run === 2) await new Promise<void>((done) => failing.close(done))
     machine.crash({ keepWrites: true, silent: false })
   }
   machine.restart()
   const last = open(4)
-  last.tell({ type: 'started' })
+  last.record({ type: 'started' })
   await sleep(100)
   assert.deepEqual(types(last), ['started', 'started'])
   const started = last.since().events.at(-1)
@@ -96,12 +96,12 @@ stage('starts that fail say nothing, and do not hide when the server last ran', 
 stage('what is told while the file begins anew is saved as well', async ({ machine, sleep }) => {
   const { world } = machine
   const about = { by: 'S1', run: 'a.1', atMs: 1 }
-  const events: PastEvent[] = [{ ...about, number: 1, type: 'started' }]
+  const events: HistoryEvent[] = [{ ...about, number: 1, type: 'started' }]
   let hasBegun = false
-  const all = (): readonly PastEvent[] => {
+  const all = (): readonly HistoryEvent[] => {
     if (!hasBegun)
       world.endOfTurn(() => {
-        const next: PastEvent = { ...about, number: 2, type: 'stopping' }
+        const next: HistoryEvent = { ...about, number: 2, type: 'stopping' }
         events.push(next)
         file.add([next])
       })
@@ -112,14 +112,14 @@ stage('what is told while the file begins anew is saved as well', async ({ machi
   await sleep(1_000)
   assert.ok(hasBegun)
   await new Promise<void>((done) => file.close(done))
-  const kept = await new Promise<KeptEvents>((done) => void openEventsFile({ world, directory: 'data', all }, done))
+  const kept = await new Promise<StoredEvents>((done) => void openEventsFile({ world, directory: 'data', all }, done))
   assert.deepEqual(kept.events, events)
 })
 
 stage('damaged lines are left out, and the others stay', async ({ machine, open, sleep }) => {
   const first = open(1)
-  first.tell({ type: 'started' })
-  for (const server of ['S2', 'S3', 'S4']) first.tell({ type: 'back', server })
+  first.record({ type: 'started' })
+  for (const server of ['S2', 'S3', 'S4']) first.record({ type: 'back', server })
   await new Promise<void>((done) => first.close(done))
   const bytes = machine.disk.peek(FILE) as Uint8Array
   // Corrupt one letter of the server name in the second event.
@@ -132,10 +132,10 @@ stage('damaged lines are left out, and the others stay', async ({ machine, open,
 
 stage('a connection that flaps pushes nothing else out, and the file has a bound', async ({ machine, open, sleep }) => {
   const past = open(1)
-  past.tell({ type: 'started' })
+  past.record({ type: 'started' })
   past.tellOfSpace(groupId(1), { type: 'leads', term: term(1) })
   for (let i = 0; i < 9_000; i++) {
-    past.tell(i % 2 === 0 ? { type: 'away', server: 'S2', sinceMs: 0 } : { type: 'back', server: 'S2' })
+    past.record(i % 2 === 0 ? { type: 'away', server: 'S2', sinceMs: 0 } : { type: 'back', server: 'S2' })
     if (i % 100 === 0) await sleep(60)
   }
   await sleep(1_000)
@@ -149,10 +149,10 @@ stage('a disk that refuses is asked again a minute later, and nothing is lost un
   const past = open(1)
   await sleep(100)
   machine.disk.fault = () => 'disk-full'
-  past.tell({ type: 'started' })
+  past.record({ type: 'started' })
   await sleep(5_000)
   machine.disk.fault = undefined
-  past.tell({ type: 'back', server: 'S2' })
+  past.record({ type: 'back', server: 'S2' })
   await sleep(70_000)
   machine.crash({ keepWrites: true, silent: false })
   machine.restart()
@@ -163,13 +163,13 @@ stage('a disk that refuses is asked again a minute later, and nothing is lost un
 
 stage('a page that knows the mark of an answer is told only what is new', async ({ open, sleep }) => {
   const past = open(1)
-  past.tell({ type: 'started' })
+  past.record({ type: 'started' })
   await sleep(100)
   const { mark } = past.since()
   assert.deepEqual(past.since(mark).events, [])
-  past.tell({ type: 'stopping' })
+  past.record({ type: 'stopping' })
   await sleep(100)
-  const told: readonly PastEvent[] = past.since(mark).events
+  const told: readonly HistoryEvent[] = past.since(mark).events
   assert.deepEqual(
     told.map(({ type }) => type),
     ['stopping'],
@@ -179,14 +179,14 @@ stage('a page that knows the mark of an answer is told only what is new', async 
 
 stage('servers find out what the other lacks, and tell each event once', async ({ open, sleep }) => {
   const [one, other] = [open(1), open(2)]
-  for (const past of [one, other]) past.tell({ type: 'started' })
+  for (const past of [one, other]) past.record({ type: 'started' })
   await sleep(100)
   for (let i = 0; i < 2; i++) {
     other.hear(one.missing(other.known()))
     one.hear(other.missing(one.known()))
     other.hear(one.missing({ sinceMs: 0, runs: [] }))
   }
-  const runsIn = (past: Past): readonly string[] =>
+  const runsIn = (past: EventHistory): readonly string[] =>
     past
       .since()
       .events.map(({ run }) => run)

@@ -7,47 +7,47 @@
  * nothing, so it is not mistaken for uptime.
  */
 import type { GroupId, Term } from '../../../platform/base/index.ts'
-import type { WritesTold } from '../../../replication/replica/index.ts'
-import type { PastEvent, PastNews } from '../../../protocol/wire/index.ts'
+import type { WriteAvailabilityEvent } from '../../../replication/replica/index.ts'
+import type { HistoryEvent, HistoryEventBody } from '../../../protocol/wire/index.ts'
 import { rangesOf } from '../../../protocol/wire/index.ts'
 import type { Timer, World } from '../../../platform/world/index.ts'
 import type { EventsFile } from './events-file.ts'
 import { openEventsFile } from './events-file.ts'
-import type { KnownPast } from './memory.ts'
-import { createMemory } from './memory.ts'
+import type { EventSummary } from './memory.ts'
+import { createEventBuffer } from './memory.ts'
 
 /** Batching window for events: a server may become leader of hundreds of spaces at once. */
 const GATHER_MS = 50
 /** How long after startup events wait for the peers' clocks, since the local one may be wrong. */
 const CLOCKS_MS = 3_000
 /** Interval of the on-disk heartbeat, the only record of when all servers were killed at once. */
-const SIGN_MS = 250
+const HEARTBEAT_MS = 250
 
 /** An event about a space, from its leader, a follower of an older leader, or a replica of an available space. */
-type ToldOfSpace =
-  | WritesTold
+type SpaceEvent =
+  | WriteAvailabilityEvent
   | { readonly type: 'serves' | 'leaves' }
   | { readonly type: 'stuck'; readonly sinceMs: number }
   | { readonly type: 'follows'; readonly term: Term; readonly server: string }
 
-export interface Past {
+export interface EventHistory {
   /** Records an event. Times in `news` are monotonic. */
-  tell(news: PastNews): void
-  tellOfSpace(space: GroupId, told: ToldOfSpace): void
+  record(news: HistoryEventBody): void
+  tellOfSpace(space: GroupId, told: SpaceEvent): void
   /** The known events, oldest first. With the `mark` of an earlier result, only those added since. */
-  since(mark?: string): { readonly mark: string; readonly events: readonly PastEvent[] }
+  since(mark?: string): { readonly mark: string; readonly events: readonly HistoryEvent[] }
   /** Merges a peer's events. Each incarnation's events must arrive in order. */
-  hear(events: readonly PastEvent[]): void
+  hear(events: readonly HistoryEvent[]): void
   /** A summary of the known events, from which a peer computes what is missing. */
-  known(): KnownPast
+  known(): EventSummary
   /** Calls back once persisted events are loaded. Until then `known` and `missing` are incomplete. */
   whenRead(then: () => void): void
-  missing(than: KnownPast): readonly PastEvent[]
+  missing(than: EventSummary): readonly HistoryEvent[]
   /** Flushes pending events. Record none afterwards. */
   close(done: () => void): void
 }
 
-export type PastContext = {
+export type EventHistoryContext = {
   readonly world: Pick<World, 'clock' | 'disk' | 'checksum' | 'diagnostics'>
   readonly directory: string
   readonly name: string
@@ -56,15 +56,22 @@ export type PastContext = {
   /** The cluster's median wall time, or undefined until a majority has reported. */
   readonly agreedMs: () => number | undefined
   /** Called with new events of this server. */
-  readonly onTold: (events: readonly PastEvent[]) => void
+  readonly onRecorded: (events: readonly HistoryEvent[]) => void
 }
 
-type Waiting = { readonly atMs: number; readonly news: PastNews; readonly spaces?: number[] }
+type Waiting = { readonly atMs: number; readonly news: HistoryEventBody; readonly spaces?: number[] }
 
-export function createPast({ world, directory, name, run, agreedMs, onTold }: PastContext): Past {
+export function createEventHistory({
+  world,
+  directory,
+  name,
+  run,
+  agreedMs,
+  onRecorded: onTold,
+}: EventHistoryContext): EventHistory {
   const { clock } = world
   const beganMs = clock.monotonicMs()
-  const memory = createMemory(run)
+  const memory = createEventBuffer(run)
   let waiting: Waiting[] = []
   /** Per space, the index of its last event in `waiting`. */
   const lastPlaces = new Map<GroupId, number>()
@@ -92,7 +99,7 @@ export function createPast({ world, directory, name, run, agreedMs, onTold }: Pa
     hasStarted ||= waiting.some(({ news }) => news.type === 'started')
     if (!hasStarted) return
     const aheadMs = wallMs() - nowMs
-    const told = waiting.map(({ atMs, news, spaces }): PastEvent => {
+    const told = waiting.map(({ atMs, news, spaces }): HistoryEvent => {
       const about = { by: name, run, number: ++count, atMs: Math.round(atMs + aheadMs) }
       const since = 'sinceMs' in news ? { sinceMs: Math.round(news.sinceMs + aheadMs) } : {}
       const lastRun = news.type === 'started' ? before : {}
@@ -123,21 +130,21 @@ export function createPast({ world, directory, name, run, agreedMs, onTold }: Pa
     if (closing !== undefined) finish(closing)
   })
   /** Keep the previous incarnation's last heartbeat until the `started` event has recorded it. */
-  const signLife = (hasStopped: boolean): void => {
+  const writeHeartbeat = (hasStopped: boolean): void => {
     if (hasStarted) file.sign({ atMs: Math.round(wallMs()), hasStopped })
   }
   const finish = (done: () => void): void => {
     flush()
-    signLife(isStopping)
+    writeHeartbeat(isStopping)
     file.close(done)
   }
-  let signs = clock.setTimer(SIGN_MS, function sign() {
-    signs = clock.setTimer(SIGN_MS, sign)
-    signLife(false)
+  let signs = clock.setTimer(HEARTBEAT_MS, function sign() {
+    signs = clock.setTimer(HEARTBEAT_MS, sign)
+    writeHeartbeat(false)
   })
 
   return {
-    tell(news) {
+    record(news) {
       // Disconnects during shutdown do not mean that the peers are down.
       if (isStopping && news.type === 'away') return
       isStopping ||= news.type === 'stopping'
@@ -177,9 +184,9 @@ export function createPast({ world, directory, name, run, agreedMs, onTold }: Pa
   }
 }
 
-const termOf = (told: PastNews | ToldOfSpace): number | undefined => ('term' in told ? told.term : undefined)
+const termOf = (told: HistoryEventBody | SpaceEvent): number | undefined => ('term' in told ? told.term : undefined)
 
 /** The stall reason or leader name. Events that differ in it are not merged. */
-function aboutOf(told: PastNews | ToldOfSpace): string | undefined {
+function aboutOf(told: HistoryEventBody | SpaceEvent): string | undefined {
   return told.type === 'stalled' ? told.why : told.type === 'follows' ? told.server : undefined
 }

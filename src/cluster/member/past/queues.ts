@@ -1,13 +1,13 @@
 /** Builds the queue section of `/history`: each queue's counts for the last week and its current state. */
 import type { GroupId } from '../../../platform/base/index.ts'
 import { spaceNameOf } from '../../../replication/replica/index.ts'
-import type { QueueOfPast } from '../../../protocol/wire/index.ts'
+import type { QueueHistory } from '../../../protocol/wire/index.ts'
 import { HOME_GROUP } from '../groups/home-group.ts'
 import type { MemberState } from '../member.ts'
 import type { CountedJobs } from './jobs.ts'
 
 /** Yields queues one at a time, because counting workers is slow. Yields undefined for a space without queues. */
-export function* queuesOf(member: MemberState): Generator<QueueOfPast | undefined, void, void> {
+export function* queuesOf(member: MemberState): Generator<QueueHistory | undefined, void, void> {
   const { groups, jobs } = member
   const counted = new Map<number, CountedJobs[]>()
   for (const one of jobs.told()) counted.set(one.space, [...(counted.get(one.space) ?? []), one])
@@ -21,7 +21,7 @@ function* queuesIn(
   number: GroupId,
   space: string,
   counted: readonly CountedJobs[],
-): Generator<QueueOfPast | undefined, void, void> {
+): Generator<QueueHistory | undefined, void, void> {
   const { groups, jobs } = member
   const replica = groups.get(number)
   const leads = replica?.status().role === 'leader'

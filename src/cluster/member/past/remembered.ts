@@ -1,8 +1,8 @@
 /** The event history in the form that `health` turns into incidents. */
-import type { PastEvent, SpaceOfPast } from '../../../protocol/wire/index.ts'
+import type { HistoryEvent, HistorySpace } from '../../../protocol/wire/index.ts'
 
 /** This server's view of the cluster's event history. */
-export type Remembered = {
+export type HistoryView = {
   /** A cursor that changes with each added event. */
   readonly mark: string
   readonly nowMs: number
@@ -10,6 +10,6 @@ export type Remembered = {
   /** The servers to which this one has no connection. */
   readonly silent: readonly string[]
   /** The spaces that exist now, by their numbers. */
-  readonly spaces: ReadonlyMap<number, SpaceOfPast>
-  readonly events: readonly PastEvent[]
+  readonly spaces: ReadonlyMap<number, HistorySpace>
+  readonly events: readonly HistoryEvent[]
 }

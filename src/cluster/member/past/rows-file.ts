@@ -11,12 +11,12 @@ import type { DiskFile, World } from '../../../platform/world/index.ts'
 /** Save interval. Samples are up to 5 s old on arrival, so a crash loses less than a minute. */
 export const SAVE_MS = 50_000
 /** Each row begins with its checksum. */
-export const SEAL_BYTES = 4
+export const CHECKSUM_BYTES = 4
 /** Row checksums verified per turn. */
 const CHECKED_ROWS = 500
 
 export interface RowsFile {
-  /** All rows. The first `SEAL_BYTES` of each are reserved for the checksum. An empty row is all zeros. */
+  /** All rows. The first `CHECKSUM_BYTES` of each are reserved for the checksum. An empty row is all zeros. */
   readonly bytes: Uint8Array
   /** Marks a row dirty. */
   changed(row: number): void
@@ -48,7 +48,7 @@ export function openRowsFile(context: RowsFileContext, loaded: () => void): Rows
   let whenClosed: (() => void) | undefined
 
   const sealOf = (row: number): number =>
-    world.checksum(bytes.subarray(row * rowBytes + SEAL_BYTES, (row + 1) * rowBytes), seed)
+    world.checksum(bytes.subarray(row * rowBytes + CHECKSUM_BYTES, (row + 1) * rowBytes), seed)
 
   const failed = (message: string): void => {
     if (!hasFailed) diagnostics.log('warn', 'past-not-saved', { path, message })

@@ -2,20 +2,24 @@
 import assert from 'node:assert/strict'
 import type { Client, JobQueue } from '../../../client/index.ts'
 import { codecs, connectClient } from '../../../client/index.ts'
-import { type Story, story } from '../scenario.testkit.ts'
+import { type ClusterTest, clusterTest } from '../scenario.testkit.ts'
 
-type Told = (it: Story, queue: JobQueue<string>, client: Client) => Promise<void>
+type Told = (it: ClusterTest, queue: JobQueue<string>, client: Client) => Promise<void>
 
 function bothWays(name: string, tell: Told): void {
   for (const beginsAsOlder of [false, true])
-    story(`${name} (${beginsAsOlder ? 'clients' : 'servers'} choose)`, { server: { beginsAsOlder } }, async (it) => {
-      await it.leader()
-      await it.simulation.sleep(3_000)
-      const endpoints = it.cluster.servers.map(({ address }) => address)
-      const client = connectClient(it.simulation.process('worker').world, { endpoints })
-      await tell(it, client.queue('mails', codecs.text), client)
-      client.close()
-    })
+    clusterTest(
+      `${name} (${beginsAsOlder ? 'clients' : 'servers'} choose)`,
+      { server: { beginsAsOlder } },
+      async (it) => {
+        await it.leader()
+        await it.simulation.sleep(3_000)
+        const endpoints = it.cluster.servers.map(({ address }) => address)
+        const client = connectClient(it.simulation.process('worker').world, { endpoints })
+        await tell(it, client.queue('mails', codecs.text), client)
+        client.close()
+      },
+    )
 }
 
 bothWays('a job that is given back with a delay lets the others pass', async (it, queue) => {

@@ -7,18 +7,18 @@ import type { Replica } from '../../../replication/replica/index.ts'
 import type { Timer, World } from '../../../platform/world/index.ts'
 
 /** Time for a woken worker to claim its job before the next one is woken. */
-const TAKES_MS = 50
+const CLAIM_TIMEOUT_MS = 50
 /** Fallback polling interval, for changes without a notification such as an installed snapshot. */
-const LOOK_MS = 1_000
-const MOST_WOKEN = 100
+const POLL_MS = 1_000
+const MAX_WOKEN = 100
 
-export interface JobLines {
+export interface JobWaiters {
   /** Calls `wake` once when the queue may have a job. Returns a cancel function. */
   wait(queue: Uint8Array, wake: () => void): () => void
   close(): void
 }
 
-type Line = {
+type WaitQueue = {
   readonly queue: Uint8Array
   readonly callers: Set<() => void>
   /** The jobs for which a worker was woken, and when. */
@@ -26,11 +26,11 @@ type Line = {
   timer: Timer | undefined
 }
 
-export function createJobLines(
+export function createJobWaiters(
   world: Pick<World, 'clock' | 'endOfTurn'>,
   replica: Pick<Replica, 'store' | 'timeMs' | 'onJobs'>,
-): JobLines {
-  const lines = new Map<string, Line>()
+): JobWaiters {
+  const lines = new Map<string, WaitQueue>()
   let isLooking = false
 
   const lookLater = (): void => {
@@ -42,14 +42,14 @@ export function createJobLines(
     })
   }
 
-  const look = (line: Line): void => {
+  const look = (line: WaitQueue): void => {
     const nowMs = world.clock.monotonicMs()
-    const { items, nextInMs } = readyIn(replica, line.queue, Math.min(MOST_WOKEN, line.callers.size + line.woken.size))
+    const { items, nextInMs } = readyIn(replica, line.queue, Math.min(MAX_WOKEN, line.callers.size + line.woken.size))
     const woken = new Map<string, number>()
     for (const item of items) {
       const sinceMs = line.woken.get(item)
       const [wake] = line.callers
-      if (sinceMs !== undefined && nowMs - sinceMs < TAKES_MS) woken.set(item, sinceMs)
+      if (sinceMs !== undefined && nowMs - sinceMs < CLAIM_TIMEOUT_MS) woken.set(item, sinceMs)
       else if (wake !== undefined) {
         woken.set(item, nowMs)
         line.callers.delete(wake)
@@ -59,7 +59,7 @@ export function createJobLines(
     line.woken = woken
     line.timer?.cancel()
     if (line.callers.size === 0) return void lines.delete(latin1(line.queue))
-    const pauseMs = Math.min(woken.size > 0 ? TAKES_MS : LOOK_MS, Math.max(1, nextInMs))
+    const pauseMs = Math.min(woken.size > 0 ? CLAIM_TIMEOUT_MS : POLL_MS, Math.max(1, nextInMs))
     line.timer = world.clock.setTimer(pauseMs, () => look(line))
   }
 

@@ -9,12 +9,12 @@ import { startServer } from '../../../server/index.ts'
 import type { SimServer } from '../../../lab/index.ts'
 import type { RunningServer } from '../index.ts'
 import { restoreServer } from '../index.ts'
-import type { Story } from '../scenario.testkit.ts'
-import { SMALL, story } from '../scenario.testkit.ts'
+import type { ClusterTest } from '../scenario.testkit.ts'
+import { SMALL, clusterTest } from '../scenario.testkit.ts'
 
 type Called = { readonly client: Client; readonly calls: Map<string, number> }
 
-function open(it: Story, endpoints: readonly string[], auth?: ClientOptions['auth']): Called {
+function open(it: ClusterTest, endpoints: readonly string[], auth?: ClientOptions['auth']): Called {
   const calls = new Map<string, number>()
   const client = connectClient(it.simulation.process('worker').world, {
     endpoints,
@@ -25,7 +25,7 @@ function open(it: Story, endpoints: readonly string[], auth?: ClientOptions['aut
 }
 
 /** Waits until server-side job dispatch is enabled. */
-async function ready(it: Story): Promise<void> {
+async function ready(it: ClusterTest): Promise<void> {
   await it.leader()
   await it.until('the level is reached', () =>
     it.cluster.servers.every((server) => (server.running?.status().level ?? 0) >= LEVELS.commands),
@@ -48,7 +48,7 @@ async function push({ client }: Called, values: readonly string[]): Promise<void
   for (const value of values) await client.queue('mails', codecs.text).push(value)
 }
 
-story(
+clusterTest(
   'a full store hands out jobs until its queue is empty',
   { server: { ...SMALL, quotaBytes: 200_000 } },
   async (it) => {
@@ -83,7 +83,7 @@ async function fill({ client }: Called): Promise<void> {
   assert.fail('the store does not get full')
 }
 
-story(
+clusterTest(
   'a job that fails in a full store blocks no others, and is retried once there is space',
   { server: { ...SMALL, quotaBytes: 200_000 } },
   async (it) => {
@@ -116,7 +116,7 @@ story(
   },
 )
 
-story(
+clusterTest(
   'a job completed in a full store is not rerun, although the next claim fails',
   { server: { ...SMALL, quotaBytes: 200_000, beginsAsOlder: true } },
   async (it) => {
@@ -140,7 +140,7 @@ story(
   },
 )
 
-story('claiming jobs needs read and write permission on the whole queue', {}, async (it) => {
+clusterTest('claiming jobs needs read and write permission on the whole queue', {}, async (it) => {
   await ready(it)
   const root = open(it, it.cluster.endpoints, { username: 'root', password: 'secret' })
   const { users } = open(it, it.cluster.endpoints).client
@@ -172,7 +172,7 @@ story('claiming jobs needs read and write permission on the whole queue', {}, as
   for (const { client } of [root, all]) client.close()
 })
 
-story('a server that got its state by a snapshot hands out the same jobs as the others', {}, async (it) => {
+clusterTest('a server that got its state by a snapshot hands out the same jobs as the others', {}, async (it) => {
   await ready(it)
   const worker = open(it, it.cluster.endpoints)
   await push(worker, ['a', 'b'])
@@ -199,7 +199,7 @@ story('a server that got its state by a snapshot hands out the same jobs as the 
   worker.client.close()
 })
 
-story('a restored cluster hands out the jobs of its backup', {}, async (it) => {
+clusterTest('a restored cluster hands out the jobs of its backup', {}, async (it) => {
   await ready(it)
   const before = open(it, it.cluster.endpoints)
   await push(before, ['a', 'b', 'c', 'd'])

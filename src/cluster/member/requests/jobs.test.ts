@@ -1,15 +1,15 @@
 /** Server-side job dispatch: across an upgrade, with clock skew, and with idle workers. */
 import assert from 'node:assert/strict'
-import { KNOWN_LEVEL } from '../../../platform/base/index.ts'
+import { MAX_SUPPORTED_LEVEL } from '../../../platform/base/index.ts'
 import { codecs, connectClient, type Client } from '../../../client/index.ts'
 import type { SimServer } from '../../../lab/index.ts'
-import { type Story, story } from '../scenario.testkit.ts'
+import { type ClusterTest, clusterTest } from '../scenario.testkit.ts'
 
 const HOUR = 3_600_000
 const OLDER = { server: { beginsAsOlder: true } }
 
 /** A client with a count of its calls per RPC. */
-function clientOf(it: Story, name: string): { readonly client: Client; readonly calls: Map<string, number> } {
+function clientOf(it: ClusterTest, name: string): { readonly client: Client; readonly calls: Map<string, number> } {
   const calls = new Map<string, number>()
   const client = connectClient(it.simulation.process(name).world, {
     endpoints: it.cluster.servers.map(({ address }) => address),
@@ -18,7 +18,7 @@ function clientOf(it: Story, name: string): { readonly client: Client; readonly 
   return { client, calls }
 }
 
-async function atLevel(it: Story, level: number): Promise<void> {
+async function atLevel(it: ClusterTest, level: number): Promise<void> {
   await it.until(`the level is ${level}`, () =>
     it.cluster.servers.every((server) => server.running?.status().level === level),
   )
@@ -31,7 +31,7 @@ async function doNext(client: Client): Promise<string | undefined> {
   return job?.value
 }
 
-story('a queue works before and after the upgrade is finished', OLDER, async (it) => {
+clusterTest('a queue works before and after the upgrade is finished', OLDER, async (it) => {
   await it.leader()
   const before = clientOf(it, 'before')
   const queue = before.client.queue('mails', codecs.text)
@@ -40,7 +40,7 @@ story('a queue works before and after the upgrade is finished', OLDER, async (it
   assert.equal(await doNext(before.client), 'b')
   assert.deepEqual([before.calls.get('v1.Store/Do'), it.cluster.servers[0]?.running?.status().level], [1, 0])
   await before.client.maintenance.finishUpgrade()
-  await atLevel(it, KNOWN_LEVEL)
+  await atLevel(it, MAX_SUPPORTED_LEVEL)
   const after = clientOf(it, 'after')
   // Until the members have exchanged clocks, workers claim jobs client-side.
   assert.equal(await doNext(after.client), 'c')
@@ -54,9 +54,9 @@ story('a queue works before and after the upgrade is finished', OLDER, async (it
   after.client.close()
 })
 
-story('a leader with a clock an hour ahead neither starts jobs early nor delays them', {}, async (it) => {
+clusterTest('a leader with a clock an hour ahead neither starts jobs early nor delays them', {}, async (it) => {
   const leader = await it.leader()
-  await atLevel(it, KNOWN_LEVEL)
+  await atLevel(it, MAX_SUPPORTED_LEVEL)
   const { client } = clientOf(it, 'worker')
   const queue = client.queue('mails', codecs.text)
   await it.simulation.sleep(2_000)
@@ -83,9 +83,9 @@ story('a leader with a clock an hour ahead neither starts jobs early nor delays 
   client.close()
 })
 
-story('a job completed while there is no leader is not rerun', {}, async (it) => {
+clusterTest('a job completed while there is no leader is not rerun', {}, async (it) => {
   await it.leader()
-  await atLevel(it, KNOWN_LEVEL)
+  await atLevel(it, MAX_SUPPORTED_LEVEL)
   await it.simulation.sleep(2_000)
   const { client } = clientOf(it, 'worker')
   const queue = client.queue('mails', codecs.text)
@@ -116,9 +116,9 @@ story('a job completed while there is no leader is not rerun', {}, async (it) =>
   client.close()
 })
 
-story('a job wakes one of many idle workers', {}, async (it) => {
+clusterTest('a job wakes one of many idle workers', {}, async (it) => {
   await it.leader()
-  await atLevel(it, KNOWN_LEVEL)
+  await atLevel(it, MAX_SUPPORTED_LEVEL)
   await it.simulation.sleep(2_000)
   const workers = Array.from({ length: 10 }, (_, i) => clientOf(it, `worker ${i}`))
   let done = 0
@@ -139,12 +139,12 @@ story('a job wakes one of many idle workers', {}, async (it) => {
 })
 
 for (const beginsAsOlder of [false, true])
-  story(
+  clusterTest(
     `a paused queue hands out nothing, ${beginsAsOlder ? 'if workers choose' : 'if servers choose'}`,
     { server: { beginsAsOlder } },
     async (it) => {
       await it.leader()
-      if (!beginsAsOlder) await atLevel(it, KNOWN_LEVEL)
+      if (!beginsAsOlder) await atLevel(it, MAX_SUPPORTED_LEVEL)
       await it.simulation.sleep(2_000)
       const [ann, bob] = [clientOf(it, 'ann'), clientOf(it, 'bob')]
       const queue = ann.client.queue('mails', codecs.text)

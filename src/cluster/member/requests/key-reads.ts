@@ -8,16 +8,16 @@
 import type { Result } from '../../../platform/base/index.ts'
 import { err, failure } from '../../../platform/base/index.ts'
 import type { Answer, Replica } from '../../../replication/replica/index.ts'
-import { misplacedRead } from '../../../replication/replica/index.ts'
+import { checkReadInShard } from '../../../replication/replica/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import type { Read } from '../requests.ts'
 import type { Users } from '../users/users.ts'
 
 /** Time budget for all reads of a turn, and the records read between clock checks. */
 const SLICE_MS = 5
-const RECORDS_PER_LOOK = 250
+const RECORDS_PER_STEP = 250
 /** A step limit is needed too, because the simulator's clock does not advance within a turn. */
-const LOOKS_PER_SLICE = 40
+const STEPS_PER_SLICE = 40
 /** Further concurrent reads are rejected. */
 const MAX_READS = 65_536
 /** Memory limit for all partial results. The last read may exceed it by up to mvcc's `MAX_RESPONSE_BYTES`. */
@@ -74,9 +74,9 @@ export function createKeyReads(context: KeyReadsContext): KeyReads {
     later: new Map(),
     heldBytes: 0,
     sinceMs: undefined,
-    looksLeft: LOOKS_PER_SLICE,
+    looksLeft: STEPS_PER_SLICE,
     isClosed: false,
-    goOn: () => goOn(reads),
+    goOn: () => continueReads(reads),
   }
   return reads
 }
@@ -113,7 +113,7 @@ function hasTime(reads: KeyReads): boolean {
   const { world, sinceMs } = reads
   if (sinceMs !== undefined) return reads.looksLeft > 0 && world.clock.monotonicMs() - sinceMs < SLICE_MS
   reads.sinceMs = world.clock.monotonicMs()
-  reads.looksLeft = LOOKS_PER_SLICE
+  reads.looksLeft = STEPS_PER_SLICE
   world.endOfTurn(reads.goOn)
   return true
 }
@@ -139,23 +139,23 @@ function begin(reads: KeyReads, job: OpenRead): void {
 /** Runs one step of a read, and requeues it if unfinished. */
 function advance(reads: KeyReads, job: OpenRead): void {
   const { read } = job
-  const result = look(reads, job)
+  const result = stepRead(reads, job)
   hold(reads, job, result === undefined ? job.cursor.sizeBytes() : 0)
-  if (result === undefined) return goOnLater(reads, job)
+  if (result === undefined) return requeue(reads, job)
   // Recheck permission, which may have been revoked. An unauthorized user must not see other errors either.
   const refusal = reads.users.refusalOfRead(read.by, read.request)
   job.done(refusal === undefined ? result : err(refusal))
-  if (job.isLong) follow(reads, read.client)
+  if (job.isLong) startNextLongRead(reads, read.client)
   return undefined
 }
 
 /** Does one step of the read. Returns the answer, or undefined if there is more to read. */
-function look(reads: KeyReads, job: OpenRead): Result<Answer> | undefined {
+function stepRead(reads: KeyReads, job: OpenRead): Result<Answer> | undefined {
   if (reads.isClosed) return err(failure('stopping', 'this server is shutting down'))
   if (job.read.cancelled()) return err(failure('timed-out', 'the client has gone'))
   const { store, bounds, cuts } = reads.source
   // A split may have moved keys out of this shard since the read began, and they must not be reported as absent.
-  const misplaced = bounds === undefined ? undefined : misplacedRead({ bounds, cuts }, job.read.request)
+  const misplaced = bounds === undefined ? undefined : checkReadInShard({ bounds, cuts }, job.read.request)
   if (misplaced !== undefined) return err(misplaced)
   if (store !== job.store) {
     // A Raft snapshot replaced the store: restart the read.
@@ -163,7 +163,7 @@ function look(reads: KeyReads, job: OpenRead): Result<Answer> | undefined {
     job.cursor = store.read(job.read.request)
   }
   reads.looksLeft--
-  if (job.cursor.step(RECORDS_PER_LOOK)) return job.cursor.result()
+  if (job.cursor.step(RECORDS_PER_STEP)) return job.cursor.result()
   if (reads.world.clock.monotonicMs() <= job.deadlineMs) return undefined
   return err(failure('timed-out', 'the range was not read before the deadline: ask for less, with a limit'))
 }
@@ -173,7 +173,7 @@ function hold(reads: KeyReads, job: OpenRead, heldBytes: number): void {
   job.heldBytes = heldBytes
 }
 
-function goOnLater(reads: KeyReads, job: OpenRead): void {
+function requeue(reads: KeyReads, job: OpenRead): void {
   const { client } = job.read
   const others = reads.later.get(client)
   if (others === undefined) {
@@ -190,7 +190,7 @@ function goOnLater(reads: KeyReads, job: OpenRead): void {
 }
 
 /** Starts the client's next long read. */
-function follow(reads: KeyReads, client: object): void {
+function startNextLongRead(reads: KeyReads, client: object): void {
   const next = reads.later.get(client)?.shift()
   if (next === undefined) return void reads.later.delete(client)
   reads.parked--
@@ -200,7 +200,7 @@ function follow(reads: KeyReads, client: object): void {
   return undefined
 }
 
-function goOn(reads: KeyReads): void {
+function continueReads(reads: KeyReads): void {
   reads.sinceMs = undefined
   if (reads.fresh.length + reads.begun.length === 0) return
   const [longest] = reads.begun.splice(holdsTooMuch(reads) ? largest(reads.begun) : 0, 1)

@@ -8,7 +8,7 @@ import { createKeyRequests, type Source } from './key-requests.ts'
 /** The longest turn that the architecture rules allow. */
 const TURN_MS = 20
 /** Bytes that a range read accumulates per step. */
-const BYTES_PER_LOOK = 1_048_576
+const BYTES_PER_STEP = 1_048_576
 
 type RangeRequest = Exclude<Read['request'], { readonly compare: unknown }>
 
@@ -40,13 +40,13 @@ function scene(requestTimeoutMs = 1_000_000): {
       const looks = looksOf.get(request) ?? 0
       let left = looks
       return {
-        sizeBytes: () => (looks - left) * BYTES_PER_LOOK,
+        sizeBytes: () => (looks - left) * BYTES_PER_STEP,
         step() {
           nowMs += 1
-          heldBytes += BYTES_PER_LOOK
+          heldBytes += BYTES_PER_STEP
           mostHeldBytes = Math.max(mostHeldBytes, heldBytes)
           if (--left > 0) return false
-          heldBytes -= looks * BYTES_PER_LOOK
+          heldBytes -= looks * BYTES_PER_STEP
           return true
         },
         result: () => ok({ body: new Uint8Array(0), revision: 1 }),
@@ -230,5 +230,5 @@ test('over the memory limit, long reads finish one at a time while short reads c
   turns()
   assert.equal(order.filter((each) => each === 'long').length, 50)
   assert.ok(order.indexOf('long') > 50, `after ${order.indexOf('long')} short ones`)
-  assert.ok(mostHeldBytes() <= (256 + 64) * BYTES_PER_LOOK, `${mostHeldBytes() / BYTES_PER_LOOK} MiB`)
+  assert.ok(mostHeldBytes() <= (256 + 64) * BYTES_PER_STEP, `${mostHeldBytes() / BYTES_PER_STEP} MiB`)
 })

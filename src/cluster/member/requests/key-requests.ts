@@ -8,7 +8,7 @@ import type { Users } from '../users/users.ts'
 import { createKeyReads, openKeyReads, startKeyRead } from './key-reads.ts'
 
 /** Retries of a write whose auth revision became stale before it was applied. */
-const MAX_JUDGED_AGAIN = 3
+const MAX_AUTH_RETRIES = 3
 
 export interface KeyRequests {
   write(write: Write, done: (result: Result<Answer>) => void): void
@@ -50,7 +50,7 @@ export function createKeyRequests(
           else done(result)
         })
       }
-      propose(MAX_JUDGED_AGAIN)
+      propose(MAX_AUTH_RETRIES)
     },
     read(read, done) {
       const deadlineMs = deadline(read.deadlineMs)

@@ -8,7 +8,7 @@ import type { Replica } from '../../../replication/replica/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import type { Credentials, Users } from '../users/users.ts'
 
-export type LeaseQuestion = {
+export type LeaseQuery = {
   /** The caller, who needs permission for all keys attached to the lease. */
   readonly by: Credentials
   readonly id: bigint
@@ -42,12 +42,12 @@ export type LeaseSource = Pick<Replica, 'askLease' | 'linearizable'> & {
 }
 
 export interface LeaseRequests {
-  keepAlive(question: LeaseQuestion, done: (result: Result<{ readonly ttl: number } | undefined>) => void): void
+  keepAlive(question: LeaseQuery, done: (result: Result<{ readonly ttl: number } | undefined>) => void): void
   timeToLive(
-    question: LeaseQuestion & { readonly keys: boolean },
+    question: LeaseQuery & { readonly keys: boolean },
     done: (result: Result<LeaseInfo | undefined>) => void,
   ): void
-  list(question: Omit<LeaseQuestion, 'id'>, done: (result: Result<LeaseList>) => void): void
+  list(question: Omit<LeaseQuery, 'id'>, done: (result: Result<LeaseList>) => void): void
   close(): void
 }
 
@@ -90,14 +90,14 @@ export function createLeaseRequests(
     schedule()
   }
 
-  const gone = (question: Omit<LeaseQuestion, 'id'>, deadlineMs: number): Result<void> | undefined => {
+  const gone = (question: Omit<LeaseQuery, 'id'>, deadlineMs: number): Result<void> | undefined => {
     if (question.cancelled()) return err(failure('timed-out', 'the client has gone'))
     if (world.clock.monotonicMs() <= deadlineMs) return undefined
     return err(failure('timed-out', 'the list was not read before the deadline'))
   }
 
   const readKeys = (
-    question: LeaseQuestion,
+    question: LeaseQuery,
     deadlineMs: number,
     keys: Uint8Array[],
     done: (result: Result<void>) => void,

@@ -8,14 +8,14 @@ import { openStore } from '../../../storage/mvcc/index.ts'
 import { createBackupDecoder } from '../../../protocol/wire/index.ts'
 import { PUT_DEFAULTS } from '../../../protocol/etcd/index.ts'
 import { createOrderedEngine } from '../../../../test/support/ordered-engine.ts'
-import { SMALL, type Story, story } from '../scenario.testkit.ts'
+import { SMALL, type ClusterTest, clusterTest } from '../scenario.testkit.ts'
 
 const KEYS = 1_500
 const PREFIX = { key: utf8('many/'), rangeEnd: utf8('many0') }
 /** Applying stalls for a checkpoint after every time slice. */
 const WAITING = { tuning: { ...SMALL.tuning, maxOverlayBytes: 40_000, checkpointBytes: 20_000 } }
 
-async function filled(it: Story, server: SimServer): Promise<Client> {
+async function filled(it: ClusterTest, server: SimServer): Promise<Client> {
   const client = connectClient(it.simulation.process('client').world, {
     endpoints: [server.address],
     timeoutMs: 30_000,
@@ -32,7 +32,7 @@ async function filled(it: Story, server: SimServer): Promise<Client> {
 }
 
 /** Starts the range delete, and returns once this server has applied part of it. */
-async function begunToDelete(it: Story, client: Client, server: SimServer): Promise<{ done: Promise<string> }> {
+async function begunToDelete(it: ClusterTest, client: Client, server: SimServer): Promise<{ done: Promise<string> }> {
   const status = (): [applied: number, commit: number] => {
     const { appliedIndex, commitIndex } = server.running?.status() ?? { appliedIndex: 0, commitIndex: 0 }
     return [appliedIndex, commitIndex]
@@ -78,7 +78,7 @@ async function keysIn(parts: Parts): Promise<number> {
   return keys
 }
 
-story(
+clusterTest(
   'a backup during a large delete has the state before or after it',
   {
     servers: 1,
@@ -96,7 +96,7 @@ story(
   },
 )
 
-story(
+clusterTest(
   'a large delete interrupted by a power loss is rolled back and reapplied',
   {
     server: WAITING,
@@ -116,7 +116,7 @@ story(
   },
 )
 
-story(
+clusterTest(
   'a physical compaction completes under continuous writes',
   {
     servers: 1,

@@ -1,5 +1,5 @@
 /** Maintenance requests: disk usage, defragmentation, backups, hashes, readiness and feature levels. */
-import { err, LEVELS, NEWEST_FUNCTION, ok } from '../../../platform/base/index.ts'
+import { err, LEVELS, NEWEST_FEATURE, ok } from '../../../platform/base/index.ts'
 import { openBackup, openEtcdSnapshot, settingsOf } from '../../../replication/replica/index.ts'
 import { HOME_GROUP } from '../groups/home-group.ts'
 import type { MemberState } from '../member.ts'
@@ -52,7 +52,7 @@ export function createMaintenanceRequests(
     lacks: (name) => (levels.current >= LEVELS[name] ? undefined : levels.lacking(name)),
     keepsHolders: () => levels.current >= LEVELS.times,
     timeOfChanges: () => (levels.current >= LEVELS.times ? ok(replica.timeMs()) : err(levels.lacking('times'))),
-    finishUpgrade: (deadlineMs, done) => levels.need(NEWEST_FUNCTION, deadlineMs, done),
+    finishUpgrade: (deadlineMs, done) => levels.need(NEWEST_FEATURE, deadlineMs, done),
     defragment(done) {
       const before = engine.stats().diskBytes
       engine.defragment((result) => {

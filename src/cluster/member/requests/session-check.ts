@@ -7,7 +7,7 @@ import type { ClusterId, Failure } from '../../../platform/base/index.ts'
 import { failure } from '../../../platform/base/index.ts'
 import type { Engine } from '../../../storage/engine/index.ts'
 import type { Replica } from '../../../replication/replica/index.ts'
-import { lifeInSessionId, positionInSessionId } from '../../../protocol/wire/index.ts'
+import { generationInSessionId, positionInSessionId } from '../../../protocol/wire/index.ts'
 import type { ClientSession } from '../../../protocol/wire/index.ts'
 
 export type SessionCheck = (
@@ -19,12 +19,13 @@ export type SessionCheck = (
 export function createSessionCheck(
   engine: Pick<Engine, 'appliedIndex'>,
   replica: Pick<Replica, 'group' | 'linearizable'>,
-  life: ClusterId,
+  generation: ClusterId,
 ): SessionCheck {
   return (session, deadlineMs, done) => {
-    const named = session === undefined ? undefined : lifeInSessionId(session.id)
+    const named = session === undefined ? undefined : generationInSessionId(session.id)
     if (session === undefined || named === undefined) return done(undefined)
-    if (named !== life) return done(stale('it was opened in another space, or in an earlier one of the same name'))
+    if (named !== generation)
+      return done(stale('it was opened in another space, or in an earlier one of the same name'))
     const position = positionInSessionId(session.id) ?? 0
     const isReached = (): boolean => position <= engine.appliedIndex(replica.group)
     if (isReached()) return done(undefined)

@@ -43,7 +43,7 @@ export function findClusterKey(
 }
 
 /** Persists a new key, readable only by its owner. */
-export function keepClusterKey(
+export function saveClusterKey(
   { disk }: Pick<World, 'disk'>,
   directory: string,
   key: Uint8Array,

@@ -20,8 +20,8 @@ export type CompactorHost = {
 
 const HOUR_MS = 3_600_000
 /** Revision samples per interval. */
-const LOOKS = 10
-const REVISION_LOOK_MS = 300_000
+const SAMPLES_PER_INTERVAL = 10
+const REVISION_CHECK_MS = 300_000
 
 /** Compacts regularly until the returned function is called. */
 export function startCompactor(world: World, options: AutoCompaction, host: CompactorHost): () => void {
@@ -44,15 +44,15 @@ export function startCompactor(world: World, options: AutoCompaction, host: Comp
   return () => timer?.cancel()
 }
 
-type Run = {
+type CompactionPolicy = {
   readonly everyMs: number
   /** Calls `compact` if a compaction is due. `compact` calls `done` on success. */
   readonly look: (compact: (revision: number, done: () => void) => void) => void
 }
 
-function periodic(world: World, retentionMs: number, { leads, revision }: CompactorHost): Run {
+function periodic(world: World, retentionMs: number, { leads, revision }: CompactorHost): CompactionPolicy {
   const intervalMs = Math.min(retentionMs, HOUR_MS)
-  const everyMs = intervalMs / LOOKS
+  const everyMs = intervalMs / SAMPLES_PER_INTERVAL
   /** Number of revision samples that span `retentionMs`. */
   const kept = Math.floor(retentionMs / everyMs) + 1
   let revisions: number[] = [revision()]
@@ -76,10 +76,10 @@ function periodic(world: World, retentionMs: number, { leads, revision }: Compac
   }
 }
 
-function byRevision(keep: number, { leads, revision }: CompactorHost): Run {
+function byRevision(keep: number, { leads, revision }: CompactorHost): CompactionPolicy {
   let before = 0
   return {
-    everyMs: REVISION_LOOK_MS,
+    everyMs: REVISION_CHECK_MS,
     look(compact) {
       const to = revision() - keep
       if (!leads() || to <= 0 || to === before) return

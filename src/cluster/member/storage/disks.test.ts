@@ -2,18 +2,18 @@
 import assert from 'node:assert/strict'
 import { connectClient } from '../../../client/index.ts'
 import { DISK_FULL_TEXT } from '../../../protocol/etcd/index.ts'
-import { askHttp } from '../../../lab/ask-http.ts'
+import { httpGet } from '../../../lab/ask-http.ts'
 import type { SimServer } from '../../../lab/index.ts'
-import { SMALL, type Story, story } from '../scenario.testkit.ts'
+import { SMALL, type ClusterTest, clusterTest } from '../scenario.testkit.ts'
 
 /** Limits the disk to its current usage plus `spareBytes`. */
 function fill(server: SimServer, spareBytes = 0): void {
   server.process.disk.capacityBytes = server.process.disk.usedBytes + spareBytes
 }
 
-function metricsOf(it: Story, server: SimServer): Promise<string> {
+function metricsOf(it: ClusterTest, server: SimServer): Promise<string> {
   const { world } = it.simulation.process('monitoring')
-  return new Promise((resolve) => askHttp(world, server.address, '/metrics', (reply) => resolve(reply?.body ?? '')))
+  return new Promise((resolve) => httpGet(world, server.address, '/metrics', (reply) => resolve(reply?.body ?? '')))
 }
 
 function empty(server: SimServer): void {
@@ -21,7 +21,7 @@ function empty(server: SimServer): void {
 }
 
 /** Writes until the server reports a full disk. Acknowledged writes must survive. */
-async function putUntilFull(it: Story, server: SimServer): Promise<void> {
+async function putUntilFull(it: ClusterTest, server: SimServer): Promise<void> {
   for (let i = 0; i < 200; i++) {
     const result = await it.put(server, `full${i}`, 'y'.repeat(4_000), 1_000)
     if (result === 'disk-full') return
@@ -30,7 +30,7 @@ async function putUntilFull(it: Story, server: SimServer): Promise<void> {
   assert.fail('the disk is never full')
 }
 
-story('disk full everywhere: writes are rejected, reads continue, and recovery is automatic', {}, async (it) => {
+clusterTest('disk full everywhere: writes are rejected, reads continue, and recovery is automatic', {}, async (it) => {
   const leader = await it.leader()
   await it.fill(leader, 20)
   assert.equal(await it.put(leader, 'before', 'a'), 'ok')
@@ -48,7 +48,7 @@ story('disk full everywhere: writes are rejected, reads continue, and recovery i
   for (const server of it.cluster.servers) assert.equal(await it.put(server, 'after', server.name), 'ok')
 })
 
-story('disk full at a follower: the others continue, and it catches up once there is space', {}, async (it) => {
+clusterTest('disk full at a follower: the others continue, and it catches up once there is space', {}, async (it) => {
   const leader = await it.leader()
   const [full, other] = (await it.followers()) as [SimServer, SimServer]
   await it.fill(leader, 10)
@@ -71,7 +71,7 @@ story('disk full at a follower: the others continue, and it catches up once ther
   assert.equal(await read, 'z'.repeat(2_000))
 })
 
-story('disk full at the leader: it transfers leadership to a server with space', {}, async (it) => {
+clusterTest('disk full at the leader: it transfers leadership to a server with space', {}, async (it) => {
   const leader = await it.leader()
   const [other] = (await it.followers()) as [SimServer]
   await it.fill(leader, 10)
@@ -85,7 +85,7 @@ story('disk full at the leader: it transfers leadership to a server with space',
   assert.equal(await it.put(leader, 'here', 'x'), 'disk-full')
 })
 
-story('disk full at the leader: no write through the followers is rejected', {}, async (it) => {
+clusterTest('disk full at the leader: no write through the followers is rejected', {}, async (it) => {
   const leader = await it.leader()
   const others = await it.followers()
   await it.fill(leader, 10)
@@ -103,7 +103,7 @@ story('disk full at the leader: no write through the followers is rejected', {},
   assert.notEqual(it.cluster.leader(), leader)
 })
 
-story('disk full at an idle leader: it still transfers leadership', {}, async (it) => {
+clusterTest('disk full at an idle leader: it still transfers leadership', {}, async (it) => {
   const leader = await it.leader()
   const [other] = (await it.followers()) as [SimServer]
   await it.simulation.sleep(2_000)
@@ -117,7 +117,7 @@ story('disk full at an idle leader: it still transfers leadership', {}, async (i
   assert.notEqual(it.cluster.leader(), leader)
 })
 
-story('disk full at the only server: every write fails fast, including the first', { servers: 1 }, async (it) => {
+clusterTest('disk full at the only server: every write fails fast, including the first', { servers: 1 }, async (it) => {
   const only = await it.leader()
   await it.simulation.sleep(2_000)
   await it.fill(only, 1)
@@ -131,7 +131,7 @@ story('disk full at the only server: every write fails fast, including the first
   assert.equal(await it.put(only, 'after', 'x'), 'ok')
 })
 
-story('disk full during restarts: acknowledged writes survive', {}, async (it) => {
+clusterTest('disk full during restarts: acknowledged writes survive', {}, async (it) => {
   const leader = await it.leader()
   await it.fill(leader, 20)
   for (const server of it.cluster.servers) fill(server, 8_192)
@@ -142,7 +142,7 @@ story('disk full during restarts: acknowledged writes survive', {}, async (it) =
   await it.leader()
 })
 
-story(
+clusterTest(
   'a failed WAL fsync stops the server, and the others continue',
   { findings: ['log-write-failed'] },
   async (it) => {
@@ -159,7 +159,7 @@ story(
   },
 )
 
-story(
+clusterTest(
   'an engine that cannot write rejects writes before memory runs out, and resumes with space',
   { server: { tuning: { ...SMALL.tuning, maxOverlayBytes: 65_536 } } },
   async (it) => {
@@ -177,7 +177,7 @@ story(
   },
 )
 
-story('a stalled disk at the leader: a healthy server takes over and catches up the laggard', {}, async (it) => {
+clusterTest('a stalled disk at the leader: a healthy server takes over and catches up the laggard', {}, async (it) => {
   const leader = await it.leader()
   const [lagging, able] = (await it.followers()) as [SimServer, SimServer]
   lagging.crash({ silent: false })
@@ -193,7 +193,7 @@ story('a stalled disk at the leader: a healthy server takes over and catches up 
   await it.until('the stalled one is back', () => leader.running?.status().revision === able.running?.status().revision)
 })
 
-story('a stalled disk at a leader that alone has the newest entries: it steps down', {}, async (it) => {
+clusterTest('a stalled disk at a leader that alone has the newest entries: it steps down', {}, async (it) => {
   const leader = await it.leader()
   const [first, second] = (await it.followers()) as [SimServer, SimServer]
   for (const follower of [first, second]) follower.crash({ silent: false })
@@ -218,7 +218,7 @@ story('a stalled disk at a leader that alone has the newest entries: it steps do
   )
 })
 
-story('a slow disk at the leader: the followers’ quorum is enough to commit', {}, async (it) => {
+clusterTest('a slow disk at the leader: the followers’ quorum is enough to commit', {}, async (it) => {
   const leader = await it.leader()
   const { profile } = leader.process.disk
   leader.process.disk.profile = { ...profile, syncMinMs: 200, syncMaxMs: 400 }

@@ -8,17 +8,17 @@ import type { World } from '../../../platform/world/index.ts'
 import type { Saver } from './saver.ts'
 import { createSaver } from './saver.ts'
 
-export type HeldCopy = {
+export type HostedReplica = {
   readonly space: GroupId
   readonly copy: MemberId
   /** The replica is being deleted. Deletion resumes after a crash. */
   readonly isLeaving: boolean
 }
 
-export interface HeldCopies extends Pick<Saver, 'whenIdle'> {
-  readonly list: readonly HeldCopy[]
+export interface HostedReplicas extends Pick<Saver, 'whenIdle'> {
+  readonly list: readonly HostedReplica[]
   /** Persists the entry for a space's replica. */
-  put(copy: HeldCopy, done: (saved: Result<void>) => void): void
+  put(copy: HostedReplica, done: (saved: Result<void>) => void): void
   remove(space: GroupId, done: (saved: Result<void>) => void): void
 }
 
@@ -27,16 +27,20 @@ const FORMAT = 1
 const MAX_FILE_BYTES = 1024 * 1024
 
 /** Opens the file. Failures: those of the disk, identity-damaged, data-newer. */
-export function openHeldCopies(world: World, directory: string, done: (result: Result<HeldCopies>) => void): void {
+export function openHostedReplicas(
+  world: World,
+  directory: string,
+  done: (result: Result<HostedReplicas>) => void,
+): void {
   const path = `${directory}/${FILE}`
   world.disk.readWhole(path, MAX_FILE_BYTES, (read) => {
     if (!read.ok && read.error.code !== 'not-found') return done(read)
     const parsed = read.ok ? parse(world, read.value, path) : ok([])
-    done(parsed.ok ? ok(createHeldCopies(world, path, parsed.value)) : parsed)
+    done(parsed.ok ? ok(createHostedReplicas(world, path, parsed.value)) : parsed)
   })
 }
 
-function createHeldCopies(world: World, path: string, first: readonly HeldCopy[]): HeldCopies {
+function createHostedReplicas(world: World, path: string, first: readonly HostedReplica[]): HostedReplicas {
   let list = first
   const saver = createSaver((done) =>
     world.disk.replace(path, [serialise(world, list)], (saved) => {
@@ -44,7 +48,7 @@ function createHeldCopies(world: World, path: string, first: readonly HeldCopy[]
       done(saved)
     }),
   )
-  const without = (space: GroupId): readonly HeldCopy[] => list.filter((one) => one.space !== space)
+  const without = (space: GroupId): readonly HostedReplica[] => list.filter((one) => one.space !== space)
   return {
     get list() {
       return list
@@ -61,14 +65,14 @@ function createHeldCopies(world: World, path: string, first: readonly HeldCopy[]
   }
 }
 
-function serialise(world: World, list: readonly HeldCopy[]): Uint8Array {
+function serialise(world: World, list: readonly HostedReplica[]): Uint8Array {
   const copies = list.map(({ space, copy, isLeaving }) => ({ space, copy: copy.toString(16), isLeaving }))
   const fields = { format: FORMAT, copies }
   const checksum = world.checksum(utf8(JSON.stringify(fields)))
   return utf8(`${JSON.stringify({ ...fields, checksum }, undefined, 2)}\n`)
 }
 
-function parse(world: World, bytes: Uint8Array, path: string): Result<readonly HeldCopy[]> {
+function parse(world: World, bytes: Uint8Array, path: string): Result<readonly HostedReplica[]> {
   const damaged = (why: string): Result<never> =>
     err(failure('identity-damaged', `${path} cannot be relied on: ${why}`))
   let json: unknown
@@ -83,7 +87,7 @@ function parse(world: World, bytes: Uint8Array, path: string): Result<readonly H
     return err(failure('data-newer', `${path} has format ${format}; this version knows up to ${FORMAT}`))
   if (checksum !== world.checksum(utf8(JSON.stringify(fields)))) return damaged('its checksum is wrong')
   if (!Array.isArray(copies)) return damaged('it has no list of copies')
-  const list: HeldCopy[] = []
+  const list: HostedReplica[] = []
   for (const one of copies as unknown[]) {
     const { space, copy, isLeaving } = Object(one) as Partial<Record<string, unknown>>
     const isSound = Number.isSafeInteger(space) && typeof copy === 'string' && /^[1-9a-f][0-9a-f]{0,15}$/.test(copy)

@@ -4,15 +4,15 @@ import { test } from 'node:test'
 import { codeOf } from '../../../platform/base/refusals.testkit.ts'
 import type { Client } from '../../../client/index.ts'
 import { connectClient } from '../../../client/index.ts'
-import { createHistory } from './history.ts'
-import type { Story } from '../scenario.testkit.ts'
-import { SMALL, story } from '../scenario.testkit.ts'
+import { createQuotaCompactor } from './history.ts'
+import type { ClusterTest } from '../scenario.testkit.ts'
+import { SMALL, clusterTest } from '../scenario.testkit.ts'
 
 const LIMIT_BYTES = 1_000_000
 const MINUTE_MS = 60_000
 
 /** A fake store with 100 bytes per revision, plus `liveBytes` that compaction cannot free. */
-function open({ revision = 1, liveBytes = 0, leads = true, minutesAgo = 0, mostRevisions = Infinity } = {}) {
+function open({ revision = 1, liveBytes = 0, leads = true, minutesAgo = 0, maxRevisions = Infinity } = {}) {
   const state = { nowMs: 0, leads, liveBytes }
   const store = { revision, compactedRevision: -1, addedBytes: 0 }
   const steps: number[] = []
@@ -27,9 +27,9 @@ function open({ revision = 1, liveBytes = 0, leads = true, minutesAgo = 0, mostR
   }
   const logged: string[] = []
   const diagnostics = { log: (_level: string, event: string) => void logged.push(event) }
-  const history = createHistory({ clock, diagnostics } as never, {
+  const history = createQuotaCompactor({ clock, diagnostics } as never, {
     limitBytes: LIMIT_BYTES,
-    mostRevisions,
+    maxRevisions,
     leads: () => state.leads,
     store: () => store,
     usedBytes,
@@ -69,7 +69,7 @@ test('above half the quota, the older half of the history is compacted as often 
 })
 
 test('a revision cap compacts regardless of size, but never the last minute', () => {
-  const { store, steps, pass, write } = open({ minutesAgo: 2, mostRevisions: 1_000 })
+  const { store, steps, pass, write } = open({ minutesAgo: 2, maxRevisions: 1_000 })
   write(999)
   pass(2 * MINUTE_MS)
   assert.deepEqual(steps, [])
@@ -142,7 +142,7 @@ test('a follower compacts if the leader does not, at once if local writes wait',
 const QUOTA_BYTES = 200_000
 const VALUE = 'x'.repeat(1_000)
 
-function clientOf(it: Story): Client {
+function clientOf(it: ClusterTest): Client {
   const { world } = it.simulation.process('operator')
   return connectClient(world, { endpoints: it.cluster.endpoints, timeoutMs: 10_000 })
 }
@@ -157,7 +157,7 @@ async function overwrite(client: Client, count: number): Promise<string> {
   return 'ok'
 }
 
-story(
+clusterTest(
   'a key can be overwritten indefinitely in each space, and compactions are logged',
   { server: { ...SMALL, quotaBytes: QUOTA_BYTES } },
   async (it) => {
@@ -173,7 +173,7 @@ story(
   },
 )
 
-story(
+clusterTest(
   'a retention of 0 keeps everything, until the quota is reached',
   { server: { ...SMALL, quotaBytes: QUOTA_BYTES, autoCompaction: { mode: 'periodic', retentionMs: 0 } } },
   async (it) => {

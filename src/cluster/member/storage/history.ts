@@ -14,16 +14,16 @@ import type { Failure } from '../../../platform/base/index.ts'
 import type { Timer, World } from '../../../platform/world/index.ts'
 
 /** Quota fractions at which compaction starts, and at which it may remove the last minute too. */
-const BEGIN = 1 / 2
-const URGENT = 3 / 4
+const START_FRACTION = 1 / 2
+const URGENT_FRACTION = 3 / 4
 const RECENT_MS = 60_000
-const LOOK_MS = 5_000
+const POLL_MS = 5_000
 /** Minimum interval between checks triggered by writes. */
-const LEAST_MS = 100
+const MIN_INTERVAL_MS = 100
 /** After compacting all it may, the next step waits until this fraction of the quota has been written. */
-const WORTH = 1 / 32
+const MIN_WRITTEN_FRACTION = 1 / 32
 /** Up to this many revisions are compacted at once instead of halved. */
-const FEW = 64
+const FEW_REVISIONS = 64
 /** How long a follower waits for the leader to compact. */
 const LEADER_FIRST_MS = 15_000
 
@@ -34,10 +34,10 @@ type Versions = {
   readonly addedBytes: number
 }
 
-export type HistoryHost = {
+export type QuotaCompactorHost = {
   readonly limitBytes: number
   /** Compact regardless of size once this many revisions are older than a minute. */
-  readonly mostRevisions?: number
+  readonly maxRevisions?: number
   readonly leads: () => boolean
   readonly store: () => Versions
   /** The space's size in bytes, or 0 if unknown. */
@@ -47,7 +47,7 @@ export type HistoryHost = {
   readonly whenRemoved: (revision: number, callback: () => void) => void
 }
 
-export interface History {
+export interface QuotaCompactor {
   /** Checks whether compaction is due. Call it when the space has grown. */
   look(): void
   /**
@@ -58,9 +58,12 @@ export interface History {
   close(): void
 }
 
-export function createHistory(world: Pick<World, 'clock' | 'diagnostics'>, host: HistoryHost): History {
+export function createQuotaCompactor(
+  world: Pick<World, 'clock' | 'diagnostics'>,
+  host: QuotaCompactorHost,
+): QuotaCompactor {
   const { clock, diagnostics } = world
-  const { limitBytes, mostRevisions = Number.POSITIVE_INFINITY } = host
+  const { limitBytes, maxRevisions = Number.POSITIVE_INFINITY } = host
   /** Revision samples, oldest first, reaching back to the newest one older than `RECENT_MS`. */
   const noted: { readonly revision: number; readonly atMs: number }[] = []
   /** The store's counters when a step last compacted everything allowed. */
@@ -82,11 +85,11 @@ export function createHistory(world: Pick<World, 'clock' | 'diagnostics'>, host:
     const [first] = noted
     return first !== undefined && clock.monotonicMs() - first.atMs >= RECENT_MS ? first.revision : 0
   }
-  const isLong = (): boolean => newestOld() - Math.max(1, host.store().compactedRevision) >= mostRevisions
+  const isLong = (): boolean => newestOld() - Math.max(1, host.store().compactedRevision) >= maxRevisions
 
   /** Returns the newest revision that may be compacted now. */
   const newestToGo = (usedBytes: number): number => {
-    return usedBytes >= limitBytes * URGENT ? host.store().revision : newestOld()
+    return usedBytes >= limitBytes * URGENT_FRACTION ? host.store().revision : newestOld()
   }
 
   /** The target revision of the next compaction, or undefined if none is worthwhile. */
@@ -98,8 +101,9 @@ export function createHistory(world: Pick<World, 'clock' | 'diagnostics'>, host:
     if (isLong()) return newestOld()
     // A Raft snapshot may have replaced the store and reset its counters.
     const isSame = clearedAt !== undefined && clearedAt.revision <= revision && clearedAt.addedBytes <= addedBytes
-    if (!isFull && isSame && addedBytes - (clearedAt?.addedBytes ?? 0) < limitBytes * WORTH) return undefined
-    const target = to - from <= FEW ? to : from + Math.ceil((to - from) / 2)
+    if (!isFull && isSame && addedBytes - (clearedAt?.addedBytes ?? 0) < limitBytes * MIN_WRITTEN_FRACTION)
+      return undefined
+    const target = to - from <= FEW_REVISIONS ? to : from + Math.ceil((to - from) / 2)
     clearedAt = target === to ? { addedBytes, revision } : undefined
     return target
   }
@@ -108,8 +112,8 @@ export function createHistory(world: Pick<World, 'clock' | 'diagnostics'>, host:
   const step = (isAsked: boolean, isFull: boolean = false): boolean => {
     if (isBusy || isClosed) return isBusy
     // A caller waiting for space has just measured it, whereas the reported size may be stale.
-    const usedBytes = Math.max(host.usedBytes(), isAsked ? limitBytes * URGENT : 0)
-    if (usedBytes < limitBytes * BEGIN && !isLong()) {
+    const usedBytes = Math.max(host.usedBytes(), isAsked ? limitBytes * URGENT_FRACTION : 0)
+    if (usedBytes < limitBytes * START_FRACTION && !isLong()) {
       aboveSinceMs = undefined
       return false
     }
@@ -143,7 +147,7 @@ export function createHistory(world: Pick<World, 'clock' | 'diagnostics'>, host:
   }
 
   const again = (): void => {
-    timer = clock.setTimer(LOOK_MS, () => {
+    timer = clock.setTimer(POLL_MS, () => {
       note()
       step(false)
       again()
@@ -154,7 +158,7 @@ export function createHistory(world: Pick<World, 'clock' | 'diagnostics'>, host:
   return {
     look() {
       const nowMs = clock.monotonicMs()
-      if (isBusy || nowMs - lookedMs < LEAST_MS) return
+      if (isBusy || nowMs - lookedMs < MIN_INTERVAL_MS) return
       lookedMs = nowMs
       step(false)
     },

@@ -3,13 +3,13 @@ import assert from 'node:assert/strict'
 import type { Client, Register } from '../../../client/index.ts'
 import { codecs, connectClient } from '../../../client/index.ts'
 import type { SimServer } from '../../../lab/index.ts'
-import type { Story } from '../scenario.testkit.ts'
-import { story } from '../scenario.testkit.ts'
+import type { ClusterTest } from '../scenario.testkit.ts'
+import { clusterTest } from '../scenario.testkit.ts'
 
 /** Longer than the lag at which a replica counts as far behind. */
 const LONG_MS = 13_000
 
-function clientOf(it: Story, server: SimServer): Client {
+function clientOf(it: ClusterTest, server: SimServer): Client {
   return connectClient(it.simulation.process('client').world, { endpoints: [server.address], timeoutMs: 20_000 })
 }
 
@@ -17,12 +17,12 @@ const fill = (server: SimServer): void => void (server.process.disk.capacityByte
 const empty = (server: SimServer): void => void (server.process.disk.capacityBytes = Number.POSITIVE_INFINITY)
 
 /** Writes more than fits on the full disk. */
-async function write(it: Story, server: SimServer, value: string): Promise<void> {
+async function write(it: ClusterTest, server: SimServer, value: string): Promise<void> {
   for (let i = 0; i < 10; i++) assert.equal(await it.put(server, `fill${i}`, 'z'.repeat(4_000)), 'ok')
   assert.equal(await it.put(server, 'price', value), 'ok')
 }
 
-story('a lagging replica forwards reads and watches, and serves them if no other can', {}, async (it) => {
+clusterTest('a lagging replica forwards reads and watches, and serves them if no other can', {}, async (it) => {
   const leader = await it.leader()
   const [full, other] = (await it.followers()) as [SimServer, SimServer]
   assert.equal(await it.put(leader, 'price', 'old'), 'ok')
@@ -63,7 +63,7 @@ story('a lagging replica forwards reads and watches, and serves them if no other
   client.close()
 })
 
-story('a replica of an available space on a full disk forwards reads', {}, async (it) => {
+clusterTest('a replica of an available space on a full disk forwards reads', {}, async (it) => {
   const leader = await it.leader()
   const [full] = (await it.followers()) as [SimServer]
   const [client, others] = [clientOf(it, full), clientOf(it, leader)]

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { failure } from '../../../platform/base/index.ts'
 import { createSimulation } from '../../../lab/index.ts'
-import { createPartQuota } from './part-quota.ts'
+import { createShardQuota } from './part-quota.ts'
 
 test('a non-growing write waits for compaction, and only needs to fit in the full quota', () => {
   const simulation = createSimulation({ seed: 1 })
@@ -11,7 +11,7 @@ test('a non-growing write waits for compaction, and only needs to fit in the ful
   const keysBytes = 895
   let historyBytes = 100
   const size = (): number => keysBytes + historyBytes
-  const quota = createPartQuota(1_000, {
+  const quota = createShardQuota(1_000, {
     sizeBytes: size,
     own: { measure: (_limitBytes, _addedBytes, done) => done(size()) },
     history: {

@@ -13,20 +13,20 @@ import type { Admitted, WaitingWrites } from './waiting-writes.ts'
 import { createWaitingWrites } from './waiting-writes.ts'
 
 /** Quota fraction from which growing writes are rejected. */
-const MOST = 9 / 10
+const GROWTH_FRACTION = 9 / 10
 
-export type PartQuotaHost = Pick<QuotaHost, 'sizeBytes' | 'history'> & {
+export type ShardQuotaHost = Pick<QuotaHost, 'sizeBytes' | 'history'> & {
   readonly own: Pick<StoredBytes, 'measure'>
   /** Builds the error for a full shard. `sizes` describes its size and quota. */
   readonly refusal: (sizes: string) => Failure
 }
 
-export function createPartQuota(
+export function createShardQuota(
   quotaBytes: number | undefined,
-  { own, history, sizeBytes, refusal }: PartQuotaHost,
+  { own, history, sizeBytes, refusal }: ShardQuotaHost,
 ): Quota {
   const limitBytes = quotaOf(quotaBytes)
-  const mostBytes = limitBytes * MOST
+  const maxBytes = limitBytes * GROWTH_FRACTION
   /** The last measured size. */
   let lastBytes = 0
 
@@ -42,10 +42,10 @@ export function createPartQuota(
     history &&
     createWaitingWrites(history, {
       ...history,
-      judge: (costBytes, done) => fits(costBytes, withinBytes, (isFitting) => done(isFitting ? 'well' : 'full')),
+      checkFit: (costBytes, done) => fits(costBytes, withinBytes, (isFitting) => done(isFitting ? 'well' : 'full')),
       refuse,
     })
-  const growing = waitsFor(mostBytes)
+  const growing = waitsFor(maxBytes)
   const others = waitsFor(limitBytes)
 
   return {
@@ -55,10 +55,10 @@ export function createPartQuota(
       const wholeBytes = sizeBytes() + costBytes
       if (costBytes === 0) return done(undefined)
       if (wholeBytes >= limitBytes / 2) history?.look()
-      if (wholeBytes < mostBytes) return done(undefined)
+      if (wholeBytes < maxBytes) return done(undefined)
       const full = (waits: WaitingWrites | undefined): void =>
         waits === undefined ? refuse(costBytes, done) : waits.add(costBytes, done)
-      return fits(costBytes, mostBytes, (isFitting) => {
+      return fits(costBytes, maxBytes, (isFitting) => {
         if (isFitting) done(undefined)
         else if (grows()) full(growing)
         else fits(costBytes, limitBytes, (isInRest) => (isInRest ? done(undefined) : full(others)))

@@ -5,20 +5,20 @@ import type { Client } from '../../../client/index.ts'
 import { connectClient } from '../../../client/index.ts'
 import type { SimServer } from '../../../lab/index.ts'
 import { ALARM_TYPE, PUT_DEFAULTS } from '../../../protocol/etcd/index.ts'
-import type { Story } from '../scenario.testkit.ts'
-import { SMALL, story } from '../scenario.testkit.ts'
+import type { ClusterTest } from '../scenario.testkit.ts'
+import { SMALL, clusterTest } from '../scenario.testkit.ts'
 import { codeOf } from '../../../platform/base/refusals.testkit.ts'
 
 const QUOTA_BYTES = 200_000
 
-const clientOf = (it: Story, server: SimServer): Client =>
+const clientOf = (it: ClusterTest, server: SimServer): Client =>
   connectClient(it.simulation.process('operator').world, { endpoints: [server.address], timeoutMs: 10_000 })
 
 const put = { ...PUT_DEFAULTS, key: utf8('t'), value: utf8('1') }
 const deletion = { key: utf8('none'), rangeEnd: utf8(''), prevKv: false }
 const VALUE = 'x'.repeat(1_000)
 
-story(
+clusterTest(
   'a full database rejects only growing writes, and recovers once shrunk and disarmed',
   { server: { ...SMALL, quotaBytes: QUOTA_BYTES } },
   async (it) => {
@@ -83,7 +83,7 @@ story(
   },
 )
 
-story('a CORRUPT alarm blocks all writes until disarmed, while reads continue', {}, async (it) => {
+clusterTest('a CORRUPT alarm blocks all writes until disarmed, while reads continue', {}, async (it) => {
   const leader = await it.leader()
   assert.equal(await it.put(leader, 'a', '1'), 'ok')
   const clients = it.cluster.servers.map((server) => clientOf(it, server))
@@ -101,7 +101,7 @@ story('a CORRUPT alarm blocks all writes until disarmed, while reads continue', 
   for (const one of clients) one.close()
 })
 
-story(
+clusterTest(
   'quotas are per space: only the full one rejects writes, until compaction frees space',
   { server: { ...SMALL, quotaBytes: QUOTA_BYTES } },
   async (it) => {

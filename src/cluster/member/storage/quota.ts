@@ -16,7 +16,7 @@
  */
 import type { Failure, MemberId } from '../../../platform/base/index.ts'
 import { failure } from '../../../platform/base/index.ts'
-import type { History } from './history.ts'
+import type { QuotaCompactor } from './history.ts'
 import type { StoredBytes } from './stored-bytes.ts'
 import type { Admitted, Fit, WaitingHost } from './waiting-writes.ts'
 import { createWaitingWrites } from './waiting-writes.ts'
@@ -28,16 +28,16 @@ import { ALARM_ACTION, ALARM_TYPE, encodeAlarmRequest } from '../../../protocol/
 export const DEFAULT_QUOTA_BYTES: number = 2 * 1024 * 1024 * 1024
 
 /** Quota fraction from which writes wait for compaction. */
-const TIGHT = 15 / 16
+const TIGHT_FRACTION = 15 / 16
 /** Quota fraction open to ordinary writes in a space with a reserve for deletes. */
-const FOR_ALL = 15 / 16
+const ORDINARY_FRACTION = 15 / 16
 /** Quota fraction open to writes that free space later. The rest is for writes that free it now. */
-const FOR_LATER = 31 / 32
+const FREES_LATER_FRACTION = 31 / 32
 /** Allowed ratio of file size to quota. The file can grow while a backup pins free pages. */
-const MOST_FILE = 5 / 4
+const MAX_FILE_FACTOR = 5 / 4
 
 /** Properties of a write that matter near the quota. */
-export type Weighed = {
+export type WriteTraits = {
   /** Whether the write grows the stored data. Used only for shards. */
   readonly grows?: () => boolean
   /** Whether the write frees space, now or later, despite adding bytes. */
@@ -45,14 +45,14 @@ export type Weighed = {
 }
 
 /** Parses the `FREES_METADATA` value set by the sending server. */
-export const freesOf = (told: string | undefined): Weighed['frees'] =>
+export const freesOf = (told: string | undefined): WriteTraits['frees'] =>
   told === undefined ? undefined : told === 'later' ? 'later' : 'now'
 
 export interface Quota {
   /** The quota in bytes. Infinity if there is none. */
   readonly limitBytes: number
   /** Admission check for a write that adds `costBytes`. Calls back with an error, or undefined if admitted. */
-  admit(costBytes: number, done: (refusal: Failure | undefined) => void, write?: Weighed): void
+  admit(costBytes: number, done: (refusal: Failure | undefined) => void, write?: WriteTraits): void
   /** Rejects the waiting writes. */
   close(): void
 }
@@ -68,7 +68,9 @@ export type QuotaHost = {
   /** The database file's size, excluding unflushed writes. */
   readonly fileBytes: () => number
   /** The default compaction policy, if active. */
-  readonly history: (Pick<WaitingHost, 'makeRoom' | 'flush'> & Pick<History, 'look'> & Pick<World, 'clock'>) | undefined
+  readonly history:
+    | (Pick<WaitingHost, 'makeRoom' | 'flush'> & Pick<QuotaCompactor, 'look'> & Pick<World, 'clock'>)
+    | undefined
   /** The size tracker of this space, or undefined if it is the only space. */
   readonly own: () => Pick<StoredBytes, 'measure'> | undefined
   readonly alarms: () => readonly AlarmMember[]
@@ -102,34 +104,34 @@ export function createQuota(quotaBytes: number | undefined, host: QuotaHost): Qu
     })
   }
 
-  /** Creates the admission check for writes that may fill the space up to `mostBytes`. */
-  const createGate = (mostBytes: number): Pick<Quota, 'admit' | 'close'> => {
+  /** Creates the admission check for writes that may fill the space up to `maxBytes`. */
+  const createGate = (maxBytes: number): Pick<Quota, 'admit' | 'close'> => {
     const refuse = (what: string, size: number, costBytes: number, done: Admitted): void => {
       const text = `the ${what} has ${size} bytes, the write may add ${costBytes}, and the quota is ${limitBytes}`
-      const rest = mostBytes < limitBytes ? ', of which a sixteenth is for deletions' : ''
+      const rest = maxBytes < limitBytes ? ', of which a sixteenth is for deletions' : ''
       raise(() => done(failure('quota-exceeded', text + rest)))
     }
 
     const admit = (costBytes: number, done: Admitted): void => {
       const sizeBytes = host.sizeBytes()
-      if (sizeBytes + costBytes < mostBytes) return done(undefined)
+      if (sizeBytes + costBytes < maxBytes) return done(undefined)
       const own = host.own()
       // While the alarm is raised the write is rejected anyway, so skip measuring.
       if (own === undefined || isRaised()) return refuse('database', sizeBytes, costBytes, done)
-      return own.measure(mostBytes, costBytes, (size) =>
-        size + costBytes < mostBytes ? done(undefined) : refuse('space', size, costBytes, done),
+      return own.measure(maxBytes, costBytes, (size) =>
+        size + costBytes < maxBytes ? done(undefined) : refuse('space', size, costBytes, done),
       )
     }
 
-    const judge = (costBytes: number, done: (fit: Fit) => void): void => {
+    const checkFit = (costBytes: number, done: (fit: Fit) => void): void => {
       const sizeBytes = host.sizeBytes() + costBytes
-      if (sizeBytes < mostBytes * TIGHT) return done('well')
+      if (sizeBytes < maxBytes * TIGHT_FRACTION) return done('well')
       const own = host.own()
       if (own !== undefined)
-        return own.measure(mostBytes, costBytes, (size) => done(size + costBytes < mostBytes ? 'well' : 'full'))
+        return own.measure(maxBytes, costBytes, (size) => done(size + costBytes < maxBytes ? 'well' : 'full'))
       const usedBytes = host.usedBytes() + costBytes
-      if (usedBytes >= mostBytes || host.fileBytes() >= mostBytes * MOST_FILE) return done('full')
-      return done(usedBytes < mostBytes * TIGHT ? 'well' : 'tight')
+      if (usedBytes >= maxBytes || host.fileBytes() >= maxBytes * MAX_FILE_FACTOR) return done('full')
+      return done(usedBytes < maxBytes * TIGHT_FRACTION ? 'well' : 'tight')
     }
 
     const { history } = host
@@ -137,7 +139,7 @@ export function createQuota(quotaBytes: number | undefined, host: QuotaHost): Qu
       history &&
       createWaitingWrites(history, {
         ...history,
-        judge,
+        checkFit,
         refuse: (costBytes, done) =>
           refuse(host.own() === undefined ? 'database' : 'space', host.usedBytes(), costBytes, done),
       })
@@ -148,7 +150,7 @@ export function createQuota(quotaBytes: number | undefined, host: QuotaHost): Qu
         if (waits === undefined || isRaised()) return admit(costBytes, done)
         const sizeBytes = host.sizeBytes() + costBytes
         if (sizeBytes >= limitBytes / 2) history?.look()
-        if (sizeBytes < mostBytes * TIGHT) return done(undefined)
+        if (sizeBytes < maxBytes * TIGHT_FRACTION) return done(undefined)
         return waits.add(costBytes, done)
       },
       close: () => waits?.close(),
@@ -157,7 +159,7 @@ export function createQuota(quotaBytes: number | undefined, host: QuotaHost): Qu
 
   const whole = createGate(limitBytes)
   const gate = (part: number): typeof whole => (host.keepsRest === true ? createGate(limitBytes * part) : whole)
-  const gates = { now: whole, later: gate(FOR_LATER), never: gate(FOR_ALL) }
+  const gates = { now: whole, later: gate(FREES_LATER_FRACTION), never: gate(ORDINARY_FRACTION) }
   return {
     limitBytes,
     admit: (costBytes, done, write) => gates[write?.frees ?? 'never'].admit(costBytes, done),

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Result } from '../../../platform/base/index.ts'
-import { concatBytes, crc32, KNOWN_LEVEL, LEVELS } from '../../../platform/base/index.ts'
+import { concatBytes, crc32, MAX_SUPPORTED_LEVEL, LEVELS } from '../../../platform/base/index.ts'
 import type { Client } from '../../../client/index.ts'
 import { connectClient } from '../../../client/index.ts'
 import { startServer } from '../../../server/index.ts'
@@ -151,7 +151,7 @@ test('a backup stays readable by the first releases, and a restore keeps change 
       startServer(world, { ...options, engine: 'memory' }, () => undefined, done),
     )
     assert.ok(started.ok)
-    assert.equal(started.value.status().level, KNOWN_LEVEL)
+    assert.equal(started.value.status().level, MAX_SUPPORTED_LEVEL)
     const restored = connectClient(simulation.process('client').world, { endpoints: ['S2:2379'] })
     assert.equal(await timeOfKey(restored), timeMs)
     restored.close()

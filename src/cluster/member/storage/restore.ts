@@ -14,7 +14,7 @@ import { openLog } from '../../../storage/wal/index.ts'
 import type { Config } from '../../../raft/index.ts'
 import { encodeConfig } from '../../../raft/index.ts'
 import { clusterLevelIn, createRestored, restoredInterval } from '../../../replication/replica/index.ts'
-import type { BackupEnd, BackupHeader, BackupPair } from '../../../protocol/wire/index.ts'
+import type { BackupTrailer, BackupHeader, BackupPair } from '../../../protocol/wire/index.ts'
 import { createBackupDecoder } from '../../../protocol/wire/index.ts'
 import type { DirectoryLock, Timer, World } from '../../../platform/world/index.ts'
 import { LOST_AND_FOUND } from '../../../platform/world/index.ts'
@@ -25,9 +25,9 @@ import { LIMITS } from '../limits.ts'
 
 const READ_BYTES = 1024 * 1024
 /** How often to check whether the engine's disk is full. */
-const LOOK_MS = 1_000
+const POLL_MS = 1_000
 
-export type BackupSummary = BackupHeader & BackupEnd
+export type BackupSummary = BackupHeader & BackupTrailer
 
 export type RestoreOptions = {
   /** A file that `skein backup` has written. */
@@ -110,7 +110,7 @@ export function restoreServer(
   const self = memberIdOf(cluster, name)
   if (members.every((member) => member.name !== name))
     return done(err(failure('invalid-request', `the cluster list does not name ${JSON.stringify(name)}`)))
-  refuseUsed(world, directory, (unused) => {
+  requireEmpty(world, directory, (unused) => {
     if (!unused.ok) return done(unused)
     let clusterLevel = 0
     const onPairs: Reader['onPairs'] = (pairs, room) => {
@@ -130,13 +130,13 @@ export function restoreServer(
         return done(err(failure('invalid-request', text)))
       }
       const level = Math.max(checked.value.level, clusterLevel)
-      return make(world, options, { ...checked.value, level }, { cluster, self }, done)
+      return writeDataDirectory(world, options, { ...checked.value, level }, { cluster, self }, done)
     })
   })
 }
 
 /** Fails if there is anything in the directory. It need not exist. */
-function refuseUsed(world: World, directory: string, done: (result: Result<void>) => void): void {
+function requireEmpty(world: World, directory: string, done: (result: Result<void>) => void): void {
   world.disk.list(directory, (names) => {
     if (!names.ok) return done(names.error.code === 'not-found' ? ok() : names)
     const first = names.value.find((name) => name !== LOST_AND_FOUND)
@@ -145,7 +145,7 @@ function refuseUsed(world: World, directory: string, done: (result: Result<void>
   })
 }
 
-function make(
+function writeDataDirectory(
   world: World,
   options: RestoreOptions,
   backup: BackupSummary,
@@ -287,7 +287,7 @@ function make(
       if (!locked.ok) return done(locked)
       lock = locked.value
       // Recheck under the lock: another restore or a server may have started while the backup was verified.
-      return refuseUsed(world, directory, (unused) => {
+      return requireEmpty(world, directory, (unused) => {
         if (!unused.ok) return done(unused)
         return reserveIdentity(world, directory, (reserved) => (reserved.ok ? makeEngine() : done(reserved)))
       })
@@ -311,7 +311,7 @@ function unlessFull(
     then(refusal)
   }
   const look = (): void => {
-    timer = world.clock.setTimer(LOOK_MS, () =>
+    timer = world.clock.setTimer(POLL_MS, () =>
       engine.checkpoint((result) => {
         if (!result.ok) end(result.error)
         else if (!isOver) look()

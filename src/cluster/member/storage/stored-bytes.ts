@@ -13,9 +13,9 @@ const SLICE = 1_000
 /** Pause between time slices, to throttle the scan. */
 const PAUSE_MS = 5
 /** How long writes wait for a space's first scan before they are admitted without it. */
-const FIRST_MS = 500
+const FIRST_SCAN_WAIT_MS = 500
 /** A full space is rescanned after this fraction of the limit was written, because write costs are overestimates. */
-const UNCERTAIN = 1 / 100
+const RESCAN_FRACTION = 1 / 100
 
 export interface StoredBytes {
   /**
@@ -136,14 +136,14 @@ export function createStoredBytes(
       }
       if (counted !== undefined && waiting.length === 0) {
         const isFitting = counted.sizeBytes + counted.addedBytes + addedBytes < limitBytes
-        const isCertain = counted.era === era() && counted.addedBytes <= limitBytes * UNCERTAIN
+        const isCertain = counted.era === era() && counted.addedBytes <= limitBytes * RESCAN_FRACTION
         if (isFitting || isCertain) return answer()
       }
       if (counted === undefined && isLate) return answer()
       waiting.push(answer)
       if (stop !== undefined) return
       if (counted === undefined)
-        patience = world.clock.setTimer(FIRST_MS, () => {
+        patience = world.clock.setTimer(FIRST_SCAN_WAIT_MS, () => {
           isLate = true
           tell()
         })

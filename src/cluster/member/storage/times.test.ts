@@ -1,26 +1,26 @@
 /** The leader records timestamps for key changes: rarely, and never when idle. */
 import assert from 'node:assert/strict'
-import { EMPTY, KNOWN_LEVEL, text } from '../../../platform/base/index.ts'
+import { EMPTY, MAX_SUPPORTED_LEVEL, text } from '../../../platform/base/index.ts'
 import { codeOf } from '../../../platform/base/refusals.testkit.ts'
 import type { Client, ClientOptions, HistoryOptions, PastChange } from '../../../client/index.ts'
 import { connectClient } from '../../../client/index.ts'
 import type { SimServer } from '../../../lab/index.ts'
-import type { Story } from '../scenario.testkit.ts'
-import { story } from '../scenario.testkit.ts'
+import type { ClusterTest } from '../scenario.testkit.ts'
+import { clusterTest } from '../scenario.testkit.ts'
 
 const OLDER = { server: { beginsAsOlder: true } }
 
-const entries = (it: Story): number => it.cluster.leader()?.running?.status().appliedIndex ?? 0
+const entries = (it: ClusterTest): number => it.cluster.leader()?.running?.status().appliedIndex ?? 0
 
-async function atLevel(it: Story, level: number): Promise<void> {
+async function atLevel(it: ClusterTest, level: number): Promise<void> {
   await it.until(`the level is ${level}`, () =>
     it.cluster.servers.every((server) => server.running?.status().level === level),
   )
 }
 
-story('an idle cluster writes nothing, and a busy one records the time once a second', {}, async (it) => {
+clusterTest('an idle cluster writes nothing, and a busy one records the time once a second', {}, async (it) => {
   const leader = await it.leader()
-  await atLevel(it, KNOWN_LEVEL)
+  await atLevel(it, MAX_SUPPORTED_LEVEL)
   await it.simulation.sleep(3_000)
   const idle = entries(it)
   await it.simulation.sleep(60_000)
@@ -35,7 +35,7 @@ story('an idle cluster writes nothing, and a busy one records the time once a se
   assert.ok(notes >= 4 && notes <= 6, `${notes} notes in 5 seconds`)
 })
 
-story('no timestamps are recorded until the upgrade is finished', OLDER, async (it) => {
+clusterTest('no timestamps are recorded until the upgrade is finished', OLDER, async (it) => {
   const leader = await it.leader()
   await it.simulation.sleep(3_000)
   const before = entries(it)
@@ -49,7 +49,7 @@ story('no timestamps are recorded until the upgrade is finished', OLDER, async (
 
 const HOUR_MS = 3_600_000
 
-function clientOf(it: Story, auth?: ClientOptions['auth']): Client {
+function clientOf(it: ClusterTest, auth?: ClientOptions['auth']): Client {
   const endpoints = it.cluster.servers.map(({ address }) => address)
   return connectClient(it.simulation.process('operator').world, { endpoints, ...(auth && { auth }) })
 }
@@ -60,9 +60,9 @@ async function all(client: Client, options: HistoryOptions = {}): Promise<readon
   return changes
 }
 
-story('changes have the right time while clocks jump and leaders change', {}, async (it) => {
+clusterTest('changes have the right time while clocks jump and leaders change', {}, async (it) => {
   let leader = await it.leader()
-  await atLevel(it, KNOWN_LEVEL)
+  await atLevel(it, MAX_SUPPORTED_LEVEL)
   const client = clientOf(it)
   await it.simulation.sleep(3_000)
   const clockOf = (server: SimServer) => server.process.clock
@@ -99,9 +99,9 @@ story('changes have the right time while clocks jump and leaders change', {}, as
   client.close()
 })
 
-story('with auth enabled, changes show their author to users who may read the key', {}, async (it) => {
+clusterTest('with auth enabled, changes show their author to users who may read the key', {}, async (it) => {
   await it.leader()
-  await atLevel(it, KNOWN_LEVEL)
+  await atLevel(it, MAX_SUPPORTED_LEVEL)
   await it.simulation.sleep(2_000)
   const open = clientOf(it)
   await open.put('ann/a', 'before')
@@ -135,13 +135,13 @@ story('with auth enabled, changes show their author to users who may read the ke
   for (const client of [open, root, ann]) client.close()
 })
 
-story('an upgraded cluster records timestamps once its upgrade is finished', OLDER, async (it) => {
+clusterTest('an upgraded cluster records timestamps once its upgrade is finished', OLDER, async (it) => {
   await it.leader()
   const client = clientOf(it)
   await client.put('a', 'old')
   await assert.rejects(all(client), /run `skein upgrade finish`/)
   await client.maintenance.finishUpgrade()
-  await atLevel(it, KNOWN_LEVEL)
+  await atLevel(it, MAX_SUPPORTED_LEVEL)
   await it.simulation.sleep(3_000)
   await client.put('a', 'new')
   const [old, made] = await all(client)

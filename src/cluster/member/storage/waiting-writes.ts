@@ -7,7 +7,7 @@ import { failure } from '../../../platform/base/index.ts'
 import type { Timer, World } from '../../../platform/world/index.ts'
 
 /** Polling interval for free quota. */
-const LOOK_MS = 20
+const POLL_MS = 20
 /** Maximum wait of a write that still fits in the quota, and of one that does not. */
 const SHORT_MS = 1_000
 const LONG_MS = 4_000
@@ -22,7 +22,7 @@ export type Admitted = (refusal: Failure | undefined) => void
 
 export type WaitingHost = {
   /** Checks how `costBytes` fit in the quota. May call back synchronously. */
-  readonly judge: (costBytes: number, done: (fit: Fit) => void) => void
+  readonly checkFit: (costBytes: number, done: (fit: Fit) => void) => void
   /**
    * Starts a compaction if needed, and returns whether one is running. `isFull`: the write would otherwise be rejected.
    */
@@ -70,7 +70,7 @@ export function createWaitingWrites({ clock }: Pick<World, 'clock'>, host: Waiti
       if (first === undefined || isClosed) return
       fit = undefined
       isLater = false
-      host.judge(first.costBytes, (found) => {
+      host.checkFit(first.costBytes, (found) => {
         if (!isLater) fit = found
         else if (decide(found)) look()
         else lookAgain()
@@ -82,7 +82,7 @@ export function createWaitingWrites({ clock }: Pick<World, 'clock'>, host: Waiti
 
   const lookAgain = (): void => {
     if (isClosed || waiting.length === 0) return
-    timer ??= clock.setTimer(LOOK_MS, () => host.flush(look))
+    timer ??= clock.setTimer(POLL_MS, () => host.flush(look))
   }
 
   return {

@@ -9,13 +9,18 @@ import type { Tokens } from './tokens.ts'
 const SECRET = utf8('a secret of the operator')
 const own: Tokens = { issue: () => ok('own'), holderOf: () => undefined }
 
-function rig(life?: bigint) {
+function rig(generation?: bigint) {
   const world = openNodeWorld({ onFail: assert.ifError })
   const signer = openJwtSigner(world, { signMethod: 'HS256', privateKey: SECRET })
   assert.ok(signer.ok)
   const it = { nowMs: 1_000_000_500 }
   const clock = { ...world.clock, wallMs: () => it.nowMs }
-  const tokens = createJwtTokens({ clock }, signer.value, life === undefined ? undefined : clusterId(life), own)
+  const tokens = createJwtTokens(
+    { clock },
+    signer.value,
+    generation === undefined ? undefined : clusterId(generation),
+    own,
+  )
   return Object.assign(it, { tokens })
 }
 

@@ -41,15 +41,15 @@ export function openJwtSigner(
 
 /**
  * Issues JWTs, and also accepts Skein's own tokens, which servers use when forwarding calls and during a rolling switch
- * of token type. `life` is undefined for `default`.
+ * of token type. `generation` is undefined for `default`.
  */
 export function createJwtTokens(
   { clock }: Pick<World, 'clock'>,
   signer: JwtSigner,
-  life: ClusterId | undefined,
+  generation: ClusterId | undefined,
   own: Tokens,
 ): Tokens {
-  const space = life?.toString(16)
+  const space = generation?.toString(16)
   const checked = new Map<string, Checked>()
   const check = (token: string): Checked | undefined => {
     const claims = openToken(signer, token)

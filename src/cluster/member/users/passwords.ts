@@ -6,7 +6,7 @@ import type { Result } from '../../../platform/base/index.ts'
 import { err, failure, ok } from '../../../platform/base/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 
-const MAX_AT_ONCE = 2
+const MAX_CONCURRENT = 2
 const MAX_WAITING = 100
 
 export interface Passwords {
@@ -20,24 +20,24 @@ export interface Passwords {
 }
 
 /** A dummy hash of a discarded random password. */
-const NOBODYS = '$2b$10$iBrqJVJgfTavmym/0UmPA.tdGNKNluD9pMZilhhpOZ8FjCDHT4nHi'
+const DUMMY_HASH = '$2b$10$iBrqJVJgfTavmym/0UmPA.tdGNKNluD9pMZilhhpOZ8FjCDHT4nHi'
 
 /** The allowed values of etcd's `--bcrypt-cost`. */
 export const BCRYPT_COST = { least: 4, most: 31, usual: 10 } as const
 
 export function createPasswords({ passwords }: Pick<World, 'passwords'>, cost: number): Passwords {
-  const nobodys = NOBODYS.replace('$10$', `$${String(cost).padStart(2, '0')}$`)
+  const dummyHash = DUMMY_HASH.replace('$10$', `$${String(cost).padStart(2, '0')}$`)
   const waiting: (() => void)[] = []
   let atWork = 0
 
   const next = (): void => {
-    while (atWork < MAX_AT_ONCE && waiting.length > 0) {
+    while (atWork < MAX_CONCURRENT && waiting.length > 0) {
       atWork++
       waiting.shift()?.()
     }
   }
   const enter = (refused: (result: Result<never>) => void, work: () => void): void => {
-    if (atWork >= MAX_AT_ONCE && waiting.length >= MAX_WAITING)
+    if (atWork >= MAX_CONCURRENT && waiting.length >= MAX_WAITING)
       return refused(err(failure('too-many-requests', `${MAX_WAITING} logins wait already`)))
     waiting.push(work)
     return next()
@@ -57,7 +57,7 @@ export function createPasswords({ passwords }: Pick<World, 'passwords'>, cost: n
       ),
     check: (password, hash, done) =>
       enter(done, () =>
-        passwords.matches(password, hash ?? nobodys, (matches) => {
+        passwords.matches(password, hash ?? dummyHash, (matches) => {
           leave()
           done(ok(matches && hash !== undefined))
         }),

@@ -43,12 +43,12 @@ type Clocks = { readonly clock: Pick<World['clock'], 'wallMs'> }
 export function createTokens(
   { clock }: Pick<World, 'clock'>,
   clusterKey: Uint8Array,
-  life: ClusterId,
+  generation: ClusterId,
   ttlMs: number,
 ): Tokens {
   const seen = new Map<string, { readonly holder: Holder; readonly usedMs: number }>()
   return {
-    issue: (holder) => ok(issueToken({ clock }, clusterKey, life, holder)),
+    issue: (holder) => ok(issueToken({ clock }, clusterKey, generation, holder)),
     holderOf(token) {
       const nowMs = clock.monotonicMs()
       const known = seen.get(token)
@@ -58,7 +58,7 @@ export function createTokens(
         seen.set(token, { holder: known.holder, usedMs: nowMs })
         return known.holder
       }
-      const opened = openToken(clusterKey, life, token)
+      const opened = openToken(clusterKey, generation, token)
       if (opened === undefined || Math.abs(clock.wallMs() - opened.issuedMs) > ttlMs) return undefined
       if (seen.size >= MAX_SEEN) for (const oldest of seen.keys()) if (seen.delete(oldest)) break
       seen.set(token, { holder: opened.holder, usedMs: nowMs })
@@ -78,9 +78,9 @@ export function isRootToken({ clock }: Clocks, clusterKey: Uint8Array, token: st
   return opened?.holder.name === 'root' && Math.abs(clock.wallMs() - opened.issuedMs) <= TOKEN_TTL_MS
 }
 
-export function issueToken({ clock }: Clocks, clusterKey: Uint8Array, life: bigint, holder: Holder): string {
+export function issueToken({ clock }: Clocks, clusterKey: Uint8Array, generation: bigint, holder: Holder): string {
   const head = new DataView(new ArrayBuffer(HEAD_BYTES))
-  head.setBigUint64(0, life)
+  head.setBigUint64(0, generation)
   head.setBigUint64(8, BigInt(holder.passwordRevision ?? 0))
   head.setBigUint64(16, BigInt(Math.floor(clock.wallMs())))
   const body = concatBytes([new Uint8Array(head.buffer), utf8(holder.name)])
@@ -89,7 +89,7 @@ export function issueToken({ clock }: Clocks, clusterKey: Uint8Array, life: bigi
 
 function openToken(
   clusterKey: Uint8Array,
-  life: ClusterId,
+  generation: ClusterId,
   token: string,
 ): { readonly holder: Holder; readonly issuedMs: number } | undefined {
   const bytes = fromHex(token)
@@ -100,7 +100,7 @@ function openToken(
   const head = new DataView(body.buffer, body.byteOffset, HEAD_BYTES)
   const name = strictText(body.subarray(HEAD_BYTES))
   const valid = head.getBigUint64(0)
-  if (name === undefined || (valid !== life && valid !== ALL_SPACES)) return undefined
+  if (name === undefined || (valid !== generation && valid !== ALL_SPACES)) return undefined
   const revision = Number(head.getBigUint64(8))
   const holder = { name, passwordRevision: revision === 0 ? undefined : revision }
   return { holder, issuedMs: Number(head.getBigUint64(16)) }

@@ -16,7 +16,7 @@ export function watchAs(
 ): WatchStream {
   /** The user of this stream, resolved when a watch is created. */
   let caller: Caller | undefined
-  const stopListening = replica.onAuth(() => sink.onRights((keys) => users.refusalToGoOn(caller, keys)))
+  const stopListening = replica.onAuth(() => sink.onRights((keys) => users.refusalToContinue(caller, keys)))
   return {
     create(spec) {
       const refusal = users.refusalOfRead(by, spec)

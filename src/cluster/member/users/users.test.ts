@@ -7,20 +7,20 @@ import { connectClient } from '../../../client/index.ts'
 import { startServer } from '../../../server/index.ts'
 import type { RunningServer } from '../index.ts'
 import { restoreServer } from '../index.ts'
-import type { Story } from '../scenario.testkit.ts'
+import type { ClusterTest } from '../scenario.testkit.ts'
 import { codeOf } from '../../../platform/base/refusals.testkit.ts'
-import { story } from '../scenario.testkit.ts'
+import { clusterTest } from '../scenario.testkit.ts'
 
 const ROOT = { username: 'root', password: 'secret' }
 const ANN = { username: 'ann', password: 'pa55' }
 
-function open({ simulation, cluster }: Story, auth?: ClientOptions['auth'], servers = cluster.servers): Client {
+function open({ simulation, cluster }: ClusterTest, auth?: ClientOptions['auth'], servers = cluster.servers): Client {
   const endpoints = servers.map(({ address }) => address)
   return connectClient(simulation.process('operator').world, { endpoints, ...(auth && { auth }) })
 }
 
 /** Enables auth. ann may read and write the prefix `ann/`, and read `all/`. */
-async function enable(it: Story, client: Client = open(it)): Promise<Client> {
+async function enable(it: ClusterTest, client: Client = open(it)): Promise<Client> {
   const { users } = client
   await users.add('root', 'secret')
   await users.grant('root', 'root')
@@ -33,7 +33,7 @@ async function enable(it: Story, client: Client = open(it)): Promise<Client> {
   return open(it, ROOT)
 }
 
-story('anonymous calls are rejected, and a user may do what its roles allow', {}, async (it) => {
+clusterTest('anonymous calls are rejected, and a user may do what its roles allow', {}, async (it) => {
   await it.leader()
   const root = await enable(it)
   const [nobody, ann] = [open(it), open(it, ANN)]
@@ -88,7 +88,7 @@ function nested(key: string): Parameters<Client['txn']>[0] {
   return { compare: [], success: [{ type: 'txn', txn: inner }], failure: [] }
 }
 
-story('a password over 72 bytes is rejected, and an empty one is valid', {}, async (it) => {
+clusterTest('a password over 72 bytes is rejected, and an empty one is valid', {}, async (it) => {
   await it.leader()
   const { users } = open(it)
   const longest = 'ü'.repeat(36)
@@ -107,7 +107,7 @@ story('a password over 72 bytes is rejected, and an empty one is valid', {}, asy
   await open(it, ROOT).users.disable()
 })
 
-story('a leading BOM in a name is ignored, as in earlier versions', {}, async (it) => {
+clusterTest('a leading BOM in a name is ignored, as in earlier versions', {}, async (it) => {
   await it.leader()
   const root = await enable(it)
   await root.users.add('\uFEFFbob', '\uFEFFhello')
@@ -120,7 +120,7 @@ story('a leading BOM in a name is ignored, as in earlier versions', {}, async (i
   await root.users.disable()
 })
 
-story('a watch is cancelled when its user loses read permission, and others continue', {}, async (it) => {
+clusterTest('a watch is cancelled when its user loses read permission, and others continue', {}, async (it) => {
   await it.leader()
   const early = open(it).watch({ key: 'all/a' })
   await early.started
@@ -148,7 +148,7 @@ async function next(watch: ReturnType<Client['watch']>): Promise<string> {
   return done === true ? 'ended' : text(value.events[0]?.kv.value ?? new Uint8Array(0))
 }
 
-story('users survive a full cluster crash, and are included in snapshots and backups', {}, async (it) => {
+clusterTest('users survive a full cluster crash, and are included in snapshots and backups', {}, async (it) => {
   const leader = await it.leader()
   await it.fill(leader, 300)
   const root = await enable(it)
@@ -185,61 +185,69 @@ story('users survive a full cluster crash, and are included in snapshots and bac
   await root.users.disable()
 })
 
-story('a space created while default has auth enabled requires auth from the start', { servers: 6 }, async (it) => {
-  await it.leader()
-  const client = open(it)
-  await client.spaces.create('before')
-  const root = await enable(it, client)
-  await root.spaces.create('after')
-  for (const server of it.cluster.servers) {
-    const [nobody, ann, master] = [undefined, ANN, ROOT].map((auth) => open(it, auth, [server])) as [
-      Client,
-      Client,
-      Client,
-    ]
-    assert.equal(await codeOf(nobody.space('before').put('a', '1')), 'ok')
-    assert.equal(await codeOf(nobody.space('after').put('a', '1')), 'authentication-failed')
-    assert.equal(await codeOf(nobody.space('after').get('a', { serializable: true })), 'authentication-failed')
-    // The space has its own users.
-    assert.equal(await codeOf(ann.space('after').put('a', '1')), 'authentication-failed')
-    assert.equal(await codeOf(master.space('after').put('a', '1')), 'ok')
-  }
-  const orders = root.space('after').users
-  await orders.add('ann', 'other')
-  await orders.changePassword('root', 'its own')
-  assert.equal(await codeOf(open(it, { username: 'root', password: 'its own' }).space('after').get('a')), 'ok')
-  // Credentials of one space are invalid in another.
-  assert.equal(await codeOf(open(it, { username: 'root', password: 'its own' }).get('a')), 'authentication-failed')
-  await root.users.disable()
-})
+clusterTest(
+  'a space created while default has auth enabled requires auth from the start',
+  { servers: 6 },
+  async (it) => {
+    await it.leader()
+    const client = open(it)
+    await client.spaces.create('before')
+    const root = await enable(it, client)
+    await root.spaces.create('after')
+    for (const server of it.cluster.servers) {
+      const [nobody, ann, master] = [undefined, ANN, ROOT].map((auth) => open(it, auth, [server])) as [
+        Client,
+        Client,
+        Client,
+      ]
+      assert.equal(await codeOf(nobody.space('before').put('a', '1')), 'ok')
+      assert.equal(await codeOf(nobody.space('after').put('a', '1')), 'authentication-failed')
+      assert.equal(await codeOf(nobody.space('after').get('a', { serializable: true })), 'authentication-failed')
+      // The space has its own users.
+      assert.equal(await codeOf(ann.space('after').put('a', '1')), 'authentication-failed')
+      assert.equal(await codeOf(master.space('after').put('a', '1')), 'ok')
+    }
+    const orders = root.space('after').users
+    await orders.add('ann', 'other')
+    await orders.changePassword('root', 'its own')
+    assert.equal(await codeOf(open(it, { username: 'root', password: 'its own' }).space('after').get('a')), 'ok')
+    // Credentials of one space are invalid in another.
+    assert.equal(await codeOf(open(it, { username: 'root', password: 'its own' }).get('a')), 'authentication-failed')
+    await root.users.disable()
+  },
+)
 
-story('server-wide maintenance needs root of default, or root of the space if default has no users', {}, async (it) => {
-  await it.leader()
-  const client = open(it)
-  await client.spaces.create('free')
-  await client.spaces.create('closed')
-  const [first] = it.cluster.servers
-  assert.ok(first !== undefined)
-  const endpoint = first.address
-  const closed = client.space('closed').users
-  await closed.add('root', 'its own')
-  await closed.grant('root', 'root')
-  await closed.enable()
-  const itsRoot = open(it, { username: 'root', password: 'its own' })
-  const target = first.running?.memberId ?? 0n
-  const leads = (by: Client): Promise<string> => codeOf(by.moveLeader(target))
-  const defragments = (by: Client): Promise<string> => codeOf(by.maintenance.defragment(endpoint))
-  assert.equal(await defragments(client.space('free')), 'ok')
-  assert.equal(await defragments(client.space('closed')), 'authentication-failed')
-  assert.equal(await leads(client.space('closed')), 'authentication-failed')
-  assert.equal(await defragments(itsRoot.space('closed')), 'ok')
-  const root = await enable(it, client)
-  // This read makes the target server catch up on the users.
-  await open(it, ROOT, [first]).get('a')
-  for (const by of [client, client.space('free'), itsRoot.space('closed'), open(it, ANN)]) {
-    assert.notEqual(await defragments(by), 'ok')
-    assert.notEqual(await leads(by), 'ok')
-  }
-  assert.equal(await defragments(root), 'ok')
-  await root.users.disable()
-})
+clusterTest(
+  'server-wide maintenance needs root of default, or root of the space if default has no users',
+  {},
+  async (it) => {
+    await it.leader()
+    const client = open(it)
+    await client.spaces.create('free')
+    await client.spaces.create('closed')
+    const [first] = it.cluster.servers
+    assert.ok(first !== undefined)
+    const endpoint = first.address
+    const closed = client.space('closed').users
+    await closed.add('root', 'its own')
+    await closed.grant('root', 'root')
+    await closed.enable()
+    const itsRoot = open(it, { username: 'root', password: 'its own' })
+    const target = first.running?.memberId ?? 0n
+    const leads = (by: Client): Promise<string> => codeOf(by.moveLeader(target))
+    const defragments = (by: Client): Promise<string> => codeOf(by.maintenance.defragment(endpoint))
+    assert.equal(await defragments(client.space('free')), 'ok')
+    assert.equal(await defragments(client.space('closed')), 'authentication-failed')
+    assert.equal(await leads(client.space('closed')), 'authentication-failed')
+    assert.equal(await defragments(itsRoot.space('closed')), 'ok')
+    const root = await enable(it, client)
+    // This read makes the target server catch up on the users.
+    await open(it, ROOT, [first]).get('a')
+    for (const by of [client, client.space('free'), itsRoot.space('closed'), open(it, ANN)]) {
+      assert.notEqual(await defragments(by), 'ok')
+      assert.notEqual(await leads(by), 'ok')
+    }
+    assert.equal(await defragments(root), 'ok')
+    await root.users.disable()
+  },
+)

@@ -4,10 +4,10 @@
 import type { Failure, Result } from '../../../platform/base/index.ts'
 import { err, failure, ok, utf8 } from '../../../platform/base/index.ts'
 import type { Answer, Auth, Replica } from '../../../replication/replica/index.ts'
-import { NO_USER_NAMED, refusalOfLeaseUse, refusalOfRead, refusalOfRoot } from '../../../replication/replica/index.ts'
+import { NO_USER_NAMED, authorizeLeaseUse, authorizeRead, authorizeRoot } from '../../../replication/replica/index.ts'
 import type { AuthChange, ClientSession, CommandUser } from '../../../protocol/wire/index.ts'
 import type { RangeRequest, TxnRequest } from '../../../protocol/etcd/index.ts'
-import { encodeAuthChange, PASSED_ON_METADATA } from '../../../protocol/wire/index.ts'
+import { encodeAuthChange, FORWARDED_METADATA } from '../../../protocol/wire/index.ts'
 import type { Levels } from '../members/levels.ts'
 import type { Passwords } from './passwords.ts'
 import type { Holder, Tokens } from './tokens.ts'
@@ -33,7 +33,7 @@ export type UserChange = {
   readonly session: ClientSession | undefined
 }
 
-export type Looked = { readonly auth: Auth; readonly caller: Caller | undefined }
+export type AuthView = { readonly auth: Auth; readonly caller: Caller | undefined }
 
 type Keys = Pick<RangeRequest, 'key' | 'rangeEnd'>
 
@@ -48,7 +48,7 @@ export interface Users {
   refusalOfRead(by: Credentials, request: Keys | TxnRequest): Failure | undefined
   refusalOfLease(by: Credentials, lease: bigint, right: 'read' | 'write'): Failure | undefined
   /** Rechecks read permission after users or roles changed. Token expiry is ignored, a password change is not. */
-  refusalToGoOn(caller: Caller | undefined, keys: Keys): Failure | undefined
+  refusalToContinue(caller: Caller | undefined, keys: Keys): Failure | undefined
   /** An error if the user was deleted or changed password since authenticating. Token expiry is ignored. */
   refusalOfLogin(caller: Caller | undefined): Failure | undefined
   /**
@@ -58,7 +58,7 @@ export interface Users {
   login(name: string, password: string, deadlineMs: number, done: (result: Result<string>) => void): void
   change(asked: UserChange, deadlineMs: number, done: (result: Result<Answer>) => void): void
   /** Reads users and roles linearizably, and calls back with them and the caller. */
-  look(by: Credentials, deadlineMs: number, done: (result: Result<Looked>) => void): void
+  look(by: Credentials, deadlineMs: number, done: (result: Result<AuthView>) => void): void
 }
 
 export type UsersContext = {
@@ -70,7 +70,7 @@ export type UsersContext = {
   readonly limit: (deadlineMs: number) => number
 }
 
-const NOBODY: Result<undefined> = { ok: true, value: undefined }
+const ANONYMOUS: Result<undefined> = { ok: true, value: undefined }
 const INVALID_TOKEN = failure('authentication-failed', 'the token has ended: log in again', {
   etcd: 'ErrInvalidAuthToken',
 })
@@ -105,17 +105,17 @@ export function createUsers({ replica, tokens, passwords, levels, limit }: Users
   const holderOf = (metadata: Credentials['metadata'], token: string): Holder | undefined => {
     const holder = vouched.get(metadata) ?? tokens.holderOf(token.replace(/^bearer /i, ''))
     const isVouched = holder?.passwordRevision === undefined && holder?.revision === undefined
-    if (holder !== undefined && isVouched && metadata.has(PASSED_ON_METADATA)) vouched.set(metadata, holder)
+    if (holder !== undefined && isVouched && metadata.has(FORWARDED_METADATA)) vouched.set(metadata, holder)
     return holder
   }
 
   const callerOf: Users['callerOf'] = ({ metadata, commonName }) => {
     const { isEnabled, revision } = replica.auth
-    if (!isEnabled) return NOBODY
+    if (!isEnabled) return ANONYMOUS
     const token = metadata.get('token') ?? metadata.get('authorization')
     if (token === undefined) {
       // On a forwarded call the certificate is the forwarding server's, not the client's.
-      if (commonName === undefined || commonName === '' || metadata.has(PASSED_ON_METADATA)) return NOBODY
+      if (commonName === undefined || commonName === '' || metadata.has(FORWARDED_METADATA)) return ANONYMOUS
       return ok({ name: commonName, passwordRevision: undefined, revision })
     }
     const holder = holderOf(metadata, token)
@@ -134,14 +134,14 @@ export function createUsers({ replica, tokens, passwords, levels, limit }: Users
   })
   /** Wraps a permission check with caller lookup. Allows everything while auth is disabled. */
   const asking =
-    <Rest extends readonly unknown[]>(judge: (caller: Caller | undefined, ...rest: Rest) => Failure | undefined) =>
+    <Rest extends readonly unknown[]>(check: (caller: Caller | undefined, ...rest: Rest) => Failure | undefined) =>
     (by: Credentials, ...rest: Rest): Failure | undefined => {
       if (!replica.auth.isEnabled) return undefined
       const caller = callerOf(by)
-      return caller.ok ? judge(caller.value, ...rest) : caller.error
+      return caller.ok ? check(caller.value, ...rest) : caller.error
     }
   const refusalOf = asking((caller: Caller | undefined, access: Access) =>
-    access === 'root' ? refusalOfRoot(replica.auth, caller) : caller === undefined ? NO_USER_NAMED : undefined,
+    access === 'root' ? authorizeRoot(replica.auth, caller) : caller === undefined ? NO_USER_NAMED : undefined,
   )
 
   const issue = (name: string, password: string, done: (result: Result<string>) => void): void => {
@@ -177,16 +177,16 @@ export function createUsers({ replica, tokens, passwords, levels, limit }: Users
   return {
     callerOf,
     refusal: (access, by) => refusalOf(by, access),
-    refusalOfRead: asking((caller, request: Keys | TxnRequest) => refusalOfRead(state(), caller, request)),
+    refusalOfRead: asking((caller, request: Keys | TxnRequest) => authorizeRead(state(), caller, request)),
     refusalOfLease: asking((caller, lease: bigint, right: 'read' | 'write') =>
-      refusalOfLeaseUse(state(), caller, lease, right),
+      authorizeLeaseUse(state(), caller, lease, right),
     ),
-    refusalToGoOn: (caller, keys) =>
+    refusalToContinue: (caller, keys) =>
       refusalOfLogin(caller) ??
-      refusalOfRead(state(), caller && { name: caller.name, revision: replica.auth.revision }, keys),
+      authorizeRead(state(), caller && { name: caller.name, revision: replica.auth.revision }, keys),
     refusalOfLogin,
     login(givenName, givenPassword, deadlineMs, done) {
-      const [name, password] = [withoutMark(givenName), withoutMark(givenPassword)]
+      const [name, password] = [withoutBom(givenName), withoutBom(givenPassword)]
       const askLeader = (reason = ''): void =>
         replica.linearizable(limit(deadlineMs), (confirmed) => {
           if (confirmed.ok) return issue(name, password, done)
@@ -230,13 +230,13 @@ export function createUsers({ replica, tokens, passwords, levels, limit }: Users
  * Strips a leading BOM (U+FEFF). Version 0.2.0 drops it when decoding log entries, so mixed-version members would
  * otherwise diverge.
  */
-const withoutMark = (text: string): string => text.replace(/^\uFEFF+/, '')
+const withoutBom = (text: string): string => text.replace(/^\uFEFF+/, '')
 
 function plain({ change, password, ...rest }: UserChange): UserChange {
   const { user, role } = change
   const names = {
-    ...(user !== undefined && { user: withoutMark(user) }),
-    ...(role !== undefined && { role: withoutMark(role) }),
+    ...(user !== undefined && { user: withoutBom(user) }),
+    ...(role !== undefined && { role: withoutBom(role) }),
   }
-  return { ...rest, change: { ...change, ...names }, password: password && withoutMark(password) }
+  return { ...rest, change: { ...change, ...names }, password: password && withoutBom(password) }
 }

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { groupId, memberId, text, utf8 } from '../../../platform/base/index.ts'
 import { createSimulation } from '../../../lab/index.ts'
-import { createBusyParts } from './busy-parts.ts'
+import { createHotShards } from './busy-parts.ts'
 
 const SELF = memberId(1n)
 const OTHER = memberId(2n)
@@ -53,10 +53,10 @@ function cutsOf({
       return Array.from({ length: count }, (_, n) => utf8(`${folders[n % folders.length]}/${n}`))
     },
   }
-  const busy = createBusyParts(keeping as never)
+  const busy = createHotShards(keeping as never)
   const found: string[] = []
   const look = (): void => {
-    const at = busy.cutOf(PART as never, { store } as never)
+    const at = busy.splitKeyOf(PART as never, { store } as never)
     if (at !== undefined) found.push(`${Math.round(world.clock.monotonicMs() / 1_000)} ${text(at)}`)
     world.clock.setTimer(1_000, look)
   }

@@ -4,9 +4,9 @@
  */
 import type { GroupId, MemberId } from '../../../platform/base/index.ts'
 import type { Replica } from '../../../replication/replica/index.ts'
-import { chooseLoadCut } from '../../../replication/replica/index.ts'
+import { chooseLoadSplitPoint } from '../../../replication/replica/index.ts'
 import type { SpaceRecord } from '../../../protocol/wire/index.ts'
-import type { SpaceKeeping } from '../keeping.ts'
+import type { SpacesContext } from '../keeping.ts'
 import { isConnected } from '../views.ts'
 
 /** Write rate above which a shard is split. */
@@ -15,18 +15,18 @@ const WRITES_PER_SECOND = 1_000
 const BUSY_MS = 90_000
 const SAMPLED_WRITES = 300
 
-export interface BusyParts {
+export interface HotShards {
   /** The split key, if the shard should split now. Call it regularly for each shard that this server leads. */
-  cutOf(part: SpaceRecord, replica: Pick<Replica, 'store'>): Uint8Array | undefined
+  splitKeyOf(part: SpaceRecord, replica: Pick<Replica, 'store'>): Uint8Array | undefined
   /** Resets a shard's state. Call it after losing leadership and during a split. */
   forget(part: GroupId): void
 }
 
-type FigureSource = Pick<SpaceKeeping['served'], 'figuresOf' | 'leaderOf'>
+type FigureSource = Pick<SpacesContext['served'], 'figuresOf' | 'leaderOf'>
 
-export function createBusyParts({ member, home, served }: SpaceKeeping): BusyParts {
+export function createHotShards({ member, home, served }: SpacesContext): HotShards {
   const { world, self, options } = member
-  const mostWrites = 60 * (options.tuning?.cutWritesPerSecond ?? WRITES_PER_SECOND)
+  const maxWrites = 60 * (options.tuning?.cutWritesPerSecond ?? WRITES_PER_SECOND)
   const nowMs = (): number => world.clock.monotonicMs()
   const busySinceMs = new Map<GroupId, number>()
 
@@ -34,17 +34,17 @@ export function createBusyParts({ member, home, served }: SpaceKeeping): BusyPar
     member.directory.peers.filter((id) => isConnected(member, id) && !home.drained().has(id) && !served.isFull(id))
 
   return {
-    cutOf(part, { store }) {
+    splitKeyOf(part, { store }) {
       const writes = served.figuresOf(part)?.writesPerMinute ?? 0
       const sinceMs = busySinceMs.get(part.number) ?? nowMs()
-      if (writes <= mostWrites) busySinceMs.delete(part.number)
+      if (writes <= maxWrites) busySinceMs.delete(part.number)
       else busySinceMs.set(part.number, sinceMs)
-      if (writes <= mostWrites || nowMs() - sinceMs < BUSY_MS) return undefined
+      if (writes <= maxWrites || nowMs() - sinceMs < BUSY_MS) return undefined
       // Restart the timer: sampling costs hundreds of reads, and the shard may be unsplittable.
       busySinceMs.set(part.number, nowMs())
       if (!canHelp(served, home.spaces(), { self, others: others(), writes })) return undefined
       const after = Math.max(store.compactedRevision, store.revision - writes, 1)
-      return chooseLoadCut(store.sampleWrites(after, SAMPLED_WRITES, () => world.random.fraction()))
+      return chooseLoadSplitPoint(store.sampleWrites(after, SAMPLED_WRITES, () => world.random.fraction()))
     },
     forget: (part) => void busySinceMs.delete(part),
   }

@@ -1,6 +1,6 @@
 /** Write latency for keys that move in a shard split. */
 import assert from 'node:assert/strict'
-import { story } from '../../member/scenario.testkit.ts'
+import { clusterTest } from '../../member/scenario.testkit.ts'
 import { clientOf } from '../available.testkit.ts'
 
 const FOLDERS = ['d/', 'c/', 'b/'] as const
@@ -9,9 +9,9 @@ const EVERY_MS = 3
 const BEFORE_MS = 300
 const WRITES_AFTER = 50
 /** Allowed latency ratio. Without `early-requests`, and with sequential entries after `give`, it would be about 2. */
-const MOST = 1.5
+const MAX_LATENCY_RATIO = 1.5
 
-story('a write to a key that moves in a split is barely slower than others', { servers: 3 }, async (it) => {
+clusterTest('a write to a key that moves in a split is barely slower than others', { servers: 3 }, async (it) => {
   await it.leader()
   const client = clientOf(it)
   await client.spaces.createWide('users')
@@ -39,5 +39,8 @@ story('a write to a key that moves in a split is barely slower than others', { s
     let after = 0
     pausedMs += await load(folder, () => it.count('part-cut', { step: 'done' }) === done || after++ < WRITES_AFTER)
   }
-  assert.ok(pausedMs < usualMs * MOST, `the slowest writes take ${pausedMs} ms during cuts, and else ${usualMs} ms`)
+  assert.ok(
+    pausedMs < usualMs * MAX_LATENCY_RATIO,
+    `the slowest writes take ${pausedMs} ms during cuts, and else ${usualMs} ms`,
+  )
 })

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict'
 import { codeOf } from '../../../platform/base/refusals.testkit.ts'
 import type { WideSpace } from '../../../client/index.ts'
 import { clientOf } from '../available.testkit.ts'
-import type { Story } from '../../member/scenario.testkit.ts'
-import { story } from '../../member/scenario.testkit.ts'
+import type { ClusterTest } from '../../member/scenario.testkit.ts'
+import { clusterTest } from '../../member/scenario.testkit.ts'
 
 const FOUR = { servers: 4 } as const
 const FOLDERS = ['a/', 'h/', 'n/', 'y/'] as const
@@ -37,7 +37,7 @@ async function follow(
 }
 
 /** Retries the split, which is rejected while the shard's replicas move. */
-async function cutSurely(it: Story, at: string): Promise<void> {
+async function splitWithRetry(it: ClusterTest, at: string): Promise<void> {
   const endMs = it.simulation.nowMs + 60_000
   while ((await codeOf(clientOf(it).spaces.cut('users', at))) !== 'ok') {
     assert.ok(it.simulation.nowMs < endMs, 'the cut does not begin')
@@ -45,7 +45,7 @@ async function cutSurely(it: Story, at: string): Promise<void> {
   }
 }
 
-async function untilParts(it: Story, count: number): Promise<void> {
+async function untilParts(it: ClusterTest, count: number): Promise<void> {
   const endMs = it.simulation.nowMs + 60_000
   for (;;) {
     const parts = (await clientOf(it).spaces.list({ timeoutMs: 20_000 })).filter(({ part }) => part !== undefined)
@@ -55,7 +55,7 @@ async function untilParts(it: Story, count: number): Promise<void> {
   }
 }
 
-story('writes, scans and watches across splits lose and duplicate nothing', FOUR, async (it) => {
+clusterTest('writes, scans and watches across splits lose and duplicate nothing', FOUR, async (it) => {
   await it.leader()
   const client = clientOf(it)
   await client.spaces.createWide('users')
@@ -77,7 +77,7 @@ story('writes, scans and watches across splits lose and duplicate nothing', FOUR
   const told = follow(first, notes.take, FOLDERS.length * ROUNDS)
   await it.until('all keys are there', () => notes.seen.size === FOLDERS.length)
   for (const [i, at] of ['m/', 'g/', 'x/'].entries()) {
-    await cutSurely(it, at)
+    await splitWithRetry(it, at)
     const keys = (await users.scan({ pageSize: 1 }).all()).map(({ key }) => key)
     assert.deepEqual(
       keys,

@@ -6,15 +6,15 @@ import { createServerConnection } from '../../../client/index.ts'
 import { encodePutRequest, PUT_DEFAULTS } from '../../../protocol/etcd/index.ts'
 import { sessionIdAfter } from '../../../protocol/wire/index.ts'
 import { clientOf } from '../available.testkit.ts'
-import type { Story } from '../../member/scenario.testkit.ts'
-import { SMALL, story } from '../../member/scenario.testkit.ts'
+import type { ClusterTest } from '../../member/scenario.testkit.ts'
+import { SMALL, clusterTest } from '../../member/scenario.testkit.ts'
 
 const FOUR = { servers: 4 } as const
 const KEPT_MS = 3_000
 const BRIEF = { server: { tuning: { ...SMALL.tuning, givenKeptMs: KEPT_MS } } } as const
 
 /** Waits until no split is in progress. */
-async function untilCut(it: Story, count: number): Promise<readonly SpaceInfo[]> {
+async function untilSplit(it: ClusterTest, count: number): Promise<readonly SpaceInfo[]> {
   const client = clientOf(it)
   const endMs = it.simulation.nowMs + 60_000
   for (;;) {
@@ -25,16 +25,16 @@ async function untilCut(it: Story, count: number): Promise<readonly SpaceInfo[]>
   }
 }
 
-story('after a split both shards have their keys', FOUR, async (it) => {
+clusterTest('after a split both shards have their keys', FOUR, async (it) => {
   await it.leader()
   const client = clientOf(it)
   await client.spaces.createWide('users')
   const users = client.space('users', { kind: 'wide' })
   const names = Array.from({ length: 60 }, (_, n) => `${'agmtz'[n % 5]}/${n}`)
   for (const name of names) await users.put(name, `of ${name}`)
-  const heir = await client.spaces.cut('users', 'm/')
-  assert.equal(heir.part?.cutFrom?.startsWith('users.'), true)
-  const parts = await untilCut(it, 2)
+  const child = await client.spaces.cut('users', 'm/')
+  assert.equal(child.part?.cutFrom?.startsWith('users.'), true)
+  const parts = await untilSplit(it, 2)
   assert.deepEqual(
     parts.map(({ part }) => [part?.from && text(part.from), part?.to && text(part.to)]),
     [
@@ -50,12 +50,12 @@ story('after a split both shards have their keys', FOUR, async (it) => {
   assert.equal((await users.put('m/1', 'new')).revision > 0, true)
   await assert.rejects(client.spaces.cut('users', ''), { code: 'invalid-request' })
   await assert.rejects(client.spaces.cut('users', 'z'.repeat(1_901)), { code: 'invalid-request' })
-  const [giver] = parts
-  await assert.rejects(client.space(giver?.name ?? '').get('m/1'), { code: 'part-moved' })
+  const [parent] = parts
+  await assert.rejects(client.space(parent?.name ?? '').get('m/1'), { code: 'part-moved' })
 })
 
 // With three servers no rebalancing move can delay the next split.
-story('a new leader resumes a split after a crash at any step', { servers: 3 }, async (it) => {
+clusterTest('a new leader resumes a split after a crash at any step', { servers: 3 }, async (it) => {
   await it.leader()
   const client = clientOf(it)
   await client.spaces.createWide('users')
@@ -83,7 +83,7 @@ story('a new leader resumes a split after a crash at any step', { servers: 3 }, 
     await client.spaces.cut('users', `${folder}/`, { timeoutMs: 20_000 })
     for (const other of 'abh') await put(`${other}/${at}`, step)
     await put(`${folder}/1`, step)
-    const parts = await untilCut(it, at + 2)
+    const parts = await untilSplit(it, at + 2)
     assert.equal(parts.length, at + 2)
     assert.ok(killed !== undefined, `nobody was killed at the step ${step}`)
     it.cluster.servers.find(({ name }) => name === killed)?.start()
@@ -96,7 +96,7 @@ story('a new leader resumes a split after a crash at any step', { servers: 3 }, 
   }
 })
 
-story('a write retried after a split gets its original response', FOUR, async (it) => {
+clusterTest('a write retried after a split gets its original response', FOUR, async (it) => {
   await it.leader()
   const client = clientOf(it)
   const [part] = await client.spaces.createWide('users')
@@ -122,13 +122,13 @@ story('a write retried after a split gets its original response', FOUR, async (i
   }
   assert.equal(await put(1), 'ok')
   await client.spaces.cut('users', 'm/')
-  await untilCut(it, 2)
+  await untilSplit(it, 2)
   assert.deepEqual([await put(1), await put(2), await put(1)], ['ok', 'part-moved', 'ok'])
   assert.equal((await client.space('users', { kind: 'wide' }).get('z/1'))?.version, 1)
   connection.close()
 })
 
-story('the parent shard eventually deletes moved keys, and tells late watches so', BRIEF, async (it) => {
+clusterTest('the parent shard eventually deletes moved keys, and tells late watches so', BRIEF, async (it) => {
   await it.leader()
   const client = clientOf(it)
   await client.spaces.createWide('users')
@@ -162,7 +162,7 @@ story('the parent shard eventually deletes moved keys, and tells late watches so
   assert.equal(it.count('replica-differs'), 0)
 })
 
-story('after a split each shard’s size reflects its own keys', BRIEF, async (it) => {
+clusterTest('after a split each shard’s size reflects its own keys', BRIEF, async (it) => {
   await it.leader()
   const client = clientOf(it)
   await client.spaces.createWide('users')
@@ -171,9 +171,12 @@ story('after a split each shard’s size reflects its own keys', BRIEF, async (i
   for (let n = 0; n < 60; n++) await users.put(n % 6 === 0 ? `a/${n}` : `z/${n}`, value)
   await it.simulation.sleep(12_000)
   await client.spaces.cut('users', 'm/')
-  await untilCut(it, 2)
+  await untilSplit(it, 2)
   await it.simulation.sleep(KEPT_MS + 20_000)
-  const [giver, heir] = (await client.spaces.list()).filter(({ part }) => part !== undefined)
-  assert.ok((giver?.sizeBytes ?? 0) > 10_000 && (giver?.sizeBytes ?? 0) < 20_000, `the old part: ${giver?.sizeBytes}`)
-  assert.ok((heir?.sizeBytes ?? 0) > 50_000 && (heir?.sizeBytes ?? 0) < 65_000, `the new part: ${heir?.sizeBytes}`)
+  const [parent, child] = (await client.spaces.list()).filter(({ part }) => part !== undefined)
+  assert.ok(
+    (parent?.sizeBytes ?? 0) > 10_000 && (parent?.sizeBytes ?? 0) < 20_000,
+    `the old part: ${parent?.sizeBytes}`,
+  )
+  assert.ok((child?.sizeBytes ?? 0) > 50_000 && (child?.sizeBytes ?? 0) < 65_000, `the new part: ${child?.sizeBytes}`)
 })

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createSimulation } from '../../../lab/index.ts'
-import type { PartCuts } from '../../../protocol/wire/index.ts'
+import type { ShardSplits } from '../../../protocol/wire/index.ts'
 import { createEarlyRequests } from './early-requests.ts'
 
-const CLOSED: PartCuts = { highest: 0, gifts: [], receiving: { type: 'change', main: 1, sub: 0 } }
-const OPEN: PartCuts = { highest: 0, gifts: [] }
+const CLOSED: ShardSplits = { highest: 0, gifts: [], receiving: { type: 'change', main: 1, sub: 0 } }
+const OPEN: ShardSplits = { highest: 0, gifts: [] }
 
 test('requests wait a bounded time for a child shard to open', () => {
   const simulation = createSimulation({ seed: 1 })

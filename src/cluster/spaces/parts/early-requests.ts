@@ -6,12 +6,12 @@ import type { Replica } from '../../../replication/replica/index.ts'
 import type { Timer, World } from '../../../platform/world/index.ts'
 
 /** Maximum hold time, below the client's timeout. Then the request is rejected and the client reroutes. */
-const PATIENCE_MS = 500
+const MAX_HOLD_MS = 500
 /** Further requests are rejected at once. */
-const MOST_WAITING = 4_000
+const MAX_WAITING = 4_000
 
 export interface EarlyRequests {
-  /** Calls back once the shard is open, or after `PATIENCE_MS`. */
+  /** Calls back once the shard is open, or after `MAX_HOLD_MS`. */
   whenOpen(callback: () => void): void
   /** Releases all held requests. */
   close(): void
@@ -37,9 +37,9 @@ export function createEarlyRequests(
 
   return {
     whenOpen(callback) {
-      if (part.cuts.receiving === undefined || waiting.length >= MOST_WAITING) return callback()
+      if (part.cuts.receiving === undefined || waiting.length >= MAX_WAITING) return callback()
       waiting.push(callback)
-      timer ??= clock.setTimer(PATIENCE_MS, release)
+      timer ??= clock.setTimer(MAX_HOLD_MS, release)
     },
     close() {
       stopListening()

@@ -4,9 +4,9 @@ import type { Result } from '../../../platform/base/index.ts'
 import { EMPTY, err, failure, groupId, memberId, utf8 } from '../../../platform/base/index.ts'
 import { createSimulation } from '../../../lab/index.ts'
 import type { Replica } from '../../../replication/replica/index.ts'
-import type { Gift, SpaceRecord } from '../../../protocol/wire/index.ts'
+import type { Handoff, SpaceRecord } from '../../../protocol/wire/index.ts'
 import { createTasks } from '../../../platform/tasks/index.ts'
-import { giveKeys } from './giver.ts'
+import { driveSplits } from './giver.ts'
 
 const [GIVER, HEIR] = [groupId(2), groupId(3)]
 const NEXT = memberId(7n)
@@ -16,7 +16,7 @@ const PART = { first: GIVER, start: utf8('m/'), end: EMPTY, cutFrom: { giver: GI
 function letsLead(spaces: readonly SpaceRecord[]): void {
   const simulation = createSimulation({ seed: 1 })
   const { world } = simulation.process('S1')
-  let gifts: readonly Gift[] = []
+  let gifts: readonly Handoff[] = []
   const asked: unknown[] = []
   const replica = {
     group: GIVER,
@@ -29,7 +29,7 @@ function letsLead(spaces: readonly SpaceRecord[]): void {
     successor: () => NEXT,
     transferLeadership: (to: unknown) => void asked.push(to),
   }
-  const giver = giveKeys({
+  const parent = driveSplits({
     world,
     tasks: createTasks(world),
     electionTimeoutMs: 1_000,
@@ -42,14 +42,14 @@ function letsLead(spaces: readonly SpaceRecord[]): void {
     onCut: () => undefined,
     copyOf: () => undefined,
   })
-  giver.wake()
+  parent.wake()
   simulation.run({ untilMs: 20_000 })
   assert.deepEqual(asked, [], 'the part still has the keys')
   gifts = [{ heir: HEIR, start: PART.start, end: EMPTY, revision: 5, phase: 'closed' }]
-  giver.wake()
+  parent.wake()
   simulation.run({ untilMs: 32_000 })
   assert.equal(asked[0], NEXT)
-  giver.end()
+  parent.end()
 }
 
 test('a leader without a child replica transfers leadership once the keys are released', () => {
@@ -63,7 +63,7 @@ test('the leader also transfers if its catalogue does not list the child yet', (
 test('a split backs off while the child shard has no leader', () => {
   const simulation = createSimulation({ seed: 1 })
   const { world } = simulation.process('S1')
-  const gift: Gift = { heir: HEIR, start: PART.start, end: EMPTY, revision: 5, phase: 'closed' }
+  const gift: Handoff = { heir: HEIR, start: PART.start, end: EMPTY, revision: 5, phase: 'closed' }
   let [reads, taken] = [0, 0]
   let leader: unknown
   const changes = (): unknown => {
@@ -78,7 +78,7 @@ test('a split backs off while the child shard has no leader', () => {
     status: () => ({ role: 'leader' }),
     whenWhole: (callback: () => void) => callback(),
   }
-  const heir = {
+  const child = {
     cuts: { highest: 0, gifts: [], receiving: { type: 'change', main: 1, sub: 0 } },
     status: () => ({ leader }),
     propose: (_request: unknown, done: (result: Result<unknown>) => void) =>
@@ -88,7 +88,7 @@ test('a split backs off while the child shard has no leader', () => {
         return undefined
       }),
   }
-  const giver = giveKeys({
+  const parent = driveSplits({
     world,
     tasks: createTasks(world),
     electionTimeoutMs: 1_000,
@@ -96,14 +96,14 @@ test('a split backs off while the child shard has no leader', () => {
     home: { spaces: () => [], propose: () => assert.fail('the catalogue changes only at the end of a cut') },
     replica: replica as unknown as Replica,
     onCut: () => undefined,
-    copyOf: () => heir as unknown as Replica,
+    copyOf: () => child as unknown as Replica,
   })
-  giver.wake()
+  parent.wake()
   simulation.run({ untilMs: 9_900 })
   assert.ok(reads >= 10 && reads <= 20, `${reads} times in ten seconds`)
   leader = NEXT
-  giver.wake()
+  parent.wake()
   simulation.run({ untilMs: 9_950 })
   assert.equal(taken, 2, 'the changes, and the entry that opens the new part')
-  giver.end()
+  parent.end()
 })

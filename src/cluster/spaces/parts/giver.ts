@@ -4,11 +4,11 @@
  */
 import type { GroupId } from '../../../platform/base/index.ts'
 import { equalBytes, ok, whenAll } from '../../../platform/base/index.ts'
-import type { CutStep, Replica } from '../../../replication/replica/index.ts'
-import { nextCutSteps } from '../../../replication/replica/index.ts'
-import type { CutPosition } from '../../../protocol/wire/index.ts'
-import { encodeCutEntry, encodeSpaceChange } from '../../../protocol/wire/index.ts'
-import type { EndStep, Task, Tasks } from '../../../platform/tasks/index.ts'
+import type { SplitStep, Replica } from '../../../replication/replica/index.ts'
+import { nextSplitSteps } from '../../../replication/replica/index.ts'
+import type { SplitPosition } from '../../../protocol/wire/index.ts'
+import { encodeSplitEntry, encodeSpaceChange } from '../../../protocol/wire/index.ts'
+import type { StepDone, Task, Tasks } from '../../../platform/tasks/index.ts'
 import { UNTIL_WOKEN } from '../../../platform/tasks/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 
@@ -21,17 +21,17 @@ const SOON_MS = 20
 /**
  * After the parent has released its keys, a leader without a local child replica transfers leadership after this long.
  */
-const WITHOUT_HEIR_MS = 10_000
+const WITHOUT_CHILD_MS = 10_000
 /** How long the parent keeps split-off keys for lagging watches. */
-const KEEP_GIVEN_MS = 600_000
+const RETAIN_MOVED_KEYS_MS = 600_000
 
-export type GiverContext = {
+export type SplitDriverContext = {
   readonly world: World
   readonly tasks: Tasks
   readonly electionTimeoutMs: number
   /** Called when a split completes. */
-  readonly onCut: (heir: GroupId) => void
-  /** Overrides `KEEP_GIVEN_MS`. */
+  readonly onCut: (child: GroupId) => void
+  /** Overrides `RETAIN_MOVED_KEYS_MS`. */
   readonly keptMs: number | undefined
   readonly home: Pick<Replica, 'spaces' | 'propose'>
   /** The local replica of the parent shard. */
@@ -40,20 +40,20 @@ export type GiverContext = {
   readonly copyOf: (group: GroupId) => Replica | undefined
 }
 
-type WantedCut = { readonly heir: GroupId; readonly at: Uint8Array }
-type Progress = { readonly heir: GroupId; readonly at: CutPosition | undefined; readonly sinceMs: number }
+type PendingSplit = { readonly heir: GroupId; readonly at: Uint8Array }
+type Progress = { readonly heir: GroupId; readonly at: SplitPosition | undefined; readonly sinceMs: number }
 
 /** Wake the task after each catalogue change, and each leader change of parent or child. */
-export function giveKeys({
+export function driveSplits({
   world,
   tasks,
   electionTimeoutMs,
-  keptMs = KEEP_GIVEN_MS,
+  keptMs = RETAIN_MOVED_KEYS_MS,
   home,
   replica,
   copyOf,
   onCut,
-}: GiverContext): Task {
+}: SplitDriverContext): Task {
   const number = replica.group
   const nowMs = (): number => world.clock.monotonicMs()
   /** When this server first saw each child shard open. */
@@ -69,27 +69,27 @@ export function giveKeys({
    * The split in progress. Once keys are released, the parent's own log is authoritative, so the split finishes even
    * while the home group has no quorum.
    */
-  const wantedCut = (): WantedCut | undefined => {
+  const pendingSplit = (): PendingSplit | undefined => {
     const gift = replica.cuts.gifts.find(({ phase }) => phase === 'closed')
     if (gift !== undefined) return { heir: gift.heir, at: gift.start }
     const record = home.spaces().find(({ part }) => part?.cutFrom?.giver === number && !part.cutFrom.isOpen)
     return record?.part && { heir: record.number, at: record.part.start }
   }
 
-  const look = (ended: EndStep): void => {
+  const look = (ended: StepDone): void => {
     if (replica.bounds === undefined) return ended(ok(), UNTIL_WOKEN)
     if (replica.status().role !== 'leader') {
       progress = undefined
       givenMs.clear()
       return ended(ok(), UNTIL_WOKEN)
     }
-    const wanted = wantedCut()
+    const wanted = pendingSplit()
     if (wanted === undefined) return discard(ended)
     return replica.whenWhole(() => {
-      const heir = copyOf(wanted.heir)
-      const steps = stepsOf(wanted, heir)
-      if (steps.length > 0) return carryOut(steps, wanted, heir, ended)
-      if (isPausing() && progress !== undefined && nowMs() - progress.sinceMs > WITHOUT_HEIR_MS) leadElsewhere()
+      const child = copyOf(wanted.heir)
+      const steps = stepsOf(wanted, child)
+      if (steps.length > 0) return carryOut(steps, wanted, child, ended)
+      if (isPausing() && progress !== undefined && nowMs() - progress.sinceMs > WITHOUT_CHILD_MS) leadElsewhere()
       return ended(ok(), electionTimeoutMs / 2)
     })
   }
@@ -100,16 +100,16 @@ export function giveKeys({
     if (next !== undefined) replica.transferLeadership(next, nowMs() + electionTimeoutMs, () => undefined)
   }
 
-  const stepsOf = (wanted: WantedCut, heir: Replica | undefined): readonly CutStep[] => {
+  const stepsOf = (wanted: PendingSplit, child: Replica | undefined): readonly SplitStep[] => {
     const { heir: to } = wanted
-    const receiving = heir?.cuts.receiving
+    const receiving = child?.cuts.receiving
     if (progress?.heir !== to) changesSinceMs = undefined
     if (progress?.heir !== to || !isSame(progress.at, receiving))
       progress = { heir: to, at: receiving, sinceMs: nowMs() }
     if (receiving?.type === 'change') changesSinceMs ??= nowMs()
-    return nextCutSteps({
+    return nextSplitSteps({
       giver: replica,
-      heir: heir?.cuts,
+      heir: child?.cuts,
       wanted,
       isStuck: nowMs() - progress.sinceMs > STUCK_MS,
       isSlow: changesSinceMs !== undefined && nowMs() - changesSinceMs > SLOW_MS,
@@ -117,23 +117,23 @@ export function giveKeys({
   }
 
   /** Logs each kind of step once, because a large shard takes thousands of pages. */
-  const tell = (heir: GroupId, step: string): void => {
-    if (told === `${heir} ${step}`) return
-    told = `${heir} ${step}`
-    const part = home.spaces().find((one) => one.number === heir)?.name ?? String(heir)
+  const logStep = (child: GroupId, step: string): void => {
+    if (told === `${child} ${step}`) return
+    told = `${child} ${step}`
+    const part = home.spaces().find((one) => one.number === child)?.name ?? String(child)
     world.diagnostics.log('info', 'part-cut', { part, step })
   }
 
   const carryOut = (
-    steps: readonly CutStep[],
-    { heir: to }: WantedCut,
-    heir: Replica | undefined,
-    ended: EndStep,
+    steps: readonly SplitStep[],
+    { heir: to }: PendingSplit,
+    child: Replica | undefined,
+    ended: StepDone,
   ): void => {
     const common = { session: undefined, deadlineMs: nowMs() + 4 * electionTimeoutMs }
     const done = whenAll(steps.length, (result) => ended(result, 0))
     for (const step of steps) {
-      tell(to, step.to === 'catalogue' ? (step.isOpen ? 'done' : 'given-up') : step.entry.type)
+      logStep(to, step.to === 'catalogue' ? (step.isOpen ? 'done' : 'given-up') : step.entry.type)
       if (step.to === 'catalogue') {
         const { isOpen } = step
         const bytes = encodeSpaceChange({ type: 'settle', number: to, isOpen })
@@ -142,24 +142,24 @@ export function giveKeys({
           done(result)
         })
       } else {
-        const part = step.to === 'giver' ? replica : heir
-        part?.propose({ kind: 'cut', bytes: encodeCutEntry(step.entry), ...common }, done)
+        const part = step.to === 'giver' ? replica : child
+        part?.propose({ kind: 'cut', bytes: encodeSplitEntry(step.entry), ...common }, done)
       }
     }
   }
 
   /** Discards split-off keys after their retention period. */
-  const discard = (ended: EndStep): void => {
+  const discard = (ended: StepDone): void => {
     let untilMs = Number.POSITIVE_INFINITY
-    for (const { heir, phase } of replica.cuts.gifts) {
+    for (const { heir: child, phase } of replica.cuts.gifts) {
       if (phase !== 'given') continue
-      const sinceMs = givenMs.get(heir) ?? nowMs()
-      givenMs.set(heir, sinceMs)
+      const sinceMs = givenMs.get(child) ?? nowMs()
+      givenMs.set(child, sinceMs)
       if (nowMs() < sinceMs + keptMs) {
         untilMs = Math.min(untilMs, sinceMs + keptMs)
         continue
       }
-      const bytes = encodeCutEntry({ type: 'discard', heir })
+      const bytes = encodeSplitEntry({ type: 'discard', heir: child })
       return replica.propose(
         { kind: 'cut', bytes, session: undefined, deadlineMs: nowMs() + 4 * electionTimeoutMs },
         (result) => ended(result, 0),
@@ -170,10 +170,10 @@ export function giveKeys({
 
   // Back off: a leaderless child rejects each step at once, and each reads many keys. Its next leader wakes the task.
   const pauses = { firstMs: SOON_MS, longestMs: electionTimeoutMs }
-  return tasks.begin({ name: 'give-keys', everyMs: UNTIL_WOKEN, pauses, step: look })
+  return tasks.begin({ name: 'give-keys', everyMs: UNTIL_WOKEN, backoff: pauses, step: look })
 }
 
-function isSame(a: CutPosition | undefined, b: CutPosition | undefined): boolean {
+function isSame(a: SplitPosition | undefined, b: SplitPosition | undefined): boolean {
   if (a === undefined || b === undefined) return a === b
   if (a.type === 'key') return b.type === 'key' && equalBytes(a.key, b.key)
   return b.type === 'change' && a.main === b.main && a.sub === b.sub

@@ -5,7 +5,7 @@ import { EMPTY, err, failure, groupId, memberId, ok, utf8 } from '../../../platf
 import { createSimulation } from '../../../lab/index.ts'
 import { ALARM_TYPE } from '../../../protocol/etcd/index.ts'
 import { createTasks } from '../../../platform/tasks/index.ts'
-import { cutLargeParts } from './growth.ts'
+import { startAutoSplit } from './growth.ts'
 
 const PART = groupId(2)
 const HOUR_MS = 3_600_000
@@ -19,10 +19,10 @@ const RECORD = {
   copies: [COPY],
   founders: [],
 }
-const heirOf = (giver: number, number: number): object => ({
+const heirOf = (parent: number, number: number): object => ({
   ...RECORD,
   number,
-  part: { ...RECORD.part, cutFrom: { giver, isOpen: false } },
+  part: { ...RECORD.part, cutFrom: { giver: parent, isOpen: false } },
 })
 
 /** Returns the times, in seconds, of the split requests within two hours. */
@@ -52,7 +52,7 @@ function asked({ spaces = [RECORD], cuts = {}, fails = false, bytes = 2_000, ala
     home: { spaces: () => spaces },
     served: { setFullFolders() {}, figuresOf: () => undefined },
   }
-  cutLargeParts(keeping as never, {
+  startAutoSplit(keeping as never, {
     cut({ at }, _session, _deadlineMs, done) {
       assert.deepEqual(at, utf8('b/'))
       times.push(Math.round(world.clock.monotonicMs() / 1_000))
@@ -142,7 +142,7 @@ test('after a load split, only later writes count towards the next', () => {
     },
   }
   const times: number[] = []
-  cutLargeParts(keeping as never, {
+  startAutoSplit(keeping as never, {
     cut(_ask, _session, _deadlineMs, done) {
       times.push(simulation.nowMs)
       spaces = [RECORD, heirOf(PART, 3) as typeof RECORD]

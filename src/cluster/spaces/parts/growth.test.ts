@@ -5,17 +5,17 @@ import type { SpaceInfo, WideSpace } from '../../../client/index.ts'
 import { connectClient } from '../../../client/index.ts'
 import { codeOf } from '../../../platform/base/refusals.testkit.ts'
 import { clientOf } from '../available.testkit.ts'
-import type { Story } from '../../member/scenario.testkit.ts'
-import { SMALL, story } from '../../member/scenario.testkit.ts'
+import type { ClusterTest } from '../../member/scenario.testkit.ts'
+import { SMALL, clusterTest } from '../../member/scenario.testkit.ts'
 
 const CUT_BYTES = 20_000
 const VALUE = 'v'.repeat(400)
 const small = { tuning: { ...SMALL.tuning, cutBytes: CUT_BYTES, givenKeptMs: 1_000 } }
 
-const partsOf = async (it: Story): Promise<readonly SpaceInfo[]> =>
+const partsOf = async (it: ClusterTest): Promise<readonly SpaceInfo[]> =>
   (await clientOf(it).spaces.list({ timeoutMs: 20_000 })).filter(({ part }) => part !== undefined)
 
-async function begin(it: Story): Promise<WideSpace> {
+async function begin(it: ClusterTest): Promise<WideSpace> {
   await it.leader()
   const client = clientOf(it)
   const parts = await client.spaces.createWide('users')
@@ -24,7 +24,7 @@ async function begin(it: Story): Promise<WideSpace> {
 }
 
 /** Waits until no split is in progress, and returns the shards. */
-async function settled(it: Story): Promise<readonly SpaceInfo[]> {
+async function settled(it: ClusterTest): Promise<readonly SpaceInfo[]> {
   for (let quiet = 0; ;) {
     const parts = await partsOf(it)
     quiet = parts.every(({ part }) => part?.cutFrom === undefined) ? quiet + 1 : 0
@@ -33,7 +33,7 @@ async function settled(it: Story): Promise<readonly SpaceInfo[]> {
   }
 }
 
-story(
+clusterTest(
   'a space grows from one shard to many, which spread over the servers',
   { servers: 4, server: small },
   async (it) => {
@@ -55,7 +55,7 @@ story(
   },
 )
 
-story('a space with ascending keys splits at its end and moves almost no data', { server: small }, async (it) => {
+clusterTest('a space with ascending keys splits at its end and moves almost no data', { server: small }, async (it) => {
   const users = await begin(it)
   for (let n = 0; n < 150; n++) {
     await users.put(`${1_000 + n}/x`, VALUE, { timeoutMs: 20_000 })
@@ -67,20 +67,24 @@ story('a space with ascending keys splits at its end and moves almost no data', 
   assert.equal(it.count('part-grown'), parts.length - 1)
 })
 
-story('a shard with one partition key is not split, which is listed and logged once', { server: small }, async (it) => {
-  const users = await begin(it)
-  for (let n = 0; n < 100; n++) {
-    await users.put(`all/${n}`, VALUE)
-    if (n % 10 === 0) await it.simulation.sleep(1_000)
-  }
-  const [only, ...others] = await settled(it)
-  assert.deepEqual(others, [])
-  assert.equal(only?.part?.cutWhy, 'folder-full')
-  assert.equal(it.count('folder-full'), 1)
-  assert.equal(it.count('part-grown'), 0)
-})
+clusterTest(
+  'a shard with one partition key is not split, which is listed and logged once',
+  { server: small },
+  async (it) => {
+    const users = await begin(it)
+    for (let n = 0; n < 100; n++) {
+      await users.put(`all/${n}`, VALUE)
+      if (n % 10 === 0) await it.simulation.sleep(1_000)
+    }
+    const [only, ...others] = await settled(it)
+    assert.deepEqual(others, [])
+    assert.equal(only?.part?.cutWhy, 'folder-full')
+    assert.equal(it.count('folder-full'), 1)
+    assert.equal(it.count('part-grown'), 0)
+  },
+)
 
-story('overwritten versions do not count towards the split size', { server: small }, async (it) => {
+clusterTest('overwritten versions do not count towards the split size', { server: small }, async (it) => {
   const users = await begin(it)
   for (let n = 0; n < 200; n++) {
     await users.put(`${n % 10}/x`, VALUE)
@@ -91,7 +95,7 @@ story('overwritten versions do not count towards the split size', { server: smal
 
 const QUOTA = { quotaBytes: 2 * CUT_BYTES, tuning: SMALL.tuning ?? {} }
 
-story('retained split-off keys do not count towards the parent’s quota', { server: QUOTA }, async (it) => {
+clusterTest('retained split-off keys do not count towards the parent’s quota', { server: QUOTA }, async (it) => {
   const users = await begin(it)
   for (let n = 0; n < 240; n++) {
     await users.put(`${(n * 7) % 100}/${n}`, VALUE, { timeoutMs: 20_000 })
@@ -103,7 +107,7 @@ story('retained split-off keys do not count towards the parent’s quota', { ser
 
 const userOf = (n: number): string => `${String((n * 7) % 100).padStart(2, '0')}/${n}`
 
-story('writes that outpace a split wait for it', { server: QUOTA }, async (it) => {
+clusterTest('writes that outpace a split wait for it', { server: QUOTA }, async (it) => {
   const users = await begin(it)
   let next = 0
   const write = async (): Promise<void> => {
@@ -116,7 +120,7 @@ story('writes that outpace a split wait for it', { server: QUOTA }, async (it) =
   for (const { name } of parts) assert.deepEqual(await clientOf(it).space(name).maintenance.alarms(), [])
 })
 
-story('a full partition key rejects only growing writes, and at once', { server: QUOTA }, async (it) => {
+clusterTest('a full partition key rejects only growing writes, and at once', { server: QUOTA }, async (it) => {
   const users = await begin(it)
   let written = 0
   let code = 'ok'
@@ -144,7 +148,7 @@ story('a full partition key rejects only growing writes, and at once', { server:
   assert.equal(await codeOf(users.put('all/new', VALUE, { timeoutMs: 20_000 })), 'ok')
 })
 
-story('a full shard still redirects clients with a stale shard map', { server: QUOTA }, async (it) => {
+clusterTest('a full shard still redirects clients with a stale shard map', { server: QUOTA }, async (it) => {
   const users = await begin(it)
   const { address } = await it.leader()
   const { world } = it.simulation.process('client with an old map')
@@ -165,7 +169,7 @@ story('a full shard still redirects clients with a stale shard map', { server: Q
 
 const BUSY = { tuning: { ...SMALL.tuning, cutWritesPerSecond: 1 } }
 
-story('a hot shard is split at the partition key that halves the writes', { server: BUSY }, async (it) => {
+clusterTest('a hot shard is split at the partition key that halves the writes', { server: BUSY }, async (it) => {
   const users = await begin(it)
   for (let n = 0; n < 160; n++) {
     for (const folder of 'abcd') await users.put(`${folder}/x`, `${n}`, { timeoutMs: 20_000 })

@@ -5,36 +5,36 @@
 import type { Failure, Result } from '../../../platform/base/index.ts'
 import { err, failure, ok } from '../../../platform/base/index.ts'
 import type { Replica, WatchStream } from '../../../replication/replica/index.ts'
-import { refusalOfHeir } from '../../../replication/replica/index.ts'
+import { checkShardOpen } from '../../../replication/replica/index.ts'
 import type { Requests, Watching } from '../../member/index.ts'
-import type { Gift, KeyInterval, PartMoved } from '../../../protocol/wire/index.ts'
-import { encodePartMoved, reasonOfMove, within } from '../../../protocol/wire/index.ts'
+import type { Handoff, KeyInterval, ShardRedirect } from '../../../protocol/wire/index.ts'
+import { encodeShardRedirect, redirectToCancelReason, intersectBounds } from '../../../protocol/wire/index.ts'
 import type { EarlyRequests } from './early-requests.ts'
 
-export type PartSource = {
+export type ShardSource = {
   readonly replica: Pick<Replica, 'cuts' | 'onCuts'>
   /** Builds the redirect to the child shard. */
-  readonly movedTo: (gift: Gift) => PartMoved
+  readonly movedTo: (gift: Handoff) => ShardRedirect
   readonly early: Pick<EarlyRequests, 'whenOpen'>
 }
 
-export function requestsOfPart(requests: Requests, source: PartSource): Requests {
-  const named = <T>(result: Result<T>): Result<T> => (result.ok ? result : err(withHeir(result.error, source)))
+export function requestsOfShard(requests: Requests, source: ShardSource): Requests {
+  const named = <T>(result: Result<T>): Result<T> => (result.ok ? result : err(withRedirect(result.error, source)))
   return {
     ...requests,
     write: (write, done) => source.early.whenOpen(() => requests.write(write, (result) => done(named(result)))),
     read: (read, done) => source.early.whenOpen(() => requests.read(read, (result) => done(named(result)))),
-    watch: (by, sink) => watchPart(source, sink, (own) => requests.watch(by, own)),
+    watch: (by, sink) => watchShard(source, sink, (own) => requests.watch(by, own)),
   }
 }
 
-function withHeir(error: Failure, { replica, movedTo }: PartSource): Failure {
-  const gift = replica.cuts.gifts.find(({ heir }) => heir === error.details?.['heir'])
-  return gift === undefined ? error : { ...error, details: { moved: encodePartMoved(movedTo(gift)) } }
+function withRedirect(error: Failure, { replica, movedTo }: ShardSource): Failure {
+  const gift = replica.cuts.gifts.find(({ heir: child }) => child === error.details?.['heir'])
+  return gift === undefined ? error : { ...error, details: { moved: encodeShardRedirect(movedTo(gift)) } }
 }
 
-function watchPart(
-  { replica, movedTo }: PartSource,
+function watchShard(
+  { replica, movedTo }: ShardSource,
   sink: Watching,
   open: (sink: Watching) => WatchStream,
 ): WatchStream {
@@ -42,8 +42,8 @@ function watchPart(
   /** Whether the client itself requested `onSynced`, which this wrapper also uses. */
   let isAsked = false
 
-  const giftIn = (keys: KeyInterval): Gift | undefined =>
-    replica.cuts.gifts.find((gift) => within(gift, keys) !== undefined)
+  const giftIn = (keys: KeyInterval): Handoff | undefined =>
+    replica.cuts.gifts.find((gift) => intersectBounds(gift, keys) !== undefined)
 
   /** Cancels watches on moved keys. A lagging watch first delivers its events from before the split. */
   const look = (): void => {
@@ -55,7 +55,7 @@ function watchPart(
       if (stream.isSynced(watchId)) {
         watches.delete(watchId)
         stream.cancel(watchId)
-        sink.onMoved?.(watchId, reasonOfMove(movedTo(gift)))
+        sink.onMoved?.(watchId, redirectToCancelReason(movedTo(gift)))
       } else isLate = true
     }
     if (isLate) stream.whenSynced()
@@ -80,11 +80,11 @@ function watchPart(
 
   return {
     create(spec) {
-      const early = refusalOfHeir(replica.cuts)
+      const early = checkShardOpen(replica.cuts)
       if (early !== undefined) return err(early)
       const gift = giftIn(spec)
       const isOver = gift !== undefined && (spec.startRevision === 0 || spec.startRevision > gift.revision)
-      if (isOver) return err(failure('invalid-request', reasonOfMove(movedTo(gift))))
+      if (isOver) return err(failure('invalid-request', redirectToCancelReason(movedTo(gift))))
       const created = stream.create(spec)
       if (!created.ok) return created
       watches.set(created.value, { key: spec.key, rangeEnd: spec.rangeEnd })

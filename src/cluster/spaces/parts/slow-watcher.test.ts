@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { codeOf } from '../../../platform/base/refusals.testkit.ts'
 import type { WideSpace } from '../../../client/index.ts'
-import { type Scene, story } from '../../../client/simulated.testkit.ts'
-import { askHttp } from '../../../lab/ask-http.ts'
+import { type Scene, clusterTest } from '../../../client/simulated.testkit.ts'
+import { httpGet } from '../../../lab/ask-http.ts'
 
 /** One key that stays in the parent shard, and one for the child of each split. */
 const KEYS = ['a/key', 'n/key', 'y/key'] as const
@@ -52,7 +52,7 @@ async function createUsers({ simulation, clients: [writer, watcher] }: Scene) {
 async function openWatches({ simulation, cluster }: Scene): Promise<number> {
   const { world } = simulation.process('scraper')
   const metrics = await simulation.call<string>((done) =>
-    askHttp(world, cluster.endpoints[0] ?? '', '/metrics', (reply) => done(reply?.body ?? '')),
+    httpGet(world, cluster.endpoints[0] ?? '', '/metrics', (reply) => done(reply?.body ?? '')),
   )
   const counts = Array.from(metrics.matchAll(/^skein_space_watchers\{.*users.*\} (\d+)$/gm), ([, count]) =>
     Number(count),
@@ -61,7 +61,7 @@ async function openWatches({ simulation, cluster }: Scene): Promise<number> {
   return counts.reduce((sum, count) => sum + count)
 }
 
-story('a watcher that stops reading misses nothing over two splits', async (scene) => {
+clusterTest('a watcher that stops reading misses nothing over two splits', async (scene) => {
   const users = await createUsers(scene)
   const watch = await users.watch()
   await users.write(8, LARGE)
@@ -75,7 +75,7 @@ story('a watcher that stops reading misses nothing over two splits', async (scen
   await users.read(watch, 13 * KEYS.length)
 })
 
-story('a watcher on a congested connection drains the parent before it follows the child', async (scene) => {
+clusterTest('a watcher on a congested connection drains the parent before it follows the child', async (scene) => {
   const users = await createUsers(scene)
   const watch = await users.watch()
   // The application reads all the time, so it is the server that has to hold changes back.
@@ -90,7 +90,7 @@ story('a watcher on a congested connection drains the parent before it follows t
   assert.equal(open, 1, 'the parent had changes left to send, and kept the watch')
 })
 
-story('a watch resumes from its token before, at and after the last revision of a split', async (scene) => {
+clusterTest('a watch resumes from its token before, at and after the last revision of a split', async (scene) => {
   const users = await createUsers(scene)
   const watch = await users.watch()
   await users.write(2)
@@ -105,16 +105,19 @@ story('a watch resumes from its token before, at and after the last revision of 
   for (const { token, versions } of positions) await users.read(await users.watch(token), 3 * KEYS.length, versions)
 })
 
-story('a watcher that lags until the parent has dropped the moved keys fails, and skips nothing', async (scene) => {
-  const users = await createUsers(scene)
-  const watch = await users.watch()
-  await users.write(2)
-  // Only the last change before the split is missing.
-  await users.read(watch, 2 * KEYS.length - 1)
-  watch.close()
-  await users.split('m/')
-  await users.write(1)
-  await scene.simulation.sleep(DISCARD_MS)
-  const resumed = users.watch(watch.token).then(async (again) => users.read(again, 3 * KEYS.length))
-  assert.equal(await codeOf(resumed), 'compacted')
-})
+clusterTest(
+  'a watcher that lags until the parent has dropped the moved keys fails, and skips nothing',
+  async (scene) => {
+    const users = await createUsers(scene)
+    const watch = await users.watch()
+    await users.write(2)
+    // Only the last change before the split is missing.
+    await users.read(watch, 2 * KEYS.length - 1)
+    watch.close()
+    await users.split('m/')
+    await users.write(1)
+    await scene.simulation.sleep(DISCARD_MS)
+    const resumed = users.watch(watch.token).then(async (again) => users.read(again, 3 * KEYS.length))
+    assert.equal(await codeOf(resumed), 'compacted')
+  },
+)

@@ -4,16 +4,16 @@ import { codeOf } from '../../../platform/base/refusals.testkit.ts'
 import type { Client } from '../../../client/index.ts'
 import { connectClient } from '../../../client/index.ts'
 import { EMPTY, text } from '../../../platform/base/index.ts'
-import type { Story } from '../../member/scenario.testkit.ts'
-import { story } from '../../member/scenario.testkit.ts'
-import { decodeSpacesResponse, encodePartsRequest, SPACE_PATHS } from '../../../protocol/wire/index.ts'
+import type { ClusterTest } from '../../member/scenario.testkit.ts'
+import { clusterTest } from '../../member/scenario.testkit.ts'
+import { decodeSpacesResponse, encodeShardsRequest, SPACE_PATHS } from '../../../protocol/wire/index.ts'
 import { clientOf } from '../available.testkit.ts'
 import { createCalls } from '../../../client/calls/calls.ts'
 
 const FOUR = { servers: 4 } as const
 
 function clientAs(
-  { simulation, cluster }: Story,
+  { simulation, cluster }: ClusterTest,
   username: string,
   endpoints = cluster.servers.map(({ address }) => address),
 ): Client {
@@ -21,7 +21,7 @@ function clientAs(
 }
 
 /** Creates a sharded space, and users without permissions on it. */
-async function enable(it: Story): Promise<Client> {
+async function enable(it: ClusterTest): Promise<Client> {
   await it.leader()
   const open = clientOf(it)
   await open.spaces.createWide('users', { cuts: ['m/'] })
@@ -35,7 +35,7 @@ async function enable(it: Story): Promise<Client> {
 const cutsSeenBy = async (client: Client): Promise<readonly (string | undefined)[]> =>
   (await client.spaces.list()).flatMap(({ part }) => (part === undefined ? [] : [part.from && text(part.from)]))
 
-story('only permitted users see a sharded space’s boundaries', FOUR, async (it) => {
+clusterTest('only permitted users see a sharded space’s boundaries', FOUR, async (it) => {
   const root = await enable(it)
   await root.spaces.allow('users', 'ann', 'read')
   const [ann, eve] = [clientAs(it, 'ann'), clientAs(it, 'eve')]
@@ -49,7 +49,7 @@ story('only permitted users see a sharded space’s boundaries', FOUR, async (it
   const partsFor = async (username: string): Promise<number> => {
     const auth = { username, password: 'secret' }
     const calls = createCalls(it.simulation.process(username).world, { endpoints: [address], auth })
-    const message = encodePartsRequest({ name: 'users', fresh: false })
+    const message = encodeShardsRequest({ name: 'users', fresh: false })
     const rpc = { path: SPACE_PATHS.parts, message, writes: false, decode: decodeSpacesResponse }
     return (await calls.call(rpc, undefined)).spaces.length
   }
@@ -58,7 +58,7 @@ story('only permitted users see a sharded space’s boundaries', FOUR, async (it
   await root.users.disable()
 })
 
-story('a new permission applies at once, even on a server that has not applied it yet', FOUR, async (it) => {
+clusterTest('a new permission applies at once, even on a server that has not applied it yet', FOUR, async (it) => {
   const root = await enable(it)
   for (const { address, name } of it.cluster.servers) {
     const users = clientAs(it, 'ann', [address]).space('users', { kind: 'wide' })
@@ -75,7 +75,7 @@ story('a new permission applies at once, even on a server that has not applied i
   await root.users.disable()
 })
 
-story('a watch on a deleted sharded space reports the deletion, not a missing permission', FOUR, async (it) => {
+clusterTest('a watch on a deleted sharded space reports the deletion, not a missing permission', FOUR, async (it) => {
   const root = await enable(it)
   await root.spaces.allow('users', 'ann', 'read')
   const watch = clientAs(it, 'ann').space('users', { kind: 'wide' }).watch()
@@ -86,7 +86,7 @@ story('a watch on a deleted sharded space reports the deletion, not a missing pe
   await root.users.disable()
 })
 
-story('clients that predate sharding see no shards in the space list', FOUR, async (it) => {
+clusterTest('clients that predate sharding see no shards in the space list', FOUR, async (it) => {
   await it.leader()
   const client = clientOf(it)
   await client.spaces.createWide('users', { cuts: ['m/'] })

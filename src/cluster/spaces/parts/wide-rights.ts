@@ -5,19 +5,19 @@
 import type { Failure, GroupId } from '../../../platform/base/index.ts'
 import { EMPTY, failure } from '../../../platform/base/index.ts'
 import type { Replica } from '../../../replication/replica/index.ts'
-import { refusalOfValues, spaceNameOf } from '../../../replication/replica/index.ts'
+import { authorizeValues, spaceNameOf } from '../../../replication/replica/index.ts'
 import type { Credentials, Users } from '../../member/index.ts'
 import type { SpaceRecord, SpaceView } from '../../../protocol/wire/index.ts'
 import type { RefusalOfValues } from '../value-users.ts'
 import { createValueUsers } from '../value-users.ts'
 
 /** What a shard's services need besides its replica. */
-export type WidePart = { readonly space: string; readonly refusalOf: RefusalOfValues }
+export type ShardAuth = { readonly space: string; readonly refusalOf: RefusalOfValues }
 
 type Home = Pick<Replica, 'spaces' | 'auth' | 'rightsIn'>
 
 /** Returns undefined if the record is not a shard. */
-export function widePartOf(home: Home, record: SpaceRecord | undefined): WidePart | undefined {
+export function shardAuthOf(home: Home, record: SpaceRecord | undefined): ShardAuth | undefined {
   if (record?.part === undefined) return undefined
   const name = spaceNameOf(record)
   return { space: name, refusalOf: refusalIn(home, name, record.part.first) }
@@ -26,27 +26,27 @@ export function widePartOf(home: Home, record: SpaceRecord | undefined): WidePar
 /** `first` is the number of the space's first shard, under which the catalogue stores permissions. */
 function refusalIn(home: Home, name: string, first: GroupId): RefusalOfValues {
   return (caller, access) => {
-    const refusal = refusalOfValues(home.auth, caller, { name, rights: home.rightsIn(first) }, access)
+    const refusal = authorizeValues(home.auth, caller, { name, rights: home.rightsIn(first) }, access)
     if (refusal?.code !== 'permission-denied' || home.spaces().some(({ part }) => part?.first === first)) return refusal
     // Permissions are deleted with the space. `space-unknown` makes the client look for a recreated one.
     return failure('space-unknown', `the space ${name} was deleted`)
   }
 }
 
-export interface WideReaders {
+export interface ShardMapAccess {
   /** An error if the caller may not list the shards of this space. */
   refusal(parts: readonly SpaceRecord[], by: Credentials): Failure | undefined
   /** Redacts the shard boundaries of spaces that the caller may not use. */
   withoutSecrets(views: readonly SpaceView[], by: Credentials): readonly SpaceView[]
 }
 
-export function createWideReaders(
+export function createShardMapAccess(
   home: Pick<Replica, 'spaces' | 'auth' | 'rightsIn' | 'status'>,
   users: Pick<Users, 'callerOf' | 'refusalOfLogin'>,
-): WideReaders {
+): ShardMapAccess {
   const isCutOff = (): boolean => home.status().leader === undefined
-  const refusal: WideReaders['refusal'] = ([first], by) => {
-    const part = widePartOf(home, first)
+  const refusal: ShardMapAccess['refusal'] = ([first], by) => {
+    const part = shardAuthOf(home, first)
     return part && createValueUsers({ users, refusalOf: part.refusalOf, isCutOff }).refusal('any', by)
   }
   return {

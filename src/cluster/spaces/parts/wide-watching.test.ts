@@ -4,8 +4,8 @@ import type { Client, WideSpace } from '../../../client/index.ts'
 import { connectClient } from '../../../client/index.ts'
 import { createSimCluster } from '../../../lab/index.ts'
 import { clientOf } from '../available.testkit.ts'
-import type { Story } from '../../member/scenario.testkit.ts'
-import { story } from '../../member/scenario.testkit.ts'
+import type { ClusterTest } from '../../member/scenario.testkit.ts'
+import { clusterTest } from '../../member/scenario.testkit.ts'
 
 const FOUR = { servers: 4 } as const
 
@@ -25,7 +25,7 @@ async function take(watch: ReturnType<WideSpace['watch']>, count: number): Promi
 const inFolder = (seen: readonly Seen[], folder: string): readonly string[] =>
   seen.filter(({ key }) => key.startsWith(folder)).map(({ key, value }) => `${key}=${value}`)
 
-story('a watch delivers the changes of all shards, and resumes from its token', FOUR, async (it) => {
+clusterTest('a watch delivers the changes of all shards, and resumes from its token', FOUR, async (it) => {
   await it.leader()
   const client = clientOf(it)
   await client.spaces.createWide('users', { cuts: ['m/'] })
@@ -58,7 +58,7 @@ story('a watch delivers the changes of all shards, and resumes from its token', 
   await assert.rejects(take(users.watch({ after: ',3e7:5:' }), 1), { code: 'wrong-cluster' })
 })
 
-story('a watch finds the shards of a deleted and recreated space', FOUR, async (it) => {
+clusterTest('a watch finds the shards of a deleted and recreated space', FOUR, async (it) => {
   await it.leader()
   // With a single endpoint, nothing else refreshes the client's shard map.
   const client = clientOf(it, ['S1'])
@@ -76,7 +76,7 @@ story('a watch finds the shards of a deleted and recreated space', FOUR, async (
   assert.deepEqual(inFolder(await take(second, 1), 'a/'), ['a/1=1'])
 })
 
-story('a resume token is invalid in another cluster with the same shard names', { servers: 1 }, async (it) => {
+clusterTest('a resume token is invalid in another cluster with the same shard names', { servers: 1 }, async (it) => {
   await it.leader()
   const other = createSimCluster(it.simulation, 1, {}, [], 9)
   await it.until('the other cluster leads itself', () => other.leader() !== undefined)
@@ -93,14 +93,14 @@ story('a resume token is invalid in another cluster with the same shard names', 
   theirs.close()
 })
 
-function clientAs({ simulation, cluster }: Story, username: string): Client {
+function clientAs({ simulation, cluster }: ClusterTest, username: string): Client {
   return connectClient(simulation.process(username).world, {
     endpoints: cluster.servers.map(({ address }) => address),
     auth: { username, password: 'secret' },
   })
 }
 
-story('users of `default` have the permissions that root grants on a sharded space', FOUR, async (it) => {
+clusterTest('users of `default` have the permissions that root grants on a sharded space', FOUR, async (it) => {
   await it.leader()
   const open = clientOf(it)
   const [part] = await open.spaces.createWide('users', { cuts: ['m/'] })
@@ -145,7 +145,7 @@ story('users of `default` have the permissions that root grants on a sharded spa
 })
 
 /** Retries a write until the shard has space for it. */
-async function untilTaken({ simulation }: Story, write: () => Promise<unknown>): Promise<void> {
+async function untilTaken({ simulation }: ClusterTest, write: () => Promise<unknown>): Promise<void> {
   const endMs = simulation.nowMs + 60_000
   for (;;) {
     const isTaken = await write().then(
@@ -158,7 +158,7 @@ async function untilTaken({ simulation }: Story, write: () => Promise<unknown>):
   }
 }
 
-story(
+clusterTest(
   'a full shard rejects writes while the others continue',
   { ...FOUR, server: { quotaBytes: 400_000 } },
   async (it) => {
@@ -177,7 +177,7 @@ story(
   },
 )
 
-story(
+clusterTest(
   'a shard full of history accepts writes again after root compacts it',
   { ...FOUR, server: { quotaBytes: 400_000, autoCompaction: { mode: 'periodic', retentionMs: 0 } } },
   async (it) => {

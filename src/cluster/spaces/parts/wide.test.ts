@@ -3,11 +3,11 @@ import assert from 'node:assert/strict'
 import { text } from '../../../platform/base/index.ts'
 import { codecs } from '../../../client/index.ts'
 import { clientOf } from '../available.testkit.ts'
-import { story } from '../../member/scenario.testkit.ts'
+import { clusterTest } from '../../member/scenario.testkit.ts'
 
 const FOUR = { servers: 4 } as const
 
-story('keys are spread over shards, and a scan reads them all in order', FOUR, async (it) => {
+clusterTest('keys are spread over shards, and a scan reads them all in order', FOUR, async (it) => {
   await it.leader()
   const client = clientOf(it)
   const parts = await client.spaces.createWide('users', { cuts: ['g/', 'p'] })
@@ -37,7 +37,7 @@ story('keys are spread over shards, and a scan reads them all in order', FOUR, a
   assert.equal(await users.get('g/1'), undefined)
 })
 
-story('a transaction is limited to one partition key, even within one shard', FOUR, async (it) => {
+clusterTest('a transaction is limited to one partition key, even within one shard', FOUR, async (it) => {
   await it.leader()
   const client = clientOf(it)
   await client.spaces.createWide('users', { cuts: ['m/'] })
@@ -56,7 +56,7 @@ story('a transaction is limited to one partition key, even within one shard', FO
   assert.equal(await users.update('zoe/count', (count = 0) => count + 1).then(({ value }) => value), 1)
 })
 
-story('a shard rejects keys outside its range', FOUR, async (it) => {
+clusterTest('a shard rejects keys outside its range', FOUR, async (it) => {
   await it.leader()
   const client = clientOf(it)
   const [first, last] = await client.spaces.createWide('users', { cuts: ['m/'] })
@@ -70,7 +70,7 @@ story('a shard rejects keys outside its range', FOUR, async (it) => {
   await assert.rejects(client.space('users').put('a', '1'), { code: 'space-kind' })
 })
 
-story('invalid names and split keys are rejected', FOUR, async (it) => {
+clusterTest('invalid names and split keys are rejected', FOUR, async (it) => {
   await it.leader()
   const client = clientOf(it)
   const { spaces } = client
@@ -86,7 +86,7 @@ story('invalid names and split keys are rejected', FOUR, async (it) => {
   await assert.rejects(client.space('nobody', { kind: 'wide' }).get('a'), { code: 'space-unknown' })
 })
 
-story('deleting a sharded space deletes all shards, and a recreated one is empty', FOUR, async (it) => {
+clusterTest('deleting a sharded space deletes all shards, and a recreated one is empty', FOUR, async (it) => {
   await it.leader()
   const client = clientOf(it)
   await client.spaces.createWide('users', { cuts: ['m/'] })
@@ -106,7 +106,7 @@ story('deleting a sharded space deletes all shards, and a recreated one is empty
   )
 })
 
-story('every shard keeps its data and stays available when a server is lost', FOUR, async (it) => {
+clusterTest('every shard keeps its data and stays available when a server is lost', FOUR, async (it) => {
   await it.leader()
   const client = clientOf(it)
   await client.spaces.createWide('users', { cuts: ['g/', 'p/'] })
@@ -124,7 +124,7 @@ story('every shard keeps its data and stays available when a server is lost', FO
   )
 })
 
-story('a shard with a quorum works while the home group has none, even for new clients', FOUR, async (it) => {
+clusterTest('a shard with a quorum works while the home group has none, even for new clients', FOUR, async (it) => {
   await it.leader()
   const [part] = await clientOf(it).spaces.createWide('users')
   await clientOf(it).space('users', { kind: 'wide' }).put('a/1', '1')
@@ -146,7 +146,7 @@ story('a shard with a quorum works while the home group has none, even for new c
   for (const server of lost) server?.start()
 })
 
-story('a shard’s replicas move like those of a space', FOUR, async (it) => {
+clusterTest('a shard’s replicas move like those of a space', FOUR, async (it) => {
   await it.leader()
   const client = clientOf(it)
   const [first] = await client.spaces.createWide('users', { cuts: ['m/'] })

@@ -6,7 +6,15 @@
  * Source: Adya 1999; Bailis et al., Highly Available Transactions (VLDB 2014) for lost updates and cursor stability;
  * Cerone et al. 2015 for read atomicity; Alvaro and Kingsbury, Elle (VLDB 2020) for the rest.
  */
-import { components, type Edge, type EdgeKind, type Graph, type Hop, shortest, withOne } from './cycles.ts'
+import {
+  components,
+  type Edge,
+  type EdgeKind,
+  type Graph,
+  type Hop,
+  shortCycle,
+  singleAntiDependencyCycle,
+} from './cycles.ts'
 
 /** Isolation levels, weakest first. Of two incomparable levels, the more common comes first. */
 const LEVELS = [
@@ -129,7 +137,7 @@ function cyclesAmong(
   lineOf: (transaction: number) => number,
 ): Anomaly[] {
   const found: Anomaly[] = []
-  const tell = (name: AnomalyName, cycle: readonly Hop[]): void => {
+  const report = (name: AnomalyName, cycle: readonly Hop[]): void => {
     const hops = cycle.map(
       ({ from, edge }) => `line ${lineOf(from)} ${edge.kind} line ${lineOf(edge.to)}: ${describe(edge)}`,
     )
@@ -138,18 +146,18 @@ function cyclesAmong(
   const parts = components(graph, all)
   // Every cycle is within a strongly connected component.
   if (parts.length === 0) return found
-  for (const component of components(graph, writes)) tell(`G0${suffix}`, shortest(graph, component, writes))
+  for (const component of components(graph, writes)) report(`G0${suffix}`, shortCycle(graph, component, writes))
   for (const component of components(graph, dependencies)) {
-    const cycle = shortest(graph, component, dependencies)
+    const cycle = shortCycle(graph, component, dependencies)
     // A cycle without a read has been reported as G0 already.
-    if (cycle.some(({ edge }) => edge.kind === 'wr')) tell(`G1c${suffix}`, cycle)
+    if (cycle.some(({ edge }) => edge.kind === 'wr')) report(`G1c${suffix}`, cycle)
   }
   for (const component of parts) {
-    const single = withOne(graph, component, dependencies)
-    const cycle = single ?? shortest(graph, component, all)
-    if (suffix === '' && isLostUpdate(cycle)) tell('lost-update', cycle)
-    else if (single !== undefined) tell(`G-single${suffix}`, single)
-    else if (cycle.some(({ edge }) => edge.kind === 'rw')) tell(`G2${suffix}`, cycle)
+    const single = singleAntiDependencyCycle(graph, component, dependencies)
+    const cycle = single ?? shortCycle(graph, component, all)
+    if (suffix === '' && isLostUpdate(cycle)) report('lost-update', cycle)
+    else if (single !== undefined) report(`G-single${suffix}`, single)
+    else if (cycle.some(({ edge }) => edge.kind === 'rw')) report(`G2${suffix}`, cycle)
   }
   return found
 }

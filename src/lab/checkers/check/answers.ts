@@ -4,7 +4,7 @@
  */
 import { type Edn, nameOf, printEdn } from './edn.ts'
 import type { Event } from './events.ts'
-import { Unreadable } from './unreadable.ts'
+import { HistoryParseError } from './unreadable.ts'
 
 export const MODELS = [
   'register',
@@ -19,25 +19,25 @@ export const MODELS = [
 ] as const
 export type ModelName = (typeof MODELS)[number]
 
-/** Throws `Unreadable` if a completion does not match its invocation. */
+/** Throws `HistoryParseError` if a completion does not match its invocation. */
 type Check = (begun: Event, end: Event) => void
 
 /** Per model, the operations whose responses echo or confirm the request, with their validators. */
 const CHECKS: { readonly [Name in ModelName]: Readonly<Record<string, Check>> } = {
-  register: { write: repeats, delete: tellsWhether },
-  'cas-register': { write: repeats, cas: repeatsOrTellsWhether, delete: tellsWhether },
-  kv: { put: repeats, append: repeats },
-  append: { txn: repeatsSteps },
-  'rw-register': { txn: repeatsSteps },
-  lock: { write: repeats, release: confirms },
+  register: { write: echoesRequest, delete: isBooleanResponse },
+  'cas-register': { write: echoesRequest, cas: echoesOrBoolean, delete: isBooleanResponse },
+  kv: { put: echoesRequest, append: echoesRequest },
+  append: { txn: echoesSteps },
+  'rw-register': { txn: echoesSteps },
+  lock: { write: echoesRequest, release: confirms },
   election: { resign: confirms },
   // Grants and watches are not validated: they return a new lease id or revision.
   lease: { renew: confirms, revoke: confirms },
   watch: {},
 }
 
-/** Throws `Unreadable` on a mismatch. Only for `ok` completions, since an error may be any value. */
-export function checkAnswer(model: ModelName, begun: Event, end: Event): void {
+/** Throws `HistoryParseError` on a mismatch. Only for `ok` completions, since an error may be any value. */
+export function validateResponse(model: ModelName, begun: Event, end: Event): void {
   const checks = CHECKS[model]
   // Recorders name transactions differently, and transactional models have no other operation.
   const f = 'txn' in checks ? 'txn' : end.f
@@ -45,25 +45,25 @@ export function checkAnswer(model: ModelName, begun: Event, end: Event): void {
 }
 
 /** The response must echo the request, though many recorders give the value on only one of the two events. */
-function repeats(begun: Event, end: Event): void {
+function echoesRequest(begun: Event, end: Event): void {
   if (begun.value.kind === 'nil' || end.value.kind === 'nil') return
   const [asked, said] = [printEdn(begun.value), printEdn(end.value)]
   if (asked === said) return
   const { process, f, line } = end
-  throw new Unreadable(
+  throw new HistoryParseError(
     line,
     `process ${process} ends :${f} of ${said}, but on line ${begun.line} it invoked that of ${asked}`,
   )
 }
 
-function repeatsOrTellsWhether(begun: Event, end: Event): void {
-  if (end.value.kind !== 'boolean') repeats(begun, end)
+function echoesOrBoolean(begun: Event, end: Event): void {
+  if (end.value.kind !== 'boolean') echoesRequest(begun, end)
 }
 
-function tellsWhether(begun: Event, end: Event): void {
+function isBooleanResponse(begun: Event, end: Event): void {
   const { kind } = end.value
   if (kind === 'nil' || kind === 'boolean' || printEdn(end.value) === printEdn(begun.value)) return
-  throw new Unreadable(end.line, `a :${end.f} answers true, false or nothing, not ${printEdn(end.value)}`)
+  throw new HistoryParseError(end.line, `a :${end.f} answers true, false or nothing, not ${printEdn(end.value)}`)
 }
 
 /** An `ok` response must not be false or 0, which mean no effect. Other values, such as a TTL, are accepted. */
@@ -71,18 +71,18 @@ function confirms(begun: Event, end: Event): void {
   const said = printEdn(end.value)
   if ((said !== 'false' && said !== '0') || said === printEdn(begun.value)) return
   const { process, f, line } = end
-  throw new Unreadable(line, `process ${process} ends :${f} as ok with ${said}: what had no effect ends as fail`)
+  throw new HistoryParseError(line, `process ${process} ends :${f} as ok with ${said}: what had no effect ends as fail`)
 }
 
 /** A completion must repeat the transaction's steps. Only read values may differ. */
-function repeatsSteps(begun: Event, end: Event): void {
+function echoesSteps(begun: Event, end: Event): void {
   if (!('items' in begun.value) || !('items' in end.value)) return
   const { items: asked } = begun.value
   const { items: said } = end.value
   // Some recorders log an empty list at invocation, and the steps only at completion.
   if (asked.length === 0) return
   const refuse = (what: string): never => {
-    throw new Unreadable(end.line, `process ${end.process} ends ${what}`)
+    throw new HistoryParseError(end.line, `process ${end.process} ends ${what}`)
   }
   if (asked.length !== said.length)
     refuse(`a transaction of ${said.length} operations, but on line ${begun.line} it asked for ${asked.length}`)

@@ -5,15 +5,15 @@ import type { HistoryVerdict } from './check.ts'
 import {
   interleaved,
   isSerializable,
-  judge as judgeAs,
-  judgeEvents,
+  checkSequential as judgeAs,
+  checkEvents,
   LIST,
   type Micro,
   names,
-  type Told,
+  type TestTransaction,
 } from './transactions.testkit.ts'
 
-const judge = (...transactions: readonly (readonly Micro[] | Told)[]): HistoryVerdict =>
+const judge = (...transactions: readonly (readonly Micro[] | TestTransaction)[]): HistoryVerdict =>
   judgeAs({ model: 'append' }, ...transactions)
 
 test('a serial history shows no anomaly', () => {
@@ -218,7 +218,10 @@ test('unread appends are ordered after all others, and after transactions that m
 })
 
 test('many unread appends do not hide a fractured read', () => {
-  const lost: readonly Told[] = Array.from({ length: 100 }, (_, i) => ({ body: [['append', 'x', i]], end: 'info' }))
+  const lost: readonly TestTransaction[] = Array.from({ length: 100 }, (_, i) => ({
+    body: [['append', 'x', i]],
+    end: 'info',
+  }))
   const writer: readonly Micro[] = [
     ['append', 'x', 999],
     ['append', 'y', 1],
@@ -238,7 +241,7 @@ test('verdicts on random histories match brute-force serializability', () => {
   fc.assert(
     fc.property(interleaved(LIST), (events) => {
       const expected = isSerializable(LIST, events, false) ? 'yes' : 'no'
-      const { verdict } = judgeEvents({ model: 'append' }, events)
+      const { verdict } = checkEvents({ model: 'append' }, events)
       assert.equal(verdict === 'unknown' ? 'yes' : verdict, expected)
       tally[expected]++
     }),
@@ -252,7 +255,7 @@ test('verdicts on random histories match brute-force strict serializability', ()
   fc.assert(
     fc.property(interleaved(LIST), (events) => {
       const expected = isSerializable(LIST, events, true) ? 'yes' : 'no'
-      const { verdict, violates } = judgeEvents({ model: 'append', strict: true }, events)
+      const { verdict, violates } = checkEvents({ model: 'append', strict: true }, events)
       assert.equal(verdict === 'unknown' ? 'yes' : verdict, expected)
       tally[violates === 'strict-serializable' ? 'late' : expected]++
     }),
@@ -273,7 +276,7 @@ test('a verdict of no is sound even if the last versions are unread', () => {
   fc.assert(
     fc.property(interleaved(LIST), (events) => {
       const unread = events.slice(0, -2)
-      const { verdict } = judgeEvents({ model: 'append' }, unread)
+      const { verdict } = checkEvents({ model: 'append' }, unread)
       if (isSerializable(LIST, unread, false)) {
         assert.notEqual(verdict, 'no')
         tally.right++

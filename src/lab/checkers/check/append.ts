@@ -6,8 +6,8 @@
  * Source: Alvaro and Kingsbury, Elle (VLDB 2020), sections 4 to 6.
  */
 import { type Anomaly, cyclesInRealTime, cyclesOf, distinct, type FoundAnomalies } from './anomalies.ts'
-import { type Edge, join, joinReaders } from './cycles.ts'
-import { dirtyReads, early } from './dirty-reads.ts'
+import { type Edge, addEdge, addAntiDependencies } from './cycles.ts'
+import { dirtyReads, futureRead } from './dirty-reads.ts'
 import { lostUpdates } from './lost-updates.ts'
 import { joinInRealTime, type StrictOptions } from './real-time.ts'
 import type { Recorded } from './recorded.ts'
@@ -24,7 +24,7 @@ export function checkAppend(recorded: Iterable<Recorded>, { strict = false }: St
   const { all, undecided } = transactionsOf(recorded, NOTATION)
   const anomalies: Anomaly[] = []
   const reads = all.filter(({ end }) => end === 'ok')
-  for (const transaction of reads) anomalies.push(...inside(transaction))
+  for (const transaction of reads) anomalies.push(...internalAnomalies(transaction))
   const orders = ordersOf(reads, anomalies)
   anomalies.push(...dirtyReads(reads), ...lostUpdates(reads))
   const graph = graphOf(all, reads, orders)
@@ -41,7 +41,7 @@ export function checkAppend(recorded: Iterable<Recorded>, { strict = false }: St
 const shown = (list: readonly Version[]): string => `[${list.map(({ value }) => value).join(' ')}]`
 
 /** Internal consistency: a transaction sees its own appends, and no foreign appends between two reads of a key. */
-function* inside(transaction: Transaction): Generator<Anomaly, void> {
+function* internalAnomalies(transaction: Transaction): Generator<Anomaly, void> {
   const { line, steps } = transaction
   if (steps.length < 2) return
   const known = new Map<Key, { list: readonly Version[] | undefined; own: Version[] }>()
@@ -54,9 +54,9 @@ function* inside(transaction: Transaction): Generator<Anomaly, void> {
     }
     const { list, own } = before
     const future = step.seen.find((version) => version.writer === transaction && !own.includes(version))
-    if (list === undefined && future !== undefined) yield early(line, future)
+    if (list === undefined && future !== undefined) yield futureRead(line, future)
     const expected = [...(list ?? step.seen.slice(0, Math.max(0, step.seen.length - own.length))), ...own]
-    if (step.seen.length !== expected.length || !isBeginning(expected, step.seen)) {
+    if (step.seen.length !== expected.length || !isPrefix(expected, step.seen)) {
       const wanted = list === undefined ? `a list that ends with ${shown(own)}` : shown(expected)
       const explanation = `it read ${step.key.name} as ${shown(step.seen)}, but its own steps so far make ${wanted}`
       yield { name: 'internal', explanation, lines: [line] }
@@ -66,7 +66,7 @@ function* inside(transaction: Transaction): Generator<Anomaly, void> {
   }
 }
 
-function isBeginning(short: readonly Version[], long: readonly Version[]): boolean {
+function isPrefix(short: readonly Version[], long: readonly Version[]): boolean {
   for (let i = 0; i < short.length; i++) if (short[i] !== long[i]) return false
   return true
 }
@@ -90,7 +90,7 @@ function ordersOf(reads: readonly Transaction[], anomalies: Anomaly[]): Readonly
       const other = longest.get(key)
       const [short, long] =
         other === undefined || list.length > other.list.length ? [other?.list ?? [], list] : [list, other.list]
-      if (!isBeginning(short, long)) {
+      if (!isPrefix(short, long)) {
         const explanation = `${key.name} was read as ${shown(other?.list ?? [])} and as ${shown(list)}: neither is the beginning of the other`
         disordered.add(key)
         anomalies.push({ name: 'incompatible-order', explanation, lines: [other?.line ?? line, line] })
@@ -127,11 +127,11 @@ function graphOf(
   for (const [key, list] of orders) {
     for (let i = 1; i < list.length; i++) {
       const [before, version] = [list[i - 1] as Version, list[i] as Version]
-      join(graph, before.writer, version.writer, { kind: 'ww', version, before })
+      addEdge(graph, before.writer, version.writer, { kind: 'ww', version, before })
     }
     const before = list.at(-1)
     const unread = unreadOf(key, list)
-    for (const version of unread) join(graph, before?.writer, version.writer, { kind: 'ww', version, before })
+    for (const version of unread) addEdge(graph, before?.writer, version.writer, { kind: 'ww', version, before })
     ends.set(key, { unread, readers: [] })
   }
   for (const reader of reads) {
@@ -143,12 +143,12 @@ function graphOf(
       let foreign = seen.length
       while (foreign > 0 && seen[foreign - 1]?.writer === reader) foreign--
       const before = seen[foreign - 1]
-      if (before !== undefined) join(graph, before.writer, reader, { kind: 'wr', version: before, before })
+      if (before !== undefined) addEdge(graph, before.writer, reader, { kind: 'wr', version: before, before })
       const version = order?.[foreign]
       if (version === undefined) ends.get(key)?.readers.push(reader)
-      else join(graph, reader, version.writer, { kind: 'rw', version, before })
+      else addEdge(graph, reader, version.writer, { kind: 'rw', version, before })
     }
   }
-  for (const [key, { unread, readers }] of ends) joinReaders(graph, readers, unread, orders.get(key)?.at(-1))
+  for (const [key, { unread, readers }] of ends) addAntiDependencies(graph, readers, unread, orders.get(key)?.at(-1))
   return graph
 }

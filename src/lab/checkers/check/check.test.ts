@@ -7,9 +7,9 @@ import { type Edn, printEdn } from './edn.ts'
 import { ednForms, ednItems } from './edn-reader.ts'
 import type { Format } from './events.ts'
 import { readEvents } from './read-events.ts'
-import { pair } from './recorded.ts'
+import { pairEvents } from './recorded.ts'
 import { missingRecordings, recordings } from './recordings.testkit.ts'
-import { Unreadable } from './unreadable.ts'
+import { HistoryParseError } from './unreadable.ts'
 import { SEED } from '../../../platform/base/property-seed.testkit.ts'
 
 function judge(text: string, format: Format, model: ModelName): HistoryVerdict {
@@ -194,7 +194,7 @@ test('EDN: chunked input parses like the whole text', () => {
     try {
       for (const { value, line } of ednItems(chunks)) read.push(`${line} ${printEdn(value)}`)
     } catch (thrown) {
-      if (!(thrown instanceof Unreadable)) throw thrown
+      if (!(thrown instanceof HistoryParseError)) throw thrown
       read.push(`${thrown.line}, ${thrown.column}: ${thrown.message}`)
     }
     return read.join('; ')
@@ -262,8 +262,8 @@ test('a history parses the same in all three formats', () => {
   const read = notations.map(([text, format]) => {
     // Chunks may end mid-line, as when streamed from a file.
     const chunks = text.match(/[^]{1,7}/g) ?? []
-    const paired = [...pair(readEvents(chunks, format), 'cas-register')]
-    return paired.map(({ f, end, asked, line, completed }) => [f, end, printEdn(asked), line, completed])
+    const paired = [...pairEvents(readEvents(chunks, format), 'cas-register')]
+    return paired.map(({ f, end, request: asked, line, completed }) => [f, end, printEdn(asked), line, completed])
   })
   assert.deepEqual(read[0], [
     ['cas', 'info', '[0 1]', 1, Number.POSITIVE_INFINITY],

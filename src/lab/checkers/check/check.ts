@@ -5,19 +5,19 @@ import { type Anomaly, type FoundAnomalies, type Level, RULES_OUT, weakestLevel 
 import { checkAppend } from './append.ts'
 import { DIALECTS } from './dialects.ts'
 import type { Format } from './events.ts'
-import { type Objects, type Placed, registersOf, textsOf } from './objects.ts'
-import { judgeRecordedElections } from './elections.ts'
-import type { Judged } from './coordination.ts'
-import { judgeLeases, type LeaseOptions } from './leases.ts'
-import { judgeLocks } from './locks.ts'
-import { judgeRecordedWatches } from './watches.ts'
-import { type Ordered, orderObjects, orderRegister, orderText } from './order.ts'
+import { type Objects, type LocatedOperation, registersOf, textsOf } from './objects.ts'
+import { checkRecordedElections } from './elections.ts'
+import type { CoordinationResult } from './coordination.ts'
+import { checkRecordedLeases, type LeaseOptions } from './leases.ts'
+import { checkRecordedLocks } from './locks.ts'
+import { checkRecordedWatches } from './watches.ts'
+import { type LinearizabilityResult, linearizeObjects, linearizeRegister, linearizeText } from './order.ts'
 import { readEvents } from './read-events.ts'
-import { pair, type Recorded } from './recorded.ts'
+import { pairEvents, type Recorded } from './recorded.ts'
 import { checkRwRegister, type RwRegisterOptions } from './rw-register.ts'
 import type { SearchLimits } from './search.ts'
 import { withKeys } from './independent-registers.ts'
-import { reading, Unreadable } from './unreadable.ts'
+import { catchParseError, HistoryParseError } from './unreadable.ts'
 
 export type CheckHistoryOptions = SearchLimits &
   RwRegisterOptions &
@@ -43,14 +43,14 @@ export type HistoryVerdict = {
 }
 
 /** The maximum number of witness operations to print. */
-const SHOWN = 20
+const MAX_LISTED_OPERATIONS = 20
 
 /**
  * `text` may be streamed in chunks of any size. Fails with `invalid-request` and a line number if the history is
  * malformed or has operations that the model lacks.
  */
 export function checkHistory(text: string | Iterable<string>, options: CheckHistoryOptions): Result<HistoryVerdict> {
-  return reading(() => check(typeof text === 'string' ? [text] : text, options))
+  return catchParseError(() => check(typeof text === 'string' ? [text] : text, options))
 }
 
 function check(chunks: Iterable<string>, options: CheckHistoryOptions): HistoryVerdict {
@@ -58,36 +58,36 @@ function check(chunks: Iterable<string>, options: CheckHistoryOptions): HistoryV
   const dialect = DIALECTS[format]
   const events = readEvents(chunks, format)
   const hasRegisters = model === 'register' || model === 'cas-register'
-  const recorded = counted(pair(hasRegisters ? withKeys(events) : events, model), format)
+  const recorded = counted(pairEvents(hasRegisters ? withKeys(events) : events, model), format)
   switch (model) {
     case 'register':
     case 'cas-register': {
       const initial = options.initial ?? dialect.initial
       const objects = registersOf(model === 'register' ? withoutCas(recorded) : recorded, dialect)
-      return judge(recorded.count, objects, (list) => orderRegister(list, initial, options))
+      return linearizabilityVerdict(recorded.count, objects, (list) => linearizeRegister(list, initial, options))
     }
     case 'kv': {
       const objects = textsOf(recorded)
-      return judge(recorded.count, objects, (list) => orderText(list, options))
+      return linearizabilityVerdict(recorded.count, objects, (list) => linearizeText(list, options))
     }
     case 'append':
-      return judgeTransactions(recorded, checkAppend(recorded, options))
+      return transactionVerdict(recorded, checkAppend(recorded, options))
     case 'rw-register':
-      return judgeTransactions(recorded, checkRwRegister(recorded, options))
+      return transactionVerdict(recorded, checkRwRegister(recorded, options))
     case 'lock':
-      return judgeCoordination(recorded, judgeLocks(recorded))
+      return coordinationVerdict(recorded, checkRecordedLocks(recorded))
     case 'election':
-      return judgeCoordination(recorded, judgeRecordedElections(recorded))
+      return coordinationVerdict(recorded, checkRecordedElections(recorded))
     case 'lease':
-      return judgeCoordination(recorded, judgeLeases(recorded, options))
+      return coordinationVerdict(recorded, checkRecordedLeases(recorded, options))
     case 'watch':
-      return judgeCoordination(recorded, judgeRecordedWatches(recorded))
+      return coordinationVerdict(recorded, checkRecordedWatches(recorded))
     default:
       return model satisfies never
   }
 }
 
-/** Counts operations while yielding them; `count` is final after iteration. Throws `Unreadable` if there are none. */
+/** Counts operations while yielding them; `count` is final after iteration. Throws `HistoryParseError` if there are none. */
 function counted(recorded: Iterable<Recorded>, format: Format): Iterable<Recorded> & { readonly count: number } {
   let count = 0
   return {
@@ -99,44 +99,51 @@ function counted(recorded: Iterable<Recorded>, format: Format): Iterable<Recorde
         count++
         yield one
       }
-      if (count === 0) throw new Unreadable(1, `there is no operation in it: is it of the format ${format}?`)
+      if (count === 0) throw new HistoryParseError(1, `there is no operation in it: is it of the format ${format}?`)
     },
   }
 }
 
 function* withoutCas(recorded: Iterable<Recorded>): Generator<Recorded, void> {
   for (const one of recorded) {
-    if (one.f === 'cas') throw new Unreadable(one.line, ':cas is for the model cas-register')
+    if (one.f === 'cas') throw new HistoryParseError(one.line, ':cas is for the model cas-register')
     yield one
   }
 }
 
-function judge<Call, Answer>(
+function linearizabilityVerdict<Call, Answer>(
   operations: number,
   objects: Objects<Call, Answer>,
-  decide: (list: readonly Placed<Call, Answer>[]) => Ordered<Placed<Call, Answer>>,
+  decide: (list: readonly LocatedOperation<Call, Answer>[]) => LinearizabilityResult<LocatedOperation<Call, Answer>>,
 ): HistoryVerdict {
   const said = { operations, objects: objects.size, lines: [], anomalies: [] }
-  const found = orderObjects(objects, decide)
+  const found = linearizeObjects(objects, decide)
   if (found.verdict === 'yes') return { ...said, verdict: 'yes', explanation: [] }
   const name = found.key === '' ? 'the register' : `key ${found.key}`
   if (found.verdict === 'unknown') return { ...said, verdict: 'unknown', explanation: [`${name}: ${found.why}`] }
   const { witness } = found
   const lines = [...new Set(witness.flatMap(({ line, endLine }) => [line, endLine]))].sort((a, b) => a - b)
-  const left = witness.length - SHOWN
+  const left = witness.length - MAX_LISTED_OPERATIONS
   return {
     ...said,
     verdict: 'no',
     lines,
     explanation: [
       `no order explains ${witness.length === 1 ? 'this operation' : 'these operations'} on ${name}, whatever the others did:`,
-      ...witness.slice(0, SHOWN).map((one) => `  ${describe(one)}`),
+      ...witness.slice(0, MAX_LISTED_OPERATIONS).map((one) => `  ${describe(one)}`),
       ...(left > 0 ? [`  and ${left} more`] : []),
     ],
   }
 }
 
-function describe<Call, Answer>({ process, line, endLine, call, answer, completed }: Placed<Call, Answer>): string {
+function describe<Call, Answer>({
+  process,
+  line,
+  endLine,
+  call,
+  answer,
+  completed,
+}: LocatedOperation<Call, Answer>): string {
   const words = Object.values(call as Record<string, string>).join(' ')
   const said = Object.entries((answer ?? {}) as Record<string, string | boolean>)
     .filter(([name]) => name !== 'type')
@@ -146,7 +153,7 @@ function describe<Call, Answer>({ process, line, endLine, call, answer, complete
   return `${lines}, process ${process}: ${words} -> ${end}`
 }
 
-function judgeTransactions(
+function transactionVerdict(
   { count }: { readonly count: number },
   { anomalies, hasDependencies, undecided }: FoundAnomalies,
 ): HistoryVerdict {
@@ -159,8 +166,8 @@ function judgeTransactions(
   return why === undefined ? { ...said, verdict: 'yes' } : { ...said, verdict: 'unknown', explanation: [why] }
 }
 
-function judgeCoordination({ count }: { readonly count: number }, judged: Judged): HistoryVerdict {
-  const { objects, found, undecided } = judged
+function coordinationVerdict({ count }: { readonly count: number }, result: CoordinationResult): HistoryVerdict {
+  const { objects, found, undecided } = result
   const said = { operations: count, objects, anomalies: [] }
   const [first] = found
   if (first === undefined) {

@@ -5,7 +5,7 @@ import type { Timed } from './search.ts'
 export type ValueOperation = Timed<RegisterCall, RegisterAnswer>
 
 /** Thrown if the witness's operations are not linearizable, regardless of the rest of the history. */
-export class Wrong extends Error {
+export class NotLinearizable extends Error {
   readonly witness: readonly ValueOperation[]
   constructor(witness: Iterable<ValueOperation | undefined>) {
     super('no order explains these operations')
@@ -20,7 +20,7 @@ export type Cluster = {
   /** Whether the register certainly held the value: it was read, or its write was acknowledged. */
   isReal: boolean
   /** Whether the value was written more than once, which makes its reads ambiguous. */
-  isSetAside: boolean
+  isAmbiguous: boolean
   /** The read that completed first, and the one that was invoked last. */
   firstRead: ValueOperation | undefined
   lastRead: ValueOperation | undefined
@@ -53,7 +53,7 @@ export function clustersOf(
     if (value === undefined) continue
     const known = byValue.get(value)
     if (known === undefined) byValue.set(value, newCluster(one))
-    else known.isSetAside = true
+    else known.isAmbiguous = true
   }
   for (const one of operations) {
     if (one.answer === undefined) continue
@@ -69,17 +69,17 @@ export function clustersOf(
       const seen = needs(call, answer)
       const cluster = seen === undefined ? undefined : byValue.get(seen)
       if (cluster === undefined) failed.push(one)
-      else if (cluster.isSetAside) loose.push(one)
+      else if (cluster.isAmbiguous) loose.push(one)
       else addRead(cluster, one)
       continue
     }
     const made = byValue.get(makes(call) ?? '')
     // An indeterminate write whose value was never read may not have happened.
-    if (made === undefined || (answer === undefined && (made.isSetAside || !made.isReal))) continue
-    if (made.isSetAside) loose.push(one)
+    if (made === undefined || (answer === undefined && (made.isAmbiguous || !made.isReal))) continue
+    if (made.isAmbiguous) loose.push(one)
     if (call.type !== 'cas') continue
     const from = byValue.get(call.expected) as Cluster
-    if (from.isSetAside) isWhole = false
+    if (from.isAmbiguous) isWhole = false
     else markReplaced(from, one, made)
   }
   return { byValue, loose, failed, isWhole: isWhole && loose.length === 0 && failed.length === 0 }
@@ -89,7 +89,7 @@ function newCluster(writer: ValueOperation | undefined): Cluster {
   return {
     writer,
     isReal: false,
-    isSetAside: false,
+    isAmbiguous: false,
     firstRead: undefined,
     lastRead: undefined,
     replacedBy: undefined,
@@ -105,8 +105,8 @@ function markReal(byValue: ReadonlyMap<string, Cluster>, seen: string | undefine
   const way = [by]
   for (let value = seen; value !== undefined;) {
     const cluster = byValue.get(value)
-    if (cluster === undefined) throw new Wrong(way)
-    if (cluster.isReal || cluster.isSetAside) return
+    if (cluster === undefined) throw new NotLinearizable(way)
+    if (cluster.isReal || cluster.isAmbiguous) return
     cluster.isReal = true
     const { writer } = cluster
     if (writer?.call.type !== 'cas') return
@@ -122,9 +122,9 @@ function addRead(cluster: Cluster, one: ValueOperation): void {
 
 function markReplaced(from: Cluster, one: ValueOperation, to: Cluster): void {
   // Two compare-and-sets replaced this value, which was written only once.
-  if (from.replacedBy !== undefined) throw new Wrong([from.writer, from.replacedBy, one])
+  if (from.replacedBy !== undefined) throw new NotLinearizable([from.writer, from.replacedBy, one])
   from.replacedBy = one
-  if (to.isSetAside) return
+  if (to.isAmbiguous) return
   from.next = to
   to.hasPrevious = true
 }

@@ -10,10 +10,10 @@ import { ednForms } from './edn-reader.ts'
 import type { Event, Format } from './events.ts'
 import { writerOf } from './notations.ts'
 import { readEvents } from './read-events.ts'
-import { type Begun, follow } from './recorded.ts'
-import { silentEvents } from './silent-events.ts'
+import { type Invocation, matchInvocation } from './recorded.ts'
+import { noOpEvents } from './silent-events.ts'
 import { withKeys } from './independent-registers.ts'
-import { reading, Unreadable } from './unreadable.ts'
+import { catchParseError, HistoryParseError } from './unreadable.ts'
 
 export type ConvertOptions = {
   readonly from: Format
@@ -52,8 +52,8 @@ export function convertHistory(
   const { model, from } = options
   const hasRegisters = model === 'register' || model === 'cas-register'
   const events = (): Iterable<Event> => (hasRegisters ? withKeys(readEvents(read(), from)) : readEvents(read(), from))
-  return reading(() => {
-    const silent = hasRegisters || model === 'kv' ? silentEvents(events(), DIALECTS[from], model) : new Set<number>()
+  return catchParseError(() => {
+    const silent = hasRegisters || model === 'kv' ? noOpEvents(events(), DIALECTS[from], model) : new Set<number>()
     convert(events(), silent, options, () => {})
     return convert(events(), silent, options, write)
   })
@@ -67,11 +67,11 @@ function convert(
 ): Converted {
   const lineOf = writerOf(options.to)
   const translation = translationOf(options)
-  const open = new Map<string, Begun>()
+  const open = new Map<string, Invocation>()
   const told = { events: 0, weakened: 0 }
   let at = 0
   for (const event of events) {
-    const begun = follow(open, event, at, options.model)
+    const begun = matchInvocation(open, event, at, options.model)
     if (silent.has(at++)) continue
     const { key } = event
     if (options.key !== undefined && nameOf(key) !== options.key && (key && printEdn(key)) !== options.key) continue
@@ -83,7 +83,10 @@ function convert(
   }
   if (told.events === 0) {
     const which = options.key === undefined ? 'in it' : `on ${options.key}`
-    throw new Unreadable(1, `no operation ${which} says anything: each is a read without an answer or never took place`)
+    throw new HistoryParseError(
+      1,
+      `no operation ${which} says anything: each is a read without an answer or never took place`,
+    )
   }
   return { ...told, weakened: translation.weakened }
 }
@@ -110,11 +113,11 @@ function saidOf(event: Event, begun: Event | undefined): Edn {
   return event.f === 'read' || event.f === 'get' ? event.value : askedOf(event, begun)
 }
 
-/** Throws `Unreadable` if the argument is only in the completion: other checkers read it from the invocation. */
+/** Throws `HistoryParseError` if the argument is only in the completion: other checkers read it from the invocation. */
 function askedOf({ type, f, value }: Event, begun: Event | undefined): Edn {
   if (begun === undefined) return value
   if (begun.value.kind !== 'nil' || type !== 'ok' || value.kind === 'nil' || f === 'delete') return begun.value
-  throw new Unreadable(begun.line, `this :${f} tells its value only at its end, but other checkers read it here`)
+  throw new HistoryParseError(begun.line, `this :${f} tells its value only at its end, but other checkers read it here`)
 }
 
 const FALSE: Edn = { kind: 'boolean', value: false }
@@ -127,7 +130,7 @@ function translateRegisters({ from, to, initial, absent, isWeaker = false }: Con
   let weakened = 0
 
   const weaken = (event: Event, why: string): Event => {
-    if (!isWeaker) throw new Unreadable(event.line, why)
+    if (!isWeaker) throw new HistoryParseError(event.line, why)
     weakened++
     return event
   }
@@ -151,7 +154,7 @@ function translateRegisters({ from, to, initial, absent, isWeaker = false }: Con
   const remove = (event: Event): Event => {
     if (to === 'skein') return event
     if (none === NIL)
-      throw new Unreadable(
+      throw new HistoryParseError(
         event.line,
         `there is no :delete in ${to}, and no value was given that stands for an empty register`,
       )
@@ -185,5 +188,5 @@ function translateRegisters({ from, to, initial, absent, isWeaker = false }: Con
 function valueOf(text: string): Edn {
   const [form, ...more] = ednForms([text])
   if (form !== undefined && more.length === 0) return form.value
-  throw new Unreadable(1, `${JSON.stringify(text)} is no value of EDN`)
+  throw new HistoryParseError(1, `${JSON.stringify(text)} is no value of EDN`)
 }

@@ -2,9 +2,9 @@
 import type { Evidence } from '../judges/evidence.ts'
 import { type Edn, printEdn } from './edn.ts'
 import type { Recorded } from './recorded.ts'
-import { Unreadable } from './unreadable.ts'
+import { HistoryParseError } from './unreadable.ts'
 
-export type Judged = {
+export type CoordinationResult = {
   /** The number of locks, elections or leases, each checked independently. */
   readonly objects: number
   readonly found: readonly Evidence<Pick<Recorded, 'line' | 'endLine'>>[]
@@ -28,9 +28,9 @@ export function byObject<Object>(make: () => Object): {
   }
 }
 
-/** Throws `Unreadable` unless the value is an integer. `what` names it in the message. */
-export function wholeNumber(value: Edn, what: string, line: number): number {
+/** Throws `HistoryParseError` unless the value is an integer. `what` names it in the message. */
+export function parseInteger(value: Edn, what: string, line: number): number {
   const number = value.kind === 'number' ? Number(value.text) : Number.NaN
   if (Number.isSafeInteger(number)) return number
-  throw new Unreadable(line, `${what} is a whole number, not ${printEdn(value)}`)
+  throw new HistoryParseError(line, `${what} is a whole number, not ${printEdn(value)}`)
 }

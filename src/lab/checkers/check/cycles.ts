@@ -22,7 +22,7 @@ export type Edge = Reason & { readonly to: number }
 export type Graph = readonly (readonly Edge[])[]
 
 /** Adds an edge between two transactions, unless one of them failed or is not known, or both are the same. */
-export function join(
+export function addEdge(
   graph: readonly Edge[][],
   from: Transaction | undefined,
   to: Transaction | undefined,
@@ -33,7 +33,7 @@ export function join(
 }
 
 /** Adds `rw` edges from all readers of `before` to all later writers, through a junction node to avoid n² edges. */
-export function joinReaders(
+export function addAntiDependencies(
   graph: Edge[][],
   readers: readonly Transaction[],
   following: Iterable<Version>,
@@ -66,7 +66,7 @@ export function joinReaders(
 export type Hop = { readonly from: number; readonly edge: Edge }
 
 /** Removes junction nodes from a cycle, attributing their edges to the preceding transaction. */
-function direct(cycle: readonly Hop[]): readonly Hop[] {
+function withoutJunctions(cycle: readonly Hop[]): readonly Hop[] {
   return cycle.flatMap(({ from, edge }, i) => {
     const led = cycle.at(i - 1)
     return edge.kind === 'shares' ? [] : [{ from: led?.edge.kind === 'shares' ? led.from : from, edge }]
@@ -74,7 +74,7 @@ function direct(cycle: readonly Hop[]): readonly Hop[] {
 }
 
 /** Edge budget of one cycle search, after which it returns the shortest cycle so far. */
-const MAX_LOOKS = 20_000_000
+const MAX_EDGE_VISITS = 20_000_000
 /** How many start edges to try for a shorter cycle. A witness need not be minimal. */
 const MAX_TRIES = 64
 
@@ -126,7 +126,7 @@ type Search = {
   /** The kinds of the edges that a path may have. */
   readonly kinds: ReadonlySet<EdgeKind>
   /** The remaining edge budget. */
-  looks: number
+  budget: number
 }
 
 /** Breadth-first shortest path. Undefined if there is none or the edge budget runs out. */
@@ -134,11 +134,11 @@ function pathBetween(search: Search, from: number, to: number): readonly Hop[] |
   const { graph, inside, kinds } = search
   const cameBy = new Map<number, Hop>()
   let level = [from]
-  while (level.length > 0 && search.looks > 0) {
+  while (level.length > 0 && search.budget > 0) {
     const following: number[] = []
     for (const node of level) {
       for (const edge of graph[node] ?? []) {
-        search.looks--
+        search.budget--
         if (!kinds.has(edge.kind) || !inside.has(edge.to) || cameBy.has(edge.to) || edge.to === from) continue
         cameBy.set(edge.to, { from: node, edge })
         if (edge.to !== to) following.push(edge.to)
@@ -161,19 +161,19 @@ function hopsTo(to: number, from: number, cameBy: ReadonlyMap<number, Hop>): rea
 }
 
 /** Finds a short cycle in a strongly connected component. */
-export function shortest(graph: Graph, inside: ReadonlySet<number>, kinds: ReadonlySet<EdgeKind>): readonly Hop[] {
+export function shortCycle(graph: Graph, inside: ReadonlySet<number>, kinds: ReadonlySet<EdgeKind>): readonly Hop[] {
   // Every node of the component is on a cycle, so an unbounded search always finds one.
-  return direct(cycleFrom({ graph, inside, kinds, looks: Number.POSITIVE_INFINITY }, kinds) ?? [])
+  return withoutJunctions(cycleFrom({ graph, inside, kinds, budget: Number.POSITIVE_INFINITY }, kinds) ?? [])
 }
 
 /** Returns a cycle with exactly one anti-dependency, or undefined if none was found within MAX_LOOKS. */
-export function withOne(
+export function singleAntiDependencyCycle(
   graph: Graph,
   inside: ReadonlySet<number>,
   others: ReadonlySet<EdgeKind>,
 ): readonly Hop[] | undefined {
-  const cycle = cycleFrom({ graph, inside, kinds: others, looks: MAX_LOOKS }, new Set(['rw']))
-  return cycle && direct(cycle)
+  const cycle = cycleFrom({ graph, inside, kinds: others, budget: MAX_EDGE_VISITS }, new Set(['rw']))
+  return cycle && withoutJunctions(cycle)
 }
 
 /** Returns a short cycle that begins with an edge of the kinds `first`. */
@@ -184,7 +184,7 @@ function cycleFrom(search: Search, first: ReadonlySet<EdgeKind>): readonly Hop[]
   for (const from of inside) {
     for (const edge of graph[from] ?? []) {
       if (!first.has(edge.kind) || !inside.has(edge.to)) continue
-      if (search.looks <= 0 || (best !== undefined && (best.length === 2 || tries++ >= MAX_TRIES))) return best
+      if (search.budget <= 0 || (best !== undefined && (best.length === 2 || tries++ >= MAX_TRIES))) return best
       const back = pathBetween(search, edge.to, from)
       if (back !== undefined && (best === undefined || back.length + 1 < best.length)) best = [{ from, edge }, ...back]
     }

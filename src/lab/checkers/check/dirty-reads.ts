@@ -40,7 +40,7 @@ function* intermediate({ key, value, writer }: Version, reader: Transaction): Ge
 }
 
 /** The anomaly of a transaction that read a value before it wrote that value itself. */
-export function early(line: number, { key, value }: Version): Anomaly {
+export function futureRead(line: number, { key, value }: Version): Anomaly {
   return {
     name: 'internal',
     explanation: `it read ${key.name} with ${value} before it wrote that itself`,

@@ -5,7 +5,7 @@
 import { MAX_DEPTH, TOO_DEEP } from '../depth.ts'
 import { type Edn, NIL } from './edn.ts'
 import { atomOf } from './edn-atoms.ts'
-import { Unreadable } from './unreadable.ts'
+import { HistoryParseError } from './unreadable.ts'
 
 const MAX_FORM = 64 * 1024 * 1024
 const CLOSING: Readonly<Record<string, string>> = { '[': ']', '(': ')', '{': '}', '#{': '}' }
@@ -84,14 +84,14 @@ class Reader {
     }
   }
 
-  private malformed(at: number, message: string): Unreadable {
+  private malformed(at: number, message: string): HistoryParseError {
     let { line, lineStart } = this
     for (let i = this.countedTo; i < at; i++) {
       if (this.text.charCodeAt(i) !== LINE_FEED) continue
       line++
       lineStart = i + 1
     }
-    return new Unreadable(line, message, at - lineStart + 1)
+    return new HistoryParseError(line, message, at - lineStart + 1)
   }
 
   /** Runs a parse step, and repeats it with more input whenever it reaches the end of the buffer. */

@@ -3,7 +3,7 @@
  * Source: https://github.com/edn-format/edn.
  */
 import { MAX_DEPTH, TOO_DEEP } from '../depth.ts'
-import { Unreadable } from './unreadable.ts'
+import { HistoryParseError } from './unreadable.ts'
 
 export type Edn =
   | { readonly kind: 'nil' }
@@ -57,16 +57,16 @@ export function nameOf(value: Edn | undefined): string | undefined {
 }
 
 /**
- * Converts a JSON value to EDN; object keys become keywords. `depth` starts at 1, inside an event. Throws `Unreadable`.
+ * Converts a JSON value to EDN; object keys become keywords. `depth` starts at 1, inside an event. Throws `HistoryParseError`.
  */
 export function ednOf(value: unknown, line: number, depth = 1): Edn {
-  if (depth > MAX_DEPTH) throw new Unreadable(line, TOO_DEEP)
+  if (depth > MAX_DEPTH) throw new HistoryParseError(line, TOO_DEEP)
   if (value === null || value === undefined) return NIL
   if (typeof value === 'boolean') return { kind: 'boolean', value }
   if (typeof value === 'number') {
     // JSON.parse may have rounded two different numbers to the same one.
     if (Math.abs(value) > Number.MAX_SAFE_INTEGER)
-      throw new Unreadable(
+      throw new HistoryParseError(
         line,
         `a number beyond ${Number.MAX_SAFE_INTEGER}, which JSON does not keep: write it as a text`,
       )

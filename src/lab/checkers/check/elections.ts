@@ -5,31 +5,32 @@
 import { judgeElections, type Leadership } from '../judges/election.ts'
 import { judgeTaken, type Taken } from '../judges/lock.ts'
 import { nameOf, printEdn } from './edn.ts'
-import { byObject, type Judged, wholeNumber } from './coordination.ts'
+import { byObject, type CoordinationResult, parseInteger } from './coordination.ts'
 import type { CallLines, Recorded } from './recorded.ts'
-import { Unreadable } from './unreadable.ts'
+import { HistoryParseError } from './unreadable.ts'
 
 type Election = { readonly led: (CallLines & Leadership)[]; readonly won: (CallLines & Taken)[] }
 
 /** Throws Unreadable. */
-export function judgeRecordedElections(recorded: Iterable<Recorded>): Judged {
+export function checkRecordedElections(recorded: Iterable<Recorded>): CoordinationResult {
   const elections = byObject((): Election => ({ led: [], won: [] }))
-  for (const { process, f, key, end, said, invoked, completed, line, endLine } of recorded) {
+  for (const { process, f, key, end, response: said, invoked, completed, line, endLine } of recorded) {
     if (f !== 'campaign' && f !== 'observe' && f !== 'resign')
-      throw new Unreadable(line, `:${f} is not one of :campaign, :observe, :resign`)
+      throw new HistoryParseError(line, `:${f} is not one of :campaign, :observe, :resign`)
     if (end !== 'ok' || f === 'resign') continue
     const { led, won } = elections.of(key === undefined ? '' : printEdn(key))
     const place = { line, endLine }
     if (f === 'campaign') {
-      const term = wholeNumber(said, 'a term', endLine)
+      const term = parseInteger(said, 'a term', endLine)
       led.push({ ...place, term, leader: process })
       won.push({ ...place, token: term, invoked, completed })
       continue
     }
     const [term, leader] = 'items' in said ? said.items : []
     const name = nameOf(leader)
-    if (term === undefined || name === undefined) throw new Unreadable(endLine, 'an :observe answers [TERM LEADER]')
-    led.push({ ...place, term: wholeNumber(term, 'a term', endLine), leader: name })
+    if (term === undefined || name === undefined)
+      throw new HistoryParseError(endLine, 'an :observe answers [TERM LEADER]')
+    led.push({ ...place, term: parseInteger(term, 'a term', endLine), leader: name })
   }
   const found = [...elections.all.values()].flatMap(({ led, won }) =>
     [

@@ -1,6 +1,6 @@
 /** The events of a recorded history, whatever notation they were written in. */
 import { type Edn, nameOf, NIL } from './edn.ts'
-import { Unreadable } from './unreadable.ts'
+import { HistoryParseError } from './unreadable.ts'
 
 /**
  * History formats: `edn` (Jepsen and Knossos, as EDN or JSON), `jepsen-log` (Jepsen's log) and `skein` (plain JSON).
@@ -40,14 +40,15 @@ export function isNemesis(process: string): boolean {
   return process === 'nemesis' || process === ':nemesis'
 }
 
-/** Fills in missing `f` fields, and drops `info` events that complete no operation. Throws `Unreadable`. */
-export function* completed(events: Iterable<FileEvent>): Generator<Event, void> {
+/** Fills in missing `f` fields, and drops `info` events that complete no operation. Throws `HistoryParseError`. */
+export function* withOperationNames(events: Iterable<FileEvent>): Generator<Event, void> {
   const open = new Map<string, string>()
   for (const event of events) {
     const { process, type, value, line } = event
     if (type === 'invoke') {
       const f = event.f ?? (isTransaction(value) ? 'txn' : undefined)
-      if (f === undefined) throw new Unreadable(line, 'an event without :f, which says what the client asked for')
+      if (f === undefined)
+        throw new HistoryParseError(line, 'an event without :f, which says what the client asked for')
       open.set(process, f)
       yield withName(event, f)
       continue

@@ -5,7 +5,7 @@ import { type Format, isTransaction } from './events.ts'
 import { isJson } from './json-events.ts'
 import { hasLoggedOperation } from './log-events.ts'
 import { readEvents } from './read-events.ts'
-import { Unreadable } from './unreadable.ts'
+import { HistoryParseError } from './unreadable.ts'
 
 /** Operation names that are unique to one model. */
 const WORDS: Readonly<Record<string, ModelName>> = {
@@ -48,7 +48,7 @@ export function guessModel(text: string, format: Format): ModelName {
     }
   } catch (thrown) {
     // The sample may end mid-event. Real errors are reported by the full check.
-    if (!(thrown instanceof Unreadable)) throw thrown
+    if (!(thrown instanceof HistoryParseError)) throw thrown
   }
   return seen.transactions > 0 && seen.others === 0 ? 'rw-register' : 'cas-register'
 }

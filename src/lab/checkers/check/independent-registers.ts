@@ -4,11 +4,11 @@
  */
 import { type Edn, printEdn } from './edn.ts'
 import type { Event } from './events.ts'
-import { Unreadable } from './unreadable.ts'
+import { HistoryParseError } from './unreadable.ts'
 
 /**
  * Extracts keys if every value is a `[KEY VALUE]` pair. Buffers events until one decides the matter: a read of `[KEY
- * nil]`, or a value that is not a pair. Throws `Unreadable`.
+ * nil]`, or a value that is not a pair. Throws `HistoryParseError`.
  */
 export function* withKeys(events: Iterable<Event>): Generator<Event, void> {
   const kept: Event[] = []
@@ -51,11 +51,11 @@ function createTaker(): (event: Event) => Event {
     const { process, type, f, value, line } = event
     const pair = pairOf(value)
     if (!mayHaveKey(event) || (type === 'invoke' && pair === undefined))
-      throw new Unreadable(line, `${printEdn(value)} is not [KEY VALUE], as what was asked before it`)
+      throw new HistoryParseError(line, `${printEdn(value)} is not [KEY VALUE], as what was asked before it`)
     if (type === 'invoke' && pair !== undefined) asked.set(process, pair[0])
     const key = asked.get(process)
     if (type === 'ok' && f === 'read' && pair && key && printEdn(pair[0]) !== printEdn(key))
-      throw new Unreadable(
+      throw new HistoryParseError(
         line,
         `process ${process} ends :read on key ${printEdn(pair[0])}, but it invoked that on ${printEdn(key)}`,
       )

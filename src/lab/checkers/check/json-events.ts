@@ -2,7 +2,7 @@
 import { ednOf } from './edn.ts'
 import { type FileEvent, isEventType, isNemesis, UNNAMED } from './events.ts'
 import { jsonObjects } from './json-objects.ts'
-import { Unreadable } from './unreadable.ts'
+import { HistoryParseError } from './unreadable.ts'
 
 /**
  * Matches an object whose first key is followed by a colon and a JSON value. In EDN that colon would start a keyword.
@@ -13,17 +13,17 @@ export function isJson(beginning: string): boolean {
   return JSON_BEGINNING.test(beginning)
 }
 
-/** `timesPerMs` is the number of `time` units per millisecond. Throws `Unreadable`. */
+/** `timesPerMs` is the number of `time` units per millisecond. Throws `HistoryParseError`. */
 export function* readJsonEvents(chunks: Iterable<string>, timesPerMs: number): Generator<FileEvent, void> {
   for (const { text, line } of jsonObjects(chunks)) {
     const fields = fieldsOf(text, line)
     const { process, key, value, time } = fields
     if (process !== undefined && process !== null && typeof process !== 'number' && typeof process !== 'string')
-      throw new Unreadable(line, '"process" is neither a number nor a text')
+      throw new HistoryParseError(line, '"process" is neither a number nor a text')
     const client = String(process ?? UNNAMED)
     if (isNemesis(client)) continue
     const type = nameOf(fields['type'])
-    if (!isEventType(type)) throw new Unreadable(line, whyNoEvent(fields))
+    if (!isEventType(type)) throw new HistoryParseError(line, whyNoEvent(fields))
     yield {
       process: client,
       type,
@@ -40,7 +40,7 @@ function fieldsOf(text: string, line: number): Readonly<Record<string, unknown>>
   try {
     return JSON.parse(text) as Record<string, unknown>
   } catch (thrown) {
-    throw new Unreadable(line, `not JSON: ${thrown instanceof Error ? thrown.message : String(thrown)}`)
+    throw new HistoryParseError(line, `not JSON: ${thrown instanceof Error ? thrown.message : String(thrown)}`)
   }
 }
 

@@ -1,5 +1,5 @@
 /** Splits streamed JSON into top-level objects. It only finds their boundaries; `JSON.parse` validates them. */
-import { Unreadable } from './unreadable.ts'
+import { HistoryParseError } from './unreadable.ts'
 
 /** Bounds memory if the input never closes an object. */
 const MAX_OBJECT = 64 * 1024 * 1024
@@ -10,7 +10,7 @@ export type JsonObject = { readonly text: string; readonly line: number }
 const [QUOTE, BACKSLASH, LINE_FEED] = [34, 92, 10]
 const [OPEN_ARRAY, CLOSE_ARRAY, OPEN_OBJECT, CLOSE_OBJECT] = [91, 93, 123, 125]
 
-/** Objects may be in an array, with or without commas between them. Throws `Unreadable`. */
+/** Objects may be in an array, with or without commas between them. Throws `HistoryParseError`. */
 export function* jsonObjects(chunks: Iterable<string>): Generator<JsonObject, void> {
   let line = 1
   let arrayLine: number | undefined
@@ -25,7 +25,7 @@ export function* jsonObjects(chunks: Iterable<string>): Generator<JsonObject, vo
     for (let at = 0; at < chunk.length; at++) {
       const code = chunk.charCodeAt(at)
       if (code === LINE_FEED) {
-        if (isInText) throw new Unreadable(line, 'not JSON: a text that has no end on its line')
+        if (isInText) throw new HistoryParseError(line, 'not JSON: a text that has no end on its line')
         line++
       } else if (isInText) {
         if (isEscaped) isEscaped = false
@@ -45,17 +45,18 @@ export function* jsonObjects(chunks: Iterable<string>): Generator<JsonObject, vo
       } else if (code === OPEN_ARRAY && arrayLine === undefined) arrayLine = line
       else if (code === CLOSE_ARRAY && arrayLine !== undefined) arrayLine = undefined
       else if (!isBetween(code))
-        throw new Unreadable(line, 'an event is an object with "process", "type", "f" and "value"')
+        throw new HistoryParseError(line, 'an event is an object with "process", "type", "f" and "value"')
     }
     if (depth > 0) kept += chunk.slice(from)
-    if (kept.length > MAX_OBJECT) throw new Unreadable(objectLine, `an event of more than ${MAX_OBJECT} characters`)
+    if (kept.length > MAX_OBJECT)
+      throw new HistoryParseError(objectLine, `an event of more than ${MAX_OBJECT} characters`)
   }
   if (depth > 0) throw unclosed('{', objectLine)
   if (arrayLine !== undefined) throw unclosed('[', arrayLine)
 }
 
-function unclosed(opening: string, line: number): Unreadable {
-  return new Unreadable(line, `not JSON: what ${opening} opens here is never closed: is the file whole?`)
+function unclosed(opening: string, line: number): HistoryParseError {
+  return new HistoryParseError(line, `not JSON: what ${opening} opens here is never closed: is the file whole?`)
 }
 
 /** White space, a comma, or a byte-order mark, which is in the middle if two files were joined. */

@@ -1,8 +1,8 @@
 /** Writes EDN values as JSON, rejecting any that would become indistinguishable. */
 import { type Edn, printEdn } from './edn.ts'
-import { Unreadable } from './unreadable.ts'
+import { HistoryParseError } from './unreadable.ts'
 
-/** Keywords become strings with a leading colon. The returned function throws `Unreadable` for inexpressible values. */
+/** Keywords become strings with a leading colon. The returned function throws `HistoryParseError` for inexpressible values. */
 export function createJsonWriter(): (value: Edn, line: number) => string {
   /** For each string that starts with a colon, whether it was a keyword. */
   const colons = new Map<string, boolean>()
@@ -10,7 +10,7 @@ export function createJsonWriter(): (value: Edn, line: number) => string {
     if (said.startsWith(':')) {
       const before = colons.get(said) ?? isKeyword
       if (before !== isKeyword)
-        throw new Unreadable(line, `${said} is a keyword and a text here, which JSON cannot tell apart`)
+        throw new HistoryParseError(line, `${said} is a keyword and a text here, which JSON cannot tell apart`)
       colons.set(said, isKeyword)
     }
     return JSON.stringify(said)
@@ -24,7 +24,7 @@ export function createJsonWriter(): (value: Edn, line: number) => string {
       case 'number':
         if (String(Number(value.text)) === value.text && Math.abs(Number(value.text)) <= Number.MAX_SAFE_INTEGER)
           return value.text
-        throw new Unreadable(line, `JSON does not keep the number ${value.text} as it is`)
+        throw new HistoryParseError(line, `JSON does not keep the number ${value.text} as it is`)
       case 'string':
         return text(value.text, false, line)
       case 'keyword':
@@ -38,7 +38,7 @@ export function createJsonWriter(): (value: Edn, line: number) => string {
       case 'character':
       case 'set':
       case 'tagged':
-        throw new Unreadable(line, `JSON cannot express ${printEdn(value)}`)
+        throw new HistoryParseError(line, `JSON cannot express ${printEdn(value)}`)
       default:
         return value satisfies never
     }
@@ -49,5 +49,5 @@ export function createJsonWriter(): (value: Edn, line: number) => string {
 /** Object keys are read back as keywords, so only keywords may be written as keys. */
 function nameOf(name: Edn, line: number): string {
   if (name.kind === 'keyword') return JSON.stringify(name.text)
-  throw new Unreadable(line, `JSON has no map with the key ${printEdn(name)}`)
+  throw new HistoryParseError(line, `JSON has no map with the key ${printEdn(name)}`)
 }

@@ -5,9 +5,9 @@
 import type { Evidence } from '../judges/evidence.ts'
 import { judgeLeaseEnd } from '../judges/lease.ts'
 import { printEdn } from './edn.ts'
-import { byObject, type Judged } from './coordination.ts'
-import { askedOf, type Recorded } from './recorded.ts'
-import { Unreadable } from './unreadable.ts'
+import { byObject, type CoordinationResult } from './coordination.ts'
+import { argumentsOf, type Recorded } from './recorded.ts'
+import { HistoryParseError } from './unreadable.ts'
 
 export type LeaseOptions = {
   /** How long a lease may outlive its TTL, in milliseconds. Default 10000. */
@@ -25,26 +25,29 @@ type Lease = {
 
 const LATE_MS = 10_000
 
-/** Checks that no lease expires early, expires too late or reappears. Throws `Unreadable`. */
-export function judgeLeases(recorded: Iterable<Recorded>, { lateMs = LATE_MS }: LeaseOptions): Judged {
+/** Checks that no lease expires early, expires too late or reappears. Throws `HistoryParseError`. */
+export function checkRecordedLeases(
+  recorded: Iterable<Recorded>,
+  { lateMs = LATE_MS }: LeaseOptions,
+): CoordinationResult {
   const leases = byObject((): Lease => ({ grant: undefined, renewals: [], revocations: [], looks: [] }))
   for (const untimed of recorded) {
     const { f, key, end, line } = untimed
-    if (key === undefined) throw new Unreadable(line, 'a lease is named by its :key')
+    if (key === undefined) throw new HistoryParseError(line, 'a lease is named by its :key')
     const one = timed(untimed)
     const lease = leases.of(printEdn(key))
     if (f === 'grant') {
       if (lease.grant !== undefined)
-        throw new Unreadable(line, `lease ${printEdn(key)} is granted again: each grant needs a key of its own`)
+        throw new HistoryParseError(line, `lease ${printEdn(key)} is granted again: each grant needs a key of its own`)
       lease.grant = one
     } else if (f === 'renew') lease.renewals.push(one)
     else if (f === 'revoke') {
       // A failed revoke does not explain a missing lease.
       if (end !== 'fail') lease.revocations.push(one)
-    } else if (f !== 'look') throw new Unreadable(line, `:${f} is not one of :grant, :renew, :revoke, :look`)
+    } else if (f !== 'look') throw new HistoryParseError(line, `:${f} is not one of :grant, :renew, :revoke, :look`)
     else if (end === 'ok') lease.looks.push(one)
   }
-  const found = [...leases.all].flatMap(([name, lease]) => judge(name, lease, lateMs))
+  const found = [...leases.all].flatMap(([name, lease]) => checkLease(name, lease, lateMs))
   const isSeen = [...leases.all.values()].some(({ looks }) => looks.length > 0)
   return { objects: leases.all.size, found, undecided: isSeen ? undefined : 'nobody ever looked whether one is there' }
 }
@@ -53,12 +56,12 @@ function timed(one: Recorded): TimedOperation {
   const { invokedMs, end, line } = one
   const endedMs = end === 'info' ? Number.POSITIVE_INFINITY : one.endedMs
   if (invokedMs === undefined || endedMs === undefined)
-    throw new Unreadable(line, 'an event without :time, by which leases are judged')
+    throw new HistoryParseError(line, 'an event without :time, by which leases are judged')
   return { ...one, invokedMs, endedMs }
 }
 
 /** Gives each `look` the lease's latest possible expiry. Must be queried in order of completion. */
-function createLife(
+function createExpiryBound(
   { renewals, looks }: Lease,
   grant: TimedOperation,
   ttlMs: number,
@@ -90,7 +93,7 @@ function createLife(
 }
 
 /** Whether the operation proves that the lease existed. */
-const isPositive = ({ f, end, said }: TimedOperation): boolean =>
+const isPositive = ({ f, end, response: said }: TimedOperation): boolean =>
   end === 'ok' && (f !== 'look' || (said.kind === 'boolean' && said.value))
 
 /**
@@ -98,7 +101,7 @@ const isPositive = ({ f, end, said }: TimedOperation): boolean =>
  * the lease is first seen; its TTL counts from the invocation. `renewals` must be sorted by invocation, `looks` by
  * completion.
  */
-function judgeAbsence(name: string, grant: TimedOperation, ttlMs: number, lease: Lease): Evidence<TimedOperation>[] {
+function checkAbsence(name: string, grant: TimedOperation, ttlMs: number, lease: Lease): Evidence<TimedOperation>[] {
   const { renewals, revocations, looks } = lease
   const proofs = [grant, ...renewals, ...looks].filter(isPositive).sort((a, b) => a.completed - b.completed)
   const [proof] = proofs
@@ -126,20 +129,20 @@ function judgeAbsence(name: string, grant: TimedOperation, ttlMs: number, lease:
   return found
 }
 
-function judge(name: string, lease: Lease, lateMs: number): readonly Evidence<TimedOperation>[] {
+function checkLease(name: string, lease: Lease, lateMs: number): readonly Evidence<TimedOperation>[] {
   const { grant, renewals, revocations, looks } = lease
   const [someone] = [...renewals, ...revocations, ...looks]
-  if (grant === undefined) throw new Unreadable(someone?.line ?? 1, `lease ${name} is never granted here`)
-  const asked = askedOf(grant)
+  if (grant === undefined) throw new HistoryParseError(someone?.line ?? 1, `lease ${name} is never granted here`)
+  const asked = argumentsOf(grant)
   const ttlMs = asked.kind === 'number' ? Number(asked.text) : Number.NaN
-  if (!(ttlMs > 0)) throw new Unreadable(grant.line, `a :grant asks for milliseconds, not ${printEdn(asked)}`)
+  if (!(ttlMs > 0)) throw new HistoryParseError(grant.line, `a :grant asks for milliseconds, not ${printEdn(asked)}`)
   renewals.sort((a, b) => a.invoked - b.invoked)
   const gone = revocations.filter(({ end }) => end === 'ok').sort((a, b) => a.completed - b.completed)[0]
   looks.sort((a, b) => a.completed - b.completed)
-  for (const { said, endLine } of looks)
-    if (said.kind !== 'boolean') throw new Unreadable(endLine, 'a :look answers true or false')
-  const found = judgeAbsence(name, grant, ttlMs, lease)
-  const kept = createLife(lease, grant, ttlMs, lateMs)
+  for (const { response: said, endLine } of looks)
+    if (said.kind !== 'boolean') throw new HistoryParseError(endLine, 'a :look answers true or false')
+  const found = checkAbsence(name, grant, ttlMs, lease)
+  const kept = createExpiryBound(lease, grant, ttlMs, lateMs)
   for (const look of looks.filter(isPositive)) {
     const { latest, untilMs } = kept.before(look)
     const lateBy = look.invokedMs - untilMs

@@ -13,9 +13,9 @@ export function historyLines(operations: readonly Operation[]): readonly string[
   return events.map(({ operation, isEnd }) => {
     const { key, call } = operation
     const process = processOf(operation, isEnd)
-    const { f, asked } = wordsOf(call)
+    const { f, asked } = invocationOf(call)
     const type = isEnd ? 'ok' : 'invoke'
-    return `${JSON.stringify({ process, type, f, key, value: isEnd ? saidOf(operation, asked) : asked })}\n`
+    return `${JSON.stringify({ process, type, f, key, value: isEnd ? resultOf(operation, asked) : asked })}\n`
   })
 }
 
@@ -39,7 +39,7 @@ function createProcesses(): (operation: Operation, isEnd: boolean) => string {
   }
 }
 
-function wordsOf(call: Call): { readonly f: string; readonly asked: unknown } {
+function invocationOf(call: Call): { readonly f: string; readonly asked: unknown } {
   switch (call.type) {
     case 'get':
       return { f: 'read', asked: null }
@@ -54,7 +54,7 @@ function wordsOf(call: Call): { readonly f: string; readonly asked: unknown } {
   }
 }
 
-function saidOf({ call, outcome }: Operation, asked: unknown): unknown {
+function resultOf({ call, outcome }: Operation, asked: unknown): unknown {
   if (outcome.type === 'unknown') return asked
   const { value, changed } = outcome.answer
   if (call.type === 'get') return value ?? null

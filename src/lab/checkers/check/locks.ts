@@ -4,9 +4,9 @@
  */
 import { type Hold, type Holding, judgeHoldings, judgeTaken, judgeTokens, type Taken } from '../judges/lock.ts'
 import { printEdn } from './edn.ts'
-import { byObject, type Judged, wholeNumber } from './coordination.ts'
-import { askedOf, type CallLines, type Recorded } from './recorded.ts'
-import { Unreadable } from './unreadable.ts'
+import { byObject, type CoordinationResult, parseInteger } from './coordination.ts'
+import { argumentsOf, type CallLines, type Recorded } from './recorded.ts'
+import { HistoryParseError } from './unreadable.ts'
 
 type Lock = {
   readonly given: (CallLines & Hold & Taken)[]
@@ -14,8 +14,8 @@ type Lock = {
   readonly had: (CallLines & Holding & { to: number })[]
 }
 
-/** Checks token order for locks with fencing tokens, and mutual exclusion for others. Throws `Unreadable`. */
-export function judgeLocks(recorded: Iterable<Recorded>): Judged {
+/** Checks token order for locks with fencing tokens, and mutual exclusion for others. Throws `HistoryParseError`. */
+export function checkRecordedLocks(recorded: Iterable<Recorded>): CoordinationResult {
   const locks = byObject((): Lock => ({ given: [], written: [], had: [] }))
   /** Tokenless locks held by each process. An unreleased lock is held until the history ends. */
   const having = new Map<string, Map<string, Lock['had'][number]>>()
@@ -33,18 +33,19 @@ export function judgeLocks(recorded: Iterable<Recorded>): Judged {
       // An indeterminate release may have taken effect at once; a failed one did not.
       if (end !== 'fail') leave()
     } else if (f !== 'acquire' && f !== 'write')
-      throw new Unreadable(line, `:${f} is not one of :acquire, :release, :write`)
+      throw new HistoryParseError(line, `:${f} is not one of :acquire, :release, :write`)
     else if (end === 'ok') {
       const lock = locks.of(name)
       const place = { line, endLine, invoked, completed }
-      if (f === 'write') lock.written.push({ ...place, token: wholeNumber(askedOf(one), 'a fencing token', line) })
-      else if (one.said.kind === 'nil') {
+      if (f === 'write') lock.written.push({ ...place, token: parseInteger(argumentsOf(one), 'a fencing token', line) })
+      else if (one.response.kind === 'nil') {
         // Reacquiring a held lock does not make a second holder.
         leave()
         const holding = { ...place, holder: process, from: completed, to: Number.POSITIVE_INFINITY }
         lock.had.push(holding)
         has.set(name, holding)
-      } else lock.given.push({ ...place, holder: process, token: wholeNumber(one.said, 'a fencing token', endLine) })
+      } else
+        lock.given.push({ ...place, holder: process, token: parseInteger(one.response, 'a fencing token', endLine) })
     }
   }
   const found = [...locks.all].flatMap(([name, { given, written, had }]) => {

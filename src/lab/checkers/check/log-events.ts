@@ -13,7 +13,7 @@
 import { type Edn, NIL } from './edn.ts'
 import { ednForms } from './edn-reader.ts'
 import { type FileEvent, isEventType } from './events.ts'
-import { Unreadable } from './unreadable.ts'
+import { HistoryParseError } from './unreadable.ts'
 
 /** Bounds memory if the input has no line feeds. */
 const MAX_LINE = 64 * 1024 * 1024
@@ -39,7 +39,7 @@ export function* readLogEvents(chunks: Iterable<string>): Generator<FileEvent, v
     const parts = OPERATION.exec(content)
     if (parts === null) {
       if (content !== '' && BEGINNING.startsWith(content))
-        throw new Unreadable(line, 'a line ends in its middle: is the file whole?')
+        throw new HistoryParseError(line, 'a line ends in its middle: is the file whole?')
       continue
     }
     const [, logged, bare, type, f, said] = parts
@@ -47,7 +47,7 @@ export function* readLogEvents(chunks: Iterable<string>): Generator<FileEvent, v
     // Non-client processes, such as the nemesis, have names instead of numbers.
     if (process.startsWith(':')) continue
     if (!isEventType(type) || f === undefined || said === undefined)
-      throw new Unreadable(line, 'not of the form PROCESS, :TYPE, :F, VALUE with white space between them')
+      throw new HistoryParseError(line, 'not of the form PROCESS, :TYPE, :F, VALUE with white space between them')
     const value = type === 'fail' && f === 'cas' ? refusedValue(said, line) : valueOf(said, line)
     yield { process, type, f: f === 'nil' ? undefined : f, key: undefined, value, timeMs: undefined, line }
   }
@@ -65,7 +65,7 @@ function* linesOf(chunks: Iterable<string>): Generator<string, void> {
       from = end + 1
     }
     rest = text.slice(from)
-    if (rest.length > MAX_LINE) throw new Unreadable(count + 1, `a line of more than ${MAX_LINE} characters`)
+    if (rest.length > MAX_LINE) throw new HistoryParseError(count + 1, `a line of more than ${MAX_LINE} characters`)
   }
   if (rest !== '') yield rest
 }
@@ -82,7 +82,7 @@ function valueOf(text: string, line: number): Edn {
   try {
     for (const { value } of ednForms([text])) return value
   } catch (thrown) {
-    if (!(thrown instanceof Unreadable)) throw thrown
+    if (!(thrown instanceof HistoryParseError)) throw thrown
   }
-  throw new Unreadable(line, `the value ${text} cannot be read`)
+  throw new HistoryParseError(line, `the value ${text} cannot be read`)
 }

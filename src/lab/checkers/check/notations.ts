@@ -2,7 +2,7 @@
 import { type Edn, nameOf, printEdn } from './edn.ts'
 import type { Event, Format } from './events.ts'
 import { createJsonWriter } from './json-writer.ts'
-import { Unreadable } from './unreadable.ts'
+import { HistoryParseError } from './unreadable.ts'
 
 /** Throws Unreadable. */
 export type WriteEvent = (event: Event) => string
@@ -27,7 +27,7 @@ const WRITERS: { readonly [Name in Format]: () => WriteEvent } = {
     const values = createNames()
     return (event) => {
       const { key, type, f, line, value } = event
-      if (key !== undefined) throw new Unreadable(line, 'a Jepsen log has no keys: choose one with --key')
+      if (key !== undefined) throw new HistoryParseError(line, 'a Jepsen log has no keys: choose one with --key')
       const said = type === 'info' ? ':timed-out' : isOfRegister(f) ? inNumbers(event, values) : printEdn(value)
       return `INFO  jepsen.util - ${[numberOf(event), `:${type}`, keyword(event), said].join('\t')}`
     }
@@ -88,14 +88,14 @@ function inNumbers({ type, f, value, line }: Event, values: ReturnType<typeof cr
   if (f === 'read' && (type === 'invoke' || value.kind === 'nil')) return 'nil'
   const numberOf = (one: Edn): number => {
     if (one.kind !== 'nil') return values.of(printEdn(one))
-    throw new Unreadable(line, `Porcupine knows no :${f} of nil, and no value was given that stands for it`)
+    throw new HistoryParseError(line, `Porcupine knows no :${f} of nil, and no value was given that stands for it`)
   }
   return f === 'cas' && 'items' in value ? `[${value.items.map(numberOf).join(' ')}]` : String(numberOf(value))
 }
 
 function keyword({ f, line }: Event): string {
   if (/^[a-z*!_?$%&=<>+.-][\w*!?$%&=<>+.#-]*$/i.test(f)) return `:${f}`
-  throw new Unreadable(line, `${JSON.stringify(f)} cannot be the name of an operation in EDN`)
+  throw new HistoryParseError(line, `${JSON.stringify(f)} cannot be the name of an operation in EDN`)
 }
 
 /** A transaction step starts with a keyword in EDN (`[:append x 1]`), and with a string in JSON. */

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { ABSENT, register, type RegisterAnswer, type RegisterCall } from './model.ts'
-import { orderRegister } from './order.ts'
-import { searchOrder, type Timed } from './search.ts'
+import { linearizeRegister } from './order.ts'
+import { searchLinearization, type Timed } from './search.ts'
 import { checkZones } from './zones.ts'
 import { SEED } from '../../../platform/base/property-seed.testkit.ts'
 
@@ -71,13 +71,13 @@ for (const isUnique of [true, false]) {
       fc.property(histories(isUnique), (operations) => {
         const expected = isExplained(operations) ? 'yes' : 'no'
         tally[expected]++
-        assert.equal(searchOrder(operations, register(ABSENT)).verdict, expected)
+        assert.equal(searchLinearization(operations, register(ABSENT)).verdict, expected)
         const zoned = checkZones(operations, ABSENT)
         if (zoned.verdict !== 'open') {
           tally.zoned++
           assert.equal(zoned.verdict, expected)
         }
-        const found = orderRegister(operations, ABSENT)
+        const found = linearizeRegister(operations, ABSENT)
         assert.equal(found.verdict, expected)
         if (found.verdict !== 'no') return
         // The witness must be non-linearizable even with all other operations indeterminate.
@@ -106,8 +106,8 @@ test('a search beyond its limits returns unknown and names the limit', () => {
     completed: at + 1,
   })
   const history = [...Array.from({ length: 20 }, (_, i) => write(i)), read('1', 200), read('2', 202)]
-  const bySteps = searchOrder(history, register(ABSENT), { maxSteps: 1_000 })
+  const bySteps = searchLinearization(history, register(ABSENT), { maxSteps: 1_000 })
   assert.ok(bySteps.verdict === 'unknown' && bySteps.why.includes('1000 steps'))
-  const byMemory = searchOrder(history, register(ABSENT), { maxMemoryBytes: 20_000 })
+  const byMemory = searchLinearization(history, register(ABSENT), { maxMemoryBytes: 20_000 })
   assert.ok(byMemory.verdict === 'unknown' && byMemory.why.includes('1 MiB'))
 })

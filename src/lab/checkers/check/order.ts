@@ -13,11 +13,11 @@ import {
   type TextCall,
   textValue,
 } from './model.ts'
-import { searchOrder, type SearchLimits, type Timed } from './search.ts'
-import { smallest } from './smallest-witness.ts'
+import { searchLinearization, type SearchLimits, type Timed } from './search.ts'
+import { shrinkWitness } from './smallest-witness.ts'
 import { checkZones } from './zones.ts'
 
-export type Ordered<One> =
+export type LinearizabilityResult<One> =
   | { readonly verdict: 'yes' }
   /** The witness is sorted by invocation. */
   | { readonly verdict: 'no'; readonly witness: readonly One[] }
@@ -26,25 +26,25 @@ export type Ordered<One> =
 /** The limits of each search for a smaller witness. */
 const WITNESS_LIMITS: SearchLimits = { maxSteps: 10_000 }
 
-export function orderRegister<One extends Timed<RegisterCall, RegisterAnswer>>(
+export function linearizeRegister<One extends Timed<RegisterCall, RegisterAnswer>>(
   operations: readonly One[],
   initial: string,
   limits: SearchLimits = {},
-): Ordered<One> {
+): LinearizabilityResult<One> {
   const model = register(initial)
   const decide = (list: readonly Timed<RegisterCall, RegisterAnswer>[], within: SearchLimits) => {
     const zoned = checkZones(list, initial)
-    return zoned.verdict === 'open' ? searchOrder(list, model, within, zoned.rankOf) : zoned
+    return zoned.verdict === 'open' ? searchLinearization(list, model, within, zoned.rankOf) : zoned
   }
   return conclude(operations, model, limits, decide)
 }
 
 /** Checks a string key that is initially empty. */
-export function orderText<One extends Timed<TextCall, TextAnswer>>(
+export function linearizeText<One extends Timed<TextCall, TextAnswer>>(
   operations: readonly One[],
   limits: SearchLimits = {},
-): Ordered<One> {
-  return conclude(operations, textValue, limits, (list, within) => searchOrder(list, textValue, within))
+): LinearizabilityResult<One> {
+  return conclude(operations, textValue, limits, (list, within) => searchLinearization(list, textValue, within))
 }
 
 type Decided<One> =
@@ -58,26 +58,26 @@ function conclude<Call, Answer, One extends Timed<Call, Answer>>(
   model: Model<Call, Answer>,
   limits: SearchLimits,
   decide: (list: readonly Timed<Call, Answer>[], within: SearchLimits) => Decided<Timed<Call, Answer>>,
-): Ordered<One> {
+): LinearizabilityResult<One> {
   const found = decide(operations, limits)
   if (found.verdict !== 'no') return found
   if ('witness' in found)
     return { verdict: 'no', witness: (found.witness as readonly One[]).toSorted((a, b) => a.invoked - b.invoked) }
   const isWrong = (list: readonly Timed<Call, Answer>[]): boolean => decide(list, WITNESS_LIMITS).verdict === 'no'
-  return { verdict: 'no', witness: smallest(operations, found.at as One, model, isWrong) }
+  return { verdict: 'no', witness: shrinkWitness(operations, found.at as One, model, isWrong) }
 }
 
 /** `key` names the object that the verdict is about. */
-export type OrderedObjects<One> =
-  | Extract<Ordered<One>, { verdict: 'yes' }>
-  | (Exclude<Ordered<One>, { verdict: 'yes' }> & { readonly key: string })
+export type ObjectsResult<One> =
+  | Extract<LinearizabilityResult<One>, { verdict: 'yes' }>
+  | (Exclude<LinearizabilityResult<One>, { verdict: 'yes' }> & { readonly key: string })
 
 /** Checks each object separately: linearizability is a local property (Herlihy and Wing 1990, theorem 1). */
-export function orderObjects<One>(
+export function linearizeObjects<One>(
   objects: ReadonlyMap<string, readonly One[]>,
-  decide: (operations: readonly One[]) => Ordered<One>,
-): OrderedObjects<One> {
-  let undecided: OrderedObjects<One> | undefined
+  decide: (operations: readonly One[]) => LinearizabilityResult<One>,
+): ObjectsResult<One> {
+  let undecided: ObjectsResult<One> | undefined
   for (const [key, operations] of objects) {
     const found = decide(operations)
     if (found.verdict === 'no') return { ...found, key }

@@ -1,6 +1,6 @@
 /** Tracks which completed operations the search has linearized. An operation's id is its rank by invocation. */
 
-export interface Progress<One> {
+export interface LinearizedSet<One> {
   take(id: number): void
   giveBack(id: number): void
   /** The earliest completion among the remaining operations, or Infinity. Nothing invoked later can come next. */
@@ -16,9 +16,9 @@ export interface Progress<One> {
 /** How many 15-bit words are converted to a string at once. */
 const WORDS = 4_096
 
-export function createProgress<One extends { readonly invoked: number; readonly completed: number }>(
+export function createLinearizedSet<One extends { readonly invoked: number; readonly completed: number }>(
   operations: readonly One[],
-): Progress<One> {
+): LinearizedSet<One> {
   const done = new Uint8Array(operations.length + 1)
   /** All operations below this id are linearized. */
   let lowest = 0

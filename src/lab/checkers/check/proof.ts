@@ -5,7 +5,7 @@
 import type { ValueOperation } from './clusters.ts'
 import type { Model, RegisterAnswer, RegisterCall } from './model.ts'
 
-export function proofOf(
+export function completeWitness(
   operations: readonly ValueOperation[],
   wrong: readonly ValueOperation[],
   { needs, makes, isPure, isRead }: Model<RegisterCall, RegisterAnswer>,

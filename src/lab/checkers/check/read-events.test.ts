@@ -9,7 +9,7 @@ import { ednForms } from './edn-reader.ts'
 import type { Format } from './events.ts'
 import { guessFormat, guessModel } from './guess.ts'
 import { readEvents } from './read-events.ts'
-import { reading } from './unreadable.ts'
+import { catchParseError } from './unreadable.ts'
 
 /** Checks a history like `lab check`, guessing format and model unless given. */
 function judge(
@@ -23,7 +23,7 @@ function judge(
 }
 
 function problem(text: string, format: Format): string {
-  const result = reading(() => [...readEvents([text], format)])
+  const result = catchParseError(() => [...readEvents([text], format)])
   return result.ok ? 'it was taken' : result.error.message
 }
 

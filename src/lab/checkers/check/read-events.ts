@@ -1,17 +1,25 @@
 /** Reads the events of clients from the text of a history, in each format. */
 import { type Edn, nameOf, NIL } from './edn.ts'
 import { ednItems } from './edn-reader.ts'
-import { completed, type Event, type FileEvent, type Format, isEventType, isNemesis, UNNAMED } from './events.ts'
+import {
+  withOperationNames,
+  type Event,
+  type FileEvent,
+  type Format,
+  isEventType,
+  isNemesis,
+  UNNAMED,
+} from './events.ts'
 import { isJson, readJsonEvents } from './json-events.ts'
 import { readLogEvents } from './log-events.ts'
-import { Unreadable } from './unreadable.ts'
+import { HistoryParseError } from './unreadable.ts'
 
 /** Jepsen's `:time` is in nanoseconds; ours is in milliseconds. */
 const NS_PER_MS = 1e6
 
-/** Streams events from text chunks of any size. Throws `Unreadable`. */
+/** Streams events from text chunks of any size. Throws `HistoryParseError`. */
 export function readEvents(chunks: Iterable<string>, format: Format): Generator<Event, void> {
-  return completed(READERS[format](chunks))
+  return withOperationNames(READERS[format](chunks))
 }
 
 const READERS: { readonly [Name in Format]: (chunks: Iterable<string>) => Generator<FileEvent, void> } = {
@@ -53,13 +61,13 @@ function* joined(beginning: string, rest: Iterator<string>): Generator<string, v
 function* readEdnEvents(chunks: Iterable<string>): Generator<FileEvent, void> {
   for (const { value, line } of ednItems(chunks)) {
     const map = value.kind === 'tagged' ? value.value : value
-    if (map.kind !== 'map') throw new Unreadable(line, 'an event is a map with :process, :type, :f and :value')
+    if (map.kind !== 'map') throw new HistoryParseError(line, 'an event is a map with :process, :type, :f and :value')
     const field = (name: string): Edn | undefined => map.entries.find(([key]) => nameOf(key) === name)?.[1]
     const client = field('process')
     const process = nameOf(client) ?? UNNAMED
     if (client?.kind === 'keyword' || isNemesis(process)) continue
     const type = nameOf(field('type'))
-    if (!isEventType(type)) throw new Unreadable(line, ':type is not one of :invoke, :ok, :fail, :info')
+    if (!isEventType(type)) throw new HistoryParseError(line, ':type is not one of :invoke, :ok, :fail, :info')
     const time = field('time')
     const timeMs = time?.kind === 'number' ? Number(time.text) / NS_PER_MS : undefined
     yield { process, type, f: nameOf(field('f')), key: field('key'), value: field('value') ?? NIL, timeMs, line }

@@ -11,7 +11,7 @@ import { convertHistory, type ConvertOptions } from './convert.ts'
 import { printEdn } from './edn.ts'
 import type { Format } from './events.ts'
 import { readEvents } from './read-events.ts'
-import { pair } from './recorded.ts'
+import { pairEvents } from './recorded.ts'
 
 type Told = { readonly process: string; readonly type: string; readonly f: string; readonly value: unknown }
 
@@ -132,7 +132,10 @@ test('a history for Knossos begins with a write of the initial value, and answer
       const lines = exported(text, 'edn', 'cas-register', { absent: ':none', key: 'k' })
       if (lines.length === 0) return
       assert.match(lines[0] ?? '', /:type :invoke, :f :write, :value :none\}$/)
-      for (const { f, end, asked, said } of pair(readEvents([lines.join('\n')], 'edn'), 'cas-register')) {
+      for (const { f, end, request: asked, response: said } of pairEvents(
+        readEvents([lines.join('\n')], 'edn'),
+        'cas-register',
+      )) {
         assert.ok(['read', 'write', 'cas'].includes(f))
         if (f !== 'read' && end !== 'info') assert.equal(printEdn(said), printEdn(asked))
         asks[end === 'fail' ? 'weakened' : 'whole']++

@@ -1,5 +1,5 @@
 /** Adds real-time edges for strict serializability: a transaction follows all that completed before it started. */
-import { type Edge, join } from './cycles.ts'
+import { type Edge, addEdge } from './cycles.ts'
 import type { Transaction } from './transactions.ts'
 
 export type StrictOptions = {
@@ -21,6 +21,6 @@ export function joinInRealTime(graph: readonly Edge[][], all: readonly Transacti
       newest = newest.filter(({ completed }) => completed >= invoked)
       newest.push(one)
     }
-    for (const before of newest) join(graph, before, transaction, { kind: 'rt' })
+    for (const before of newest) addEdge(graph, before, transaction, { kind: 'rt' })
   }
 }

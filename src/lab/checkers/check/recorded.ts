@@ -1,9 +1,9 @@
 /** Pairs events into operations. A process has one operation at a time. */
-import { checkAnswer } from './answers.ts'
+import { validateResponse } from './answers.ts'
 import type { ModelName } from './answers.ts'
 import { type Edn, NIL, printEdn } from './edn.ts'
 import type { Event, EventType } from './events.ts'
-import { Unreadable } from './unreadable.ts'
+import { HistoryParseError } from './unreadable.ts'
 
 /** An operation as it was recorded. `invoked` and `completed` are positions of events in the file. */
 export type Recorded = {
@@ -11,14 +11,14 @@ export type Recorded = {
   readonly f: string
   readonly key: Edn | undefined
   /** The invocation's value. */
-  readonly asked: Edn
+  readonly request: Edn
   /**
    * The completion's type. `info` means indeterminate, also at end of file: the operation may take effect at any time,
    * or never.
    */
   readonly end: Exclude<EventType, 'invoke'>
   /** The completion's value, or nil. */
-  readonly said: Edn
+  readonly response: Edn
   readonly invoked: number
   /** Infinity if `end` is `info`. */
   readonly completed: number
@@ -37,19 +37,19 @@ export type Recorded = {
 export type CallLines = Pick<Recorded, 'line' | 'endLine'>
 
 /** An operation's arguments. Some recorders log them only on completion, so they are unknown after an error. */
-export function askedOf({ asked, said, end }: Recorded): Edn {
+export function argumentsOf({ request: asked, response: said, end }: Recorded): Edn {
   return asked.kind === 'nil' && end === 'ok' ? said : asked
 }
 
 /** An invocation, and its place in the file. */
-export type Begun = { readonly event: Event; readonly at: number }
+export type Invocation = { readonly event: Event; readonly at: number }
 
-/** Yields operations in order of completion, unfinished ones last. Throws `Unreadable`. */
-export function* pair(events: Iterable<Event>, model: ModelName): Generator<Recorded, void> {
-  const open = new Map<string, Begun>()
+/** Yields operations in order of completion, unfinished ones last. Throws `HistoryParseError`. */
+export function* pairEvents(events: Iterable<Event>, model: ModelName): Generator<Recorded, void> {
+  const open = new Map<string, Invocation>()
   let at = 0
   for (const event of events) {
-    const begun = follow(open, event, at, model)
+    const begun = matchInvocation(open, event, at, model)
     if (begun !== undefined && event.type !== 'invoke') yield operation(begun, event.type, event, at)
     at++
   }
@@ -57,42 +57,49 @@ export function* pair(events: Iterable<Event>, model: ModelName): Generator<Reco
 }
 
 /**
- * Tracks each process's open operation. Returns the invocation that `event` completes, if any. Throws `Unreadable` on a
+ * Tracks each process's open operation. Returns the invocation that `event` completes, if any. Throws `HistoryParseError` on a
  * mismatch.
  */
-export function follow(open: Map<string, Begun>, event: Event, at: number, model: ModelName): Begun | undefined {
+export function matchInvocation(
+  open: Map<string, Invocation>,
+  event: Event,
+  at: number,
+  model: ModelName,
+): Invocation | undefined {
   const { process, type, f, line } = event
   const begun = open.get(process)
   if (type === 'invoke') {
     if (begun !== undefined)
-      throw new Unreadable(
+      throw new HistoryParseError(
         line,
         `process ${process} invokes while its operation of line ${begun.event.line} has not ended`,
       )
     open.set(process, { event, at })
     return undefined
   }
-  if (begun === undefined) throw new Unreadable(line, `process ${process} ends an operation that it did not invoke`)
-  if (begun.event.f !== f) throw new Unreadable(line, `process ${process} ends :${f}, but it invoked :${begun.event.f}`)
+  if (begun === undefined)
+    throw new HistoryParseError(line, `process ${process} ends an operation that it did not invoke`)
+  if (begun.event.f !== f)
+    throw new HistoryParseError(line, `process ${process} ends :${f}, but it invoked :${begun.event.f}`)
   const [from, to] = [begun.event.key, event.key].map((key) => (key === undefined ? undefined : printEdn(key)))
   // Many recorders log the key only at invocation, and an error may name any key.
   if (type === 'ok' && to !== undefined && to !== from) {
     const where = from === undefined ? 'without a key' : `on key ${from}`
-    throw new Unreadable(line, `process ${process} ends :${f} on key ${to}, but it invoked that ${where}`)
+    throw new HistoryParseError(line, `process ${process} ends :${f} on key ${to}, but it invoked that ${where}`)
   }
-  if (type === 'ok') checkAnswer(model, begun.event, event)
+  if (type === 'ok') validateResponse(model, begun.event, event)
   open.delete(process)
   return begun
 }
 
-function operation({ event, at: invoked }: Begun, end: Recorded['end'], last: Event, at: number): Recorded {
+function operation({ event, at: invoked }: Invocation, end: Recorded['end'], last: Event, at: number): Recorded {
   return {
     process: event.process,
     f: event.f,
     key: event.key,
-    asked: event.value,
+    request: event.value,
     end,
-    said: last === event ? NIL : last.value,
+    response: last === event ? NIL : last.value,
     invoked,
     completed: end === 'info' ? Number.POSITIVE_INFINITY : at,
     invokedMs: event.timeMs,

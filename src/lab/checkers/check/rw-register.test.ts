@@ -4,19 +4,19 @@ import fc from 'fast-check'
 import {
   interleaved,
   isSerializable,
-  judge as judgeAs,
-  judgeEvents,
+  checkSequential as judgeAs,
+  checkEvents,
   type Micro,
   names,
   REGISTER,
-  type Told,
+  type TestTransaction,
 } from './transactions.testkit.ts'
 
 /** `wx1 ry2 rz_`: writes 1 to x, reads 2 of y, and nothing of z. */
 const txn = (text: string): Micro[] =>
   text.split(' ').map(([f = '', key = '', value = '']) => [f, key, value === '_' ? null : Number(value)])
-const told = (text: string, end: 'ok' | 'fail' | 'info'): Told => ({ body: txn(text), end })
-const anomalies = (linearizableKeys: boolean, ...all: readonly (string | Told)[]): readonly string[] =>
+const told = (text: string, end: 'ok' | 'fail' | 'info'): TestTransaction => ({ body: txn(text), end })
+const anomalies = (linearizableKeys: boolean, ...all: readonly (string | TestTransaction)[]): readonly string[] =>
   names(
     judgeAs(
       { model: 'rw-register', linearizableKeys },
@@ -32,7 +32,7 @@ test('a serial history shows no anomaly', () => {
 })
 
 test('each anomaly is found and named, and no other one', () => {
-  const found = (...all: readonly (string | Told)[]): readonly string[] => anomalies(false, ...all)
+  const found = (...all: readonly (string | TestTransaction)[]): readonly string[] => anomalies(false, ...all)
   assert.deepEqual(found(told('wx1', 'fail'), 'rx1'), ['G1a'])
   assert.deepEqual(found('rx1'), ['garbage-read'])
   assert.deepEqual(found('wx1 wx2', 'rx1'), ['G1b'])
@@ -52,7 +52,7 @@ test('each anomaly is found and named, and no other one', () => {
 })
 
 test('many unread writes do not hide a fractured read', () => {
-  const lost = Array.from({ length: 100 }, (_, i): Told => ({ body: [['w', 'x', 100 + i]], end: 'info' }))
+  const lost = Array.from({ length: 100 }, (_, i): TestTransaction => ({ body: [['w', 'x', 100 + i]], end: 'info' }))
   assert.deepEqual(anomalies(false, ...lost, 'wx2 wy1', 'ry1 rx_', 'rx_'), ['G-single'])
   // The same is found if a value had been read before the lost ones were written.
   assert.deepEqual(anomalies(false, 'rx_ wx1', ...lost, 'wx2 wy1', 'ry1 rx1', 'rx1'), ['G-single'])
@@ -61,7 +61,7 @@ test('many unread writes do not hide a fractured read', () => {
 })
 
 test('a key with a duplicate value is skipped, and the rest is checked', () => {
-  const verdict = (...all: readonly (string | Told)[]) =>
+  const verdict = (...all: readonly (string | TestTransaction)[]) =>
     judgeAs({ model: 'rw-register' }, ...all.map((one) => (typeof one === 'string' ? txn(one) : one)))
   const retried = verdict(told('wx1', 'fail'), 'wx1', 'rx1')
   assert.deepEqual(
@@ -86,7 +86,7 @@ test('if keys are linearizable, real time orders their versions', () => {
   const events = [a, b].flatMap((one, process) => ({ one, process, isEnd: false }))
   const ends = events.map((event) => ({ ...event, isEnd: true }))
   const seen = [false, true].map((isEnd) => ({ one: last, process: 2, isEnd }))
-  const atOnce = judgeEvents({ model: 'rw-register', linearizableKeys: true }, [...events, ...ends, ...seen])
+  const atOnce = checkEvents({ model: 'rw-register', linearizableKeys: true }, [...events, ...ends, ...seen])
   assert.deepEqual([names(atOnce), atOnce.violates], [['G0'], 'read-uncommitted'])
 })
 
@@ -95,7 +95,7 @@ test('no serial order explains a random history whose verdict is no', () => {
   fc.assert(
     fc.property(interleaved(REGISTER), (events) => {
       for (const linearizableKeys of [false, true]) {
-        const { verdict } = judgeEvents({ model: 'rw-register', linearizableKeys }, events)
+        const { verdict } = checkEvents({ model: 'rw-register', linearizableKeys }, events)
         const isRight = isSerializable(REGISTER, events, linearizableKeys)
         if (isRight) assert.notEqual(verdict, 'no')
         tally[isRight ? 'right' : verdict === 'no' ? 'found' : 'missed']++
@@ -116,7 +116,7 @@ test('strict serializability orders versions by real time, and such anomalies vi
   const tally = { found: 0, late: 0, missed: 0, right: 0 }
   fc.assert(
     fc.property(interleaved(REGISTER), (events) => {
-      const { verdict, violates } = judgeEvents({ model: 'rw-register', strict: true }, events)
+      const { verdict, violates } = checkEvents({ model: 'rw-register', strict: true }, events)
       const isRight = isSerializable(REGISTER, events, true)
       if (isRight) assert.notEqual(verdict, 'no')
       else if (verdict === 'no' && isSerializable(REGISTER, events, false)) {

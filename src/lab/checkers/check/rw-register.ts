@@ -10,12 +10,12 @@
  * Source: Alvaro and Kingsbury, Elle (VLDB 2020), section 5.2.
  */
 import { type Anomaly, cyclesInRealTime, cyclesOf, distinct, type FoundAnomalies } from './anomalies.ts'
-import { type Edge, join, joinReaders } from './cycles.ts'
-import { dirtyReads, early } from './dirty-reads.ts'
+import { type Edge, addEdge, addAntiDependencies } from './cycles.ts'
+import { dirtyReads, futureRead } from './dirty-reads.ts'
 import { lostUpdates } from './lost-updates.ts'
 import { joinInRealTime, type StrictOptions } from './real-time.ts'
 import type { Recorded } from './recorded.ts'
-import { type Key, type Notation, touchesOf, type Transaction, transactionsOf, type Version } from './transactions.ts'
+import { type Key, type Notation, accessesOf, type Transaction, transactionsOf, type Version } from './transactions.ts'
 import { orderVersions, type VersionOrder } from './version-order.ts'
 
 export type RwRegisterOptions = StrictOptions & {
@@ -34,7 +34,7 @@ export function checkRwRegister(recorded: Iterable<Recorded>, options: RwRegiste
   const { all, undecided } = transactionsOf(recorded, NOTATION)
   const anomalies: Anomaly[] = []
   const committed = all.filter(({ end }) => end === 'ok')
-  for (const transaction of committed) anomalies.push(...inside(transaction))
+  for (const transaction of committed) anomalies.push(...internalAnomalies(transaction))
   anomalies.push(...dirtyReads(committed), ...lostUpdates(committed))
   const { strict = false, linearizableKeys = false } = options
   const { order, problems } = orderVersions(all, linearizableKeys ? 'cyclic-versions' : undefined)
@@ -53,7 +53,7 @@ export function checkRwRegister(recorded: Iterable<Recorded>, options: RwRegiste
 }
 
 /** Internal consistency: a transaction sees its own writes, and its reads are repeatable. */
-function* inside(transaction: Transaction): Generator<Anomaly, void> {
+function* internalAnomalies(transaction: Transaction): Generator<Anomaly, void> {
   const { line, steps } = transaction
   if (steps.length < 2) return
   const known = new Map<Key, Version | undefined>()
@@ -64,7 +64,7 @@ function* inside(transaction: Transaction): Generator<Anomaly, void> {
       continue
     }
     const [seen] = step.seen
-    if (seen?.writer === transaction && !known.has(key)) yield early(line, seen)
+    if (seen?.writer === transaction && !known.has(key)) yield futureRead(line, seen)
     if (known.has(key) && known.get(key) !== seen) {
       const [now, before] = [seen, known.get(key)].map((version) => version?.value ?? 'nothing')
       yield {
@@ -81,19 +81,19 @@ function graphOf(all: readonly Transaction[], committed: readonly Transaction[],
   const graph: Edge[][] = all.map(() => [])
   const readers = new Map<Version | Key, Transaction[]>()
   for (const reader of committed) {
-    for (const [key, { seen }] of touchesOf(reader)) {
+    for (const [key, { seen }] of accessesOf(reader)) {
       if (seen === undefined) continue
       const [version] = seen
       const known = readers.get(version ?? key)
       if (known === undefined) readers.set(version ?? key, [reader])
       else known.push(reader)
-      if (version !== undefined) join(graph, version.writer, reader, { kind: 'wr', version, before: version })
+      if (version !== undefined) addEdge(graph, version.writer, reader, { kind: 'wr', version, before: version })
     }
   }
   for (const [earlier, followers] of order) {
     const before = 'writer' in earlier ? earlier : undefined
-    for (const version of followers) join(graph, before?.writer, version.writer, { kind: 'ww', version, before })
-    joinReaders(graph, readers.get(earlier) ?? [], followers, before)
+    for (const version of followers) addEdge(graph, before?.writer, version.writer, { kind: 'ww', version, before })
+    addAntiDependencies(graph, readers.get(earlier) ?? [], followers, before)
   }
   return graph
 }

@@ -13,7 +13,7 @@
  */
 import type { Model } from './model.ts'
 import { createNeeds, namesOf } from './needed-states.ts'
-import { createProgress } from './progress.ts'
+import { createLinearizedSet } from './progress.ts'
 
 /** An operation. Its times are positions in the common order of all invocations and completions. */
 export type Timed<Call, Answer> = {
@@ -50,7 +50,7 @@ const COUNTS_BYTES = 200
 type Class<Call> = { readonly call: Call; readonly begins: number[] }
 
 /** A frame of the backtracking search. */
-type PathStep = {
+type SearchFrame = {
   readonly state: string
   /** Completed operations linearized here without branching. */
   readonly forced: readonly number[]
@@ -63,7 +63,7 @@ type PathStep = {
 }
 
 /** `rankOf` orders the writes to try, lowest first. The default is completion order. */
-export function searchOrder<Call, Answer>(
+export function searchLinearization<Call, Answer>(
   operations: readonly Timed<Call, Answer>[],
   model: Model<Call, Answer>,
   limits: SearchLimits = {},
@@ -76,14 +76,14 @@ export function searchOrder<Call, Answer>(
   const ranks = Float64Array.from(answered, (one) => rankOf?.get(one) ?? one.completed)
   const classes = classesOf(operations, model)
   const used = new Uint32Array(classes.length)
-  const progress = createProgress(answered)
+  const progress = createLinearizedSet(answered)
   const needs = createNeeds(
     answered,
     classes.flatMap(({ call, begins }) => begins.map(() => call)),
     model,
   )
-  const dead = createMemory()
-  const path: PathStep[] = []
+  const dead = createFailureCache()
+  const path: SearchFrame[] = []
   let state = model.initial
   let steps = 0
   let furthest: Answered<Call, Answer> | undefined
@@ -101,7 +101,7 @@ export function searchOrder<Call, Answer>(
    * Linearizes forced operations and lists the candidates. Returns undefined once all completed operations are
    * linearized.
    */
-  const arrive = (): PathStep | undefined => {
+  const arrive = (): SearchFrame | undefined => {
     const forced: number[] = []
     let candidates: number[] = []
     for (let again = true; again;) {
@@ -125,7 +125,7 @@ export function searchOrder<Call, Answer>(
     return { state, forced, chosen: -1, chosenClass: -1, candidate: 0, candidates }
   }
 
-  const undo = (place: PathStep): void => {
+  const undo = (place: SearchFrame): void => {
     if (place.chosen >= 0) giveBack(place.chosen)
     if (place.chosenClass >= 0) {
       used[place.chosenClass] = (used[place.chosenClass] as number) - 1
@@ -137,7 +137,7 @@ export function searchOrder<Call, Answer>(
   }
 
   /** Tries to linearize the frame's current candidate. */
-  const choose = (place: PathStep, limit: number): boolean => {
+  const choose = (place: SearchFrame, limit: number): boolean => {
     const id = place.candidates[place.candidate]
     if (id !== undefined) {
       const { call, answer } = answered[id] as Answered<Call, Answer>
@@ -162,7 +162,7 @@ export function searchOrder<Call, Answer>(
   }
 
   /** Advances to the frame's next feasible candidate. Returns false if there is none. */
-  const advance = (place: PathStep): boolean => {
+  const advance = (place: SearchFrame): boolean => {
     const limit = progress.limit()
     while (place.candidate < place.candidates.length + classes.length) {
       const isChosen = choose(place, limit)
@@ -217,7 +217,7 @@ function classesOf<Call, Answer>(
  * Caches failed configurations with the number of indeterminate operations used per class. Lower counts subsume higher
  * ones.
  */
-function createMemory(): {
+function createFailureCache(): {
   readonly bytes: number
   has(place: string, used: Uint32Array): boolean
   add(place: string, used: Uint32Array): void

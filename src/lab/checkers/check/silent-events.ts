@@ -5,23 +5,23 @@
 import { type Dialect, isMismatch } from './dialects.ts'
 import type { ModelName } from './answers.ts'
 import type { Event } from './events.ts'
-import { type Begun, follow } from './recorded.ts'
+import { type Invocation, matchInvocation } from './recorded.ts'
 
 /** Returns the positions of their events in the history. Throws Unreadable. */
-export function silentEvents(events: Iterable<Event>, dialect: Dialect, model: ModelName): ReadonlySet<number> {
+export function noOpEvents(events: Iterable<Event>, dialect: Dialect, model: ModelName): ReadonlySet<number> {
   const silent = new Set<number>()
-  const open = new Map<string, Begun>()
+  const open = new Map<string, Invocation>()
   let at = 0
   for (const event of events) {
-    const begun = follow(open, event, at, model)
-    if (begun !== undefined && saysNothing(event, begun.event, dialect)) silent.add(begun.at).add(at)
+    const begun = matchInvocation(open, event, at, model)
+    if (begun !== undefined && isNoOp(event, begun.event, dialect)) silent.add(begun.at).add(at)
     at++
   }
   for (const { event, at: invoked } of open.values()) if (isRead(event)) silent.add(invoked)
   return silent
 }
 
-function saysNothing(end: Event, begun: Event, dialect: Dialect): boolean {
+function isNoOp(end: Event, begun: Event, dialect: Dialect): boolean {
   if (isRead(end)) return end.type !== 'ok' || (end.value.kind === 'nil' && dialect.readOfNil === 'unknown')
   return end.type === 'fail' && !(end.f === 'cas' && isMismatch(end.type, end.value, begun.value, dialect))
 }

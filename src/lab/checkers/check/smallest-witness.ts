@@ -6,19 +6,19 @@ import type { Model } from './model.ts'
 import type { Timed } from './search.ts'
 
 /** Total budget of operations examined while shrinking. */
-const MOST_LOOKS = 3_000_000
+const MAX_SHRINK_WORK = 3_000_000
 
 /**
  * Returns the witness with the writes it observed, sorted by invocation. `at` is where the search got stuck. `isWrong`
  * says whether operations are certainly non-linearizable.
  */
-export function smallest<Call, Answer, One extends Timed<Call, Answer>>(
+export function shrinkWitness<Call, Answer, One extends Timed<Call, Answer>>(
   operations: readonly One[],
   at: One,
   model: Model<Call, Answer>,
   isWrong: (operations: readonly Timed<Call, Answer>[]) => boolean,
 ): readonly One[] {
-  let looks = MOST_LOOKS
+  let looks = MAX_SHRINK_WORK
   let kept = new Set(operations.filter(({ answer }) => answer !== undefined))
   const leave = (left: ReadonlySet<One>): boolean => {
     looks -= operations.length

@@ -7,13 +7,16 @@ import { checkHistory, type CheckHistoryOptions, type HistoryVerdict } from './c
 
 /** A transaction's micro-operation: the value read (`r`) or written. */
 export type Micro = readonly [f: string, key: string, value: number | readonly number[] | null]
-export type Told = { readonly body: readonly Micro[]; readonly end?: 'ok' | 'fail' | 'info' }
+export type TestTransaction = { readonly body: readonly Micro[]; readonly end?: 'ok' | 'fail' | 'info' }
 
 type Options = Omit<CheckHistoryOptions, 'format'>
 
 /** Checks transactions that ran sequentially. */
-export function judge(options: Options, ...transactions: readonly (readonly Micro[] | Told)[]): HistoryVerdict {
-  return judgeEvents(
+export function checkSequential(
+  options: Options,
+  ...transactions: readonly (readonly Micro[] | TestTransaction)[]
+): HistoryVerdict {
+  return checkEvents(
     options,
     transactions.flatMap((one, process) => [
       { one, process, isEnd: false },
@@ -22,9 +25,13 @@ export function judge(options: Options, ...transactions: readonly (readonly Micr
   )
 }
 
-export type Event = { readonly one: readonly Micro[] | Told; readonly process: number; readonly isEnd: boolean }
+export type Event = {
+  readonly one: readonly Micro[] | TestTransaction
+  readonly process: number
+  readonly isEnd: boolean
+}
 
-export function judgeEvents(options: Options, events: readonly Event[]): HistoryVerdict {
+export function checkEvents(options: Options, events: readonly Event[]): HistoryVerdict {
   const lines = events.map(({ one, process, isEnd }) => {
     const { body, end = 'ok' } = 'body' in one ? one : { body: one }
     const asked = body.map(([f, key, value]) => [f, key, f === 'r' ? null : value])

@@ -4,7 +4,7 @@
  */
 import { type Edn, nameOf, printEdn } from './edn.ts'
 import type { Recorded } from './recorded.ts'
-import { Unreadable } from './unreadable.ts'
+import { HistoryParseError } from './unreadable.ts'
 
 export type Key = { readonly name: string; readonly versions: Map<string, Version> }
 
@@ -75,7 +75,7 @@ export function transactionsOf(recorded: Iterable<Recorded>, notation: Notation)
 
 function stepsOf(one: Recorded, { write, seen, read }: Notation, keys: Map<string, Key>): readonly Step[] {
   const isAnswered = one.end === 'ok'
-  const body = isAnswered ? one.said : one.asked
+  const body = isAnswered ? one.response : one.request
   const steps: Step[] = []
   for (const item of itemsOf(body) ?? refuse(one, `a transaction is a vector such as [[:${write} x 1] [:r y nil]]`)) {
     const [f, name, value] = itemsOf(item) ?? []
@@ -93,7 +93,7 @@ function stepsOf(one: Recorded, { write, seen, read }: Notation, keys: Map<strin
 }
 
 function refuse({ line }: Recorded, message: string): never {
-  throw new Unreadable(line, message)
+  throw new HistoryParseError(line, message)
 }
 
 export function itemsOf(value: Edn): readonly Edn[] | undefined {
@@ -114,7 +114,7 @@ function versionOf(key: Key, edn: Edn): Version {
 }
 
 /** The steps of one transaction on one key. */
-export type Touch = {
+export type KeyAccess = {
   /** The versions that the transaction read before it wrote. Undefined if it did not read then. */
   readonly seen: readonly Version[] | undefined
   /** The transaction's last write of the key. */
@@ -122,8 +122,8 @@ export type Touch = {
 }
 
 /** Per key, the transaction's external read and write: what it first read and last wrote. */
-export function touchesOf({ steps }: Transaction): ReadonlyMap<Key, Touch> {
-  const touches = new Map<Key, Touch>()
+export function accessesOf({ steps }: Transaction): ReadonlyMap<Key, KeyAccess> {
+  const touches = new Map<Key, KeyAccess>()
   for (const step of steps) {
     const before = touches.get(step.key)
     if (step.type === 'write') touches.set(step.key, { seen: before?.seen, written: step.version })

@@ -1,8 +1,8 @@
-/** A parse error in a history. The streaming readers throw it, and `reading` converts it to a `Result`. */
+/** A parse error in a history. The streaming readers throw it, and `catchParseError` converts it to a `Result`. */
 import type { Result } from '../../../platform/base/index.ts'
 import { err, failure, ok } from '../../../platform/base/index.ts'
 
-export class Unreadable extends Error {
+export class HistoryParseError extends Error {
   /** The line in the file, from 1. */
   readonly line: number
   readonly column: number | undefined
@@ -14,11 +14,11 @@ export class Unreadable extends Error {
 }
 
 /** Returns what `act` returns. If that throws Unreadable, fails with `invalid-request` and the place. */
-export function reading<T>(act: () => T): Result<T> {
+export function catchParseError<T>(act: () => T): Result<T> {
   try {
     return ok(act())
   } catch (thrown) {
-    if (!(thrown instanceof Unreadable)) throw thrown
+    if (!(thrown instanceof HistoryParseError)) throw thrown
     const { line, column, message } = thrown
     const place = column === undefined ? `line ${line}` : `line ${line}, column ${column}`
     return err(failure('invalid-request', `${place}: ${message}`, { line, ...(column !== undefined && { column }) }))

@@ -1,6 +1,6 @@
 /** Infers the order of a register's versions, as far as possible. rw-register.ts says what it is inferred from. */
 import type { Anomaly, AnomalyName } from './anomalies.ts'
-import { type Key, touchesOf, type Transaction, type Version } from './transactions.ts'
+import { type Key, accessesOf, type Transaction, type Version } from './transactions.ts'
 
 /** Each version's immediate successors. A `Key` represents the initial state. */
 export type VersionOrder = ReadonlyMap<Version | Key, ReadonlySet<Version>>
@@ -47,7 +47,7 @@ function follow(all: readonly Transaction[]): Known {
   const visits = new Map<Key, Visit[]>()
   for (const by of all) {
     if (by.end === 'fail') continue
-    for (const [key, { seen, written }] of touchesOf(by)) {
+    for (const [key, { seen, written }] of accessesOf(by)) {
       const read = seen?.at(-1)
       const visit = { by, first: seen === undefined ? written : read, last: written ?? read }
       const list = visits.get(key)
@@ -114,12 +114,12 @@ function acyclic(
   }
   const stuck = new Set([...before].flatMap(([version, left]) => (left > 0 ? [version] : [])))
   if (stuck.size === 0) return true
-  const circle = circleIn(stuck, next)
-  const writers = circle.flatMap(({ writer }) => (writer === undefined ? [] : [writer.line]))
+  const cycle = findCycle(stuck, next)
+  const writers = cycle.flatMap(({ writer }) => (writer === undefined ? [] : [writer.line]))
   problems.push({
     name: timed?.name ?? 'cyclic-versions',
-    explanation: `${timed === undefined ? '' : 'in real time '}each of these values of ${key.name} comes before the next, and the last before the first: ${circle.map(({ value }) => value).join(', ')}`,
-    lines: [...new Set([...writers, ...(timed === undefined ? [] : linesInTime(circle, timed.visits))])],
+    explanation: `${timed === undefined ? '' : 'in real time '}each of these values of ${key.name} comes before the next, and the last before the first: ${cycle.map(({ value }) => value).join(', ')}`,
+    lines: [...new Set([...writers, ...(timed === undefined ? [] : linesInTime(cycle, timed.visits))])],
   })
   return false
 }
@@ -128,9 +128,9 @@ function acyclic(
  * Witness lines for a real-time cycle: per edge, a transaction that finished with one version and a later one that saw
  * the next.
  */
-function linesInTime(circle: readonly Version[], visits: readonly Visit[]): readonly number[] {
-  return circle.flatMap((version, i) => {
-    const following = circle[(i + 1) % circle.length]
+function linesInTime(cycle: readonly Version[], visits: readonly Visit[]): readonly number[] {
+  return cycle.flatMap((version, i) => {
+    const following = cycle[(i + 1) % cycle.length]
     const done = visits.filter(({ last }) => last === version).sort((a, b) => a.by.completed - b.by.completed)[0]
     const come = visits.findLast(({ first }) => first === following)
     return done !== undefined && come !== undefined && done.by.completed < come.by.invoked
@@ -140,7 +140,7 @@ function linesInTime(circle: readonly Version[], visits: readonly Visit[]): read
 }
 
 /** Finds a cycle by walking predecessors, which every stuck version has. */
-function circleIn(
+function findCycle(
   stuck: ReadonlySet<Version>,
   next: ReadonlyMap<Version | Key, ReadonlySet<Version>>,
 ): readonly Version[] {

@@ -6,31 +6,31 @@ import { strictText, utf8 } from '../../../platform/base/index.ts'
 import type { WatchEvent } from '../../../client/index.ts'
 import { type AcknowledgedWrite, judgeWatches, type WatchSegment, type WatchWitness } from '../judges/watch.ts'
 import { type Edn, printEdn } from './edn.ts'
-import { type Judged, wholeNumber } from './coordination.ts'
-import { askedOf, type CallLines, type Recorded } from './recorded.ts'
-import { Unreadable } from './unreadable.ts'
+import { type CoordinationResult, parseInteger } from './coordination.ts'
+import { argumentsOf, type CallLines, type Recorded } from './recorded.ts'
+import { HistoryParseError } from './unreadable.ts'
 
 /** `key` is the watched key, or undefined for all keys. */
 type Segment = WatchSegment & { readonly key: string | undefined }
 
 /**
  * Checks that all watches deliver the same events, in order, without gaps, including every acknowledged write. Throws
- * `Unreadable`.
+ * `HistoryParseError`.
  */
-export function judgeRecordedWatches(recorded: Iterable<Recorded>): Judged {
+export function checkRecordedWatches(recorded: Iterable<Recorded>): CoordinationResult {
   const acknowledged: AcknowledgedWrite[] = []
   const segments: Segment[] = []
   const watching = new Map<string, Segment>()
   const placeOf = new Map<WatchWitness, CallLines>()
   for (const one of recorded) {
-    const { process, f, key, asked, end, said, line, endLine } = one
+    const { process, f, key, request: asked, end, response: said, line, endLine } = one
     if (f !== 'write' && f !== 'delete' && f !== 'watch' && f !== 'next')
-      throw new Unreadable(line, `:${f} is not one of :write, :delete, :watch, :next`)
+      throw new HistoryParseError(line, `:${f} is not one of :write, :delete, :watch, :next`)
     if (end !== 'ok') continue
     if (f === 'watch') {
       const segment = {
         watcher: process,
-        from: wholeNumber(askedOf(one), 'a revision', line),
+        from: parseInteger(argumentsOf(one), 'a revision', line),
         key: key && printEdn(key),
         events: [],
         batchEnds: new Set<number>(),
@@ -39,22 +39,23 @@ export function judgeRecordedWatches(recorded: Iterable<Recorded>): Judged {
       watching.set(process, segment)
     } else if (f === 'next') {
       const segment = watching.get(process)
-      if (segment === undefined) throw new Unreadable(line, `process ${process} asks for more, and watches nothing`)
+      if (segment === undefined)
+        throw new HistoryParseError(line, `process ${process} asks for more, and watches nothing`)
       for (const event of eventsOf(said, endLine)) {
         segment.events.push(event)
         placeOf.set(event, { line, endLine })
       }
     } else {
-      if (key === undefined) throw new Unreadable(line, `a :${f} without :key`)
+      if (key === undefined) throw new HistoryParseError(line, `a :${f} without :key`)
       // A delete without a revision found nothing to delete.
       if (f === 'delete' && said.kind === 'nil') continue
       const changes = new Map([[printEdn(key), f === 'write' ? printEdn(asked) : undefined]])
-      const write = { revision: wholeNumber(said, 'a revision', endLine), changes }
+      const write = { revision: parseInteger(said, 'a revision', endLine), changes }
       acknowledged.push(write)
       placeOf.set(write, { line, endLine })
     }
   }
-  const found = judgeByKey(segments, acknowledged).map(({ problem, witness }) => ({
+  const found = checkByKey(segments, acknowledged).map(({ problem, witness }) => ({
     problem,
     witness: witness.flatMap((one) => placeOf.get(one) ?? []),
   }))
@@ -66,7 +67,7 @@ export function judgeRecordedWatches(recorded: Iterable<Recorded>): Judged {
  * Compares a single-key watch only with that key's events. One that delivered other keys (a prefix watch) counts as
  * watching all keys.
  */
-function judgeByKey(
+function checkByKey(
   segments: readonly Segment[],
   acknowledged: readonly AcknowledgedWrite[],
 ): ReturnType<typeof judgeWatches> {
@@ -90,12 +91,12 @@ function judgeByKey(
 }
 
 function eventsOf(said: Edn, line: number): readonly WatchEvent[] {
-  if (!('items' in said)) throw new Unreadable(line, 'a :next answers [[REVISION KEY VALUE] …]')
+  if (!('items' in said)) throw new HistoryParseError(line, 'a :next answers [[REVISION KEY VALUE] …]')
   return said.items.map((item) => {
     const [revision, key, value] = 'items' in item ? item.items : []
     if (revision === undefined || key === undefined || value === undefined)
-      throw new Unreadable(line, `${printEdn(item)} is not [REVISION KEY VALUE]`)
-    const modRevision = wholeNumber(revision, 'a revision', line)
+      throw new HistoryParseError(line, `${printEdn(item)} is not [REVISION KEY VALUE]`)
+    const modRevision = parseInteger(revision, 'a revision', line)
     const kv = { key: utf8(printEdn(key)), createRevision: 0, modRevision, version: 0, lease: 0n }
     const isDeleted = value.kind === 'nil'
     return { type: isDeleted ? 'delete' : 'put', kv: { ...kv, value: utf8(isDeleted ? '' : printEdn(value)) } }

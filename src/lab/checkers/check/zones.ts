@@ -9,9 +9,9 @@
  * is then still certain, but a pass needs the search, which the zones guide.
  * Source: Gibbons and Korach, Testing shared memories (SIAM J. Comput. 1997), section 4.
  */
-import { type Cluster, type Clusters, clustersOf, type ValueOperation, Wrong } from './clusters.ts'
+import { type Cluster, type Clusters, clustersOf, type ValueOperation, NotLinearizable } from './clusters.ts'
 import { register } from './model.ts'
-import { proofOf } from './proof.ts'
+import { completeWitness } from './proof.ts'
 
 export type Zoned =
   | { readonly verdict: 'yes' }
@@ -40,8 +40,8 @@ export function checkZones(operations: readonly ValueOperation[], initial: strin
     for (const one of clusters.failed) checkFailed(one, clusters)
     return clusters.isWhole ? { verdict: 'yes' } : { verdict: 'open', rankOf: ranksOf(blocks) }
   } catch (thrown) {
-    if (!(thrown instanceof Wrong)) throw thrown
-    return { verdict: 'no', witness: proofOf(operations, thrown.witness, model) }
+    if (!(thrown instanceof NotLinearizable)) throw thrown
+    return { verdict: 'no', witness: completeWitness(operations, thrown.witness, model) }
   }
 }
 
@@ -49,14 +49,14 @@ function blocksOf({ byValue, loose }: Clusters): readonly Block[] {
   const blocks: Block[] = []
   const seen = new Set<Cluster>()
   for (const head of byValue.values()) {
-    if (!head.isReal || head.isSetAside || head.hasPrevious) continue
+    if (!head.isReal || head.isAmbiguous || head.hasPrevious) continue
     const block = blockFrom(head, seen)
     if (block.last !== undefined) blocks.push(block)
   }
   for (const cluster of byValue.values()) {
     // These values replace each other in a cycle, so none can be first.
-    if (cluster.isReal && !cluster.isSetAside && cluster.hasPrevious && !seen.has(cluster))
-      throw new Wrong(writersFrom(cluster))
+    if (cluster.isReal && !cluster.isAmbiguous && cluster.hasPrevious && !seen.has(cluster))
+      throw new NotLinearizable(writersFrom(cluster))
   }
   for (const one of loose)
     blocks.push({ head: undefined, first: one, firstCompletion: one.completed, last: one, lastInvocation: one.invoked })
@@ -64,7 +64,7 @@ function blocksOf({ byValue, loose }: Clusters): readonly Block[] {
 }
 
 /**
- * A block has one possible order: write, reads, compare-and-set, reads, and so on. Throws `Wrong` if real time
+ * A block has one possible order: write, reads, compare-and-set, reads, and so on. Throws `NotLinearizable` if real time
  * contradicts it.
  */
 function blockFrom(head: Cluster, seen: Set<Cluster>): Block {
@@ -80,7 +80,7 @@ function blockFrom(head: Cluster, seen: Set<Cluster>): Block {
   const take = (earliest: ValueOperation | undefined, latest: ValueOperation | undefined): void => {
     if (earliest === undefined || latest === undefined) return
     if (earliest.completed < block.lastInvocation)
-      throw new Wrong([earliest, block.last, ...linksOf(head, earliest, block.last)])
+      throw new NotLinearizable([earliest, block.last, ...linksOf(head, earliest, block.last)])
     if (earliest.completed < block.firstCompletion) {
       block.first = earliest
       block.firstCompletion = earliest.completed
@@ -133,12 +133,14 @@ function separate(blocks: readonly Block[]): void {
   forward.sort((a, b) => a.firstCompletion - b.firstCompletion)
   for (const [i, block] of forward.entries()) {
     const next = forward[i + 1]
-    if (next !== undefined && next.firstCompletion < block.lastInvocation) throw new Wrong(bothOf(block, next))
+    if (next !== undefined && next.firstCompletion < block.lastInvocation)
+      throw new NotLinearizable(bothOf(block, next))
   }
   for (const inner of blocks) {
     if (inner.firstCompletion < inner.lastInvocation) continue
     const outer = lastBeginningBefore(forward, inner.lastInvocation)
-    if (outer !== undefined && inner.firstCompletion < outer.lastInvocation) throw new Wrong(bothOf(outer, inner))
+    if (outer !== undefined && inner.firstCompletion < outer.lastInvocation)
+      throw new NotLinearizable(bothOf(outer, inner))
   }
 }
 
@@ -168,12 +170,12 @@ function lastBeginningBefore(forward: readonly Block[], at: number): Block | und
 /** A compare-and-set cannot have failed while the value that it expected was there all the time. */
 function checkFailed(one: ValueOperation, { byValue }: Clusters): void {
   const cluster = one.call.type === 'cas' ? byValue.get(one.call.expected) : undefined
-  if (cluster === undefined || !cluster.isReal || cluster.isSetAside) return
+  if (cluster === undefined || !cluster.isReal || cluster.isAmbiguous) return
   const { writer, firstRead, lastRead, replacedBy } = cluster
   const before = [writer, firstRead].find((other) => other !== undefined && other.completed < one.invoked)
   const after = [lastRead, replacedBy].find((other) => other !== undefined && other.invoked > one.completed)
   if (after !== undefined && (before !== undefined || writer === undefined))
-    throw new Wrong([writer, before, one, after])
+    throw new NotLinearizable([writer, before, one, after])
 }
 
 function ranksOf(blocks: readonly Block[]): ReadonlyMap<ValueOperation, number> {

@@ -5,7 +5,7 @@
  */
 
 /** The name of one value, one counter, or one element of a set. */
-export type CellName = string
+export type EntryName = string
 
 export type Effect =
   /** Replaces the replica's values. Register values are unique in a run; a set element's are all equal. */
@@ -16,8 +16,8 @@ export type Effect =
 /** One side of one network partition. */
 export type Part = { readonly cut: number; readonly part: number }
 
-type Asked = {
-  readonly cell: CellName
+type ObservedOperation = {
+  readonly cell: EntryName
   /** The client's name, for messages. */
   readonly by: string
   /** The responding replica, if known. Its identity changes when its disk loses data. */
@@ -28,7 +28,7 @@ type Asked = {
   readonly completed: number
 }
 
-export type Wrote = Asked & {
+export type Wrote = ObservedOperation & {
   readonly effect: Effect
   /**
    * The side of the partition that contained the whole write. Undefined if the network was healed at any point during
@@ -41,7 +41,7 @@ export type Wrote = Asked & {
   readonly everywhereFrom?: number | undefined
 }
 
-export type Saw = Asked & {
+export type Saw = ObservedOperation & {
   /** True if the responding replica must have all previously acknowledged writes. */
   readonly hasAll: boolean
   /** True if no disk has lost data since replicas last converged, so even a new replica must have that state. */
@@ -52,11 +52,11 @@ export type Saw = Asked & {
   readonly shown: readonly string[] | number
 }
 
-type CellHistory = { readonly writes: readonly Wrote[]; readonly reads: readonly Saw[] }
+type EntryHistory = { readonly writes: readonly Wrote[]; readonly reads: readonly Saw[] }
 
 export function judgeAvailable(writes: readonly Wrote[], reads: readonly Saw[]): readonly string[] {
-  const cells = new Map<CellName, { readonly writes: Wrote[]; readonly reads: Saw[] }>()
-  const historyOf = (cell: CellName): { readonly writes: Wrote[]; readonly reads: Saw[] } => {
+  const cells = new Map<EntryName, { readonly writes: Wrote[]; readonly reads: Saw[] }>()
+  const historyOf = (cell: EntryName): { readonly writes: Wrote[]; readonly reads: Saw[] } => {
     const history = cells.get(cell) ?? { writes: [], reads: [] }
     cells.set(cell, history)
     return history
@@ -66,11 +66,11 @@ export function judgeAvailable(writes: readonly Wrote[], reads: readonly Saw[]):
   return reads.flatMap((read) => {
     const { shown } = read
     const history = historyOf(read.cell)
-    return typeof shown === 'number' ? judgeSum(read, shown, history) : judgeValues(read, shown, history)
+    return typeof shown === 'number' ? checkSum(read, shown, history) : checkValues(read, shown, history)
   })
 }
 
-function judgeValues(read: Saw, shown: readonly string[], history: CellHistory): readonly string[] {
+function checkValues(read: Saw, shown: readonly string[], history: EntryHistory): readonly string[] {
   const problems: string[] = []
   const { writes } = history
   const begun = writes.filter(({ invoked }) => invoked < read.completed)
@@ -91,7 +91,7 @@ function judgeValues(read: Saw, shown: readonly string[], history: CellHistory):
 }
 
 /** Bounds a counter: each increment counts once, or not at all if it may be missing or deleted. */
-function judgeSum(read: Saw, shown: number, { writes }: CellHistory): readonly string[] {
+function checkSum(read: Saw, shown: number, { writes }: EntryHistory): readonly string[] {
   const begun = writes.filter(({ invoked }) => invoked < read.completed)
   const deletions = begun.filter(({ effect }) => effect.type === 'remove')
   let [least, most] = [0, 0]
@@ -138,7 +138,7 @@ function maySee(later: Wrote, earlier: Wrote): boolean {
 }
 
 /** Whether `other` certainly observed `put`, because its replica had accepted or returned that value earlier. */
-function hasReplaced(other: Wrote, put: Wrote, { writes, reads }: CellHistory): boolean {
+function hasReplaced(other: Wrote, put: Wrote, { writes, reads }: EntryHistory): boolean {
   if (!replaces(other, put) || other.copy === undefined || put.effect.type !== 'put') return false
   if (isBefore(put, other)) return true
   const { value } = put.effect

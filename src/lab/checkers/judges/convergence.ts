@@ -37,7 +37,7 @@ export function judgeConvergence(replicas: readonly Replica[]): readonly Evidenc
 }
 
 /** How much of a long value a message shows. */
-const MOST_CHARACTERS = 100
+const MAX_SHOWN_CHARACTERS = 100
 
 /** Describes the first key on which two replicas differ; empty if there is none. */
 function firstDifference(one: Replica, other: Replica): string {
@@ -45,6 +45,7 @@ function firstDifference(one: Replica, other: Replica): string {
   const at = ours.findIndex((line, i) => line !== theirs[i])
   const place = at < 0 ? ours.length : at
   if (ours[place] === theirs[place]) return ''
-  const told = (line: string | undefined): string => (line === undefined ? 'nothing' : line.slice(0, MOST_CHARACTERS))
+  const told = (line: string | undefined): string =>
+    line === undefined ? 'nothing' : line.slice(0, MAX_SHOWN_CHARACTERS)
   return `; ${one.name} has ${told(ours[place])}, and ${other.name} ${told(theirs[place])}`
 }

@@ -16,10 +16,10 @@ export type LimitedCall = {
 export type Limit = { readonly kind: LimitKind; readonly limit: number; readonly windowMs: number }
 
 export function judgeLimit(limit: Limit, calls: readonly LimitedCall[]): readonly string[] {
-  return limit.kind === 'bucket' ? judgeBucket(limit, calls) : judgeWindows(limit, calls)
+  return limit.kind === 'bucket' ? checkTokenBucket(limit, calls) : checkWindows(limit, calls)
 }
 
-function judgeWindows({ kind, limit, windowMs }: Limit, calls: readonly LimitedCall[]): readonly string[] {
+function checkWindows({ kind, limit, windowMs }: Limit, calls: readonly LimitedCall[]): readonly string[] {
   const problems: string[] = []
   const windowOf = (atMs: number): number => Math.floor(atMs / windowMs)
   const allowed = new Map<number, number>()
@@ -34,7 +34,7 @@ function judgeWindows({ kind, limit, windowMs }: Limit, calls: readonly LimitedC
     if (possible < limit)
       problems.push(`limit-early: ${describe(kind, call)} when at most ${possible} had been let through`)
   }
-  if (kind === 'sliding') problems.push(...judgeStretches({ kind, limit, windowMs }, calls))
+  if (kind === 'sliding') problems.push(...checkSlidingWindow({ kind, limit, windowMs }, calls))
   for (const [window, count] of allowed)
     if (count > limit)
       problems.push(
@@ -44,13 +44,13 @@ function judgeWindows({ kind, limit, windowMs }: Limit, calls: readonly LimitedC
 }
 
 /** Tolerance, as a fraction of the window: callers' clocks agree only to within the response latency. */
-const INEXACT = 0.1
+const CLOCK_TOLERANCE = 0.1
 
 /** No period as long as a window has more calls than the limit, wherever it begins. */
-function judgeStretches({ limit, windowMs }: Limit, calls: readonly LimitedCall[]): readonly string[] {
+function checkSlidingWindow({ limit, windowMs }: Limit, calls: readonly LimitedCall[]): readonly string[] {
   const allowed = calls.filter((call) => call.allowed === true)
   for (const { beganMs } of allowed) {
-    const endMs = beganMs + windowMs * (1 - INEXACT)
+    const endMs = beganMs + windowMs * (1 - CLOCK_TOLERANCE)
     const count = allowed.filter((call) => call.beganMs >= beganMs && call.endedMs < endMs).length
     if (count > limit)
       return [`limit-over: ${count} calls were let through in less than a sliding window, and ${limit} are allowed`]
@@ -59,7 +59,7 @@ function judgeStretches({ limit, windowMs }: Limit, calls: readonly LimitedCall[
 }
 
 /** Checks a token bucket: in any period it admits at most its capacity plus the refill. */
-function judgeBucket({ kind, limit, windowMs }: Limit, calls: readonly LimitedCall[]): readonly string[] {
+function checkTokenBucket({ kind, limit, windowMs }: Limit, calls: readonly LimitedCall[]): readonly string[] {
   const problems: string[] = []
   const allowed = calls.filter((call) => call.allowed === true).sort((a, b) => a.endedMs - b.endedMs)
   for (const { beganMs } of allowed) {

@@ -1,6 +1,6 @@
 /** Checks a key-value history for linearizability, by translating it for `check/order.ts`. */
 import { ABSENT, type RegisterAnswer, type RegisterCall } from '../check/model.ts'
-import { type OrderedObjects, orderObjects, orderRegister } from '../check/order.ts'
+import { type ObjectsResult, linearizeObjects, linearizeRegister } from '../check/order.ts'
 import type { SearchLimits, Timed } from '../check/search.ts'
 import type { Operation } from '../history.ts'
 
@@ -12,7 +12,7 @@ type Translated = Timed<RegisterCall, RegisterAnswer> & { readonly operation: Op
 export function checkLinearizable(
   operations: readonly Operation[],
   options: CheckOptions = {},
-): OrderedObjects<Operation> {
+): ObjectsResult<Operation> {
   const byKey = new Map<string, Translated[]>()
   for (const operation of operations) {
     const one = oneOf(operation)
@@ -20,7 +20,7 @@ export function checkLinearizable(
     if (list === undefined) byKey.set(operation.key, [one])
     else list.push(one)
   }
-  const found = orderObjects(byKey, (list) => orderRegister(list, ABSENT, options))
+  const found = linearizeObjects(byKey, (list) => linearizeRegister(list, ABSENT, options))
   return found.verdict === 'no' ? { ...found, witness: found.witness.map(({ operation }) => operation) } : found
 }
 

@@ -5,7 +5,7 @@
 
 export type Interval = { readonly fromMs: number; readonly toMs: number }
 
-export type OutagesToJudge = {
+export type OutageObservations = {
   /** Times of acknowledged writes, ascending. The first and last delimit the checked period. */
   readonly acknowledgedMs: readonly number[]
   /** Times at which all servers that clients used were down, so a gap need not be an outage. */
@@ -27,7 +27,7 @@ export function judgeOutages({
   leastMs,
   marginMs,
   toleranceMs,
-}: OutagesToJudge): readonly string[] {
+}: OutageObservations): readonly string[] {
   const pauses = acknowledgedMs.map((toMs, i) => ({ fromMs: acknowledgedMs[i - 1] ?? toMs, toMs }))
   const lasting = (ms: number): readonly Interval[] => pauses.filter(({ fromMs, toMs }) => toMs - fromMs >= ms)
   const isSeen = ({ fromMs, toMs }: Interval): boolean => !unseenMs.some((ms) => ms > fromMs && ms < toMs)

@@ -17,7 +17,7 @@ export type Wait = {
 }
 
 /** The latency limit for a client that knows all servers. */
-const LONGEST_MS = 2_000
+const MAX_LATENCY_MS = 2_000
 
 export function judgePatience(waits: readonly Wait[]): readonly Evidence<Wait>[] {
   return waits.flatMap((wait) => {
@@ -25,7 +25,7 @@ export function judgePatience(waits: readonly Wait[]): readonly Evidence<Wait>[]
     if (!isLed) return []
     const tookMs = Math.round(untilMs - fromMs)
     const about = `${what} of ${client} at ${Math.round(fromMs)} ms`
-    if (tookMs > LONGEST_MS)
+    if (tookMs > MAX_LATENCY_MS)
       return [{ problem: `patience: ${about} took ${tookMs} ms, though a majority had a leader`, witness: [wait] }]
     if (refusal === undefined) return []
     return [

@@ -76,18 +76,18 @@ export function judgeWatches({
       truth.set(revision, shown)
       // Prefer events with previous values, which those delivered after a compaction may lack.
       if ((events.get(revision) ?? []).every(({ prevKv }) => prevKv === undefined)) events.set(revision, of)
-      found.push(...judgePrevious(segment.watcher, revision, of, events, revision <= compactAsked))
+      found.push(...checkPreviousValues(segment.watcher, revision, of, events, revision <= compactAsked))
     }
     const revisions = revisionsOf(segment)
     for (const end of segment.batchEnds)
       if (!revisions.has(end))
         found.push({ problem: `watch-batches: ${segment.watcher} got no event at ${end}`, witness: [] })
   }
-  found.push(...judgeGaps(unfiltered, truth, events))
+  found.push(...checkGaps(unfiltered, truth, events))
   const isCovered = (revision: number): boolean =>
     unfiltered.some(({ from, events: of }) => from <= revision && (of.at(-1)?.kv.modRevision ?? 0) >= revision)
   for (const segment of segments)
-    found.push(...judgeFilter(segment, events, isCovered), ...judgeBookmarks(segment, events))
+    found.push(...checkFilter(segment, events, isCovered), ...checkBookmarks(segment, events))
   for (const write of acknowledged) {
     const { revision, changes } = write
     const told = truth.get(revision)
@@ -119,7 +119,7 @@ function show({ type, kv }: WatchEvent): string {
  * Checks that a filtered watch delivers exactly the matching events. Where no unfiltered watch covers a revision, only
  * the type is checked.
  */
-function judgeFilter(
+function checkFilter(
   { watcher, from, only, events: told }: WatchSegment,
   all: ReadonlyMap<number, readonly WatchEvent[]>,
   isCovered: (revision: number) => boolean,
@@ -147,7 +147,7 @@ function judgeFilter(
 }
 
 /** Checks that resuming from a bookmark neither skips nor repeats events. */
-function judgeBookmarks(
+function checkBookmarks(
   { watcher, from, only, events, bookmarks = [] }: WatchSegment,
   all: ReadonlyMap<number, readonly WatchEvent[]>,
 ): readonly WatchEvidence[] {
@@ -184,7 +184,7 @@ function byRevision(events: readonly WatchEvent[]): [revision: number, events: W
   return groups
 }
 
-function judgePrevious(
+function checkPreviousValues(
   watcher: string,
   revision: number,
   events: readonly WatchEvent[],
@@ -221,7 +221,7 @@ function revisionsOf({ events }: WatchSegment): ReadonlySet<number> {
 }
 
 /** Checks that no watcher skipped a revision in its range that another watcher received. */
-function judgeGaps(
+function checkGaps(
   segments: readonly WatchSegment[],
   truth: ReadonlyMap<number, readonly string[]>,
   events: ReadonlyMap<number, readonly WatchEvent[]>,

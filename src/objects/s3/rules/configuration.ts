@@ -4,21 +4,21 @@
  */
 import type { Result } from '../../../platform/base/index.ts'
 import { err, ok } from '../../../platform/base/index.ts'
-import type { Problem } from '../problem.ts'
-import { problem } from '../problem.ts'
-import type { Shape } from '../xml-shape.ts'
-import { shapeProblem } from '../xml-shape.ts'
+import type { S3Error } from '../problem.ts'
+import { s3Error } from '../problem.ts'
+import type { XmlSchema } from '../xml-shape.ts'
+import { schemaViolation } from '../xml-shape.ts'
 import type { Element, Tree } from '../xml.ts'
 import { childOf, isWritable, readXml, xmlOf } from '../xml.ts'
 import { CONDITIONS, conditionsOf, hasOuterConditions, isUnreadable, prefixesOf, withOneFilter } from './filter.ts'
 import { hasSizeFilter, ruleOf, textOf } from './rules.ts'
 
-const MOST_RULES = 1_000
-const MOST_ID = 255
+const MAX_RULES = 1_000
+const MAX_ID_LENGTH = 255
 const NAME = 'LifecycleConfiguration'
 const ACTIONS: readonly string[] = ['Expiration', 'NoncurrentVersionExpiration', 'AbortIncompleteMultipartUpload']
 
-const SHAPE: Shape = {
+const SHAPE: XmlSchema = {
   children: {
     [NAME]: ['Rule'],
     Rule: ['ID', 'Status', 'Prefix', 'Filter', ...ACTIONS],
@@ -31,20 +31,21 @@ const SHAPE: Shape = {
   repeated: ['Rule'],
 }
 
-const invalid = (message: string): Result<never, Problem> => problem('InvalidArgument', message)
+const invalid = (message: string): Result<never, S3Error> => s3Error('InvalidArgument', message)
 
 /** Validates submitted lifecycle rules and assigns missing ids. Returns the XML to store. */
-export function readRules(bytes: Uint8Array, random: () => string): Result<Uint8Array, Problem> {
+export function readRules(bytes: Uint8Array, random: () => string): Result<Uint8Array, S3Error> {
   const xml = readXml(bytes)
   if (!xml.ok) return xml
   const { name, children: rules } = xml.value
-  if (name !== NAME || rules.length === 0 || rules.length > MOST_RULES)
-    return problem('MalformedXML', `The body must be a ${NAME} with 1 to ${MOST_RULES} rules.`)
-  const misshapen = shapeProblem(xml.value, SHAPE)
-  if (misshapen !== undefined) return err(misshapen)
+  if (name !== NAME || rules.length === 0 || rules.length > MAX_RULES)
+    return s3Error('MalformedXML', `The body must be a ${NAME} with 1 to ${MAX_RULES} rules.`)
+  const violation = schemaViolation(xml.value, SHAPE)
+  if (violation !== undefined) return err(violation)
   const named = rules.map((rule) => (textOf(rule, 'ID') ? rule : withId(rule, random())))
   const ids = named.map((rule) => textOf(rule, 'ID') ?? '')
-  if (ids.some((id) => id.length > MOST_ID)) return invalid(`The id of a rule has at most ${MOST_ID} characters.`)
+  if (ids.some((id) => id.length > MAX_ID_LENGTH))
+    return invalid(`The id of a rule has at most ${MAX_ID_LENGTH} characters.`)
   if (new Set(ids).size < ids.length) return invalid('Two rules have the same id.')
   for (const rule of named) {
     const checked = validate(rule)
@@ -65,24 +66,24 @@ const treeOf = ({ name, text, children }: Element): Tree[number] => [
 ]
 
 /** Rejects a lifecycle rule that is contradictory or partly ineffective. */
-function validate(element: Element): Result<void, Problem> {
+function validate(element: Element): Result<void, S3Error> {
   const read = ruleOf(element)
   if (!read.ok) return read
   const rule = read.value
   const prefixes = prefixesOf(element)
-  if (prefixes.length > 1) return problem('MalformedXML', 'A rule must not have two different prefixes.')
+  if (prefixes.length > 1) return s3Error('MalformedXML', 'A rule must not have two different prefixes.')
   if (!prefixes.every(isWritable)) return invalid('A prefix must not have characters that XML 1.0 forbids.')
   if (CONDITIONS.some((name) => name !== 'Prefix' && conditionsOf(element, name).length > 1))
-    return problem('MalformedXML', 'A rule must not have the same size limit twice.')
+    return s3Error('MalformedXML', 'A rule must not have the same size limit twice.')
   if (!['true', 'false'].includes(textOf(childOf(element, 'Expiration'), 'ExpiredObjectDeleteMarker') ?? 'false'))
-    return problem('MalformedXML', 'ExpiredObjectDeleteMarker must be true or false.')
-  if (rule.mostOld > 0 && rule.oldDays === undefined)
-    return problem('MalformedXML', 'NewerNoncurrentVersions has no effect without NoncurrentDays.')
+    return s3Error('MalformedXML', 'ExpiredObjectDeleteMarker must be true or false.')
+  if (rule.newerNoncurrentVersions > 0 && rule.noncurrentDays === undefined)
+    return s3Error('MalformedXML', 'NewerNoncurrentVersions has no effect without NoncurrentDays.')
   if (rule.sizes[1] - rule.sizes[0] <= 1) return invalid('No object has a size within the limits of the rule.')
-  if (hasSizeFilter(rule) && (rule.uploadDays !== undefined || rule.endsMarkers))
-    return problem('InvalidRequest', 'A size filter cannot select incomplete uploads or delete markers.')
+  if (hasSizeFilter(rule) && (rule.uploadDays !== undefined || rule.expiresMarkers))
+    return s3Error('InvalidRequest', 'A size filter cannot select incomplete uploads or delete markers.')
   const hasAction = ACTIONS.some((name) => (childOf(element, name)?.children.length ?? 0) > 0)
-  return hasAction || !rule.isOn ? ok() : problem('InvalidRequest', 'An enabled rule has no effect without an action.')
+  return hasAction || !rule.isOn ? ok() : s3Error('InvalidRequest', 'An enabled rule has no effect without an action.')
 }
 
 const storedElements = (stored: Uint8Array | undefined): readonly Element[] => {
@@ -104,7 +105,7 @@ export function storedFlaws(stored: Uint8Array | undefined): ReadonlyMap<string,
 function flawOf(element: Element): string | undefined {
   if (isUnreadable(element)) return 'Its filter is malformed, so the rule is not applied.'
   const checked = validate(element)
-  const rejected = shapeProblem(element, SHAPE) ?? (checked.ok ? undefined : checked.error)
+  const rejected = schemaViolation(element, SHAPE) ?? (checked.ok ? undefined : checked.error)
   const ambiguous = hasOuterConditions(element)
     ? `It has two prefixes or filters; the prefix ${JSON.stringify(prefixesOf(element)[0] ?? '')} applies.`
     : undefined
@@ -112,16 +113,16 @@ function flawOf(element: Element): string | undefined {
 }
 
 /** The id of the lifecycle rule that `skein bucket versions` manages. */
-export const OWN_RULE = 'skein-versions'
+export const VERSIONS_RULE_ID = 'skein-versions'
 const UPLOAD_DAYS = 7
 
 /** Upserts the `skein-versions` rule: expire noncurrent versions after `days`, and remove expired delete markers. */
-export function withOwnRule(stored: Uint8Array | undefined, days: number): Uint8Array {
-  const others = storedElements(stored).filter((rule) => textOf(rule, 'ID') !== OWN_RULE)
+export function withVersionsRule(stored: Uint8Array | undefined, days: number): Uint8Array {
+  const others = storedElements(stored).filter((rule) => textOf(rule, 'ID') !== VERSIONS_RULE_ID)
   const own: Tree[number] = [
     'Rule',
     [
-      ['ID', OWN_RULE],
+      ['ID', VERSIONS_RULE_ID],
       ['Status', 'Enabled'],
       ['Filter', [['Prefix', '']]],
       ['Expiration', [['ExpiredObjectDeleteMarker', true]]],

@@ -1,6 +1,6 @@
 /** Per-bucket usage counts from the daily lifecycle scan. Live counts would add a hot key to every write. */
 import { fromLatin1, latin1 } from '../../../platform/base/index.ts'
-import { under } from '../../metadata/index.ts'
+import { prefixRange } from '../../metadata/index.ts'
 import type { KeyValue, MessageCodec, RangeRequest } from '../../../protocol/etcd/index.ts'
 import { message, uint64Field } from '../../../protocol/etcd/index.ts'
 import type { BucketCounts } from '../../../protocol/wire/index.ts'
@@ -9,7 +9,7 @@ import type { ListedVersion } from '../versions/listing.ts'
 
 const COUNTS = 'n/'
 export const countsKey = (bucket: string): Uint8Array => fromLatin1(COUNTS + bucket)
-export const countsRange: RangeRequest = under(COUNTS)
+export const countsRange: RangeRequest = prefixRange(COUNTS)
 
 const CODEC: MessageCodec<BucketCounts> = message<BucketCounts>('BucketCounts', () => ({ ...NO_COUNTS }), {
   countedMs: uint64Field(1),

@@ -1,25 +1,28 @@
 /** Caches all buckets' lifecycle rules, so that `x-amz-expiration` needs no extra read. May be briefly stale. */
 import { latin1, utf8 } from '../../../platform/base/index.ts'
-import type { Follower, ObjectHead } from '../../metadata/index.ts'
-import type { Fields } from '../answer.ts'
-import type { Ask } from '../ask.ts'
+import type { PrefixWatcher, ObjectHead } from '../../metadata/index.ts'
+import type { HeaderList } from '../answer.ts'
+import type { S3Request } from '../ask.ts'
 import { percentEncoded } from '../percent.ts'
 import { httpDate } from '../times.ts'
 import { DAY_MS, RULES } from './keys.ts'
-import type { Rule } from './rules.ts'
-import { endOf, storedRules } from './rules.ts'
+import type { LifecycleRule } from './rules.ts'
+import { expiryOf, storedRules } from './rules.ts'
 
-export type KnownRules = {
-  readonly follower: Follower
+export type RuleCache = {
+  readonly follower: PrefixWatcher
   /** Updates the cache after a local write. `rules` is undefined if they were deleted. */
   readonly note: (bucket: string, rules: Uint8Array | undefined) => void
   /** Returns the `x-amz-expiration` header for an object's current version. */
-  readonly fieldsFor: (place: Pick<Ask, 'bucket' | 'key'>, head: Pick<ObjectHead, 'sizeBytes' | 'modifiedMs'>) => Fields
+  readonly expirationHeaders: (
+    place: Pick<S3Request, 'bucket' | 'key'>,
+    head: Pick<ObjectHead, 'sizeBytes' | 'modifiedMs'>,
+  ) => HeaderList
 }
 
-export function rememberRules(dayMs: number = DAY_MS): KnownRules {
-  const known = new Map<string, readonly Rule[]>()
-  const note: KnownRules['note'] = (bucket, rules) =>
+export function createRuleCache(dayMs: number = DAY_MS): RuleCache {
+  const known = new Map<string, readonly LifecycleRule[]>()
+  const note: RuleCache['note'] = (bucket, rules) =>
     void (rules === undefined ? known.delete(bucket) : known.set(bucket, storedRules(rules)))
   const bucketOf = (key: Uint8Array): string => latin1(key).slice(RULES.length)
   return {
@@ -32,8 +35,8 @@ export function rememberRules(dayMs: number = DAY_MS): KnownRules {
       },
       onChange: ({ stored, isDeleted }) => note(bucketOf(stored.key), isDeleted ? undefined : stored.value),
     },
-    fieldsFor({ bucket, key }, head) {
-      const end = endOf(known.get(bucket) ?? [], key, head, dayMs)
+    expirationHeaders({ bucket, key }, head) {
+      const end = expiryOf(known.get(bucket) ?? [], key, head, dayMs)
       if (end === undefined) return []
       return [
         ['x-amz-expiration', `expiry-date="${httpDate(end.atMs)}", rule-id="${percentEncoded(utf8(end.rule.id))}"`],

@@ -5,19 +5,19 @@ import { utf8 } from '../../../platform/base/index.ts'
 import { encodeObjectHead, headKey } from '../../metadata/index.ts'
 import { createTasks } from '../../../platform/tasks/index.ts'
 import {
-  decodeKeepResponse,
+  decodeVersioningResponse,
   decodeUndeleteResponse,
-  encodeKeepRequest,
+  encodeVersioningRequest,
   encodeUndeleteRequest,
   FILES_PATHS,
-  type KeepResponse,
+  type VersioningResponse,
 } from '../../../protocol/wire/index.ts'
-import { type Sent, Service, switching, textsIn, valueOf } from '../service.testkit.ts'
+import { type TestRequest, Service, versioningBody, textsIn, valueOf } from '../service.testkit.ts'
 import { DAY_MS } from '../surroundings.testkit.ts'
-import { endOldUploads } from '../uploads/ending.ts'
+import { expireUploads } from '../uploads/ending.ts'
 import { encodeUpload, uploadKey } from '../uploads/records.ts'
 import { rulesKey } from './keys.ts'
-import { rememberRules } from './known-rules.ts'
+import { createRuleCache } from './known-rules.ts'
 
 const HOUR_MS = DAY_MS / 24
 const tag = (name: string, inner: string | number): string => `<${name}>${inner}</${name}>`
@@ -27,7 +27,7 @@ const old = (count: number, most = ''): string =>
   tag('NoncurrentVersionExpiration', tag('NoncurrentDays', count) + (most && tag('NewerNoncurrentVersions', most)))
 const uploads = (count: number): string => tag('AbortIncompleteMultipartUpload', tag('DaysAfterInitiation', count))
 const OFF = tag('Status', 'Disabled')
-const rules = (...each: readonly string[]): Sent => ({
+const rules = (...each: readonly string[]): TestRequest => ({
   body: tag(
     'LifecycleConfiguration',
     each.map((one) => tag('Rule', one + (one.includes('<Status>') ? '' : tag('Status', 'Enabled')))).join(''),
@@ -44,8 +44,8 @@ const namesIn = ({ space }: Service, prefix: string): readonly string[] =>
 test('ambiguous lifecycle rules are rejected, and valid ones are read back with ids', () => {
   const service = Service.withBucket()
   const id = (length: number): string => tag('ID', 'a'.repeat(length))
-  const many = (count: number): Sent => rules(...Array.from({ length: count }, () => ''))
-  const refused: Readonly<Record<string, readonly Sent[]>> = {
+  const many = (count: number): TestRequest => rules(...Array.from({ length: count }, () => ''))
+  const refused: Readonly<Record<string, readonly TestRequest[]>> = {
     '400 MalformedXML': [
       { body: '<' },
       { body: tag('Other', tag('Rule', OFF)) },
@@ -188,7 +188,7 @@ test('a lifecycle run completes whichever response is lost, and spares concurren
     for (const event of ['lost', 'written', 'another leads']) {
       const service = new Service(start)
       let [asked, leads] = [0, true]
-      service.onQuestion = () => {
+      service.onRequest = () => {
         if (asked++ !== at) return 'answered'
         if (event === 'written') new Service(service, service.space).must('PUT /photos/1')
         leads = event !== 'another leads'
@@ -214,7 +214,7 @@ test('a multi-page scan keeps delete markers that hide versions, and the configu
   // The delete marker of `b` is the last entry of the first page, and the second page ends among the versions of `d`.
   for (let i = 0; i < 499; i++) service.plant(headKey('photos', `a${i}`), head)
   for (let i = 0; i < 496; i++) service.plant(headKey('photos', `c${i}`), head)
-  service.must('PUT /photos?versioning', switching('Enabled'))
+  service.must('PUT /photos?versioning', versioningBody('Enabled'))
   for (const line of ['PUT b', 'DELETE b', 'DELETE e', 'DELETE f']) service.must(line.replace(' ', ' /photos/'))
   for (let i = 0; i < 30; i++) service.must('PUT /photos/d', { body: 'ab' })
   const markers = tag('Expiration', tag('ExpiredObjectDeleteMarker', 'true'))
@@ -250,7 +250,7 @@ test('incomplete uploads expire after a week and completed upload records after 
   }
   for (let i = 0; i < 150; i++) service.plant(uploadKey('photos', `${i}`, 'f'.repeat(32)), encodeUpload(finished))
   let leads = true
-  endOldUploads(service.world, createTasks(service.world), service.store, () => leads)
+  expireUploads(service.world, createTasks(service.world), service.store, () => leads)
   const leftAfter = (ms: number): number => (service.pass(ms), namesIn(service, 'u').length)
   assert.deepEqual([DAY_MS, HOUR_MS, 6 * DAY_MS - HOUR_MS].map(leftAfter), [151, 1, 1])
   leads = false
@@ -261,7 +261,7 @@ test('incomplete uploads expire after a week and completed upload records after 
 })
 
 test('the rule cache follows writes and deletions by other servers', () => {
-  const known = rememberRules()
+  const known = createRuleCache()
   const stored = (bucket: string) => ({
     key: rulesKey(bucket),
     value: new TextEncoder().encode(String(rules(days(1)).body)),
@@ -271,7 +271,9 @@ test('the rule cache follows writes and deletions by other servers', () => {
     lease: 0n,
   })
   const ending = (): readonly string[] =>
-    ['a', 'b'].filter((bucket) => known.fieldsFor({ bucket, key: '' }, { sizeBytes: 0, modifiedMs: 0 }).length > 0)
+    ['a', 'b'].filter(
+      (bucket) => known.expirationHeaders({ bucket, key: '' }, { sizeBytes: 0, modifiedMs: 0 }).length > 0,
+    )
   known.follower.onChange({ stored: stored('a'), isDeleted: false, before: undefined })
   assert.deepEqual(ending(), ['a'])
   known.follower.onRead([stored('b')])
@@ -280,9 +282,9 @@ test('the rule cache follows writes and deletions by other servers', () => {
   assert.deepEqual(ending(), [])
 })
 
-function keep(service: Service, act: string, count = 0): KeepResponse {
-  const answer = service.call(FILES_PATHS.keep, encodeKeepRequest({ bucket: 'photos', act, days: count }))
-  return typeof answer === 'string' ? assert.fail(answer) : valueOf(decodeKeepResponse(answer))
+function keep(service: Service, act: string, count = 0): VersioningResponse {
+  const answer = service.call(FILES_PATHS.keep, encodeVersioningRequest({ bucket: 'photos', act, days: count }))
+  return typeof answer === 'string' ? assert.fail(answer) : valueOf(decodeVersioningResponse(answer))
 }
 
 const NAMES = ['Copy of', 'Copyright', 'tmp/&large', 'tmp/small']
@@ -348,7 +350,7 @@ test('a rule that an older version has stored never expires more than it did, an
 
 test('a stored rule with NewerNoncurrentVersions alone stays without effect, and is reported', () => {
   const service = Service.withBucket()
-  service.must('PUT /photos?versioning', switching('Enabled'))
+  service.must('PUT /photos?versioning', versioningBody('Enabled'))
   const stored = rules(tag('ID', 'few') + tag('NoncurrentVersionExpiration', tag('NewerNoncurrentVersions', 1)))
   service.plant(rulesKey('photos'), utf8(String(stored.body)))
   for (let i = 0; i < 4; i++) service.must('PUT /photos/a')
@@ -372,7 +374,7 @@ test('the retention of a bucket takes all its rules into account', () => {
 
 test('undelete says when a rule will expire each object again, and it does so then', () => {
   const service = Service.withBucket()
-  service.must('PUT /photos?versioning', switching('Enabled'))
+  service.must('PUT /photos?versioning', versioningBody('Enabled'))
   service.must(
     'PUT /photos?lifecycle',
     rules(tag('ID', 'tidy') + TMP + days(1), tag('ID', 'late') + tag('Prefix', 'Copyr') + days(9)),
@@ -399,7 +401,7 @@ test('a multipart upload lasts as long as its rule says, and its object names it
   const upload = textsIn(service.must('POST /photos/tmp/a?uploads'), 'UploadId').join()
   service.must('POST /photos/other?uploads')
   service.nowMs += 8 * DAY_MS
-  endOldUploads(service.world, createTasks(service.world), service.store, () => true)
+  expireUploads(service.world, createTasks(service.world), service.store, () => true)
   service.pass(2 * HOUR_MS)
   assert.deepEqual(namesIn(service, 'u'), ['tmp/a'])
   const { etag = '' } = service.must(`PUT /photos/tmp/a?uploadId=${upload}&partNumber=1`, { body: 'part' }).fields
@@ -414,8 +416,8 @@ test('a rule that is deleted during a pass expires nothing beyond the current pa
   service.onRecord = (key) => {
     if (isDeleted || !key.startsWith('o/')) return
     isDeleted = true
-    service.onQuestion = () => {
-      service.onQuestion = () => {}
+    service.onRequest = () => {
+      service.onRequest = () => {}
       new Service(service, service.space).must('DELETE /photos?lifecycle')
     }
   }

@@ -5,14 +5,14 @@
 import type { Result } from '../../../platform/base/index.ts'
 import { latin1, ok, utf8 } from '../../../platform/base/index.ts'
 import type { ObjectHead } from '../../metadata/index.ts'
-import type { Problem } from '../problem.ts'
-import { problem } from '../problem.ts'
+import type { S3Error } from '../problem.ts'
+import { s3Error } from '../problem.ts'
 import { parseBasicDate } from '../times.ts'
 import type { Element } from '../xml.ts'
 import { childOf, readXml } from '../xml.ts'
 import { conditionsOf, isUnreadable, prefixesOf } from './filter.ts'
 
-export type Rule = {
+export type LifecycleRule = {
   readonly id: string
   readonly isOn: boolean
   /** Latin-1, one character per byte. */
@@ -23,23 +23,23 @@ export type Rule = {
   readonly days: number | undefined
   readonly dateMs: number | undefined
   /** `ExpiredObjectDeleteMarker`: remove delete markers that have no versions left. */
-  readonly endsMarkers: boolean
+  readonly expiresMarkers: boolean
   /** `NoncurrentDays` and `NewerNoncurrentVersions`. */
-  readonly oldDays: number | undefined
-  readonly mostOld: number
+  readonly noncurrentDays: number | undefined
+  readonly newerNoncurrentVersions: number
   readonly uploadDays: number | undefined
 }
 
-const MOST_KEPT = 100
+const MAX_NEWER_NONCURRENT = 100
 
-const invalid = (message: string): Result<never, Problem> => problem('InvalidArgument', message)
-const malformed = (message: string): Result<never, Problem> => problem('MalformedXML', message)
+const invalid = (message: string): Result<never, S3Error> => s3Error('InvalidArgument', message)
+const malformed = (message: string): Result<never, S3Error> => s3Error('MalformedXML', message)
 
 export const textOf = (element: Element | undefined, name: string): string | undefined =>
   element === undefined ? undefined : childOf(element, name)?.text.trim()
 
 /** Parses stored lifecycle rules. A rule stored by an older release never selects more than it did there. */
-export function storedRules(bytes: Uint8Array): readonly Rule[] {
+export function storedRules(bytes: Uint8Array): readonly LifecycleRule[] {
   const xml = readXml(bytes)
   return (xml.ok ? xml.value.children : []).flatMap((element) => {
     const rule = ruleOf(element)
@@ -47,7 +47,7 @@ export function storedRules(bytes: Uint8Array): readonly Rule[] {
   })
 }
 
-export function ruleOf(element: Element): Result<Rule, Problem> {
+export function ruleOf(element: Element): Result<LifecycleRule, S3Error> {
   const status = textOf(element, 'Status')
   if (status !== 'Enabled' && status !== 'Disabled') return malformed('The status of a rule is Enabled or Disabled.')
   const above = conditionsOf(element, 'ObjectSizeGreaterThan').map(({ text }) => text.trim())
@@ -55,31 +55,31 @@ export function ruleOf(element: Element): Result<Rule, Problem> {
   const expiration = childOf(element, 'Expiration')
   const old = childOf(element, 'NoncurrentVersionExpiration')
   const [days, date] = [textOf(expiration, 'Days'), textOf(expiration, 'Date')]
-  const endsMarkers = textOf(expiration, 'ExpiredObjectDeleteMarker') === 'true'
-  if ([days, date, endsMarkers || undefined].filter((one) => one !== undefined).length > 1)
+  const expiresMarkers = textOf(expiration, 'ExpiredObjectDeleteMarker') === 'true'
+  if ([days, date, expiresMarkers || undefined].filter((one) => one !== undefined).length > 1)
     return malformed('An Expiration has either Days, a Date, or ExpiredObjectDeleteMarker.')
-  const [oldDays, mostOld] = [textOf(old, 'NoncurrentDays'), textOf(old, 'NewerNoncurrentVersions')]
+  const [noncurrentDays, newerNoncurrentVersions] = [textOf(old, 'NoncurrentDays'), textOf(old, 'NewerNoncurrentVersions')]
   const uploadDays = textOf(childOf(element, 'AbortIncompleteMultipartUpload'), 'DaysAfterInitiation')
-  const numbers = [...above, ...below, days, oldDays, mostOld, uploadDays]
+  const numbers = [...above, ...below, days, noncurrentDays, newerNoncurrentVersions, uploadDays]
   if (numbers.some((one) => one !== undefined && !/^\d{1,12}$/.test(one)))
     return malformed('Days and sizes must be whole numbers.')
-  if ([days, oldDays, uploadDays].some((one) => one !== undefined && Number(one) === 0))
+  if ([days, noncurrentDays, uploadDays].some((one) => one !== undefined && Number(one) === 0))
     return invalid('Rules count at least one day.')
-  if (mostOld !== undefined && (Number(mostOld) < 1 || Number(mostOld) > MOST_KEPT))
-    return invalid(`NewerNoncurrentVersions is a number from 1 to ${MOST_KEPT}.`)
+  if (newerNoncurrentVersions !== undefined && (Number(newerNoncurrentVersions) < 1 || Number(newerNoncurrentVersions) > MAX_NEWER_NONCURRENT))
+    return invalid(`NewerNoncurrentVersions is a number from 1 to ${MAX_NEWER_NONCURRENT}.`)
   const dateMs = date === undefined ? undefined : dateOf(date)
   if (date !== undefined && dateMs === undefined) return invalid('The date must be midnight in UTC.')
   const numberOf = (one: string | undefined): number | undefined => (one === undefined ? undefined : Number(one))
   return ok({
     id: textOf(element, 'ID') ?? '',
-    isOn: status === 'Enabled' && !isUnreadable(element),
+    isEnabled: status === 'Enabled' && !isUnreadable(element),
     prefix: latin1(utf8(prefixesOf(element)[0] ?? '')),
     sizes: [Math.max(-1, ...above.map(Number)), Math.min(...below.map(Number))],
     days: numberOf(days),
     dateMs,
-    endsMarkers,
-    oldDays: numberOf(oldDays),
-    mostOld: numberOf(mostOld) ?? 0,
+    expiresMarkers,
+    noncurrentDays: numberOf(noncurrentDays),
+    newerNoncurrentVersions: numberOf(newerNoncurrentVersions) ?? 0,
     uploadDays: numberOf(uploadDays),
   })
 }
@@ -93,63 +93,72 @@ function dateOf(text: string): number | undefined {
 }
 
 /** Expiration time: `days` later, rounded up to midnight UTC. Tests shorten `dayMs`. */
-export const endMs = (fromMs: number, days: number, dayMs: number): number =>
+export const expiryMs = (fromMs: number, days: number, dayMs: number): number =>
   Math.ceil((fromMs + days * dayMs) / dayMs) * dayMs
 
 const covers = (
-  { isOn, prefix, sizes: [above, below] }: Rule,
+  { isOn, prefix, sizes: [above, below] }: LifecycleRule,
   key: string,
   { sizeBytes }: Pick<ObjectHead, 'sizeBytes'>,
 ): boolean => isOn && key.startsWith(prefix) && sizeBytes > above && sizeBytes < below
 
 /** The time at which lifecycle rules are evaluated, and the length of a day. */
-export type Moment = { readonly nowMs: number; readonly dayMs: number }
+export type LifecycleTime = { readonly nowMs: number; readonly dayMs: number }
 
-export type End = { readonly atMs: number; readonly rule: Rule }
+export type Expiry = { readonly atMs: number; readonly rule: LifecycleRule }
 
 /** Returns when a current version expires, and by which rule. The earliest matching rule wins. */
-export function endOf(
-  rules: readonly Rule[],
+export function expiryOf(
+  rules: readonly LifecycleRule[],
   key: string,
   head: Pick<ObjectHead, 'sizeBytes' | 'modifiedMs'>,
   dayMs: number,
-): End | undefined {
-  let first: End | undefined
+): Expiry | undefined {
+  let first: Expiry | undefined
   for (const rule of rules) {
     if (!covers(rule, key, head)) continue
-    const atMs = rule.days === undefined ? rule.dateMs : endMs(head.modifiedMs, rule.days, dayMs)
+    const atMs = rule.days === undefined ? rule.dateMs : expiryMs(head.modifiedMs, rule.days, dayMs)
     if (atMs !== undefined && atMs < (first?.atMs ?? Number.POSITIVE_INFINITY)) first = { atMs, rule }
   }
   return first
 }
 
 /** Whether a current version has expired. */
-export const hasEnded = (rules: readonly Rule[], key: string, head: ObjectHead, { nowMs, dayMs }: Moment): boolean =>
-  nowMs >= (endOf(rules, key, head, dayMs)?.atMs ?? Number.POSITIVE_INFINITY)
+export const hasExpired = (
+  rules: readonly LifecycleRule[],
+  key: string,
+  head: ObjectHead,
+  { nowMs, dayMs }: LifecycleTime,
+): boolean => nowMs >= (expiryOf(rules, key, head, dayMs)?.atMs ?? Number.POSITIVE_INFINITY)
 
 /** Whether a noncurrent version has expired. `newer` counts the object's newer noncurrent versions. */
-export function hasOldEnded(
-  rules: readonly Rule[],
+export function hasNoncurrentExpired(
+  rules: readonly LifecycleRule[],
   { key, head, newer }: { readonly key: string; readonly head: ObjectHead; readonly newer: number },
-  { nowMs, dayMs }: Moment,
+  { nowMs, dayMs }: LifecycleTime,
 ): boolean {
   return rules.some(
     (rule) =>
       covers(rule, key, head) &&
-      rule.oldDays !== undefined &&
-      newer >= rule.mostOld &&
-      nowMs >= endMs(head.replacedMs, rule.oldDays, dayMs),
+      rule.noncurrentDays !== undefined &&
+      newer >= rule.newerNoncurrentVersions &&
+      nowMs >= expiryMs(head.replacedMs, rule.noncurrentDays, dayMs),
   )
 }
 
 /** Whether a delete marker with no remaining versions has expired. */
-export function hasMarkerEnded(rules: readonly Rule[], key: string, head: ObjectHead, moment: Moment): boolean {
-  const isNeedless = rules.some((rule) => rule.isOn && rule.endsMarkers && key.startsWith(rule.prefix))
-  return isNeedless || hasEnded(rules, key, { ...head, sizeBytes: 1 }, moment)
+export function hasMarkerExpired(
+  rules: readonly LifecycleRule[],
+  key: string,
+  head: ObjectHead,
+  time: LifecycleTime,
+): boolean {
+  const isNeedless = rules.some((rule) => rule.isOn && rule.expiresMarkers && key.startsWith(rule.prefix))
+  return isNeedless || hasExpired(rules, key, { ...head, sizeBytes: 1 }, time)
 }
 
-export const hasSizeFilter = ({ sizes: [above, below] }: Rule): boolean => above >= 0 || Number.isFinite(below)
+export const hasSizeFilter = ({ sizes: [above, below] }: LifecycleRule): boolean => above >= 0 || Number.isFinite(below)
 
 /** After how many days a rule aborts incomplete uploads. An upload has no size yet, so a size filter selects none. */
-export const abortDaysOf = (rule: Rule): number | undefined =>
+export const abortDaysOf = (rule: LifecycleRule): number | undefined =>
   rule.isOn && !hasSizeFilter(rule) ? rule.uploadDays : undefined

@@ -4,12 +4,12 @@
  */
 import type { Done, Result } from '../../../platform/base/index.ts'
 import { ok, whenAll } from '../../../platform/base/index.ts'
-import { FIRST_ID, headKey, unchanged, versionPlace } from '../../metadata/index.ts'
-import type { Ask } from '../ask.ts'
-import { serverAsk } from '../ask.ts'
-import { changeObject } from '../changing.ts'
-import type { Problem } from '../problem.ts'
-import type { Context } from '../service-types.ts'
+import { FIRST_VERSION_ID, headKey, unchanged, versionSortKey } from '../../metadata/index.ts'
+import type { S3Request } from '../ask.ts'
+import { internalRequest } from '../ask.ts'
+import { writeObject } from '../changing.ts'
+import type { S3Error } from '../problem.ts'
+import type { OperationContext } from '../service-types.ts'
 import type { ListedVersion, VersionsPage } from '../versions/listing.ts'
 import { listVersions } from '../versions/listing.ts'
 import { removeVersion } from '../versions/removing.ts'
@@ -17,54 +17,58 @@ import { CHANGED, OUTDATED } from '../writing.ts'
 import type { BucketCounts } from '../../../protocol/wire/index.ts'
 import { NO_COUNTS } from '../../../protocol/wire/index.ts'
 import { withVersion } from './counts.ts'
-import type { Moment, Rule } from './rules.ts'
-import { hasEnded, hasMarkerEnded, hasOldEnded } from './rules.ts'
+import type { LifecycleTime, LifecycleRule } from './rules.ts'
+import { hasExpired, hasMarkerExpired, hasNoncurrentExpired } from './rules.ts'
 
 const PAGE = 500
-const PATIENCE_MS = 15_000
-const AT_ONCE = 20
+const TIMEOUT_MS = 15_000
+const MAX_CONCURRENT = 20
 /** Throttle: after each page, the scan sleeps this many times as long as the page took. */
-const REST = 9
+const SLEEP_FACTOR = 9
 
-export type Walk = {
-  readonly context: Context
+export type BucketScan = {
+  readonly context: OperationContext
   readonly bucket: string
-  readonly rules: readonly Rule[]
-  readonly moment: Moment
+  readonly rules: readonly LifecycleRule[]
+  readonly moment: LifecycleTime
   /** Whether to continue the scan. False after losing leadership, or if the rules changed. */
   readonly goesOn: () => boolean
   readonly pause: (ms: number, then: () => void) => void
 }
 
 /** The scan cursor. `newer` counts the object's noncurrent versions seen so far. */
-type At = { readonly after: string; readonly id: string; readonly newer: number; readonly counts: BucketCounts }
-const BEGINNING: At = { after: '', id: '', newer: 0, counts: NO_COUNTS }
+type Cursor = { readonly after: string; readonly id: string; readonly newer: number; readonly counts: BucketCounts }
+const BEGINNING: Cursor = { after: '', id: '', newer: 0, counts: NO_COUNTS }
 
 /** Calls back with the bucket's usage after expiration. */
-export function walkBucket(walk: Walk, done: Done<BucketCounts, Problem>, at: At = BEGINNING): void {
+export function scanBucket(walk: BucketScan, done: Done<BucketCounts, S3Error>, at: Cursor = BEGINNING): void {
   const { context, pause, goesOn } = walk
   if (!goesOn()) return done(ok(at.counts))
   const beganMs = context.clock.monotonicMs()
-  const afterVersion = at.after === '' ? '' : versionPlace(at.after, at.id)
+  const afterVersion = at.after === '' ? '' : versionSortKey(at.after, at.id)
   const wanted = { prefix: '', delimiter: '', after: at.after, afterVersion, most: context.pageRecords ?? PAGE }
-  return listVersions(context, askOf(walk, ''), wanted, (page) => {
+  return listVersions(context, requestFor(walk, ''), wanted, (page) => {
     // The bucket may have been deleted.
     if (!page.ok) return done(page.error.code === 'NoSuchBucket' ? ok(at.counts) : page)
-    const { ended, next, isOver } = judge(walk, page.value, at)
-    return endAll(walk, ended, (result) => {
+    const { ended, next, isOver } = evaluatePage(walk, page.value, at)
+    return expireAll(walk, ended, (result) => {
       if (!result.ok) return done(result)
       if (isOver) return done(ok(next.counts))
-      return pause(REST * (context.clock.monotonicMs() - beganMs), () => walkBucket(walk, done, next))
+      return pause(SLEEP_FACTOR * (context.clock.monotonicMs() - beganMs), () => scanBucket(walk, done, next))
     })
   })
 }
 
-const askOf = ({ context: { clock }, bucket }: Walk, key: string): Ask =>
-  serverAsk({ bucket, key, user: undefined, untilMs: clock.monotonicMs() + PATIENCE_MS })
+const requestFor = ({ context: { clock }, bucket }: BucketScan, key: string): S3Request =>
+  internalRequest({ bucket, key, user: undefined, untilMs: clock.monotonicMs() + TIMEOUT_MS })
 
-type Judged = { readonly ended: readonly ListedVersion[]; readonly next: At; readonly isOver: boolean }
+type PageResult = { readonly ended: readonly ListedVersion[]; readonly next: Cursor; readonly isOver: boolean }
 
-function judge({ rules, moment }: Walk, { entries, isTruncated }: VersionsPage, at: At): Judged {
+function evaluatePage(
+  { rules, moment: time }: BucketScan,
+  { entries, isTruncated }: VersionsPage,
+  at: Cursor,
+): PageResult {
   const versions = entries.flatMap((entry) => ('key' in entry ? [entry] : []))
   const ended: ListedVersion[] = []
   let { newer, counts } = at
@@ -77,36 +81,40 @@ function judge({ rules, moment }: Walk, { entries, isTruncated }: VersionsPage, 
     if (isLatest) newer = 0
     const isAlone = isLatest && following?.key !== key
     const hasEndedNow = !isLatest
-      ? hasOldEnded(rules, { key, head, newer }, moment)
+      ? hasNoncurrentExpired(rules, { key, head, newer }, time)
       : head.isMarker
-        ? isAlone && hasMarkerEnded(rules, key, head, moment)
-        : hasEnded(rules, key, head, moment)
+        ? isAlone && hasMarkerExpired(rules, key, head, time)
+        : hasExpired(rules, key, head, time)
     if (hasEndedNow) ended.push(version)
     else counts = withVersion(counts, version)
     if (!isLatest && !head.isMarker) newer++
-    next = { after: key, id: head.version || FIRST_ID, newer, counts }
+    next = { after: key, id: head.version || FIRST_VERSION_ID, newer, counts }
   }
   return { ended, next, isOver: !isTruncated }
 }
 
 /** Expires versions with bounded concurrency. */
-function endAll(walk: Walk, ended: readonly ListedVersion[], done: Done<void, Problem>): void {
+function expireAll(walk: BucketScan, ended: readonly ListedVersion[], done: Done<void, S3Error>): void {
   if (ended.length === 0) return done(ok())
-  const some = ended.slice(0, AT_ONCE)
+  const some = ended.slice(0, MAX_CONCURRENT)
   const one = whenAll(some.length, (result) =>
-    result.ok ? endAll(walk, ended.slice(AT_ONCE), done) : done(result as Result<never, Problem>),
+    result.ok ? expireAll(walk, ended.slice(MAX_CONCURRENT), done) : done(result as Result<never, S3Error>),
   )
-  for (const version of some) endOne(walk, version, one)
+  for (const version of some) expireOne(walk, version, one)
   return undefined
 }
 
-function endOne(walk: Walk, { key, head, isLatest, modRevision }: ListedVersion, done: Done<unknown, Problem>): void {
+function expireOne(
+  walk: BucketScan,
+  { key, head, isLatest, modRevision }: ListedVersion,
+  done: Done<unknown, S3Error>,
+): void {
   const { context, bucket } = walk
-  const ask = askOf(walk, key)
+  const req = requestFor(walk, key)
   // An object overwritten since the scan read it is skipped until the next run.
-  const told: Done<unknown, Problem> = (result) => done(result === OUTDATED || result === CHANGED ? ok() : result)
+  const onResult: Done<unknown, S3Error> = (result) => done(result === OUTDATED || result === CHANGED ? ok() : result)
   if (!isLatest || head.isMarker)
-    return removeVersion(context, ask, { version: head.version || FIRST_ID, isOld: !isLatest }, told)
+    return removeVersion(context, req, { version: head.version || FIRST_VERSION_ID, isOld: !isLatest }, onResult)
   const besides = { compare: [unchanged(headKey(bucket, key), modRevision)], success: [] }
-  return changeObject(context, { ask, besides, isDone: () => false, isByRule: true }, told)
+  return writeObject(context, { ask: req, extras: besides, isDone: () => false, isByRule: true }, onResult)
 }

@@ -2,22 +2,22 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { crc32, EMPTY, readU32, text, utf8 } from '../../../platform/base/index.ts'
-import { SHARDS } from '../../../storage/blobs/index.ts'
+import { PLACEMENT_GROUPS } from '../../../storage/blobs/index.ts'
 import * as records from '../../metadata/index.ts'
 import type { StreamCall } from '../../../api/listener/index.ts'
 import { createTasks } from '../../../platform/tasks/index.ts'
 import * as wire from '../../../protocol/wire/index.ts'
-import { Service, switching, textsIn, valueOf } from '../service.testkit.ts'
+import { Service, versioningBody, textsIn, valueOf } from '../service.testkit.ts'
 import { NOON_MS } from '../surroundings.testkit.ts'
 import { readLastBackup } from './last-backup.ts'
 
-const { SAVING_PATHS } = wire
+const { OBJECT_BACKUP_PATHS } = wire
 const [HOLD, FILE] = ['a'.repeat(32), 'b'.repeat(32)]
-const NAME = wire.encodeFileBlob({ hold: HOLD, file: FILE })
+const NAME = wire.encodeObjectBlob({ hold: HOLD, file: FILE })
 
 function hold(service: Service, act: string, id = HOLD): number | string {
-  const told = service.call(SAVING_PATHS.hold, wire.encodeHoldRequest({ id, act: act as wire.HoldAct }))
-  return typeof told === 'string' ? told : valueOf(wire.decodeHoldResponse(told)).revision
+  const told = service.call(OBJECT_BACKUP_PATHS.hold, wire.encodePinRequest({ id, act: act as wire.PinAction }))
+  return typeof told === 'string' ? told : valueOf(wire.decodePinResponse(told)).revision
 }
 
 function held(users?: readonly string[]): Service {
@@ -33,7 +33,7 @@ function writeBlob(service: Service, messages: readonly Uint8Array[], end: 'onHa
     send: (message) => told.sent.push(message) > 0,
     finish: ({ code, metadata }) => void told.ends.push(code === 0 ? 'ok' : (metadata?.get('skein-code') ?? '')),
   }
-  const handlers = service.files.streaming.get(SAVING_PATHS.writeBlob)?.(call as StreamCall) ?? assert.fail()
+  const handlers = service.files.streaming.get(OBJECT_BACKUP_PATHS.writeBlob)?.(call as StreamCall) ?? assert.fail()
   for (const message of messages) {
     handlers.onMessage(message)
     service.settle()
@@ -51,7 +51,7 @@ function restore(service: Service, path: string, message: Uint8Array): string {
   return [...Object.entries(flags).flatMap(([name, isSet]) => (isSet ? [name] : [])), ...missingUsers].join(' ')
 }
 
-type Wish = Partial<wire.RestoreFileRequest> & { readonly version?: Partial<records.ObjectHead> }
+type Wish = Partial<wire.RestoreObjectRequest> & { readonly version?: Partial<records.ObjectHead> }
 
 function restoreFile(service: Service, content: string, { version, ...wish }: Wish = {}): string {
   const head = records.encodeObjectHead({
@@ -72,7 +72,7 @@ function restoreFile(service: Service, content: string, { version, ...wish }: Wi
     blobs: EMPTY,
   }
   const request = { ...file, replaces: false, isOld: false, asks: false, ...wish }
-  return restore(service, SAVING_PATHS.restoreFile, wire.encodeRestoreFileRequest(request))
+  return restore(service, OBJECT_BACKUP_PATHS.restoreFile, wire.encodeRestoreObjectRequest(request))
 }
 
 test('creating a pin is idempotent and returns its revision, and a released pin returns 0', () => {
@@ -91,9 +91,9 @@ test('creating a pin is idempotent and returns its revision, and a released pin 
 test('blob messages are acknowledged, become an object, and are read back with a checksum', () => {
   for (const isKept of [false, true]) {
     const service = held()
-    if (isKept) service.must('PUT /photos?versioning', switching('Enabled'))
+    if (isKept) service.must('PUT /photos?versioning', versioningBody('Enabled'))
     let questions = 0
-    service.onQuestion = () => void (questions++ === 0 && service.plant(records.shardKey(0), utf8('moved')))
+    service.onRequest = () => void (questions++ === 0 && service.plant(records.placementGroupKey(0), utf8('moved')))
     const { sent, ends } = writeBlob(service, [NAME, utf8('a long '), utf8('content')])
     assert.deepEqual([sent.slice(0, -1), ends], [[EMPTY, EMPTY], ['ok']])
     service.checkBlobs()
@@ -103,11 +103,11 @@ test('blob messages are acknowledged, become an object, and are read back with a
     service.checkBlobs()
     const [blob = assert.fail()] = valueOf(records.decodeBlobList(blobs)).blobs
     const read = (more: object): Uint8Array | string =>
-      service.call(SAVING_PATHS.readBlob, wire.encodeBlobRange({ ...blob, from: 2, to: 10, ...more }))
+      service.call(OBJECT_BACKUP_PATHS.readBlob, wire.encodeBlobRange({ ...blob, from: 2, to: 10, ...more }))
     const piece = read({}) as Uint8Array
     assert.deepEqual([text(piece.subarray(4)), readU32(piece, 0)], ['long', crc32(utf8('long'))])
     service.disks = 'unreadable'
-    assert.deepEqual([{}, { id: '../a' }, { shard: SHARDS }].map(read), [
+    assert.deepEqual([{}, { id: '../a' }, { shard: PLACEMENT_GROUPS }].map(read), [
       'unreachable',
       'invalid-request',
       'invalid-request',
@@ -120,7 +120,7 @@ test('a failed blob upload finishes its RPC once and leaks no blob', () => {
   const names = [
     { hold: 'a', file: FILE },
     { hold: HOLD, file: 'a' },
-  ].map(wire.encodeFileBlob)
+  ].map(wire.encodeObjectBlob)
   for (const [messages, code, spoil] of [
     ...[[], [Uint8Array.of(0xff)], ...names.map((name) => [name].concat(content))].map((one) => [
       one,
@@ -128,7 +128,7 @@ test('a failed blob upload finishes its RPC once and leaks no blob', () => {
     ]),
     [content, /^disk-full$/, (service: Service) => (service.disks = 'full')],
     [content, /^lease-lost$/, (service: Service) => hold(service, 'end')],
-    [content, /^no-leader$/, (service: Service) => (service.onQuestion = () => 'lost before')],
+    [content, /^no-leader$/, (service: Service) => (service.onRequest = () => 'lost before')],
   ] as readonly (readonly [Uint8Array[], RegExp, ((service: Service) => void)?])[]) {
     const service = held()
     spoil?.(service)
@@ -142,7 +142,7 @@ test('a failed blob upload finishes its RPC once and leaks no blob', () => {
 test('an object is restored only under a pin, and overwrites another only on request', () => {
   for (const isKept of [false, true]) {
     const service = Service.withBucket()
-    if (isKept) service.must('PUT /photos?versioning', switching('Enabled'))
+    if (isKept) service.must('PUT /photos?versioning', versioningBody('Enabled'))
     service.must('PUT /photos/cat', { body: 'a newer content' })
     assert.equal(restoreFile(service, 'saved', { replaces: true }), 'lease-lost')
     hold(service, 'begin')
@@ -175,7 +175,7 @@ test('an object is restored only under a pin, and overwrites another only on req
 test('versions are restored with their ids, and existing ones are overwritten only on request', () => {
   const source = held()
   source.must('PUT /photos/cat', { body: 'null' })
-  source.must('PUT /photos?versioning', switching('Enabled'))
+  source.must('PUT /photos?versioning', versioningBody('Enabled'))
   for (const line of ['PUT', 'DELETE', 'PUT', 'DELETE']) source.must(`${line} /photos/cat`, { body: 'next' })
   const heads = ['z/', 'v/']
     .flatMap((prefix) => source.space.under(prefix))
@@ -191,7 +191,7 @@ test('versions are restored with their ids, and existing ones are overwritten on
       }),
     )
   assert.deepEqual(all({}), ['', 'isLeftOut', 'isLeftOut', 'isLeftOut', 'isLeftOut'])
-  service.must('PUT /photos?versioning', switching('Enabled'))
+  service.must('PUT /photos?versioning', versioningBody('Enabled'))
   assert.deepEqual([new Set(all({ asks: true })), service.space.under('v/')], [new Set(['isNew']), []])
   assert.deepEqual([...new Set([...all({}), ...all({})])], ['isNew'])
   for (const act of ['end', 'begin']) hold(service, act)
@@ -207,13 +207,13 @@ test('versions are restored with their ids, and existing ones are overwritten on
 
 test('a bucket is restored hidden with all its grants, and opens once its objects are restored', () => {
   const users = Array.from({ length: 130 }, (_, i) => `user-${100 + i}`)
-  for (const versions of [records.KEEPING.never, records.KEEPING.on]) {
+  for (const versions of [records.VERSIONING.never, records.VERSIONING.on]) {
     const service = held(users)
     const saved = { bucket: 'films', record: records.encodeBucket({ createdMs: 1, versions }), opens: false }
     const bucket = (more: object): string =>
       restore(
         service,
-        SAVING_PATHS.restoreBucket,
+        OBJECT_BACKUP_PATHS.restoreBucket,
         wire.encodeRestoreBucketRequest({
           ...saved,
           readers: ['gone', ...users.slice(1)],
@@ -233,13 +233,13 @@ test('a bucket is restored hidden with all its grants, and opens once its object
     const before = service.space.under('')
     for (const lost of [0, 1]) {
       let at = 0
-      service.onQuestion = () => (at++ === lost ? 'lost before' : 'answered')
+      service.onRequest = () => (at++ === lost ? 'lost before' : 'answered')
       assert.deepEqual([bucket({ opens: true }), service.space.under('')], ['no-leader', before])
     }
     assert.deepEqual([bucket({ opens: true }), service.must('GET /films/cat').text], ['isNew', 'saved'])
     assert.equal(
       textsIn(service.must('GET /films?versioning'), 'Status').length,
-      Number(versions === records.KEEPING.on),
+      Number(versions === records.VERSIONING.on),
     )
     const rights = (name: string): readonly number[] => service.entries('listUsers', { name }).map(({ right }) => right)
     assert.deepEqual(
@@ -256,7 +256,7 @@ test('an access key is restored unless its user number belongs to another user',
   const key = (service: Service, more: object = {}): string =>
     restore(
       service,
-      SAVING_PATHS.restoreKey,
+      OBJECT_BACKUP_PATHS.restoreKey,
       wire.encodeRestoreKeyRequest({ id, record: records.encodeCreation({ createdMs: 1 }), user: 'ann', ...more }),
     )
   const service = held(['bob'])
@@ -275,13 +275,13 @@ test('every server learns the last backup time within a minute, and sooner after
   let exists = false
   const last = readLastBackup(service.world, createTasks(service.world), service.store as never, () => exists)
   const lastAfter = (ms: number): number | undefined => (service.pass(ms), last())
-  service.call(SAVING_PATHS.noteBackup, EMPTY)
+  service.call(OBJECT_BACKUP_PATHS.noteBackup, EMPTY)
   assert.equal(lastAfter(5_000), undefined)
   exists = true
   assert.equal(lastAfter(5_000), NOON_MS)
-  service.call(SAVING_PATHS.noteBackup, EMPTY)
-  service.onQuestion = () => 'lost before'
+  service.call(OBJECT_BACKUP_PATHS.noteBackup, EMPTY)
+  service.onRequest = () => 'lost before'
   assert.equal(lastAfter(60_000), NOON_MS)
-  service.onQuestion = () => {}
+  service.onRequest = () => {}
   assert.equal(lastAfter(60_000), NOON_MS + 10_000)
 })

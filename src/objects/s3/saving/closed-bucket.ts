@@ -7,45 +7,45 @@ import { err, ok } from '../../../platform/base/index.ts'
 import {
   bucketIsMissing,
   bucketKey,
-  closedBucketRange,
-  closedKey,
-  deleting,
+  restoringBucketRange,
+  restoringKey,
+  deleteOp,
   headKey,
-  keepingIn,
-  keptBucketKey,
-  putting,
+  parseVersioning,
+  versionedBucketKey,
+  putOp,
   range,
   unchanged,
 } from '../../metadata/index.ts'
 import type { RequestOp } from '../../../protocol/etcd/index.ts'
 import type { RestoreResponse } from '../../../protocol/wire/index.ts'
-import type { Ask } from '../ask.ts'
+import type { S3Request } from '../ask.ts'
 import { failureOf } from '../handlers.ts'
-import type { Problem } from '../problem.ts'
-import { problem } from '../problem.ts'
-import { notingDay } from '../rules/ending.ts'
-import type { Moment } from '../rules/rules.ts'
+import type { S3Error } from '../problem.ts'
+import { s3Error } from '../problem.ts'
+import { recordRunDayOp } from '../rules/ending.ts'
+import type { LifecycleTime } from '../rules/rules.ts'
 import type { Store } from '../store.ts'
-import type { Restored } from './restored-version.ts'
+import type { RestoreOutcome } from './restored-version.ts'
 
 /** Makes a restored bucket visible. Calls back with `isNew: false` if it was not under restore. */
 export function openBucket(
   store: Store,
   bucket: string,
-  now: Moment,
+  now: LifecycleTime,
   untilMs: number,
   done: Done<RestoreResponse>,
 ): void {
-  store.read([closedBucketRange(bucket)], untilMs, (answers) => {
+  store.read([restoringBucketRange(bucket)], untilMs, (answers) => {
     if (!answers.ok) return done(err(failureOf(answers.error)))
     const [found] = answers.value
     const [closed] = found?.kvs ?? []
     if (closed === undefined) return done(ok({ isNew: false, missingUsers: [] }))
-    const key = keepingIn(found) === undefined ? bucketKey(bucket) : keptBucketKey(bucket)
+    const key = parseVersioning(found) === undefined ? bucketKey(bucket) : versionedBucketKey(bucket)
     const request = {
       compare: [unchanged(closed.key, closed.modRevision), bucketIsMissing(bucket)],
       // Restored objects keep their dates. Lifecycle rules first run at the next midnight, so the operator can change them.
-      success: [putting(key, closed.value), deleting(closed.key), notingDay(bucket, now)],
+      success: [putOp(key, closed.value), deleteOp(closed.key), recordRunDayOp(bucket, now)],
       failure: [],
     }
     return store.commit(request, { untilMs }, (opened) =>
@@ -55,37 +55,41 @@ export function openBucket(
 }
 
 /** Calls back with a view of the store in which a bucket under restore is visible. */
-export function insideOf(store: Store, bucket: string, untilMs: number, done: Done<Store>): void {
-  store.read([closedBucketRange(bucket)], untilMs, (answers) => {
+export function restoreViewOf(store: Store, bucket: string, untilMs: number, done: Done<Store>): void {
+  store.read([restoringBucketRange(bucket)], untilMs, (answers) => {
     if (!answers.ok) return done(err(failureOf(answers.error)))
-    return done(ok(answers.value[0]?.kvs.length === 0 ? store : closedStore(store)))
+    return done(ok(answers.value[0]?.kvs.length === 0 ? store : restoringStore(store)))
   })
 }
 
 const BUCKET = 0x62
 type Keyed = { readonly key: Uint8Array; readonly rangeEnd: Uint8Array }
-const meant = <T extends Keyed>(one: T): T =>
+const redirect = <T extends Keyed>(one: T): T =>
   one.key[0] === BUCKET
-    ? { ...one, key: closedKey(one.key), rangeEnd: one.rangeEnd.length === 0 ? one.rangeEnd : closedKey(one.rangeEnd) }
+    ? {
+        ...one,
+        key: restoringKey(one.key),
+        rangeEnd: one.rangeEnd.length === 0 ? one.rangeEnd : restoringKey(one.rangeEnd),
+      }
     : one
 
 /** Redirects reads and compares of bucket records to the under-restore keys. Object restores never write them. */
-function closedStore(store: Store): Store {
-  const reading = (one: RequestOp): RequestOp => (one.type === 'range' ? { ...one, range: meant(one.range) } : one)
+function restoringStore(store: Store): Store {
+  const reading = (one: RequestOp): RequestOp => (one.type === 'range' ? { ...one, range: redirect(one.range) } : one)
   return {
     revision: store.revision,
-    read: (ranges, untilMs, done) => store.read(ranges.map(meant), untilMs, done),
+    read: (ranges, untilMs, done) => store.read(ranges.map(redirect), untilMs, done),
     commit: ({ compare, success, failure }, patience, done) =>
-      store.commit({ compare: compare.map(meant), success, failure: failure.map(reading) }, patience, done),
+      store.commit({ compare: compare.map(redirect), success, failure: failure.map(reading) }, patience, done),
   }
 }
 
 /** Dry run for restoring a current version, so that content is not uploaded needlessly. */
-export function isWanted(
+export function dryRunRestore(
   store: Store,
   { bucket, key }: { readonly bucket: string; readonly key: string },
   untilMs: number,
-  done: Done<Restored>,
+  done: Done<RestoreOutcome>,
 ): void {
   store.read([range(headKey(bucket, key))], untilMs, (answers) =>
     done(answers.ok ? ok(answers.value[0]?.kvs.length === 0 ? 'new' : 'kept') : err(failureOf(answers.error))),
@@ -93,17 +97,17 @@ export function isWanted(
 }
 
 /** Calls back with an error to replace `NoSuchBucket` if the bucket is under restore. */
-export function whyMissing(
+export function restoringError(
   store: Store,
-  { bucket, untilMs }: Pick<Ask, 'bucket' | 'untilMs'>,
-  done: (why: Result<never, Problem> | undefined) => void,
+  { bucket, untilMs }: Pick<S3Request, 'bucket' | 'untilMs'>,
+  done: (why: Result<never, S3Error> | undefined) => void,
 ): void {
-  store.read([closedBucketRange(bucket)], untilMs, (answers) =>
+  store.read([restoringBucketRange(bucket)], untilMs, (answers) =>
     done(answers.ok && answers.value[0]?.kvs.length === 1 ? CLOSED : undefined),
   )
 }
 
-const CLOSED = problem(
+const CLOSED = s3Error(
   'ServiceUnavailable',
   'The bucket is being restored from a backup, and can be used once it has all its files. If the restore was interrupted, it goes on when it is repeated; skein bucket open opens the bucket as it is.',
 )

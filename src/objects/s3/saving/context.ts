@@ -2,15 +2,15 @@
 import type { Done, Failure } from '../../../platform/base/index.ts'
 import type { Blobs } from '../../../storage/blobs/index.ts'
 import type { World } from '../../../platform/world/index.ts'
-import type { FileUsers } from '../access.ts'
+import type { S3Users } from '../access.ts'
 import type { HandlersContext } from '../handlers.ts'
 import type { Store } from '../store.ts'
 
-export type SavingContext = Pick<HandlersContext, 'prepare'> & {
+export type BackupRpcContext = Pick<HandlersContext, 'prepare'> & {
   readonly world: World
   readonly store: Store
   readonly blobs: Blobs
-  readonly users: FileUsers
+  readonly users: S3Users
   /** The length of a day for lifecycle rules. */
   readonly dayMs: number
   /** Succeeds once the cluster feature level supports object versioning. */

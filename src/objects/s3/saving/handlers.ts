@@ -1,42 +1,42 @@
 /** The unary RPCs behind `skein backup --files` and `skein restore`. */
 import type { Done, Failure, Result } from '../../../platform/base/index.ts'
 import { EMPTY, failure, latin1, writeU32 } from '../../../platform/base/index.ts'
-import { SHARDS } from '../../../storage/blobs/index.ts'
+import { PLACEMENT_GROUPS } from '../../../storage/blobs/index.ts'
 import { toStatus } from '../../../api/etcd/index.ts'
 import type { Call, UnaryHandler } from '../../../api/listener/index.ts'
 import type { RestoreResponse } from '../../../protocol/wire/index.ts'
 import {
-  decodeHoldRequest,
+  decodePinRequest,
   decodeBlobRange,
   decodeRestoreBucketRequest,
-  decodeRestoreFileRequest,
+  decodeRestoreObjectRequest,
   decodeRestoreKeyRequest,
-  encodeHoldResponse,
+  encodePinResponse,
   encodeRestoreResponse,
-  SAVING_PATHS,
+  OBJECT_BACKUP_PATHS,
 } from '../../../protocol/wire/index.ts'
-import type { SavingContext } from './context.ts'
-import { insideOf, isWanted } from './closed-bucket.ts'
-import { changeHold, isDrawnName } from './holds.ts'
-import { noteBackup } from './last-backup.ts'
+import type { BackupRpcContext } from './context.ts'
+import { restoreViewOf, dryRunRestore } from './closed-bucket.ts'
+import { changePin, isRandomId } from './holds.ts'
+import { recordBackup } from './last-backup.ts'
 import { restoreBucket, restoreKey } from './restored-bucket.ts'
 import { expirationFinder } from './restored-expiration.ts'
-import { restoreFile } from './restored-file.ts'
-import type { Restored } from './restored-version.ts'
+import { restoreObject } from './restored-file.ts'
+import type { RestoreOutcome } from './restored-version.ts'
 
-const PATIENCE_MS = 10_000
+const TIMEOUT_MS = 10_000
 
-export function savingHandlers(context: SavingContext): ReadonlyMap<string, UnaryHandler> {
+export function backupHandlers(context: BackupRpcContext): ReadonlyMap<string, UnaryHandler> {
   const { world, store, blobs, lacksHolds } = context
   const untilOf = ({ deadlineMs }: Pick<Call, 'deadlineMs'>): number =>
-    Math.min(deadlineMs, world.clock.monotonicMs() + PATIENCE_MS)
+    Math.min(deadlineMs, world.clock.monotonicMs() + TIMEOUT_MS)
 
   const hold: UnaryHandler = (message, call) => {
-    const request = decodeHoldRequest(message)
+    const request = decodePinRequest(message)
     const problem = request.ok ? lacksHolds() : request.error
     if (!request.ok || problem !== undefined) return call.fail(toStatus(problem as Failure))
-    return changeHold(store, request.value, untilOf(call), (changed) =>
-      changed.ok ? call.respond([encodeHoldResponse(changed.value)]) : call.fail(toStatus(changed.error)),
+    return changePin(store, request.value, untilOf(call), (changed) =>
+      changed.ok ? call.respond([encodePinResponse(changed.value)]) : call.fail(toStatus(changed.error)),
     )
   }
 
@@ -44,7 +44,7 @@ export function savingHandlers(context: SavingContext): ReadonlyMap<string, Unar
     const range = decodeBlobRange(message)
     if (!range.ok) return call.fail(toStatus(range.error))
     const { shard, id, from, to } = range.value
-    if (shard >= SHARDS || !isDrawnName(id)) return call.fail(toStatus(NO_SUCH_BLOB))
+    if (shard >= PLACEMENT_GROUPS || !isRandomId(id)) return call.fail(toStatus(NO_SUCH_BLOB))
     const reading = blobs.read({ shard, id }, from, to)
     return reading.next((read) => {
       reading.close()
@@ -56,12 +56,12 @@ export function savingHandlers(context: SavingContext): ReadonlyMap<string, Unar
   }
 
   const findExpiration = expirationFinder(context)
-  const bringBack: UnaryHandler = (message, call) => {
-    const request = decodeRestoreFileRequest(message)
+  const restore: UnaryHandler = (message, call) => {
+    const request = decodeRestoreObjectRequest(message)
     if (!request.ok) return call.fail(toStatus(request.error))
     const file = { ...request.value, key: latin1(request.value.key) }
     const untilMs = untilOf(call)
-    const end: Done<Restored> = (restored) => {
+    const end: Done<RestoreOutcome> = (restored) => {
       if (!restored.ok) return call.fail(toStatus(restored.error))
       const [isNew, isLeftOut] = [restored.value === 'new', restored.value === 'left-out']
       const response = { isNew, isLeftOut, missingUsers: [] }
@@ -73,17 +73,17 @@ export function savingHandlers(context: SavingContext): ReadonlyMap<string, Unar
       )
     }
     // A dry run for a noncurrent version needs the object's full state, so it takes the normal path.
-    if (file.asks && !file.isOld) return isWanted(store, file, untilMs, end)
-    return insideOf(store, file.bucket, untilMs, (inside) =>
-      inside.ok ? restoreFile({ ...context, store: inside.value }, file, untilMs, end) : end(inside),
+    if (file.asks && !file.isOld) return dryRunRestore(store, file, untilMs, end)
+    return restoreViewOf(store, file.bucket, untilMs, (inside) =>
+      inside.ok ? restoreObject({ ...context, store: inside.value }, file, untilMs, end) : end(inside),
     )
   }
 
   /** Wraps a handler to create the object metadata space first, which a new cluster lacks. */
-  const making =
+  const withSpace =
     <T>(
       decode: (message: Uint8Array) => Result<T>,
-      run: (context: SavingContext, request: T, untilMs: number, done: Done<RestoreResponse>) => void,
+      run: (context: BackupRpcContext, request: T, untilMs: number, done: Done<RestoreResponse>) => void,
     ): UnaryHandler =>
     (message, call) => {
       const request = decode(message)
@@ -103,16 +103,16 @@ export function savingHandlers(context: SavingContext): ReadonlyMap<string, Unar
     const problem = lacksHolds()
     if (problem !== undefined) return call.fail(toStatus(problem))
     // A cluster without buckets has no object metadata space yet.
-    return context.prepare(untilMs, (ready) => (ready.ok ? noteBackup(world, store, untilMs, end) : end(ready)))
+    return context.prepare(untilMs, (ready) => (ready.ok ? recordBackup(world, store, untilMs, end) : end(ready)))
   }
 
   return new Map([
-    [SAVING_PATHS.hold, hold],
-    [SAVING_PATHS.readBlob, readBlob],
-    [SAVING_PATHS.restoreFile, bringBack],
-    [SAVING_PATHS.restoreBucket, making(decodeRestoreBucketRequest, restoreBucket)],
-    [SAVING_PATHS.restoreKey, making(decodeRestoreKeyRequest, restoreKey)],
-    [SAVING_PATHS.noteBackup, note],
+    [OBJECT_BACKUP_PATHS.hold, hold],
+    [OBJECT_BACKUP_PATHS.readBlob, readBlob],
+    [OBJECT_BACKUP_PATHS.restoreFile, restore],
+    [OBJECT_BACKUP_PATHS.restoreBucket, withSpace(decodeRestoreBucketRequest, restoreBucket)],
+    [OBJECT_BACKUP_PATHS.restoreKey, withSpace(decodeRestoreKeyRequest, restoreKey)],
+    [OBJECT_BACKUP_PATHS.noteBackup, note],
   ])
 }
 

@@ -5,27 +5,27 @@
  */
 import type { Done, Failure } from '../../../platform/base/index.ts'
 import { EMPTY, err, failure, ok } from '../../../platform/base/index.ts'
-import { deleting, exists, holdKey, putting, range, rangesOf, reading, unchanged } from '../../metadata/index.ts'
-import type { HoldResponse } from '../../../protocol/wire/index.ts'
+import { deleteOp, exists, pinKey, putOp, range, rangesOf, rangeOp, unchanged } from '../../metadata/index.ts'
+import type { PinResponse } from '../../../protocol/wire/index.ts'
 import { failureOf } from '../handlers.ts'
 import type { Store } from '../store.ts'
 
-const NONE: HoldResponse = { revision: 0 }
+const NONE: PinResponse = { revision: 0 }
 
 /** Whether this is a valid caller-generated id for a pin or restored object: 32 hex digits. */
-export const isDrawnName = (name: string): boolean => /^[0-9a-f]{32}$/.test(name)
+export const isRandomId = (name: string): boolean => /^[0-9a-f]{32}$/.test(name)
 
-export function changeHold(
+export function changePin(
   store: Store,
   { id, act }: { readonly id: string; readonly act: string },
   untilMs: number,
-  done: Done<HoldResponse>,
+  done: Done<PinResponse>,
 ): void {
-  const key = holdKey(id)
-  if (!isDrawnName(id)) return done(err(failure('invalid-request', 'the id of a hold has 32 hex digits')))
+  const key = pinKey(id)
+  if (!isRandomId(id)) return done(err(failure('invalid-request', 'the id of a hold has 32 hex digits')))
   if (act === 'begin') {
     // Idempotent: a retry finds the pin created by the first attempt.
-    const request = { compare: [unchanged(key, 0)], success: [putting(key, EMPTY)], failure: [reading(range(key))] }
+    const request = { compare: [unchanged(key, 0)], success: [putOp(key, EMPTY)], failure: [rangeOp(range(key))] }
     return store.commit(request, { untilMs, frees: true }, (made) => {
       if (made.ok) {
         const [found] = rangesOf(made.value).flatMap(({ kvs }) => kvs)
@@ -37,7 +37,7 @@ export function changeHold(
   }
   const isEnd = act === 'end'
   if (!isEnd && act !== 'renew') return done(err(failure('invalid-request', 'a hold can begin, be renewed, or end')))
-  const success = [isEnd ? deleting(key) : putting(key, EMPTY)]
+  const success = [isEnd ? deleteOp(key) : putOp(key, EMPTY)]
   return store.commit({ compare: [exists(key)], success, failure: [] }, { untilMs, frees: true }, (changed) => {
     if (!changed.ok) return done(err(failureOf(changed.error)))
     const { succeeded, header } = changed.value
@@ -45,4 +45,4 @@ export function changeHold(
   })
 }
 
-export const HOLD_ENDED: Failure = failure('lease-lost', 'the hold has ended, so the content may be gone: begin again')
+export const PIN_EXPIRED: Failure = failure('lease-lost', 'the hold has ended, so the content may be gone: begin again')

@@ -4,23 +4,28 @@
  */
 import type { Result } from '../../../platform/base/index.ts'
 import { err, ok } from '../../../platform/base/index.ts'
-import { decodeCreation, encodeCreation, LAST_BACKUP_KEY, putting, range } from '../../metadata/index.ts'
-import type { FilesStore } from '../../metadata/index.ts'
-import type { EndStep, Tasks } from '../../../platform/tasks/index.ts'
+import { decodeCreation, encodeCreation, LAST_BACKUP_KEY, putOp, range } from '../../metadata/index.ts'
+import type { MetadataStore } from '../../metadata/index.ts'
+import type { StepDone, Tasks } from '../../../platform/tasks/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import { failureOf } from '../handlers.ts'
 import type { Store } from '../store.ts'
 
-const LOOK_MS = 60_000
+const POLL_MS = 60_000
 /** Poll soon after startup: without the value, an alert would resolve and fire again a minute later. */
-const FIRST_LOOK_MS = 5_000
-const PATIENCE_MS = 15_000
+const FIRST_POLL_MS = 5_000
+const TIMEOUT_MS = 15_000
 
 type Clock = Pick<World, 'clock'>
 
 /** Records a backup at cluster time, because the backup host's clock may be wrong. */
-export function noteBackup({ clock }: Clock, store: Store, untilMs: number, done: (noted: Result<void>) => void): void {
-  const success = [putting(LAST_BACKUP_KEY, encodeCreation({ createdMs: Math.floor(clock.wallMs()) }))]
+export function recordBackup(
+  { clock }: Clock,
+  store: Store,
+  untilMs: number,
+  done: (noted: Result<void>) => void,
+): void {
+  const success = [putOp(LAST_BACKUP_KEY, encodeCreation({ createdMs: Math.floor(clock.wallMs()) }))]
   store.commit({ compare: [], success, failure: [] }, { untilMs }, (noted) =>
     done(noted.ok ? ok() : err(failureOf(noted.error))),
   )
@@ -30,20 +35,20 @@ export function noteBackup({ clock }: Clock, store: Store, untilMs: number, done
 export function readLastBackup(
   { clock }: Clock,
   tasks: Tasks,
-  store: Pick<FilesStore, 'read'>,
+  store: Pick<MetadataStore, 'read'>,
   exists: () => boolean,
 ): () => number | undefined {
   let lastMs: number | undefined
-  const step = (ended: EndStep): void => {
+  const step = (ended: StepDone): void => {
     if (!exists()) return ended()
-    return store.read([range(LAST_BACKUP_KEY)], clock.monotonicMs() + PATIENCE_MS, (answers) => {
+    return store.read([range(LAST_BACKUP_KEY)], clock.monotonicMs() + TIMEOUT_MS, (answers) => {
       if (!answers.ok) return ended(answers)
       const [found] = answers.value[0]?.kvs ?? []
       const record = found && decodeCreation(found.value)
       lastMs = record?.ok === true ? record.value.createdMs : undefined
-      return ended(ok(), LOOK_MS)
+      return ended(ok(), POLL_MS)
     })
   }
-  tasks.begin({ name: 'read-last-backup', everyMs: FIRST_LOOK_MS, step })
+  tasks.begin({ name: 'read-last-backup', everyMs: FIRST_POLL_MS, step })
   return () => lastMs
 }

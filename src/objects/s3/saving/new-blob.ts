@@ -4,29 +4,29 @@
  */
 import type { Failure } from '../../../platform/base/index.ts'
 import { EMPTY, failure, fromLatin1 } from '../../../platform/base/index.ts'
-import { encodeBlobList, exists, holdKey, putting } from '../../metadata/index.ts'
+import { encodeBlobList, exists, pinKey, putOp } from '../../metadata/index.ts'
 import type { BlobUpload, WrittenBlob } from '../../../storage/blobs/index.ts'
 import { toStatus } from '../../../api/etcd/index.ts'
 import { GRPC_STATUS } from '../../../protocol/http/index.ts'
 import type { StreamHandler } from '../../../api/listener/index.ts'
-import type { FileBlob } from '../../../protocol/wire/index.ts'
-import { decodeFileBlob } from '../../../protocol/wire/index.ts'
+import type { ObjectBlob } from '../../../protocol/wire/index.ts'
+import { decodeObjectBlob } from '../../../protocol/wire/index.ts'
 import { failureOf } from '../handlers.ts'
-import { keepingBlob } from '../writing.ts'
-import type { SavingContext } from './context.ts'
-import { HOLD_ENDED, isDrawnName } from './holds.ts'
+import { commitBlobOps } from '../writing.ts'
+import type { BackupRpcContext } from './context.ts'
+import { PIN_EXPIRED, isRandomId } from './holds.ts'
 import { writtenPrefix } from './restored-file.ts'
 
-const PATIENCE_MS = 15_000
+const TIMEOUT_MS = 15_000
 
-export const newBlobHandler =
-  ({ world, store, blobs }: Pick<SavingContext, 'world' | 'store' | 'blobs'>): StreamHandler =>
+export const restoreBlobHandler =
+  ({ world, store, blobs }: Pick<BackupRpcContext, 'world' | 'store' | 'blobs'>): StreamHandler =>
   (call) => {
-    let name: FileBlob | undefined
+    let name: ObjectBlob | undefined
     let upload: BlobUpload | undefined
     let isOver = false
     /** The number of unacknowledged messages. */
-    let owed = 0
+    let unacked = 0
     const fail = (why: Failure): void => {
       if (isOver) return
       isOver = true
@@ -34,32 +34,32 @@ export const newBlobHandler =
       call.finish(toStatus(why))
     }
     const acknowledge = (): void => {
-      for (; owed > 0; owed--) call.send(EMPTY)
+      for (; unacked > 0; unacked--) call.send(EMPTY)
     }
     const begin = (message: Uint8Array): void => {
-      const asked = decodeFileBlob(message)
+      const asked = decodeObjectBlob(message)
       if (!asked.ok) return fail(asked.error)
-      if (!isDrawnName(asked.value.hold) || !isDrawnName(asked.value.file)) return fail(UNNAMED)
+      if (!isRandomId(asked.value.hold) || !isRandomId(asked.value.file)) return fail(UNNAMED)
       name = asked.value
       upload = blobs.begin({ onRoom: acknowledge, onFailure: fail })
       return undefined
     }
     /** Commits the blob. If its placement group moved during the write, re-replicates it and retries. */
-    const keep = (blob: WrittenBlob, under: FileBlob): void => {
-      const kept = keepingBlob(blob)
-      const listed = putting(fromLatin1(writtenPrefix(under) + blob.id), encodeBlobList({ blobs: [blob] }))
+    const keep = (blob: WrittenBlob, under: ObjectBlob): void => {
+      const kept = commitBlobOps(blob)
+      const listed = putOp(fromLatin1(writtenPrefix(under) + blob.id), encodeBlobList({ blobs: [blob] }))
       const request = {
-        compare: [exists(holdKey(under.hold)), ...kept.compare],
+        compare: [exists(pinKey(under.hold)), ...kept.compare],
         success: [...kept.success, listed],
         failure: [],
       }
-      store.commit(request, { untilMs: world.clock.monotonicMs() + PATIENCE_MS }, (result) => {
+      store.commit(request, { untilMs: world.clock.monotonicMs() + TIMEOUT_MS }, (result) => {
         if (!result.ok) {
           blobs.giveUp(blob)
           return fail(failureOf(result.error))
         }
         if (!result.value.succeeded)
-          return blobs.secure(blob, (again) => (again === undefined ? fail(HOLD_ENDED) : keep(again, under)))
+          return blobs.secure(blob, (again) => (again === undefined ? fail(PIN_EXPIRED) : keep(again, under)))
         if (isOver) return undefined
         isOver = true
         call.send(encodeBlobList({ blobs: [blob] }))
@@ -70,7 +70,7 @@ export const newBlobHandler =
       onMessage(message) {
         if (isOver) return undefined
         if (upload === undefined) return begin(message)
-        owed++
+        unacked++
         return upload.write(message) ? acknowledge() : undefined
       },
       onHalfClose() {

@@ -5,14 +5,14 @@ import {
   accessKeyKey,
   bucketIsMissing,
   bucketKey,
-  closedBucketRange,
-  closedKey,
+  restoringBucketRange,
+  restoringKey,
   decodeBucket,
   decodeCreation,
-  deleting,
-  KEEPING,
-  keptBucketKey,
-  putting,
+  deleteOp,
+  VERSIONING,
+  versionedBucketKey,
+  putOp,
   range,
   unchanged,
 } from '../../metadata/index.ts'
@@ -20,16 +20,16 @@ import type { RestoreBucketRequest, RestoreKeyRequest, RestoreResponse } from '.
 import { isKeyId, ownerOf } from '../access-keys.ts'
 import { isBucketName } from '../ask.ts'
 import type { Grant } from '../grants.ts'
-import { granting } from '../grants.ts'
+import { grantOps } from '../grants.ts'
 import { failureOf } from '../handlers.ts'
 import { rulesKey } from '../rules/keys.ts'
 import { openBucket } from './closed-bucket.ts'
-import type { SavingContext } from './context.ts'
+import type { BackupRpcContext } from './context.ts'
 
-type RestoringContext = Pick<SavingContext, 'world' | 'store' | 'users' | 'needVersions' | 'dayMs'>
+type RestoringContext = Pick<BackupRpcContext, 'world' | 'store' | 'users' | 'needVersions' | 'dayMs'>
 
 /** A transaction has at most 128 operations, and a grant takes two. */
-const RIGHTS_AT_ONCE = 60
+const GRANTS_PER_TXN = 60
 
 /**
  * Restores a bucket, hidden until its objects are restored. Grants are mapped by user name, because user numbers differ
@@ -51,20 +51,20 @@ export function restoreBucket(
     ...readers.map((name) => [name, 'read'] as const),
     ...writers.map((name) => [name, 'readwrite'] as const),
   ]
-  const rights: { readonly user: number; readonly grant: Grant }[] = []
+  const grants: { readonly user: number; readonly grant: Grant }[] = []
   let wasClosed = false
   let hadSameRules = false
-  const isKept = made.value.versions !== KEEPING.never
-  const key = isKept ? keptBucketKey(bucket) : bucketKey(bucket)
+  const isKept = made.value.versions !== VERSIONING.never
+  const key = isKept ? versionedBucketKey(bucket) : bucketKey(bucket)
   /** Write the bucket record last, so that an interrupted restore never leaves a bucket with partial grants. */
   const write = (): void => {
-    const some = rights.splice(0, RIGHTS_AT_ONCE)
-    const isLast = rights.length === 0
-    const success = some.flatMap((right) => granting({ bucket, ...right }, world.clock))
+    const some = grants.splice(0, GRANTS_PER_TXN)
+    const isLast = grants.length === 0
+    const success = some.flatMap((right) => grantOps({ bucket, ...right }, world.clock))
     if (isLast)
       success.push(
-        putting(closedKey(key), record),
-        rules.length > 0 ? putting(rulesKey(bucket), rules) : deleting(rulesKey(bucket)),
+        putOp(restoringKey(key), record),
+        rules.length > 0 ? putOp(rulesKey(bucket), rules) : deleteOp(rulesKey(bucket)),
       )
     store.commit({ compare: [bucketIsMissing(bucket)], success, failure: [] }, { untilMs }, (result) => {
       if (!result.ok) return done(err(failureOf(result.error)))
@@ -79,13 +79,13 @@ export function restoreBucket(
     if (next === undefined) return write()
     const [name, grant] = next
     return users.number(name, untilMs, (user) => {
-      if (user.ok) rights.push({ user: user.value, grant })
+      if (user.ok) grants.push({ user: user.value, grant })
       else if (user.error.code === 'invalid-request') missingUsers.push(name)
       else return done(user)
       return findNext()
     })
   }
-  return store.read([closedBucketRange(bucket), range(rulesKey(bucket))], untilMs, (answers) => {
+  return store.read([restoringBucketRange(bucket), range(rulesKey(bucket))], untilMs, (answers) => {
     if (!answers.ok) return done(err(failureOf(answers.error)))
     wasClosed = answers.value[0]?.kvs.length !== 0
     hadSameRules = equalBytes(answers.value[1]?.kvs[0]?.value ?? EMPTY, rules)
@@ -108,7 +108,7 @@ export function restoreKey(
   const owner = ownerOf(id)
   if (typeof owner === 'number' && users.nameOf(owner) !== user) return done(ok({ isNew: false, missingUsers: [user] }))
   const key = accessKeyKey(id)
-  const request = { compare: [unchanged(key, 0)], success: [putting(key, record)], failure: [] }
+  const request = { compare: [unchanged(key, 0)], success: [putOp(key, record)], failure: [] }
   return store.commit(request, { untilMs }, (result) =>
     done(result.ok ? ok({ isNew: result.value.succeeded, missingUsers: [] }) : err(failureOf(result.error))),
   )

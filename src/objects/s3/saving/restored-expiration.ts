@@ -5,14 +5,21 @@
 import type { Done } from '../../../platform/base/index.ts'
 import { err, fromLatin1, ok } from '../../../platform/base/index.ts'
 import type { ObjectHead } from '../../metadata/index.ts'
-import { decodeObjectHead, FIRST_ID, headKey, range, versionKey, versionsOf } from '../../metadata/index.ts'
+import {
+  decodeObjectHead,
+  FIRST_VERSION_ID,
+  headKey,
+  range,
+  versionKey,
+  objectVersionsPrefix,
+} from '../../metadata/index.ts'
 import type { KeyValue } from '../../../protocol/etcd/index.ts'
 import type { RestoreResponse } from '../../../protocol/wire/index.ts'
 import { failureOf } from '../handlers.ts'
 import { rulesKey } from '../rules/keys.ts'
-import type { End, Rule } from '../rules/rules.ts'
-import { endMs, endOf, hasOldEnded, storedRules } from '../rules/rules.ts'
-import type { SavingContext } from './context.ts'
+import type { Expiry, LifecycleRule } from '../rules/rules.ts'
+import { expiryMs, expiryOf, hasNoncurrentExpired, storedRules } from '../rules/rules.ts'
+import type { BackupRpcContext } from './context.ts'
 
 type Version = { readonly bucket: string; readonly key: string; readonly head: Uint8Array; readonly isOld: boolean }
 type Expiration = Pick<RestoreResponse, 'expiresMs' | 'ruleId'>
@@ -30,23 +37,23 @@ export function expirationFinder({
   world: { clock },
   store,
   dayMs,
-}: Pick<SavingContext, 'world' | 'store' | 'dayMs'>): (
+}: Pick<BackupRpcContext, 'world' | 'store' | 'dayMs'>): (
   version: Version,
   untilMs: number,
   done: Done<Expiration>,
 ) => void {
   // A restore goes bucket by bucket, so one entry saves parsing the rules for each object.
-  let cached = { id: '', rules: [] as readonly Rule[] }
-  const rulesIn = (bucket: string, { modRevision, value }: KeyValue): readonly Rule[] => {
+  let cached = { id: '', rules: [] as readonly LifecycleRule[] }
+  const rulesIn = (bucket: string, { modRevision, value }: KeyValue): readonly LifecycleRule[] => {
     const id = `${bucket}/${modRevision}`
     if (cached.id !== id) cached = { id, rules: storedRules(value) }
     return cached.rules
   }
-  const expirationAt = (end: End | undefined): Expiration =>
+  const expirationAt = (end: Expiry | undefined): Expiration =>
     end === undefined
       ? {}
       : {
-          expiresMs: Math.min(Math.max(end.atMs, endMs(clock.wallMs(), 0, dayMs)), Number.MAX_SAFE_INTEGER),
+          expiresMs: Math.min(Math.max(end.atMs, expiryMs(clock.wallMs(), 0, dayMs)), Number.MAX_SAFE_INTEGER),
           ruleId: end.rule.id,
         }
 
@@ -60,12 +67,12 @@ export function expirationFinder({
       const rules = rulesIn(bucket, stored)
       const [current] = headsIn(answers.value[1]?.kvs)
       if (!isOld || (current?.etag === head.etag && current.modifiedMs === head.modifiedMs))
-        return done(ok(expirationAt(endOf(rules, key, current ?? head, dayMs))))
+        return done(ok(expirationAt(expiryOf(rules, key, current ?? head, dayMs))))
       const finish = (newer: number): void => done(ok(expirationAt(noncurrentEnd(rules, { key, head, newer }, dayMs))))
-      if (rules.every(({ mostOld }) => mostOld === 0)) return finish(0)
+      if (rules.every(({ newerNoncurrentVersions: mostOld }) => mostOld === 0)) return finish(0)
       const newerVersions = {
-        ...range(fromLatin1(versionsOf(bucket, key))),
-        rangeEnd: versionKey(bucket, key, head.version || FIRST_ID),
+        ...range(fromLatin1(objectVersionsPrefix(bucket, key))),
+        rangeEnd: versionKey(bucket, key, head.version || FIRST_VERSION_ID),
         limit: MAX_NEWER_VERSIONS,
       }
       return store.read([newerVersions], untilMs, (read) => {
@@ -78,12 +85,12 @@ export function expirationFinder({
 }
 
 function noncurrentEnd(
-  rules: readonly Rule[],
-  version: Parameters<typeof hasOldEnded>[1],
+  rules: readonly LifecycleRule[],
+  version: Parameters<typeof hasNoncurrentExpired>[1],
   dayMs: number,
-): End | undefined {
+): Expiry | undefined {
   return rules
-    .filter((rule) => hasOldEnded([rule], version, { nowMs: Number.POSITIVE_INFINITY, dayMs }))
-    .map((rule) => ({ rule, atMs: endMs(version.head.replacedMs, rule.oldDays ?? 0, dayMs) }))
+    .filter((rule) => hasNoncurrentExpired([rule], version, { nowMs: Number.POSITIVE_INFINITY, dayMs }))
+    .map((rule) => ({ rule, atMs: expiryMs(version.head.replacedMs, rule.noncurrentDays ?? 0, dayMs) }))
     .toSorted((a, b) => a.atMs - b.atMs)[0]
 }

@@ -7,16 +7,16 @@ import { err, failure, fromLatin1, ok, toHex } from '../../../platform/base/inde
 import type { ObjectHead, StoredBlob } from '../../metadata/index.ts'
 import {
   bucketRange,
-  contentNames,
-  deletingUnder,
+  contentKeys,
+  deletePrefixOp,
   exists,
-  FIRST_ID,
-  holdKey,
+  FIRST_VERSION_ID,
+  pinKey,
   isNullVersion,
-  keepingIn,
+  parseVersioning,
   range,
   rangesOf,
-  reading,
+  rangeOp,
   unchanged,
   versionKey,
 } from '../../metadata/index.ts'
@@ -24,15 +24,15 @@ import type { Compare, RangeRequest, RangeResponse, RequestOp } from '../../../p
 import type { World } from '../../../platform/world/index.ts'
 import { blobListOf, headOf } from '../guard.ts'
 import { failureOf } from '../handlers.ts'
-import type { Problem } from '../problem.ts'
+import type { S3Error } from '../problem.ts'
 import type { Store } from '../store.ts'
-import type { NameState, Place } from '../versions/state.ts'
-import { asRead, STATE_RANGES, stateIn, stateRanges } from '../versions/state.ts'
-import { adding, placing, placingOld } from '../versions/steps.ts'
+import type { VersionState, ObjectName } from '../versions/state.ts'
+import { stateUnchanged, STATE_RANGES, stateIn, stateRanges } from '../versions/state.ts'
+import { addVersionOps, putCurrentOps, putNoncurrentOps } from '../versions/steps.ts'
 import type { ObjectContent } from '../writing.ts'
-import { HOLD_ENDED } from './holds.ts'
+import { PIN_EXPIRED } from './holds.ts'
 
-export type RestoredVersion = Place & {
+export type RestoredVersion = ObjectName & {
   /** The id of this object within the restore. */
   readonly file: string
   readonly hold: string
@@ -47,35 +47,35 @@ export type RestoredVersion = Place & {
 }
 
 /** `kept`: the existing version stays. `left-out`: a noncurrent version does not fit into the object's history. */
-export type Restored = 'new' | 'kept' | 'left-out'
+export type RestoreOutcome = 'new' | 'kept' | 'left-out'
 
 const RANDOM_BYTES = 8
-const idOf = ({ version }: ObjectHead): string => version || FIRST_ID
+const idOf = ({ version }: ObjectHead): string => version || FIRST_VERSION_ID
 
 export function restoreVersion(
   { random }: Pick<World, 'random'>,
   store: Store,
   file: RestoredVersion,
   untilMs: number,
-  done: Done<Restored>,
+  done: Done<RestoreOutcome>,
 ): void {
   const ranges = rangesFor(file)
   const act = (answers: readonly RangeResponse[]): void => {
-    const heldSince = answers[1]?.kvs[0]?.createRevision
+    const pinRevision = answers[1]?.kvs[0]?.createRevision
     if (answers[0]?.kvs.length === 0) return done(err(failure('not-found', `there is no bucket ${file.bucket}`)))
-    if (heldSince === undefined) return done(err(HOLD_ENDED))
+    if (pinRevision === undefined) return done(err(PIN_EXPIRED))
     const seen = seenIn(file, answers)
     if (!seen.ok) return done(err(failureOf(seen.error)))
     const { state, still, modRevision } = seen.value
     // Already restored by an attempt whose response was lost.
-    if (modRevision > heldSince || state.current?.invocation === file.file) return done(ok('new'))
+    if (modRevision > pinRevision || state.current?.invocation === file.file) return done(ok('new'))
     const success = plan(file, seen.value, toHex(random.bytes(RANDOM_BYTES)))
     if (typeof success === 'string') return done(ok(success))
     if (file.asks) return done(ok('new'))
     const request = {
-      compare: [exists(holdKey(file.hold)), ...asRead(file, state), ...still],
-      success: [...success, deletingUnder(file.writtenUnder)],
-      failure: ranges.map(reading),
+      compare: [exists(pinKey(file.hold)), ...stateUnchanged(file, state), ...still],
+      success: [...success, deletePrefixOp(file.writtenUnder)],
+      failure: ranges.map(rangeOp),
     }
     return store.commit(request, { untilMs }, (result) => {
       if (!result.ok) return done(err(failureOf(result.error)))
@@ -86,11 +86,11 @@ export function restoreVersion(
 }
 
 const listOf = ({ bucket, key, head }: RestoredVersion): Uint8Array =>
-  fromLatin1(contentNames(`${bucket}/${key}`, head).list)
+  fromLatin1(contentKeys(`${bucket}/${key}`, head).list)
 
 const rangesFor = (file: RestoredVersion): readonly RangeRequest[] => [
   bucketRange(file.bucket),
-  range(holdKey(file.hold)),
+  range(pinKey(file.hold)),
   ...stateRanges(file),
   range(versionKey(file.bucket, file.key, idOf(file.head))),
   range(listOf(file)),
@@ -101,7 +101,7 @@ const rangesFor = (file: RestoredVersion): readonly RangeRequest[] => [
  * versions that predate versioning share one.
  */
 type SeenVersion = {
-  readonly state: NameState
+  readonly state: VersionState
   readonly modRevision: number
   readonly isCurrent: boolean
   /** Whether a noncurrent version already has this id. */
@@ -110,8 +110,8 @@ type SeenVersion = {
   readonly still: readonly Compare[]
 }
 
-function seenIn(file: RestoredVersion, [bucket, , ...rest]: readonly RangeResponse[]): Result<SeenVersion, Problem> {
-  const keeping = keepingIn(bucket)
+function seenIn(file: RestoredVersion, [bucket, , ...rest]: readonly RangeResponse[]): Result<SeenVersion, S3Error> {
+  const keeping = parseVersioning(bucket)
   const state = stateIn(keeping ?? NEVER, rest)
   if (!state.ok) return state
   const [old, list] = rest.slice(STATE_RANGES)
@@ -143,7 +143,7 @@ const isSame = (one: ObjectHead, other: ObjectHead): boolean =>
 const NEVER = { isOn: false, revision: 0, createdMs: 0 } as const
 
 /** Returns the operations to commit, or the outcome if there is nothing to write. */
-function plan(file: RestoredVersion, seen: SeenVersion, random: string): readonly RequestOp[] | Restored {
+function plan(file: RestoredVersion, seen: SeenVersion, random: string): readonly RequestOp[] | RestoreOutcome {
   const { isOld, replaces } = file
   const head = isOld ? file.head : { ...file.head, replacedMs: 0 }
   const { current, oldNull } = seen.state
@@ -152,15 +152,15 @@ function plan(file: RestoredVersion, seen: SeenVersion, random: string): readonl
   // The version exists, but its content may be lost: rewrite it if `replaces` is set.
   if (isThere && isOld === !seen.isCurrent) {
     if (!replaces || content === undefined) return 'kept'
-    return (isOld ? placingOld : placing)(file, head, content, seen.blobs)
+    return (isOld ? putNoncurrentOps : putCurrentOps)(file, head, content, seen.blobs)
   }
-  if (current === undefined) return placing(file, { ...head, replacedMs: 0 }, content, seen.blobs)
+  if (current === undefined) return putCurrentOps(file, { ...head, replacedMs: 0 }, content, seen.blobs)
   if (isOld) {
     if (isThere) return 'kept'
     const hasNull = oldNull !== '' || isNullVersion(current)
     const fits = !seen.isTaken && idOf(head) > idOf(current) && !(hasNull && isNullVersion(head))
-    return fits ? placingOld(file, { ...head, version: idOf(head) }, content, seen.blobs) : 'left-out'
+    return fits ? putNoncurrentOps(file, { ...head, version: idOf(head) }, content, seen.blobs) : 'left-out'
   }
   if (content === undefined || !(current.isMarker || replaces)) return 'kept'
-  return adding(file, seen.state, { ...head, content, invocation: file.file }, random).operations
+  return addVersionOps(file, seen.state, { ...head, content, invocation: file.file }, random).operations
 }

@@ -8,20 +8,20 @@ import {
   contentKey,
   encodeBucket,
   encodeObjectHead,
-  FIRST_ID,
+  FIRST_VERSION_ID,
   headKey,
-  holdKey,
-  KEEPING,
-  keptBucketKey,
-  oldNullKey,
-  putting,
+  pinKey,
+  VERSIONING,
+  versionedBucketKey,
+  noncurrentNullKey,
+  putOp,
   versionKey,
 } from '../../metadata/index.ts'
 import type { RestoreResponse } from '../../../protocol/wire/index.ts'
 import { MemorySpace, NO_USERS } from '../memory-space.testkit.ts'
 import { restoreBucket } from './restored-bucket.ts'
-import { restoreFile } from './restored-file.ts'
-import type { Restored } from './restored-version.ts'
+import { restoreObject } from './restored-file.ts'
+import type { RestoreOutcome } from './restored-version.ts'
 
 const HOLD = '0'.repeat(32)
 const FILE = '1'.repeat(32)
@@ -32,25 +32,27 @@ const headOf = (etag: string, modifiedMs: number): Uint8Array =>
 /** A bucket with an object that predates versioning. */
 function spaceWith(...records: readonly (readonly [Uint8Array, Uint8Array])[]): MemorySpace {
   const space = new MemorySpace()
-  const success = [[holdKey(HOLD), EMPTY] as const, ...records].map(([key, value]) => putting(key, value))
+  const success = [[pinKey(HOLD), EMPTY] as const, ...records].map(([key, value]) => putOp(key, value))
   space.store.commit({ compare: [], success, failure: [] }, { untilMs: 0 }, () => {})
   space.settle()
   return space
 }
 
 /** Restores the version `old`, which predates `new`. */
-function restoreOld(space: MemorySpace, wish: { readonly isOld: boolean; readonly replaces: boolean }): Restored {
-  const told: Result<Restored>[] = []
+function restoreOld(space: MemorySpace, wish: { readonly isOld: boolean; readonly replaces: boolean }): RestoreOutcome {
+  const told: Result<RestoreOutcome>[] = []
   const file = { hold: HOLD, file: FILE, bucket: 'photos', key: 'cat', asks: false, ...wish }
   const saved = { ...file, head: headOf('old', 1), content: utf8('old'), blobs: EMPTY }
   const world = { random: { bytes: (length: number) => new Uint8Array(length) } }
-  restoreFile({ world, store: space.store } as Parameters<typeof restoreFile>[0], saved, 0, (done) => told.push(done))
+  restoreObject({ world, store: space.store } as Parameters<typeof restoreObject>[0], saved, 0, (done) =>
+    told.push(done),
+  )
   space.settle()
   const [done] = told
   return done?.ok === true ? done.value : assert.fail()
 }
 
-const KEPT = [keptBucketKey('photos'), encodeBucket({ createdMs: 0, versions: KEEPING.on })] as const
+const KEPT = [versionedBucketKey('photos'), encodeBucket({ createdMs: 0, versions: VERSIONING.on })] as const
 const CONTENT = [contentKey('photos', 'cat'), utf8('new')] as const
 
 test('an overwritten object stays as a noncurrent version, even if neither version has an id', () => {
@@ -67,11 +69,11 @@ test('an overwritten object stays as a noncurrent version, even if neither versi
 
 test('a restored noncurrent version never replaces another, and is reported as left out', () => {
   const current = [headKey('photos', 'cat'), encodeObjectHead({ ...NAMED, sizeBytes: 0 })] as const
-  const there = [versionKey('photos', 'cat', FIRST_ID), headOf('new', 2)] as const
-  const space = spaceWith(KEPT, current, there, [oldNullKey('photos', 'cat'), utf8(FIRST_ID)], CONTENT)
+  const there = [versionKey('photos', 'cat', FIRST_VERSION_ID), headOf('new', 2)] as const
+  const space = spaceWith(KEPT, current, there, [noncurrentNullKey('photos', 'cat'), utf8(FIRST_VERSION_ID)], CONTENT)
   for (const replaces of [false, true]) assert.equal(restoreOld(space, { isOld: true, replaces }), 'left-out')
   assert.deepEqual(space.under('d/'), [['d/photos/cat', utf8('new')]])
-  const plain = spaceWith([bucketKey('photos'), encodeBucket({ createdMs: 0, versions: KEEPING.never })])
+  const plain = spaceWith([bucketKey('photos'), encodeBucket({ createdMs: 0, versions: VERSIONING.never })])
   assert.equal(restoreOld(plain, { isOld: true, replaces: true }), 'left-out')
 })
 const NAMED = { etag: 'newest', modifiedMs: 3, fields: [], invocation: '', version: 'fffffffe'.padEnd(24, '0') }
@@ -93,7 +95,10 @@ test('restoring a versioned bucket requires the feature level, even without gran
     assert.equal(space.under('').length, told?.ok === true ? 1 : 0, latin1(record))
     return told
   }
-  assert.deepEqual(restore(KEEPING.off), OLDER)
-  assert.deepEqual(restore(KEEPING.never), ok({ isNew: true, missingUsers: [], wasClosed: false, hasSameRules: true }))
+  assert.deepEqual(restore(VERSIONING.off), OLDER)
+  assert.deepEqual(
+    restore(VERSIONING.never),
+    ok({ isNew: true, missingUsers: [], wasClosed: false, hasSameRules: true }),
+  )
 })
 const OLDER = err(failure('unimplemented', 'a server is older'))

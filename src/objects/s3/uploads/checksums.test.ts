@@ -5,9 +5,9 @@ import fc from 'fast-check'
 import { concatBytes, crc32, toBase64 } from '../../../platform/base/index.ts'
 import { SEED } from '../../../platform/base/property-seed.testkit.ts'
 import type { ChecksumName } from '../checksum-names.ts'
-import { joinCrcs } from '../crc-joining.ts'
+import { combineCrcs } from '../crc-joining.ts'
 import { digestsOf } from '../digests.ts'
-import { checksumElements, checksumsOf, declaredIn } from './checksums.ts'
+import { checksumElements, checksumsOf, parseDeclaredChecksum } from './checksums.ts'
 import type { UploadedPart } from './records.ts'
 
 const digests = digestsOf({ checksum: crc32 })
@@ -22,7 +22,7 @@ test('combining the parts’ CRCs gives the CRC of the whole', () => {
   fc.assert(
     fc.property(fc.constantFrom('crc32', 'crc32c', 'crc64nvme'), pieces, (name, parts) => {
       const crcs = parts.map((bytes) => ({ crc: digest(name, bytes), sizeBytes: bytes.length }))
-      assert.deepEqual(joinCrcs(name, crcs), digest(name, concatBytes(parts)))
+      assert.deepEqual(combineCrcs(name, crcs), digest(name, concatBytes(parts)))
     }),
     { seed: SEED },
   )
@@ -30,19 +30,19 @@ test('combining the parts’ CRCs gives the CRC of the whole', () => {
   const zeros = { crc: new Uint8Array(4), sizeBytes: 2 ** 32 }
   const halves = [2 ** 31, 2 ** 31].map((sizeBytes) => ({ crc: new Uint8Array(4), sizeBytes }))
   const first = { crc: digest('crc32', Uint8Array.of(1)), sizeBytes: 1 }
-  assert.deepEqual(joinCrcs('crc32', [first, zeros]), joinCrcs('crc32', [first, ...halves]))
+  assert.deepEqual(combineCrcs('crc32', [first, zeros]), combineCrcs('crc32', [first, ...halves]))
 })
 
 const BYTES = [new Uint8Array(70).fill(1), new Uint8Array(9).fill(2)]
 
 /** Returns the object's checksums, or the error code. */
-function judged(name: ChecksumName, fields: Readonly<Record<string, string>>, sent: ChecksumName = name): unknown {
+function checked(name: ChecksumName, fields: Readonly<Record<string, string>>, sent: ChecksumName = name): unknown {
   const parts = BYTES.map((bytes): UploadedPart => {
     const checksums = [{ name: `x-amz-checksum-${sent}`, value: toBase64(digest(sent, bytes)) }]
     return { modifiedMs: 0, etag: '', sizeBytes: bytes.length, content: [], checksums }
   })
-  const ask = { fields: new Map(Object.entries(fields)) }
-  const result = checksumsOf(digests, ask, { algorithm: '', checksumType: '' }, parts)
+  const req = { fields: new Map(Object.entries(fields)) }
+  const result = checksumsOf(digests, req, { algorithm: '', checksumType: '' }, parts)
   return result.ok ? result.value.map(({ value }) => value) : result.error.code
 }
 
@@ -52,20 +52,20 @@ test('a wrong FULL_OBJECT or COMPOSITE checksum is rejected', () => {
     const whole = toBase64(digest(name, concatBytes(BYTES)))
     const ofParts = toBase64(digest(name, concatBytes(BYTES.map((bytes) => digest(name, bytes)))))
     const isCrc = name.startsWith('crc')
-    assert.deepEqual(judged(name, { [header]: whole }), isCrc ? [whole, 'FULL_OBJECT'] : 'BadDigest', name)
+    assert.deepEqual(checked(name, { [header]: whole }), isCrc ? [whole, 'FULL_OBJECT'] : 'BadDigest', name)
     for (const value of [ofParts, `${ofParts}-2`])
       assert.deepEqual(
-        judged(name, { [header]: value }),
+        checked(name, { [header]: value }),
         name === 'crc64nvme' ? 'BadDigest' : [`${ofParts}-2`, 'COMPOSITE'],
         name,
       )
     for (const value of ['', 'AAAA', `${ofParts}-3`, toBase64(digest(name, BYTES[0] as Uint8Array))])
-      assert.equal(judged(name, { [header]: value }), 'BadDigest', `${name} ${value}`)
+      assert.equal(checked(name, { [header]: value }), 'BadDigest', `${name} ${value}`)
   }
   const crc = toBase64(digest('crc32', concatBytes(BYTES)))
-  assert.equal(judged('crc32', { 'x-amz-checksum-crc32': crc, 'x-amz-checksum-type': 'COMPOSITE' }), 'BadDigest')
-  assert.equal(judged('crc32', { 'x-amz-checksum-crc32': crc }, 'sha256'), 'InvalidRequest')
-  assert.deepEqual(judged('crc32', {}), [])
+  assert.equal(checked('crc32', { 'x-amz-checksum-crc32': crc, 'x-amz-checksum-type': 'COMPOSITE' }), 'BadDigest')
+  assert.equal(checked('crc32', { 'x-amz-checksum-crc32': crc }, 'sha256'), 'InvalidRequest')
+  assert.deepEqual(checked('crc32', {}), [])
 })
 
 test('an upload cannot declare an unsupported checksum algorithm or type', () => {
@@ -74,7 +74,7 @@ test('an upload cannot declare an unsupported checksum algorithm or type', () =>
       ['x-amz-checksum-algorithm', algorithm],
       ['x-amz-checksum-type', type],
     ])
-    const declared = declaredIn({ fields })
+    const declared = parseDeclaredChecksum({ fields })
     return declared.ok ? `${declared.value.algorithm} ${declared.value.checksumType}` : declared.error.code
   }
   assert.equal(codeOf('CRC32', 'FULL_OBJECT'), 'crc32 FULL_OBJECT')

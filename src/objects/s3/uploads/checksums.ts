@@ -4,37 +4,37 @@
  */
 import type { Result } from '../../../platform/base/index.ts'
 import { concatBytes, fromBase64, ok, toBase64 } from '../../../platform/base/index.ts'
-import type { Fields } from '../answer.ts'
-import type { Ask } from '../ask.ts'
-import { CHECKSUMS, type ChecksumName, PREFIX, TYPE } from '../checksum-names.ts'
-import { isCrc, joinCrcs } from '../crc-joining.ts'
+import type { HeaderList } from '../answer.ts'
+import type { S3Request } from '../ask.ts'
+import { CHECKSUMS, type ChecksumName, CHECKSUM_PREFIX, CHECKSUM_TYPE } from '../checksum-names.ts'
+import { isCrc, combineCrcs } from '../crc-joining.ts'
 import type { Digests } from '../digests.ts'
-import { type Problem, problem } from '../problem.ts'
+import { type S3Error, s3Error } from '../problem.ts'
 import type { Tree } from '../xml.ts'
 import type { UploadedPart, UploadRecord } from './records.ts'
-import type { StoredField } from '../../metadata/index.ts'
+import type { StoredHeader } from '../../metadata/index.ts'
 
 const TYPES = ['FULL_OBJECT', 'COMPOSITE'] as const
 type ChecksumType = (typeof TYPES)[number]
 type DeclaredChecksum = Pick<UploadRecord, 'algorithm' | 'checksumType'>
 
 /** Parses the declared checksum algorithm and type. Each is empty if not given. */
-export function declaredIn({ fields }: Pick<Ask, 'fields'>): Result<DeclaredChecksum, Problem> {
+export function parseDeclaredChecksum({ fields }: Pick<S3Request, 'fields'>): Result<DeclaredChecksum, S3Error> {
   const algorithm = (fields.get('x-amz-checksum-algorithm') ?? '').toLowerCase()
   const checksumType = (fields.get('x-amz-checksum-type') ?? '').toUpperCase()
   const name = CHECKSUMS.find((one) => one === algorithm)
   if (algorithm !== '' && name === undefined)
-    return problem('InvalidRequest', `There is no checksum ${algorithm}: use one of ${CHECKSUMS.join(', ')}.`)
+    return s3Error('InvalidRequest', `There is no checksum ${algorithm}: use one of ${CHECKSUMS.join(', ')}.`)
   const type = TYPES.find((one) => one === checksumType)
   // Some clients declare only the type, and send the algorithm with the parts or on completion.
   const isPossible = type !== undefined && (name === undefined ? type === 'FULL_OBJECT' : typesOf(name).includes(type))
   if (checksumType !== '' && !isPossible)
-    return problem('InvalidRequest', `The checksum ${algorithm} cannot have the type ${checksumType}.`)
+    return s3Error('InvalidRequest', `The checksum ${algorithm} cannot have the type ${checksumType}.`)
   return ok({ algorithm, checksumType })
 }
 
 /** Returns response headers that echo the declared algorithm and its effective type. */
-export function declaredFields({ algorithm, checksumType }: DeclaredChecksum): Fields {
+export function declaredHeaders({ algorithm, checksumType }: DeclaredChecksum): HeaderList {
   const name = CHECKSUMS.find((one) => one === algorithm)
   if (name === undefined) return []
   return [
@@ -52,30 +52,31 @@ function typesOf(name: ChecksumName): readonly ChecksumType[] {
 /** Returns the completed object's checksum headers, or an error if the client's checksum does not match. */
 export function checksumsOf(
   digests: Digests,
-  { fields }: Pick<Ask, 'fields'>,
+  { fields }: Pick<S3Request, 'fields'>,
   { algorithm, checksumType }: DeclaredChecksum,
   parts: readonly UploadedPart[],
-): Result<readonly StoredField[], Problem> {
-  const found: StoredField[] = []
+): Result<readonly StoredHeader[], S3Error> {
+  const found: StoredHeader[] = []
   const wantedType = fields.get('x-amz-checksum-type')?.toUpperCase() ?? checksumType
   for (const name of CHECKSUMS) {
-    const stated = fields.get(PREFIX + name)
+    const stated = fields.get(CHECKSUM_PREFIX + name)
     if (stated === undefined && name !== algorithm) continue
-    const own = parts.map(({ checksums }) => fromBase64(valueOf(checksums, PREFIX + name) ?? ''))
+    const own = parts.map(({ checksums }) => fromBase64(valueOf(checksums, CHECKSUM_PREFIX + name) ?? ''))
     const values = own.flatMap((value) => (value === undefined || value.length === 0 ? [] : [value]))
     if (values.length < own.length) {
       if (stated === undefined) continue
-      return problem(
+      return s3Error(
         'InvalidRequest',
-        `${PREFIX}${name} cannot be compared, because some parts have no such checksum: name it when the upload begins.`,
+        `${CHECKSUM_PREFIX}${name} cannot be compared, because some parts have no such checksum: name it when the upload begins.`,
       )
     }
     const types = typesOf(name).filter((type) => wantedType === '' || type === wantedType)
-    if (types.length === 0) return problem('InvalidRequest', `The checksum ${name} cannot have the type ${wantedType}.`)
-    const candidates = types.map((type) => ({ type, value: joined(digests, { name, type }, values, parts) }))
+    if (types.length === 0) return s3Error('InvalidRequest', `The checksum ${name} cannot have the type ${wantedType}.`)
+    const candidates = types.map((type) => ({ type, value: combinedChecksum(digests, { name, type }, values, parts) }))
     const right = candidates.find(({ value }) => stated === undefined || isSame(stated, value))
-    if (right === undefined) return problem('BadDigest', `The object has another checksum than ${PREFIX}${name} says.`)
-    found.push({ name: PREFIX + name, value: right.value }, { name: TYPE, value: right.type })
+    if (right === undefined)
+      return s3Error('BadDigest', `The object has another checksum than ${CHECKSUM_PREFIX}${name} says.`)
+    found.push({ name: CHECKSUM_PREFIX + name, value: right.value }, { name: CHECKSUM_TYPE, value: right.type })
   }
   return ok(found)
 }
@@ -83,10 +84,10 @@ export function checksumsOf(
 /** Some clients omit the part count suffix. */
 const isSame = (stated: string, value: string): boolean => stated === value || stated === value.replace(/-\d+$/, '')
 
-export const valueOf = (fields: readonly StoredField[], name: string): string | undefined =>
+export const valueOf = (fields: readonly StoredHeader[], name: string): string | undefined =>
   fields.find((one) => one.name === name)?.value
 
-function joined(
+function combinedChecksum(
   digests: Digests,
   { name, type }: { readonly name: ChecksumName; readonly type: ChecksumType },
   values: readonly Uint8Array[],
@@ -94,7 +95,7 @@ function joined(
 ): string {
   if (type === 'FULL_OBJECT' && isCrc(name))
     return toBase64(
-      joinCrcs(
+      combineCrcs(
         name,
         values.map((crc, at) => ({ crc, sizeBytes: parts[at]?.sizeBytes ?? 0 })),
       ),
@@ -105,10 +106,10 @@ function joined(
 }
 
 /** Formats checksums as XML elements such as `ChecksumCRC32`. */
-export function checksumElements(fields: readonly StoredField[]): Tree {
+export function checksumElements(fields: readonly StoredHeader[]): Tree {
   return fields.flatMap(({ name, value }) => {
-    if (!name.startsWith(PREFIX)) return []
-    const short = name.slice(PREFIX.length)
+    if (!name.startsWith(CHECKSUM_PREFIX)) return []
+    const short = name.slice(CHECKSUM_PREFIX.length)
     return [[short === 'type' ? 'ChecksumType' : `Checksum${short.toUpperCase()}`, value] as const]
   })
 }

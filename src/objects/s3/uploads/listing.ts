@@ -2,41 +2,41 @@
 import type { Result } from '../../../platform/base/index.ts'
 import { fromLatin1, latin1, ok, utf8 } from '../../../platform/base/index.ts'
 import type { KeyValue } from '../../../protocol/etcd/index.ts'
-import { xmlAnswer } from '../answer.ts'
-import type { Ask } from '../ask.ts'
-import { guardRanges, judgeGuards } from '../guard.ts'
-import { markedIn, markerOf, OWNER, writerOf } from '../listing-answers.ts'
-import { type Problem, problem } from '../problem.ts'
-import type { Context, Operation } from '../service-types.ts'
+import { xmlResponse } from '../answer.ts'
+import type { S3Request } from '../ask.ts'
+import { guardRanges, checkGuards } from '../guard.ts'
+import { parseMarker, formatMarker, OWNER, keyFormatter } from '../listing-answers.ts'
+import { type S3Error, s3Error } from '../problem.ts'
+import type { OperationContext, Operation } from '../service-types.ts'
 import { isoDate } from '../times.ts'
 import type { Tree } from '../xml.ts'
 import { decodeUpload, uploadIn, uploadPrefix } from './records.ts'
-import { behind, range } from '../../metadata/index.ts'
+import { latin1PrefixEnd, range } from '../../metadata/index.ts'
 
-const MOST = 1000
+const MAX_UPLOADS = 1000
 
 export type OpenUpload = { readonly key: string; readonly id: string; readonly createdMs: number }
 
 /** Scans incomplete uploads in a key range until `take` returns false. */
 export function eachUpload(
-  { store }: Pick<Context, 'store'>,
-  ask: Ask,
+  { store }: Pick<OperationContext, 'store'>,
+  req: S3Request,
   { from, end }: { readonly from: string; readonly end: string },
   take: (upload: OpenUpload) => boolean,
-  done: (result: Result<void, Problem>) => void,
+  done: (result: Result<void, S3Error>) => void,
 ): void {
-  const ranges = [...guardRanges(ask), range(fromLatin1(from), fromLatin1(end), MOST)]
-  store.read(ranges, ask.untilMs, (answers) => {
-    const rest = answers.ok ? judgeGuards(ask, answers.value) : answers
+  const ranges = [...guardRanges(req), range(fromLatin1(from), fromLatin1(end), MAX_UPLOADS)]
+  store.read(ranges, req.untilMs, (answers) => {
+    const rest = answers.ok ? checkGuards(req, answers.value) : answers
     if (!rest.ok) return done(rest)
     const kvs = rest.value[0]?.kvs ?? []
     for (const stored of kvs) {
-      const upload = openIn(ask.bucket, stored)
+      const upload = openIn(req.bucket, stored)
       if (upload !== undefined && !take(upload)) return done(ok())
     }
     const last = kvs.at(-1)
     if (last === undefined || rest.value[0]?.more !== true) return done(ok())
-    return eachUpload({ store }, ask, { from: `${latin1(last.key)}\0`, end }, take, done)
+    return eachUpload({ store }, req, { from: `${latin1(last.key)}\0`, end }, take, done)
   })
 }
 
@@ -46,16 +46,16 @@ function openIn(bucket: string, { key, value }: KeyValue): OpenUpload | undefine
   return { ...uploadIn(bucket, key), createdMs: upload.value.createdMs }
 }
 
-export const listUploads: Operation = (context, ask, reply) => {
-  const { parameters, bucket } = ask
+export const listUploads: Operation = (context, req, reply) => {
+  const { parameters, bucket } = req
   const find = (name: string): string => latin1(utf8(parameters.get(name) ?? ''))
-  const asked = parameters.get('max-uploads') ?? String(MOST)
-  if (!/^\d{1,9}$/.test(asked)) return reply(problem('InvalidArgument', 'max-uploads must be a number.'))
-  const most = Math.min(MOST, Number(asked))
+  const asked = parameters.get('max-uploads') ?? String(MAX_UPLOADS)
+  if (!/^\d{1,9}$/.test(asked)) return reply(s3Error('InvalidArgument', 'max-uploads must be a number.'))
+  const most = Math.min(MAX_UPLOADS, Number(asked))
   const [prefix, delimiter, marker, idMarker] = [
     find('prefix'),
     find('delimiter'),
-    markedIn(ask, 'key-marker'),
+    parseMarker(req, 'key-marker'),
     find('upload-id-marker'),
   ]
   const base = uploadPrefix(bucket)
@@ -74,32 +74,38 @@ export const listUploads: Operation = (context, ask, reply) => {
     else groups.add(group)
     return true
   }
-  return eachUpload(context, ask, { from: after > start ? after : start, end: behind(start) }, take, (read) => {
-    if (!read.ok) return reply(read)
-    const written = writerOf(ask)
-    const [last, lastGroup] = [uploads.at(-1), Array.from(groups).at(-1)]
-    const isGroup = lastGroup !== undefined && (last === undefined || lastGroup > last.key)
-    const next: Tree = isTruncated
-      ? [
-          ['NextKeyMarker', markerOf(ask, isGroup ? lastGroup : (last?.key ?? ''))],
-          ['NextUploadIdMarker', isGroup ? '' : (last?.id ?? '')],
-        ]
-      : []
-    const answer: Tree = [
-      ['Bucket', bucket],
-      ['KeyMarker', written(marker)],
-      ['UploadIdMarker', idMarker],
-      ...next,
-      ['Prefix', written(prefix)],
-      ['Delimiter', delimiter === '' ? undefined : written(delimiter)],
-      ['EncodingType', parameters.get('encoding-type')],
-      ['MaxUploads', most],
-      ['IsTruncated', isTruncated && most > 0],
-      ...uploads.map((upload): Tree[number] => ['Upload', describe(upload, written)]),
-      ...Array.from(groups, (group): Tree[number] => ['CommonPrefixes', [['Prefix', written(group)]]]),
-    ]
-    return reply(ok(xmlAnswer('ListMultipartUploadsResult', answer)))
-  })
+  return eachUpload(
+    context,
+    req,
+    { from: after > start ? after : start, end: latin1PrefixEnd(start) },
+    take,
+    (read) => {
+      if (!read.ok) return reply(read)
+      const written = keyFormatter(req)
+      const [last, lastGroup] = [uploads.at(-1), Array.from(groups).at(-1)]
+      const isGroup = lastGroup !== undefined && (last === undefined || lastGroup > last.key)
+      const next: Tree = isTruncated
+        ? [
+            ['NextKeyMarker', formatMarker(req, isGroup ? lastGroup : (last?.key ?? ''))],
+            ['NextUploadIdMarker', isGroup ? '' : (last?.id ?? '')],
+          ]
+        : []
+      const answer: Tree = [
+        ['Bucket', bucket],
+        ['KeyMarker', written(marker)],
+        ['UploadIdMarker', idMarker],
+        ...next,
+        ['Prefix', written(prefix)],
+        ['Delimiter', delimiter === '' ? undefined : written(delimiter)],
+        ['EncodingType', parameters.get('encoding-type')],
+        ['MaxUploads', most],
+        ['IsTruncated', isTruncated && most > 0],
+        ...uploads.map((upload): Tree[number] => ['Upload', describe(upload, written)]),
+        ...Array.from(groups, (group): Tree[number] => ['CommonPrefixes', [['Prefix', written(group)]]]),
+      ]
+      return reply(ok(xmlResponse('ListMultipartUploadsResult', answer)))
+    },
+  )
 }
 
 function describe({ key, id, createdMs }: OpenUpload, written: (key: string) => string): Tree {

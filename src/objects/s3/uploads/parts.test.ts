@@ -3,8 +3,8 @@ import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { test } from 'node:test'
 import { concatBytes, utf8 } from '../../../platform/base/index.ts'
-import { shardKey } from '../../metadata/index.ts'
-import { type Heard, type Sent, Service, textsIn } from '../service.testkit.ts'
+import { placementGroupKey } from '../../metadata/index.ts'
+import { type TestResponse, type TestRequest, Service, textsIn } from '../service.testkit.ts'
 
 const PARTS = [new Uint8Array(5_242_880).fill(1), utf8('2345')] as const
 const digest = (name: string, bytes: Uint8Array): Buffer => createHash(name).update(bytes).digest()
@@ -12,7 +12,7 @@ const ofParts = (name: string): Buffer => digest(name, concatBytes(PARTS.map((pa
 const SUMS = PARTS.map((part) => digest('sha1', part).toString('base64'))
 const TAGS = PARTS.map((part) => `"${digest('md5', part).toString('hex')}"`)
 
-function begin(service: Service, fields: Sent['fields'] = {}): readonly [path: string, heard: Heard] {
+function begin(service: Service, fields: TestRequest['fields'] = {}): readonly [path: string, heard: TestResponse] {
   const heard = service.must('POST /photos/a%20film?uploads', { fields })
   return [`/photos/a%20film?uploadId=${textsIn(heard, 'UploadId').join()}`, heard]
 }
@@ -30,7 +30,7 @@ test('uploaded and copied parts get the upload’s checksum, and can be read and
   )
   const sent = service.must(`PUT ${upload}&partNumber=1`, { body: PARTS[0] }).fields
   assert.deepEqual([sent['etag'], sent['x-amz-checksum-sha1']], [TAGS[0], SUMS[0]])
-  const copy = (range: string): Heard =>
+  const copy = (range: string): TestResponse =>
     service.ask(`PUT ${upload}&partNumber=10000`, {
       fields: { 'x-amz-copy-source': '/photos/source', 'x-amz-copy-source-range': range },
     })
@@ -40,7 +40,7 @@ test('uploaded and copied parts get the upload’s checksum, and can be read and
   )
   const copied = copy('bytes=2-5')
   assert.deepEqual([...textsIn(copied, 'ETag'), ...textsIn(copied, 'ChecksumSHA1')], [TAGS[1], SUMS[1]])
-  const pageOf = (heard: Heard, within = ''): string =>
+  const pageOf = (heard: TestResponse, within = ''): string =>
     ['Part/PartNumber', 'Part/Size', 'Part/ChecksumSHA1', 'IsTruncated', 'NextPartNumberMarker']
       .flatMap((path) => textsIn(heard, within + path))
       .join(' ')
@@ -67,7 +67,7 @@ test('uploaded and copied parts get the upload’s checksum, and can be read and
   assert.equal(second.text, '2345')
   assert.equal(service.must('GET /photos/a%20film', { fields: { range: 'bytes=5242879-5242880' } }).text, '\u00012')
   assert.equal(service.ask('GET /photos/a%20film?partNumber=3').outcome, '416 InvalidPartNumber')
-  const described = (path: string, wanted: string, more = {}): Heard =>
+  const described = (path: string, wanted: string, more = {}): TestResponse =>
     service.must(`GET /photos/${path}?attributes`, { fields: { 'x-amz-object-attributes': wanted, ...more } })
   const parts = (more: object): string => pageOf(described('a%20film', 'ObjectParts', more), 'ObjectParts/')
   assert.equal(parts({ 'x-amz-max-parts': '1' }), `1 5242880 ${SUMS[0]} true 1`)
@@ -104,7 +104,7 @@ test('completing an upload with wrong parts, size or checksum is rejected', () =
     [{ body, fields: { 'x-amz-mp-object-size': '5' } }, 'InvalidRequest'],
     [{ body, fields: { 'x-amz-checksum-type': 'FULL_OBJECT' } }, 'InvalidRequest'],
     [{ body, fields: { 'x-amz-checksum-sha1': SUMS[0] } }, 'BadDigest'],
-  ] as readonly (readonly [Sent, string])[])
+  ] as readonly (readonly [TestRequest, string])[])
     assert.equal(service.ask(`POST ${upload}`, sent).outcome, `400 ${code}`, String(sent.body))
   for (const sent of [{ body: 'part' }, { fields: { 'x-amz-copy-source': '/photos/none' } }])
     for (const number of [0, 10_001])
@@ -135,7 +135,7 @@ test('a part whose placement group moves before the commit is re-replicated, or 
     const [upload] = begin(service)
     let questions = 0
     service.space.canCopy = canCopy
-    service.onQuestion = () => void (++questions === 2 && service.plant(shardKey(0), utf8('moved')))
+    service.onRequest = () => void (++questions === 2 && service.plant(placementGroupKey(0), utf8('moved')))
     assert.equal(service.ask(`PUT ${upload}&partNumber=1`, { body: 'part' }).outcome, canCopy ? '200' : '503 SlowDown')
     assert.deepEqual(textsIn(service.must(`GET ${upload}`), 'Part/Size'), canCopy ? ['4'] : [])
     service.checkBlobs()

@@ -2,11 +2,11 @@
 import type { Result } from '../../../platform/base/index.ts'
 import { ok } from '../../../platform/base/index.ts'
 import type { Compare, RangeResponse } from '../../../protocol/etcd/index.ts'
-import type { Ask } from '../ask.ts'
-import { guardRanges, judgeGuards } from '../guard.ts'
-import type { Problem } from '../problem.ts'
-import { problem } from '../problem.ts'
-import type { Context } from '../service-types.ts'
+import type { S3Request } from '../ask.ts'
+import { guardRanges, checkGuards } from '../guard.ts'
+import type { S3Error } from '../problem.ts'
+import { s3Error } from '../problem.ts'
+import type { OperationContext } from '../service-types.ts'
 import type { UploadedPart, UploadRecord } from './records.ts'
 import {
   decodeUpload,
@@ -17,11 +17,11 @@ import {
   uploadedPartKey,
   uploadKey,
 } from './records.ts'
-import { notSinceUnder, range, unchanged, under } from '../../metadata/index.ts'
+import { prefixNotModifiedSince, range, unchanged, prefixRange } from '../../metadata/index.ts'
 
 export type NumberedPart = UploadedPart & { readonly number: number }
 
-export type SeenUpload = {
+export type UploadState = {
   readonly id: string
   readonly upload: UploadRecord
   readonly modRevision: number
@@ -30,29 +30,29 @@ export type SeenUpload = {
   readonly partsRevision: number
 }
 
-const NO_SUCH_UPLOAD: Result<never, Problem> = problem(
+const NO_SUCH_UPLOAD: Result<never, S3Error> = s3Error(
   'NoSuchUpload',
   'There is no such upload: it was finished or aborted, or took more than seven days.',
 )
 
 /** Reads the upload named by `uploadId`, with all its parts or only part `only`. */
 export function readUpload(
-  { store }: Pick<Context, 'store'>,
-  ask: Ask,
+  { store }: Pick<OperationContext, 'store'>,
+  req: S3Request,
   only: number | undefined,
-  done: (seen: Result<SeenUpload, Problem>) => void,
+  done: (seen: Result<UploadState, S3Error>) => void,
 ): void {
-  const id = ask.parameters.get('uploadId') ?? ''
+  const id = req.parameters.get('uploadId') ?? ''
   if (!isUploadId(id)) return done(NO_SUCH_UPLOAD)
-  const parts = only === undefined ? under(partsPrefix(id)) : range(uploadedPartKey(id, only))
-  const ranges = [...guardRanges(ask), range(uploadKey(ask.bucket, ask.key, id)), parts]
-  return store.read(ranges, ask.untilMs, (answers) => {
-    const rest = answers.ok ? judgeGuards(ask, answers.value) : answers
+  const parts = only === undefined ? prefixRange(partsPrefix(id)) : range(uploadedPartKey(id, only))
+  const ranges = [...guardRanges(req), range(uploadKey(req.bucket, req.key, id)), parts]
+  return store.read(ranges, req.untilMs, (answers) => {
+    const rest = answers.ok ? checkGuards(req, answers.value) : answers
     done(rest.ok ? seenIn(id, rest.value) : rest)
   })
 }
 
-function seenIn(id: string, [found, listed]: readonly RangeResponse[]): Result<SeenUpload, Problem> {
+function seenIn(id: string, [found, listed]: readonly RangeResponse[]): Result<UploadState, S3Error> {
   const [stored] = found?.kvs ?? []
   if (stored === undefined) return NO_SUCH_UPLOAD
   const upload = decodeUpload(stored.value)
@@ -64,7 +64,7 @@ function seenIn(id: string, [found, listed]: readonly RangeResponse[]): Result<S
 /** Decodes an upload's part records. */
 export function partsIn(
   listed: RangeResponse | undefined,
-): Result<Pick<SeenUpload, 'parts' | 'partsRevision'>, Problem> {
+): Result<Pick<UploadState, 'parts' | 'partsRevision'>, S3Error> {
   const parts: NumberedPart[] = []
   let partsRevision = 0
   for (const { key, value, modRevision } of listed?.kvs ?? []) {
@@ -76,17 +76,20 @@ export function partsIn(
   return ok({ parts, partsRevision })
 }
 
-function unreadable(why: string): Result<never, Problem> {
-  return problem('InternalError', `The record of an upload cannot be read: ${why}`)
+function unreadable(why: string): Result<never, S3Error> {
+  return s3Error('InternalError', `The record of an upload cannot be read: ${why}`)
 }
 
 /** Maps a completed upload to `NoSuchUpload`. */
-export function stillOpen(seen: Result<SeenUpload, Problem>): Result<SeenUpload, Problem> {
+export function stillOpen(seen: Result<UploadState, S3Error>): Result<UploadState, S3Error> {
   return seen.ok && seen.value.upload.etag !== '' ? NO_SUCH_UPLOAD : seen
 }
 
 /** Compares that hold if the upload and its parts are unchanged. Parts are only deleted with their upload. */
-export const asSeen = ({ bucket, key }: Ask, { id, modRevision, partsRevision }: SeenUpload): readonly Compare[] => [
+export const uploadUnchanged = (
+  { bucket, key }: S3Request,
+  { id, modRevision, partsRevision }: UploadState,
+): readonly Compare[] => [
   unchanged(uploadKey(bucket, key, id), modRevision),
-  notSinceUnder(partsPrefix(id), partsRevision),
+  prefixNotModifiedSince(partsPrefix(id), partsRevision),
 ]

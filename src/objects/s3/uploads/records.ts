@@ -8,15 +8,15 @@
 import { fromLatin1, latin1 } from '../../../platform/base/index.ts'
 import type { MessageCodec } from '../../../protocol/etcd/index.ts'
 import { message, repeatedField, stringField, uint64Field } from '../../../protocol/etcd/index.ts'
-import type { Ask } from '../ask.ts'
+import type { S3Request } from '../ask.ts'
 import type { ChecksumName } from '../checksum-names.ts'
 import { CHECKSUMS } from '../checksum-names.ts'
-import { STORED_FIELD, STORED_BLOB, type StoredField, type StoredBlob } from '../../metadata/index.ts'
+import { STORED_HEADER, STORED_BLOB, type StoredHeader, type StoredBlob } from '../../metadata/index.ts'
 
 export type UploadRecord = {
   readonly createdMs: number
   /** The headers to store with the object. */
-  readonly fields: readonly StoredField[]
+  readonly fields: readonly StoredHeader[]
   /** The declared checksum algorithm (such as `crc32`) and type. Empty if not declared. */
   readonly algorithm: string
   readonly checksumType: string
@@ -31,7 +31,7 @@ const UPLOAD: MessageCodec<UploadRecord> = message<UploadRecord>(
   () => ({ createdMs: 0, fields: [], etag: '', algorithm: '', checksumType: '', version: '' }),
   {
     createdMs: uint64Field(1),
-    fields: repeatedField(2, STORED_FIELD),
+    fields: repeatedField(2, STORED_HEADER),
     etag: stringField(3),
     algorithm: stringField(4),
     checksumType: stringField(5),
@@ -48,7 +48,7 @@ export type UploadedPart = {
   readonly sizeBytes: number
   /** The part's blobs. An empty part has none. */
   readonly content: readonly StoredBlob[]
-  readonly checksums: readonly StoredField[]
+  readonly checksums: readonly StoredHeader[]
 }
 
 const UPLOADED_PART: MessageCodec<UploadedPart> = message<UploadedPart>(
@@ -59,7 +59,7 @@ const UPLOADED_PART: MessageCodec<UploadedPart> = message<UploadedPart>(
     etag: stringField(2),
     sizeBytes: uint64Field(3),
     content: repeatedField(4, STORED_BLOB),
-    checksums: repeatedField(5, STORED_FIELD),
+    checksums: repeatedField(5, STORED_HEADER),
   },
 )
 
@@ -79,7 +79,7 @@ export const uploadId = (random: string, algorithm: string): string =>
   (CHECKSUMS.findIndex((name) => name === algorithm) + 1).toString(16) + random.slice(1)
 
 /** Returns the checksum algorithm encoded in the request's upload id. */
-export function checksumIn({ parameters }: Pick<Ask, 'parameters'>): ChecksumName | undefined {
+export function checksumIn({ parameters }: Pick<S3Request, 'parameters'>): ChecksumName | undefined {
   const id = parameters.get('uploadId') ?? ''
   return isUploadId(id) ? CHECKSUMS[Number.parseInt(id.charAt(0), 16) - 1] : undefined
 }

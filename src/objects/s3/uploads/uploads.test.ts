@@ -4,30 +4,30 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import { crc32, latin1, text, utf8 } from '../../../platform/base/index.ts'
 import { SEED } from '../../../platform/base/property-seed.testkit.ts'
-import type { Answer } from '../answer.ts'
-import type { Ask } from '../ask.ts'
+import type { S3Response } from '../answer.ts'
+import type { S3Request } from '../ask.ts'
 import { makeBucket } from '../buckets.ts'
 import { digestsOf } from '../digests.ts'
 import { knowsVersions, MemorySpace } from '../memory-space.testkit.ts'
 import { deleteObject, getObject, putObject } from '../objects.ts'
-import type { Problem } from '../problem.ts'
-import type { Context } from '../service-types.ts'
-import type { Content } from '../upload.ts'
+import type { S3Error } from '../problem.ts'
+import type { OperationContext } from '../service-types.ts'
+import type { ReceivedBody } from '../upload.ts'
 import { completeUpload } from './completing.ts'
 import { listUploads } from './listing.ts'
 import { listParts, uploadPart } from './parts.ts'
 import { decodeUploadedPart } from './records.ts'
 import { abortUpload, createUpload } from './uploads.ts'
-import { decodeBlobList, blobKey, putting } from '../../metadata/index.ts'
+import { decodeBlobList, blobKey, putOp } from '../../metadata/index.ts'
 
 const FULL_BYTES = 5_242_880
 const NO_BYTES = new Uint8Array()
 
-type Told = Answer | Problem
+type Told = S3Response | S3Error
 
 class Bench {
   readonly space = new MemorySpace()
-  readonly context: Context
+  readonly context: OperationContext
   #drawn = 0
 
   constructor() {
@@ -40,25 +40,25 @@ class Bench {
       digests: digestsOf({ checksum: crc32 }),
       ...knowsVersions(),
     }
-    store.commit({ compare: [], success: [putting(utf8('k/KEY'), NO_BYTES)], failure: [] }, { untilMs: 0 }, ({ ok }) =>
+    store.commit({ compare: [], success: [putOp(utf8('k/KEY'), NO_BYTES)], failure: [] }, { untilMs: 0 }, ({ ok }) =>
       assert.ok(ok),
     )
     makeBucket(this.context, this.ask(), ({ ok }) => assert.ok(ok))
     this.space.settle()
   }
 
-  ask(parameters: Readonly<Record<string, string>> = {}, fields: Readonly<Record<string, string>> = {}): Ask {
+  ask(parameters: Readonly<Record<string, string>> = {}, fields: Readonly<Record<string, string>> = {}): S3Request {
     const rest = { method: 'PUT', origin: '', path: '', user: undefined, right: 'write' } as const
     const both = { parameters: new Map(Object.entries(parameters)), fields: new Map(Object.entries(fields)) }
     return { ...rest, bucket: 'photos', key: 'a', accessKey: 'KEY', untilMs: 0, ...both }
   }
 
-  content(etag: string, sizeBytes: number = FULL_BYTES): Content {
+  content(etag: string, sizeBytes: number = FULL_BYTES): ReceivedBody {
     return { sizeBytes, etag, checksums: [], bytes: NO_BYTES, blob: this.space.blob() }
   }
 
   /** Runs one operation to completion, without concurrency. */
-  now(run: (reply: (answer: { ok: true; value: Answer } | { ok: false; error: Problem }) => void) => void): Told {
+  now(run: (reply: (answer: { ok: true; value: S3Response } | { ok: false; error: S3Error }) => void) => void): Told {
     let told: Told | undefined
     run((answer) => (told = answer.ok ? answer.value : answer.error))
     this.space.settle()
@@ -71,8 +71,8 @@ class Bench {
   }
 
   send(uploadId: string, partNumber: number, etag: string, sizeBytes?: number): Told {
-    const ask = this.ask({ uploadId, partNumber: String(partNumber) })
-    return this.now((reply) => uploadPart(this.context, ask, this.content(etag, sizeBytes), reply))
+    const req = this.ask({ uploadId, partNumber: String(partNumber) })
+    return this.now((reply) => uploadPart(this.context, req, this.content(etag, sizeBytes), reply))
   }
 
   finish(uploadId: string, parts: readonly (readonly [number, string])[]): Told {
@@ -101,7 +101,7 @@ const etagOf = (i: number): string => String(i).padStart(32, '0')
 const bodyOf = (told: Told): string => ('body' in told ? text(told.body) : told.code)
 const codeOf = (told: Told): string | number => ('code' in told ? told.code : told.status)
 
-function naming(parts: readonly (readonly [number, string])[]): Content {
+function naming(parts: readonly (readonly [number, string])[]): ReceivedBody {
   const listed = parts.map(([number, etag]) => `<Part><PartNumber>${number}</PartNumber><ETag>"${etag}"</ETag></Part>`)
   const bytes = utf8(`<CompleteMultipartUpload>${listed.join('')}</CompleteMultipartUpload>`)
   return { sizeBytes: bytes.length, etag: '', checksums: [], bytes, blob: undefined }
@@ -165,8 +165,8 @@ test('two concurrent attempts to complete an upload with if-none-match both succ
   const finish = (id: string, attempts: number): readonly (string | number)[] => {
     const told: (string | number)[] = []
     for (let i = 0; i < attempts; i++) {
-      const ask = bench.ask({ uploadId: id }, { 'if-none-match': '*' })
-      completeUpload(bench.context, ask, naming([[1, etagOf(1)]]), (answer) =>
+      const req = bench.ask({ uploadId: id }, { 'if-none-match': '*' })
+      completeUpload(bench.context, req, naming([[1, etagOf(1)]]), (answer) =>
         told.push(answer.ok ? answer.value.status : answer.error.code),
       )
     }
@@ -197,13 +197,13 @@ test('no part is lost or leaked under concurrency and lost responses', () => {
         const ids = [bench.begin(), bench.begin()]
         let answers = 0
         for (const { kind, upload, number } of operations) {
-          const ask = bench.ask({ uploadId: ids[upload] ?? '', partNumber: String(number) })
+          const req = bench.ask({ uploadId: ids[upload] ?? '', partNumber: String(number) })
           const reply = (): void => void answers++
-          if (kind === 'part') uploadPart(bench.context, ask, bench.content(etagOf(number)), reply)
-          else if (kind === 'complete') completeUpload(bench.context, ask, naming([[number, etagOf(number)]]), reply)
-          else if (kind === 'abort') abortUpload(bench.context, ask, reply)
-          else if (kind === 'put') putObject(bench.context, ask, bench.content(etagOf(9)), reply)
-          else deleteObject(bench.context, ask, reply)
+          if (kind === 'part') uploadPart(bench.context, req, bench.content(etagOf(number)), reply)
+          else if (kind === 'complete') completeUpload(bench.context, req, naming([[number, etagOf(number)]]), reply)
+          else if (kind === 'abort') abortUpload(bench.context, req, reply)
+          else if (kind === 'put') putObject(bench.context, req, bench.content(etagOf(9)), reply)
+          else deleteObject(bench.context, req, reply)
         }
         for (const [which, fate] of steps)
           if (bench.space.waiting > 0) bench.space.step(which % bench.space.waiting, fate)

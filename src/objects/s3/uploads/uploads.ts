@@ -1,26 +1,26 @@
 /** CreateMultipartUpload and AbortMultipartUpload. */
 import type { Result } from '../../../platform/base/index.ts'
 import { ok, toHex } from '../../../platform/base/index.ts'
-import { emptyAnswer, storedFields, xmlAnswer } from '../answer.ts'
-import type { Ask } from '../ask.ts'
-import { nameOf } from '../ask.ts'
-import { guardCompares, guardRanges, judgeGuards } from '../guard.ts'
-import type { Problem } from '../problem.ts'
-import { problem } from '../problem.ts'
-import type { Context, Operation } from '../service-types.ts'
-import { declaredFields, declaredIn } from './checksums.ts'
-import { asSeen, readUpload, type SeenUpload, stillOpen } from './reading.ts'
+import { emptyResponse, headersToStore, xmlResponse } from '../answer.ts'
+import type { S3Request } from '../ask.ts'
+import { decodeKey } from '../ask.ts'
+import { guardCompares, guardRanges, checkGuards } from '../guard.ts'
+import type { S3Error } from '../problem.ts'
+import { s3Error } from '../problem.ts'
+import type { OperationContext, Operation } from '../service-types.ts'
+import { declaredHeaders, parseDeclaredChecksum } from './checksums.ts'
+import { uploadUnchanged, readUpload, type UploadState, stillOpen } from './reading.ts'
 import { encodeUpload, partsPrefix, uploadId, uploadKey } from './records.ts'
-import { freeing } from '../writing.ts'
-import { rangesOf, deleting, deletingUnder, putting, reading } from '../../metadata/index.ts'
+import { freeBlobsOps } from '../writing.ts'
+import { rangesOf, deleteOp, deletePrefixOp, putOp, rangeOp } from '../../metadata/index.ts'
 
 const ID_BYTES = 16
 
-export const createUpload: Operation = ({ store, clock, random }, ask, reply) => {
-  const { bucket, key } = ask
-  const fields = storedFields(ask)
-  if (fields === undefined) return reply(problem('MetadataTooLarge', 'The metadata of an object has at most 8 KiB.'))
-  const declared = declaredIn(ask)
+export const createUpload: Operation = ({ store, clock, random }, req, reply) => {
+  const { bucket, key } = req
+  const fields = headersToStore(req)
+  if (fields === undefined) return reply(s3Error('MetadataTooLarge', 'The metadata of an object has at most 8 KiB.'))
+  const declared = parseDeclaredChecksum(req)
   if (!declared.ok) return reply(declared)
   const id = uploadId(toHex(random.bytes(ID_BYTES)), declared.value.algorithm)
   const record = encodeUpload({
@@ -31,48 +31,48 @@ export const createUpload: Operation = ({ store, clock, random }, ask, reply) =>
     ...declared.value,
   })
   const request = {
-    compare: guardCompares(ask),
-    success: [putting(uploadKey(bucket, key, id), record)],
-    failure: guardRanges(ask).map(reading),
+    compare: guardCompares(req),
+    success: [putOp(uploadKey(bucket, key, id), record)],
+    failure: guardRanges(req).map(rangeOp),
   }
-  return store.commit(request, ask, (result) => {
-    const rest = !result.ok ? result : result.value.succeeded ? ok([]) : judgeGuards(ask, rangesOf(result.value))
+  return store.commit(request, req, (result) => {
+    const rest = !result.ok ? result : result.value.succeeded ? ok([]) : checkGuards(req, rangesOf(result.value))
     if (!rest.ok) return reply(rest)
-    const answer = xmlAnswer('InitiateMultipartUploadResult', [
+    const answer = xmlResponse('InitiateMultipartUploadResult', [
       ['Bucket', bucket],
-      ['Key', nameOf(key)],
+      ['Key', decodeKey(key)],
       ['UploadId', id],
     ])
-    return reply(ok({ ...answer, fields: declaredFields(declared.value) }))
+    return reply(ok({ ...answer, fields: declaredHeaders(declared.value) }))
   })
 }
 
-export const abortUpload: Operation = (context, ask, reply) =>
-  readUpload(context, ask, undefined, (found) => {
+export const abortUpload: Operation = (context, req, reply) =>
+  readUpload(context, req, undefined, (found) => {
     const seen = stillOpen(found)
     if (!seen.ok) return reply(seen)
-    return removeUpload(context, ask, seen.value, (removed) => {
+    return removeUpload(context, req, seen.value, (removed) => {
       if (!removed.ok) return reply(removed)
       // If a part arrived concurrently, retry.
-      return removed.value ? reply(ok(emptyAnswer(204))) : abortUpload(context, ask, reply)
+      return removed.value ? reply(ok(emptyResponse(204))) : abortUpload(context, req, reply)
     })
   })
 
 /** Deletes an upload and its parts. The result is false if it changed since it was read. */
 export function removeUpload(
-  { store }: Pick<Context, 'store'>,
-  ask: Ask,
-  seen: SeenUpload,
-  done: (removed: Result<boolean, Problem>) => void,
+  { store }: Pick<OperationContext, 'store'>,
+  req: S3Request,
+  seen: UploadState,
+  done: (removed: Result<boolean, S3Error>) => void,
 ): void {
   const request = {
-    compare: [...guardCompares(ask), ...asSeen(ask, seen)],
+    compare: [...guardCompares(req), ...uploadUnchanged(req, seen)],
     success: [
-      deleting(uploadKey(ask.bucket, ask.key, seen.id)),
-      deletingUnder(partsPrefix(seen.id)),
-      ...freeing(seen.parts.flatMap(({ content }) => content)),
+      deleteOp(uploadKey(req.bucket, req.key, seen.id)),
+      deletePrefixOp(partsPrefix(seen.id)),
+      ...freeBlobsOps(seen.parts.flatMap(({ content }) => content)),
     ],
     failure: [],
   }
-  store.commit(request, { ...ask, frees: true }, (result) => done(result.ok ? ok(result.value.succeeded) : result))
+  store.commit(request, { ...req, frees: true }, (result) => done(result.ok ? ok(result.value.succeeded) : result))
 }

@@ -1,58 +1,58 @@
 /** ListObjectVersions. Clients also use it to empty unversioned buckets. */
 import type { Result } from '../../../platform/base/index.ts'
 import { latin1, ok, utf8 } from '../../../platform/base/index.ts'
-import { BEHIND_IDS, FIRST_ID, isVersionId, versionPlace } from '../../metadata/index.ts'
-import { xmlAnswer } from '../answer.ts'
-import type { Ask } from '../ask.ts'
-import { markedIn, markerOf, mostOf, OWNER, writerOf } from '../listing-answers.ts'
-import type { Problem } from '../problem.ts'
-import { problem } from '../problem.ts'
+import { MAX_VERSION_ID, FIRST_VERSION_ID, isVersionId, versionSortKey } from '../../metadata/index.ts'
+import { xmlResponse } from '../answer.ts'
+import type { S3Request } from '../ask.ts'
+import { parseMarker, formatMarker, parseMaxKeys, OWNER, keyFormatter } from '../listing-answers.ts'
+import type { S3Error } from '../problem.ts'
+import { s3Error } from '../problem.ts'
 import type { Operation } from '../service-types.ts'
 import { isoDate } from '../times.ts'
 import type { Tree } from '../xml.ts'
-import type { VersionEntry, WantedVersions } from './listing.ts'
+import type { VersionEntry, VersionListingRequest } from './listing.ts'
 import { listVersions } from './listing.ts'
 import { idOf, NULL_VERSION } from './names.ts'
 
-export const listAllVersions: Operation = (context, ask, reply) => {
-  const asked = wantedIn(ask)
+export const listAllVersions: Operation = (context, req, reply) => {
+  const asked = parseListing(req)
   if (!asked.ok) return reply(asked)
   const wanted = asked.value
-  return listVersions(context, ask, wanted, (page) => {
+  return listVersions(context, req, wanted, (page) => {
     if (!page.ok) return reply(page)
     const { entries } = page.value
     const last = entries.at(-1)
     // With `max-keys=0` the response is never truncated.
     const isTruncated = page.value.isTruncated && last !== undefined
-    const written = writerOf(ask)
+    const written = keyFormatter(req)
     const tree: Tree = [
-      ['Name', ask.bucket],
+      ['Name', req.bucket],
       ['Prefix', written(wanted.prefix)],
       ['KeyMarker', written(wanted.after)],
-      ['VersionIdMarker', ask.parameters.get('version-id-marker') ?? ''],
+      ['VersionIdMarker', req.parameters.get('version-id-marker') ?? ''],
       ['Delimiter', wanted.delimiter === '' ? undefined : written(wanted.delimiter)],
       ['MaxKeys', wanted.most],
-      ['EncodingType', ask.parameters.get('encoding-type')],
+      ['EncodingType', req.parameters.get('encoding-type')],
       ['IsTruncated', isTruncated],
-      ...(isTruncated ? nextOf(ask, last) : []),
+      ...(isTruncated ? nextOf(req, last) : []),
       ...entries.map((entry) => elementOf(entry, written)),
     ]
-    return reply(ok(xmlAnswer('ListVersionsResult', tree)))
+    return reply(ok(xmlResponse('ListVersionsResult', tree)))
   })
 }
 
-function wantedIn(ask: Ask): Result<WantedVersions, Problem> {
-  const { parameters } = ask
+function parseListing(req: S3Request): Result<VersionListingRequest, S3Error> {
+  const { parameters } = req
   const find = (name: string): string => latin1(utf8(parameters.get(name) ?? ''))
-  const most = mostOf(ask)
+  const most = parseMaxKeys(req)
   if (!most.ok) return most
-  const [after, version] = [markedIn(ask, 'key-marker'), find('version-id-marker')]
+  const [after, version] = [parseMarker(req, 'key-marker'), find('version-id-marker')]
   if (after === '' && version !== '')
-    return problem('InvalidArgument', 'A version-id-marker needs the key-marker that came with it.')
+    return s3Error('InvalidArgument', 'A version-id-marker needs the key-marker that came with it.')
   // Older releases returned the marker `null`, when an object had only one version.
-  const id = version === '' || version === NULL_VERSION ? BEHIND_IDS : version
-  if (!isVersionId(id)) return problem('InvalidArgument', 'The version-id-marker is not one of this server.')
-  const afterVersion = after === '' ? '' : versionPlace(after, id)
+  const id = version === '' || version === NULL_VERSION ? MAX_VERSION_ID : version
+  if (!isVersionId(id)) return s3Error('InvalidArgument', 'The version-id-marker is not one of this server.')
+  const afterVersion = after === '' ? '' : versionSortKey(after, id)
   return ok({ prefix: find('prefix'), delimiter: find('delimiter'), after, afterVersion, most: most.value })
 }
 
@@ -60,9 +60,9 @@ function wantedIn(ask: Ask): Result<WantedVersions, Problem> {
  * The marker is an internal id, never `null`: clients delete a page before requesting the next, and a deleted null
  * version could not be located.
  */
-const nextOf = (ask: Ask, last: VersionEntry): Tree => [
-  ['NextKeyMarker', markerOf(ask, 'group' in last ? last.group : last.key)],
-  ['NextVersionIdMarker', 'group' in last ? BEHIND_IDS : last.head.version || FIRST_ID],
+const nextOf = (req: S3Request, last: VersionEntry): Tree => [
+  ['NextKeyMarker', formatMarker(req, 'group' in last ? last.group : last.key)],
+  ['NextVersionIdMarker', 'group' in last ? MAX_VERSION_ID : last.head.version || FIRST_VERSION_ID],
 ]
 
 function elementOf(entry: VersionEntry, written: (key: string) => string): Tree[number] {

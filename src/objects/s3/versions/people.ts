@@ -2,44 +2,46 @@
 import type { Failure } from '../../../platform/base/index.ts'
 import { EMPTY, failure, fromLatin1, latin1 } from '../../../platform/base/index.ts'
 import { toStatus } from '../../../api/etcd/index.ts'
-import { bucketRange, keepingIn, putting, range, unchanged } from '../../metadata/index.ts'
+import { bucketRange, parseVersioning, putOp, range, unchanged } from '../../metadata/index.ts'
 import type { Call, UnaryHandler } from '../../../api/listener/index.ts'
-import type { KeepResponse } from '../../../protocol/wire/index.ts'
+import type { VersioningResponse } from '../../../protocol/wire/index.ts'
 import {
-  decodeKeepRequest,
+  decodeVersioningRequest,
   decodeUndeleteRequest,
-  encodeKeepResponse,
+  encodeVersioningResponse,
   encodeUndeleteResponse,
   FILES_PATHS,
 } from '../../../protocol/wire/index.ts'
-import type { FileUsers } from '../access.ts'
-import { serverAsk } from '../ask.ts'
+import type { S3Users } from '../access.ts'
+import { internalRequest } from '../ask.ts'
 import { failureOf } from '../handlers.ts'
-import type { Context } from '../service-types.ts'
-import { withOwnRule } from '../rules/configuration.ts'
-import { notingDay } from '../rules/ending.ts'
+import type { OperationContext } from '../service-types.ts'
+import { withVersionsRule } from '../rules/configuration.ts'
+import { recordRunDayOp } from '../rules/ending.ts'
 import { rulesKey } from '../rules/keys.ts'
 import { retentionOf } from '../rules/retention.ts'
-import { switchVersions } from './settings.ts'
+import { setVersioning } from './settings.ts'
 import { undelete } from './undelete.ts'
 
-const PATIENCE_MS = 10_000
+const TIMEOUT_MS = 10_000
 
 /** Versioning states as reported to the CLI. */
 const STATES = { never: 'never', on: 'on', off: 'off' } as const
 
-export function undoHandlers(context: Context, users: FileUsers): ReadonlyMap<string, UnaryHandler> {
+export function versioningHandlers(context: OperationContext, users: S3Users): ReadonlyMap<string, UnaryHandler> {
   const { store, clock } = context
-  const untilOf = ({ deadlineMs }: Call): number => Math.min(deadlineMs, clock.monotonicMs() + PATIENCE_MS)
+  const untilOf = ({ deadlineMs }: Call): number => Math.min(deadlineMs, clock.monotonicMs() + TIMEOUT_MS)
 
   const show = (bucket: string, call: Call): void =>
     store.read([bucketRange(bucket), range(rulesKey(bucket))], untilOf(call), (answers) => {
       if (!answers.ok) return call.fail(toStatus(failureOf(answers.error)))
       const [found, rules] = answers.value
       if (found === undefined || found.kvs.length === 0) return call.fail(toStatus(MISSING))
-      const keeping = keepingIn(found)
+      const keeping = parseVersioning(found)
       const state = keeping === undefined ? STATES.never : keeping.isOn ? STATES.on : STATES.off
-      return call.respond([encodeKeepResponse({ state, ...retentionOf(rules?.kvs[0]?.value) } satisfies KeepResponse)])
+      return call.respond([
+        encodeVersioningResponse({ state, ...retentionOf(rules?.kvs[0]?.value) } satisfies VersioningResponse),
+      ])
     })
 
   /** Write the lifecycle rule before enabling versioning: after a partial failure, versions would otherwise pile up. */
@@ -51,8 +53,8 @@ export function undoHandlers(context: Context, users: FileUsers): ReadonlyMap<st
       const request = {
         compare: [unchanged(key, stored?.modRevision ?? 0)],
         success: [
-          putting(key, withOwnRule(stored?.value, days)),
-          notingDay(bucket, { nowMs: clock.wallMs(), dayMs: context.dayMs }),
+          putOp(key, withVersionsRule(stored?.value, days)),
+          recordRunDayOp(bucket, { nowMs: clock.wallMs(), dayMs: context.dayMs }),
         ],
         failure: [],
       }
@@ -63,17 +65,17 @@ export function undoHandlers(context: Context, users: FileUsers): ReadonlyMap<st
     })
   }
 
-  const keep: UnaryHandler = (message, call) => {
-    const request = decodeKeepRequest(message)
+  const versioningHandler: UnaryHandler = (message, call) => {
+    const request = decodeVersioningRequest(message)
     if (!request.ok) return call.fail(toStatus(request.error))
     const { bucket, act, days } = request.value
     const change = (isOn: boolean): void =>
-      switchVersions(context, { bucket, untilMs: untilOf(call) }, isOn, (done) =>
+      setVersioning(context, { bucket, untilMs: untilOf(call) }, isOn, (done) =>
         done.ok ? show(bucket, call) : call.fail(toStatus(failureOf(done.error))),
       )
     if (act === 'show') return show(bucket, call)
     if (act === 'off') return change(false)
-    if (act !== 'on' || days < 1 || days > MOST_DAYS) return call.fail(toStatus(NO_DAYS))
+    if (act !== 'on' || days < 1 || days > MAX_DAYS) return call.fail(toStatus(NO_DAYS))
     return context.needVersions(untilOf(call), (known) => {
       if (!known.ok) return call.fail(toStatus(failureOf(known.error)))
       return store.read([bucketRange(bucket)], untilOf(call), (answers) => {
@@ -84,18 +86,18 @@ export function undoHandlers(context: Context, users: FileUsers): ReadonlyMap<st
     })
   }
 
-  const putBack: UnaryHandler = (message, call) => {
+  const undeleteHandler: UnaryHandler = (message, call) => {
     const request = decodeUndeleteRequest(message)
     if (!request.ok) return call.fail(toStatus(request.error))
     const { bucket, prefix, withinMs, isDryRun, withExpired, after } = request.value
     const caller = users.callerOf(call)
     const user = caller === undefined || caller.isRoot ? undefined : users.numberOf(caller.name)
     // A user without a number has never had a grant.
-    if (user === undefined && caller?.isRoot === false) return call.fail(toStatus(NO_RIGHT))
-    const ask = serverAsk({ bucket, key: '', user, untilMs: untilOf(call) })
+    if (user === undefined && caller?.isRoot === false) return call.fail(toStatus(NO_PERMISSION))
+    const req = internalRequest({ bucket, key: '', user, untilMs: untilOf(call) })
     const sinceMs = clock.wallMs() - withinMs
     const asked = { prefix: latin1(prefix), after: latin1(after), sinceMs, withExpired, isDryRun }
-    return undelete(context, ask, asked, (done) => {
+    return undelete(context, req, asked, (done) => {
       if (!done.ok) return call.fail(toStatus(failureOf(done.error)))
       const { keys, next, expirations } = done.value
       const answer = { keys: keys.map(fromLatin1), next: next === undefined ? EMPTY : fromLatin1(next), expirations }
@@ -103,12 +105,12 @@ export function undoHandlers(context: Context, users: FileUsers): ReadonlyMap<st
     })
   }
   return new Map([
-    [FILES_PATHS.keep, keep],
-    [FILES_PATHS.undelete, putBack],
+    [FILES_PATHS.keep, versioningHandler],
+    [FILES_PATHS.undelete, undeleteHandler],
   ])
 }
 
 const MISSING: Failure = failure('invalid-request', 'there is no such bucket')
-const MOST_DAYS = 36_500
-const NO_DAYS: Failure = failure('invalid-request', `versions are kept for 1 to ${MOST_DAYS} days`)
-const NO_RIGHT: Failure = failure('permission-denied', 'only who may write to a bucket can put files back')
+const MAX_DAYS = 36_500
+const NO_DAYS: Failure = failure('invalid-request', `versions are kept for 1 to ${MAX_DAYS} days`)
+const NO_PERMISSION: Failure = failure('permission-denied', 'only who may write to a bucket can put files back')

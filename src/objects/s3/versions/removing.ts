@@ -2,39 +2,44 @@
 import type { Done, Result } from '../../../platform/base/index.ts'
 import { fromLatin1, ok } from '../../../platform/base/index.ts'
 import {
-  contentNames,
+  contentKeys,
   isNullVersion,
   isVersionId,
   range,
   rangesOf,
-  reading,
+  rangeOp,
   unchanged,
-  under,
+  prefixRange,
   versionKey,
-  versionsOf,
+  objectVersionsPrefix,
 } from '../../metadata/index.ts'
 import type { Compare, RangeRequest, RangeResponse, RequestOp } from '../../../protocol/etcd/index.ts'
-import type { Ask } from '../ask.ts'
-import { guardCompares, guardRanges, headOf, judgeGuards, keepingOf, blobListOf } from '../guard.ts'
-import type { Problem } from '../problem.ts'
-import { problem } from '../problem.ts'
-import type { Context } from '../service-types.ts'
-import type { Written } from '../writing.ts'
+import type { S3Request } from '../ask.ts'
+import { guardCompares, guardRanges, headOf, checkGuards, versioningOf, blobListOf } from '../guard.ts'
+import type { S3Error } from '../problem.ts'
+import { s3Error } from '../problem.ts'
+import type { OperationContext } from '../service-types.ts'
+import type { WriteResult } from '../writing.ts'
 import { CHANGED } from '../writing.ts'
 import { idOf, NULL_VERSION } from './names.ts'
-import { asRead, STATE_RANGES, stateIn, stateRanges } from './state.ts'
-import { endingCurrent, endingOld } from './steps.ts'
-import { PLAIN } from './writing.ts'
+import { stateUnchanged, STATE_RANGES, stateIn, stateRanges } from './state.ts'
+import { deleteCurrentOps, deleteNoncurrentOps } from './steps.ts'
+import { UNVERSIONED } from './writing.ts'
 
-const ONLY_ROOT: Result<never, Problem> = problem(
+const ONLY_ROOT: Result<never, S3Error> = s3Error(
   'AccessDenied',
   'Only root may delete single versions of a bucket that keeps them. Without a version, the object can be put back.',
 )
 
-/** Calls back with `PLAIN` if versioning was never enabled. A missing version is not an error. */
-export function removeVersion(context: Context, ask: Ask, wanted: Removed, done: Done<Written, Problem>): void {
-  context.store.read(rangesFor(ask, wanted.version), ask.untilMs, (answers) =>
-    answers.ok ? removeSeen(context, ask, { ...wanted, answers: answers.value }, done) : done(answers),
+/** Calls back with `UNVERSIONED` if versioning was never enabled. A missing version is not an error. */
+export function removeVersion(
+  context: OperationContext,
+  req: S3Request,
+  wanted: Removed,
+  done: Done<WriteResult, S3Error>,
+): void {
+  context.store.read(rangesFor(req, wanted.version), req.untilMs, (answers) =>
+    answers.ok ? removeSeen(context, req, { ...wanted, answers: answers.value }, done) : done(answers),
   )
 }
 
@@ -42,55 +47,60 @@ export function removeVersion(context: Context, ask: Ask, wanted: Removed, done:
 type Removed = { readonly version: string; readonly isOld?: boolean }
 
 /** Reads both the current and the noncurrent records: the id may match either. */
-function rangesFor(ask: Ask, version: string): readonly RangeRequest[] {
-  const { bucket, key } = ask
-  const state = [...guardRanges(ask), ...stateRanges(ask), under(versionsOf(bucket, key), 1)]
+function rangesFor(req: S3Request, version: string): readonly RangeRequest[] {
+  const { bucket, key } = req
+  const state = [...guardRanges(req), ...stateRanges(req), prefixRange(objectVersionsPrefix(bucket, key), 1)]
   if (!isVersionId(version)) return state
-  const { list } = contentNames(`${bucket}/${key}`, { version, isNull: false })
+  const { list } = contentKeys(`${bucket}/${key}`, { version, isNull: false })
   return [...state, range(versionKey(bucket, key, version)), range(fromLatin1(list))]
 }
 
-type Asked = Removed & { readonly answers: readonly RangeResponse[] }
+type RemovalRequest = Removed & { readonly answers: readonly RangeResponse[] }
 /** `conditions` hold while the records read are unchanged. */
 type Removal = {
-  readonly written: Written
+  readonly written: WriteResult
   readonly conditions: readonly Compare[]
   readonly operations: readonly RequestOp[]
 }
 
-function removeSeen(context: Context, ask: Ask, asked: Asked, done: Done<Written, Problem>): void {
-  const planned = plan(ask, asked)
+function removeSeen(
+  context: OperationContext,
+  req: S3Request,
+  asked: RemovalRequest,
+  done: Done<WriteResult, S3Error>,
+): void {
+  const planned = plan(req, asked)
   if (!planned.ok) return done(planned)
-  if (typeof planned.value === 'string') return removeVersion(context, ask, { ...asked, version: planned.value }, done)
+  if (typeof planned.value === 'string') return removeVersion(context, req, { ...asked, version: planned.value }, done)
   const { written, conditions, operations } = planned.value
   if (operations.length === 0) return done(ok(written))
   const request = {
-    compare: [...guardCompares(ask), ...conditions],
+    compare: [...guardCompares(req), ...conditions],
     success: operations,
-    failure: rangesFor(ask, asked.version).map(reading),
+    failure: rangesFor(req, asked.version).map(rangeOp),
   }
-  return context.store.commit(request, { ...ask, frees: true }, (result) => {
+  return context.store.commit(request, { ...req, frees: true }, (result) => {
     if (!result.ok) return done(result)
     if (result.value.succeeded) return done(ok(written))
-    if (ask.isGone?.() === true || context.clock.monotonicMs() >= ask.untilMs) return done(CHANGED)
-    return removeSeen(context, ask, { ...asked, answers: rangesOf(result.value) }, done)
+    if (req.isCancelled?.() === true || context.clock.monotonicMs() >= req.untilMs) return done(CHANGED)
+    return removeSeen(context, req, { ...asked, answers: rangesOf(result.value) }, done)
   })
 }
 
 /** Plans the deletion. For a noncurrent null version, returns its internal id to look up instead. */
-function plan(ask: Ask, { version, isOld, answers }: Asked): Result<Removal | string, Problem> {
-  const rest = judgeGuards(ask, answers)
+function plan(req: S3Request, { version, isOld, answers }: RemovalRequest): Result<Removal | string, S3Error> {
+  const rest = checkGuards(req, answers)
   if (!rest.ok) return rest
-  const keeping = keepingOf(answers)
-  if (keeping === undefined) return PLAIN
-  if (ask.user !== undefined) return ONLY_ROOT
+  const keeping = versioningOf(answers)
+  if (keeping === undefined) return UNVERSIONED
+  if (req.user !== undefined) return ONLY_ROOT
   const state = stateIn(keeping, rest.value)
   if (!state.ok) return state
   const { current, oldNull, nullBlobs } = state.value
   const [newest, old] = rest.value.slice(STATE_RANGES).map(({ kvs }) => kvs[0])
   const listed = blobListOf(rest.value[STATE_RANGES + 2])
   if (!listed.ok) return listed
-  const { bucket, key } = ask
+  const { bucket, key } = req
   if (current !== undefined && (version === idOf(current) || version === current.version)) {
     if (isOld === true) return ok({ written: { isNew: false }, conditions: [], operations: [] })
     const next = newest === undefined ? ok(undefined) : headOf(newest)
@@ -99,8 +109,8 @@ function plan(ask: Ask, { version, isOld, answers }: Asked): Result<Removal | st
     const still = newest === undefined ? [] : [unchanged(newest.key, newest.modRevision)]
     return ok({
       written: { isNew: true, version: idOf(current), isMarker: current.isMarker },
-      conditions: [...asRead(ask, state.value), ...still],
-      operations: endingCurrent(ask, { head: current, blobs }, next.value),
+      conditions: [...stateUnchanged(req, state.value), ...still],
+      operations: deleteCurrentOps(req, { head: current, blobs }, next.value),
     })
   }
   if (version === NULL_VERSION && oldNull !== '') return ok(oldNull)
@@ -112,8 +122,8 @@ function plan(ask: Ask, { version, isOld, answers }: Asked): Result<Removal | st
     written: { isNew: true, version: idOf(head.value), isMarker: head.value.isMarker },
     conditions: [
       unchanged(versionKey(bucket, key, version), old.modRevision),
-      ...(isNull ? asRead(ask, state.value) : []),
+      ...(isNull ? stateUnchanged(req, state.value) : []),
     ],
-    operations: endingOld(ask, { head: head.value, blobs: isNull ? nullBlobs : listed.value.blobs }),
+    operations: deleteNoncurrentOps(req, { head: head.value, blobs: isNull ? nullBlobs : listed.value.blobs }),
   })
 }

@@ -9,13 +9,13 @@ import {
   encodeObjectHead,
   exists,
   headKey,
-  putting,
+  putOp,
   unchanged,
 } from '../../metadata/index.ts'
 import type { TxnRequest } from '../../../protocol/etcd/index.ts'
 import { makeBucket, readBuckets } from '../buckets.ts'
 import { contentSpace } from '../content-space.testkit.ts'
-import { switchVersions } from './settings.ts'
+import { setVersioning } from './settings.ts'
 
 test('an older server’s delayed write fails on a versioned bucket, and its delayed CreateBucket hides nothing', () => {
   const { space, context } = contentSpace()
@@ -26,24 +26,24 @@ test('an older server’s delayed write fails on a versioned bucket, and its del
     space.settle()
     return succeeded
   }
-  commit({ compare: [], success: [putting(accessKeyKey('KEY'), EMPTY)], failure: [] })
+  commit({ compare: [], success: [putOp(accessKeyKey('KEY'), EMPTY)], failure: [] })
   makeBucket(context, { bucket: 'photos', untilMs: 0 }, () => {})
   space.settle()
   const head = encodeObjectHead({ sizeBytes: 0, etag: 'e', modifiedMs: 1, fields: [], invocation: '' })
   // This is the only compare on the bucket that release 0.3.0 makes.
   const write = {
     compare: [exists(accessKeyKey('KEY')), exists(bucketKey('photos'))],
-    success: [putting(headKey('photos', 'cat'), head)],
+    success: [putOp(headKey('photos', 'cat'), head)],
     failure: [],
   }
   assert.equal(commit(write), true)
-  switchVersions(context, { bucket: 'photos', untilMs: 0 }, true, (done) => assert.ok(done.ok))
+  setVersioning(context, { bucket: 'photos', untilMs: 0 }, true, (done) => assert.ok(done.ok))
   space.settle()
   assert.equal(commit(write), false)
   const created = encodeCreation({ createdMs: 5 })
   commit({
     compare: [unchanged(bucketKey('photos'), 0)],
-    success: [putting(bucketKey('photos'), created)],
+    success: [putOp(bucketKey('photos'), created)],
     failure: [],
   })
   let names: readonly string[] = []

@@ -5,70 +5,70 @@ import {
   bucketKey,
   bucketRange,
   decodeBucket,
-  deleting,
+  deleteOp,
   encodeBucket,
-  KEEPING,
-  keepingIn,
-  keptBucketKey,
-  putting,
+  VERSIONING,
+  parseVersioning,
+  versionedBucketKey,
+  putOp,
   unchanged,
 } from '../../metadata/index.ts'
-import { emptyAnswer, xmlAnswer } from '../answer.ts'
-import type { Ask } from '../ask.ts'
+import { emptyResponse, xmlResponse } from '../answer.ts'
+import type { S3Request } from '../ask.ts'
 import { NO_BUCKET } from '../grants.ts'
-import { guardRanges, judgeGuards, keepingOf } from '../guard.ts'
-import type { Problem } from '../problem.ts'
-import { problem } from '../problem.ts'
-import type { BodyOperation, Context, Operation } from '../service-types.ts'
+import { guardRanges, checkGuards, versioningOf } from '../guard.ts'
+import type { S3Error } from '../problem.ts'
+import { s3Error } from '../problem.ts'
+import type { BodyOperation, OperationContext, Operation } from '../service-types.ts'
 import type { Store } from '../store.ts'
-import type { Shape } from '../xml-shape.ts'
-import { shapeProblem } from '../xml-shape.ts'
+import type { XmlSchema } from '../xml-shape.ts'
+import { schemaViolation } from '../xml-shape.ts'
 import { readXml } from '../xml.ts'
 
 /** In S3, a response without `Status` means that versioning was never enabled. */
-export const getVersioning: Operation = ({ store }, ask, reply) =>
-  store.read(guardRanges(ask), ask.untilMs, (answers) => {
-    const rest = answers.ok ? judgeGuards(ask, answers.value) : answers
+export const getVersioning: Operation = ({ store }, req, reply) =>
+  store.read(guardRanges(req), req.untilMs, (answers) => {
+    const rest = answers.ok ? checkGuards(req, answers.value) : answers
     if (!answers.ok || !rest.ok) return reply(rest.ok ? NO_BUCKET : rest)
-    const keeping = keepingOf(answers.value)
+    const keeping = versioningOf(answers.value)
     const status = keeping === undefined ? undefined : keeping.isOn ? 'Enabled' : 'Suspended'
-    return reply(ok(xmlAnswer('VersioningConfiguration', [['Status', status]])))
+    return reply(ok(xmlResponse('VersioningConfiguration', [['Status', status]])))
   })
 
-const ONLY_ROOT = problem('AccessDenied', 'Only root may say whether a bucket keeps versions.')
+const ONLY_ROOT = s3Error('AccessDenied', 'Only root may say whether a bucket keeps versions.')
 
 /** The S3 API reference uses both `MfaDelete` and `MFADelete`. */
-const SHAPE: Shape = { children: { VersioningConfiguration: ['Status', 'MfaDelete', 'MFADelete'] }, repeated: [] }
+const SHAPE: XmlSchema = { children: { VersioningConfiguration: ['Status', 'MfaDelete', 'MFADelete'] }, repeated: [] }
 
-export const putVersioning: BodyOperation = (context, ask, { bytes }, reply) => {
+export const putVersioning: BodyOperation = (context, req, { bytes }, reply) => {
   const xml = readXml(bytes)
   if (!xml.ok) return reply(xml)
   const find = (name: string): string => xml.value.children.find((one) => one.name === name)?.text.trim() ?? ''
   const status = find('Status')
   if (xml.value.name !== 'VersioningConfiguration' || (status !== 'Enabled' && status !== 'Suspended'))
     return reply(
-      problem('MalformedXML', 'The body must be a VersioningConfiguration with the status Enabled or Suspended.'),
+      s3Error('MalformedXML', 'The body must be a VersioningConfiguration with the status Enabled or Suspended.'),
     )
-  const misshapen = shapeProblem(xml.value, SHAPE)
-  if (misshapen !== undefined) return reply(err(misshapen))
+  const violation = schemaViolation(xml.value, SHAPE)
+  if (violation !== undefined) return reply(err(violation))
   if (find('MfaDelete') === 'Enabled' || find('MFADelete') === 'Enabled')
-    return reply(problem('NotImplemented', 'Deletions cannot ask for a second factor, so MfaDelete must be left out.'))
-  return context.store.read(guardRanges(ask), ask.untilMs, (answers) => {
-    const rest = answers.ok ? judgeGuards(ask, answers.value) : answers
+    return reply(s3Error('NotImplemented', 'Deletions cannot ask for a second factor, so MfaDelete must be left out.'))
+  return context.store.read(guardRanges(req), req.untilMs, (answers) => {
+    const rest = answers.ok ? checkGuards(req, answers.value) : answers
     if (!rest.ok) return reply(rest)
-    if (ask.user !== undefined) return reply(ONLY_ROOT)
-    return switchVersions(context, ask, status === 'Enabled', (done) => reply(done.ok ? ok(emptyAnswer(200)) : done))
+    if (req.user !== undefined) return reply(ONLY_ROOT)
+    return setVersioning(context, req, status === 'Enabled', (done) => reply(done.ok ? ok(emptyResponse(200)) : done))
   })
 }
 
-type Switching = Pick<Context, 'needVersions'> & { readonly store: Store }
+type Switching = Pick<OperationContext, 'needVersions'> & { readonly store: Store }
 
 /** Enables or suspends versioning. Suspending keeps existing versions, and the versioned bucket key. */
-export function switchVersions(
+export function setVersioning(
   context: Switching,
-  { bucket, untilMs }: Pick<Ask, 'bucket' | 'untilMs'>,
+  { bucket, untilMs }: Pick<S3Request, 'bucket' | 'untilMs'>,
   isOn: boolean,
-  done: Done<void, Problem>,
+  done: Done<void, S3Error>,
 ): void {
   const { store, needVersions } = context
   const write = (): void =>
@@ -77,15 +77,21 @@ export function switchVersions(
       const [found] = answers.value
       const [plain] = found?.kvs ?? []
       if (plain === undefined) return done(NO_BUCKET)
-      const keeping = keepingIn(found)
+      const keeping = parseVersioning(found)
       if (keeping?.isOn === isOn) return done(ok())
       const record = decodeBucket(plain.value)
       const createdMs = record.ok ? record.value.createdMs : 0
       const request = {
-        compare: [unchanged(plain.key, plain.modRevision), unchanged(keptBucketKey(bucket), keeping?.revision ?? 0)],
+        compare: [
+          unchanged(plain.key, plain.modRevision),
+          unchanged(versionedBucketKey(bucket), keeping?.revision ?? 0),
+        ],
         success: [
-          putting(keptBucketKey(bucket), encodeBucket({ createdMs, versions: isOn ? KEEPING.on : KEEPING.off })),
-          deleting(bucketKey(bucket)),
+          putOp(
+            versionedBucketKey(bucket),
+            encodeBucket({ createdMs, versions: isOn ? VERSIONING.on : VERSIONING.off }),
+          ),
+          deleteOp(bucketKey(bucket)),
         ],
         failure: [],
       }
@@ -99,7 +105,7 @@ export function switchVersions(
 }
 
 /** Converts a failed feature level check for versioning into an S3 error. */
-export function problemFrom({ code, message }: Failure): Result<never, Problem> {
-  if (code === 'unimplemented') return problem('NotImplemented', message)
-  return problem('ServiceUnavailable', `The cluster cannot say now whether all servers know versions: ${message}`)
+export function featureLevelError({ code, message }: Failure): Result<never, S3Error> {
+  if (code === 'unimplemented') return s3Error('NotImplemented', message)
+  return s3Error('ServiceUnavailable', `The cluster cannot say now whether all servers know versions: ${message}`)
 }

@@ -1,17 +1,25 @@
 /** Reads an object's records in a versioned bucket, at one revision. */
 import type { Result } from '../../../platform/base/index.ts'
 import { latin1, ok } from '../../../platform/base/index.ts'
-import type { Keeping, ObjectHead, StoredBlob } from '../../metadata/index.ts'
-import { headKey, keptBucketKey, listKey, markerKey, oldNullKey, range, unchanged } from '../../metadata/index.ts'
+import type { VersioningState, ObjectHead, StoredBlob } from '../../metadata/index.ts'
+import {
+  headKey,
+  versionedBucketKey,
+  listKey,
+  markerKey,
+  noncurrentNullKey,
+  range,
+  unchanged,
+} from '../../metadata/index.ts'
 import type { Compare, RangeRequest, RangeResponse } from '../../../protocol/etcd/index.ts'
-import type { Ask } from '../ask.ts'
+import type { S3Request } from '../ask.ts'
 import { headOf, blobListOf } from '../guard.ts'
-import type { Problem } from '../problem.ts'
+import type { S3Error } from '../problem.ts'
 
-export type Place = Pick<Ask, 'bucket' | 'key'>
+export type ObjectName = Pick<S3Request, 'bucket' | 'key'>
 
-export type NameState = {
-  readonly keeping: Keeping
+export type VersionState = {
+  readonly versioning: VersioningState
   /** The current version or delete marker, if any. */
   readonly current: ObjectHead | undefined
   /** The internal id of the noncurrent null version, or empty. */
@@ -22,18 +30,18 @@ export type NameState = {
   readonly revisions: readonly number[]
 }
 
-const keysOf = ({ bucket, key }: Place): readonly Uint8Array[] => [
+const keysOf = ({ bucket, key }: ObjectName): readonly Uint8Array[] => [
   headKey(bucket, key),
   markerKey(bucket, key),
-  oldNullKey(bucket, key),
+  noncurrentNullKey(bucket, key),
   listKey(bucket, key),
 ]
 
 /** The ranges whose responses `stateIn` parses. */
-export const stateRanges = (place: Place): readonly RangeRequest[] => keysOf(place).map((key) => range(key))
+export const stateRanges = (place: ObjectName): readonly RangeRequest[] => keysOf(place).map((key) => range(key))
 export const STATE_RANGES = 4
 
-export function stateIn(keeping: Keeping, answers: readonly RangeResponse[]): Result<NameState, Problem> {
+export function stateIn(keeping: VersioningState, answers: readonly RangeResponse[]): Result<VersionState, S3Error> {
   const [head, marker, oldNull, list] = answers.slice(0, STATE_RANGES).map(({ kvs }) => kvs[0])
   const stored = head ?? marker
   const current = stored === undefined ? ok(undefined) : headOf(stored)
@@ -41,7 +49,7 @@ export function stateIn(keeping: Keeping, answers: readonly RangeResponse[]): Re
   const blobs = blobListOf(answers[STATE_RANGES - 1])
   if (!blobs.ok) return blobs
   return ok({
-    keeping,
+    versioning: keeping,
     current: current.value,
     oldNull: oldNull === undefined ? '' : latin1(oldNull.value),
     nullBlobs: blobs.value.blobs,
@@ -50,11 +58,14 @@ export function stateIn(keeping: Keeping, answers: readonly RangeResponse[]): Re
 }
 
 /** Compares that hold if the object's records and the bucket's versioning state are unchanged. */
-export const asRead = (place: Place, { keeping, revisions }: NameState): readonly Compare[] => [
-  unchanged(keptBucketKey(place.bucket), keeping.revision),
+export const stateUnchanged = (
+  place: ObjectName,
+  { versioning: keeping, revisions }: VersionState,
+): readonly Compare[] => [
+  unchanged(versionedBucketKey(place.bucket), keeping.revision),
   ...keysOf(place).map((key, at) => unchanged(key, revisions[at] ?? 0)),
 ]
 
-export const isSameState = (one: NameState, other: NameState): boolean =>
-  one.keeping.revision === other.keeping.revision &&
+export const isSameState = (one: VersionState, other: VersionState): boolean =>
+  one.versioning.revision === other.versioning.revision &&
   one.revisions.every((revision, at) => revision === other.revisions[at])

@@ -3,24 +3,24 @@
  * model.
  */
 import { fromLatin1 } from '../../../platform/base/index.ts'
-import type { ContentNames, ObjectHead, StoredBlob } from '../../metadata/index.ts'
+import type { ContentKeys, ObjectHead, StoredBlob } from '../../metadata/index.ts'
 import {
-  contentNames,
-  deleting,
+  contentKeys,
+  deleteOp,
   encodeObjectHead,
-  FIRST_ID,
+  FIRST_VERSION_ID,
   headKey,
   isNullVersion,
   markerKey,
-  oldNullKey,
-  putting,
-  versionAfter,
+  noncurrentNullKey,
+  putOp,
+  nextVersionId,
   versionKey,
 } from '../../metadata/index.ts'
 import type { RequestOp } from '../../../protocol/etcd/index.ts'
 import type { ObjectContent } from '../writing.ts'
-import { freeing, storing } from '../writing.ts'
-import type { NameState, Place } from './state.ts'
+import { freeBlobsOps, contentOps } from '../writing.ts'
+import type { VersionState, ObjectName } from './state.ts'
 
 /** A version before it is assigned an id. A delete marker has no content or headers. */
 export type NewVersion = Pick<ObjectHead, 'sizeBytes' | 'etag' | 'fields' | 'invocation' | 'modifiedMs'> & {
@@ -30,111 +30,117 @@ export type NewVersion = Pick<ObjectHead, 'sizeBytes' | 'etag' | 'fields' | 'inv
 
 export type Step = { readonly head: ObjectHead; readonly operations: readonly RequestOp[] }
 
-export const contentOf = ({ bucket, key }: Place, head: ObjectHead): ContentNames =>
-  contentNames(`${bucket}/${key}`, head)
+export const contentOf = ({ bucket, key }: ObjectName, head: ObjectHead): ContentKeys =>
+  contentKeys(`${bucket}/${key}`, head)
 
 /** Writes the head of the current version, replacing `replaced`. */
-function heading({ bucket, key }: Place, head: ObjectHead, replaced: ObjectHead | undefined): readonly RequestOp[] {
+function headOps(
+  { bucket, key }: ObjectName,
+  head: ObjectHead,
+  replaced: ObjectHead | undefined,
+): readonly RequestOp[] {
   const [own, other] = [headKey(bucket, key), markerKey(bucket, key)]
   const [to, from] = head.isMarker ? [other, own] : [own, other]
   const isOther = replaced !== undefined && replaced.isMarker !== head.isMarker
-  return [putting(to, encodeObjectHead(head)), ...(isOther ? [deleting(from)] : [])]
+  return [putOp(to, encodeObjectHead(head)), ...(isOther ? [deleteOp(from)] : [])]
 }
 
 /** Makes the current version noncurrent. */
-function retiring({ bucket, key }: Place, current: ObjectHead, replacedMs: number): readonly RequestOp[] {
+function makeNoncurrentOps({ bucket, key }: ObjectName, current: ObjectHead, replacedMs: number): readonly RequestOp[] {
   const isNull = isNullVersion(current)
-  const version = current.version === '' ? FIRST_ID : current.version
+  const version = current.version === '' ? FIRST_VERSION_ID : current.version
   return [
-    putting(versionKey(bucket, key, version), encodeObjectHead({ ...current, version, isNull, replacedMs })),
-    ...(isNull ? [putting(oldNullKey(bucket, key), fromLatin1(version))] : []),
+    putOp(versionKey(bucket, key, version), encodeObjectHead({ ...current, version, isNull, replacedMs })),
+    ...(isNull ? [putOp(noncurrentNullKey(bucket, key), fromLatin1(version))] : []),
   ]
 }
 
 /** Adds a version. While versioning is suspended it is the null version, and replaces any earlier null version. */
-export function adding(place: Place, state: NameState, made: NewVersion, random: string): Step {
+export function addVersionOps(place: ObjectName, state: VersionState, made: NewVersion, random: string): Step {
   const { bucket, key } = place
-  const { keeping, current, oldNull, nullBlobs } = state
+  const { versioning: keeping, current, oldNull, nullBlobs } = state
   const { content, isByRule = false, ...described } = made
   const isNull = !keeping.isOn
   // Keep timestamps strictly increasing: clients sort versions by them, and some use them as names.
   const modifiedMs = Math.max(made.modifiedMs, (current?.modifiedMs ?? 0) + 1)
-  const version = versionAfter(current?.version ?? '', random)
+  const version = nextVersionId(current?.version ?? '', random)
   const head = { ...described, modifiedMs, version, isNull, replacedMs: 0, isMarker: content === undefined, isByRule }
   const isReplaced = isNull && current !== undefined && isNullVersion(current)
   const ended =
-    isNull && oldNull !== '' ? [deleting(versionKey(bucket, key, oldNull)), deleting(oldNullKey(bucket, key))] : []
+    isNull && oldNull !== ''
+      ? [deleteOp(versionKey(bucket, key, oldNull)), deleteOp(noncurrentNullKey(bucket, key))]
+      : []
   return {
     head,
     operations: [
-      ...heading(place, head, current),
-      ...(current === undefined || isReplaced ? [] : retiring(place, current, modifiedMs)),
+      ...headOps(place, head, current),
+      ...(current === undefined || isReplaced ? [] : makeNoncurrentOps(place, current, modifiedMs)),
       ...ended,
-      ...(content === undefined && !isNull ? [] : storing(contentOf(place, head), content, isNull ? nullBlobs : [])),
+      ...(content === undefined && !isNull ? [] : contentOps(contentOf(place, head), content, isNull ? nullBlobs : [])),
     ],
   }
 }
 
 /** A version to delete, with its blobs. */
-export type Ended = { readonly head: ObjectHead; readonly blobs: readonly StoredBlob[] }
+export type DeletedVersion = { readonly head: ObjectHead; readonly blobs: readonly StoredBlob[] }
 
 /** Deletes the current version and promotes `next`, the newest noncurrent one. */
-export function endingCurrent(
-  place: Place,
-  { head, blobs }: Ended,
+export function deleteCurrentOps(
+  place: ObjectName,
+  { head, blobs }: DeletedVersion,
   next: ObjectHead | undefined,
 ): readonly RequestOp[] {
   const { bucket, key } = place
-  const ended = endingContent(place, { head, blobs })
-  if (next === undefined) return [deleting(head.isMarker ? markerKey(bucket, key) : headKey(bucket, key)), ...ended]
+  const ended = deleteContentOps(place, { head, blobs })
+  if (next === undefined) return [deleteOp(head.isMarker ? markerKey(bucket, key) : headKey(bucket, key)), ...ended]
   return [
-    ...heading(place, { ...next, replacedMs: 0 }, head),
-    deleting(versionKey(bucket, key, next.version)),
-    ...(isNullVersion(next) ? [deleting(oldNullKey(bucket, key))] : []),
+    ...headOps(place, { ...next, replacedMs: 0 }, head),
+    deleteOp(versionKey(bucket, key, next.version)),
+    ...(isNullVersion(next) ? [deleteOp(noncurrentNullKey(bucket, key))] : []),
     ...ended,
   ]
 }
 
-export function endingOld(place: Place, { head, blobs }: Ended): readonly RequestOp[] {
+export function deleteNoncurrentOps(place: ObjectName, { head, blobs }: DeletedVersion): readonly RequestOp[] {
   const { bucket, key } = place
   return [
-    deleting(versionKey(bucket, key, head.version)),
-    ...(isNullVersion(head) ? [deleting(oldNullKey(bucket, key))] : []),
-    ...endingContent(place, { head, blobs }),
+    deleteOp(versionKey(bucket, key, head.version)),
+    ...(isNullVersion(head) ? [deleteOp(noncurrentNullKey(bucket, key))] : []),
+    ...deleteContentOps(place, { head, blobs }),
   ]
 }
 
-function endingContent(place: Place, { head, blobs }: Ended): readonly RequestOp[] {
+function deleteContentOps(place: ObjectName, { head, blobs }: DeletedVersion): readonly RequestOp[] {
   if (head.isMarker) return []
   const { value, list } = contentOf(place, head)
   // A multipart upload of one empty part leaves an empty blob list, so always delete the list.
-  const other = blobs.length === 0 ? [deleting(fromLatin1(value))] : freeing(blobs)
-  return [...other, deleting(fromLatin1(list))]
+  const other = blobs.length === 0 ? [deleteOp(fromLatin1(value))] : freeBlobsOps(blobs)
+  return [...other, deleteOp(fromLatin1(list))]
 }
 
 /** Writes a version as the object's only one, or rewrites the current one. `replaced` are its previous blobs. */
-export function placing(
-  place: Place,
+export function putCurrentOps(
+  place: ObjectName,
   head: ObjectHead,
   content: ObjectContent | undefined,
   replaced: readonly StoredBlob[],
 ): readonly RequestOp[] {
-  return [...heading(place, head, undefined), ...keeping(place, head, content, replaced)]
+  return [...headOps(place, head, undefined), ...keeping(place, head, content, replaced)]
 }
 
-/** Like `placing`, for a noncurrent version. */
-export function placingOld(
-  place: Place,
+/** Like `putCurrentOps`, for a noncurrent version. */
+export function putNoncurrentOps(
+  place: ObjectName,
   head: ObjectHead,
   content: ObjectContent | undefined,
   replaced: readonly StoredBlob[],
 ): readonly RequestOp[] {
-  return [...retiring(place, head, head.replacedMs), ...keeping(place, head, content, replaced)]
+  return [...makeNoncurrentOps(place, head, head.replacedMs), ...keeping(place, head, content, replaced)]
 }
 
 const keeping = (
-  place: Place,
+  place: ObjectName,
   head: ObjectHead,
   content: ObjectContent | undefined,
   replaced: readonly StoredBlob[],
-): readonly RequestOp[] => (content === undefined ? [] : storing(contentOf(place, head), content, replaced))
+): readonly RequestOp[] => (content === undefined ? [] : contentOps(contentOf(place, head), content, replaced))

@@ -4,28 +4,28 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import { EMPTY, utf8 } from '../../../platform/base/index.ts'
 import { SEED } from '../../../platform/base/property-seed.testkit.ts'
-import { accessKeyKey, putting } from '../../metadata/index.ts'
-import type { Ask } from '../ask.ts'
-import { serverAsk } from '../ask.ts'
+import { accessKeyKey, putOp } from '../../metadata/index.ts'
+import type { S3Request } from '../ask.ts'
+import { internalRequest } from '../ask.ts'
 import { makeBucket } from '../buckets.ts'
 import { contentIn, contentSpace } from '../content-space.testkit.ts'
 import { deleteObject, getObject, putObject } from '../objects.ts'
-import type { Rule } from '../rules/rules.ts'
-import { readRules, withOwnRule } from '../rules/configuration.ts'
+import type { LifecycleRule } from '../rules/rules.ts'
+import { readRules, withVersionsRule } from '../rules/configuration.ts'
 import { storedRules } from '../rules/rules.ts'
-import { walkBucket } from '../rules/walk.ts'
-import type { Context } from '../service-types.ts'
+import { scanBucket } from '../rules/walk.ts'
+import type { OperationContext } from '../service-types.ts'
 import type { BucketCounts } from '../../../protocol/wire/index.ts'
 import type { VersionsPage } from './listing.ts'
 import { listVersions } from './listing.ts'
-import { switchVersions } from './settings.ts'
+import { setVersioning } from './settings.ts'
 import type { Undeletion } from './undelete.ts'
 import { undelete } from './undelete.ts'
 
 const DAY_MS = 86_400_000
 
-const askOf = (method: string, key: string): Ask => ({
-  ...serverAsk({ bucket: 'photos', key, user: undefined, untilMs: 1 }),
+const askOf = (method: string, key: string): S3Request => ({
+  ...internalRequest({ bucket: 'photos', key, user: undefined, untilMs: 1 }),
   method,
 })
 
@@ -33,7 +33,7 @@ const askOf = (method: string, key: string): Ask => ({
 function bench(isKept: boolean = true) {
   const { space, context: plain } = contentSpace()
   const time = { nowMs: 100 * DAY_MS }
-  const context: Context = { ...plain, clock: { wallMs: () => time.nowMs, monotonicMs: () => 0 } }
+  const context: OperationContext = { ...plain, clock: { wallMs: () => time.nowMs, monotonicMs: () => 0 } }
   const now = <T>(start: (done: (result: T) => void) => void): T => {
     const told: T[] = []
     start((result) => void told.push(result))
@@ -41,10 +41,10 @@ function bench(isKept: boolean = true) {
     assert.equal(told.length, 1)
     return told[0] as T
   }
-  const request = { compare: [], success: [putting(accessKeyKey('KEY'), EMPTY)], failure: [] }
+  const request = { compare: [], success: [putOp(accessKeyKey('KEY'), EMPTY)], failure: [] }
   now((done) => space.store.commit(request, { untilMs: 0 }, done))
   now((done) => makeBucket(context, { bucket: 'photos', untilMs: 0 }, done))
-  if (isKept) now((done) => switchVersions(context, { bucket: 'photos', untilMs: 0 }, true, done))
+  if (isKept) now((done) => setVersioning(context, { bucket: 'photos', untilMs: 0 }, true, done))
   const put = (key: string, body: string): void => {
     const bytes = utf8(body)
     const content = { bytes, blob: undefined, sizeBytes: bytes.length, etag: body, checksums: [] }
@@ -76,11 +76,11 @@ function bench(isKept: boolean = true) {
     )
   }
   /** Runs a lifecycle scan, and returns the counts and sizes of the remaining current and noncurrent versions. */
-  const walk = (rules: readonly Rule[]): readonly number[] => {
+  const walk = (rules: readonly LifecycleRule[]): readonly number[] => {
     const moment = { nowMs: time.nowMs, dayMs: DAY_MS }
     const goesOn = (): boolean => true
     const whole = { context, bucket: 'photos', rules, moment, goesOn, pause: (_ms: number, then: () => void) => then() }
-    const left = now<{ ok: true; value: BucketCounts } | { ok: false }>((done) => walkBucket(whole, done))
+    const left = now<{ ok: true; value: BucketCounts } | { ok: false }>((done) => scanBucket(whole, done))
     const { objects, bytes, oldVersions, oldBytes } = left.ok ? left.value : assert.fail()
     return [objects, bytes, oldVersions, oldBytes]
   }
@@ -126,14 +126,14 @@ test('undelete preserves a concurrent write', () => {
   put('a', 'old')
   remove('a')
   const content = { bytes: utf8('new'), blob: undefined, sizeBytes: 3, etag: 'new', checksums: [] }
-  const commit: Context['store']['commit'] = (...given) =>
+  const commit: OperationContext['store']['commit'] = (...given) =>
     putObject(context, askOf('PUT', 'a'), content, () => context.store.commit(...given))
   const all = { prefix: '', after: '', sinceMs: 0, withExpired: false, isDryRun: false }
   now((done) => undelete({ ...context, store: { ...context.store, commit } }, askOf('POST', ''), all, done))
   assert.equal(read('a'), 'new')
 })
 
-const rulesIn = (rule: string): readonly Rule[] => {
+const rulesIn = (rule: string): readonly LifecycleRule[] => {
   const xml = `<LifecycleConfiguration><Rule><Status>Enabled</Status>${rule}</Rule></LifecycleConfiguration>`
   const read = readRules(utf8(xml), () => 'id')
   return read.ok ? storedRules(read.value) : assert.fail(read.error.message)
@@ -141,7 +141,7 @@ const rulesIn = (rule: string): readonly Rule[] => {
 
 test('noncurrent versions expire after their days, and a delete marker once no versions remain', () => {
   const { time, put, remove, list, walk } = bench()
-  const own = storedRules(withOwnRule(undefined, 30))
+  const own = storedRules(withVersionsRule(undefined, 30))
   put('cat', 'one')
   put('dog', 'one')
   time.nowMs += 10 * DAY_MS
@@ -201,7 +201,7 @@ test('an error in the middle of a page truncates it, so that no restored object 
   for (const key of ['a', 'b']) put(key, key)
   for (const key of ['a', 'b']) remove(key)
   let commits = 0
-  const commit: Context['store']['commit'] = (request, patience, done) =>
+  const commit: OperationContext['store']['commit'] = (request, patience, done) =>
     ++commits === 2
       ? done({ ok: false, error: { code: 'SlowDown', message: '' } })
       : context.store.commit(request, patience, done)

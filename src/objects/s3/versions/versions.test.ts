@@ -4,15 +4,15 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import { EMPTY, latin1, utf8 } from '../../../platform/base/index.ts'
 import { SEED } from '../../../platform/base/property-seed.testkit.ts'
-import { accessKeyKey, decodeBlobList, putting } from '../../metadata/index.ts'
-import type { Answer } from '../answer.ts'
-import type { Ask } from '../ask.ts'
+import { accessKeyKey, decodeBlobList, putOp } from '../../metadata/index.ts'
+import type { S3Response } from '../answer.ts'
+import type { S3Request } from '../ask.ts'
 import { deleteBucket, makeBucket } from '../buckets.ts'
 import { contentIn, contentSpace } from '../content-space.testkit.ts'
 import { copyObject } from '../copying.ts'
 import { deleteObjects } from '../deleting-many.ts'
 import { deleteObject, getObject, putObject } from '../objects.ts'
-import type { Problem } from '../problem.ts'
+import type { S3Error } from '../problem.ts'
 import type { BodyOperation, Operation } from '../service-types.ts'
 import { readXml } from '../xml.ts'
 import { listAllVersions } from './listing-answer.ts'
@@ -24,7 +24,7 @@ const INLINE_BYTES = 4
 
 type Key = (typeof KEYS)[number]
 type Version = { readonly id: string; readonly bytes: Uint8Array | undefined }
-type Reply = { readonly ok: true; readonly value: Answer } | { readonly ok: false; readonly error: Problem }
+type Reply = { readonly ok: true; readonly value: S3Response } | { readonly ok: false; readonly error: S3Error }
 
 const step = fc.record({
   type: fc.constantFrom(
@@ -40,7 +40,7 @@ const step = fc.record({
 })
 type Step = typeof step extends fc.Arbitrary<infer T> ? T : never
 
-const askOf = (method: string, key: string, parameters: Readonly<Record<string, string>> = {}): Ask => ({
+const askOf = (method: string, key: string, parameters: Readonly<Record<string, string>> = {}): S3Request => ({
   method,
   bucket: 'photos',
   key,
@@ -64,7 +64,7 @@ class Trial {
 
   constructor() {
     const { space, context } = this.#bench
-    const request = { compare: [], success: [putting(accessKeyKey('KEY'), EMPTY)], failure: [] }
+    const request = { compare: [], success: [putOp(accessKeyKey('KEY'), EMPTY)], failure: [] }
     space.store.commit(request, { untilMs: 0 }, () => {})
     makeBucket(context, { bucket: 'photos', untilMs: 0 }, ({ ok: isMade }) => assert.ok(isMade))
     space.settle()
@@ -121,16 +121,16 @@ class Trial {
     }
   }
 
-  #ask(run: Operation, ask: Ask): Reply {
-    const answer = this.#begin((reply) => run(this.#bench.context, ask, reply))
+  #ask(run: Operation, req: S3Request): Reply {
+    const answer = this.#begin((reply) => run(this.#bench.context, req, reply))
     this.#bench.space.settle()
     return answer()
   }
 
-  #send(run: BodyOperation, ask: Ask, body: string): Reply {
+  #send(run: BodyOperation, req: S3Request, body: string): Reply {
     const bytes = utf8(body)
     const content = { bytes, blob: undefined, sizeBytes: bytes.length, etag: '', checksums: [] }
-    const answer = this.#begin((reply) => run(this.#bench.context, ask, content, reply))
+    const answer = this.#begin((reply) => run(this.#bench.context, req, content, reply))
     this.#bench.space.settle()
     return answer()
   }
@@ -215,8 +215,8 @@ class Trial {
   #copy({ key, other }: Step, version: Version | undefined): void {
     const path = encodeURIComponent(key)
     const source = `/photos/${path}${version === undefined ? '' : `?versionId=${version.id}`}`
-    const ask = { ...askOf('PUT', other), fields: new Map([['x-amz-copy-source', source]]) }
-    const answer = this.#ask(copyObject, ask)
+    const req = { ...askOf('PUT', other), fields: new Map([['x-amz-copy-source', source]]) }
+    const answer = this.#ask(copyObject, req)
     if (version?.bytes === undefined) return assert.ok(!answer.ok)
     assert.ok(answer.ok, JSON.stringify(answer))
     const id = this.#idOf(answer)

@@ -6,7 +6,7 @@ import type { Clock } from '../index.ts'
 import { time } from './time.ts'
 import type { Turns } from './turns.ts'
 
-const LONGEST_WAIT_MS = 2 ** 31 - 1
+const MAX_TIMEOUT_MS = 2 ** 31 - 1
 
 export function createClock(turns: Turns): Clock {
   return {
@@ -19,7 +19,7 @@ export function createClock(turns: Turns): Clock {
       let forget = (): void => {}
 
       function waitFor(ms: number): void {
-        timeout = time().setTimeout(wait, Math.min(Math.ceil(ms), LONGEST_WAIT_MS))
+        timeout = time().setTimeout(wait, Math.min(Math.ceil(ms), MAX_TIMEOUT_MS))
       }
       function wait(): void {
         const restMs = dueMs - time().performance.now()

@@ -22,7 +22,7 @@ export const WRITE_LIMIT_BYTES: number = 256 * 1024
 const LINGER_MS = 2000
 /** Idle and total timeouts for flushing a closed connection. An object download may stall for as long. */
 const UNREAD_MS = 60_000
-const LONGEST_REST_MS = 600_000
+const MAX_FLUSH_MS = 600_000
 
 /** Splits Node.js's text `DNS:a, IP Address:b`, in which unusual names are written as JSON strings. */
 export function splitSubjectAltNames(text: string): string[] {
@@ -71,7 +71,7 @@ export function adoptSocket(
   let wantsDrain = false
   let isPaused = false
   /** Reading is paused until the next event loop iteration, because this one's byte budget is spent. */
-  let isResting = false
+  let isThrottled = false
   /** What is written waits, because more of it follows in this turn. */
   let isCorked = false
   let ending = false
@@ -100,7 +100,7 @@ export function adoptSocket(
     },
     resume() {
       isPaused = false
-      if (!ending && !isResting) socket.resume()
+      if (!ending && !isThrottled) socket.resume()
     },
     close() {
       if (ending || socket.destroyed) return
@@ -109,7 +109,7 @@ export function adoptSocket(
       socket.resume()
       // Incoming data also resets the idle timeout, so a total timeout is needed too.
       socket.setTimeout(UNREAD_MS, () => socket.destroy())
-      linger = time().setTimeout(() => socket.destroy(), LONGEST_REST_MS)
+      linger = time().setTimeout(() => socket.destroy(), MAX_FLUSH_MS)
       linger.unref()
     },
     reset() {
@@ -154,14 +154,14 @@ export function adoptSocket(
   }
   const owner = handlers
   const onData = (bytes: Uint8Array): void => owner.onData(bytes)
-  const goOn = (): void => {
-    isResting = false
+  const proceed = (): void => {
+    isThrottled = false
     if (!isPaused || ending) socket.resume()
   }
   socket.on('data', (chunk: Buffer) => {
     if (ending) return
-    if (!turns.rounds.take(chunk.length, goOn)) {
-      isResting = true
+    if (!turns.readBudget.take(chunk.length, proceed)) {
+      isThrottled = true
       socket.pause()
       socket.unshift(chunk)
       return

@@ -7,7 +7,7 @@ import { copyFileSync, mkdirSync, renameSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import tls from 'node:tls'
-import { createAuthority, type Pair } from '../../../../test/support/certificates.testkit.ts'
+import { createTestCa, type Pair } from '../../../../test/support/certificates.testkit.ts'
 import { missing } from '../../../../test/compatibility/etcd/etcd.testkit.ts'
 import type { Result } from '../../base/index.ts'
 import type { Connection, Diagnostics, Listener, TlsOptions } from '../index.ts'
@@ -69,7 +69,7 @@ async function until(what: string, holds: () => boolean | Promise<boolean>): Pro
 const filesOf = ({ cert, key }: Pair): TlsOptions => ({ files: { cert, key } })
 
 test('new connections get a renewed certificate, but never a half-written one', needs, async (t) => {
-  const authority = createAuthority(t)
+  const authority = createTestCa(t)
   const [used, second] = [authority.issue('first'), authority.issue('second')]
   const { world, told } = openWorld(t)
   const listening = await listen(world, filesOf(used))
@@ -93,7 +93,7 @@ test('new connections get a renewed certificate, but never a half-written one', 
 })
 
 test('a directory that is exchanged by a symbolic link, as Kubernetes does it', needs, async (t) => {
-  const authority = createAuthority(t)
+  const authority = createTestCa(t)
   const volume = join(authority.directory, 'volume')
   const show = (generation: string): void => {
     const { cert, key } = authority.issue(generation)
@@ -118,7 +118,7 @@ test('a directory that is exchanged by a symbolic link, as Kubernetes does it', 
 })
 
 test('a dialler presents its current certificate and trusts the new CA', needs, async (t) => {
-  const [old, next] = [createAuthority(t, 'old'), createAuthority(t, 'next')]
+  const [old, next] = [createTestCa(t, 'old'), createTestCa(t, 'next')]
   const { world } = openWorld(t)
   const seen: (string | undefined)[] = []
   const own = old.issue('dialler')

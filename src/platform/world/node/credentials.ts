@@ -7,7 +7,7 @@ import fs from 'node:fs'
 import tls from 'node:tls'
 import type { Diagnostics, TlsOptions, Validity } from '../index.ts'
 import { cipherList } from './ciphers.ts'
-import { pemOf, withoutMarks } from './pem.ts'
+import { pemOf, stripBoms } from './pem.ts'
 import type { Revocations } from './revocations.ts'
 import { NO_REVOCATIONS, readRevocations } from './revocations.ts'
 
@@ -38,30 +38,30 @@ export function createCredentials(given: TlsOptions, diagnostics: Diagnostics): 
 
   let good: { readonly key: string; readonly loaded: Loaded } | undefined
   /** The problem found by the last reading, and whether it was logged. */
-  let trouble: { readonly key: string; readonly error: Error; isTold: boolean } | undefined
+  let trouble: { readonly key: string; readonly error: Error; isLogged: boolean } | undefined
   let waiting: ((result: Loaded | Error) => void)[] = []
 
-  const refuse = (key: string, error: Error): Loaded | Error => {
+  const onUnusable = (key: string, error: Error): Loaded | Error => {
     if (trouble?.key !== key) {
-      trouble = { key, error, isTold: false }
-    } else if (!trouble.isTold) {
+      trouble = { key, error, isLogged: false }
+    } else if (!trouble.isLogged) {
       // A problem is logged only if a second reading finds it too: while files are being renewed, certificate and key
       // do not match for a moment.
-      trouble.isTold = true
+      trouble.isLogged = true
       diagnostics.log('warn', 'tls-files-not-usable', { reason: error.message, goesOn: good !== undefined })
     }
     return good?.loaded ?? error
   }
 
-  const judge = (texts: Texts | Error): Loaded | Error => {
-    if (texts instanceof Error) return refuse(texts.message, texts)
+  const loadOrKeepLast = (texts: Texts | Error): Loaded | Error => {
+    if (texts instanceof Error) return onUnusable(texts.message, texts)
     const key = JSON.stringify(PARTS.map((part) => texts[part]))
     if (good?.key === key) {
       trouble = undefined
       return good.loaded
     }
     const loaded = trouble?.key === key ? trouble.error : make(texts, given)
-    if (loaded instanceof Error) return refuse(key, loaded)
+    if (loaded instanceof Error) return onUnusable(key, loaded)
     if (good !== undefined) diagnostics.log('info', 'tls-files-renewed', describe(loaded))
     good = { key, loaded }
     trouble = undefined
@@ -72,10 +72,10 @@ export function createCredentials(given: TlsOptions, diagnostics: Diagnostics): 
     load(done) {
       if (waiting.push(done) > 1) return
       readFiles(given, files, (texts) => {
-        const result = judge(texts)
-        const told = waiting
+        const result = loadOrKeepLast(texts)
+        const callbacks = waiting
         waiting = []
-        for (const tell of told) tell(result)
+        for (const callback of callbacks) callback(result)
       })
     },
   }
@@ -83,7 +83,7 @@ export function createCredentials(given: TlsOptions, diagnostics: Diagnostics): 
 
 /** Strips byte-order marks from PEM strings, which OpenSSL cannot parse. */
 function cleaned(given: Texts): Texts {
-  const texts = PARTS.flatMap((part) => (given[part] === undefined ? [] : [[part, withoutMarks(given[part])] as const]))
+  const texts = PARTS.flatMap((part) => (given[part] === undefined ? [] : [[part, stripBoms(given[part])] as const]))
   return Object.fromEntries(texts)
 }
 
@@ -105,7 +105,7 @@ function readFiles(
     const path = files[part]
     if (path === undefined) {
       const text = given[part]
-      if (text !== undefined) texts[part] = withoutMarks(text)
+      if (text !== undefined) texts[part] = stripBoms(text)
       ended()
       continue
     }
@@ -156,10 +156,10 @@ function validitiesOf(cert: string | undefined, ca: string | undefined): readonl
   const own = read(cert)
   // Only issuers count: a CA bundle may contain expired, unused certificates.
   const issuers = own.length === 0 ? [] : read(ca).filter((one) => own.some((issued) => issued.checkIssued(one)))
-  return [...firstToEnd('certificate', own), ...firstToEnd('authority', issuers)]
+  return [...firstToExpire('certificate', own), ...firstToExpire('authority', issuers)]
 }
 
-function firstToEnd(of: Validity['of'], certificates: readonly X509Certificate[]): readonly Validity[] {
+function firstToExpire(of: Validity['of'], certificates: readonly X509Certificate[]): readonly Validity[] {
   const all = certificates.map(({ validFrom, validTo }) => ({
     of,
     fromMs: Date.parse(validFrom),

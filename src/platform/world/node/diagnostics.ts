@@ -9,7 +9,7 @@ import { time } from './time.ts'
 
 const RANK: Readonly<Record<LogLevel, number>> = { debug: 0, info: 1, warn: 2, error: 3 }
 /** Lines are dropped while more than this is queued in the stream. */
-const MOST_WAITING_BYTES = 1024 * 1024
+const MAX_QUEUED_BYTES = 1024 * 1024
 
 /** Logs nothing. */
 export const silentDiagnostics: Diagnostics = { log: () => {}, enabled: () => false }
@@ -29,12 +29,12 @@ export function streamDiagnostics(stream: Writable, level: LogLevel, fields: Log
   stream.on('error', () => {
     broken = true
   })
-  const enabled = (asked: LogLevel): boolean => !broken && RANK[asked] >= RANK[level]
+  const enabled = (eventLevel: LogLevel): boolean => !broken && RANK[eventLevel] >= RANK[level]
   return {
     enabled,
-    log(asked, event, more) {
-      if (!enabled(asked)) return
-      if (stream.writableLength > MOST_WAITING_BYTES) {
+    log(eventLevel, event, more) {
+      if (!enabled(eventLevel)) return
+      if (stream.writableLength > MAX_QUEUED_BYTES) {
         dropped++
         return
       }
@@ -42,7 +42,7 @@ export function streamDiagnostics(stream: Writable, level: LogLevel, fields: Log
         stream.write(line('warn', 'log-lines-dropped', { ...fields, dropped }))
         dropped = 0
       }
-      stream.write(line(asked, event, { ...fields, ...more }))
+      stream.write(line(eventLevel, event, { ...fields, ...more }))
     },
   }
 }
@@ -51,14 +51,14 @@ export function streamDiagnostics(stream: Writable, level: LogLevel, fields: Log
  * When a log file reaches this size, it is renamed to `path.1` and a new one is begun. So a server's log takes at most
  * twice this size.
  */
-const MOST_LOG_BYTES = 8 * 1024 * 1024
+const MAX_LOG_BYTES = 8 * 1024 * 1024
 
 /** Appends to the file `path` (mode 0600), whose size is limited. `close` writes what is queued first. */
 export function fileDiagnostics(
   path: string,
   level: LogLevel,
   fields: LogFields = {},
-  maxBytes: number = MOST_LOG_BYTES,
+  maxBytes: number = MAX_LOG_BYTES,
 ): Diagnostics & { close(done: () => void): void } {
   const stream = openLogFile(path, maxBytes)
   return {

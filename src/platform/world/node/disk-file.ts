@@ -15,7 +15,7 @@ export type Finish = <T>(done: Done<T>, result: Result<T>) => void
 export type Begin = () => boolean
 
 /** Linux takes at most this many buffers in one call (IOV_MAX). */
-const MOST_BUFFERS = 1024
+const IOV_MAX = 1024
 
 export type Settled = (error: NodeJS.ErrnoException | null) => void
 
@@ -34,7 +34,7 @@ export function writeAll(fd: number, offset: number, parts: readonly Uint8Array[
       settled(null)
       return
     }
-    const batch = parts.slice(part, part + MOST_BUFFERS)
+    const batch = parts.slice(part, part + IOV_MAX)
     if (skip > 0) batch[0] = (batch[0] as Uint8Array).subarray(skip)
     fs.writev(fd, batch, position, advance)
   }

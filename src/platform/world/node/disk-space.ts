@@ -18,13 +18,13 @@ const USUAL_BLOCK_BYTES = 4096
 /** The statfs magic number of FUSE. Only FUSE may report unrelated `bsize` and `frsize`. */
 const FUSE = 0x65_73_55_46
 /** Timeout for `df`, which can hang for hours on an unresponsive disk. */
-const PATIENCE_MS = 10_000
+const DF_TIMEOUT_MS = 10_000
 
 type BlockStats = Pick<fs.StatsFs, 'type' | 'bsize' | 'blocks' | 'bavail'> & { readonly frsize?: number }
 type Reading = { readonly atMs: number; readonly space: DiskSpace | undefined }
 type SpaceFound<T> = (value: T | undefined) => void
 /** Yields the size in bytes of the file system holding `path`, or undefined if unknown. */
-type SizeOf = (path: string, told: SpaceFound<number>) => void
+type SizeOf = (path: string, done: SpaceFound<number>) => void
 
 export function createDiskSpace(root: string): (directory: string) => DiskSpace | undefined {
   const readings = new Map<string, Reading>()
@@ -44,43 +44,43 @@ export function createDiskSpace(root: string): (directory: string) => DiskSpace 
 }
 
 /** Returns a function that yields the disk space at a path, or undefined if unknown. */
-export function createSpaceReader(sizeOf: SizeOf = sizeByDf): (path: string, told: SpaceFound<DiskSpace>) => void {
+export function createSpaceReader(sizeOf: SizeOf = sizeByDf): (path: string, done: SpaceFound<DiskSpace>) => void {
   /** Cached block sizes where `bsize` is unreliable. Undefined while the lookup is pending. */
   const known = new Map<string, number | undefined>()
-  return (path, told) =>
+  return (path, done) =>
     fs.statfs(path, (error, stats: BlockStats) => {
-      if (error !== null) return told(undefined)
-      const tell = (blockBytes: number): void =>
-        told({ freeBytes: stats.bavail * blockBytes, sizeBytes: stats.blocks * blockBytes })
+      if (error !== null) return done(undefined)
+      const report = (blockBytes: number): void =>
+        done({ freeBytes: stats.bavail * blockBytes, sizeBytes: stats.blocks * blockBytes })
       const { frsize = 0, bsize, blocks } = stats
-      if (frsize > 0) return tell(frsize)
-      if (process.platform !== 'linux' || bsize <= USUAL_BLOCK_BYTES || blocks === 0) return tell(bsize)
+      if (frsize > 0) return report(frsize)
+      if (process.platform !== 'linux' || bsize <= USUAL_BLOCK_BYTES || blocks === 0) return report(bsize)
       // Another file system may be mounted there later.
       const place = `${stats.type} ${bsize} ${path}`
       const blockBytes = known.get(place)
-      if (blockBytes !== undefined) return tell(blockBytes)
-      if (known.has(place)) return told(undefined)
+      if (blockBytes !== undefined) return report(blockBytes)
+      if (known.has(place)) return done(undefined)
       known.set(place, undefined)
       return sizeOf(path, (bytes) => {
         const found = bytes === undefined ? assumed(stats) : 2 ** Math.round(Math.log2(bytes / blocks))
         known.set(place, found)
-        tell(found)
+        report(found)
       })
     })
 }
 
 /** Resolves with the disk space at `path`, or undefined if unknown. */
 export const diskSpaceOf = (path: string): Promise<DiskSpace | undefined> =>
-  new Promise((tell) => createSpaceReader()(path, tell))
+  new Promise((report) => createSpaceReader()(path, report))
 
 /** The fallback block size. Underestimating free space is the safe side: a full disk would stop the WAL. */
 const assumed = ({ type, bsize }: BlockStats): number => (type === FUSE ? USUAL_BLOCK_BYTES : bsize)
 
 /** Parses the POSIX `df -P` line: name, size in KiB, used, available, capacity. */
-function sizeByDf(path: string, told: SpaceFound<number>): void {
-  const options = { timeout: PATIENCE_MS, env: { ...process.env, LC_ALL: 'C' } }
+function sizeByDf(path: string, done: SpaceFound<number>): void {
+  const options = { timeout: DF_TIMEOUT_MS, env: { ...process.env, LC_ALL: 'C' } }
   execFile('df', ['-P', '-k', '--', path], options, (error, text) => {
     const [, kib] = /\s(\d+)\s+\d+\s+-?\d+\s+(?:\d+%|-)\s.*\s*$/.exec(error === null ? text : '') ?? []
-    told(kib === undefined || kib === '0' ? undefined : Number(kib) * 1024)
+    done(kib === undefined || kib === '0' ? undefined : Number(kib) * 1024)
   })
 }

@@ -17,10 +17,10 @@ import type { Turns } from './turns.ts'
 const FILE_MODE = 0o600
 const DIRECTORY_MODE = 0o700
 /** Suffix of `replace`'s temporary file. One left by a crash is not listed, and is overwritten next time. */
-const UNFINISHED = '.unfinished'
+const TEMP_SUFFIX = '.unfinished'
 
 function isListed(name: string): boolean {
-  return !name.endsWith(UNFINISHED) && !isLockFile(name)
+  return !name.endsWith(TEMP_SUFFIX) && !isLockFile(name)
 }
 
 /**
@@ -57,7 +57,7 @@ function writeNew(path: string, parts: readonly Uint8Array[], settled: Settled):
 }
 
 function replaceFile(path: string, parts: readonly Uint8Array[], settled: Settled): void {
-  const unfinished = path + UNFINISHED
+  const unfinished = path + TEMP_SUFFIX
   writeNew(unfinished, parts, (error) => {
     if (error !== null) {
       fs.unlink(unfinished, () => settled(error))
@@ -167,9 +167,9 @@ export function createDisk(turns: Turns, directory: string): Disk {
           finish(done, err(diskFailure('open', where, error)))
           return
         }
-        const giveBack = (): void => fs.close(fd, () => {})
-        held.add(giveBack)
-        const opened = { durable: syncs, syncsItself: WRITES_SYNC, onClosed: () => void held.delete(giveBack) }
+        const releaseHandle = (): void => fs.close(fd, () => {})
+        held.add(releaseHandle)
+        const opened = { durable: syncs, syncsItself: WRITES_SYNC, onClosed: () => void held.delete(releaseHandle) }
         finish(done, ok(createDiskFile(where, fd, opened, begin, finish)))
       })
     },
@@ -265,10 +265,10 @@ export function createDisk(turns: Turns, directory: string): Disk {
         }
         const { release } = result.value
         held.add(release)
-        const giveBack = (): void => {
+        const releaseHandle = (): void => {
           if (held.delete(release)) release()
         }
-        finish(done, ok({ ...result.value, release: giveBack }))
+        finish(done, ok({ ...result.value, release: releaseHandle }))
       })
     },
   }

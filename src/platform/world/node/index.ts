@@ -20,8 +20,8 @@ import { createDiskSpace } from './disk-space.ts'
 import { createNetwork } from './network.ts'
 import { createPasswordHashes } from './passwords.ts'
 import { openSigner } from './signatures.ts'
-import { createShortCodes } from './short-codes.ts'
-import { nodeSums } from './sums.ts'
+import { createShortHmac } from './short-codes.ts'
+import { nodeChecksums } from './sums.ts'
 import { processName } from './process-name.ts'
 import { createTurns } from './turns.ts'
 import { createVitals } from './vitals.ts'
@@ -39,11 +39,11 @@ export { fileDiagnostics, silentDiagnostics, streamDiagnostics } from './diagnos
 export { diskSpaceOf } from './disk-space.ts'
 export { networkFileSystem } from './file-systems.ts'
 export { isLockFile } from './lock.ts'
-export { freePorts, freeRow } from './ports.ts'
+export { freePorts, freePortRange } from './ports.ts'
 export { readPageFiles } from './page-files.ts'
 export { loadTracing } from './tracing.ts'
-export { nodeSums } from './sums.ts'
-export { hearsOfEnd, warn } from './warnings.ts'
+export { nodeChecksums } from './sums.ts'
+export { guardExitHandler, warn } from './warnings.ts'
 export { zone } from './zones.ts'
 
 export type NodeWorldOptions = {
@@ -77,7 +77,7 @@ export function openNodeWorld(options: NodeWorldOptions): NodeWorld {
     processName: processName(),
     diagnostics,
     endOfTurn: turns.endOfTurn,
-    ...nodeSums,
+    ...nodeChecksums,
     authenticate: createAuthentication(),
     gzip: (bytes, level) => new Uint8Array(zlib.gzipSync(bytes, { level })),
     openSigner,
@@ -96,9 +96,9 @@ export function openNodeWorld(options: NodeWorldOptions): NodeWorld {
  * short messages. The TypeScript fallback gives the same result, much more slowly.
  */
 function createAuthentication(): (key: Uint8Array, parts: readonly Uint8Array[]) => Uint8Array {
-  const shortCode = createShortCodes()
+  const shortHmac = createShortHmac()
   return (key, parts) => {
-    const short = shortCode(key, parts)
+    const short = shortHmac(key, parts)
     if (short !== undefined) return short
     const hmac = createHmac('sha256', key)
     for (const part of parts) hmac.update(part)

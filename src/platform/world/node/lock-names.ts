@@ -24,29 +24,29 @@ import net from 'node:net'
 import { join } from 'node:path'
 import { errnoOf } from './failures.ts'
 
-export type NamesLock = { readonly release: () => void }
+export type SocketLock = { readonly release: () => void }
 
 const NUMBERED = /^LOCK\.(\d{1,15})$/
-const DRAWN = /^LOCK-[0-9a-f]{16}$/
+const TEMPORARY = /^LOCK-[0-9a-f]{16}$/
 /** The longest Unix socket path that all systems allow; Linux allows four bytes more. */
 const MAX_SOCKET_PATH_BYTES = 103
 /** Each further attempt means that another process took the lock, or ended, in between. */
-const MOST_ATTEMPTS = 100
+const MAX_ATTEMPTS = 100
 
 export function isNameOfLock(name: string): boolean {
-  return NUMBERED.test(name) || DRAWN.test(name)
+  return NUMBERED.test(name) || TEMPORARY.test(name)
 }
 
 /**
  * Undefined if another process holds the lock. Rejects with the system's error if the file system does not allow
  * a lock.
  */
-export async function lockByNames(directory: string): Promise<NamesLock | undefined> {
+export async function lockBySocket(directory: string): Promise<SocketLock | undefined> {
   const opened = await fs.promises.open(directory, fs.constants.O_RDONLY)
   try {
     const reachable = shortPath(directory, opened.fd)
     const toSocket = (name: string): string => join(reachable, name)
-    for (let attempt = 0; attempt < MOST_ATTEMPTS; attempt++) {
+    for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
       const highest = await highestIn(directory)
       const isHeld = highest > 0 && (await accepts(toSocket(numbered(highest))))
       if (isHeld) return undefined
@@ -64,7 +64,7 @@ export async function lockByNames(directory: string): Promise<NamesLock | undefi
  * the directory.
  */
 function shortPath(directory: string, fd: number): string {
-  if (Buffer.byteLength(join(directory, drawName())) <= MAX_SOCKET_PATH_BYTES) return directory
+  if (Buffer.byteLength(join(directory, temporaryName())) <= MAX_SOCKET_PATH_BYTES) return directory
   if (fs.existsSync(`/proc/self/fd/${fd}`)) return `/proc/self/fd/${fd}`
   throw Object.assign(new Error('the path is too long for a socket'), { code: 'ENAMETOOLONG' })
 }
@@ -74,8 +74,8 @@ async function claim(
   directory: string,
   number: number,
   toSocket: (name: string) => string,
-): Promise<NamesLock | undefined> {
-  const drawn = drawName()
+): Promise<SocketLock | undefined> {
+  const drawn = temporaryName()
   const own = join(directory, numbered(number))
   const socket = await listen(toSocket(drawn))
   let isHolder = false
@@ -97,14 +97,14 @@ async function claim(
 async function sweep(directory: string, own: number, toSocket: (name: string) => string): Promise<void> {
   for (const name of await fs.promises.readdir(directory).catch(() => [])) {
     // This may delete a socket that is not listening yet. Its process then retries with another name.
-    const isOver = DRAWN.test(name)
+    const isOver = TEMPORARY.test(name)
       ? !(await accepts(toSocket(name)).catch(() => true))
       : NUMBERED.test(name) && numberOf(name) < own - 1
     if (isOver) await remove(join(directory, name)).catch(() => undefined)
   }
 }
 
-function drawName(): string {
+function temporaryName(): string {
   return `LOCK-${randomBytes(8).toString('hex')}`
 }
 

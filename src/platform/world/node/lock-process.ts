@@ -12,7 +12,7 @@ import { majorVersion } from './platform.ts'
 export type ProcessLock = { readonly release: () => void }
 
 /** The lock is tried this many times while other processes take and release it. */
-const MOST_ATTEMPTS = 8
+const MAX_ATTEMPTS = 8
 
 /** The length to which Node.js 20 fills every abstract name with zeros. */
 const FILLED_LENGTH = 108
@@ -74,7 +74,7 @@ export async function lockByFile(path: string): Promise<Result<ProcessLock>> {
       if (errnoOf(error) !== 'EEXIST') return err(diskFailure('lock', path, error))
     }
     const owner = await readOwner(path)
-    if (attempt >= MOST_ATTEMPTS || (owner !== undefined && isAlive(owner.processId, owner.text)))
+    if (attempt >= MAX_ATTEMPTS || (owner !== undefined && isAlive(owner.processId, owner.text)))
       return err(usedByProcess(path, owner))
     // If several processes try to rename the old file, only one succeeds.
     const aside = `${file}.${process.pid}.${attempt}`

@@ -10,7 +10,7 @@ import { hostname, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { networkFileSystem } from './file-systems.ts'
-import { lockByNames } from './lock-names.ts'
+import { lockBySocket } from './lock-names.ts'
 import { lockByFile } from './lock-process.ts'
 import { isLockFile, takeLock } from './lock.ts'
 
@@ -115,25 +115,25 @@ test('the lock has one holder at a time among many competing and crashing proces
 test('a process that was paused before its link withdraws, even if its name is free again', async (t) => {
   const path = directoryFor(t)
   const link = fs.promises.link
-  let goOn = (): void => undefined
+  let proceed = (): void => undefined
   const isPaused = new Promise<void>((paused) => {
     const pause = async (from: string, to: string): Promise<void> => {
       mocked.mock.restore()
       await new Promise<void>((resolve) => {
-        goOn = resolve
+        proceed = resolve
         paused()
       })
       await link(from, to)
     }
     const mocked = t.mock.method(fs.promises, 'link', pause)
   })
-  const late = lockByNames(path)
+  const late = lockBySocket(path)
   await isPaused
-  for (let i = 0; i < 3; i++) (await lockByNames(path))?.release()
-  const holder = await lockByNames(path)
+  for (let i = 0; i < 3; i++) (await lockBySocket(path))?.release()
+  const holder = await lockBySocket(path)
   assert.ok(holder !== undefined)
   assert.ok(!readdirSync(path).includes('LOCK.1'))
-  goOn()
+  proceed()
   assert.equal(await late, undefined)
   assert.deepEqual(readdirSync(path).toSorted(), ['LOCK.3', 'LOCK.4'])
   holder.release()
@@ -142,7 +142,7 @@ test('a process that was paused before its link withdraws, even if its name is f
 test('leftovers of interrupted attempts are removed', async (t) => {
   const path = directoryFor(t)
   writeFileSync(join(path, 'LOCK-0123456789abcdef'), '')
-  const lock = await lockByNames(path)
+  const lock = await lockBySocket(path)
   assert.deepEqual(readdirSync(path), ['LOCK.1'])
   lock?.release()
 })
@@ -154,7 +154,7 @@ test('a regular file in place of the last socket holds no lock, whichever error 
     const connect = t.mock.method(net, 'connect', () =>
       new net.Socket().destroy(Object.assign(new Error('refused'), { code: errno })),
     )
-    const lock = await lockByNames(path)
+    const lock = await lockBySocket(path)
     connect.mock.restore()
     assert.ok(lock !== undefined)
     lock.release()
@@ -169,7 +169,7 @@ test(
     mkdirSync(path, { recursive: true })
     const taken = await takeLock(path)
     assert.ok(taken.ok && taken.value.weakness === undefined)
-    assert.equal(await lockByNames(path), undefined)
+    assert.equal(await lockBySocket(path), undefined)
     taken.value.release()
   },
 )

@@ -7,7 +7,7 @@ import { err, ok, type Result } from '../../base/index.ts'
 import type { DirectoryLock } from '../index.ts'
 import { diskFailure, errnoOf } from './failures.ts'
 import { networkFileSystemOf } from './file-systems.ts'
-import { isNameOfLock, lockByNames } from './lock-names.ts'
+import { isNameOfLock, lockBySocket } from './lock-names.ts'
 import { describeSelf, ownerFile, readOwner, usedByContainer } from './lock-owner.ts'
 import { lockByAbstractName, lockByFile } from './lock-process.ts'
 import { platformProblem } from './platform.ts'
@@ -43,7 +43,7 @@ export async function takeLock(path: string): Promise<Result<DirectoryLock>> {
 
 async function lockInFileSystem(path: string): Promise<Result<DirectoryLock>> {
   try {
-    const lock = await lockByNames(path).catch((error: unknown) => withoutNames(path, error))
+    const lock = await lockBySocket(path).catch((error: unknown) => withoutSocketLock(path, error))
     if (lock === undefined) return err(usedByContainer(path, await readOwner(path)))
     // The owner file is only informational, but if it cannot be written the directory is unusable anyway.
     await fs.promises.writeFile(ownerFile(path), describeSelf(), { mode: 0o600 }).catch((error: unknown) => {
@@ -58,7 +58,7 @@ async function lockInFileSystem(path: string): Promise<Result<DirectoryLock>> {
 }
 
 /** Falls back to the process lock alone, with a warning: some VM shared folders cannot hold sockets. */
-function withoutNames(path: string, error: unknown): DirectoryLock {
+function withoutSocketLock(path: string, error: unknown): DirectoryLock {
   const errno = errnoOf(error)
   if (!UNSUPPORTED.includes(errno)) throw error
   const weakness = `${path} cannot hold the lock that keeps out servers in other containers (${errno}): make sure that no other container uses this directory, or use a volume on a local disk`

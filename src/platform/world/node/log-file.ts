@@ -29,7 +29,7 @@ export function openLogFile(path: string, maxBytes: number): Writable {
     return fs.close(closing, settled)
   }
   /** Rotates the file if `bytes` more would exceed the limit. */
-  const turnOver = (bytes: number, settled: LineWritten): void => {
+  const rotate = (bytes: number, settled: LineWritten): void => {
     if (sizeBytes === 0 || sizeBytes + bytes <= maxBytes) return settled()
     return close(() => {
       fs.rename(path, `${path}.1`, (error) => {
@@ -43,7 +43,7 @@ export function openLogFile(path: string, maxBytes: number): Writable {
   const append = (chunk: Uint8Array, settled: LineWritten): void => {
     open((openError) => {
       if (openError) return settled(openError)
-      return turnOver(chunk.length, (turnError) => {
+      return rotate(chunk.length, (turnError) => {
         if (turnError || fd === undefined) return settled(turnError)
         return writeAll(fd, chunk, (error) => {
           sizeBytes += chunk.length

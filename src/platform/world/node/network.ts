@@ -18,7 +18,7 @@ import { NO_REVOCATIONS } from './revocations.ts'
 import { time } from './time.ts'
 import type { Turns } from './turns.ts'
 
-const LONGEST_TIMER_MS = 2 ** 31 - 1
+const MAX_TIMEOUT_MS = 2 ** 31 - 1
 
 type Where = { readonly host: string; readonly port: number }
 
@@ -56,7 +56,7 @@ export function createNetwork(turns: Turns, diagnostics: Diagnostics): Network {
         time().clearTimeout(timer)
         return true
       }
-      const giveUp = (error: Error): void => {
+      const failDial = (error: Error): void => {
         if (!settle()) return
         socket?.destroy()
         turns.enter(opened, err(dialFailure(address, error)))
@@ -68,13 +68,13 @@ export function createNetwork(turns: Turns, diagnostics: Diagnostics): Network {
       })
       // If this process stalled, the connection may have succeeded in time. Poll for I/O once more before failing.
       const timer = time().setTimeout(
-        () => time().setImmediate(() => giveUp(new Error(`no answer within ${options.timeoutMs} ms`))),
-        Math.min(options.timeoutMs, LONGEST_TIMER_MS),
+        () => time().setImmediate(() => failDial(new Error(`no answer within ${options.timeoutMs} ms`))),
+        Math.min(options.timeoutMs, MAX_TIMEOUT_MS),
       )
       connect(where, options, credentialsOf, (connecting, revocations) => {
         if (connecting instanceof Error) {
           // The failure is delivered later, because the caller may still be inside `dial`.
-          time().setImmediate(() => giveUp(connecting))
+          time().setImmediate(() => failDial(connecting))
           return
         }
         socket = connecting
@@ -82,11 +82,11 @@ export function createNetwork(turns: Turns, diagnostics: Diagnostics): Network {
           socket.destroy()
           return
         }
-        socket.on('error', giveUp)
-        socket.on('close', () => giveUp(new Error('the connection was closed before it was ready')))
+        socket.on('error', failDial)
+        socket.on('close', () => failDial(new Error('the connection was closed before it was ready')))
         socket.once(options.tls === undefined ? 'connect' : 'secureConnect', () => {
           const problem = certificateProblem(connecting, { ...options.tls, requestClientCert: false }, revocations)
-          if (problem !== undefined) return giveUp(new Error(`the server there ${problem}`))
+          if (problem !== undefined) return failDial(new Error(`the server there ${problem}`))
           if (!settle()) return
           connecting.setNoDelay(true)
           adoptSocket(connecting, turns, (connection) => opened(ok(connection)))

@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 
 /** The modules that serve pages. The folders of the pages are beside `src`. */
-const ASKING =
+const CALLER_MODULES =
   /^(file:.*\/dist\/)src\/(?:server\/embedded\/(?:embedded|server-thread)\.js|commonjs\.cjs|cli\/(?:server\/serving|up\/(?:up|break)|demo\/train-page)\.[jt]s)$/
 
 /**
@@ -13,7 +13,7 @@ export function readPageFiles(
   module: string | undefined,
   page: 'console' | 'break' | 'train' = 'console',
 ): ReadonlyMap<string, Uint8Array> | undefined {
-  const [, dist] = ASKING.exec(module ?? '') ?? []
+  const [, dist] = CALLER_MODULES.exec(module ?? '') ?? []
   if (dist === undefined) return undefined
   const folder = new URL(`${page}/`, dist)
   try {

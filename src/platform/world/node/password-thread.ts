@@ -2,7 +2,7 @@
 import { readlinkSync } from 'node:fs'
 import { setPriority } from 'node:os'
 import bcrypt from 'bcryptjs'
-import type { Asked } from './passwords.ts'
+import type { HashRequest } from './passwords.ts'
 import { insideThread } from './threads.ts'
 
 /**
@@ -15,7 +15,7 @@ const host = insideThread()
 if (host !== undefined) {
   yieldToOthers()
   host.onMessage((message) => {
-    const asked = message as Asked
+    const asked = message as HashRequest
     host.send(
       asked.type === 'hash'
         ? bcrypt.hashSync(asked.password, asked.cost)

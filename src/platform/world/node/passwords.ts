@@ -12,17 +12,17 @@ import type { Turns } from './turns.ts'
 const MAX_THREADS = 2
 const IDLE_MS = 10_000
 
-export type Asked =
+export type HashRequest =
   | { readonly type: 'hash'; readonly password: string; readonly cost: number }
   | { readonly type: 'matches'; readonly password: string; readonly hash: string }
 
 /** A thread and its current job. If the thread exits without answering, the job is requeued. */
-type Worker = { readonly thread: Thread; asked: AskedHash | undefined; idle: NodeJS.Timeout | undefined }
-type AskedHash = { readonly asked: Asked; readonly done: (answer: unknown) => void }
+type Worker = { readonly thread: Thread; asked: HashJob | undefined; idle: NodeJS.Timeout | undefined }
+type HashJob = { readonly asked: HashRequest; readonly done: (answer: unknown) => void }
 
 export function createPasswordHashes(turns: Turns): PasswordHashes {
   const workers = new Set<Worker>()
-  const waiting: AskedHash[] = []
+  const waiting: HashJob[] = []
   // Code that was bundled into an application has no separate file for the thread, and a CommonJS bundle has no
   // `import.meta` either. Hashes are then computed in this thread.
   const here = import.meta.url as string | undefined
@@ -57,7 +57,7 @@ export function createPasswordHashes(turns: Turns): PasswordHashes {
   const next = (): void => {
     if (turns.stopped) return
     if (hasNoFile) {
-      for (const { asked, done } of waiting.splice(0)) answerHere(asked, (answer) => turns.enter(done, answer))
+      for (const { asked, done } of waiting.splice(0)) hashInThisThread(asked, (answer) => turns.enter(done, answer))
       return
     }
     for (const worker of workers) {
@@ -76,7 +76,7 @@ export function createPasswordHashes(turns: Turns): PasswordHashes {
     }
   }
 
-  const ask = (asked: Asked, done: (answer: unknown) => void): void => {
+  const ask = (asked: HashRequest, done: (answer: unknown) => void): void => {
     waiting.push({ asked, done })
     next()
   }
@@ -87,7 +87,7 @@ export function createPasswordHashes(turns: Turns): PasswordHashes {
 }
 
 /** Computes a hash in this thread. bcryptjs does it in small parts, so that the server can do other work in between. */
-function answerHere(asked: Asked, done: (answer: unknown) => void): void {
+function hashInThisThread(asked: HashRequest, done: (answer: unknown) => void): void {
   import('bcryptjs')
     .then(async ({ default: bcrypt }) =>
       asked.type === 'hash' ? bcrypt.hash(asked.password, asked.cost) : bcrypt.compare(asked.password, asked.hash),

@@ -5,7 +5,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import tls from 'node:tls'
-import { createAuthority } from '../../../../test/support/certificates.testkit.ts'
+import { createTestCa } from '../../../../test/support/certificates.testkit.ts'
 import { missing } from '../../../../test/compatibility/etcd/etcd.testkit.ts'
 import { createCredentials } from './credentials.ts'
 import { type PemPart, pemOf } from './pem.ts'
@@ -31,7 +31,7 @@ const FORMS: Readonly<Record<string, (pem: string) => Uint8Array>> = {
 
 for (const [name, formOf] of Object.entries(FORMS)) {
   test(`the files of a listener may be in this form: ${name}`, needs, async (t) => {
-    const authority = createAuthority(t)
+    const authority = createTestCa(t)
     const [pair, bad] = [authority.issue('server'), authority.issue('bad')]
     const serial = new X509Certificate(readFileSync(bad.cert)).serialNumber.toLowerCase()
     const original = { ...pair, ca: authority.ca, crl: authority.revoke('bad') }
@@ -56,9 +56,7 @@ for (const [name, formOf] of Object.entries(FORMS)) {
 }
 
 test('concatenated files are read whole, as PEM with embedded byte-order marks and as DER', needs, (t) => {
-  const [one, other] = [createAuthority(t, 'one'), createAuthority(t, 'other')].map(({ ca }) =>
-    readFileSync(ca, 'utf8'),
-  )
+  const [one, other] = [createTestCa(t, 'one'), createTestCa(t, 'other')].map(({ ca }) => readFileSync(ca, 'utf8'))
   assert.ok(one !== undefined && other !== undefined)
   const joined = [Buffer.from(`\uFEFF${one}\uFEFF${other}`), Buffer.concat([derOf(one), derOf(other)])]
   for (const bytes of joined) {

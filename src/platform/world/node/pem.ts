@@ -20,7 +20,7 @@ const SEQUENCE = 0x30
 
 /** Returns the contents of a file as PEM. What is neither PEM nor DER is returned as text, for OpenSSL to refuse. */
 export function pemOf(part: PemPart, bytes: Uint8Array): string {
-  const text = withoutMarks(fileText(bytes))
+  const text = stripBoms(fileText(bytes))
   if (bytes[0] !== SEQUENCE || text.includes('-----BEGIN ')) return text
   const elements = elementsOf(Buffer.from(bytes))
   const [first, ...others] = LABELS[part]
@@ -30,7 +30,7 @@ export function pemOf(part: PemPart, bytes: Uint8Array): string {
 }
 
 /** Concatenated files can have byte-order marks anywhere. */
-export function withoutMarks(text: string): string {
+export function stripBoms(text: string): string {
   return text.replaceAll('\uFEFF', '')
 }
 

@@ -28,14 +28,14 @@ export async function freePorts(count: number): Promise<number[]> {
   return found
 }
 
-/** Port ranges for `freeRow`, below the blocks of `freePorts`. Listening on the first port reserves the other seven. */
+/** Port ranges for `freePortRange`, below the blocks of `freePorts`. Listening on the first port reserves the other seven. */
 const [FIRST_ROW, ROW] = [8_192, 8]
 
 /**
  * Resolves with the first of `count` consecutive free ports, at most seven, for clusters that count their ports on from
  * one. No other call of this function returns one of them.
  */
-export async function freeRow(count: number): Promise<number> {
+export async function freePortRange(count: number): Promise<number> {
   for (let first = FIRST_ROW; first < FIRST; first += ROW) {
     const claim = await listen(first)
     if (claim === undefined) continue

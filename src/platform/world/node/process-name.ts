@@ -3,7 +3,7 @@ import os from 'node:os'
 import process from 'node:process'
 
 /** Longer service and host names are truncated, so that the name fits wherever it is stored. */
-const LONGEST = 60
+const MAX_NAME_CHARS = 60
 
 /**
  * Returns for instance `shop-7 (pid 41)`. The service is the one that OpenTelemetry's variable names. It is left out if
@@ -13,5 +13,5 @@ export function processName(host: string = os.hostname()): string {
   const service = process.env['OTEL_SERVICE_NAME'] ?? ''
   const where = host.startsWith(service) ? host : `${service} on ${host}`
   const shown = where.replaceAll(/[\s\p{Cc}]+/gu, ' ').trim()
-  return `${shown.slice(0, LONGEST)} (pid ${process.pid})`
+  return `${shown.slice(0, MAX_NAME_CHARS)} (pid ${process.pid})`
 }

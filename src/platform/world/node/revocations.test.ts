@@ -3,14 +3,14 @@ import assert from 'node:assert/strict'
 import { X509Certificate } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
-import { createAuthority } from '../../../../test/support/certificates.testkit.ts'
+import { createTestCa } from '../../../../test/support/certificates.testkit.ts'
 import { missing } from '../../../../test/compatibility/etcd/etcd.testkit.ts'
 import { isRevoked, readRevocations } from './revocations.ts'
 
 const needs = { skip: missing('openssl') }
 
 test('a CRL revokes its certificates even after it expires, and several CRLs combine', needs, (t) => {
-  const [one, other] = [createAuthority(t, 'one'), createAuthority(t, 'other')]
+  const [one, other] = [createTestCa(t, 'one'), createTestCa(t, 'other')]
   const read = (path: string): string => readFileSync(path, 'utf8')
   const [good, bad, worse] = [one.issue('good'), one.issue('bad'), other.issue('worse')].map(
     ({ cert }) => new X509Certificate(read(cert)),
@@ -27,7 +27,7 @@ test('a CRL revokes its certificates even after it expires, and several CRLs com
 
 test('a malformed or truncated CRL is rejected', needs, (t) => {
   assert.throws(() => readRevocations('hello'), /no list of revoked certificates/)
-  const authority = createAuthority(t)
+  const authority = createTestCa(t)
   authority.issue('bad')
   const [head = '', ...lines] = readFileSync(authority.revoke('bad'), 'utf8').trimEnd().split('\n')
   const tail = lines.pop()

@@ -13,7 +13,7 @@ const INTEGER = 0x02
 const UTC_TIME = 0x17
 const GENERALIZED_TIME = 0x18
 /** The longest chain of issuers that is followed. */
-const MOST_ISSUERS = 10
+const MAX_CHAIN_DEPTH = 10
 
 export type Revocations = {
   /** Serial numbers, as `serialOf` writes them. */
@@ -35,7 +35,7 @@ export function readRevocations(text: string): Revocations {
 /** Tells whether a list names the certificate or one of its issuers. */
 export function isRevoked(certificate: X509Certificate, { serials }: Revocations): boolean {
   let next: X509Certificate | undefined = certificate
-  for (let i = 0; i < MOST_ISSUERS && next !== undefined; i++) {
+  for (let i = 0; i < MAX_CHAIN_DEPTH && next !== undefined; i++) {
     if (serials.has(serialOf(next.serialNumber))) return true
     next = next.issuerCertificate
   }

@@ -4,7 +4,7 @@ import { connect } from 'node:net'
 import { test } from 'node:test'
 import type { Connection, Listener } from '../index.ts'
 import { openNodeWorld } from './index.ts'
-import { createRounds } from './rounds.ts'
+import { createReadBudget } from './rounds.ts'
 
 const LARGE = 40
 const LARGE_BYTES = 50_000
@@ -53,7 +53,7 @@ test('a small message is not starved by concurrent bulk transfers', async (t) =>
 })
 
 test('bulk data over TLS counts against the budget, although it arrives in 16 KiB records', () => {
-  const rounds = createRounds()
+  const rounds = createReadBudget()
   const taken = Array.from({ length: 20 }, () => rounds.take(16_384, () => {}))
   assert.equal(taken.indexOf(false), 16)
 })

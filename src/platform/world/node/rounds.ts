@@ -5,29 +5,29 @@
 import { time } from './time.ts'
 
 /** Byte budget per event loop iteration: one or two milliseconds of object upload processing. */
-const ROUND_BYTES = 262_144
+const BUDGET_BYTES = 262_144
 /** Smaller reads are cheap and exempt from the budget. With TLS, bulk data arrives in records of exactly this size. */
 const LARGE_BYTES = 16_384
 
-export interface Rounds {
-  /** Charges a read to the budget. If this returns false, hold the data until `goOn` is called. */
-  take(sizeBytes: number, goOn: () => void): boolean
+export interface ReadBudget {
+  /** Charges a read to the budget. If this returns false, hold the data until `proceed` is called. */
+  take(sizeBytes: number, proceed: () => void): boolean
 }
 
-export function createRounds(): Rounds {
+export function createReadBudget(): ReadBudget {
   let takenBytes = 0
   let waiting: (() => void)[] = []
   const next = (): void => {
     const now = waiting
     takenBytes = 0
     waiting = []
-    for (const goOn of now) goOn()
+    for (const proceed of now) proceed()
   }
   return {
-    take(sizeBytes, goOn) {
+    take(sizeBytes, proceed) {
       if (sizeBytes < LARGE_BYTES) return true
-      if (takenBytes >= ROUND_BYTES) {
-        waiting.push(goOn)
+      if (takenBytes >= BUDGET_BYTES) {
+        waiting.push(proceed)
         return false
       }
       // After an immediate, the event loop polls all connections before the budget is used again.

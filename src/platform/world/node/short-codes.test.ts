@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { createHmac, randomBytes } from 'node:crypto'
 import { test } from 'node:test'
-import { createShortCodes, SHORT_BYTES } from './short-codes.ts'
+import { createShortHmac, SHORT_BYTES } from './short-codes.ts'
 
-const shortCode = createShortCodes()
+const shortCode = createShortHmac()
 
 test('the short HMAC is the first half of Node.js’s, for all key and message lengths', () => {
   for (const keyBytes of [0, 1, 32, 64]) {

@@ -5,7 +5,7 @@
 
 /** The native HMAC is faster above this message size. */
 export const SHORT_BYTES = 256
-const CODE_BYTES = 16
+const MAC_BYTES = 16
 const BLOCK_BYTES = 64
 
 /** The first 32 bits of the fractional parts of the cube roots of the first 64 primes. */
@@ -31,7 +31,7 @@ const outerBlock = new Uint8Array(BLOCK_BYTES)
 outerBlock[32] = 0x80
 outerBlock[62] = 3
 
-function turn(x: number, bits: number): number {
+function rotateRight(x: number, bits: number): number {
   return (x >>> bits) | (x << (32 - bits))
 }
 
@@ -46,8 +46,8 @@ function addBlock(bytes: Uint8Array, from: number): void {
   for (let i = 16; i < 64; i++) {
     const x = words[i - 15] as number
     const y = words[i - 2] as number
-    const s0 = turn(x, 7) ^ turn(x, 18) ^ (x >>> 3)
-    const s1 = turn(y, 17) ^ turn(y, 19) ^ (y >>> 10)
+    const s0 = rotateRight(x, 7) ^ rotateRight(x, 18) ^ (x >>> 3)
+    const s1 = rotateRight(y, 17) ^ rotateRight(y, 19) ^ (y >>> 10)
     words[i] = ((words[i - 16] as number) + s0 + (words[i - 7] as number) + s1) | 0
   }
   let a = state[0] as number
@@ -63,8 +63,13 @@ function addBlock(bytes: Uint8Array, from: number): void {
     const majority = (a & b) | (c & (a | b))
     // Truncate each sum to 32 bits immediately, or V8 falls back to floating point.
     const one =
-      (h + (turn(e, 6) ^ turn(e, 11) ^ turn(e, 25)) + choice + (ROUNDS[i] as number) + (words[i] as number)) | 0
-    const two = ((turn(a, 2) ^ turn(a, 13) ^ turn(a, 22)) + majority) | 0
+      (h +
+        (rotateRight(e, 6) ^ rotateRight(e, 11) ^ rotateRight(e, 25)) +
+        choice +
+        (ROUNDS[i] as number) +
+        (words[i] as number)) |
+      0
+    const two = ((rotateRight(a, 2) ^ rotateRight(a, 13) ^ rotateRight(a, 22)) + majority) | 0
     h = g
     g = f
     f = e
@@ -106,13 +111,13 @@ function putState(out: Uint8Array, sizeBytes: number): Uint8Array {
   return out
 }
 
-type ShortCodes = (key: Uint8Array, parts: readonly Uint8Array[]) => Uint8Array | undefined
+type ShortHmac = (key: Uint8Array, parts: readonly Uint8Array[]) => Uint8Array | undefined
 
 /**
  * Returns a function that computes the 16-byte truncated MAC of the concatenated `parts`, or undefined if they or the
  * key are too long. Keys must not be modified.
  */
-export function createShortCodes(): ShortCodes {
+export function createShortHmac(): ShortHmac {
   /** Cached states for the session keys of open peer connections. */
   const known = new WeakMap<Uint8Array, Keyed>()
   const keyed = (key: Uint8Array): Keyed => {
@@ -129,12 +134,12 @@ export function createShortCodes(): ShortCodes {
     let end = 0
     for (const part of parts) for (let i = 0; i < part.length; i++) input[end++] = part[i] as number
     const { inner, outer } = keyed(key)
-    return codeOf(inner, outer, end)
+    return macOf(inner, outer, end)
   }
 }
 
 /** Computes the MAC of the first `sizeBytes` of `input`. */
-function codeOf(inner: Int32Array, outer: Int32Array, sizeBytes: number): Uint8Array {
+function macOf(inner: Int32Array, outer: Int32Array, sizeBytes: number): Uint8Array {
   const paddedBytes = Math.ceil((sizeBytes + 9) / BLOCK_BYTES) * BLOCK_BYTES
   input.fill(0, sizeBytes, paddedBytes)
   input[sizeBytes] = 0x80
@@ -146,5 +151,5 @@ function codeOf(inner: Int32Array, outer: Int32Array, sizeBytes: number): Uint8A
   putState(outerBlock, 32)
   state.set(outer)
   addBlock(outerBlock, 0)
-  return putState(new Uint8Array(CODE_BYTES), CODE_BYTES)
+  return putState(new Uint8Array(MAC_BYTES), MAC_BYTES)
 }

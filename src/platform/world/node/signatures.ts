@@ -12,18 +12,19 @@ const { RSA_PKCS1_PADDING, RSA_PKCS1_PSS_PADDING, RSA_PSS_SALTLEN_AUTO, RSA_PSS_
 export function openSigner({ method, privateKey, publicKey }: SignatureKeys): Result<Signer> {
   const [, family, bits] = /^(HS|RS|PS|ES)(256|384|512)$/.exec(method) ?? []
   if (family === undefined)
-    return wrong(`there is no signature method ${JSON.stringify(method)}: give one like RS256, PS256, ES256 or HS256`)
+    return invalid(`there is no signature method ${JSON.stringify(method)}: give one like RS256, PS256, ES256 or HS256`)
   const hash = `sha${bits}`
   if (family === 'HS') return privateKey === undefined ? NO_KEY : ok(openSecret(hash, privateKey))
-  const own = privateKey === undefined ? undefined : read(() => createPrivateKey(pemOf('key', privateKey)))
+  const signingKey = privateKey === undefined ? undefined : read(() => createPrivateKey(pemOf('key', privateKey)))
   const given = publicKey === undefined ? undefined : read(() => createPublicKey(pemOf('publicKey', publicKey)))
-  if (own?.ok === false) return wrong(`the private key cannot be read: ${own.error.message}`)
-  if (given?.ok === false) return wrong(`the public key cannot be read: ${given.error.message}`)
-  const common = given?.value ?? (own && createPublicKey(own.value))
-  if (common === undefined) return NO_KEY
-  if (!isOfMethod(common, method)) return wrong(`the key is not one for ${method}`)
-  if (own !== undefined && !isPair(own.value, common)) return wrong('the public key and the private key are not a pair')
-  return ok(openPair(family, hash, own?.value, common))
+  if (signingKey?.ok === false) return invalid(`the private key cannot be read: ${signingKey.error.message}`)
+  if (given?.ok === false) return invalid(`the public key cannot be read: ${given.error.message}`)
+  const verifyingKey = given?.value ?? (signingKey && createPublicKey(signingKey.value))
+  if (verifyingKey === undefined) return NO_KEY
+  if (!isOfMethod(verifyingKey, method)) return invalid(`the key is not one for ${method}`)
+  if (signingKey !== undefined && !isPair(signingKey.value, verifyingKey))
+    return invalid('the public key and the private key are not a pair')
+  return ok(openPair(family, hash, signingKey?.value, verifyingKey))
 }
 
 function openSecret(hash: string, secret: Uint8Array): Signer {
@@ -37,16 +38,17 @@ function openSecret(hash: string, secret: Uint8Array): Signer {
   }
 }
 
-function openPair(family: string, hash: string, own: KeyObject | undefined, common: KeyObject): Signer {
+function openPair(family: string, hash: string, signingKey: KeyObject | undefined, verifyingKey: KeyObject): Signer {
   const padding = family === 'PS' ? RSA_PKCS1_PSS_PADDING : RSA_PKCS1_PADDING
   const settings = family === 'ES' ? ({ dsaEncoding: 'ieee-p1363' } as const) : { padding }
   const salted = (saltLength: number): object => (family === 'PS' ? { saltLength } : {})
   return {
     sign:
-      own && ((data) => new Uint8Array(sign(hash, data, { key: own, ...settings, ...salted(RSA_PSS_SALTLEN_DIGEST) }))),
+      signingKey &&
+      ((data) => new Uint8Array(sign(hash, data, { key: signingKey, ...settings, ...salted(RSA_PSS_SALTLEN_DIGEST) }))),
     // Other programs may have signed with a salt of another length.
     verify: (data, signature) =>
-      verify(hash, data, { key: common, ...settings, ...salted(RSA_PSS_SALTLEN_AUTO) }, signature),
+      verify(hash, data, { key: verifyingKey, ...settings, ...salted(RSA_PSS_SALTLEN_AUTO) }, signature),
   }
 }
 
@@ -55,21 +57,21 @@ function isOfMethod({ asymmetricKeyType: type, asymmetricKeyDetails: details }: 
   return curve === undefined ? type === 'rsa' : type === 'ec' && details?.namedCurve === curve
 }
 
-function isPair(own: KeyObject, common: KeyObject): boolean {
+function isPair(signingKey: KeyObject, verifyingKey: KeyObject): boolean {
   const bytesOf = (key: KeyObject): Buffer => key.export({ type: 'spki', format: 'der' })
-  return bytesOf(createPublicKey(own)).equals(bytesOf(common))
+  return bytesOf(createPublicKey(signingKey)).equals(bytesOf(verifyingKey))
 }
 
 function read(make: () => KeyObject): Result<KeyObject> {
   try {
     return ok(make())
   } catch (error) {
-    return wrong(error instanceof Error ? error.message : String(error))
+    return invalid(error instanceof Error ? error.message : String(error))
   }
 }
 
-function wrong(message: string): Result<never> {
+function invalid(message: string): Result<never> {
   return err(failure('invalid-request', message))
 }
 
-const NO_KEY = wrong('a private or a public key is needed, and for HS256 and its like a private one')
+const NO_KEY = invalid('a private or a public key is needed, and for HS256 and its like a private one')

@@ -7,7 +7,7 @@ import type { World } from '../index.ts'
 /** Node.js has its own CRC-32 since version 20.15. */
 const nativeChecksum = (zlib as { crc32?: (bytes: Uint8Array, seed?: number) => number }).crc32
 
-export const nodeSums: Required<Pick<World, 'checksum' | 'hasher'>> = {
+export const nodeChecksums: Required<Pick<World, 'checksum' | 'hasher'>> = {
   checksum: nativeChecksum ?? crc32,
   hasher(name) {
     const hash = createHash(name)

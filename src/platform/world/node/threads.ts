@@ -101,7 +101,7 @@ export function insideThread():
   | {
       readonly data: unknown
       send(message: unknown): void
-      onMessage(heard: (message: unknown) => void): void
+      onMessage(listener: (message: unknown) => void): void
       /** Stops listening for messages. The thread then ends if nothing else keeps it running. */
       close(): void
     }
@@ -119,7 +119,7 @@ export function insideThread():
   return {
     data,
     send: (message) => port.postMessage(message),
-    onMessage: (heard) => void port.on('message', heard),
+    onMessage: (listener) => void port.on('message', listener),
     close: () => port.close(),
   }
 }

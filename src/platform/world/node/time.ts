@@ -1,7 +1,7 @@
 /**
  * Captures Node.js's real clocks and timers at load time, because a test runner's fake timers would hang connections.
  *
- * A simulation can override them through the global named `PLACE`. It is global because an application's bundle may
+ * A simulation can override them through the global named `OVERRIDE_KEY`. It is global because an application's bundle may
  * contain a second copy of this file.
  */
 import { performance } from 'node:perf_hooks'
@@ -18,11 +18,11 @@ type Time = {
   readonly Date: { now(): number }
 }
 
-const PLACE = 'skein.time'
+const OVERRIDE_KEY = 'skein.time'
 
 // The functions are taken from the module, because jest may have replaced the global ones before it loads any module.
 const { setTimeout, clearTimeout, setInterval, clearInterval, setImmediate, clearImmediate } = timers
-const FOUND: Time = {
+const CAPTURED: Time = {
   setTimeout,
   clearTimeout,
   setInterval,
@@ -33,7 +33,7 @@ const FOUND: Time = {
   Date: { now: Date.now.bind(Date) },
 }
 
-/** Call this for each use and do not keep the result, because the functions under `PLACE` can change. */
+/** Call this for each use and do not keep the result, because the functions under `OVERRIDE_KEY` can change. */
 export function time(): Time {
-  return (globalThis as { readonly [PLACE]?: Time })[PLACE] ?? FOUND
+  return (globalThis as { readonly [OVERRIDE_KEY]?: Time })[OVERRIDE_KEY] ?? CAPTURED
 }

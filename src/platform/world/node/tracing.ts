@@ -5,7 +5,7 @@
  * Source: semantic conventions 1.45, `docs/rpc/`.
  */
 import { createRequire } from 'node:module'
-import { exceptionsOf } from '../../base/index.ts'
+import { exceptionReporter } from '../../base/index.ts'
 import type { Span, Tracing } from '../index.ts'
 import { parseAddress } from '../index.ts'
 import { warn } from './warnings.ts'
@@ -102,7 +102,7 @@ function namesOf(wanted: string): Names {
   return { hasOld: hasBoth || !words.includes('rpc'), isWhole: hasBoth || words.includes('rpc') }
 }
 
-const report = exceptionsOf(warn, "the application's OpenTelemetry")
+const report = exceptionReporter(warn, "the application's OpenTelemetry")
 
 /** If the application's span processor or sampler throws, the call continues without a span. */
 function attempt<T>(act: () => T): T | undefined {

@@ -4,19 +4,19 @@
  * pending I/O callbacks.
  */
 import { asViolation, type Histogram, type InvariantViolation } from '../../base/index.ts'
-import type { Rounds } from './rounds.ts'
-import { createRounds } from './rounds.ts'
+import type { ReadBudget } from './rounds.ts'
+import { createReadBudget } from './rounds.ts'
 import { time } from './time.ts'
 
 /**
  * For this long, chained `endOfTurn` callbacks run without yielding to the event loop, because a message takes three
  * hops from replica to link to socket. Then the loop runs, so that time-sliced work does not starve I/O.
  */
-const ROUNDS_MS = 1
+const MAX_DRAIN_MS = 1
 
 export interface Turns {
   readonly stopped: boolean
-  readonly rounds: Rounds
+  readonly readBudget: ReadBudget
   /** Runs `callback(value)` in a turn, unless the world has stopped. */
   enter<T>(callback: (value: T) => void, value: T): void
   /** Runs `callback(value)` in a later turn of its own. */
@@ -84,7 +84,7 @@ export function createTurns(onFail: (violation: InvariantViolation) => void): Tu
         turnEnds()
         return
       }
-      if (time().performance.now() - began < ROUNDS_MS) continue
+      if (time().performance.now() - began < MAX_DRAIN_MS) continue
       turnEnds()
       time().setImmediate(drain)
       return
@@ -95,7 +95,7 @@ export function createTurns(onFail: (violation: InvariantViolation) => void): Tu
     get stopped() {
       return stopped
     },
-    rounds: createRounds(),
+    readBudget: createReadBudget(),
     enter,
     later: (callback, value) => void time().setImmediate(() => enter(callback, value)),
     endOfTurn(callback) {

@@ -14,7 +14,7 @@ import { createSpaceReader } from './disk-space.ts'
 import { time } from './time.ts'
 import type { Turns } from './turns.ts'
 
-const LOOK_MS = 20
+const SAMPLE_MS = 20
 /** The bounds go from 0.5 ms to 16 s. */
 const BOUNDS = exponentialBounds(0.0005, 2, 16)
 /** A longer delay of the event loop is logged, at most once in QUIET_MS. */
@@ -32,9 +32,9 @@ export function createVitals(turns: Turns, diagnostics: Diagnostics, root: strin
   const readSpace = createSpaceReader()
   let clockJumps = 0
   let isMeasuring = false
-  let isAsking = false
+  let isSampling = false
   let maxFiles: number | undefined
-  let told: SlowVitals = {
+  let lastSample: SlowVitals = {
     virtualBytes: undefined,
     openFiles: undefined,
     diskFreeBytes: undefined,
@@ -44,7 +44,7 @@ export function createVitals(turns: Turns, diagnostics: Diagnostics, root: strin
   const measure = (): void => {
     turns.measure(turnSeconds)
     maxFiles = readMaxFiles()
-    let dueMs = time().performance.now() + LOOK_MS
+    let dueMs = time().performance.now() + SAMPLE_MS
     const clockJump = createClockJumps()
     clockJump()
     let quietUntilMs = 0
@@ -56,12 +56,12 @@ export function createVitals(turns: Turns, diagnostics: Diagnostics, root: strin
         quietUntilMs = nowMs + QUIET_MS
         diagnostics.log('warn', 'loop-delayed', { delayMs: Math.round(delayMs) })
       }
-      dueMs = nowMs + LOOK_MS
+      dueMs = nowMs + SAMPLE_MS
       const jumpMs = clockJump()
       if (jumpMs === 0) return
       clockJumps++
       diagnostics.log('warn', 'clock-jumped', { byMs: Math.round(jumpMs) })
-    }, LOOK_MS)
+    }, SAMPLE_MS)
     timer.unref()
     turns.onStop(() => time().clearInterval(timer))
   }
@@ -70,13 +70,13 @@ export function createVitals(turns: Turns, diagnostics: Diagnostics, root: strin
    * Reads the values in the background. If one cannot be read, it keeps its last value: not every system has /proc, and
    * the directory may have been deleted.
    */
-  const ask = (directory: string): void => {
-    if (isAsking) return
-    isAsking = true
+  const sample = (directory: string): void => {
+    if (isSampling) return
+    isSampling = true
     let left = 3
     const ended = (more: Partial<SlowVitals>): void => {
-      told = { ...told, ...more }
-      if (--left === 0) isAsking = false
+      lastSample = { ...lastSample, ...more }
+      if (--left === 0) isSampling = false
     }
     fs.readFile('/proc/self/stat', 'latin1', (error, text) =>
       ended(error === null ? { virtualBytes: virtualBytesOf(text) } : {}),
@@ -93,7 +93,7 @@ export function createVitals(turns: Turns, diagnostics: Diagnostics, root: strin
       isMeasuring = true
       measure()
     }
-    ask(directory)
+    sample(directory)
     const { userCPUTime, systemCPUTime } = process.resourceUsage()
     const memory = process.memoryUsage()
     return {
@@ -104,7 +104,7 @@ export function createVitals(turns: Turns, diagnostics: Diagnostics, root: strin
       heapTotalBytes: memory.heapTotal,
       externalBytes: memory.external,
       maxFiles,
-      ...told,
+      ...lastSample,
       loopDelaySeconds,
       loopBusySeconds: performance.eventLoopUtilization().active / 1000,
       turnSeconds,

@@ -9,10 +9,10 @@ export const warn: Warn = (code, message) => process.emitWarning(message, { type
  * Wraps the application's handler for a server or client stopping. Its exceptions become uncaught exceptions, not
  * warnings: Skein has already stopped, and the program may want to crash and be restarted.
  */
-export function hearsOfEnd<Told>(told: (what: Told) => void): (what: Told) => void {
+export function guardExitHandler<Told>(handler: (what: Told) => void): (what: Told) => void {
   return (what) => {
     try {
-      told(what)
+      handler(what)
     } catch (error) {
       queueMicrotask(() => {
         throw error

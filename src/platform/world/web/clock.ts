@@ -2,13 +2,13 @@
 import type { World } from '../index.ts'
 
 /** The maximum delay that `setTimeout` accepts. */
-const LONGEST_WAIT_MS = 2 ** 31 - 1
+const MAX_TIMEOUT_MS = 2 ** 31 - 1
 
 export const webClock: World['clock'] = {
   monotonicMs: () => performance.now(),
   wallMs: () => Date.now(),
   setTimer(delayMs, callback) {
-    const timer = setTimeout(callback, Math.min(LONGEST_WAIT_MS, Math.max(0, delayMs)))
+    const timer = setTimeout(callback, Math.min(MAX_TIMEOUT_MS, Math.max(0, delayMs)))
     return { cancel: () => clearTimeout(timer) }
   },
 }

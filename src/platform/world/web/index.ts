@@ -9,4 +9,4 @@
 export { createPageClock, webClock, webRandom } from './clock.ts'
 export { openIndexedRecords } from './indexed-records.ts'
 export { canShare, isVisible, openChannel, persist, requestLock, warnPage, watchNetwork, watchSleep } from './pages.ts'
-export { askForLines } from './requests.ts'
+export { fetchLines } from './requests.ts'

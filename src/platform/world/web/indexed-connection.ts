@@ -7,7 +7,9 @@
  * The part of IndexedDB that is used here. The types of browsers are not loaded, because they would also allow what
  * servers lack.
  */
-type Target = { addEventListener(type: string, heard: (event: { readonly newVersion?: number | null }) => void): void }
+type Target = {
+  addEventListener(type: string, listener: (event: { readonly newVersion?: number | null }) => void): void
+}
 type Request<T> = Target & { readonly result: T }
 export type ObjectStore = {
   get(key: string): Request<string | undefined>
@@ -26,11 +28,11 @@ type Database = Target & {
 
 const STORE = 'records'
 /** Timeout for opening, which can hang, e.g. while an old page blocks the database's deletion. */
-const OPENING_MS = 10_000
+const OPEN_TIMEOUT_MS = 10_000
 /** Transaction timeout: Safari may never complete one after the page was in the background. */
-const ENDING_MS = 20_000
+const TRANSACTION_TIMEOUT_MS = 20_000
 /** Backoff between attempts to reopen the database. */
-const PAUSES_MS = [0, 100, 500, 2_000, 5_000] as const
+const BACKOFF_MS = [0, 100, 500, 2_000, 5_000] as const
 
 export interface IndexedConnection {
   /**
@@ -83,7 +85,7 @@ export async function connectIndexed(name: string, deleted: () => void): Promise
       let isUncertain = false
       const failed = (): void => done(isUncertain ? undefined : false)
       const again = (): void => {
-        const pauseMs = PAUSES_MS[tries++]
+        const pauseMs = BACKOFF_MS[tries++]
         if (pauseMs === undefined || isClosed) failed()
         else setTimeout(() => connect(attempt), pauseMs)
       }
@@ -107,7 +109,7 @@ export async function connectIndexed(name: string, deleted: () => void): Promise
           again()
         }
         const lose = (): void => end(lost)
-        const timer = setTimeout(lose, ENDING_MS)
+        const timer = setTimeout(lose, TRANSACTION_TIMEOUT_MS)
         running.set(lose, database)
         transaction.addEventListener('complete', () => end(() => done(true)))
         // If the connection is still open, the database rejected the transaction, e.g. for lack of space.
@@ -147,7 +149,7 @@ function open(name: string, done: (database: Database | undefined) => void): voi
     clearTimeout(timer)
     return done(database)
   }
-  const timer = setTimeout(end, OPENING_MS)
+  const timer = setTimeout(end, OPEN_TIMEOUT_MS)
   try {
     const opening = indexedDB?.open(name)
     opening?.addEventListener('upgradeneeded', () => opening.result.createObjectStore(STORE))

@@ -44,7 +44,7 @@ export async function openIndexedRecords(name: string): Promise<IndexedRecords |
 }
 
 /** Increments the stored term, fencing off earlier pages. `make` gets the new term before it is stored. */
-function endTerms(records: ObjectStore, make: (next: number) => void): void {
+function advanceTerm(records: ObjectStore, make: (next: number) => void): void {
   const present = records.get(TERM)
   present.addEventListener('success', () => {
     const next = Number(present.result ?? 0) + 1
@@ -107,7 +107,7 @@ function recordsIn(connection: IndexedConnection, term: Term): IndexedRecords {
       Object.assign(term, { number: 0, isPending: true, isDeleted: false, overtaken })
       connection.run(
         'readwrite',
-        (records) => endTerms(records, (next) => void (term.number = next)),
+        (records) => advanceTerm(records, (next) => void (term.number = next)),
         (isStored) => {
           term.isPending = isStored !== true
           done(term.number)
@@ -117,7 +117,7 @@ function recordsIn(connection: IndexedConnection, term: Term): IndexedRecords {
     clear(done) {
       connection.run(
         'readwrite',
-        (records) => endTerms(records, () => records.clear()),
+        (records) => advanceTerm(records, () => records.clear()),
         () => done(),
       )
     },

@@ -6,8 +6,8 @@ type Lock = (
   held: () => Promise<void>,
 ) => Promise<void>
 type PageEvents = {
-  addEventListener?(type: string, heard: (event: { readonly persisted?: boolean }) => void): void
-  removeEventListener?(type: string, heard: (event: { readonly persisted?: boolean }) => void): void
+  addEventListener?(type: string, listener: (event: { readonly persisted?: boolean }) => void): void
+  removeEventListener?(type: string, listener: (event: { readonly persisted?: boolean }) => void): void
 }
 type Browser = PageEvents & {
   readonly navigator?: {
@@ -39,12 +39,12 @@ export async function canShare(name: string): Promise<boolean> {
 }
 
 /**
- * Requests a Web Lock and passes its release function to `held`. `isTaken` steals the lock; `lost` is called if another
+ * Requests a Web Lock and passes its release function to `held`. `steal` steals the lock; `lost` is called if another
  * page steals it. Returns a function that cancels the request.
  */
 export function requestLock(
   name: string,
-  isTaken: boolean,
+  steal: boolean,
   held: (release: () => void) => void,
   lost: () => void,
 ): () => void {
@@ -61,7 +61,7 @@ export function requestLock(
       })
     })
   // A browser refuses a signal together with `steal`.
-  const options = isTaken ? { steal: true } : { signal }
+  const options = steal ? { steal: true } : { signal }
   const ask = (): void => {
     browser.navigator?.locks?.request(name, options, hold).catch(() => {
       if (isReleased || signal.aborted) return
@@ -77,7 +77,7 @@ export function requestLock(
 
 export type PageChannel = {
   post(message: unknown): void
-  listen(heard: (message: unknown) => void): void
+  listen(listener: (message: unknown) => void): void
   close(): void
 }
 
@@ -91,10 +91,10 @@ export function openChannel(name: string, arrived: () => void): PageChannel {
     post(message) {
       if (!isClosed) send(message)
     },
-    listen(heard) {
+    listen(listener) {
       channel.addEventListener('message', (event) => {
         arrived()
-        heard((event as unknown as { readonly data: unknown }).data)
+        listener((event as unknown as { readonly data: unknown }).data)
       })
     },
     close() {
@@ -131,7 +131,7 @@ export function watchNetwork(changed: () => void): () => void {
     [browser, 'online', changed],
     [browser, 'offline', changed],
     [browser.document, 'visibilitychange', look],
-    ...returns(changed),
+    ...resumeListeners(changed),
   ])
 }
 
@@ -140,21 +140,21 @@ export function watchNetwork(changed: () => void): () => void {
  * watching.
  */
 export function watchSleep(asleep: () => void, awake: () => void): () => void {
-  return listenAll([[browser.document, 'freeze', asleep], ...returns(awake)])
+  return listenAll([[browser.document, 'freeze', asleep], ...resumeListeners(awake)])
 }
 
 type Listener = readonly [PageEvents | undefined, string, (event: { readonly persisted?: boolean }) => void]
 
 /** The events that signal resuming from a freeze or from the back/forward cache. */
-const returns = (awake: () => void): readonly Listener[] => [
+const resumeListeners = (awake: () => void): readonly Listener[] => [
   [browser.document, 'resume', awake],
   [browser, 'pageshow', ({ persisted = false }) => persisted && awake()],
 ]
 
 function listenAll(all: readonly Listener[]): () => void {
-  for (const [target, type, heard] of all) target?.addEventListener?.(type, heard)
+  for (const [target, type, listener] of all) target?.addEventListener?.(type, listener)
   return () => {
-    for (const [target, type, heard] of all) target?.removeEventListener?.(type, heard)
+    for (const [target, type, listener] of all) target?.removeEventListener?.(type, listener)
   }
 }
 

@@ -14,7 +14,7 @@ export type Lines = {
 }
 
 /** Returns a function that aborts the request, after which no callback runs. */
-export function askForLines({ url, token, body }: LinesRequest, { onLine, onEnd }: Lines): () => void {
+export function fetchLines({ url, token, body }: LinesRequest, { onLine, onEnd }: Lines): () => void {
   const controller = new AbortController()
   const { signal } = controller
   const read = async (): Promise<number> => {

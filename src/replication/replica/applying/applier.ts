@@ -12,7 +12,7 @@ import type { LogBase } from '../../../storage/wal/index.ts'
 import type { LeaseChange, MvccStore, WatchHub, WrittenChange } from '../../../storage/mvcc/index.ts'
 import { createWatchHub, openStore } from '../../../storage/mvcc/index.ts'
 import type { Entry, RaftStart, SnapshotMeta } from '../../../raft/index.ts'
-import type { Command, FollowRecord, PartBounds, PartCuts, RestoreRecord } from '../../../protocol/wire/index.ts'
+import type { Command, FollowRecord, ShardBounds, ShardSplits, RestoreRecord } from '../../../protocol/wire/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import type { Alarms } from '../upkeep/alarms.ts'
 import type { Auth } from '../users/auth.ts'
@@ -20,25 +20,25 @@ import { openAuth } from '../users/auth.ts'
 import { openAlarms } from '../upkeep/alarms.ts'
 import { loadBounds } from '../spaces/bounds.ts'
 import { loadFollow } from '../follow.ts'
-import { holdsOldVersions, loadCuts, resumeDiscards } from '../spaces/cuts.ts'
+import { holdsOldVersions, loadSplits, resumeDiscards } from '../spaces/cuts.ts'
 import { isRestoring, loadRestore } from '../spaces/restoring.ts'
 import type { Catalogue } from '../spaces/catalogue.ts'
 import { openCatalogue } from '../spaces/catalogue.ts'
 import type { Answers, AppliedState } from './apply-command.ts'
 import { applyCommand, applyConfig, isKnown } from './apply-command.ts'
-import type { LogCuts } from '../upkeep/log-cuts.ts'
-import { createLogCuts } from '../upkeep/log-cuts.ts'
+import type { LogCompaction } from '../upkeep/log-cuts.ts'
+import { createLogCompaction } from '../upkeep/log-cuts.ts'
 import type { Members } from '../members/members.ts'
 import { createMembers } from '../members/members.ts'
-import type { OldVersions } from '../upkeep/old-versions.ts'
-import { createOldVersions } from '../upkeep/old-versions.ts'
+import type { VersionGcScheduler } from '../upkeep/old-versions.ts'
+import { createVersionGcScheduler } from '../upkeep/old-versions.ts'
 import type { Position } from '../records.ts'
 import { readPosition, readTime, readU64, recordEnd, recordKey, u64, writePosition } from '../records.ts'
 import type { ClusterTime } from '../time.ts'
 import { createClusterTime } from '../time.ts'
 import type { Answer, ReplicaEnvironment, ReplicaOptions, ReplicaStats } from '../types.ts'
-import type { Windows } from '../proposals/window.ts'
-import { createWindows } from '../proposals/window.ts'
+import type { DedupWindows } from '../proposals/window.ts'
+import { createDedupWindows } from '../proposals/window.ts'
 
 /** Time budget for applying entries: half of the maximum turn duration. */
 const SLICE_MS = 10
@@ -86,13 +86,13 @@ export interface Applier {
   readonly restoreRecord: RestoreRecord | undefined
   readonly time: ClusterTime
   /** The group's key range, if it is a shard. */
-  readonly bounds: PartBounds | undefined
+  readonly bounds: ShardBounds | undefined
   /** The shard's split state. Immutable: each change creates a new object. */
-  readonly cuts: PartCuts
+  readonly cuts: ShardSplits
   /** The store's watchers. They survive a snapshot install. */
   readonly watches: WatchHub
   /** Delivers applied changes to watchers; schedules another turn if more remain. */
-  tellWatchers(): void
+  notifyWatchers(): void
   readonly members: Members
   readonly appliedIndex: LogIndex
   /** The term of the entry at `appliedIndex`. */
@@ -109,7 +109,7 @@ export interface Applier {
   isWhole(): boolean
   /** Calls back as soon as no write is in progress; never after `close`. */
   whenWhole(callback: () => void): void
-  readonly oldVersions: Pick<OldVersions, 'whenRemoved'>
+  readonly oldVersions: Pick<VersionGcScheduler, 'whenRemoved'>
   /** Installs a staged snapshot. `done` is called once it is durable. */
   restore(staged: EngineRestore, meta: SnapshotMeta, done: () => void): void
   close(): void
@@ -126,8 +126,8 @@ export interface Applier {
 type ApplierState = AppliedState & {
   readonly handlers: ApplierHandlers
   readonly watches: WatchHub
-  readonly oldVersions: OldVersions
-  readonly logCuts: LogCuts
+  readonly oldVersions: VersionGcScheduler
+  readonly logCompaction: LogCompaction
   readonly sliceSeconds: Histogram
   /** The term and configuration at `appliedIndex`. */
   position: Position
@@ -140,9 +140,9 @@ type ApplierState = AppliedState & {
   isRestoring: boolean
   isClosed: boolean
   /** Whether the rollback of an incomplete write from before the restart has been logged. */
-  hasToldOfLeftovers: boolean
+  hasLoggedRollback: boolean
   /** Callbacks waiting until no write is in progress. */
-  waitForWhole: readonly (() => void)[]
+  consistencyWaiters: readonly (() => void)[]
   leasesGranted: number
   leasesRevoked: number
 }
@@ -193,7 +193,7 @@ export function createApplier(
     members: state.members,
     oldVersions: state.oldVersions,
     isKnown: (command) => isKnown(state, command),
-    tellWatchers() {
+    notifyWatchers() {
       // While a snapshot is swapped in, the store's records are partly of the old state and partly of the new one.
       if (!state.isClosed && !state.isRestoring && state.watches.turn()) handlers.wake()
     },
@@ -207,8 +207,8 @@ export function createApplier(
     slice: () => slice(state),
     isWhole: () => state.store.isWhole(),
     whenWhole(callback) {
-      state.waitForWhole = [...state.waitForWhole, callback]
-      if (!state.isRestoring) tellWhole(state)
+      state.consistencyWaiters = [...state.consistencyWaiters, callback]
+      if (!state.isRestoring) notifyConsistent(state)
     },
     restore: (staged, meta, done) => restore(state, staged, meta, done),
     close() {
@@ -220,7 +220,7 @@ export function createApplier(
       if (state.isRestoring) return undefined
       const durableIndex = environment.engine.durableIndex(options.group)
       const logBytes = environment.log.stats().sizeBytes
-      return state.logCuts.take({ durableIndex, neededFrom, firstIndex, logBytes })
+      return state.logCompaction.take({ durableIndex, neededFrom, firstIndex, logBytes })
     },
   }
 }
@@ -250,7 +250,7 @@ function openState(
     alarms: openAlarms(engine, space),
     catalogue: openCatalogue(engine, space),
     bounds: loadBounds(engine, space) ?? (options.isHeir === true ? options.bounds : undefined),
-    cuts: loadCuts(engine, options),
+    cuts: loadSplits(engine, options),
     auth: openAuth(engine, space),
     follow: loadFollow(engine, space),
     restore: loadRestore(engine, options),
@@ -261,7 +261,7 @@ function openState(
     time: openTime(world, engine, space),
     windows: loadWindows(environment, options),
     watches: createWatchHub(store, () => handlers.wake()),
-    oldVersions: createOldVersions({
+    oldVersions: createVersionGcScheduler({
       world,
       group,
       engine,
@@ -271,7 +271,7 @@ function openState(
       isHeld: () => holdsOldVersions(state.cuts),
       wake: () => handlers.wake(),
     }),
-    logCuts: createLogCuts(options),
+    logCompaction: createLogCompaction(options),
     sliceSeconds: new Histogram(SLICE_BOUNDS),
     appliedIndex: start.applied,
     committed: start.applied,
@@ -279,8 +279,8 @@ function openState(
     isFetching: false,
     isRestoring: false,
     isClosed: false,
-    hasToldOfLeftovers: false,
-    waitForWhole: [],
+    hasLoggedRollback: false,
+    consistencyWaiters: [],
     transactions: 0,
     leasesGranted: 0,
     leasesRevoked: 0,
@@ -316,8 +316,8 @@ function openTime({ clock }: World, engine: EngineReader, space: SpaceId): Clust
   return createClusterTime(readTime(engine, space), clock.monotonicMs())
 }
 
-function loadWindows({ engine }: ReplicaEnvironment, { space }: ReplicaOptions): Windows {
-  const windows = createWindows()
+function loadWindows({ engine }: ReplicaEnvironment, { space }: ReplicaOptions): DedupWindows {
+  const windows = createDedupWindows()
   const prefix = recordKey(space, 'window', new Uint8Array(0))
   const cursor = engine.scan(prefix, recordEnd(space, 'window'))
   while (cursor.next()) windows.load(readU64(cursor.key, prefix.length), cursor.value)
@@ -328,7 +328,7 @@ function loadWindows({ engine }: ReplicaEnvironment, { space }: ReplicaOptions):
 function slice(state: ApplierState): void {
   const { store, oldVersions, handlers } = state
   if (state.isClosed || state.isRestoring || state.isFetching || state.environment.engine.underPressure) return
-  if (store.hasLeftovers()) return undoLeftovers(state)
+  if (store.hasLeftovers()) return rollBackIncompleteWrite(state)
   if (state.appliedIndex >= state.committed || oldVersions.isDue()) {
     oldVersions.slice()
     if (state.appliedIndex < state.committed) handlers.wake()
@@ -338,7 +338,7 @@ function slice(state: ApplierState): void {
   const entries = nextEntries(state)
   if (entries === undefined) return
   applyEntries(state, entries)
-  tellWhole(state)
+  notifyConsistent(state)
   if (state.appliedIndex < state.committed || state.store.hasOldVersions()) handlers.wake()
 }
 
@@ -396,7 +396,7 @@ function applyEntries(state: ApplierState, entries: readonly Entry[]): void {
   state.sliceSeconds.observe((world.clock.monotonicMs() - startMs) / 1000)
   if (batch.count === 0) return
   const { term, config } = state.position
-  state.logCuts.onApplied({ index: state.appliedIndex, term, config }, batch.sizeBytes)
+  state.logCompaction.onApplied({ index: state.appliedIndex, term, config }, batch.sizeBytes)
   if (state.fetched !== undefined) {
     state.fetched = batch.count < state.fetched.length ? state.fetched.slice(batch.count) : undefined
   }
@@ -441,27 +441,27 @@ function applyBatch(
  * Rolls back a multi-turn write that a crash interrupted. Must finish before anything is applied, because that write's
  * entry is replayed from the start.
  */
-function undoLeftovers(state: ApplierState): void {
+function rollBackIncompleteWrite(state: ApplierState): void {
   const { world, options, store, handlers } = state
   const { group } = options
-  if (!state.hasToldOfLeftovers) {
+  if (!state.hasLoggedRollback) {
     world.probe?.('unfinished-write-taken-back')
     world.diagnostics.log('info', 'takes-back-unfinished-write', { group, revision: store.revision + 1 })
   }
-  state.hasToldOfLeftovers = true
+  state.hasLoggedRollback = true
   state.environment.engine.applyBatch(
     group,
     () => state.appliedIndex,
     (writer) => store.takeBackLeftovers({ writer, left: options.stepsPerSlice ?? STEPS_PER_SLICE }),
   )
-  tellWhole(state)
+  notifyConsistent(state)
   handlers.wake()
 }
 
-function tellWhole(state: ApplierState): void {
-  if (state.waitForWhole.length === 0 || !state.store.isWhole()) return
-  const waiting = state.waitForWhole
-  state.waitForWhole = []
+function notifyConsistent(state: ApplierState): void {
+  if (state.consistencyWaiters.length === 0 || !state.store.isWhole()) return
+  const waiting = state.consistencyWaiters
+  state.consistencyWaiters = []
   for (const callback of waiting) callback()
 }
 
@@ -477,7 +477,7 @@ function restore(state: ApplierState, staged: EngineRestore, meta: SnapshotMeta,
     state.alarms = openAlarms(engine, space)
     state.catalogue = openCatalogue(engine, space)
     state.bounds = loadBounds(engine, space)
-    state.cuts = loadCuts(engine, options)
+    state.cuts = loadSplits(engine, options)
     resumeDiscards(state.cuts, state.store)
     state.auth = openAuth(engine, space)
     state.follow = loadFollow(engine, space)
@@ -490,11 +490,11 @@ function restore(state: ApplierState, staged: EngineRestore, meta: SnapshotMeta,
     invariant(stored !== undefined && stored.term === meta.term, 'snapshot-position', `index ${meta.index}`)
     state.position = stored
     state.members.load(engine, stored.config)
-    state.logCuts.clear()
+    state.logCompaction.clear()
     state.fetched = undefined
     state.isRestoring = false
-    tellWhole(state)
-    state.oldVersions.tell()
+    notifyConsistent(state)
+    state.oldVersions.notifyWaiters()
     done()
     handlers.onApplied(state.appliedIndex)
     handlers.onMembers()

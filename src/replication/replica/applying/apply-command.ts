@@ -12,29 +12,29 @@ import type {
   Command,
   CommandUser,
   FollowRecord,
-  PartBounds,
-  PartCuts,
+  ShardBounds,
+  ShardSplits,
   RestoreRecord,
 } from '../../../protocol/wire/index.ts'
 import { decodeCommand, decodeMemberChange } from '../../../protocol/wire/index.ts'
 import type { World } from '../../../platform/world/index.ts'
-import { refusalOfWrite } from '../users/access.ts'
+import { authorizeWrite } from '../users/access.ts'
 import type { Alarms } from '../upkeep/alarms.ts'
 import type { Auth } from '../users/auth.ts'
 import type { Catalogue } from '../spaces/catalogue.ts'
 import type { Members } from '../members/members.ts'
 import type { Operation } from './operations.ts'
 import { operationOf, termOf } from './operations.ts'
-import { earlierResult, printOf, remember } from '../proposals/sessions.ts'
-import { misplacedChange, writeBounds } from '../spaces/bounds.ts'
-import { applyCut } from '../spaces/cuts.ts'
-import { applyFollow, refusalWhileFollowing } from '../follow.ts'
+import { earlierResult, fingerprintOf, cacheResult } from '../proposals/sessions.ts'
+import { checkWriteInShard, writeBounds } from '../spaces/bounds.ts'
+import { applySplit } from '../spaces/cuts.ts'
+import { applyFollow, checkWriteWhileFollowing } from '../follow.ts'
 import { applyRestore, refusalWhileRestoring } from '../spaces/restoring.ts'
-import { refusePlaces } from '../spaces/space-places.ts'
+import { checkPlacement } from '../spaces/space-places.ts'
 import { readTime, writeTime } from '../records.ts'
 import type { ClusterTime } from '../time.ts'
 import type { Answer, ReplicaEnvironment, ReplicaOptions } from '../types.ts'
-import type { Windows } from '../proposals/window.ts'
+import type { DedupWindows } from '../proposals/window.ts'
 
 /** The replicated state as applied so far. A received snapshot replaces store, alarms, catalogue, users and windows. */
 export type AppliedState = {
@@ -54,11 +54,11 @@ export type AppliedState = {
   restore: RestoreRecord | undefined
   readonly reopenStore: () => void
   /** Which proposals of each server have taken effect. */
-  windows: Windows
+  windows: DedupWindows
   /** The group's key range, if it is a shard. */
-  bounds: PartBounds | undefined
+  bounds: ShardBounds | undefined
   /** The shard's split state. */
-  cuts: PartCuts
+  cuts: ShardSplits
   readonly members: Members
   appliedIndex: LogIndex
   /** Counts transactions since this server's start, for metrics. */
@@ -71,7 +71,7 @@ export type Answers = { readonly sequence: number; readonly result: Result<Answe
 /** Returns false if the time slice ran out mid-command; the caller must pass the same entry again. */
 export function applyCommand(state: AppliedState, entry: Entry, slice: Slice, answers: Answers): boolean {
   const decoded = decodeCommand(entry.data)
-  invariant(decoded.ok, 'log-entry-decodes', () => notUnderstood(entry, decoded))
+  invariant(decoded.ok, 'log-entry-decodes', () => undecodableEntryMessage(entry, decoded))
   const command = decoded.value
   if (!state.windows.isNew(command)) {
     state.world.probe?.('proposal-came-twice')
@@ -93,30 +93,30 @@ export function applyCommand(state: AppliedState, entry: Entry, slice: Slice, an
 export function applyConfig(state: AppliedState, entry: Entry, writer: EngineWriter, answers: Answers): Config {
   const { members, windows, options, environment } = state
   const decoded = decodeConfigEntry(entry.data)
-  invariant(decoded.ok, 'config-entry-decodes', () => notUnderstood(entry, decoded))
+  invariant(decoded.ok, 'config-entry-decodes', () => undecodableEntryMessage(entry, decoded))
   const { config, context } = decoded.value
   if (context.length === 0) {
     members.apply(undefined, config, writer)
     return config
   }
   const command = decodeCommand(context)
-  invariant(command.ok, 'member-command-decodes', () => notUnderstood(entry, command))
+  invariant(command.ok, 'member-command-decodes', () => undecodableEntryMessage(entry, command))
   const isFirst = windows.admit(command.value)
   const { session, body } = command.value
   const change = decodeMemberChange(body)
-  invariant(change.ok, 'member-change-decodes', () => notUnderstood(entry, change))
+  invariant(change.ok, 'member-change-decodes', () => undecodableEntryMessage(entry, change))
   const applied = { body: members.apply(change.value, config, writer), revision: 0 }
   if (!isFirst) return config
   if (session !== undefined) {
-    const attempt = { session, print: printOf(command.value), index: entry.index, applied }
-    remember(environment.engine, writer, options.space, attempt)
+    const attempt = { session, print: fingerprintOf(command.value), index: entry.index, applied }
+    cacheResult(environment.engine, writer, options.space, attempt)
   }
   addAnswer(state, command.value, ok(applied), answers)
   return config
 }
 
 /** Error text for an undecodable entry. The cluster feature level (platform/base/levels.ts) should make this impossible. */
-function notUnderstood({ index }: Entry, decoded: Result<unknown>): string {
+function undecodableEntryMessage({ index }: Entry, decoded: Result<unknown>): string {
   const why = decoded.ok ? '' : decoded.error.message
   return `entry ${index} of the log is not understood: ${why}. If a newer version wrote it, install that version on this server: its data is whole`
 }
@@ -125,7 +125,7 @@ function notUnderstood({ index }: Entry, decoded: Result<unknown>): string {
 export function isKnown({ windows, environment, options }: AppliedState, command: Command): boolean {
   if (!windows.isOpen(command)) return true
   if (command.session === undefined) return false
-  return earlierResult(environment.engine, options.space, command.session, printOf(command)) !== undefined
+  return earlierResult(environment.engine, options.space, command.session, fingerprintOf(command)) !== undefined
 }
 
 /** The result for a proposal applied via a snapshot: it took effect, but this server has no response for it. */
@@ -145,9 +145,9 @@ function addAnswer({ options }: AppliedState, command: Command, result: Result<A
 function execute(state: AppliedState, command: Command, entry: Entry, slice: Slice): Result<Answer> | undefined {
   const { world, environment, options } = state
   const { session } = command
-  const print = session === undefined ? 0 : printOf(command)
+  const fingerprint = session === undefined ? 0 : fingerprintOf(command)
   if (session !== undefined) {
-    const earlier = earlierResult(environment.engine, options.space, session, print)
+    const earlier = earlierResult(environment.engine, options.space, session, fingerprint)
     if (earlier !== undefined) {
       world.probe?.('resent-write-recognised')
       return earlier
@@ -170,8 +170,8 @@ function execute(state: AppliedState, command: Command, entry: Entry, slice: Sli
       : applyOperation(state, operation.value, command.user, slice)
   if (result !== undefined && (operation.value.type === 'txn' || operation.value.type === 'do')) state.transactions++
   if (result?.ok === true && session !== undefined) {
-    const attempt = { session, print, index: entry.index, applied: result.value }
-    remember(environment.engine, slice.writer, options.space, attempt)
+    const attempt = { session, print: fingerprint, index: entry.index, applied: result.value }
+    cacheResult(environment.engine, slice.writer, options.space, attempt)
   }
   return result
 }
@@ -204,16 +204,16 @@ function applyOperation(
 ): Result<Answer> | undefined {
   const { alarms, auth, bounds, catalogue, cuts, members, store } = state
   // A write resumed from an earlier time slice was authorized when it began.
-  const isJudged = auth.isEnabled && store.isWhole()
-  const refusal =
-    (bounds !== undefined && store.isWhole() ? misplacedChange({ bounds, cuts }, operation) : undefined) ??
-    (store.isWhole() ? refusalWhileFollowing(state.follow, operation) : undefined) ??
+  const needsAuthCheck = auth.isEnabled && store.isWhole()
+  const rejection =
+    (bounds !== undefined && store.isWhole() ? checkWriteInShard({ bounds, cuts }, operation) : undefined) ??
+    (store.isWhole() ? checkWriteWhileFollowing(state.follow, operation) : undefined) ??
     refusalWhileRestoring(state.restore, operation) ??
     alarms.refusal(operation) ??
-    (isJudged ? refusalOfWrite({ auth, leases: store.leases }, user, operation) : undefined)
-  if (refusal !== undefined) return err(refusal)
+    (needsAuthCheck ? authorizeWrite({ auth, leases: store.leases }, user, operation) : undefined)
+  if (rejection !== undefined) return err(rejection)
   if (operation.type === 'space') {
-    const misplaced = refusePlaces(operation.request, catalogue, members)
+    const misplaced = checkPlacement(operation.request, catalogue, members)
     if (misplaced !== undefined) return err(misplaced)
     const result = catalogue.apply(operation.request, slice.writer, auth)
     return result.ok ? ok({ body: result.value, revision: store.revision }) : result
@@ -229,7 +229,7 @@ function applyOperation(
     state.bounds = operation.request
     return ok({ body: EMPTY, revision: store.revision })
   }
-  if (operation.type === 'cut') return applyCut(state, state.options.space, operation.request, slice.writer)
+  if (operation.type === 'cut') return applySplit(state, state.options.space, operation.request, slice.writer)
   if (operation.type === 'follow') return applyFollow(state, state.options.space, operation, slice)
   if (operation.type === 'restore') return applyRestore(state, operation.request, slice)
   if (operation.type !== 'alarm') {

@@ -6,9 +6,9 @@ import type { AlarmRequest } from '../../../protocol/etcd/index.ts'
 import type {
   AuthChange,
   Command,
-  CutEntry,
+  SplitEntry,
   FollowEntry,
-  PartBounds,
+  ShardBounds,
   RestoreEntry,
   SpaceChange,
 } from '../../../protocol/wire/index.ts'
@@ -26,11 +26,11 @@ import {
 import {
   decodeAuthChange,
   decodeClockNote,
-  decodeCutEntry,
+  decodeSplitEntry,
   decodeFollowEntry,
   decodeLeaseCheckpoints,
   decodeLeaseExpiry,
-  decodePartBounds,
+  decodeShardBounds,
   decodeRestoreEntry,
   decodeSpaceChange,
 } from '../../../protocol/wire/index.ts'
@@ -40,8 +40,8 @@ export type Operation =
   | { readonly type: 'alarm'; readonly request: AlarmRequest }
   | { readonly type: 'space'; readonly request: SpaceChange }
   | { readonly type: 'auth'; readonly request: AuthChange }
-  | { readonly type: 'bounds'; readonly request: PartBounds }
-  | { readonly type: 'cut'; readonly request: CutEntry }
+  | { readonly type: 'bounds'; readonly request: ShardBounds }
+  | { readonly type: 'cut'; readonly request: SplitEntry }
   | { readonly type: 'restore'; readonly request: RestoreEntry }
   | { readonly type: 'follow'; readonly request: FollowEntry; readonly timeMs: number }
 
@@ -78,9 +78,9 @@ export function operationOf(command: Pick<Command, 'kind' | 'body' | 'timeMs'>):
     case 'auth':
       return as('auth', decodeAuthChange(command.body))
     case 'bounds':
-      return as('bounds', decodePartBounds(command.body))
+      return as('bounds', decodeShardBounds(command.body))
     case 'cut':
-      return as('cut', decodeCutEntry(command.body))
+      return as('cut', decodeSplitEntry(command.body))
     case 'restore':
       return as('restore', decodeRestoreEntry(command.body))
     case 'follow': {

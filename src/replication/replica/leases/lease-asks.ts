@@ -2,58 +2,58 @@
  * Queue of lease requests (mostly keep-alives) to the leader, batched per turn. They are idempotent, and are resent
  * until their deadline if a response is lost or the leader changes.
  *
- * Guarantees: (1) each request is answered exactly once; (2) at most `MAX_ASKS` are pending; (3) a rejected request is
+ * Guarantees: (1) each request is answered exactly once; (2) at most `MAX_PENDING_REQUESTS` are pending; (3) a rejected request is
  * retried only after a pause.
  */
 import type { Failure, Result } from '../../../platform/base/index.ts'
 import { err, failure, ok } from '../../../platform/base/index.ts'
-import type { LeaseAnswer, LeaseAsk } from '../../../protocol/wire/index.ts'
-import { MAX_LEASE_ASKS } from '../../../protocol/wire/index.ts'
-import type { WaitingRequests } from '../proposals/waiting.ts'
+import type { LeaseAnswer, LeaseQuery } from '../../../protocol/wire/index.ts'
+import { MAX_LEASE_QUERIES } from '../../../protocol/wire/index.ts'
+import type { PendingRequests } from '../proposals/waiting.ts'
 
-const MAX_ASKS = 65_536
+const MAX_PENDING_REQUESTS = 65_536
 
 /** A lease's granted TTL and remaining time, as reported by the leader. */
 export type LeaseTimes = { readonly grantedTtl: number; readonly remainingMs: number }
 
-type PendingAsk = LeaseAsk & {
+type PendingLeaseRequest = LeaseQuery & {
   readonly deadlineMs: number
   readonly done: (result: Result<LeaseTimes | undefined>) => void
   /** Undefined until the lease request is sent. */
   sentMs: number | undefined
 }
 
-export interface LeaseAsks extends WaitingRequests {
+export interface LeaseRequests extends PendingRequests {
   add(
-    ask: Pick<LeaseAsk, 'renew' | 'lease'>,
+    ask: Pick<LeaseQuery, 'renew' | 'lease'>,
     deadlineMs: number,
     done: (result: Result<LeaseTimes | undefined>) => void,
   ): void
   isWaiting(): boolean
   /** Returns the next frame's worth of lease requests and marks them as sent. */
-  take(nowMs: number): readonly LeaseAsk[]
+  take(nowMs: number): readonly LeaseQuery[]
   /** Requeues lease requests that could not be sent, to retry after a pause. */
-  again(asks: readonly LeaseAsk[]): void
+  retryLater(asks: readonly LeaseQuery[]): void
   answered(answer: LeaseAnswer): void
   /** Requeues all lease requests after a leader change. */
   rewind(): void
 }
 
 /** A lease request without a response after `retryAfterMs` is resent. */
-export function createLeaseAsks(retryAfterMs: number): LeaseAsks {
-  const pending = new Map<number, PendingAsk>()
-  let waiting: PendingAsk[] = []
-  let paused: PendingAsk[] = []
+export function createLeaseRequests(retryAfterMs: number): LeaseRequests {
+  const pending = new Map<number, PendingLeaseRequest>()
+  let waiting: PendingLeaseRequest[] = []
+  let paused: PendingLeaseRequest[] = []
   let next = 1
   /** Both are lower bounds: the requests that set them may have been answered since. */
   let nextDeadline = Number.POSITIVE_INFINITY
   let oldestSent = Number.POSITIVE_INFINITY
 
-  const settle = (ask: PendingAsk, result: Result<LeaseTimes | undefined>): void => {
+  const settle = (ask: PendingLeaseRequest, result: Result<LeaseTimes | undefined>): void => {
     if (pending.delete(ask.number)) ask.done(result)
   }
 
-  const wait = (ask: PendingAsk): void => {
+  const wait = (ask: PendingLeaseRequest): void => {
     if (ask.sentMs === undefined || !pending.has(ask.number)) return
     ask.sentMs = undefined
     waiting.push(ask)
@@ -69,22 +69,22 @@ export function createLeaseAsks(retryAfterMs: number): LeaseAsks {
   return {
     needLeader: () => pending.size,
     add({ renew, lease }, deadlineMs, done) {
-      if (pending.size >= MAX_ASKS)
+      if (pending.size >= MAX_PENDING_REQUESTS)
         return done(err(failure('too-many-requests', `${pending.size} questions about leases wait for the leader`)))
-      const ask: PendingAsk = { number: next++, renew, lease, deadlineMs, done, sentMs: undefined }
+      const ask: PendingLeaseRequest = { number: next++, renew, lease, deadlineMs, done, sentMs: undefined }
       pending.set(ask.number, ask)
       waiting.push(ask)
       if (deadlineMs < nextDeadline) nextDeadline = deadlineMs
     },
     isWaiting: () => waiting.length > 0,
     take(nowMs) {
-      const taken = waiting.slice(0, MAX_LEASE_ASKS)
-      waiting = waiting.slice(MAX_LEASE_ASKS)
+      const taken = waiting.slice(0, MAX_LEASE_QUERIES)
+      waiting = waiting.slice(MAX_LEASE_QUERIES)
       for (const ask of taken) ask.sentMs = nowMs
       if (nowMs < oldestSent) oldestSent = nowMs
       return taken.filter(({ number }) => pending.has(number))
     },
-    again(asks) {
+    retryLater(asks) {
       for (const { number } of asks) {
         const ask = pending.get(number)
         if (ask !== undefined && ask.sentMs !== undefined) paused.push(ask)

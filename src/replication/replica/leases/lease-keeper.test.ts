@@ -12,7 +12,7 @@ import type { CommandKind, LeaseAnswer, PeerFrame } from '../../../protocol/wire
 import { createOrderedEngine } from '../../../../test/support/ordered-engine.ts'
 import { putRequest } from '../../../../test/support/mvcc-requests.ts'
 import type { LeaseTimes } from './lease-asks.ts'
-import { createLeaseKeeper, MAX_EXPIRING, MAX_EXPIRING_KEYS, MAX_WAITING, type LeaseKeeper } from './lease-keeper.ts'
+import { createLeaseManager, MAX_EXPIRING, MAX_EXPIRING_KEYS, MAX_WAITING, type LeaseManager } from './lease-keeper.ts'
 import { CHECKPOINT_INTERVAL_MS } from './lessor.ts'
 import { operationOf } from '../applying/operations.ts'
 
@@ -29,7 +29,7 @@ type Proposal = {
 /** Makes a lease keeper. The test decides when leadership is confirmed and when proposals are applied. */
 function rig(): {
   readonly store: MvccStore
-  readonly keeper: LeaseKeeper
+  readonly keeper: LeaseManager
   readonly proposals: Proposal[]
   readonly sent: { readonly to: bigint; readonly frame: PeerFrame }[]
   readonly confirms: ((result: Result<void>) => void)[]
@@ -76,12 +76,12 @@ function rig(): {
       return { answers }
     },
   }
-  const keeper = createLeaseKeeper({
+  const keeper = createLeaseManager({
     group: groupId(1),
     incarnation: 3n,
     extendMs: EXTEND_MS,
     retryAfterMs: EXTEND_MS / 2,
-    isHeld: () => false,
+    isExpirySuspended: () => false,
     now: () => self.nowMs,
     store: () => store,
     transport: {

@@ -11,21 +11,21 @@
  */
 import type { Failure, MemberId, Result, Term } from '../../../platform/base/index.ts'
 import type { LeaseChange, MvccStore } from '../../../storage/mvcc/index.ts'
-import type { CommandKind, LeaseAnswer, LeaseAsk, PeerFrame } from '../../../protocol/wire/index.ts'
+import type { CommandKind, LeaseAnswer, LeaseQuery, PeerFrame } from '../../../protocol/wire/index.ts'
 import { encodeLeaseCheckpoints, encodeLeaseExpiry } from '../../../protocol/wire/index.ts'
 import type { LeaseTimes } from './lease-asks.ts'
-import { createLeaseAsks } from './lease-asks.ts'
+import { createLeaseRequests } from './lease-asks.ts'
 import type { Lessor } from './lessor.ts'
 import { createLessor } from './lessor.ts'
 import type { Transport } from '../types.ts'
-import type { WaitingRequests } from '../proposals/waiting.ts'
+import type { PendingRequests } from '../proposals/waiting.ts'
 
 export const MAX_EXPIRING = 100
 export const MAX_EXPIRING_KEYS = 400
 const MAX_CHECKPOINTS = 500
 const LOAD_PER_TURN = 2_000
 /** The most leases that one turn checks for expiry. */
-const LOOKS_PER_TURN = 2_000
+const MAX_SCANNED_PER_TURN = 2_000
 /** How long to wait after a failed proposal. */
 const RETRY_MS = 500
 /** Maximum renewals of one lease waiting on a log entry. Beyond that the oldest is rejected; its sender retries. */
@@ -33,7 +33,7 @@ export const MAX_WAITING = 64
 /** Timeout for confirming leadership before answering lease requests. The sender has its own deadline. */
 const CONFIRM_MS = 5_000
 
-export type LeaseKeeperEnvironment = {
+export type LeaseManagerEnvironment = {
   readonly group: Extract<PeerFrame, { type: 'leaseAsks' }>['group']
   readonly incarnation: bigint
   /** A new leader extends every lease by this much: it cannot know which keep-alives its predecessor acknowledged. */
@@ -43,7 +43,7 @@ export type LeaseKeeperEnvironment = {
   readonly now: () => number
   readonly store: () => MvccStore
   /** Whether lease expiry is suspended, because the cluster mirrors an etcd or the space is being restored. */
-  readonly isHeld: () => boolean
+  readonly isExpirySuspended: () => boolean
   readonly transport: Pick<Transport, 'sendControl'>
   /** Proposes a command of this server. `done` is called once the outcome is known, or is certain to stay unknown. */
   readonly propose: (kind: CommandKind, bytes: Uint8Array, done: (result: Result<unknown>) => void) => void
@@ -53,13 +53,13 @@ export type LeaseKeeperEnvironment = {
 }
 
 /** Serves lease requests and expires leases. `nextDeadline` includes the next expiry or checkpoint. */
-export interface LeaseKeeper extends WaitingRequests {
+export interface LeaseManager extends PendingRequests {
   /**
    * Calls `done` exactly once, with undefined if there is no such lease. Failures: no-leader,
    * timed-out, too-many-requests.
    */
   ask(
-    ask: Pick<LeaseAsk, 'renew' | 'lease'>,
+    ask: Pick<LeaseQuery, 'renew' | 'lease'>,
     deadlineMs: number,
     done: (result: Result<LeaseTimes | undefined>) => void,
   ): void
@@ -101,17 +101,17 @@ type LeaseReply = Omit<LeaseAnswer, 'number'>
 const UNKNOWN: LeaseReply = { knowledge: 'unknown', grantedTtl: 0, remainingMs: 0 }
 const REFUSED: LeaseReply = { knowledge: 'refused', grantedTtl: 0, remainingMs: 0 }
 
-type Keeper = LeaseKeeperEnvironment & {
+type ManagerState = LeaseManagerEnvironment & {
   /** Undefined while another server leads. */
   leading: LeadingLeases | undefined
 }
 
-export function createLeaseKeeper(environment: LeaseKeeperEnvironment): LeaseKeeper {
+export function createLeaseManager(environment: LeaseManagerEnvironment): LeaseManager {
   const { group, transport } = environment
-  const asks = createLeaseAsks(environment.retryAfterMs)
-  const keeper: Keeper = { ...environment, leading: undefined }
+  const asks = createLeaseRequests(environment.retryAfterMs)
+  const manager: ManagerState = { ...environment, leading: undefined }
   const failAll = (error: Failure): void => {
-    resign(keeper)
+    resign(manager)
     asks.failAll(error)
   }
 
@@ -122,60 +122,60 @@ export function createLeaseKeeper(environment: LeaseKeeperEnvironment): LeaseKee
     },
     onAsks(from, frame) {
       const { incarnation } = frame
-      answerAll(keeper, frame.asks, (answers) => {
+      answerAll(manager, frame.asks, (answers) => {
         // If the response is lost, the member retries.
         transport.sendControl(from, { type: 'leaseAnswers', group, incarnation, answers })
       })
     },
     onAnswers(frame) {
-      if (frame.incarnation !== keeper.incarnation) return
+      if (frame.incarnation !== manager.incarnation) return
       for (const answer of frame.answers) asks.answered(answer)
     },
     onLeadership() {
-      resign(keeper)
+      resign(manager)
       asks.rewind()
     },
     rewind: () => asks.rewind(),
     onLease(change) {
-      if (keeper.leading === undefined) return
-      keeper.leading.lessor.onChange(change, keeper.now())
+      if (manager.leading === undefined) return
+      manager.leading.lessor.onChange(change, manager.now())
       if (change.type !== 'revoked') return
-      for (const waiting of [keeper.leading.ending, keeper.leading.clearing]) {
-        const told = waiting.get(change.id) ?? []
+      for (const waiting of [manager.leading.ending, manager.leading.clearing]) {
+        const waiters = waiting.get(change.id) ?? []
         waiting.delete(change.id)
-        for (const tell of told) tell(UNKNOWN)
+        for (const respond of waiters) respond(UNKNOWN)
       }
     },
     handOver(leader, isSelf) {
       while (asks.isWaiting()) {
-        const taken = asks.take(keeper.now())
+        const taken = asks.take(manager.now())
         if (taken.length === 0) continue
         if (isSelf) {
-          answerAll(keeper, taken, (answers) => {
+          answerAll(manager, taken, (answers) => {
             for (const answer of answers) asks.answered(answer)
-            if (asks.hasPaused()) keeper.wake()
+            if (asks.hasPaused()) manager.wake()
           })
           continue
         }
-        const frame = { type: 'leaseAsks', group, incarnation: keeper.incarnation, asks: taken } as const
-        if (transport.sendControl(leader, frame) !== 'sent') asks.again(taken)
+        const frame = { type: 'leaseAsks', group, incarnation: manager.incarnation, asks: taken } as const
+        if (transport.sendControl(leader, frame) !== 'sent') asks.retryLater(taken)
       }
     },
     turn(leads) {
       // When expiry resumes after cutover from etcd, every lease restarts with its full TTL, as after an election.
-      if (leads === undefined || keeper.isHeld()) return resign(keeper)
-      if (keeper.leading === undefined || keeper.leading.term !== leads) {
-        resign(keeper)
-        keeper.leading = begin(keeper, leads)
+      if (leads === undefined || manager.isExpirySuspended()) return resign(manager)
+      if (manager.leading === undefined || manager.leading.term !== leads) {
+        resign(manager)
+        manager.leading = begin(manager, leads)
       }
-      load(keeper, keeper.leading)
-      clear(keeper, keeper.leading)
-      expire(keeper, keeper.leading)
-      checkpoint(keeper, keeper.leading)
+      load(manager, manager.leading)
+      clear(manager, manager.leading)
+      expire(manager, manager.leading)
+      checkpoint(manager, manager.leading)
     },
     nextDeadline() {
-      if (keeper.leading === undefined) return asks.nextDeadline()
-      const { lessor, isExpiring, isCheckpointing, retryMs } = keeper.leading
+      if (manager.leading === undefined) return asks.nextDeadline()
+      const { lessor, isExpiring, isCheckpointing, retryMs } = manager.leading
       const expiry = isExpiring ? Number.POSITIVE_INFINITY : lessor.nextExpiry()
       const due = isCheckpointing ? Number.POSITIVE_INFINITY : lessor.nextCheckpoint()
       return Math.min(asks.nextDeadline(), Math.max(Math.min(expiry, due), retryMs))
@@ -188,7 +188,7 @@ export function createLeaseKeeper(environment: LeaseKeeperEnvironment): LeaseKee
   }
 }
 
-function begin({ extendMs }: Keeper, term: Term): LeadingLeases {
+function begin({ extendMs }: ManagerState, term: Term): LeadingLeases {
   return {
     term,
     lessor: createLessor(extendMs),
@@ -203,40 +203,40 @@ function begin({ extendMs }: Keeper, term: Term): LeadingLeases {
 }
 
 /** Drops the leader's lease state and rejects all waiting renewals. */
-function resign(keeper: Keeper): void {
-  if (keeper.leading === undefined) return
-  const { clearing, ending } = keeper.leading
-  keeper.leading = undefined
-  for (const waiting of [...clearing.values(), ...ending.values()]) for (const tell of waiting) tell(REFUSED)
+function resign(manager: ManagerState): void {
+  if (manager.leading === undefined) return
+  const { clearing, ending } = manager.leading
+  manager.leading = undefined
+  for (const waiting of [...clearing.values(), ...ending.values()]) for (const respond of waiting) respond(REFUSED)
 }
 
 /** Loads the next batch of stored leases into the lessor. */
-function load(keeper: Keeper, of: LeadingLeases): void {
+function load(manager: ManagerState, of: LeadingLeases): void {
   if (of.loadFrom === undefined) return
   let { after } = of.loadFrom
-  const nowMs = keeper.now()
-  const mayBeMore = keeper.store().leases.visit(after, LOAD_PER_TURN, (lease) => {
+  const nowMs = manager.now()
+  const mayBeMore = manager.store().leases.visit(after, LOAD_PER_TURN, (lease) => {
     of.lessor.add(lease, nowMs)
     after = lease.id
   })
   of.loadFrom = mayBeMore ? { after } : undefined
-  if (mayBeMore) keeper.wake()
+  if (mayBeMore) manager.wake()
 }
 
 /** Loads a lease on demand if it is requested before its batch is loaded. */
-function known(keeper: Keeper, of: LeadingLeases, id: bigint, nowMs: number): void {
+function ensureLoaded(manager: ManagerState, of: LeadingLeases, id: bigint, nowMs: number): void {
   if (of.loadFrom === undefined || of.lessor.find(id) !== undefined) return
-  const lease = keeper.store().leases.get(id)
+  const lease = manager.store().leases.get(id)
   if (lease !== undefined) of.lessor.add(lease, nowMs)
 }
 
-function timesOf(keeper: Keeper, of: LeadingLeases, id: bigint): LeaseReply {
+function timesOf(manager: ManagerState, of: LeadingLeases, id: bigint): LeaseReply {
   const found = of.lessor.find(id)
   if (found === undefined) return UNKNOWN
   return {
     knowledge: 'known',
     grantedTtl: found.ttl,
-    remainingMs: Math.max(0, Math.floor(found.expiryMs - keeper.now())),
+    remainingMs: Math.max(0, Math.floor(found.expiryMs - manager.now())),
   }
 }
 
@@ -244,40 +244,40 @@ function timesOf(keeper: Keeper, of: LeadingLeases, id: bigint): LeaseReply {
 function waitIn(
   waiting: Map<bigint, ((answer: LeaseReply) => void)[]>,
   id: bigint,
-  tell: (answer: LeaseReply) => void,
+  respond: (answer: LeaseReply) => void,
 ): boolean {
   const others = waiting.get(id)
   if (others === undefined) {
-    waiting.set(id, [tell])
+    waiting.set(id, [respond])
     return true
   }
-  others.push(tell)
+  others.push(respond)
   if (others.length > MAX_WAITING) others.shift()?.(REFUSED)
   return false
 }
 
-function answerAsk(
-  keeper: Keeper,
+function answerRequest(
+  manager: ManagerState,
   of: LeadingLeases,
-  { lease, renew }: LeaseAsk,
-  tell: (answer: LeaseReply) => void,
+  { lease, renew }: LeaseQuery,
+  respond: (answer: LeaseReply) => void,
 ): void {
-  const nowMs = keeper.now()
-  known(keeper, of, lease, nowMs)
-  if (!renew) return tell(timesOf(keeper, of, lease))
+  const nowMs = manager.now()
+  ensureLoaded(manager, of, lease, nowMs)
+  if (!renew) return respond(timesOf(manager, of, lease))
   const renewal = of.lessor.renew(lease, nowMs)
   switch (renewal) {
     case 'renewed':
-      return tell(timesOf(keeper, of, lease))
+      return respond(timesOf(manager, of, lease))
     case 'unknown':
-      return tell(UNKNOWN)
+      return respond(UNKNOWN)
     case 'wait':
-      waitIn(of.ending, lease, tell)
+      waitIn(of.ending, lease, respond)
       return
     case 'clear':
-      if (!waitIn(of.clearing, lease, tell)) return
+      if (!waitIn(of.clearing, lease, respond)) return
       of.toClear.push(lease)
-      keeper.wake()
+      manager.wake()
       return
     default:
       renewal satisfies never
@@ -285,86 +285,90 @@ function answerAsk(
 }
 
 /** Answers lease requests after confirming that this server was still leader when they arrived. */
-function answerAll(keeper: Keeper, asked: readonly LeaseAsk[], tell: (answers: readonly LeaseAnswer[]) => void): void {
-  keeper.confirm(keeper.now() + CONFIRM_MS, (confirmed) => {
-    const at = keeper.leading
-    if (!confirmed.ok || at === undefined) return tell(asked.map(({ number }) => ({ number, ...REFUSED })))
+function answerAll(
+  manager: ManagerState,
+  asked: readonly LeaseQuery[],
+  respond: (answers: readonly LeaseAnswer[]) => void,
+): void {
+  manager.confirm(manager.now() + CONFIRM_MS, (confirmed) => {
+    const at = manager.leading
+    if (!confirmed.ok || at === undefined) return respond(asked.map(({ number }) => ({ number, ...REFUSED })))
     // Answers that are known at once are sent in one frame.
     let together: LeaseAnswer[] | undefined = []
     for (const ask of asked) {
-      answerAsk(keeper, at, ask, (answer) => {
-        if (together === undefined) tell([{ number: ask.number, ...answer }])
+      answerRequest(manager, at, ask, (answer) => {
+        if (together === undefined) respond([{ number: ask.number, ...answer }])
         else together.push({ number: ask.number, ...answer })
       })
     }
-    if (together.length > 0) tell(together)
+    if (together.length > 0) respond(together)
     together = undefined
   })
 }
 
 /** Proposes as the leader of this term. If the term ends first, `done` is never called. */
 function propose(
-  keeper: Keeper,
+  manager: ManagerState,
   of: LeadingLeases,
   kind: CommandKind,
   bytes: Uint8Array,
   done: (isApplied: boolean) => void,
 ): void {
-  keeper.propose(kind, bytes, (result) => {
-    if (keeper.leading !== of) return
-    if (!result.ok) of.retryMs = keeper.now() + RETRY_MS
+  manager.propose(kind, bytes, (result) => {
+    if (manager.leading !== of) return
+    if (!result.ok) of.retryMs = manager.now() + RETRY_MS
     done(result.ok)
-    keeper.wake()
+    manager.wake()
   })
 }
 
-function expire(keeper: Keeper, of: LeadingLeases): void {
-  if (of.isExpiring || keeper.now() < of.retryMs) return
-  const nowMs = keeper.now()
+function expire(manager: ManagerState, of: LeadingLeases): void {
+  if (of.isExpiring || manager.now() < of.retryMs) return
+  const nowMs = manager.now()
   const ids: bigint[] = []
-  const budget = { looks: LOOKS_PER_TURN, keys: MAX_EXPIRING_KEYS }
+  const budget = { looks: MAX_SCANNED_PER_TURN, keys: MAX_EXPIRING_KEYS }
   while (ids.length < MAX_EXPIRING && budget.keys > 0) {
     const id = of.lessor.takeExpired(nowMs, budget)
     if (id === undefined) break
     ids.push(id)
-    keeper.store().leases.visitKeys(id, undefined, MAX_EXPIRING_KEYS, () => void budget.keys--)
+    manager.store().leases.visitKeys(id, undefined, MAX_EXPIRING_KEYS, () => void budget.keys--)
   }
   if (ids.length === 0) return
   of.isExpiring = true
-  propose(keeper, of, 'leaseExpiry', encodeLeaseExpiry({ term: of.term, ids }), (isApplied) => {
+  propose(manager, of, 'leaseExpiry', encodeLeaseExpiry({ term: of.term, ids }), (isApplied) => {
     of.isExpiring = false
     if (!isApplied) for (const id of ids) of.lessor.retry(id, of.retryMs)
   })
 }
 
-function checkpoint(keeper: Keeper, of: LeadingLeases): void {
-  if (of.isCheckpointing || keeper.now() < of.retryMs) return
+function checkpoint(manager: ManagerState, of: LeadingLeases): void {
+  if (of.isCheckpointing || manager.now() < of.retryMs) return
   const checkpoints = of.lessor.takeCheckpoints(
-    keeper.now(),
+    manager.now(),
     MAX_CHECKPOINTS,
     (id) => of.clearing.has(id),
-    LOOKS_PER_TURN,
+    MAX_SCANNED_PER_TURN,
   )
   if (checkpoints.length === 0) return
   of.isCheckpointing = true
-  propose(keeper, of, 'leaseCheckpoints', encodeLeaseCheckpoints({ term: of.term, checkpoints }), () => {
+  propose(manager, of, 'leaseCheckpoints', encodeLeaseCheckpoints({ term: of.term, checkpoints }), () => {
     of.isCheckpointing = false
   })
 }
 
 /** Proposes clearing lease checkpoints, so that the waiting renewals can be acknowledged. */
-function clear(keeper: Keeper, of: LeadingLeases): void {
+function clear(manager: ManagerState, of: LeadingLeases): void {
   const ids = of.toClear
   // Wait for any checkpoint in flight: it could land after this entry and restore the remaining TTL.
   if (ids.length === 0 || of.isCheckpointing) return
   of.toClear = []
   const checkpoints = ids.map((id) => ({ id, remaining: 0 }))
-  propose(keeper, of, 'leaseCheckpoints', encodeLeaseCheckpoints({ term: of.term, checkpoints }), (isApplied) => {
+  propose(manager, of, 'leaseCheckpoints', encodeLeaseCheckpoints({ term: of.term, checkpoints }), (isApplied) => {
     for (const id of ids) {
       const waiting = of.clearing.get(id) ?? []
       of.clearing.delete(id)
-      const answer = isApplied ? timesOf(keeper, of, id) : REFUSED
-      for (const tell of waiting) tell(answer)
+      const answer = isApplied ? timesOf(manager, of, id) : REFUSED
+      for (const respond of waiting) respond(answer)
     }
   })
 }

@@ -5,16 +5,16 @@ import { LEVELS } from '../../../platform/base/index.ts'
 import { searchModel } from './leaving-model.testkit.ts'
 
 /** This many states cover every known bug. `leaving-model.long.test.ts` has the exhaustive search. */
-const MOST = 20_000
+const MAX_STATES = 20_000
 
 test('a space whose replicas move during a server replacement keeps its quorum', () => {
-  const { bad } = searchModel({ level: LEVELS.leaves, mayLose: false, mayMake: false, most: MOST })
+  const { bad } = searchModel({ level: LEVELS.leaves, mayLose: false, mayMake: false, most: MAX_STATES })
   assert.deepEqual(bad, undefined)
 })
 
 test('a space created during a server replacement keeps its quorum', () => {
   for (const level of [LEVELS.leaves - 1, LEVELS.leaves]) {
-    const { bad } = searchModel({ level, mayLose: false, mayMake: true, most: MOST })
+    const { bad } = searchModel({ level, mayLose: false, mayMake: true, most: MAX_STATES })
     assert.deepEqual(bad, undefined, `level ${level}`)
   }
 })

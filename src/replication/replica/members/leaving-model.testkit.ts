@@ -12,7 +12,7 @@
 import type { MemberId } from '../../../platform/base/index.ts'
 import { groupId, logIndex, memberId, spaceId, term } from '../../../platform/base/index.ts'
 import type { EngineWriter } from '../../../storage/engine/index.ts'
-import { enter, leave } from '../../../raft/config.ts'
+import { enterChange, leaveJointConfig } from '../../../raft/config.ts'
 import type { Config, ConfigChange, RaftStatus } from '../../../raft/index.ts'
 import type { MemberChange, SpaceChange, SpaceRecord } from '../../../protocol/wire/index.ts'
 import {
@@ -124,8 +124,8 @@ function leaderOf(
     },
     nowMs: () => 10_500,
     levelOf: () => config.level,
-    hasSaid: () => true,
-    isOfCopies: false,
+    hasReportedLevel: () => true,
+    isSpaceGroup: false,
     mayHaveFiles: () => false,
     step(input) {
       if (input.type === 'changeConfig') stepped(input.change, input.context)
@@ -188,7 +188,7 @@ export function searchModel(options: ModelOptions): Searched {
     let next: Home | undefined
     const { home } = facts
     const changes = leaderOf(facts, (change, context) => {
-      const entered = enter(home.config, change)
+      const entered = enterChange(home.config, change)
       if (!entered.ok) return
       const command = context === undefined ? undefined : decodeCommand(context)
       const body = command?.ok === true ? decodeMemberChange(command.value.body) : undefined
@@ -328,7 +328,7 @@ export function searchModel(options: ModelOptions): Searched {
     if (open !== undefined) {
       // The leader leaves a joint configuration automatically, with another entry.
       const isJoint = open.config.votersOutgoing.length > 0
-      const next = isJoint ? leave(config) : config
+      const next = isJoint ? leaveJointConfig(config) : config
       const after = {
         applied: [...applied, open],
         config: next,

@@ -8,10 +8,10 @@
  * no group loses a voter this way, whichever servers are reachable.
  */
 import type { Failure, MemberId, Result } from '../../../platform/base/index.ts'
-import { err, failure, KNOWN_LEVEL } from '../../../platform/base/index.ts'
+import { err, failure, MAX_SUPPORTED_LEVEL } from '../../../platform/base/index.ts'
 import type { Proposed, Raft, RaftInput, RaftStatus } from '../../../raft/index.ts'
 import { membersOf } from '../../../raft/index.ts'
-import type { Command, SpaceChange, SpaceCopy } from '../../../protocol/wire/index.ts'
+import type { Command, SpaceChange, SpaceReplica } from '../../../protocol/wire/index.ts'
 import {
   decodeCommand,
   decodeMemberChange,
@@ -22,10 +22,10 @@ import type { Applier } from '../applying/applier.ts'
 import type { Health } from './member-rules.ts'
 import { nextMemberStep, planChange } from './member-rules.ts'
 import type { ReplicaEnvironment } from '../types.ts'
-import type { WaitingRequests } from '../proposals/waiting.ts'
+import type { PendingRequests } from '../proposals/waiting.ts'
 
 /** Interval for checking whether a joining member has caught up, as a fraction of the election timeout. */
-const JOIN_CHECK_PART = 1 / 4
+const JOIN_CHECK_FRACTION = 1 / 4
 /** A waiting command is forgotten if it is not proposed again for this many election timeouts. */
 const FORGET_TIMEOUTS = 10
 /** Election timeouts for which raising the feature level waits for members that have not connected yet. */
@@ -39,9 +39,9 @@ export type MemberChangesContext = {
   readonly nowMs: () => number
   readonly levelOf: Health['levelOf']
   /** Whether the member has reported its feature level since this server started. */
-  readonly hasSaid: (member: MemberId) => boolean
+  readonly hasReportedLevel: (member: MemberId) => boolean
   /** Whether the group's members are replicas of a space rather than servers of the cluster. */
-  readonly isOfCopies: boolean
+  readonly isSpaceGroup: boolean
   readonly mayHaveFiles: NonNullable<ReplicaEnvironment['mayHaveFiles']>
   readonly step: (input: RaftInput) => Result<Proposed | undefined>
   /** Proposes a change of this server's own. `done` is called once its outcome is known, whatever it is. */
@@ -49,7 +49,7 @@ export type MemberChangesContext = {
 }
 
 /** The leader's membership logic. `nextDeadline` is the next check for a joining member to promote. */
-export interface MemberChanges extends WaitingRequests {
+export interface MemberChanges extends PendingRequests {
   /** After `config-change-refused`, or a failure about the leader, the same command can be proposed again later. */
   propose(command: Uint8Array): Result<Proposed | undefined>
   onLeadership(isLeader: boolean, nowMs: number): void
@@ -59,7 +59,7 @@ export interface MemberChanges extends WaitingRequests {
   catalogueChanges(index: number): void
 }
 
-const copiesIn = (change: SpaceChange): readonly SpaceCopy[] => {
+const replicasIn = (change: SpaceChange): readonly SpaceReplica[] => {
   if (change.type === 'createWide') return change.parts.flatMap(({ copies }) => copies)
   return 'copies' in change ? change.copies : []
 }
@@ -83,9 +83,9 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
       config: status.config,
       durableIndex: status.persisted,
       progressOf: (id) => progress.get(id),
-      levelOf: (id) => (id === self ? KNOWN_LEVEL : context.levelOf(id)),
-      isOfCopies: context.isOfCopies,
-      isHeld: hasCopies,
+      levelOf: (id) => (id === self ? MAX_SUPPORTED_LEVEL : context.levelOf(id)),
+      isOfCopies: context.isSpaceGroup,
+      holdsData: hasReplicas,
       isActive: (id) => id === self || (progress.get(id)?.heardMs ?? Number.NEGATIVE_INFINITY) > sinceMs,
     }
   }
@@ -104,14 +104,14 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
 
   /** Whether waiting may help: every member supports `level` or has not reported yet, as just after cluster start. */
   const mayBeHeard = ({ config }: RaftStatus, level: number): boolean =>
-    membersOf(config).every((id) => id === self || (context.levelOf(id) ?? 0) >= level || !context.hasSaid(id))
+    membersOf(config).every((id) => id === self || (context.levelOf(id) ?? 0) >= level || !context.hasReportedLevel(id))
 
   /** Whether all entries in this leader's log that may place replicas are applied. */
   const knowsCatalogue = (): boolean =>
     applier.appliedTerm === raft.status().term && applier.appliedIndex >= lastCatalogueIndex
 
-  const hasCopies = (server: MemberId): boolean =>
-    !context.isOfCopies &&
+  const hasReplicas = (server: MemberId): boolean =>
+    !context.isSpaceGroup &&
     (applier.catalogue.spaces.some(({ copies }) => copies.some((copy) => copy.server === server)) ||
       context.mayHaveFiles(server))
 
@@ -120,7 +120,7 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
   const nextJoinCheck = (): number => {
     if (leadsSinceMs === undefined || isChanging) return Number.POSITIVE_INFINITY
     for (const { joining, leaves } of applier.members.records.values()) {
-      if (joining || leaves) return joinCheckedMs + electionTimeoutMs * JOIN_CHECK_PART
+      if (joining || leaves) return joinCheckedMs + electionTimeoutMs * JOIN_CHECK_FRACTION
     }
     return Number.POSITIVE_INFINITY
   }
@@ -144,13 +144,13 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
       const askedMs = change.value.type === 'remove' ? firstAskedMs(command.value) : undefined
       // Check a departing server for replicas only after applying every change that may have placed some there.
       if (
-        !context.isOfCopies &&
+        !context.isSpaceGroup &&
         (change.value.type === 'remove' || change.value.type === 'promote') &&
         !knowsCatalogue()
       )
         return notYet('this leader has yet to apply what is in its log')
       const plan = planChange(change.value, applier.members, healthOf(status, askedMs))
-      if (plan.ok && change.value.type === 'remove' && hasCopies(change.value.id))
+      if (plan.ok && change.value.type === 'remove' && hasReplicas(change.value.id))
         return notYet('copies of spaces on this member have to move first')
       if (plan.ok) return step({ type: 'changeConfig', change: plan.value, context: bytes })
       const { code } = plan.error
@@ -168,7 +168,7 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
       return plan
     },
     refuseCopies(command) {
-      if (context.isOfCopies) return undefined
+      if (context.isSpaceGroup) return undefined
       const decoded = decodeCommand(command)
       const change = decoded.ok ? decodeSpaceChange(decoded.value.body) : decoded
       if (!change.ok) return undefined
@@ -176,7 +176,7 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
       const { voters, learners, learnersNext } = raft.status().config
       const staying = new Set([...voters, ...learners, ...learnersNext])
       const listed = new Set(applier.catalogue.spaces.flatMap(({ copies }) => copies.map(({ id }) => id)))
-      const gone = copiesIn(change.value).find(({ id, server }) => !listed.has(id) && !staying.has(server))
+      const gone = replicasIn(change.value).find(({ id, server }) => !listed.has(id) && !staying.has(server))
       if (gone === undefined) return undefined
       return failure('member-not-found', `member ${gone.server.toString(16)} was to get a copy, and has just left`)
     },

@@ -17,7 +17,7 @@ export const MAX_LEARNERS = 1
 export const MAX_JOINING = 4
 export const MAX_MEMBERS = 32
 /** Fraction of the leader's durable log that a learner needs for promotion: etcd's `readyPercent`. */
-const READY_PART = 0.9
+const READY_FRACTION = 0.9
 
 export type KnownMembers = {
   readonly records: ReadonlyMap<MemberId, MemberRecord>
@@ -39,7 +39,7 @@ export type Health = {
   /** Whether the members are replicas of a space rather than servers of the cluster. */
   readonly isOfCopies: boolean
   /** Whether the server may hold replicas of spaces or blobs. It must stay a member while it does. */
-  readonly isHeld: (server: MemberId) => boolean
+  readonly holdsData: (server: MemberId) => boolean
 }
 
 const hex = (id: MemberId): string => id.toString(16)
@@ -54,11 +54,11 @@ export function planChange(change: MemberChange, known: KnownMembers, health: He
   if (change.type === 'bootstrap')
     return err(failure('protocol-error', 'a cluster that has begun cannot be begun again'))
   if (change.type === 'add') {
-    const refused = refuseAdd(change, known, health)
+    const refused = checkAdd(change, known, health)
     return refused ?? ok({ voters, learners: [...learners, change.id] })
   }
   if (change.type === 'raise') {
-    return refuseRaise(change.level, known, health) ?? ok({ ...same, level: change.level })
+    return checkLevelRaise(change.level, known, health) ?? ok({ ...same, level: change.level })
   }
   const { id } = change
   const record = known.records.get(id)
@@ -70,18 +70,18 @@ export function planChange(change: MemberChange, known: KnownMembers, health: He
   switch (change.type) {
     case 'remove':
       return (
-        refuseFirst(id, known, health.config) ??
-        refuseRemove(id, known, health) ??
+        checkPredecessorLeft(id, known, health.config) ??
+        checkRemove(id, known, health) ??
         ok({ voters: without(voters, id), learners: without(learners, id) })
       )
     case 'update':
-      return refuseUrls(change.peerUrls, id, known, health.config) ?? ok(same)
+      return checkPeerUrls(change.peerUrls, id, known, health.config) ?? ok(same)
     case 'promote':
       return promote(id, record, known, health)
     case 'publish':
       if (record.instance !== undefined && !equalBytes(record.instance, change.instance))
         return err(failure('wrong-instance', `member ${hex(id)} has another instance id than before`))
-      return refuseUrls(change.peerUrls, id, known, health.config) ?? ok(same)
+      return checkPeerUrls(change.peerUrls, id, known, health.config) ?? ok(same)
     default:
       return change satisfies never
   }
@@ -96,7 +96,7 @@ export type MemberStep =
 /** Returns the next automatic step: promoting a caught-up member, or removing a drained, replaced one. */
 export function nextMemberStep(known: KnownMembers, health: Health): MemberStep | undefined {
   for (const [id, record] of known.records) {
-    if (record.leaves && !health.isHeld(id)) return { type: 'propose', change: { type: 'remove', id } }
+    if (record.leaves && !health.holdsData(id)) return { type: 'propose', change: { type: 'remove', id } }
     if (!record.joining) continue
     if (promote(id, record, known, health).ok) return { type: 'propose', change: { type: 'promote', id } }
     const change = takeVote(id, record, health)
@@ -108,21 +108,21 @@ export function nextMemberStep(known: KnownMembers, health: Health): MemberStep 
 /** Whether this member's replacement already has its vote, so that it leaves once drained. */
 export function isLeaving(id: MemberId, { records }: Pick<KnownMembers, 'records'>, config: Config): boolean {
   if (records.get(id)?.leaves === true) return true
-  for (const [heir, { replaces }] of records) if (replaces === id && config.voters.includes(heir)) return true
+  for (const [successor, { replaces }] of records) if (replaces === id && config.voters.includes(successor)) return true
   return false
 }
 
 /** Whether the quorum rules forbid removing this member. A follower can evaluate this too, from its own view. */
-export function isRemovalRefused(
+export function isRemovalRejected(
   id: MemberId,
   members: readonly { readonly id: MemberId; readonly name: string }[],
   health: Pick<Health, 'config' | 'isActive'>,
 ): boolean {
   const records = new Map(members.map((member) => [member.id, member]))
-  return refuseRemove(id, { records }, { ...health, isOfCopies: false }) !== undefined
+  return checkRemove(id, { records }, { ...health, isOfCopies: false }) !== undefined
 }
 
-function refuseAdd(
+function checkAdd(
   change: Extract<MemberChange, { type: 'add' }>,
   known: KnownMembers,
   health: Health,
@@ -132,7 +132,7 @@ function refuseAdd(
   if (records.has(id) || removed.has(id))
     return err(failure('member-exists', `member ${hex(id)} is there, or has been`))
   // A server may take over the address of the member that it replaces.
-  const taken = refuseUrls(peerUrls, replaces ?? id, known, health.config)
+  const taken = checkPeerUrls(peerUrls, replaces ?? id, known, health.config)
   if (taken !== undefined) return taken
   const all = [...records.values()]
   const joining = all.filter((record) => record.joining).length
@@ -155,20 +155,20 @@ function refuseAdd(
       )
     if (all.some((record) => record.replaces === replaces))
       return err(failure('member-exists', `another member is about to take the place of ${hex(replaces)}`))
-    return refuseHeir(replaces, known, health.config)
+    return checkReplaceable(replaces, known, health.config)
   }
-  return refuseGrowth(known, health)
+  return checkGrowth(known, health)
 }
 
 /** A pending replacement cannot itself be replaced, or the original member would keep its vote for ever. */
-function refuseHeir(heir: MemberId, known: KnownMembers, config: Config): Result<never> | undefined {
-  const first = known.records.get(heir)?.replaces
+function checkReplaceable(successor: MemberId, known: KnownMembers, config: Config): Result<never> | undefined {
+  const first = known.records.get(successor)?.replaces
   if (first === undefined) return undefined
-  if (config.voters.includes(heir)) return refuseFirst(heir, known, config)
-  const text = `member ${hex(heir)} has not taken the place of ${hex(first)} yet: remove ${hex(heir)}, then replace ${hex(first)}`
+  if (config.voters.includes(successor)) return checkPredecessorLeft(successor, known, config)
+  const text = `member ${hex(successor)} has not taken the place of ${hex(first)} yet: remove ${hex(successor)}, then replace ${hex(first)}`
   return err({
     ...failure('member-exists', text),
-    hint: `skein member remove ${hex(heir)}, then skein member replace ${hex(first)}`,
+    hint: `skein member remove ${hex(successor)}, then skein member replace ${hex(first)}`,
   })
 }
 
@@ -176,10 +176,14 @@ function refuseHeir(heir: MemberId, known: KnownMembers, config: Config): Result
  * Below feature level `leaves`, only the replacement's record marks a member as leaving, so the replacement must stay
  * until that member is gone.
  */
-function refuseFirst(heir: MemberId, { records }: KnownMembers, config: Config): Result<never> | undefined {
-  const first = records.get(heir)?.replaces
-  if (first === undefined || !config.voters.includes(heir) || !isMember(config, first)) return undefined
-  const text = `${hex(first)} has to leave first, whose vote ${hex(heir)} has; after \`skein upgrade finish\` that is not necessary`
+function checkPredecessorLeft(
+  successor: MemberId,
+  { records }: KnownMembers,
+  config: Config,
+): Result<never> | undefined {
+  const first = records.get(successor)?.replaces
+  if (first === undefined || !config.voters.includes(successor) || !isMember(config, first)) return undefined
+  const text = `${hex(first)} has to leave first, whose vote ${hex(successor)} has; after \`skein upgrade finish\` that is not necessary`
   return err(failure('config-change-refused', text))
 }
 
@@ -187,7 +191,7 @@ function refuseFirst(heir: MemberId, { records }: KnownMembers, config: Config):
  * Applies the rules of etcd's IsReadyToAddVotingMember and isConnectedFullySince. A joining member counts as a future
  * voter.
  */
-function refuseGrowth({ records }: KnownMembers, { config, isActive, isOfCopies }: Health): Result<never> | undefined {
+function checkGrowth({ records }: KnownMembers, { config, isActive, isOfCopies }: Health): Result<never> | undefined {
   const voting = [...records].filter(([id, record]) => record.joining || config.voters.includes(id))
   const started = voting.filter(([id, { name }]) => name !== '' || (isOfCopies && config.voters.includes(id))).length
   const isAlone = started === 1 && voting.length === 1
@@ -203,7 +207,7 @@ function refuseGrowth({ records }: KnownMembers, { config, isActive, isOfCopies 
  * Applies the rule of etcd's IsReadyToRemoveVotingMember. In addition, a majority of the remaining voters must be
  * healthy.
  */
-function refuseRemove(
+function checkRemove(
   id: MemberId,
   { records }: { readonly records: ReadonlyMap<MemberId, Pick<MemberRecord, 'name'>> },
   health: Pick<Health, 'config' | 'isActive' | 'isOfCopies'>,
@@ -230,7 +234,7 @@ function refuseRemove(
  * Every member must support the new feature level, even learners and members that are down: otherwise a server could no
  * longer read its own log.
  */
-function refuseRaise(level: number, known: KnownMembers, { config, levelOf }: Health): Result<never> | undefined {
+function checkLevelRaise(level: number, known: KnownMembers, { config, levelOf }: Health): Result<never> | undefined {
   const behind = membersOf(config).filter((id) => (levelOf(id) ?? -1) < level)
   if (behind.length === 0) return undefined
   const servers = behind.map((id) => ({
@@ -242,7 +246,7 @@ function refuseRaise(level: number, known: KnownMembers, { config, levelOf }: He
 }
 
 /** Rejects peer URLs that another member uses, unless that member is leaving. */
-function refuseUrls(
+function checkPeerUrls(
   urls: readonly string[],
   id: MemberId,
   known: KnownMembers,
@@ -266,10 +270,10 @@ function promote(id: MemberId, record: MemberRecord, known: KnownMembers, health
   }
   const votes = config.voters.includes(id)
   if (votes && !record.joining) return err(failure('not-a-learner', `member ${hex(id)} votes already`))
-  const refusal = votes ? undefined : refuseVote(id, record, health)
-  if (refusal !== undefined) return err(refusal)
+  const rejection = votes ? undefined : checkPromotable(id, record, health)
+  if (rejection !== undefined) return err(rejection)
   const next = afterPromotion(id, record, config)
-  if (replaces === undefined || !isMember(config, replaces) || !health.isHeld(replaces)) return ok(next)
+  if (replaces === undefined || !isMember(config, replaces) || !health.holdsData(replaces)) return ok(next)
   if (isOnlyVoter(replaces, config))
     return err(failure('config-change-refused', `${hex(replaces)} votes alone until its copies have moved`))
   if (knowsLeaves(config)) return ok({ ...next, learners: [...next.learners, replaces] })
@@ -285,7 +289,7 @@ function takeVote(id: MemberId, record: MemberRecord, health: Health): ConfigCha
   const { config } = health
   const { replaces } = record
   if (replaces === undefined || config.voters.includes(id) || !isMember(config, replaces)) return undefined
-  if (knowsLeaves(config) || isOnlyVoter(replaces, config) || refuseVote(id, record, health) !== undefined)
+  if (knowsLeaves(config) || isOnlyVoter(replaces, config) || checkPromotable(id, record, health) !== undefined)
     return undefined
   const { voters, learners } = afterPromotion(id, record, config)
   return { voters, learners: [...learners, replaces] }
@@ -304,11 +308,11 @@ function afterPromotion(id: MemberId, { replaces }: MemberRecord, { voters, lear
 }
 
 /** Why the member cannot be promoted yet, or undefined if it can. */
-function refuseVote(id: MemberId, record: MemberRecord, health: Health): Failure | undefined {
+function checkPromotable(id: MemberId, record: MemberRecord, health: Health): Failure | undefined {
   const { config, durableIndex, isActive, progressOf } = health
   const progress = progressOf(id)
   const match = progress?.match ?? 0
-  if (progress?.state !== 'replicate' || !isActive(id) || match < durableIndex * READY_PART)
+  if (progress?.state !== 'replicate' || !isActive(id) || match < durableIndex * READY_FRACTION)
     return failure('learner-not-ready', `member ${hex(id)} has ${match} of the leader's ${durableIndex} entries`)
   const { voters } = afterPromotion(id, record, config)
   const active = voters.filter(isActive).length

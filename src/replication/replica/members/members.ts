@@ -104,7 +104,7 @@ export function createMembers(space: SpaceId): Members {
       records = next
       removed = gone
       settle(config)
-      return change === undefined ? NOTHING : answerTo(change, members.membership)
+      return change === undefined ? NOTHING : responseTo(change, members.membership)
     },
     load(reader, config) {
       records = new Map()
@@ -155,7 +155,7 @@ function merge(records: Map<MemberId, MemberRecord>, change: MemberChange, confi
       const before = records.get(change.id)
       if (before === undefined) return
       records.set(change.id, changed(before, change))
-      if (change.type === 'promote') noteLeaving(records, before.replaces, config)
+      if (change.type === 'promote') markLeaving(records, before.replaces, config)
       return
     }
     default:
@@ -164,7 +164,7 @@ function merge(records: Map<MemberId, MemberRecord>, change: MemberChange, confi
 }
 
 /** Marks a replaced member as leaving if it stays on as a learner until its replicas have moved. */
-function noteLeaving(
+function markLeaving(
   records: Map<MemberId, MemberRecord>,
   replaced: MemberId | undefined,
   { learners, learnersNext }: Config,
@@ -223,7 +223,7 @@ export function memberMessage(view: MemberView): Member {
 }
 
 /** Encodes etcd's response to a membership change, without the header. Equal on all replicas. */
-function answerTo(change: MemberChange, { members }: Membership): Uint8Array {
+function responseTo(change: MemberChange, { members }: Membership): Uint8Array {
   const staying = members.filter(({ role }) => role !== 'leaving').map(memberMessage)
   if (change.type !== 'add') return encodeMemberListResponse({ members: staying })
   const member = staying.find(({ id }) => id === change.id)

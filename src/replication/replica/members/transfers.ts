@@ -1,9 +1,9 @@
 /** Pending leader transfers requested through this server. Each waits until its target is leader. */
 import type { MemberId, Result } from '../../../platform/base/index.ts'
 import { err, failure, ok } from '../../../platform/base/index.ts'
-import type { WaitingRequests } from '../proposals/waiting.ts'
+import type { PendingRequests } from '../proposals/waiting.ts'
 
-export interface Transfers extends WaitingRequests {
+export interface Transfers extends PendingRequests {
   add(to: MemberId, deadlineMs: number, done: (result: Result<void>) => void): void
   /** Settles pending transfers after a leader change: success if the target leads, failure if a third server does. */
   leaderIs(self: MemberId, leader: MemberId | undefined): void

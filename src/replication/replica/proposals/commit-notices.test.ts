@@ -57,7 +57,7 @@ test('a commit notice waits briefly for an append that supersedes it', () => {
 
 test('a follower with waiting clients is notified at once, until it has been idle for a while', () => {
   const { notices, sent, pass, tell } = createScene()
-  notices.hurry(B, 50)
+  notices.expedite(B, 50)
   tell(5)
   assert.deepEqual(sent, ['3:5'])
   pass(50)

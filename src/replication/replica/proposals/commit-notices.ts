@@ -18,7 +18,7 @@ export interface CommitNotices {
   /** Drops a queued commit notice if this append to the same follower already carries its commit index. */
   onAppend(append: Extract<RaftMessage, { type: 'append' }>): void
   /** Until `untilMs`, sends this follower's commit notices at the end of each turn, because its clients are waiting. */
-  hurry(from: MemberId, untilMs: number): void
+  expedite(from: MemberId, untilMs: number): void
   /** Sends urgent commit notices and arms the timer for the rest. Called at the end of a turn. */
   flush(): void
   /** Drops queued commit notices. That is safe: heartbeats carry the commit index too. */
@@ -54,7 +54,7 @@ export function createCommitNotices(clock: Clock, send: (notice: Notice) => void
       waiting.delete(to)
       if (waiting.size === 0) sinceMs = undefined
     },
-    hurry: (from, untilMs) => void waitsUntilMs.set(from, untilMs),
+    expedite: (from, untilMs) => void waitsUntilMs.set(from, untilMs),
     flush() {
       if (waiting.size === 0) return
       const nowMs = clock.monotonicMs()

@@ -10,7 +10,7 @@ import { isMemberCommand, isSpaceCommand, isTimedCommand, withCommandTime } from
 import { checkCommand } from './command-check.ts'
 import type { MemberChanges } from '../members/member-changes.ts'
 import type { Pending, Proposals } from './proposals.ts'
-import { keepsWaiting } from './proposals.ts'
+import { isTransient } from './proposals.ts'
 import type { ReplicaOptions, Transport } from '../types.ts'
 
 type Frame<Type extends PeerFrame['type']> = Extract<PeerFrame, { type: Type }>
@@ -20,9 +20,9 @@ export interface ProposalRouting {
   toOwnCore(): void
   /** Sends this server's waiting proposals to the leader. */
   toLeader(leader: MemberId): void
-  /** Handles a forwarded proposal. `refusal`, if set, is why this server accepts none now. */
-  onProposal(from: MemberId, frame: Frame<'proposal'>, refusal: Failure | undefined): void
-  onRefusal(frame: Frame<'proposalRefused'>): void
+  /** Handles a forwarded proposal. `rejection`, if set, is why this server accepts none now. */
+  onProposal(from: MemberId, frame: Frame<'proposal'>, rejection: Failure | undefined): void
+  onRejection(frame: Frame<'proposalRefused'>): void
 }
 
 export type ProposalRoutingContext = {
@@ -45,32 +45,32 @@ export function createProposalRouting(context: ProposalRoutingContext): Proposal
 
   const proposeData = (waiting: readonly Pending[]): void => {
     if (waiting.length === 0) return
-    let refusal: Failure | undefined
+    let rejection: Failure | undefined
     const all = step({ type: 'propose', data: waiting.map((entry) => timed(entry.command)) })
     for (const entry of waiting) {
       // The Raft core rejects a batch as a whole, but a prefix may fit, so retry one by one. Stop at the first
       // rejection to preserve proposal order.
-      if (!all.ok && refusal === undefined) {
-        const one = keepsWaiting(all.error) ? all : step({ type: 'propose', data: [timed(entry.command)] })
-        if (!one.ok) refusal = one.error
+      if (!all.ok && rejection === undefined) {
+        const one = isTransient(all.error) ? all : step({ type: 'propose', data: [timed(entry.command)] })
+        if (!one.ok) rejection = one.error
       }
-      proposals.handed(entry)
-      if (refusal !== undefined) proposals.refused(entry.sequence, refusal, !keepsWaiting(refusal))
+      proposals.markSent(entry)
+      if (rejection !== undefined) proposals.refused(entry.sequence, rejection, !isTransient(rejection))
     }
   }
 
   const changeCatalogue = (command: Uint8Array): Result<unknown> => {
-    const refusal = memberChanges.refuseCopies(command)
-    if (refusal !== undefined) return err(refusal)
+    const rejection = memberChanges.refuseCopies(command)
+    if (rejection !== undefined) return err(rejection)
     const result = step({ type: 'propose', data: [command] })
     if (result.ok && result.value !== undefined) memberChanges.catalogueChanges(result.value.firstIndex)
     return result
   }
 
-  const enterLog = (from: MemberId, frame: Frame<'proposal'>, refusal: Failure | undefined): Result<unknown> => {
+  const enterLog = (from: MemberId, frame: Frame<'proposal'>, rejection: Failure | undefined): Result<unknown> => {
     const unsound = checkCommand(frame, from, space)
     if (unsound !== undefined) return err(unsound)
-    if (refusal !== undefined) return err(refusal)
+    if (rejection !== undefined) return err(rejection)
     if (isMemberCommand(frame.command)) return memberChanges.propose(frame.command)
     if (isSpaceCommand(frame.command)) return changeCatalogue(frame.command)
     return step({ type: 'propose', data: [timed(frame.command)] })
@@ -79,39 +79,39 @@ export function createProposalRouting(context: ProposalRoutingContext): Proposal
   return {
     toOwnCore() {
       const all = proposals.waiting()
-      const judged = all.filter(({ command }) => isMemberCommand(command) || isSpaceCommand(command))
-      proposeData(judged.length === 0 ? all : all.filter((entry) => !judged.includes(entry)))
-      for (const entry of judged) {
+      const needValidation = all.filter(({ command }) => isMemberCommand(command) || isSpaceCommand(command))
+      proposeData(needValidation.length === 0 ? all : all.filter((entry) => !needValidation.includes(entry)))
+      for (const entry of needValidation) {
         const isOfMembers = isMemberCommand(entry.command)
         const result = isOfMembers ? memberChanges.propose(entry.command) : changeCatalogue(entry.command)
-        proposals.handed(entry)
-        if (!result.ok) proposals.refused(entry.sequence, result.error, !keepsWaiting(result.error))
+        proposals.markSent(entry)
+        if (!result.ok) proposals.refused(entry.sequence, result.error, !isTransient(result.error))
       }
     },
     toLeader(leader) {
-      let hasRoom = true
+      let canSend = true
       for (const entry of proposals.waiting()) {
         const { sequence, command } = entry
         const frame = { type: 'proposal', group, server: self, incarnation, sequence, command } as const
         // Once the connection's buffer is full, all later proposals wait too, to preserve their order.
-        hasRoom &&= transport.sendControl(leader, frame) === 'sent'
-        if (hasRoom) proposals.handed(entry)
+        canSend &&= transport.sendControl(leader, frame) === 'sent'
+        if (canSend) proposals.markSent(entry)
         else proposals.pause(entry)
       }
     },
-    onProposal(from, frame, refusal) {
-      const result = enterLog(from, frame, refusal)
+    onProposal(from, frame, rejection) {
+      const result = enterLog(from, frame, rejection)
       if (result.ok) return
       const { code, message } = result.error
       const { sequence } = frame
       const reply = { type: 'proposalRefused', group, incarnation: frame.incarnation, sequence } as const
       transport.sendControl(from, { ...reply, code, message })
     },
-    onRefusal(frame) {
+    onRejection(frame) {
       // Ignore rejections for an earlier incarnation, in which the sequence number meant another proposal.
       if (frame.incarnation !== incarnation) return
       const error = failure(frame.code, frame.message)
-      proposals.refused(frame.sequence, error, !keepsWaiting(error))
+      proposals.refused(frame.sequence, error, !isTransient(error))
     },
   }
 }

@@ -29,7 +29,7 @@ function start(
 
 function send(proposals: ReturnType<typeof createProposals>): number[] {
   return proposals.waiting().map((entry) => {
-    proposals.handed(entry)
+    proposals.markSent(entry)
     return entry.sequence
   })
 }

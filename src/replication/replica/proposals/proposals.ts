@@ -11,7 +11,7 @@ import type { Failure, Result } from '../../../platform/base/index.ts'
 import { err, failure } from '../../../platform/base/index.ts'
 import { WINDOW_SIZE } from './window.ts'
 import type { Answer } from '../types.ts'
-import type { WaitingRequests } from './waiting.ts'
+import type { PendingRequests } from './waiting.ts'
 
 export type NewProposal = {
   readonly sequence: number
@@ -26,10 +26,10 @@ export type Pending = NewProposal & {
   /** True until the proposal is sent to the current leader. */
   waiting: boolean
   /** The last rejection, for the error returned at the deadline. */
-  refusal: Failure | undefined
+  rejection: Failure | undefined
 }
 
-export interface Proposals extends WaitingRequests {
+export interface Proposals extends PendingRequests {
   size(): number
   /** Number of failed proposals since start, excluding errors from the store itself. */
   failed(): number
@@ -45,7 +45,7 @@ export interface Proposals extends WaitingRequests {
   /** Returns the proposals that the current leader has not received yet, oldest first. Paused ones are left out. */
   waiting(): readonly Pending[]
   /** Marks the proposal as sent to the current leader. */
-  handed(entry: Pending): void
+  markSent(entry: Pending): void
   /** Marks the proposal as unsent, to be retried after a pause. */
   pause(entry: Pending): void
   /** Requeues all proposals after a leader change or reconnect. */
@@ -106,7 +106,7 @@ export function createProposals(
       return next++
     },
     add({ sequence, command, deadlineMs, done }) {
-      const entry: Pending = { sequence, command, deadlineMs, done, open: 0, waiting: true, refusal: undefined }
+      const entry: Pending = { sequence, command, deadlineMs, done, open: 0, waiting: true, rejection: undefined }
       pending.set(sequence, entry)
       sizeBytes += command.length
       if (deadlineMs < nextDeadline) nextDeadline = deadlineMs
@@ -118,7 +118,7 @@ export function createProposals(
       unsent = []
       return found
     },
-    handed(entry) {
+    markSent(entry) {
       entry.open++
       entry.waiting = false
     },
@@ -146,7 +146,7 @@ export function createProposals(
       const entry = pending.get(sequence)
       if (entry === undefined || entry.open === 0) return
       entry.open--
-      entry.refusal = error
+      entry.rejection = error
       if (lasting && entry.open === 0) {
         remove(entry)
         failed++
@@ -200,14 +200,14 @@ export function createProposals(
 /** The error for a timed-out proposal: no effect if no leader accepted it, otherwise an unknown outcome. */
 function expired(entry: Pending, space: string): Failure {
   if (entry.open === 0) {
-    if (entry.refusal?.code === 'config-change-refused') return entry.refusal
+    if (entry.rejection?.code === 'config-change-refused') return entry.rejection
     return failure('no-leader', `no leader of the space ${space} took the write before the deadline; it has no effect`)
   }
   const late = `the space ${space} did not commit the write before the deadline`
   return failure('timed-out', `${late}; whether it takes effect is unknown`)
 }
 
-const KEEPS_WAITING: ReadonlySet<Failure['code']> = new Set([
+const TRANSIENT_CODES: ReadonlySet<Failure['code']> = new Set([
   'not-leader',
   'no-leader',
   'transfer-in-progress',
@@ -215,6 +215,6 @@ const KEEPS_WAITING: ReadonlySet<Failure['code']> = new Set([
 ])
 
 /** Whether a rejection is transient: another leader, or the same one later, may accept the proposal. */
-export function keepsWaiting(error: Failure): boolean {
-  return KEEPS_WAITING.has(error.code)
+export function isTransient(error: Failure): boolean {
+  return TRANSIENT_CODES.has(error.code)
 }

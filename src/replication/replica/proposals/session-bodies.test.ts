@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { logIndex, spaceId, utf8 } from '../../../platform/base/index.ts'
 import { createSortedEngine } from '../../../../test/support/sorted-engine.ts'
 import { RESULTS_PER_SESSION } from '../../../protocol/wire/index.ts'
-import { earlierResult, MAX_RESULT_BYTES, MAX_SESSIONS, remember } from './sessions.ts'
+import { earlierResult, MAX_RESULT_BYTES, MAX_SESSIONS, cacheResult } from './sessions.ts'
 
 const SPACE = spaceId(1)
 
@@ -20,7 +20,7 @@ function table(): {
       index++
       const applied = { body: new Uint8Array(bodyBytes), revision: index }
       const session = { id: utf8(id), sequence }
-      remember(engine, engine.writer, SPACE, { session, print: 0, index: logIndex(index), applied })
+      cacheResult(engine, engine.writer, SPACE, { session, print: 0, index: logIndex(index), applied })
     },
     answer(id, sequence) {
       const earlier = earlierResult(engine, SPACE, { id: utf8(id), sequence }, 0)

@@ -3,16 +3,16 @@
  * is searched and edited as bytes, never fully decoded.
  *
  * Format (big-endian): last use (u64), then per result: sequence (u64), revision (u64), request checksum (u32), length
- * (u32, or `NOT_KEPT` or `APART`), body.
+ * (u32, or `NOT_KEPT` or `STORED_SEPARATELY`), body.
  */
 import type { LogIndex } from '../../../platform/base/index.ts'
 import { invariant, readU32, readU53, writeU32, writeU53 } from '../../../platform/base/index.ts'
 import { RESULTS_PER_SESSION } from '../../../protocol/wire/index.ts'
 
 /** A cached session result. `body` is undefined if too large to keep, or 'apart' if stored in its own record. */
-export type Remembered = {
+export type SessionResult = {
   readonly sequence: number
-  /** The checksum of the request: see `printOf` in sessions.ts. */
+  /** The checksum of the request: see `fingerprintOf` in sessions.ts. */
   readonly print: number
   readonly revision: number
   readonly body: Uint8Array | 'apart' | undefined
@@ -20,7 +20,7 @@ export type Remembered = {
 
 /** Sentinel lengths for a body that was dropped or is stored in its own record. */
 const NOT_KEPT = 0xffffffff
-const APART = 0xfffffffe
+const STORED_SEPARATELY = 0xfffffffe
 
 const FIRST_AT = 8
 /** The size of a result without its body. */
@@ -35,19 +35,24 @@ export function lastUseOf(record: Uint8Array): number {
 function endOf(record: Uint8Array, at: number): number {
   invariant(at + HEAD_BYTES <= record.length, 'session-record', 'a session record ends in the middle')
   const length = readU32(record, at + LENGTH_AT)
-  const end = at + HEAD_BYTES + (length < APART ? length : 0)
+  const end = at + HEAD_BYTES + (length < STORED_SEPARATELY ? length : 0)
   invariant(end <= record.length, 'session-record', 'a session record ends in the middle')
   return end
 }
 
-function resultAt(record: Uint8Array, at: number): Remembered {
+function resultAt(record: Uint8Array, at: number): SessionResult {
   const length = readU32(record, at + LENGTH_AT)
   const begin = at + HEAD_BYTES
   return {
     sequence: readU53(record, at),
     revision: readU53(record, at + 8),
     print: readU32(record, at + 16),
-    body: length < APART ? record.subarray(begin, begin + length) : length === APART ? 'apart' : undefined,
+    body:
+      length < STORED_SEPARATELY
+        ? record.subarray(begin, begin + length)
+        : length === STORED_SEPARATELY
+          ? 'apart'
+          : undefined,
   }
 }
 
@@ -55,7 +60,7 @@ function resultAt(record: Uint8Array, at: number): Remembered {
  * Finds the cached result for `sequence`. If it has been evicted, returns the oldest result instead, which the caller
  * detects by its sequence.
  */
-export function findResult(record: Uint8Array, sequence: number): Remembered | undefined {
+export function findResult(record: Uint8Array, sequence: number): SessionResult | undefined {
   let count = 0
   for (let at = FIRST_AT; at < record.length; at = endOf(record, at)) {
     if (readU53(record, at) === sequence) return resultAt(record, at)
@@ -65,8 +70,8 @@ export function findResult(record: Uint8Array, sequence: number): Remembered | u
   return isOlder ? resultAt(record, FIRST_AT) : undefined
 }
 
-export function allResults(record: Uint8Array): readonly Remembered[] {
-  const results: Remembered[] = []
+export function allResults(record: Uint8Array): readonly SessionResult[] {
+  const results: SessionResult[] = []
   for (let at = FIRST_AT; at < record.length; at = endOf(record, at)) results.push(resultAt(record, at))
   return results
 }
@@ -75,8 +80,8 @@ export function allResults(record: Uint8Array): readonly Remembered[] {
 export function withResult(
   record: Uint8Array | undefined,
   lastUse: LogIndex,
-  result: Remembered,
-): { readonly record: Uint8Array; readonly dropped: Remembered | undefined } {
+  result: SessionResult,
+): { readonly record: Uint8Array; readonly dropped: SessionResult | undefined } {
   const { sequence, revision, print, body } = result
   const before = record ?? new Uint8Array(FIRST_AT)
   let count = 1
@@ -103,7 +108,7 @@ export function withResult(
   writeU53(after, at, sequence)
   writeU53(after, at + 8, revision)
   writeU32(after, at + 16, print)
-  writeU32(after, at + LENGTH_AT, isHere ? body.length : body === 'apart' ? APART : NOT_KEPT)
+  writeU32(after, at + LENGTH_AT, isHere ? body.length : body === 'apart' ? STORED_SEPARATELY : NOT_KEPT)
   if (isHere) after.set(body, at + HEAD_BYTES)
   after.set(before.subarray(place), at + added)
   return { record: after, dropped: isFull ? resultAt(before, FIRST_AT) : undefined }

@@ -4,7 +4,7 @@ import { logIndex, utf8 } from '../../../platform/base/index.ts'
 import type { SpaceId } from '../../../platform/base/index.ts'
 import { RESULTS_PER_SESSION, sessionIdAfter } from '../../../protocol/wire/index.ts'
 import { createSortedEngine } from '../../../../test/support/sorted-engine.ts'
-import { earlierResult, MAX_RESULT_BYTES, MAX_SESSIONS, printOf, remember } from './sessions.ts'
+import { earlierResult, MAX_RESULT_BYTES, MAX_SESSIONS, fingerprintOf, cacheResult } from './sessions.ts'
 
 const SPACE = 1 as SpaceId
 
@@ -28,7 +28,7 @@ function createTable(): {
       const earlier = earlierResult(engine, SPACE, session, print)
       if (earlier !== undefined) return earlier.ok ? `again at ${earlier.value.revision}` : earlier.error.code
       const applied = { body, revision: index }
-      remember(engine, engine.writer, SPACE, { session, print, index: logIndex(index), applied })
+      cacheResult(engine, engine.writer, SPACE, { session, print, index: logIndex(index), applied })
       return 'new'
     },
   }
@@ -53,12 +53,12 @@ describe('sessions', () => {
 
   test('request fingerprints cover kind and body, except for server-amended bodies', () => {
     const [one, two] = [utf8('one'), utf8('two')]
-    assert.equal(printOf({ kind: 'put', body: one }), printOf({ kind: 'put', body: utf8('one') }))
-    assert.notEqual(printOf({ kind: 'put', body: one }), printOf({ kind: 'put', body: two }))
-    assert.notEqual(printOf({ kind: 'put', body: one }), printOf({ kind: 'txn', body: one }))
+    assert.equal(fingerprintOf({ kind: 'put', body: one }), fingerprintOf({ kind: 'put', body: utf8('one') }))
+    assert.notEqual(fingerprintOf({ kind: 'put', body: one }), fingerprintOf({ kind: 'put', body: two }))
+    assert.notEqual(fingerprintOf({ kind: 'put', body: one }), fingerprintOf({ kind: 'txn', body: one }))
     // Each server draws another id for the same request, so the checksum must not depend on it.
     for (const kind of ['leaseGrant', 'member'] as const)
-      assert.equal(printOf({ kind, body: one }), printOf({ kind, body: two }))
+      assert.equal(fingerprintOf({ kind, body: one }), fingerprintOf({ kind, body: two }))
   })
 
   test('requests within the window run once in any order; older ones are rejected', () => {

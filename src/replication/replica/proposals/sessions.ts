@@ -20,7 +20,7 @@ import type { EngineReader, EngineWriter } from '../../../storage/engine/index.t
 import type { ClientSession, Command, CommandKind } from '../../../protocol/wire/index.ts'
 import { positionInSessionId, RESULTS_PER_SESSION } from '../../../protocol/wire/index.ts'
 import { numberKey, readU64, recordEnd, recordKey, u64 } from '../records.ts'
-import type { Remembered } from './session-record.ts'
+import type { SessionResult } from './session-record.ts'
 import { allResults, findResult, lastUseOf, withResult } from './session-record.ts'
 import type { Answer } from '../types.ts'
 
@@ -33,11 +33,11 @@ const INLINE_BYTES = 256
  * Servers add data to these commands, so a retry through another server has different bytes. Their bodies are excluded
  * from the request checksum.
  */
-const COMPLETED: ReadonlySet<CommandKind> = new Set(['leaseGrant', 'member', 'space', 'auth'])
+const SERVER_AMENDED: ReadonlySet<CommandKind> = new Set(['leaseGrant', 'member', 'space', 'auth'])
 
 /** A request's fingerprint, to detect a different request reusing a session's sequence number. */
-export function printOf({ kind, body }: Pick<Command, 'kind' | 'body'>): number {
-  return crc32(COMPLETED.has(kind) ? EMPTY : body, crc32(utf8(kind)))
+export function fingerprintOf({ kind, body }: Pick<Command, 'kind' | 'body'>): number {
+  return crc32(SERVER_AMENDED.has(kind) ? EMPTY : body, crc32(utf8(kind)))
 }
 
 /** The cached result of an earlier attempt, a failure if that result was evicted, or undefined for a new request. */
@@ -48,7 +48,7 @@ export function earlierResult(
   print: number,
 ): Result<Answer> | undefined {
   const bytes = reader.get(recordKey(space, 'session', session.id))
-  if (bytes === undefined) return mayBeForgotten(reader, space, session)
+  if (bytes === undefined) return checkEvicted(reader, space, session)
   const known = findResult(bytes, session.sequence)
   if (known === undefined) return undefined
   if (known.sequence !== session.sequence) {
@@ -74,7 +74,7 @@ export function earlierResult(
   )
 }
 
-function mayBeForgotten(reader: EngineReader, space: SpaceId, session: ClientSession): Result<Answer> | undefined {
+function checkEvicted(reader: EngineReader, space: SpaceId, session: ClientSession): Result<Answer> | undefined {
   const after = positionInSessionId(session.id)
   const stored = reader.get(recordKey(space, 'sessionForgotten', NOTHING))
   if (after === undefined || stored === undefined) return undefined
@@ -100,7 +100,7 @@ export type Attempt = {
 }
 
 /** Caches a session's result, evicting the least recently used session beyond `MAX_SESSIONS`. */
-export function remember(
+export function cacheResult(
   reader: EngineReader,
   writer: EngineWriter,
   space: SpaceId,
@@ -111,7 +111,7 @@ export function remember(
   const { sequence } = session
   const { revision, body } = applied
   const isApart = body.length > INLINE_BYTES && body.length <= MAX_RESULT_BYTES
-  const kept: Remembered['body'] = isApart ? 'apart' : body.length <= INLINE_BYTES ? body : undefined
+  const kept: SessionResult['body'] = isApart ? 'apart' : body.length <= INLINE_BYTES ? body : undefined
   if (isApart) writer.put(bodyKey(space, session.id, sequence), body)
   const { record, dropped } = withResult(before, index, { sequence, print, revision, body: kept })
   if (dropped !== undefined) removeBody(writer, space, session.id, dropped)
@@ -119,18 +119,18 @@ export function remember(
   // An entry uses one session, so each log position belongs to at most one.
   if (before !== undefined) writer.remove(numberKey(space, 'sessionByUse', lastUseOf(before)))
   writer.put(numberKey(space, 'sessionByUse', index), session.id)
-  if (before === undefined) forgetBeyondLimit(reader, writer, space)
+  if (before === undefined) evictBeyondLimit(reader, writer, space)
 }
 
 function bodyKey(space: SpaceId, id: Uint8Array, sequence: number): Uint8Array {
   return recordKey(space, 'sessionBody', concatBytes([id, u64(BigInt(sequence))]))
 }
 
-function removeBody(writer: EngineWriter, space: SpaceId, id: Uint8Array, { body, sequence }: Remembered): void {
+function removeBody(writer: EngineWriter, space: SpaceId, id: Uint8Array, { body, sequence }: SessionResult): void {
   if (body === 'apart') writer.remove(bodyKey(space, id, sequence))
 }
 
-function forgetBeyondLimit(reader: EngineReader, writer: EngineWriter, space: SpaceId): void {
+function evictBeyondLimit(reader: EngineReader, writer: EngineWriter, space: SpaceId): void {
   const countKey = recordKey(space, 'sessionCount', new Uint8Array(0))
   const stored = reader.get(countKey)
   const count = (stored === undefined ? 0 : Number(readU64(stored, 0))) + 1

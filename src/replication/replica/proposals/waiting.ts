@@ -4,7 +4,7 @@
  */
 import type { Failure } from '../../../platform/base/index.ts'
 
-export interface WaitingRequests {
+export interface PendingRequests {
   /** Number of pending requests that cannot complete without a leader. */
   needLeader(): number
   /** The earliest time at which `expire` has something to do; Infinity if nothing waits. */
@@ -25,7 +25,7 @@ export interface WaitingRequests {
  * Copies the functions into an object of one shared shape. Every turn calls every queue, and V8's inline caches turn
  * megamorphic beyond four shapes.
  */
-export function withSharedShape(requests: WaitingRequests): WaitingRequests {
+export function withSharedShape(requests: PendingRequests): PendingRequests {
   const { needLeader, nextDeadline, expire, failWithoutLeader, failAll, hasPaused, resume } = requests
   return { needLeader, nextDeadline, expire, failWithoutLeader, failAll, hasPaused, resume }
 }

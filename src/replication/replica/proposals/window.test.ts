@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { InvariantViolation } from '../../../platform/base/index.ts'
-import { createWindows, WINDOW_SIZE } from './window.ts'
+import { createDedupWindows, WINDOW_SIZE } from './window.ts'
 import { SEED } from '../../../platform/base/property-seed.testkit.ts'
 
 const SERVER = 7n
@@ -11,12 +11,12 @@ function origin(
   sequence: number,
   completedBelow = 0,
   incarnation = 1n,
-): Parameters<ReturnType<typeof createWindows>['admit']>[0] {
+): Parameters<ReturnType<typeof createDedupWindows>['admit']>[0] {
   return { server: SERVER, incarnation, sequence, completedBelow }
 }
 
 test('a proposal that reaches the log twice is admitted once', () => {
-  const windows = createWindows()
+  const windows = createDedupWindows()
   assert.equal(windows.admit(origin(1)), true)
   assert.equal(windows.admit(origin(1)), false)
   assert.equal(windows.admit(origin(3)), true)
@@ -25,13 +25,13 @@ test('a proposal that reaches the log twice is admitted once', () => {
 })
 
 test('a proposal below its server’s completedBelow is no longer admitted', () => {
-  const windows = createWindows()
+  const windows = createDedupWindows()
   assert.equal(windows.admit(origin(9, 5)), true)
   assert.equal(windows.admit(origin(4)), false)
 })
 
 test('proposals of an earlier incarnation are skipped once a later one is seen', () => {
-  const windows = createWindows()
+  const windows = createDedupWindows()
   assert.equal(windows.admit(origin(1, 0, 1n)), true)
   assert.equal(windows.admit(origin(1, 0, 2n)), true)
   assert.equal(windows.admit(origin(2, 0, 1n)), false)
@@ -40,7 +40,7 @@ test('proposals of an earlier incarnation are skipped once a later one is seen',
 })
 
 test('a sequence further ahead than the window is a broken invariant', () => {
-  const windows = createWindows()
+  const windows = createDedupWindows()
   windows.admit(origin(10, 10))
   assert.throws(() => windows.admit(origin(10 + WINDOW_SIZE, 10)), InvariantViolation)
 })
@@ -53,7 +53,7 @@ test('windows agree with a set of all sequences, across encoding at any point', 
   })
   fc.assert(
     fc.property(fc.array(step, { maxLength: 120 }), (steps) => {
-      let windows = createWindows()
+      let windows = createDedupWindows()
       const seen = new Set<number>()
       let completedBelow = 0
       for (const { ahead, complete, save } of steps) {
@@ -63,7 +63,7 @@ test('windows agree with a set of all sequences, across encoding at any point', 
         assert.equal(windows.admit(origin(sequence, completedBelow)), fresh)
         seen.add(sequence)
         if (!save) continue
-        const reloaded = createWindows()
+        const reloaded = createDedupWindows()
         for (const { server, bytes } of windows.takeChanged()) reloaded.load(server, bytes)
         windows = reloaded
       }

@@ -24,7 +24,7 @@ export type Origin = {
   readonly completedBelow: number
 }
 
-export interface Windows {
+export interface DedupWindows {
   /** Whether the command is not yet applied and not from an outdated incarnation of its server. */
   isNew(origin: Origin): boolean
   /**
@@ -45,7 +45,7 @@ export interface Windows {
 
 const HEADER_BYTES = 24
 
-export function createWindows(): Windows {
+export function createDedupWindows(): DedupWindows {
   const windows = new Map<bigint, ServerWindow>()
   const changed = new Set<bigint>()
   /** One view for all encodings, because making a view for each would cost more than the encoding itself. */

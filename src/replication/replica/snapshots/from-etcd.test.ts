@@ -7,7 +7,7 @@ import { SEED } from '../../../platform/base/property-seed.testkit.ts'
 import type { KeyValue } from '../../../protocol/etcd/index.ts'
 import { KEY_VALUE } from '../../../protocol/etcd/index.ts'
 import type { PairSorter } from '../../../storage/mvcc/index.ts'
-import { newestOf } from '../../../storage/mvcc/index.ts'
+import { liveRecordOf } from '../../../storage/mvcc/index.ts'
 import type { BackupHeader, BackupPair, BoltFile, EtcdBucket } from '../../../protocol/wire/index.ts'
 import {
   createBackupDecoder,
@@ -101,7 +101,7 @@ test('the newest versions, the number of keys and the revision are those of the 
   const property = fc.property(fc.array(change, { maxLength: 60 }), (changes) => {
     const { pairs, now } = history(changes)
     const { summary, header, pairs: records } = converted(fileOf({ key: pairs }))
-    const found = records.flatMap(({ key, value }) => newestOf(key, value) ?? [])
+    const found = records.flatMap(({ key, value }) => liveRecordOf(key, value) ?? [])
     const keys = found.flatMap((one) => (one.type === 'pair' ? [[text(one.pair.key), one.pair] as const] : []))
     assert.deepEqual(new Map(keys), now)
     assert.equal(header?.revision, changes.length + 1)
@@ -129,7 +129,7 @@ test('leases, users, roles and compaction are imported', () => {
     }),
   )
   assert.deepEqual([header?.revision, header?.compactedRevision, summary.version], [30, 30, '3.6'])
-  const leases = pairs.flatMap(({ key, value }) => newestOf(key, value) ?? [])
+  const leases = pairs.flatMap(({ key, value }) => liveRecordOf(key, value) ?? [])
   assert.deepEqual(leases, [{ type: 'lease', lease: { id: 7n, ttl: 60, remaining: 9 } }])
   assert.deepEqual(
     pairs.flatMap(({ key, value }) => userOrRoleOf(key, value) ?? []),

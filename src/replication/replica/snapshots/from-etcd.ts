@@ -8,7 +8,7 @@ import type { Failure, Result } from '../../../platform/base/index.ts'
 import {
   EMPTY,
   failure,
-  KNOWN_LEVEL,
+  MAX_SUPPORTED_LEVEL,
   LEVELS,
   SkeinError,
   spaceId,
@@ -19,7 +19,7 @@ import {
 import type { Lease, PairSorter } from '../../../storage/mvcc/index.ts'
 import { createImport, importedCompaction, MAX_KEY_BYTES } from '../../../storage/mvcc/index.ts'
 import { decodeKeyValue } from '../../../protocol/etcd/index.ts'
-import type { BackupPair, BoltFile, EtcdBucket, Sums } from '../../../protocol/wire/index.ts'
+import type { BackupPair, BoltFile, EtcdBucket, HashFunctions } from '../../../protocol/wire/index.ts'
 import {
   createBackupEncoder,
   decodeEtcdLease,
@@ -70,9 +70,9 @@ export function etcdVersionOf(db: BoltFile): string {
 export function* backupOfEtcd(
   db: BoltFile,
   sorters: { readonly versions: PairSorter; readonly attached: PairSorter },
-  sums: Sums,
+  sums: HashFunctions,
 ): Generator<Uint8Array, EtcdSummary> {
-  refuseUnknown(db)
+  rejectUnknownBuckets(db)
   const meta = pairsOf(db, 'meta')
   const finished = etcdNumber(meta.get('finishedCompactRev')) ?? -1
   const compacted = Math.max(finished, etcdNumber(meta.get('scheduledCompactRev')) ?? -1)
@@ -120,7 +120,7 @@ export function* backupOfEtcd(
       learners: [],
       learnersNext: [],
       autoLeave: false,
-      level: KNOWN_LEVEL,
+      level: MAX_SUPPORTED_LEVEL,
     }
     yield { key: positionKey(SPACE), value: encodePosition({ restored: false, term: term(position.term), config }) }
     yield* userRecords(db, users)
@@ -144,7 +144,7 @@ export function* backupOfEtcd(
   return { version: etcdVersionOf(db), ...found }
 }
 
-function refuseUnknown(db: BoltFile): void {
+function rejectUnknownBuckets(db: BoltFile): void {
   const unknown = db.buckets.filter((name) => !ETCD_BUCKETS.includes(name as EtcdBucket))
   if (!db.buckets.includes('key')) throw damaged('it is a file of bbolt, but none of etcd')
   if (unknown.length === 0) return

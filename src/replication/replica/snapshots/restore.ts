@@ -3,13 +3,13 @@
  * roles are kept; members are replaced; deduplication windows, sessions and alarms are dropped.
  */
 import type { MemberId, SpaceId, Term } from '../../../platform/base/index.ts'
-import { compareBytes, equalBytes, KNOWN_LEVEL } from '../../../platform/base/index.ts'
+import { compareBytes, equalBytes, MAX_SUPPORTED_LEVEL } from '../../../platform/base/index.ts'
 import { recompacted, replicaPrefix, spaceInterval } from '../../../storage/mvcc/index.ts'
 import type { Config } from '../../../raft/index.ts'
 import type { BackupPair } from '../../../protocol/wire/index.ts'
 import { firstFollow } from '../follow.ts'
 import { firstMembers } from '../members/members.ts'
-import { encodePosition, isOfUsers, levelInPosition, positionKey } from '../records.ts'
+import { encodePosition, isAuthRecord, levelInPosition, positionKey } from '../records.ts'
 import { laterRecord } from './later-records.ts'
 
 export type RestoredAs = {
@@ -37,7 +37,7 @@ export function restoredInterval(space: SpaceId): { readonly start: Uint8Array; 
  * level that its content needs.
  */
 export function clusterLevelIn(space: SpaceId, { key, value }: BackupPair): number | undefined {
-  return equalBytes(key, positionKey(space)) ? Math.min(KNOWN_LEVEL, levelInPosition(value)) : undefined
+  return equalBytes(key, positionKey(space)) ? Math.min(MAX_SUPPORTED_LEVEL, levelInPosition(value)) : undefined
 }
 
 export interface Restored {
@@ -50,7 +50,7 @@ export interface Restored {
   takeLater(pair: BackupPair): void
 }
 
-export function createRestored(as: RestoredAs, give: (pair: BackupPair) => void): Restored {
+export function createRestored(as: RestoredAs, emit: (pair: BackupPair) => void): Restored {
   const { space, compactedAt } = as
   const meta = recompacted(space, undefined, 0).key
   const replica = replicaPrefix(space)
@@ -60,15 +60,15 @@ export function createRestored(as: RestoredAs, give: (pair: BackupPair) => void)
 
   const giveMeta = (copied: Uint8Array | undefined): void => {
     hasMeta = true
-    if (compactedAt !== undefined) give(recompacted(space, copied, compactedAt))
-    else if (copied !== undefined) give({ key: meta, value: copied })
+    if (compactedAt !== undefined) emit(recompacted(space, copied, compactedAt))
+    else if (copied !== undefined) emit({ key: meta, value: copied })
   }
   const givePosition = (): void => {
     hasPosition = true
     const value = encodePosition({ restored: false, term: as.term, config: as.config })
-    give({ key: positionKey(space), value })
-    for (const pair of firstMembers(space, as.members)) give(pair)
-    if (as.follows === true) give(firstFollow(space))
+    emit({ key: positionKey(space), value })
+    for (const pair of firstMembers(space, as.members)) emit(pair)
+    if (as.follows === true) emit(firstFollow(space))
   }
 
   const upTo = (key: Uint8Array): void => {
@@ -81,7 +81,7 @@ export function createRestored(as: RestoredAs, give: (pair: BackupPair) => void)
       if (!hasMeta && equalBytes(pair.key, meta)) return giveMeta(pair.value)
       upTo(pair.key)
       hasLater ||= laterRecord(space, pair) !== undefined
-      if (!equalBytes(pair.key.subarray(0, replica.length), replica) || isOfUsers(space, pair.key)) give(pair)
+      if (!equalBytes(pair.key.subarray(0, replica.length), replica) || isAuthRecord(space, pair.key)) emit(pair)
     },
     finish() {
       if (!hasMeta) giveMeta(undefined)
@@ -92,7 +92,7 @@ export function createRestored(as: RestoredAs, give: (pair: BackupPair) => void)
     },
     takeLater(pair) {
       const later = laterRecord(space, pair)
-      if (later !== undefined) give(later)
+      if (later !== undefined) emit(later)
     },
   }
 }

@@ -15,7 +15,7 @@ import {
   senderDown,
   senderUp,
   type SnapshotReceiver,
-  swapped,
+  onInstalled,
   takeSnapshot,
 } from './snapshot-receiver.ts'
 import type { ReplicaEnvironment, ReplicaOptions } from '../types.ts'
@@ -231,7 +231,7 @@ test('no stream starts while a snapshot is being installed', () => {
   })
   receive(B, start(B, 1, 20))
   assert.deepEqual([told, open()], [['2 1 accepted', '3 1 too-many-requests'], 1])
-  turn(() => swapped(receiver))
+  turn(() => onInstalled(receiver))
   receive(B, start(B, 2, 20))
   assert.equal(open(), 2)
   turn(() => closeReceiver(receiver))

@@ -28,7 +28,7 @@ type Incoming = {
   readonly restore: EngineRestore
   nextSequence: number
   /** Number of chunks acknowledged to the sender. */
-  told: number
+  ackedChunks: number
   pairs: number
   lastKey: Uint8Array | undefined
   timer: Timer
@@ -82,7 +82,7 @@ export function receiveSnapshot(receiver: SnapshotReceiver, from: MemberId, fram
   }
 }
 
-/** Returns a staged snapshot that the core has accepted, for installation. No new stream starts until `swapped`. */
+/** Returns a staged snapshot that the core has accepted, for installation. No new stream starts until `onInstalled`. */
 export function takeSnapshot(receiver: SnapshotReceiver, index: LogIndex): EngineRestore {
   const taken = receiver.staged.find(({ meta }) => meta.index === index)
   invariant(taken !== undefined, 'snapshot-staged', `index ${index}`)
@@ -92,7 +92,7 @@ export function takeSnapshot(receiver: SnapshotReceiver, index: LogIndex): Engin
   return taken.restore
 }
 
-export function swapped(receiver: SnapshotReceiver): void {
+export function onInstalled(receiver: SnapshotReceiver): void {
   receiver.isSwapping = false
   receiver.done++
 }
@@ -108,7 +108,7 @@ export function senderDown(receiver: SnapshotReceiver, peer: MemberId): void {
 
 /** Resends the last progress report after the control connection reconnects; if it was lost, the sender would stall. */
 export function senderUp(receiver: SnapshotReceiver, peer: MemberId): void {
-  if (receiver.incoming?.from === peer) tell(receiver, receiver.incoming)
+  if (receiver.incoming?.from === peer) sendProgress(receiver, receiver.incoming)
 }
 
 export function closeReceiver(receiver: SnapshotReceiver): void {
@@ -135,7 +135,7 @@ function answer({ options, environment }: SnapshotReceiver, to: MemberId, stream
   environment.transport.sendControl(to, why === undefined ? frame : { ...frame, failure: why })
 }
 
-function refuse(receiver: SnapshotReceiver, from: MemberId, stream: number, why: Failure): void {
+function reject(receiver: SnapshotReceiver, from: MemberId, stream: number, why: Failure): void {
   const { incoming, world } = receiver
   world.diagnostics.log('warn', 'snapshot-refused', { from, why: why.message })
   if (incoming?.from === from && incoming.start.stream === stream) drop(receiver)
@@ -155,16 +155,16 @@ function begin(receiver: SnapshotReceiver, from: MemberId, start: Start): void {
   const { world, options, environment } = receiver
   if (receiver.isSwapping) {
     const why = failure('too-many-requests', 'another snapshot is being swapped in')
-    return refuse(receiver, from, start.stream, why)
+    return reject(receiver, from, start.stream, why)
   }
   const config = decodeConfig(start.config)
-  if (!config.ok) return refuse(receiver, from, start.stream, config.error)
+  if (!config.ok) return reject(receiver, from, start.stream, config.error)
   drop(receiver)
   const interval = spaceInterval(options.space)
   const restore = environment.engine.openRestore(options.group, interval.start, interval.end)
   if (restore.refusal !== undefined) {
     restore.abort()
-    return refuse(receiver, from, start.stream, restore.refusal)
+    return reject(receiver, from, start.stream, restore.refusal)
   }
   world.diagnostics.log('info', 'snapshot-begins', { from, index: start.index })
   receiver.incoming = {
@@ -173,7 +173,7 @@ function begin(receiver: SnapshotReceiver, from: MemberId, start: Start): void {
     meta: { index: start.index, term: start.indexTerm, config: config.value },
     restore,
     nextSequence: 0,
-    told: 0,
+    ackedChunks: 0,
     pairs: 0,
     lastKey: undefined,
     timer: startTimer(receiver),
@@ -188,7 +188,7 @@ function add(receiver: SnapshotReceiver, from: MemberId, frame: Chunk): void {
     frame.sequence === stream.nextSequence
       ? problemOf(receiver, frame.pairs, stream.lastKey)
       : `chunk ${frame.sequence} came where ${stream.nextSequence} was expected`
-  if (problem !== undefined) return refuse(receiver, from, frame.stream, failure('protocol-error', problem))
+  if (problem !== undefined) return reject(receiver, from, frame.stream, failure('protocol-error', problem))
   stream.timer.cancel()
   stream.timer = startTimer(receiver)
   stream.nextSequence++
@@ -205,11 +205,11 @@ function add(receiver: SnapshotReceiver, from: MemberId, frame: Chunk): void {
 }
 
 function progressed(receiver: SnapshotReceiver, stream: Incoming): void {
-  stream.told = stream.nextSequence
-  tell(receiver, stream)
+  stream.ackedChunks = stream.nextSequence
+  sendProgress(receiver, stream)
 }
 
-function tell({ options, environment }: SnapshotReceiver, { from, start, told }: Incoming): void {
+function sendProgress({ options, environment }: SnapshotReceiver, { from, start, ackedChunks: told }: Incoming): void {
   const progress = { group: options.group, stream: start.stream, received: told }
   environment.transport.sendControl(from, { type: 'snapshotProgress', ...progress })
 }
@@ -236,7 +236,7 @@ function end(receiver: SnapshotReceiver, from: MemberId, frame: End): void {
   if (whole === undefined || whole.from !== from || whole.start.stream !== frame.stream) return
   if (frame.pairs !== whole.pairs) {
     const why = failure('protocol-error', `${whole.pairs} pairs came of ${frame.pairs}`)
-    return refuse(receiver, from, frame.stream, why)
+    return reject(receiver, from, frame.stream, why)
   }
   whole.timer.cancel()
   receiver.incoming = undefined

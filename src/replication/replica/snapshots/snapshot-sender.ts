@@ -25,7 +25,7 @@ const SLICE = { maxMs: 4, maxSteps: 8 } as const
 /** Flow control window: maximum unacknowledged chunks (about 1 MiB). */
 const WINDOW_CHUNKS = 16
 /** Delay before reporting that a snapshot could not start, so that the Raft core does not retry in a tight loop. */
-const REFUSAL_DELAY_MS = 100
+const FAILURE_DELAY_MS = 100
 
 type Stream = {
   readonly to: MemberId
@@ -91,7 +91,7 @@ export function sendSnapshot(sender: SnapshotSender, message: SnapshotMessage): 
   const earlier = streams.get(message.to)
   if (earlier !== undefined) end(sender, earlier, 'replaced by a newer one')
   const opened = handlers.isWhole() ? environment.engine.openSnapshot() : undefined
-  if (opened?.ok !== true) return refuse(sender, message)
+  if (opened?.ok !== true) return reportFailureLater(sender, message)
   const stream = streamOf(sender, message, opened.value)
   streams.set(message.to, stream)
   pump(sender, stream)
@@ -115,7 +115,7 @@ export function onSnapshotAck(sender: SnapshotSender, from: MemberId, frame: Ack
 }
 
 /** Resumes a snapshot stream once the bulk connection has drained. */
-export function goOnSending(sender: SnapshotSender, peer: MemberId): void {
+export function resumeSending(sender: SnapshotSender, peer: MemberId): void {
   const stream = sender.streams.get(peer)
   if (stream !== undefined) pump(sender, stream)
 }
@@ -255,8 +255,8 @@ function nextFrame({ group, space }: ReplicaOptions, stream: Stream): PeerFrame 
   return { type: 'snapshotChunk', group, stream: stream.id, sequence: stream.nextSequence++, pairs }
 }
 
-function refuse(sender: SnapshotSender, { to, meta }: SnapshotMessage): void {
-  sender.world.clock.setTimer(REFUSAL_DELAY_MS, () => {
+function reportFailureLater(sender: SnapshotSender, { to, meta }: SnapshotMessage): void {
+  sender.world.clock.setTimer(FAILURE_DELAY_MS, () => {
     if (!sender.isClosed) sender.handlers.onDone(to, meta.index, false)
   })
 }

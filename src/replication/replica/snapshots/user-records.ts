@@ -3,7 +3,7 @@ import type { Result } from '../../../platform/base/index.ts'
 import { SkeinError, text } from '../../../platform/base/index.ts'
 import type { AuthRecord, BackupPair, RoleRecord, UserRecord } from '../../../protocol/wire/index.ts'
 import { decodeAuthRecord, decodeRoleRecord, decodeUserRecord } from '../../../protocol/wire/index.ts'
-import { kindOfRecord, readU64, restOfRecord } from '../records.ts'
+import { kindOfRecord, readU64, recordKeySuffix } from '../records.ts'
 
 export type UserOrRole =
   | { readonly type: 'auth'; readonly auth: AuthRecord }
@@ -16,7 +16,7 @@ export function numberedUserIn({
   value,
 }: BackupPair): { readonly name: string; readonly number: number } | undefined {
   if (kindOfRecord(key) !== 'userNumber') return undefined
-  return { name: text(restOfRecord(key)), number: Number(readU64(value, 0)) }
+  return { name: text(recordKeySuffix(key)), number: Number(readU64(value, 0)) }
 }
 
 /** Returns undefined for every other record. Throws SkeinError if the record cannot be read. */

@@ -6,82 +6,91 @@ import type { Failure, SpaceId } from '../../../platform/base/index.ts'
 import { EMPTY, failure, invariant, text } from '../../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../../../storage/engine/index.ts'
 import type { ReadRequest } from '../../../storage/mvcc/index.ts'
-import type { Command, KeyInterval, PartBounds, PartCuts } from '../../../protocol/wire/index.ts'
+import type { Command, KeyInterval, ShardBounds, ShardSplits } from '../../../protocol/wire/index.ts'
 import {
   covers,
-  decodePartBounds,
-  encodePartBounds,
+  decodeShardBounds,
+  encodeShardBounds,
   keysOfTransaction,
-  refuseFolders,
-  within,
+  rejectCrossPartition,
+  intersectBounds,
 } from '../../../protocol/wire/index.ts'
 import type { Operation } from '../applying/operations.ts'
 import { operationOf } from '../applying/operations.ts'
 import { recordKey } from '../records.ts'
 
 /** A shard's current key range and its split history. */
-export type PartKeys = { readonly bounds: PartBounds; readonly cuts: PartCuts }
+export type ShardKeys = { readonly bounds: ShardBounds; readonly cuts: ShardSplits }
 
 /** Returns undefined if the group is not a shard. */
-export function loadBounds(engine: EngineReader, space: SpaceId): PartBounds | undefined {
+export function loadBounds(engine: EngineReader, space: SpaceId): ShardBounds | undefined {
   const stored = engine.get(recordKey(space, 'bounds', EMPTY))
   if (stored === undefined) return undefined
-  const bounds = decodePartBounds(stored)
+  const bounds = decodeShardBounds(stored)
   invariant(bounds.ok, 'bounds-record', () => (bounds.ok ? '' : bounds.error.message))
   return bounds.value
 }
 
-export function writeBounds(writer: EngineWriter, space: SpaceId, bounds: PartBounds): void {
-  writer.put(recordKey(space, 'bounds', EMPTY), encodePartBounds(bounds))
+export function writeBounds(writer: EngineWriter, space: SpaceId, bounds: ShardBounds): void {
+  writer.put(recordKey(space, 'bounds', EMPTY), encodeShardBounds(bounds))
 }
 
 /** The error if this shard cannot accept the write, otherwise undefined. */
-export function misplacedChange(part: PartKeys, operation: Operation): Failure | undefined {
+export function checkWriteInShard(part: ShardKeys, operation: Operation): Failure | undefined {
   const { type } = operation
-  const refusal = OF_CLIENTS.has(type) ? refusalOfHeir(part.cuts) : undefined
-  if (refusal !== undefined) return refusal
-  if (type === 'put') return refusalOfKeys(part, [{ key: operation.request.key, rangeEnd: EMPTY }])
-  if (type === 'deleteRange') return refusalOfKeys(part, [operation.request])
+  const rejection = CLIENT_OPERATIONS.has(type) ? checkShardOpen(part.cuts) : undefined
+  if (rejection !== undefined) return rejection
+  if (type === 'put') return checkKeysInShard(part, [{ key: operation.request.key, rangeEnd: EMPTY }])
+  if (type === 'deleteRange') return checkKeysInShard(part, [operation.request])
   // No other operation changes keys that a client has named.
-  return type === 'txn' || type === 'do' ? refusalOfKeys(part, keysOfTransaction(operation.request)) : undefined
+  return type === 'txn' || type === 'do' ? checkKeysInShard(part, keysOfTransaction(operation.request)) : undefined
 }
 
 /** Whether this shard would reject a write not yet proposed, as far as this server knows. */
 export function isMisplacedWrite(
-  { bounds, cuts }: { readonly bounds: PartBounds | undefined; readonly cuts: PartCuts },
+  { bounds, cuts }: { readonly bounds: ShardBounds | undefined; readonly cuts: ShardSplits },
   { kind, bytes }: Pick<Command, 'kind'> & { readonly bytes: Uint8Array },
 ): boolean {
   if (bounds === undefined) return false
   const operation = operationOf({ kind, body: bytes })
-  return operation.ok && misplacedChange({ bounds, cuts }, operation.value) !== undefined
+  return operation.ok && checkWriteInShard({ bounds, cuts }, operation.value) !== undefined
 }
 
 /** Client operations, which a child shard rejects until it has all its keys and opens. */
-const OF_CLIENTS: ReadonlySet<Operation['type']> = new Set(['put', 'deleteRange', 'txn', 'do', 'compact', 'leaseGrant'])
+const CLIENT_OPERATIONS: ReadonlySet<Operation['type']> = new Set([
+  'put',
+  'deleteRange',
+  'txn',
+  'do',
+  'compact',
+  'leaseGrant',
+])
 
 /** The error if this is a child shard that is still receiving its keys, otherwise undefined. */
-export function refusalOfHeir(cuts: PartCuts | undefined): Failure | undefined {
+export function checkShardOpen(cuts: ShardSplits | undefined): Failure | undefined {
   if (cuts?.receiving === undefined) return undefined
   return failure('transfer-in-progress', 'this part of the space is being made, and gets its keys from another one')
 }
 
 /** The error if this shard cannot serve the read. A range may span partition keys; a transaction may not. */
-export function misplacedRead(part: PartKeys, request: ReadRequest): Failure | undefined {
-  const refusal = refusalOfHeir(part.cuts)
-  if (refusal !== undefined) return refusal
-  if ('compare' in request) return refusalOfKeys(part, keysOfTransaction(request))
-  return covers(part.bounds, request.key, request.rangeEnd) ? undefined : elsewhere(part, request)
+export function checkReadInShard(part: ShardKeys, request: ReadRequest): Failure | undefined {
+  const rejection = checkShardOpen(part.cuts)
+  if (rejection !== undefined) return rejection
+  if ('compare' in request) return checkKeysInShard(part, keysOfTransaction(request))
+  return covers(part.bounds, request.key, request.rangeEnd) ? undefined : shardMovedError(part, request)
 }
 
-function refusalOfKeys(part: PartKeys, keys: readonly KeyInterval[]): Failure | undefined {
+function checkKeysInShard(part: ShardKeys, keys: readonly KeyInterval[]): Failure | undefined {
   const [first] = keys
   if (first === undefined) return undefined
-  return refuseFolders(keys) ?? (covers(part.bounds, first.key, EMPTY) ? undefined : elsewhere(part, first))
+  return (
+    rejectCrossPartition(keys) ?? (covers(part.bounds, first.key, EMPTY) ? undefined : shardMovedError(part, first))
+  )
 }
 
 /** Builds a `part-moved` error. Its details name the child shard that took the keys, if any. */
-function elsewhere({ cuts }: PartKeys, keys: KeyInterval): Failure {
+function shardMovedError({ cuts }: ShardKeys, keys: KeyInterval): Failure {
   const message = `the part that was asked does not have the key ${JSON.stringify(text(keys.key))}`
-  const gift = cuts.gifts.find((one) => within(one, keys) !== undefined)
-  return failure('part-moved', message, gift && { heir: gift.heir, revision: gift.revision })
+  const handoff = cuts.gifts.find((one) => intersectBounds(one, keys) !== undefined)
+  return failure('part-moved', message, handoff && { heir: handoff.heir, revision: handoff.revision })
 }

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { groupId, logIndex, type MemberId, memberId, type Result, spaceId, utf8 } from '../../../platform/base/index.ts'
 import type { Engine } from '../../../storage/engine/index.ts'
-import type { SpaceChange, SpaceCopy, SpaceRight, UserRecord } from '../../../protocol/wire/index.ts'
+import type { SpaceChange, SpaceReplica, SpacePermission, UserRecord } from '../../../protocol/wire/index.ts'
 import { decodeSpaceChange, decodeSpaceRecord, encodeSpaceChange } from '../../../protocol/wire/index.ts'
 import type { Catalogue, HomeUsers } from './catalogue.ts'
 import { openCatalogue } from './catalogue.ts'
@@ -87,7 +87,7 @@ test('a placement change is accepted only as a valid transition from the current
   const [first] = catalogue.spaces
   assert.ok(first)
   const { number, version, copies } = first
-  const place = (from: number, changed: readonly SpaceCopy[]): number | string =>
+  const place = (from: number, changed: readonly SpaceReplica[]): number | string =>
     change(engine, catalogue, { type: 'place', number, version: from, wanted: 3, copies: changed })
   const [one, ...others] = copies
   assert.ok(one)
@@ -143,7 +143,7 @@ test('permissions on an available space survive a restart until the space or use
   const engine = openMemory()
   let catalogue = openCatalogue(engine, HOME)
   const users = { ...NO_USERS, user: (name: string) => (name === 'eve' ? undefined : userRecord(name)) }
-  const allow = (number: number, user: string, right: SpaceRight | undefined): number | string =>
+  const allow = (number: number, user: string, right: SpacePermission | undefined): number | string =>
     change(engine, catalogue, { type: 'allow', number: groupId(number), user, right }, users)
   const found = (number: number): string =>
     Array.from(catalogue.rightsIn(groupId(number)), ([name, right]) => `${name} ${right}`).join(', ')

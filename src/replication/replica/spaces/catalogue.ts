@@ -8,15 +8,15 @@
 import type { GroupId, MemberId, Result, SpaceId } from '../../../platform/base/index.ts'
 import { EMPTY, err, failure, groupId, invariant, memberId, ok, text, utf8 } from '../../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../../../storage/engine/index.ts'
-import type { SpaceChange, SpaceCopy, SpaceRecord } from '../../../protocol/wire/index.ts'
+import type { SpaceChange, SpaceReplica, SpaceRecord } from '../../../protocol/wire/index.ts'
 import { decodeSpaceRecord, encodeSpaceRecord } from '../../../protocol/wire/index.ts'
 import type { Auth } from '../users/auth.ts'
 import { unknownUser } from '../users/auth-changes.ts'
 import { numberKey, readU64, recordEnd, recordKey, u64 } from '../records.ts'
-import { partsInCuts, recordsOf, recordsOfParts, refuseNew, refuseParts } from './lives.ts'
-import { changeHeirs } from './new-heirs.ts'
-import type { UserRights } from './space-rights.ts'
-import { openSpaceRights } from './space-rights.ts'
+import { splittingShards, recordsOf, newShardRecords, checkNewSpace, checkShardLimit } from './lives.ts'
+import { applySplitChange } from './new-heirs.ts'
+import type { UserPermissions } from './space-rights.ts'
+import { openSpacePermissions } from './space-rights.ts'
 import type { UserNumbers } from './user-numbers.ts'
 import { openUserNumbers } from './user-numbers.ts'
 
@@ -36,7 +36,7 @@ export interface Catalogue {
    */
   apply(change: SpaceChange, writer: EngineWriter, users: HomeUsers): Result<Uint8Array>
   /** The users who may use an available space, besides root. */
-  rightsIn(space: GroupId): UserRights
+  rightsIn(space: GroupId): UserPermissions
   /** Numeric ids of the users of `default` that have one. */
   readonly userNumbers: UserNumbers
   /** Removes a deleted user's permissions and numeric id. Call inside the engine's `applyBatch`. */
@@ -55,7 +55,7 @@ export function openCatalogue(engine: EngineReader, space: SpaceId): Catalogue {
   let spaces = load(engine, space)
   let drained: ReadonlySet<MemberId> = loadDrained(engine, space)
   let last = lastNumber(engine, space)
-  const rights = openSpaceRights(engine, space)
+  const rights = openSpacePermissions(engine, space)
   const userNumbers = openUserNumbers(engine, space)
 
   const create = (
@@ -64,8 +64,8 @@ export function openCatalogue(engine: EngineReader, space: SpaceId): Catalogue {
     rootPasswordHash: string | undefined,
   ): Result<Uint8Array> => {
     const { name, wanted, copies } = change
-    const refusal = refuseNew(spaces, name, last + 1)
-    if (refusal !== undefined) return err(refusal)
+    const rejection = checkNewSpace(spaces, name, last + 1)
+    if (rejection !== undefined) return err(rejection)
     const number = groupId(last + 1)
     const founders = copies.map(({ id }) => id)
     const bytes = add({ number, name, ...kindOf(change), wanted, version: 1, copies, founders }, writer)
@@ -86,9 +86,9 @@ export function openCatalogue(engine: EngineReader, space: SpaceId): Catalogue {
   /** Shards get consecutive numbers. They use the users of `default`, so none gets its own root user. */
   const createWide = ({ name, parts }: ChangeOf<'createWide'>, writer: EngineWriter): Result<Uint8Array> => {
     const first = groupId(last + 1)
-    const refusal = refuseNew(spaces, name, last + parts.length) ?? refuseParts(spaces, parts.length)
-    if (refusal !== undefined) return err(refusal)
-    const [made = EMPTY] = recordsOfParts(name, first, parts).map((record) => add(record, writer))
+    const rejection = checkNewSpace(spaces, name, last + parts.length) ?? checkShardLimit(spaces, parts.length)
+    if (rejection !== undefined) return err(rejection)
+    const [made = EMPTY] = newShardRecords(name, first, parts).map((record) => add(record, writer))
     return ok(made)
   }
 
@@ -110,8 +110,8 @@ export function openCatalogue(engine: EngineReader, space: SpaceId): Catalogue {
   const place = (change: ChangeOf<'place'>, writer: EngineWriter): Result<Uint8Array> => {
     const found = spaces.find(({ number }) => number === change.number)
     if (found === undefined) return err(failure('space-unknown', `there is no space with the number ${change.number}`))
-    const refusal = refusePlace(spaces, found, change)
-    if (refusal !== undefined) return refusal
+    const rejection = checkPlacementChange(spaces, found, change)
+    if (rejection !== undefined) return rejection
     const { wanted, copies, version } = change
     return ok(replace(found, { ...found, version: version + 1, wanted, copies }, writer))
   }
@@ -194,7 +194,7 @@ export function openCatalogue(engine: EngineReader, space: SpaceId): Catalogue {
           return ok(EMPTY)
         case 'cut':
         case 'settle':
-          return changeHeirs({ spaces, last, add, replace, remove: removeRecord }, change, writer)
+          return applySplitChange({ spaces, last, add, replace, remove: removeRecord }, change, writer)
         default:
           return change satisfies never
       }
@@ -213,14 +213,14 @@ function removeCreationRecords(engine: EngineReader, space: SpaceId, number: Gro
   }
 }
 
-function refusePlace(
+function checkPlacementChange(
   spaces: readonly SpaceRecord[],
   { name, number, version, copies }: SpaceRecord,
   change: ChangeOf<'place'>,
 ): Result<never> | undefined {
-  if (version !== change.version || !followsFrom(copies, change.copies))
+  if (version !== change.version || !isValidTransition(copies, change.copies))
     return err(failure('config-change-refused', `the copies of space ${name} have changed meanwhile`))
-  if (!partsInCuts(spaces).has(number)) return undefined
+  if (!splittingShards(spaces).has(number)) return undefined
   return err(failure('config-change-refused', `${name} is being cut, and its copies stay until that is done`))
 }
 
@@ -228,7 +228,7 @@ function refusePlace(
 function spaceFor(
   spaces: readonly SpaceRecord[],
   { number, user, right }: ChangeOf<'allow'>,
-  { users, rights }: { readonly users: HomeUsers; readonly rights: UserRights },
+  { users, rights }: { readonly users: HomeUsers; readonly rights: UserPermissions },
 ): Result<SpaceRecord> {
   const found = spaces.find((one) => one.number === number)
   if (found === undefined) return err(failure('space-unknown', `there is no space with the number ${number}`))
@@ -244,7 +244,7 @@ function spaceFor(
 /**
  * Validates replica state transitions: only a `leaving` replica may be removed, and it cannot return to another state.
  */
-function followsFrom(before: readonly SpaceCopy[], after: readonly SpaceCopy[]): boolean {
+function isValidTransition(before: readonly SpaceReplica[], after: readonly SpaceReplica[]): boolean {
   return before.every(({ id, state }) => {
     const now = after.find((one) => one.id === id)
     return state === 'leaving' ? now === undefined || now.state === 'leaving' : now !== undefined

@@ -4,19 +4,19 @@
  */
 import type { GroupId } from '../../../platform/base/index.ts'
 import type { MvccStore } from '../../../storage/mvcc/index.ts'
-import type { CutEntry, CutPosition, PartBounds, PartCuts } from '../../../protocol/wire/index.ts'
+import type { SplitEntry, SplitPosition, ShardBounds, ShardSplits } from '../../../protocol/wire/index.ts'
 
-export type CutStep =
-  | { readonly to: 'giver' | 'heir'; readonly entry: CutEntry }
+export type SplitStep =
+  | { readonly to: 'giver' | 'heir'; readonly entry: SplitEntry }
   /** The split is over; record in the catalogue whether the child shard opened or was abandoned. */
   | { readonly to: 'catalogue'; readonly isOpen: boolean }
 
-type CutTake = Extract<CutEntry, { type: 'take' }>
+type SplitTake = Extract<SplitEntry, { type: 'take' }>
 
-export type CutParts = {
-  readonly giver: { readonly bounds: PartBounds | undefined; readonly cuts: PartCuts; readonly store: MvccStore }
+export type SplitShards = {
+  readonly giver: { readonly bounds: ShardBounds | undefined; readonly cuts: ShardSplits; readonly store: MvccStore }
   /** Split state applied by this server's replica of the child shard. Undefined if there is no replica yet. */
-  readonly heir: PartCuts | undefined
+  readonly heir: ShardSplits | undefined
   /** The split requested in the catalogue. */
   readonly wanted: { readonly heir: GroupId; readonly at: Uint8Array }
   /** Whether the child shard has stalled for so long that the split is aborted. */
@@ -26,7 +26,7 @@ export type CutParts = {
 }
 
 /** Maximum entries proposed to the child shard at once. */
-const MOST_AT_ONCE = 16
+const MAX_PIPELINED_ENTRIES = 16
 
 /**
  * Returns the split steps that can be taken now; none if they need a local replica of the child. No write may be in
@@ -35,29 +35,33 @@ const MOST_AT_ONCE = 16
  * After cutover, clients wait until the child opens, so the remaining data and the `open` entry are pipelined. If one
  * entry is lost, those after it have no effect.
  */
-export function nextCutSteps(parts: CutParts): readonly CutStep[] {
-  const steps: CutStep[] = []
+export function nextSplitSteps(parts: SplitShards): readonly SplitStep[] {
+  const steps: SplitStep[] = []
   const isGiven = parts.giver.cuts.gifts.some(({ heir }) => heir === parts.wanted.heir)
   let { heir } = parts
   for (;;) {
-    const step = nextCutStep({ ...parts, heir })
+    const step = nextSplitStep({ ...parts, heir })
     if (step !== undefined) steps.push(step)
-    if (!isGiven || steps.length === MOST_AT_ONCE || step?.to !== 'heir' || step.entry.type !== 'take') return steps
+    if (!isGiven || steps.length === MAX_PIPELINED_ENTRIES || step?.to !== 'heir' || step.entry.type !== 'take')
+      return steps
     heir = { highest: 0, gifts: [], receiving: step.entry.to }
   }
 }
 
-function nextCutStep({ giver, heir, wanted, isStuck, isSlow }: CutParts): CutStep | undefined {
+function nextSplitStep({ giver, heir, wanted, isStuck, isSlow }: SplitShards): SplitStep | undefined {
   const { cuts, store } = giver
   const number = wanted.heir
-  const gift = cuts.gifts.find((one) => one.heir === number)
-  if (gift !== undefined && gift.phase !== 'closed') return { to: 'catalogue', isOpen: true }
-  if (gift !== undefined) {
+  const handoff = cuts.gifts.find((one) => one.heir === number)
+  if (handoff !== undefined && handoff.phase !== 'closed') return { to: 'catalogue', isOpen: true }
+  if (handoff !== undefined) {
     if (heir === undefined) return undefined
     const { receiving } = heir
     if (receiving === undefined) return { to: 'giver', entry: { type: 'given', heir: number } }
-    const hasAll = receiving.type === 'change' && receiving.main > gift.revision
-    return { to: 'heir', entry: hasAll ? { type: 'open', revision: gift.revision } : nextTake(giver, receiving, gift) }
+    const hasAll = receiving.type === 'change' && receiving.main > handoff.revision
+    return {
+      to: 'heir',
+      entry: hasAll ? { type: 'open', revision: handoff.revision } : nextTake(giver, receiving, handoff),
+    }
   }
   const isRunning = cuts.running?.heir === number
   // The parent has seen this child's number but has no split with it, so the split was aborted.
@@ -74,7 +78,7 @@ function nextCutStep({ giver, heir, wanted, isStuck, isSlow }: CutParts): CutSte
   return { to: 'heir', entry: take }
 }
 
-function nextTake({ cuts, store }: CutParts['giver'], from: CutPosition, keys: PartBounds): CutTake {
+function nextTake({ cuts, store }: SplitShards['giver'], from: SplitPosition, keys: ShardBounds): SplitTake {
   if (from.type === 'change') {
     const { pairs, next } = store.handover.changes(keys, from)
     return { type: 'take', from, to: { type: 'change', ...next }, pairs }

@@ -6,38 +6,38 @@ import type { Result, SpaceId } from '../../../platform/base/index.ts'
 import { compareBytes, EMPTY, err, failure, invariant, ok } from '../../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../../../storage/engine/index.ts'
 import type { HashScope, MvccStore } from '../../../storage/mvcc/index.ts'
-import type { CutEntry, CutPosition, Gift, PartBounds, PartCuts } from '../../../protocol/wire/index.ts'
-import { covers, decodePartCuts, encodePartCuts, isCut } from '../../../protocol/wire/index.ts'
+import type { SplitEntry, SplitPosition, Handoff, ShardBounds, ShardSplits } from '../../../protocol/wire/index.ts'
+import { covers, decodeShardSplits, encodeShardSplits, isValidSplitKey } from '../../../protocol/wire/index.ts'
 import { recordKey } from '../records.ts'
 import type { Answer, ReplicaOptions } from '../types.ts'
 import { writeBounds } from './bounds.ts'
 
-const NO_CUTS: PartCuts = { highest: 0, gifts: [] }
+const NO_SPLITS: ShardSplits = { highest: 0, gifts: [] }
 
 /** Loads the split state. A child shard rejects clients even before it has applied its first entries. */
-export function loadCuts(
+export function loadSplits(
   engine: EngineReader,
   { space, bounds, isHeir = false }: Pick<ReplicaOptions, 'space' | 'bounds' | 'isHeir'>,
-): PartCuts {
+): ShardSplits {
   const stored = engine.get(recordKey(space, 'cuts', EMPTY))
-  if (stored === undefined) return isHeir && bounds !== undefined ? begun(NO_CUTS, bounds) : NO_CUTS
-  const cuts = decodePartCuts(stored)
+  if (stored === undefined) return isHeir && bounds !== undefined ? begun(NO_SPLITS, bounds) : NO_SPLITS
+  const cuts = decodeShardSplits(stored)
   invariant(cuts.ok, 'cuts-record', () => (cuts.ok ? '' : cuts.error.message))
   return cuts.value
 }
 
 /** After the store is reopened, resumes removing the key ranges handed to child shards. */
-export function resumeDiscards({ gifts }: PartCuts, { handover }: MvccStore): void {
-  for (const gift of gifts) if (gift.phase === 'discarded') handover.resumeDiscard(gift)
+export function resumeDiscards({ gifts }: ShardSplits, { handover }: MvccStore): void {
+  for (const handoff of gifts) if (handoff.phase === 'discarded') handover.resumeDiscard(handoff)
 }
 
 /** Whether a split in progress needs old versions kept; otherwise the child could miss a deletion. */
-export function holdsOldVersions({ running, gifts }: PartCuts): boolean {
+export function holdsOldVersions({ running, gifts }: ShardSplits): boolean {
   return running !== undefined || gifts.some(({ phase }) => phase === 'closed')
 }
 
 /** The keys and revisions that a shard's replicas can compare by hash; undefined for all. */
-export function hashScope({ bounds, cuts }: Pick<CutState, 'bounds' | 'cuts'>): HashScope | undefined {
+export function hashScope({ bounds, cuts }: Pick<SplitState, 'bounds' | 'cuts'>): HashScope | undefined {
   // A child shard's revisions are incomplete until it opens.
   if (cuts.receiving !== undefined) return { after: Number.POSITIVE_INFINITY, end: EMPTY }
   const last = cuts.gifts.at(-1)
@@ -45,38 +45,43 @@ export function hashScope({ bounds, cuts }: Pick<CutState, 'bounds' | 'cuts'>): 
 }
 
 /** The replicated state that a split entry changes. */
-export type CutState = { bounds: PartBounds | undefined; cuts: PartCuts; readonly store: MvccStore }
+export type SplitState = { bounds: ShardBounds | undefined; cuts: ShardSplits; readonly store: MvccStore }
 
 /** Applies a split entry. Call inside the engine's `applyBatch`. */
-export function applyCut(state: CutState, space: SpaceId, entry: CutEntry, writer: EngineWriter): Result<Answer> {
+export function applySplit(state: SplitState, space: SpaceId, entry: SplitEntry, writer: EngineWriter): Result<Answer> {
   const { bounds, cuts, store } = state
   if (bounds === undefined) return err(failure('space-kind', 'only parts of wide spaces are cut'))
-  const next = nextCuts(bounds, cuts, store, entry)
+  const next = nextSplits(bounds, cuts, store, entry)
   if (next !== undefined) {
     if (entry.type === 'take') store.handover.take(entry.pairs, writer)
     if (entry.type === 'open') store.handover.open(entry.revision, writer)
     if (entry.type === 'discard') {
-      const gift = next.gifts.find(({ heir }) => heir === entry.heir) as Gift
-      store.handover.discard(gift, gift.revision, writer)
+      const handoff = next.gifts.find(({ heir }) => heir === entry.heir) as Handoff
+      store.handover.discard(handoff, handoff.revision, writer)
     }
     if (entry.type === 'give') {
       state.bounds = { start: bounds.start, end: next.gifts.at(-1)?.start ?? EMPTY }
       writeBounds(writer, space, state.bounds)
     }
     state.cuts = next
-    writer.put(recordKey(space, 'cuts', EMPTY), encodePartCuts(next))
+    writer.put(recordKey(space, 'cuts', EMPTY), encodeShardSplits(next))
   }
   return ok({ body: EMPTY, revision: store.revision })
 }
 
 /** The split state after the entry, or undefined if the entry has no effect. */
-function nextCuts(bounds: PartBounds, cuts: PartCuts, store: MvccStore, entry: CutEntry): PartCuts | undefined {
+function nextSplits(
+  bounds: ShardBounds,
+  cuts: ShardSplits,
+  store: MvccStore,
+  entry: SplitEntry,
+): ShardSplits | undefined {
   const { highest, running, gifts, receiving } = cuts
   switch (entry.type) {
     case 'begin': {
       const { heir, at } = entry
       const isNew = heir > highest && running === undefined && receiving === undefined
-      const isInside = isCut(at) && compareBytes(at, bounds.start) > 0 && covers(bounds, at, EMPTY)
+      const isInside = isValidSplitKey(at) && compareBytes(at, bounds.start) > 0 && covers(bounds, at, EMPTY)
       return isNew && isInside ? { highest: heir, running: { heir, at, since: store.revision }, gifts } : undefined
     }
     case 'drop': {
@@ -104,22 +109,22 @@ function nextCuts(bounds: PartBounds, cuts: PartCuts, store: MvccStore, entry: C
   }
 }
 
-function begun({ highest, gifts }: PartCuts, { start }: PartBounds): PartCuts {
+function begun({ highest, gifts }: ShardSplits, { start }: ShardBounds): ShardSplits {
   return { highest, gifts, receiving: { type: 'key', key: start } }
 }
 
 function withPhase(
-  cuts: PartCuts,
+  cuts: ShardSplits,
   { heir }: { readonly heir: number },
-  from: Gift['phase'],
-  to: Gift['phase'],
-): PartCuts | undefined {
-  const gift = cuts.gifts.find((one) => one.heir === heir && one.phase === from)
-  if (gift === undefined) return undefined
-  return { ...cuts, gifts: cuts.gifts.map((one) => (one === gift ? { ...one, phase: to } : one)) }
+  from: Handoff['phase'],
+  to: Handoff['phase'],
+): ShardSplits | undefined {
+  const handoff = cuts.gifts.find((one) => one.heir === heir && one.phase === from)
+  if (handoff === undefined) return undefined
+  return { ...cuts, gifts: cuts.gifts.map((one) => (one === handoff ? { ...one, phase: to } : one)) }
 }
 
-function isSame(a: CutPosition, b: CutPosition): boolean {
+function isSame(a: SplitPosition, b: SplitPosition): boolean {
   if (a.type === 'key') return b.type === 'key' && compareBytes(a.key, b.key) === 0
   return b.type === 'change' && a.main === b.main && a.sub === b.sub
 }

@@ -3,39 +3,39 @@
  */
 import type { Failure, GroupId } from '../../../platform/base/index.ts'
 import { compareBytes, EMPTY, failure, groupId } from '../../../platform/base/index.ts'
-import type { NewPart, PartBounds, SpaceRecord } from '../../../protocol/wire/index.ts'
-import { partNameOf, wideNameOf } from '../../../protocol/wire/index.ts'
+import type { NewShard, ShardBounds, SpaceRecord } from '../../../protocol/wire/index.ts'
+import { shardNameOf, shardedSpaceNameOf } from '../../../protocol/wire/index.ts'
 
 /** Each space is a Raft group, whose heartbeats cost CPU time on every replica even when idle. */
 const MAX_SPACES = 500
 /** Maximum shards across all sharded spaces. Each sharded space also counts once towards `MAX_SPACES`. */
-const MAX_PARTS = 500
+const MAX_SHARDS = 500
 /** Keys on disk have two bytes for the number of their space. */
 const LAST_NUMBER = 65_535
 
 /** The user-visible space name; for a shard's record, that of its sharded space. */
 export function spaceNameOf({ name, part }: Pick<SpaceRecord, 'name' | 'part'>): string {
-  return part === undefined ? name : (wideNameOf(name) ?? name)
+  return part === undefined ? name : (shardedSpaceNameOf(name) ?? name)
 }
 
 /** The error if a space with this name cannot be created. `highest` is the highest group number that it needs. */
-export function refuseNew(spaces: readonly SpaceRecord[], name: string, highest: number): Failure | undefined {
+export function checkNewSpace(spaces: readonly SpaceRecord[], name: string, highest: number): Failure | undefined {
   if (name === 'default' || spaces.some((one) => spaceNameOf(one) === name))
     return failure('space-exists', `there is a space ${JSON.stringify(name)} already`)
   const count = spaces.filter(({ number, part }) => part === undefined || part.first === number).length
   if (count >= MAX_SPACES) return failure('too-many-spaces', `the cluster has ${count} spaces, which is the limit`)
-  return refuseNumber(highest)
+  return checkSpaceNumber(highest)
 }
 
-export function refuseNumber(highest: number): Failure | undefined {
+export function checkSpaceNumber(highest: number): Failure | undefined {
   if (highest <= LAST_NUMBER) return undefined
   return failure('too-many-spaces', `the cluster has made ${LAST_NUMBER} spaces and parts in its life`)
 }
 
-export function refuseParts(spaces: readonly SpaceRecord[], more: number): Failure | undefined {
+export function checkShardLimit(spaces: readonly SpaceRecord[], more: number): Failure | undefined {
   const count = spaces.filter(({ part }) => part !== undefined).length
-  if (count + more <= MAX_PARTS) return undefined
-  return failure('too-many-spaces', `wide spaces have ${count} parts, and all of them together at most ${MAX_PARTS}`)
+  if (count + more <= MAX_SHARDS) return undefined
+  return failure('too-many-spaces', `wide spaces have ${count} parts, and all of them together at most ${MAX_SHARDS}`)
 }
 
 /** A space's records: one, or one per shard. `number` is the first's, which distinguishes generations of a name. */
@@ -44,26 +44,34 @@ export function recordsOf(spaces: readonly SpaceRecord[], name: string, number: 
 }
 
 /** Builds the records of new shards, with consecutive numbers. */
-export function recordsOfParts(name: string, first: GroupId, parts: readonly NewPart[]): readonly SpaceRecord[] {
+export function newShardRecords(name: string, first: GroupId, parts: readonly NewShard[]): readonly SpaceRecord[] {
   return parts.map(({ start, end, wanted, copies }, at) => {
     const number = groupId(first + at)
     const founders = copies.map(({ id }) => id)
-    return { number, name: partNameOf(name, number), part: { first, start, end }, wanted, version: 1, copies, founders }
+    return {
+      number,
+      name: shardNameOf(name, number),
+      part: { first, start, end },
+      wanted,
+      version: 1,
+      copies,
+      founders,
+    }
   })
 }
 
 /** Whether clients are routed to this shard. A child shard is not open until its split completes. */
-export const isOpenPart = ({ part }: Pick<SpaceRecord, 'part'>): boolean =>
+export const isOpenShard = ({ part }: Pick<SpaceRecord, 'part'>): boolean =>
   part !== undefined && part.cutFrom?.isOpen !== false
 
 /**
  * A shard's current key range according to the catalogue. Splits take only the tail, so it ends where the next open
  * shard starts.
  */
-export function keysOfPart(spaces: readonly SpaceRecord[], part: NonNullable<SpaceRecord['part']>): PartBounds {
+export function keysOfShard(spaces: readonly SpaceRecord[], part: NonNullable<SpaceRecord['part']>): ShardBounds {
   let { end } = part
   for (const other of spaces) {
-    if (other.part?.first !== part.first || !isOpenPart(other)) continue
+    if (other.part?.first !== part.first || !isOpenShard(other)) continue
     const { start } = other.part
     if (compareBytes(start, part.start) > 0 && (end.length === 0 || compareBytes(start, end) < 0)) end = start
   }
@@ -71,7 +79,7 @@ export function keysOfPart(spaces: readonly SpaceRecord[], part: NonNullable<Spa
 }
 
 /** The parent and child shards of splits in progress. Their replicas must not move. */
-export function partsInCuts(spaces: readonly SpaceRecord[]): ReadonlySet<GroupId> {
+export function splittingShards(spaces: readonly SpaceRecord[]): ReadonlySet<GroupId> {
   const found = new Set<GroupId>()
   for (const { number, part } of spaces) {
     if (part?.cutFrom === undefined || part.cutFrom.isOpen) continue

@@ -22,7 +22,7 @@ import type { MvccStore, Slice } from '../../../storage/mvcc/index.ts'
 import { isLoadedRecord, kindInterval, MAX_KEY_BYTES, MAX_LEASES, spaceInterval } from '../../../storage/mvcc/index.ts'
 import type {
   BackupPair,
-  PartBounds,
+  ShardBounds,
   RestoreEntry,
   RestoreProgress,
   RestoreRecord,
@@ -100,7 +100,7 @@ function isOfAuth(key: Uint8Array): boolean {
 export type RestoreState = {
   readonly options: Pick<ReplicaOptions, 'space'>
   readonly environment: Pick<ReplicaEnvironment, 'engine' | 'levels'>
-  readonly bounds: PartBounds | undefined
+  readonly bounds: ShardBounds | undefined
   readonly store: MvccStore
   auth: Auth
   restore: RestoreRecord | undefined

@@ -1,7 +1,7 @@
 /** Validates replica placement when a catalogue change is applied. Must be deterministic across replicas. */
 import type { Failure } from '../../../platform/base/index.ts'
 import { failure } from '../../../platform/base/index.ts'
-import type { SpaceChange, SpaceCopy } from '../../../protocol/wire/index.ts'
+import type { SpaceChange, SpaceReplica } from '../../../protocol/wire/index.ts'
 import type { Catalogue } from './catalogue.ts'
 import type { Members } from '../members/members.ts'
 
@@ -9,7 +9,7 @@ import type { Members } from '../members/members.ts'
  * Rejects new replicas on a departing server. The proposer may not have known, and a space created there would never
  * elect a leader.
  */
-export function refusePlaces(
+export function checkPlacement(
   change: SpaceChange,
   { spaces, drained }: Pick<Catalogue, 'spaces' | 'drained'>,
   { records }: Pick<Members, 'records'>,
@@ -17,7 +17,7 @@ export function refusePlaces(
   // No other change places a replica.
   if (!('copies' in change || 'parts' in change)) return undefined
   const before = change.type === 'place' ? spaces.find(({ number }) => number === change.number)?.copies : undefined
-  const isNew = ({ id }: SpaceCopy): boolean => before === undefined || before.every((copy) => copy.id !== id)
+  const isNew = ({ id }: SpaceReplica): boolean => before === undefined || before.every((copy) => copy.id !== id)
   const copies = 'parts' in change ? change.parts.flatMap((part) => part.copies) : change.copies
   const gone = copies.find((copy) => isNew(copy) && (drained.has(copy.server) || !records.has(copy.server)))
   if (gone === undefined) return undefined

@@ -8,7 +8,7 @@ import { concatBytes, EMPTY, failure } from '../../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../../../storage/engine/index.ts'
 import type { AlarmMember, AlarmRequest, RequestOp, TxnRequest } from '../../../protocol/etcd/index.ts'
 import { ALARM_ACTION, ALARM_TYPE, encodeAlarmResponse } from '../../../protocol/etcd/index.ts'
-import type { CutEntry } from '../../../protocol/wire/index.ts'
+import type { SplitEntry } from '../../../protocol/wire/index.ts'
 import type { Operation } from '../applying/operations.ts'
 import { readU64, recordEnd, recordKey, u64 } from '../records.ts'
 
@@ -76,15 +76,24 @@ export function openAlarms(engine: EngineReader, space: SpaceId): Alarms {
  * Operations allowed under any alarm, since they store no client data (as in etcd). A split only moves existing data,
  * and a stuck one would leave keys without a shard.
  */
-const ALWAYS: ReadonlySet<Operation['type']> = new Set(['alarm', 'leaseCheckpoints', 'clock', 'auth', 'bounds', 'cut'])
+const ALWAYS_ALLOWED: ReadonlySet<Operation['type']> = new Set([
+  'alarm',
+  'leaseCheckpoints',
+  'clock',
+  'auth',
+  'bounds',
+  'cut',
+])
 /**
  * Split steps that alarms do block: if replicas diverge the child may get wrong data, so no split starts or cuts over,
  * and the parent keeps the keys it handed off.
  */
-const OF_EQUAL_COPIES: ReadonlySet<CutEntry['type']> = new Set(['begin', 'give', 'discard'])
+const BLOCKED_SPLIT_STEPS: ReadonlySet<SplitEntry['type']> = new Set(['begin', 'give', 'discard'])
 
 function isAlwaysAllowed(operation: Operation): boolean {
-  return ALWAYS.has(operation.type) && !(operation.type === 'cut' && OF_EQUAL_COPIES.has(operation.request.type))
+  return (
+    ALWAYS_ALLOWED.has(operation.type) && !(operation.type === 'cut' && BLOCKED_SPLIT_STEPS.has(operation.request.type))
+  )
 }
 
 /**

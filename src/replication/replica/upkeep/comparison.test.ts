@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { memberId } from '../../../platform/base/index.ts'
-import { differing } from './comparison.ts'
+import { divergentMembers } from './comparison.ts'
 
 test('a hash mismatch is blamed on the right replicas', () => {
   const [a, b, c] = [1n, 2n, 3n].map(memberId) as [
@@ -11,7 +11,7 @@ test('a hash mismatch is blamed on the right replicas', () => {
     ReturnType<typeof memberId>,
   ]
   const named = (...hashes: readonly number[]): readonly bigint[] =>
-    differing(new Map([a, b, c].slice(0, hashes.length).map((member, i) => [member, hashes[i] as number])), a)
+    divergentMembers(new Map([a, b, c].slice(0, hashes.length).map((member, i) => [member, hashes[i] as number])), a)
   assert.deepEqual(named(7, 7, 7), [])
   assert.deepEqual(named(7, 7, 8), [c])
   assert.deepEqual(named(8, 7, 7), [a])

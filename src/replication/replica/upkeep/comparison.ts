@@ -9,14 +9,14 @@
 import type { GroupId, MemberId, Result } from '../../../platform/base/index.ts'
 import { failure } from '../../../platform/base/index.ts'
 import type { KeysHash } from '../../../storage/mvcc/index.ts'
-import type { EndStep, Tasks } from '../../../platform/tasks/index.ts'
+import type { StepDone, Tasks } from '../../../platform/tasks/index.ts'
 import type { PeerFrame } from '../../../protocol/wire/index.ts'
 import type { Timer, World } from '../../../platform/world/index.ts'
 
 /** How long the leader waits for members' hashes; hashing a large store is slow. */
-const ANSWER_LIMIT_MS = 60_000
+const RESPONSE_TIMEOUT_MS = 60_000
 
-export type ComparisonHost = {
+export type HashCheckHost = {
   readonly group: GroupId
   readonly self: MemberId
   readonly leads: () => boolean
@@ -26,7 +26,7 @@ export type ComparisonHost = {
   readonly raise: (member: MemberId) => void
 }
 
-export interface Comparison {
+export interface HashCheck {
   onRequest(from: MemberId, frame: Extract<PeerFrame, { type: 'hashRequest' }>): void
   onReply(from: MemberId, frame: Extract<PeerFrame, { type: 'hashReply' }>): void
   close(): void
@@ -38,34 +38,34 @@ type Round = {
   readonly asked: readonly MemberId[]
   readonly answers: Map<MemberId, KeysHash | undefined>
   readonly limit: Timer
-  readonly ended: EndStep
+  readonly ended: StepDone
 }
 
 /** If `everyMs` is undefined, this server never starts a hash check but still answers hash requests. */
-export function createComparison(
+export function createHashCheck(
   world: World,
   { tasks, everyMs }: { readonly tasks: Tasks | undefined; readonly everyMs: number | undefined },
-  host: ComparisonHost,
-): Comparison {
+  host: HashCheckHost,
+): HashCheck {
   let round: Round | undefined
   let nextId = 1
   let isClosed = false
 
-  const begin = (ended: EndStep): void => {
+  const begin = (ended: StepDone): void => {
     if (!host.leads()) return ended()
     return host.hash(0, (own) => {
       if (isClosed || !own.ok || !host.leads()) return ended(own)
       const asked = host.others()
       const id = nextId++
-      const limit = world.clock.setTimer(ANSWER_LIMIT_MS, judge)
+      const limit = world.clock.setTimer(RESPONSE_TIMEOUT_MS, finishRound)
       round = { id, own: own.value, asked, answers: new Map(), limit, ended }
       for (const member of asked)
         host.send(member, { type: 'hashRequest', group: host.group, id, revision: own.value.revision })
-      if (asked.length === 0) judge()
+      if (asked.length === 0) finishRound()
     })
   }
 
-  const judge = (): void => {
+  const finishRound = (): void => {
     if (round === undefined) return
     const { own, asked, answers, limit, ended } = round
     round = undefined
@@ -79,7 +79,7 @@ export function createComparison(
     }
     const { revision, compactedRevision } = own
     const details = { revision, compactedRevision, compared: compared.size, of: asked.length + 1 }
-    const wrong = differing(compared, host.self)
+    const wrong = divergentMembers(compared, host.self)
     if (wrong.length === 0) return world.diagnostics.log('info', 'replicas-compared', details)
     for (const member of wrong) {
       const hashes = { hash: compared.get(member), leaderHash: own.hash }
@@ -105,7 +105,7 @@ export function createComparison(
         world.diagnostics.log('info', 'replica-not-compared', { member: from.toString(16), why: why.message })
       }
       round.answers.set(from, frame.result)
-      if (round.answers.size === round.asked.length) judge()
+      if (round.answers.size === round.asked.length) finishRound()
     },
     close() {
       isClosed = true
@@ -116,7 +116,7 @@ export function createComparison(
 }
 
 /** Returns the members whose hash differs from that of the majority or, if there is no majority, from the leader's. */
-export function differing(hashes: ReadonlyMap<MemberId, number>, leader: MemberId): MemberId[] {
+export function divergentMembers(hashes: ReadonlyMap<MemberId, number>, leader: MemberId): MemberId[] {
   const votes = new Map<number, number>()
   for (const hash of hashes.values()) votes.set(hash, (votes.get(hash) ?? 0) + 1)
   const most = [...votes].find(([, count]) => count * 2 > hashes.size)

@@ -6,7 +6,7 @@ import type { PeerFrame } from '../../../protocol/wire/index.ts'
 import { ALARM_ACTION, ALARM_TYPE, encodeAlarmRequest } from '../../../protocol/etcd/index.ts'
 import type { Tasks } from '../../../platform/tasks/index.ts'
 import type { World } from '../../../platform/world/index.ts'
-import { createComparison } from './comparison.ts'
+import { createHashCheck } from './comparison.ts'
 import { createHashes } from './hashes.ts'
 import type { ProposalRequest, Replica, ReplicaOptions, Transport } from '../types.ts'
 
@@ -29,12 +29,12 @@ export interface Consistency extends Pick<Replica, 'hashKeys'> {
 }
 
 /** Timeout for committing an alarm, in election timeouts. */
-const ALARM_PATIENCE = 3
+const ALARM_ELECTION_TIMEOUTS = 3
 
 export function createConsistency(world: World, options: ReplicaOptions, host: ConsistencyHost): Consistency {
   const { group, self, compareIntervalMs: everyMs } = options
   const hashes = createHashes(world, host.store, host.scope)
-  const comparison = createComparison(
+  const comparison = createHashCheck(
     world,
     { tasks: host.tasks, everyMs },
     {
@@ -46,7 +46,7 @@ export function createConsistency(world: World, options: ReplicaOptions, host: C
       send: (to, frame) => void host.transport.sendControl(to, frame),
       raise(member) {
         const request = { action: ALARM_ACTION.activate, memberId: member, alarm: ALARM_TYPE.corrupt }
-        const deadlineMs = world.clock.monotonicMs() + options.raft.electionTimeoutMs * ALARM_PATIENCE
+        const deadlineMs = world.clock.monotonicMs() + options.raft.electionTimeoutMs * ALARM_ELECTION_TIMEOUTS
         host.propose({ kind: 'alarm', bytes: encodeAlarmRequest(request), session: undefined, deadlineMs })
       },
     },

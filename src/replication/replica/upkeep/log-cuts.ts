@@ -9,11 +9,11 @@ import { encodeConfig } from '../../../raft/index.ts'
 import type { ReplicaOptions } from '../types.ts'
 
 /** Spacing of compaction candidates, as a fraction of the log's retention in entries or bytes. */
-const NOTE_PART = 1 / 8
+const SPACING_FRACTION = 1 / 8
 
-type NotedCut = { readonly index: LogIndex; readonly term: Entry['term']; readonly config: Config }
+type CompactionPoint = { readonly index: LogIndex; readonly term: Entry['term']; readonly config: Config }
 
-export type CutLimits = {
+export type CompactionLimits = {
   /** The engine's durable index. */
   readonly durableIndex: number
   /** Followers still need the entries after this index. */
@@ -22,27 +22,27 @@ export type CutLimits = {
   readonly logBytes: number
 }
 
-export interface LogCuts {
+export interface LogCompaction {
   /** Records that entries up to `place.index` were applied, totalling `sizeBytes` since the last call. */
-  onApplied(place: NotedCut, sizeBytes: number): void
+  onApplied(place: CompactionPoint, sizeBytes: number): void
   /** Drops all compaction candidates after a snapshot install. */
   clear(): void
   /** The best index at which to compact the log now; undefined if that would free too little. */
-  take(limits: CutLimits): LogBase | undefined
+  take(limits: CompactionLimits): LogBase | undefined
 }
 
-export function createLogCuts(options: Pick<ReplicaOptions, 'keepEntries' | 'maxHeldLogBytes'>): LogCuts {
+export function createLogCompaction(options: Pick<ReplicaOptions, 'keepEntries' | 'maxHeldLogBytes'>): LogCompaction {
   const { keepEntries, maxHeldLogBytes } = options
   /** Compaction candidates, oldest first. */
-  let places: NotedCut[] = []
+  let places: CompactionPoint[] = []
   let bytesSinceLast = 0
 
   return {
     onApplied(place, sizeBytes) {
       bytesSinceLast += sizeBytes
       const last = places.at(-1)
-      const isFar = last === undefined || place.index - last.index >= Math.max(1, keepEntries * NOTE_PART)
-      if (!isFar && bytesSinceLast <= maxHeldLogBytes * NOTE_PART) return
+      const isFar = last === undefined || place.index - last.index >= Math.max(1, keepEntries * SPACING_FRACTION)
+      if (!isFar && bytesSinceLast <= maxHeldLogBytes * SPACING_FRACTION) return
       bytesSinceLast = 0
       places.push(place)
     },
@@ -55,7 +55,7 @@ export function createLogCuts(options: Pick<ReplicaOptions, 'keepEntries' | 'max
       const isLarge = logBytes > maxHeldLogBytes
       const limit = isLarge ? durableIndex : Math.min(durableIndex - keepEntries, neededFrom)
       const place = places.findLast(({ index }) => index <= limit)
-      const leastGain = isLarge ? 1 : keepEntries * NOTE_PART
+      const leastGain = isLarge ? 1 : keepEntries * SPACING_FRACTION
       if (place === undefined || place.index - firstIndex < leastGain) return undefined
       places = places.filter(({ index }) => index > place.index)
       return { index: place.index, term: place.term, config: encodeConfig(place.config) }

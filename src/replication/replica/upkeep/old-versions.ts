@@ -19,13 +19,13 @@ const SLICE = { maxMs: 2, maxSteps: 4 } as const
  * For this long after a write, removal is throttled: each slice is followed by a pause proportional to its duration.
  */
 const CLIENTS_WRITE_MS = 100
-const RESTS_PER_SLICE = 6
+const PAUSE_FACTOR = 6
 /** Maximum pause between removal slices, so that removal finishes even on an overloaded machine. */
-const LONGEST_REST_MS = 25
+const MAX_PAUSE_MS = 25
 /** Prevents starvation: one removal slice runs after this many apply slices, even if more entries wait. */
 const SLICES_OF_ENTRIES = 8
 
-export type OldVersionsContext = {
+export type VersionGcContext = {
   readonly world: World
   readonly group: ReplicaOptions['group']
   readonly engine: Engine
@@ -39,7 +39,7 @@ export type OldVersionsContext = {
   readonly wake: () => void
 }
 
-export interface OldVersions {
+export interface VersionGcScheduler {
   /** Throttles removal in favour of clients. Call when entries are applied. */
   onWrite(): void
   /** Whether removal is due a time slice even though entries are waiting. */
@@ -49,11 +49,11 @@ export interface OldVersions {
   /** Calls back once the versions compacted at `revision` are durably removed, or when the replica closes. */
   whenRemoved(revision: number, callback: () => void): void
   /** Runs the `whenRemoved` callbacks that are due. Call after a snapshot install. */
-  tell(): void
+  notifyWaiters(): void
   close(): void
 }
 
-export function createOldVersions(context: OldVersionsContext): OldVersions {
+export function createVersionGcScheduler(context: VersionGcContext): VersionGcScheduler {
   const { world, group, engine, store, appliedIndex, isHeld, isNeeded, wake } = context
   const nowMs = (): number => world.clock.monotonicMs()
   let waiting: readonly { readonly revision: number; readonly callback: () => void }[] = []
@@ -74,7 +74,7 @@ export function createOldVersions(context: OldVersionsContext): OldVersions {
   }
 
   return {
-    tell,
+    notifyWaiters: tell,
     onWrite() {
       slicesOfEntries++
       writtenMs = nowMs()
@@ -98,7 +98,7 @@ export function createOldVersions(context: OldVersionsContext): OldVersions {
       if (!store().hasOldVersions()) return
       const endMs = nowMs()
       if (endMs - writtenMs > CLIENTS_WRITE_MS) return wake()
-      const restMs = Math.min(LONGEST_REST_MS, Math.max(1, (endMs - startMs) * RESTS_PER_SLICE))
+      const restMs = Math.min(MAX_PAUSE_MS, Math.max(1, (endMs - startMs) * PAUSE_FACTOR))
       rest = world.clock.setTimer(restMs, () => {
         rest = undefined
         wake()

@@ -3,13 +3,13 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { err, failure, term } from '../../../platform/base/index.ts'
 import { createSimulation } from '../../../lab/index.ts'
-import { createTimeNotes } from './time-notes.ts'
+import { createRevisionTimestamps } from './time-notes.ts'
 
 test('after a rejection, a space’s first timestamp is retried only after a second', async () => {
   const simulation = createSimulation({ seed: 'time-notes' })
   const { clock } = simulation.process('a').world
   let proposed = 0
-  const notes = createTimeNotes({
+  const notes = createRevisionTimestamps({
     clock,
     store: () => ({ revision: 1, notes: { newest: undefined } }) as never,
     mayNote: () => true,

@@ -11,7 +11,7 @@ import type { Timer, World } from '../../../platform/world/index.ts'
 
 const NOTE_EVERY_MS = 1_000
 
-export type TimeNotesContext = {
+export type RevisionTimestampsContext = {
   readonly clock: World['clock']
   readonly store: () => Pick<MvccStore, 'notes' | 'revision'>
   /** Whether all servers support revision timestamps and the cluster time is known. */
@@ -19,13 +19,18 @@ export type TimeNotesContext = {
   readonly propose: (bytes: Uint8Array, done: (result: Result<unknown>) => void) => void
 }
 
-export interface TimeNotes {
+export interface RevisionTimestamps {
   /** `leads` is the term in which this server leads, or undefined until everything from before that term is applied. */
   turn(leads: Term | undefined): void
   close(): void
 }
 
-export function createTimeNotes({ clock, store, mayNote, propose }: TimeNotesContext): TimeNotes {
+export function createRevisionTimestamps({
+  clock,
+  store,
+  mayNote,
+  propose,
+}: RevisionTimestampsContext): RevisionTimestamps {
   let term: Term | undefined
   let timer: Timer | undefined
   let isUnderWay = false

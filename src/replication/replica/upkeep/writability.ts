@@ -6,14 +6,14 @@ import type { Term } from '../../../platform/base/index.ts'
 import type { Clock } from '../../../platform/world/index.ts'
 
 /** Why an alarm blocks writes: the quota is exceeded, or a replica is corrupt. */
-export type WriteRefusal = 'quota' | 'damage'
+export type WriteBlockReason = 'quota' | 'damage'
 
 /** A change in write availability. Times are monotonic. */
-export type WritesTold =
+export type WriteAvailabilityEvent =
   /** The leader's first entry of this term is committed and applied. */
   | { readonly type: 'leads'; readonly term: Term }
   /** No write has committed since `sinceMs` although one is pending, or an alarm blocks writes. */
-  | { readonly type: 'stalled'; readonly term: Term; readonly sinceMs: number; readonly why?: WriteRefusal }
+  | { readonly type: 'stalled'; readonly term: Term; readonly sinceMs: number; readonly why?: WriteBlockReason }
   | { readonly type: 'goes-on'; readonly term: Term }
   /** Leadership ended. Writes could commit until `sinceMs`. */
   | { readonly type: 'ends'; readonly term: Term; readonly sinceMs: number }
@@ -26,7 +26,7 @@ export type Leading = {
   /** Whether writes are rejected because this server's disk is full. */
   readonly isFull: boolean
   /** Why an alarm rejects writes, if one does. */
-  readonly refusal: WriteRefusal | undefined
+  readonly refusal: WriteBlockReason | undefined
 }
 
 export interface Writability {
@@ -41,7 +41,11 @@ const STALL_MS = 1_000
 /** A leader runs a turn per heartbeat; missing this many means that its process was paused. */
 const MISSED_BEATS = 3
 
-export function createWritability(clock: Clock, beatMs: number, tell: (told: WritesTold) => void): Writability {
+export function createWritability(
+  clock: Clock,
+  beatMs: number,
+  report: (told: WriteAvailabilityEvent) => void,
+): Writability {
   let term: Term | undefined
   let applied = 0
   /** When a write last committed, or none was pending. */
@@ -49,26 +53,26 @@ export function createWritability(clock: Clock, beatMs: number, tell: (told: Wri
   let isWaiting = false
   let isStalled = false
 
-  const stall = (since: Term, why: WriteRefusal | undefined): void => {
+  const stall = (since: Term, why: WriteBlockReason | undefined): void => {
     isStalled = true
-    tell({ type: 'stalled', term: since, sinceMs: movedMs, ...(why && { why }) })
+    report({ type: 'stalled', term: since, sinceMs: movedMs, ...(why && { why }) })
   }
 
   return {
     turn(leading) {
       const nowMs = clock.monotonicMs()
-      const { lastIndex, appliedIndex, isFull, refusal } = leading
+      const { lastIndex, appliedIndex, isFull, refusal: rejection } = leading
       if (term !== leading.term) {
         term = leading.term
         isStalled = false
-        tell({ type: 'leads', term })
+        report({ type: 'leads', term })
       } else {
         const limitMs = isWaiting ? STALL_MS : Math.max(STALL_MS, MISSED_BEATS * beatMs)
-        if (!isStalled && nowMs - movedMs >= limitMs) stall(term, refusal)
-        isWaiting = appliedIndex < lastIndex || isFull || refusal !== undefined
+        if (!isStalled && nowMs - movedMs >= limitMs) stall(term, rejection)
+        isWaiting = appliedIndex < lastIndex || isFull || rejection !== undefined
         // Deletes still commit under an alarm, but that does not end the outage.
-        if (isWaiting && (refusal !== undefined || appliedIndex === applied)) return
-        if (isStalled) tell({ type: 'goes-on', term })
+        if (isWaiting && (rejection !== undefined || appliedIndex === applied)) return
+        if (isStalled) report({ type: 'goes-on', term })
         isStalled = false
       }
       applied = appliedIndex
@@ -76,7 +80,7 @@ export function createWritability(clock: Clock, beatMs: number, tell: (told: Wri
     },
     ended(ledUntilMs) {
       if (term === undefined) return
-      tell({ type: 'ends', term, sinceMs: Math.min(ledUntilMs, movedMs) })
+      report({ type: 'ends', term, sinceMs: Math.min(ledUntilMs, movedMs) })
       term = undefined
     },
   }

@@ -11,9 +11,9 @@ import type { PutRequest, RequestOp, TakeRequest, TxnRequest } from '../../../pr
 import type { Auth } from './auth.ts'
 import { isRoot, NO_USER_NAMED } from './auth-changes.ts'
 import type { Operation } from '../applying/operations.ts'
-import type { Rights } from './rights.ts'
+import type { RangePermissions } from './rights.ts'
 import { covers, keyRange, rangeWith } from './rights.ts'
-import type { UserRights } from '../spaces/space-rights.ts'
+import type { UserPermissions } from '../spaces/space-rights.ts'
 
 export type AccessState = { readonly auth: Auth; readonly leases: Pick<Leases, 'visitKeys' | 'isAttached'> }
 
@@ -21,7 +21,7 @@ type Keys = { readonly key: Uint8Array; readonly rangeEnd: Uint8Array }
 const ONE_KEY = new Uint8Array(0)
 
 /** The authorization error for a write, or undefined if it is permitted. */
-export function refusalOfWrite(
+export function authorizeWrite(
   state: AccessState,
   user: CommandUser | undefined,
   operation: Operation,
@@ -29,21 +29,21 @@ export function refusalOfWrite(
   if (!state.auth.isEnabled) return undefined
   switch (operation.type) {
     case 'put':
-      return judge(state, user, (judged) => refusalOfPut(judged, operation.request))
+      return withPrincipal(state, user, (principal) => authorizePut(principal, operation.request))
     case 'deleteRange':
-      return judge(state, user, (judged) =>
-        refusalOfOp(judged, { type: 'deleteRange', deleteRange: operation.request }),
+      return withPrincipal(state, user, (principal) =>
+        authorizeOp(principal, { type: 'deleteRange', deleteRange: operation.request }),
       )
     case 'txn':
     case 'do':
-      return judge(state, user, (judged) => refusalOfTxn(judged, operation.request))
+      return withPrincipal(state, user, (principal) => authorizeTxn(principal, operation.request))
     case 'leaseRevoke':
-      return judge(state, user, (judged) => refusalOfLease(judged, operation.request.id, 'write'))
+      return withPrincipal(state, user, (principal) => authorizeLease(principal, operation.request.id, 'write'))
     case 'auth':
     case 'follow':
-      return refusalOfRoot(state.auth, user)
+      return authorizeRoot(state.auth, user)
     case 'restore':
-      return operation.request.type === 'reserve' ? undefined : refusalOfRoot(state.auth, user)
+      return operation.request.type === 'reserve' ? undefined : authorizeRoot(state.auth, user)
     // Servers propose these themselves, or have already checked the caller's permissions.
     case 'leaseGrant':
     case 'leaseExpiry':
@@ -62,28 +62,28 @@ export function refusalOfWrite(
 }
 
 /** The authorization error for a read, or undefined if it is permitted. */
-export function refusalOfRead(
+export function authorizeRead(
   state: AccessState,
   user: CommandUser | undefined,
   request: Keys | TxnRequest,
 ): Failure | undefined {
-  return judge(state, user, (judged) =>
-    'compare' in request ? refusalOfTxn(judged, request) : refusalOfKeys(judged, 'read', request),
+  return withPrincipal(state, user, (principal) =>
+    'compare' in request ? authorizeTxn(principal, request) : authorizeKeys(principal, 'read', request),
   )
 }
 
 /** The authorization error for listing a lease's keys (`read`) or revoking or renewing it (`write`), if any. */
-export function refusalOfLeaseUse(
+export function authorizeLeaseUse(
   state: AccessState,
   user: CommandUser | undefined,
   lease: bigint,
-  right: keyof Rights,
+  right: keyof RangePermissions,
 ): Failure | undefined {
-  return judge(state, user, (judged) => refusalOfLease(judged, lease, right))
+  return withPrincipal(state, user, (principal) => authorizeLease(principal, lease, right))
 }
 
 /** The authorization error for a root-only operation. Undefined for root, or if authentication is disabled. */
-export function refusalOfRoot(auth: Auth, user: CommandUser | undefined): Failure | undefined {
+export function authorizeRoot(auth: Auth, user: CommandUser | undefined): Failure | undefined {
   if (!auth.isEnabled) return undefined
   if (user === undefined || user.name === '') return NO_USER_NAMED
   const found = auth.user(user.name)
@@ -96,10 +96,10 @@ export function refusalOfRoot(auth: Auth, user: CommandUser | undefined): Failur
  * The authorization error for accessing an available space, if any. `rights` come from the catalogue; `any` accepts
  * either read or write permission.
  */
-export function refusalOfValues(
+export function authorizeValues(
   auth: Auth,
   user: CommandUser | undefined,
-  { name, rights }: { readonly name: string; readonly rights: UserRights },
+  { name, rights }: { readonly name: string; readonly rights: UserPermissions },
   wanted: 'read' | 'write' | 'any',
 ): Failure | undefined {
   if (!auth.isEnabled) return undefined
@@ -111,19 +111,21 @@ export function refusalOfValues(
   return denied(`the user ${found.value.name} may not ${wanted === 'any' ? 'use' : wanted} the space ${name}`)
 }
 
-type Judged = AccessState & { readonly user: UserRecord; readonly rights: Rights }
+type Principal = AccessState & { readonly user: UserRecord; readonly rights: RangePermissions }
 
 /** Resolves the user and runs the permission check `look`, unless the user is root or auth is disabled. */
-function judge(
+function withPrincipal(
   state: AccessState,
   user: CommandUser | undefined,
-  look: (judged: Judged) => Failure | undefined,
+  look: (principal: Principal) => Failure | undefined,
 ): Failure | undefined {
   const { auth, leases } = state
   if (!auth.isEnabled) return undefined
   const found = recordOf(auth, user)
   if (!found.ok) return found.error
-  return isRoot(found.value) ? undefined : look({ auth, leases, user: found.value, rights: auth.rightsOf(found.value) })
+  return isRoot(found.value)
+    ? undefined
+    : look({ auth, leases, user: found.value, rights: auth.permissionsOf(found.value) })
 }
 
 function recordOf(auth: Auth, user: CommandUser | undefined): Result<UserRecord> {
@@ -140,7 +142,11 @@ function denied(message: string): Failure {
   return failure('permission-denied', message, { etcd: 'ErrPermissionDenied' })
 }
 
-function refusalOfKeys({ user, rights }: Judged, right: keyof Rights, { key, rangeEnd }: Keys): Failure | undefined {
+function authorizeKeys(
+  { user, rights }: Principal,
+  right: keyof RangePermissions,
+  { key, rangeEnd }: Keys,
+): Failure | undefined {
   if (covers(rights[right], keyRange(key, rangeEnd))) return undefined
   const which =
     rangeEnd.length === 0
@@ -149,53 +155,53 @@ function refusalOfKeys({ user, rights }: Judged, right: keyof Rights, { key, ran
   return denied(`the user ${user.name} may not ${right} ${which}`)
 }
 
-function refusalOfPut(judged: Judged, { key, lease, prevKv }: PutRequest): Failure | undefined {
+function authorizePut(principal: Principal, { key, lease, prevKv }: PutRequest): Failure | undefined {
   const keys = { key, rangeEnd: ONE_KEY }
   return (
-    refusalOfKeys(judged, 'write', keys) ??
+    authorizeKeys(principal, 'write', keys) ??
     // Attaching a key to a lease needs the same permission as revoking the lease.
-    (lease === 0n ? undefined : refusalOfLease(judged, lease, 'write')) ??
-    (prevKv ? refusalOfKeys(judged, 'read', keys) : undefined)
+    (lease === 0n ? undefined : authorizeLease(principal, lease, 'write')) ??
+    (prevKv ? authorizeKeys(principal, 'read', keys) : undefined)
   )
 }
 
 /** Taking jobs reads and writes any key of the queue. */
-function refusalOfTake(judged: Judged, { queue, lease }: TakeRequest): Failure | undefined {
+function authorizeTake(principal: Principal, { queue, lease }: TakeRequest): Failure | undefined {
   // '0' follows '/' in ASCII, so this range is the prefix `QUEUE/`.
   const keys = { key: concatBytes([queue, utf8('/')]), rangeEnd: concatBytes([queue, utf8('0')]) }
   return (
-    refusalOfKeys(judged, 'read', keys) ??
-    refusalOfKeys(judged, 'write', keys) ??
-    refusalOfLease(judged, lease, 'write')
+    authorizeKeys(principal, 'read', keys) ??
+    authorizeKeys(principal, 'write', keys) ??
+    authorizeLease(principal, lease, 'write')
   )
 }
 
-function refusalOfTxn(judged: Judged, { compare, success, failure: otherwise }: TxnRequest): Failure | undefined {
+function authorizeTxn(principal: Principal, { compare, success, failure: otherwise }: TxnRequest): Failure | undefined {
   for (const keys of compare) {
-    const refusal = refusalOfKeys(judged, 'read', keys)
-    if (refusal !== undefined) return refusal
+    const rejection = authorizeKeys(principal, 'read', keys)
+    if (rejection !== undefined) return rejection
   }
   for (const op of [...success, ...otherwise]) {
-    const refusal = refusalOfOp(judged, op)
-    if (refusal !== undefined) return refusal
+    const rejection = authorizeOp(principal, op)
+    if (rejection !== undefined) return rejection
   }
   return undefined
 }
 
-function refusalOfOp(judged: Judged, op: RequestOp): Failure | undefined {
+function authorizeOp(principal: Principal, op: RequestOp): Failure | undefined {
   switch (op.type) {
     case 'range':
-      return refusalOfKeys(judged, 'read', op.range)
+      return authorizeKeys(principal, 'read', op.range)
     case 'put':
-      return refusalOfPut(judged, op.put)
+      return authorizePut(principal, op.put)
     case 'deleteRange': {
-      const refusal = op.deleteRange.prevKv ? refusalOfKeys(judged, 'read', op.deleteRange) : undefined
-      return refusal ?? refusalOfKeys(judged, 'write', op.deleteRange)
+      const rejection = op.deleteRange.prevKv ? authorizeKeys(principal, 'read', op.deleteRange) : undefined
+      return rejection ?? authorizeKeys(principal, 'write', op.deleteRange)
     }
     case 'txn':
-      return refusalOfTxn(judged, op.txn)
+      return authorizeTxn(principal, op.txn)
     case 'take':
-      return refusalOfTake(judged, op.take)
+      return authorizeTake(principal, op.take)
     case 'none':
       return undefined
     default:
@@ -207,7 +213,11 @@ function refusalOfOp(judged: Judged, op: RequestOp): Failure | undefined {
  * The user needs the permission on every key of the lease. A lease may have very many, so this skips from one permitted
  * range to the next instead of checking each key.
  */
-function refusalOfLease({ user, rights, leases }: Judged, lease: bigint, right: keyof Rights): Failure | undefined {
+function authorizeLease(
+  { user, rights, leases }: Principal,
+  lease: bigint,
+  right: keyof RangePermissions,
+): Failure | undefined {
   let after: Uint8Array | undefined
   for (;;) {
     let key: Uint8Array | undefined

@@ -7,7 +7,7 @@ import type { AuthChange, RoleRecord, UserRecord } from '../../../protocol/wire/
 import type { Permission } from '../../../protocol/etcd/index.ts'
 import { encodeAuthRecord, encodeRoleRecord, encodeUserRecord } from '../../../protocol/wire/index.ts'
 import { recordKey } from '../records.ts'
-import type { Rights } from './rights.ts'
+import type { RangePermissions } from './rights.ts'
 
 /** The user and the role with this name may do everything. */
 export const ROOT = 'root'
@@ -21,7 +21,7 @@ export type AuthState = {
   readonly users: Map<string, UserRecord>
   readonly roles: Map<string, RoleRecord>
   /** Cache of each user's permissions, cleared on every change. */
-  readonly rights: Map<string, Rights>
+  readonly rights: Map<string, RangePermissions>
   isEnabled: boolean
   /** Increases with each change of users and roles. */
   revision: number
@@ -37,8 +37,8 @@ export const AUTH_CHANGES: Readonly<Record<AuthChange['type'], Change>> = {
   enable(auth, _change, writer) {
     if (auth.isEnabled) return ok()
     const root = auth.users.get(ROOT)
-    if (root === undefined) return refuse('ErrRootUserNotExist', 'there is no user root')
-    if (!isRoot(root)) return refuse('ErrRootRoleNotExist', 'the user root does not have the role root')
+    if (root === undefined) return reject('ErrRootUserNotExist', 'there is no user root')
+    if (!isRoot(root)) return reject('ErrRootRoleNotExist', 'the user root does not have the role root')
     auth.isEnabled = true
     return changed(auth, writer, false)
   },
@@ -54,11 +54,11 @@ export const AUTH_CHANGES: Readonly<Record<AuthChange['type'], Change>> = {
   userAdd(auth, { user: name = '', passwordHash = '' }, writer) {
     if (name === '') return err(NO_USER_NAMED)
     if (utf8(name).length > MAX_NAME_BYTES) return TOO_LONG
-    if (auth.users.has(name)) return refuse('ErrUserAlreadyExist', `there is a user ${name} already`)
+    if (auth.users.has(name)) return reject('ErrUserAlreadyExist', `there is a user ${name} already`)
     return putUser(auth, { name, passwordHash, passwordRevision: auth.revision + 1, roles: [] }, writer)
   },
   userDelete(auth, { user: name = '' }, writer) {
-    if (auth.isEnabled && name === ROOT) return ROOT_STAYS
+    if (auth.isEnabled && name === ROOT) return ROOT_REQUIRED
     const user = auth.users.get(name)
     if (user === undefined) return unknownUser(name)
     auth.users.delete(name)
@@ -82,21 +82,21 @@ export const AUTH_CHANGES: Readonly<Record<AuthChange['type'], Change>> = {
     return putUser(auth, { ...user, roles: [...user.roles, role].sort(byBytes) }, writer)
   },
   userRevokeRole(auth, { user: name = '', role = '' }, writer) {
-    if (auth.isEnabled && name === ROOT && role === ROOT) return ROOT_STAYS
+    if (auth.isEnabled && name === ROOT && role === ROOT) return ROOT_REQUIRED
     const user = auth.users.get(name)
     if (user === undefined) return unknownUser(name)
     if (!user.roles.includes(role))
-      return refuse('ErrRoleNotGranted', `the user ${name} does not have the role ${role}`)
+      return reject('ErrRoleNotGranted', `the user ${name} does not have the role ${role}`)
     return putUser(auth, { ...user, roles: user.roles.filter((one) => one !== role) }, writer)
   },
   roleAdd(auth, { role: name = '' }, writer) {
-    if (name === '') return refuse('ErrRoleEmpty', 'the request names no role')
+    if (name === '') return reject('ErrRoleEmpty', 'the request names no role')
     if (utf8(name).length > MAX_NAME_BYTES) return TOO_LONG
-    if (auth.roles.has(name)) return refuse('ErrRoleAlreadyExist', `there is a role ${name} already`)
+    if (auth.roles.has(name)) return reject('ErrRoleAlreadyExist', `there is a role ${name} already`)
     return putRole(auth, { name, permissions: [] }, writer)
   },
   roleDelete(auth, { role: name = '' }, writer) {
-    if (auth.isEnabled && name === ROOT) return ROOT_STAYS
+    if (auth.isEnabled && name === ROOT) return ROOT_REQUIRED
     const role = auth.roles.get(name)
     if (role === undefined) return unknownRole(name)
     auth.roles.delete(name)
@@ -111,11 +111,11 @@ export const AUTH_CHANGES: Readonly<Record<AuthChange['type'], Change>> = {
     return changed(auth, writer)
   },
   roleGrantPermission(auth, { role: name = '', permission }, writer) {
-    if (permission === undefined) return refuse('ErrPermissionNotGiven', 'the request has no permission')
+    if (permission === undefined) return reject('ErrPermissionNotGiven', 'the request has no permission')
     const longest = Math.max(permission.key.length, permission.rangeEnd.length)
     if (longest > MAX_KEY_BYTES)
       return err(failure('invalid-request', `the key has ${longest} bytes, the limit is ${MAX_KEY_BYTES}`))
-    if (!isSound(permission)) return refuse('ErrInvalidAuthMgmt', 'the permission is for no key: its range is empty')
+    if (!isSound(permission)) return reject('ErrInvalidAuthMgmt', 'the permission is for no key: its range is empty')
     const role = auth.roles.get(name)
     if (role === undefined) return unknownRole(name)
     const others = role.permissions.filter((one) => !isSameRange(one, permission))
@@ -126,7 +126,7 @@ export const AUTH_CHANGES: Readonly<Record<AuthChange['type'], Change>> = {
     if (role === undefined) return unknownRole(name)
     const others = role.permissions.filter((one) => permission === undefined || !isSameRange(one, permission))
     if (others.length === role.permissions.length)
-      return refuse('ErrPermissionNotGranted', `the role ${name} has no permission for exactly these keys`)
+      return reject('ErrPermissionNotGranted', `the role ${name} has no permission for exactly these keys`)
     return putRole(auth, { name, permissions: others }, writer)
   },
 }
@@ -152,7 +152,7 @@ function put(auth: AuthState, writer: EngineWriter, key: Uint8Array, before: num
 function putUser(auth: AuthState, user: UserRecord, writer: EngineWriter): Result<void> {
   const before = auth.users.get(user.name)
   const bytes = before === undefined ? 0 : encodeUserRecord(before).length
-  if (!put(auth, writer, userKey(auth, user.name), bytes, encodeUserRecord(user))) return TOO_MUCH
+  if (!put(auth, writer, userKey(auth, user.name), bytes, encodeUserRecord(user))) return SIZE_LIMIT_EXCEEDED
   auth.users.set(user.name, user)
   return changed(auth, writer)
 }
@@ -160,7 +160,7 @@ function putUser(auth: AuthState, user: UserRecord, writer: EngineWriter): Resul
 function putRole(auth: AuthState, role: RoleRecord, writer: EngineWriter): Result<void> {
   const before = auth.roles.get(role.name)
   const bytes = before === undefined ? 0 : encodeRoleRecord(before).length
-  if (!put(auth, writer, roleKey(auth, role.name), bytes, encodeRoleRecord(role))) return TOO_MUCH
+  if (!put(auth, writer, roleKey(auth, role.name), bytes, encodeRoleRecord(role))) return SIZE_LIMIT_EXCEEDED
   auth.roles.set(role.name, role)
   return changed(auth, writer)
 }
@@ -177,7 +177,7 @@ export function isRoot(user: UserRecord): boolean {
   return user.roles.includes(ROOT)
 }
 
-function refuse(etcd: string, message: string): Result<never> {
+function reject(etcd: string, message: string): Result<never> {
   return err(failure('invalid-request', message, { etcd }))
 }
 
@@ -185,20 +185,20 @@ function refuse(etcd: string, message: string): Result<never> {
 export const NO_USER_NAMED: Failure = failure('authentication-failed', 'the call names no user', {
   etcd: 'ErrUserEmpty',
 })
-const ROOT_STAYS = refuse('ErrInvalidAuthMgmt', 'while authentication is enabled, the user root keeps the role root')
+const ROOT_REQUIRED = reject('ErrInvalidAuthMgmt', 'while authentication is enabled, the user root keeps the role root')
 const TOO_LONG: Result<never> = err(
   failure('invalid-request', `the name of a user or a role has at most ${MAX_NAME_BYTES} bytes`),
 )
-const TOO_MUCH: Result<never> = err(
+const SIZE_LIMIT_EXCEEDED: Result<never> = err(
   failure('invalid-request', `the users and roles of a space have at most ${MAX_BYTES} bytes`),
 )
 
 export function unknownUser(name: string): Result<never> {
-  return refuse('ErrUserNotFound', `there is no user ${JSON.stringify(name)}`)
+  return reject('ErrUserNotFound', `there is no user ${JSON.stringify(name)}`)
 }
 
 export function unknownRole(name: string): Result<never> {
-  return refuse('ErrRoleNotFound', `there is no role ${JSON.stringify(name)}`)
+  return reject('ErrRoleNotFound', `there is no role ${JSON.stringify(name)}`)
 }
 
 function isSound({ key, rangeEnd }: Permission): boolean {

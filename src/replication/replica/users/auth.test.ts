@@ -8,7 +8,7 @@ import { SEED } from '../../../platform/base/property-seed.testkit.ts'
 import type { Permission, RequestOp, TxnRequest } from '../../../protocol/etcd/index.ts'
 import { PERMISSION_TYPE } from '../../../protocol/etcd/index.ts'
 import type { AuthChange } from '../../../protocol/wire/index.ts'
-import { refusalOfLeaseUse, refusalOfRead, refusalOfRoot, refusalOfWrite } from './access.ts'
+import { authorizeLeaseUse, authorizeRead, authorizeRoot, authorizeWrite } from './access.ts'
 import type { Auth } from './auth.ts'
 import { openAuth } from './auth.ts'
 import { openMemory } from '../../../storage/engine/memory.testkit.ts'
@@ -136,26 +136,26 @@ function check(auth: Auth, model: Model, { user, right, attached, ...asked }: Wa
   const inner: RequestOp = { type: 'txn', txn: txn({ success: [op] }) }
   const requests = [txn({ success: [op] }), txn({ failure: [op] }), txn({ success: [inner] })]
   if (right === 'read') {
-    assert.equal(refusalOfRead(state, caller, range) === undefined, may, label)
+    assert.equal(authorizeRead(state, caller, range) === undefined, may, label)
     requests.push(txn({ compare: [{ ...range, result: 0, target: 0, operand: undefined }] }))
   } else {
     const request = { ...range, prevKv: true }
     const both = may && model.may(user, 'read', asked)
-    assert.equal(refusalOfWrite(state, caller, { type: 'deleteRange', request }) === undefined, both, label)
+    assert.equal(authorizeWrite(state, caller, { type: 'deleteRange', request }) === undefined, both, label)
   }
   for (const request of requests)
-    assert.equal(refusalOfWrite(state, caller, { type: 'txn', request }) === undefined, may, label)
+    assert.equal(authorizeWrite(state, caller, { type: 'txn', request }) === undefined, may, label)
   // A lease without keys needs no permission, but the caller must exist.
   const isKnown = !model.isEnabled || model.users.has(user)
   const ofLease = isKnown && attached.every((key) => model.may(user, right, { key, end: '' }))
-  assert.equal(refusalOfLeaseUse(state, caller, LEASE, right) === undefined, ofLease, label)
+  assert.equal(authorizeLeaseUse(state, caller, LEASE, right) === undefined, ofLease, label)
   const put = { key: range.key, value: EMPTY, lease: LEASE, prevKv: false, ignoreValue: false, ignoreLease: false }
   const mayPut = [asked.key, ...attached].every((key) => model.may(user, 'write', { key, end: '' }))
-  assert.equal(refusalOfWrite(state, caller, { type: 'put', request: put }) === undefined, mayPut, label)
+  assert.equal(authorizeWrite(state, caller, { type: 'put', request: put }) === undefined, mayPut, label)
   const isRoot = !model.isEnabled || model.users.get(user)?.has('root') === true
-  assert.equal(refusalOfRoot(auth, caller) === undefined, isRoot, label)
+  assert.equal(authorizeRoot(auth, caller) === undefined, isRoot, label)
   // A caller authenticated before the last auth change must be rejected as stale.
-  const earlier = refusalOfRead(state, { ...caller, revision: auth.revision - 1 }, range)
+  const earlier = authorizeRead(state, { ...caller, revision: auth.revision - 1 }, range)
   assert.equal(earlier?.code, model.isEnabled ? 'authentication-failed' : undefined)
 }
 

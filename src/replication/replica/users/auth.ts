@@ -19,8 +19,8 @@ import {
 import { recordEnd, recordKey } from '../records.ts'
 import type { AuthState } from './auth-changes.ts'
 import { AUTH_CHANGES, byBytes, ROOT } from './auth-changes.ts'
-import type { Rights } from './rights.ts'
-import { rightsOf } from './rights.ts'
+import type { RangePermissions } from './rights.ts'
+import { mergePermissions } from './rights.ts'
 
 export interface Auth {
   readonly isEnabled: boolean
@@ -33,7 +33,7 @@ export interface Auth {
   /** Names are sorted by their bytes. */
   userNames(): readonly string[]
   roleNames(): readonly string[]
-  rightsOf(user: UserRecord): Rights
+  permissionsOf(user: UserRecord): RangePermissions
   /** The hash of root's password, which is empty if root has none. Undefined if authentication is not enabled. */
   rootPasswordHash(): string | undefined
   /** Applies a change atomically or rejects it. Call inside the engine's `applyBatch`. */
@@ -63,10 +63,10 @@ export function openAuth(engine: EngineReader, space: SpaceId): Auth {
     role: (name) => roles.get(name),
     userNames: () => Array.from(users.keys()).sort(byBytes),
     roleNames: () => Array.from(roles.keys()).sort(byBytes),
-    rightsOf(user) {
+    permissionsOf(user) {
       const known = auth.rights.get(user.name)
       if (known !== undefined) return known
-      const found = rightsOf(user.roles.flatMap((role) => roles.get(role)?.permissions ?? []))
+      const found = mergePermissions(user.roles.flatMap((role) => roles.get(role)?.permissions ?? []))
       auth.rights.set(user.name, found)
       return found
     },

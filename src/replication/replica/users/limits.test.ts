@@ -8,8 +8,8 @@ import { openMemory } from '../../../storage/engine/memory.testkit.ts'
 import type { Permission } from '../../../protocol/etcd/index.ts'
 import { PERMISSION_TYPE } from '../../../protocol/etcd/index.ts'
 import { MAX_KEY_BYTES } from '../../../storage/mvcc/index.ts'
-import type { AuthChange, SpaceRight } from '../../../protocol/wire/index.ts'
-import { refusalOfRoot, refusalOfValues } from './access.ts'
+import type { AuthChange, SpacePermission } from '../../../protocol/wire/index.ts'
+import { authorizeRoot, authorizeValues } from './access.ts'
 import type { Auth } from './auth.ts'
 import { openAuth } from './auth.ts'
 
@@ -135,7 +135,7 @@ test('every auth change except enabling bumps the auth revision', () => {
 test('an available space can be used by root, and by others as the catalogue says', () => {
   const engine = openMemory()
   const [auth, change] = [openAuth(engine, HOME), changer(engine)]
-  const rights = new Map<string, SpaceRight>([
+  const rights = new Map<string, SpacePermission>([
     ['reader', 'read'],
     ['writer', 'write'],
     ['both', 'readwrite'],
@@ -145,11 +145,11 @@ test('an available space can be used by root, and by others as the catalogue say
     (['read', 'write', 'any'] as const)
       .filter((wanted) => {
         const caller = name === undefined ? undefined : { name, revision }
-        return refusalOfValues(auth, caller, { name: 'carts', rights }, wanted) === undefined
+        return authorizeValues(auth, caller, { name: 'carts', rights }, wanted) === undefined
       })
       .join(' ')
   assert.equal(may(undefined), 'read write any')
-  assert.equal(refusalOfRoot(auth, undefined), undefined)
+  assert.equal(authorizeRoot(auth, undefined), undefined)
   for (const user of ['root', 'reader', 'writer', 'both', 'other'])
     change(auth, { type: 'userAdd', user, passwordHash: 'x' })
   change(auth, { type: 'userGrantRole', user: 'root', role: 'root' })
@@ -158,5 +158,5 @@ test('an available space can be used by root, and by others as the catalogue say
   assert.deepEqual(seen, ['read write any', 'read write any', 'read any', 'write any', '', '', ''])
   assert.equal(may('both', auth.revision - 1), '', 'users have changed since the caller was recognised')
   for (const caller of [undefined, { name: '', revision: auth.revision }])
-    assert.equal(refusalOfRoot(auth, caller)?.code, 'authentication-failed')
+    assert.equal(authorizeRoot(auth, caller)?.code, 'authentication-failed')
 })

@@ -12,7 +12,7 @@ type KeyRange = { readonly start: Uint8Array; readonly end: Uint8Array | undefin
 /** The ranges are sorted, and no two of them touch. */
 export type KeyRanges = readonly KeyRange[]
 
-export type Rights = { readonly read: KeyRanges; readonly write: KeyRanges }
+export type RangePermissions = { readonly read: KeyRanges; readonly write: KeyRanges }
 
 const ZERO = Uint8Array.of(0)
 
@@ -25,7 +25,7 @@ export function keyRange(key: Uint8Array, rangeEnd: Uint8Array): KeyRange {
   return { start: key, end: rangeEnd.length === 1 && rangeEnd[0] === 0 ? undefined : rangeEnd }
 }
 
-export function rightsOf(permissions: readonly Permission[]): Rights {
+export function mergePermissions(permissions: readonly Permission[]): RangePermissions {
   const allowing = (other: number): KeyRanges =>
     joined(
       permissions
