@@ -22,7 +22,7 @@ export async function beAlone(root, folder, told = () => undefined) {
 async function loadLock(root) {
   const { buildSync } = await import('esbuild')
   const { outputFiles } = buildSync({
-    entryPoints: [join(root, 'src', 'platform', 'world', 'node', 'lock-names.ts')],
+    entryPoints: [join(root, 'src', 'platform', 'world', 'node', 'lock-socket.ts')],
     bundle: true,
     write: false,
     platform: 'node',

@@ -128,9 +128,11 @@ function buildCommonJs(buildSync) {
 
 /** The `src/client` modules that operate queues, locks and counters. The console only inspects them and omits these. */
 const WORK = [
-  ...['hold', 'job-waits', 'limit', 'push', 'repeat', 'session', 'taking', 'work'].map((name) => `queue/${name}`),
+  ...['await-job', 'claimed-job', 'push', 'repeat', 'session', 'take-jobs', 'time-limit', 'worker'].map(
+    (name) => `queue/${name}`,
+  ),
   ...['barrier', 'election', 'lock'].map((name) => `locks/${name}`),
-  ...['cell', 'counter', 'rate-limiter'].map((name) => `shared/${name}`),
+  ...['cas-updates', 'counter', 'rate-limiter'].map((name) => `primitives/${name}`),
 ]
 
 /** The page that every server serves at `/console/`, and those of `skein up --breakable` and `skein demo train`. */
@@ -165,7 +167,7 @@ async function buildConsole(build) {
     const standFor = (stand, ...modules) =>
       modules.map((name) => [join(root, 'src', 'client', `${name}.ts`), join(root, 'web', 'console', `${stand}.ts`)])
     const stands = new Map([
-      ...standFor('no-wide', 'wide/wide'),
+      ...standFor('no-wide', 'sharded/sharded-space'),
       ...standFor('no-option-table', 'option-table'),
       ...(onlyLooks ? standFor('no-work', ...WORK) : []),
     ])

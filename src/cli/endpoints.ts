@@ -5,7 +5,7 @@
 import { join } from 'node:path'
 import { addressesOf, DEFAULT_PORT, DEFAULT_SERVERS, readClusterFile } from './up/cluster-directory.ts'
 import { usage } from './exit.ts'
-import { DEFAULT_DATA } from './name.ts'
+import { DEFAULT_DATA } from './command-name.ts'
 import type { OptionSpecs, Parsed } from './options.ts'
 import { option } from './options.ts'
 

@@ -1,7 +1,7 @@
 /** The command's exit codes, which are never renumbered, and the error that ends a command. */
 import type { FailureCode } from '../platform/base/index.ts'
 import { failure, FAILURES, SkeinError } from '../platform/base/index.ts'
-import { commandName } from './name.ts'
+import { commandName } from './command-name.ts'
 
 export const EXIT = {
   ok: 0,

@@ -1,6 +1,6 @@
 /** Builds the commands that Skein suggests as a next step, so that they reach the same cluster and space. */
 import { quote } from '../platform/base/index.ts'
-import { commandName } from './name.ts'
+import { commandName } from './command-name.ts'
 import type { Parsed } from './options.ts'
 
 const CONNECTION = ['endpoints', 'data', 'space', 'tls-ca', 'tls-cert', 'tls-key', 'user'] as const

@@ -2,7 +2,7 @@
 import type { Command, Subcommand } from './command.ts'
 import { COMMANDS } from './commands.ts'
 import { EXIT } from './exit.ts'
-import { commandName } from './name.ts'
+import { commandName } from './command-name.ts'
 import { COMMON_OPTIONS } from './options.ts'
 import type { Output } from './output.ts'
 import { paint } from './output.ts'

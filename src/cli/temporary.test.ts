@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { STOP_SIGNALS } from './until-stopped.ts'
+import { STOP_SIGNALS } from './stop-signals.ts'
 
 /** Runs a program that has a temporary directory with data and a temporary file, and then does `last`. */
 function runWithData(last: string): { readonly ended: unknown; readonly left: readonly string[] } {

@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { STOP_SIGNALS } from './until-stopped.ts'
+import { STOP_SIGNALS } from './stop-signals.ts'
 
 export type Temporary = { readonly path: string; readonly remove: () => void }
 

@@ -2,10 +2,10 @@
  * client: the client library. It speaks etcd v3, so it works with both Skein and etcd. `calls/` is the RPC layer; every
  * other folder is a feature built on it.
  *
- * Start with `interface.ts` (the public API), then `calls/asking.ts` (the retry policy).
+ * Start with `interface.ts` (the public API), then `rpc/retry-policy.ts` (the retry policy).
  * Guarantees: (1) every error is a `SkeinError` with a stable code and a `retryable` flag; (2) retries are
  * exactly-once: a write that may have been applied is resent only to the same Skein cluster, with the same session and
- * sequence number (`calls/sessions.ts`, `protocol/wire/skein-session.ts`); (3) an unknown outcome is reported as such; (4) a
+ * sequence number (`rpc/sessions.ts`, `protocol/wire/session-handshake.ts`); (3) an unknown outcome is reported as such; (4) a
  * call fails over from a dead or silent server within its deadline; (5) all I/O goes through a World, so the client
  * runs in the simulator.
  * Never: resends a write with an unknown outcome to etcd; lets a call outlive its deadline.
@@ -30,31 +30,31 @@ export type { AvailableWatch, AvailableWatchOptions } from './available/availabl
 export type { Bytes } from './bytes.ts'
 export { keyAfter, prefixEnd } from './bytes.ts'
 export { connectClient } from './client.ts'
-export { httpGetText } from './http-text.ts'
+export { httpGetText } from './http-get.ts'
 export { checkClientOptions, checkTlsOptions } from './option-table.ts'
 export type { SnapshotPart } from './maintenance.ts'
 export type { Barrier, DoubleBarrier, Stay } from './locks/barrier.ts'
-export type { AddOptions, Counter } from './shared/counter.ts'
-export { networkOf } from './shared/network-of.ts'
-export type { AllowanceWith, RateLimiter } from './shared/rate-limiter.ts'
-export type { Allowance, RateLimit } from './shared/rate-rules.ts'
+export type { AddOptions, Counter } from './primitives/counter.ts'
+export { networkOf } from './primitives/ip-network.ts'
+export type { AllowanceWith, RateLimiter } from './primitives/rate-limiter.ts'
+export type { Allowance, RateLimit } from './primitives/rate-limit-algorithms.ts'
 export type { Election, Leader, Leadership } from './locks/election.ts'
-export type { IdleWorker } from './queue/idle.ts'
+export type { IdleWorker } from './queue/idle-workers.ts'
 export type { PushOptions, PushOutcome } from './queue/push.ts'
 export type { Repetition } from './queue/repeat.ts'
 export type { Schedule } from './queue/schedule.ts'
-export type { ActiveJob, DeadJob, DelayedJob, JobCounts, RepeatedJob } from './queue/states.ts'
-export type { DoneJob } from './queue/done.ts'
-export type { QueuesOptions } from './queue/list.ts'
+export type { ActiveJob, DeadJob, DelayedJob, JobCounts, RepeatedJob } from './queue/inspect.ts'
+export type { DoneJob } from './queue/completed-jobs.ts'
+export type { QueuesOptions } from './queue/list-queues.ts'
 export type { KeepTime, QueueSettings } from './queue/settings.ts'
 export type { Job, JobQueue, RepeatOptions } from './queue/types.ts'
-export type { Worker, WorkOptions } from './queue/work.ts'
-export type { Held } from './locks/held.ts'
+export type { Worker, WorkOptions } from './queue/worker.ts'
+export type { Held } from './locks/lock-handle.ts'
 export type { Lock, LockOptions } from './locks/lock.ts'
-export type { HoldOptions, WaitOptions } from './scope.ts'
+export type { HoldOptions, WaitOptions } from './wait-scope.ts'
 export type { Codec } from './codec.ts'
 export { codecs } from './codec.ts'
-export type { UserOptions } from './calls/credentials.ts'
+export type { UserOptions } from './rpc/credentials.ts'
 export type { Entry } from './keys/entry.ts'
 export type { Operations, PutOptions, ViewRange } from './keys/operations.ts'
 export type { Right, RolePermission } from './users.ts'
@@ -66,20 +66,20 @@ export type {
   FilesCheck,
   ListedFileInfo,
   LostFileInfo,
-} from './files.ts'
-export { describeExpirations, describeRule } from './retention-text.ts'
+} from './buckets.ts'
+export { describeExpirations, describeRule } from './lifecycle-text.ts'
 export type { Expiration } from '../protocol/wire/index.ts'
-export type { ObjectBackupCalls } from './saving.ts'
-export { connectObjectBackup } from './saving.ts'
+export type { ObjectBackupCalls } from './object-backup.ts'
+export { connectObjectBackup } from './object-backup.ts'
 export type { SpaceCopyInfo, SpaceInfo } from './spaces.ts'
-export type { SessionStore, SessionStoreOptions } from './shared/session-store.ts'
-export { sessionStore } from './shared/session-store.ts'
+export type { SessionStore, SessionStoreOptions } from './primitives/session-store.ts'
+export { sessionStore } from './primitives/session-store.ts'
 export type { DeviceAllowance, DeviceRequest, DeviceResponse, ServeDevicesOptions } from './available/serve-devices.ts'
 export { serveDevices } from './available/serve-devices.ts'
 export type { HistoryOptions, PastChange } from './keys/history.ts'
 export type { Scan, ScanOptions } from './keys/scan.ts'
 export type { Comparison, Operation, Outcome, Relations, Transaction, When } from './keys/transaction.ts'
-export type { WideSpace } from './wide/wide.ts'
+export type { WideSpace } from './sharded/sharded-space.ts'
 export type { Client } from './interface.ts'
 export type {
   CallOptions,
@@ -99,21 +99,21 @@ export type {
   ViewOptions,
   ViewWatch,
   ViewWatchOptions,
-} from './watches/view.ts'
-export type { GrantOptions, Lease, LeaseTimes } from './lease.ts'
+} from './watches/view-types.ts'
+export type { GrantOptions, Lease, LeaseTimes } from './lease-types.ts'
 // Callback-based internals that servers use to join clusters, forward calls and write on behalf of clients.
-export type { CallResult, ServerIdentity, OpenStream, ServerConnection } from './calls/connection.ts'
-export { createServerConnection } from './calls/connection.ts'
-export type { StreamServers } from './calls/failover-stream.ts'
-export type { Slot as SessionSlot } from './calls/sessions.ts'
-export { createSessions } from './calls/sessions.ts'
-export { classifyFailure } from './errors.ts'
-export type { LeaseStream } from './leases/lease-stream.ts'
-export { createLeaseStream } from './leases/lease-stream.ts'
+export type { CallResult, ServerIdentity, OpenStream, ServerConnection } from './rpc/connection.ts'
+export { createServerConnection } from './rpc/connection.ts'
+export type { StreamServers } from './rpc/failover-stream.ts'
+export type { Slot as SessionSlot } from './rpc/sessions.ts'
+export { createSessions } from './rpc/sessions.ts'
+export { classifyFailure } from './classify-error.ts'
+export type { LeaseStream } from './leases/keep-alive-stream.ts'
+export { createLeaseStream } from './leases/keep-alive-stream.ts'
 export type { Watcher, WatchStreams } from './watches/watch-streams.ts'
 export { createWatchStreams } from './watches/watch-streams.ts'
 // Job and lock inspection, for operator tools.
-export type { Contender, LockQueue } from './locks/lines.ts'
-export { lockLines } from './locks/lines.ts'
-export type { FoundJob, WaitingJob } from './queue/find.ts'
-export { findJob, waitingJobs } from './queue/find.ts'
+export type { Contender, LockQueue } from './locks/list-locks.ts'
+export { lockLines } from './locks/list-locks.ts'
+export type { FoundJob, WaitingJob } from './queue/find-job.ts'
+export { findJob, waitingJobs } from './queue/find-job.ts'

@@ -2,13 +2,13 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 import type { AvailableSpace } from './available/available.ts'
 import type { CoordinationCalls } from './coordination-calls.ts'
-import type { FileCalls } from './files.ts'
+import type { FileCalls } from './buckets.ts'
 import type { MemberCalls } from './members.ts'
-import type { ServerCalls } from './one-server.ts'
+import type { ServerCalls } from './server-calls.ts'
 import type { SpaceCalls } from './spaces.ts'
 import type { StoreCalls } from './store-calls.ts'
 import type { UserCalls } from './users.ts'
-import type { WideSpace } from './wide/wide.ts'
+import type { WideSpace } from './sharded/sharded-space.ts'
 
 /**
  * A client for an etcd v3 cluster. Its methods use etcd's messages; `with` returns a typed view. Keys and values are

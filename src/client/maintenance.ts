@@ -26,9 +26,9 @@ import {
 } from '../protocol/wire/index.ts'
 import { GRPC_STATUS } from '../protocol/http/index.ts'
 import type { Address } from '../platform/world/index.ts'
-import type { Borrowed, Call, CallAt } from './calls/calls.ts'
-import type { OpenStream, ServerConnection } from './calls/connection.ts'
-import { classifyFailure } from './errors.ts'
+import type { Borrowed, Call, CallAt } from './rpc/calls.ts'
+import type { OpenStream, ServerConnection } from './rpc/connection.ts'
+import { classifyFailure } from './classify-error.ts'
 import type { CallOptions } from './types.ts'
 
 /** A chunk of a snapshot, and roughly how many bytes follow. That is 0 only for the last chunk. */

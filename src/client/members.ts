@@ -14,7 +14,7 @@ import {
   encodeMemberIdRequest,
   encodeMemberUpdateRequest,
 } from '../protocol/etcd/index.ts'
-import type { Call } from './calls/calls.ts'
+import type { Call } from './rpc/calls.ts'
 import type { CallOptions } from './types.ts'
 
 /**

@@ -26,9 +26,9 @@ import type {
   SpaceView,
 } from '../protocol/wire/index.ts'
 import type { Bytes } from './bytes.ts'
-import type { Call } from './calls/calls.ts'
+import type { Call } from './rpc/calls.ts'
 import type { CallOptions } from './types.ts'
-import { encodeWritableName } from './whole-names.ts'
+import { encodeWritableName } from './well-formed-names.ts'
 import type { Right } from './users.ts'
 
 /** A replica of a space. */

@@ -1,8 +1,8 @@
 /** The core calls (keys, leases, watches) on which locks, queues and counters are built. */
 import type { KeyCalls } from './keys/key-types.ts'
-import type { LeaseCalls } from './lease.ts'
+import type { LeaseCalls } from './lease-types.ts'
 import type { WatchCalls } from './types.ts'
-import type { View, ViewOptions } from './watches/view.ts'
+import type { View, ViewOptions } from './watches/view-types.ts'
 
 export interface StoreCalls extends KeyCalls, LeaseCalls, WatchCalls {
   /**

@@ -4,8 +4,8 @@ import type { SkeinError } from '../platform/base/index.ts'
 import type { KeyValue } from '../protocol/etcd/index.ts'
 import type { Address, TlsOptions } from '../platform/world/index.ts'
 import type { Bytes } from './bytes.ts'
-import type { UserOptions } from './calls/credentials.ts'
-import type { HedgeOptions } from './calls/hedging.ts'
+import type { UserOptions } from './rpc/credentials.ts'
+import type { HedgeOptions } from './rpc/hedging.ts'
 
 export type ClientOptions = {
   /**

@@ -14,9 +14,9 @@ import {
   PERMISSION_TYPE,
 } from '../protocol/etcd/index.ts'
 import { keysOf } from './bytes.ts'
-import type { Call } from './calls/calls.ts'
+import type { Call } from './rpc/calls.ts'
 import type { CallOptions, Keys } from './types.ts'
-import { encodeWritableName } from './whole-names.ts'
+import { encodeWritableName } from './well-formed-names.ts'
 
 /** What a permission allows. */
 export type Right = 'read' | 'write' | 'readwrite'

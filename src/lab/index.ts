@@ -11,7 +11,7 @@
  * Never: uses real time, real randomness or I/O; lets code detect that it is simulated.
  * Source: FoundationDB's simulation (Zhou et al., SIGMOD 2021, section 4); TigerBeetle's VOPR.
  */
-export { drawsOf, type Draws, type Seed } from './sim/draws.ts'
+export { drawsOf, type Draws, type Seed } from './sim/keyed-random.ts'
 export type { DiskEffect } from './sim/disk-effects.ts'
 export { type SimDisk } from './sim/disk.ts'
 export { LAN } from './sim/link.ts'
@@ -26,12 +26,12 @@ export {
   type SimulationOptions,
 } from './sim/simulation.ts'
 export type { TraceEvent, TraceKind } from './sim/trace.ts'
-export { createFilm, type Film } from './picture/film.ts'
-export { pageOf } from './picture/page.ts'
+export { createFilm, type Film } from './picture/recorder.ts'
+export { pageOf } from './picture/html-page.ts'
 export type { CampaignPicture, ShownFailure } from './picture/campaign.ts'
 export type { Picture } from './picture/picture.ts'
 export { shivizLines, type Span } from './picture/shiviz.ts'
-export { wholeOf, type WholeRun } from './picture/whole.ts'
+export { wholeOf, type WholeRun } from './picture/run-summary.ts'
 export { createSimCluster, type SimCluster, type SimServer } from './cluster.ts'
 export type { Fault, FaultCounts, FaultKind, FaultPlan, FaultThatCame } from './faults/fault.ts'
 export { FAULT_KINDS } from './faults/kinds.ts'
@@ -42,9 +42,9 @@ export { type Case, type Scenario, type ScenarioRun, type Workload } from './sce
 export { runCase, several, type Stage } from './run-case.ts'
 export { formatReproducer, hashOf, parseReproducer, type Reproducer } from './reproducer.ts'
 export { type Outage, OUTAGES } from './outages.ts'
-export { settleOn } from './planets.ts'
-export { reduce } from './reduce.ts'
+export { settleOn } from './topologies.ts'
+export { reduce } from './delta-debugging.ts'
 export { shrink, type ShrinkStep } from './shrink.ts'
-export { differenceOf, runScenario, SCENARIOS, scenarioOf, verifyRun } from './scenarios.ts'
-export { BackupStore, type CallerLife, WELL } from './scenarios/backup-store.ts'
+export { differenceOf, runScenario, SCENARIOS, scenarioOf, verifyRun } from './scenario-registry.ts'
+export { BackupStore, type CallerLife, WELL } from './scenarios/backup-target.ts'
 export { drawCall, perform } from './scenarios/kv-calls.ts'

@@ -3,9 +3,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { yieldMacrotask } from '../platform/world/node/index.ts'
 import { checkOf, createSimCluster, createSimulation, type Fault, type FaultPlan, startNemesis } from './index.ts'
-import { createLossBudget } from './faults/budget.ts'
+import { createLossBudget } from './faults/loss-budget.ts'
 import { checkLiveness } from './liveness.ts'
-import { runScenario, SCENARIOS } from './scenarios.ts'
+import { runScenario, SCENARIOS } from './scenario-registry.ts'
 
 /** Runs the liveness check. With `isCut`, all servers are partitioned from each other. */
 async function judged(seed: number, isCut: boolean): Promise<{ problems: readonly string[]; up: number }> {

@@ -5,9 +5,9 @@
 import { crc32, err, failure, ok, type Result, utf8 } from '../platform/base/index.ts'
 import { deepPlace, TOO_DEEP } from './checkers/index.ts'
 import { parsePlan } from './faults/plan.ts'
-import { TOPOLOGIES } from './planets.ts'
+import { TOPOLOGIES } from './topologies.ts'
 import type { Case, Workload } from './scenario.ts'
-import { scenarioOf } from './scenarios.ts'
+import { scenarioOf } from './scenario-registry.ts'
 
 export type Reproducer = {
   /** The build that ran the case; another may behave differently. */

@@ -2,11 +2,11 @@
  * Types of scenarios, cases and run results. A case is a seed, a fault plan and a workload: plain data that can be
  * shrunk, where removing one part changes only its consequences.
  */
-import { drawsOf } from './sim/draws.ts'
+import { drawsOf } from './sim/keyed-random.ts'
 import { changesMembers, drawPlan } from './faults/plan.ts'
 import type { FaultCounts, FaultKind, FaultPlan } from './faults/fault.ts'
 import type { Evidence, Operation } from './checkers/index.ts'
-import { type TopologyName, TOPOLOGIES } from './planets.ts'
+import { type TopologyName, TOPOLOGIES } from './topologies.ts'
 import type { ScenarioDoors } from './sim/simulation.ts'
 
 /** Cluster size, clients and duration of a run. */
@@ -91,7 +91,7 @@ export function drawCase(
   changesMs: readonly [number, number] | undefined = changesOf(seed, workload),
 ): Case {
   const { servers, durationMs } = workload
-  // Fraction of faults that wait for a trigger point (`moments.ts`): zero in a third of seeds, nearly all in a few.
+  // Fraction of faults that wait for a trigger point (`fault-triggers.ts`): zero in a third of seeds, nearly all in a few.
   const aimed = Math.max(0, drawsOf(seed, 'swarm', 'aimed').fraction(0) * 1.5 - 0.5)
   const times = { fromMs: FIRST_FAULT_MS, untilMs: durationMs, ...(changesMs && { changesMs }) }
   return withMembers({ seed, plan: drawPlan({ seed, servers, ...times, without: never, aimed }), workload })

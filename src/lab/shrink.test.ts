@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type Case, drawPlan, type FaultPlan, shrink } from './index.ts'
-import { reduce } from './reduce.ts'
+import { reduce } from './delta-debugging.ts'
 
 test('delta debugging keeps exactly the needed items, in order', async () => {
   const items = Array.from({ length: 1_000 }, (_, i) => i)

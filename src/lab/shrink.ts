@@ -5,7 +5,7 @@
 import { crc32, utf8 } from '../platform/base/index.ts'
 import type { Fault } from './faults/fault.ts'
 import { parsePlan } from './faults/plan.ts'
-import { reduce } from './reduce.ts'
+import { reduce } from './delta-debugging.ts'
 import type { Case, Workload } from './scenario.ts'
 
 /** Runs a case. Returns its operations if it fails the same check, otherwise undefined. */

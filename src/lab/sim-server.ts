@@ -3,7 +3,7 @@ import type { Failure, FailureCode, MemberId, Result } from '../platform/base/in
 import { startServer } from '../server/index.ts'
 import type { RunningServer, ServerEvent, ServerOptions } from '../cluster/member/index.ts'
 import type { World } from '../platform/world/index.ts'
-import { createSimMessages, type SimMessages } from './messages.ts'
+import { createSimMessages, type SimMessages } from './message-faults.ts'
 import { isOwed } from './problems.ts'
 import type { CrashOptions, SimProcess, Simulation } from './sim/simulation.ts'
 

@@ -4,7 +4,7 @@ import { invariant, logIndex } from '../platform/base/index.ts'
 import type { LogView } from './log-view.ts'
 import { createLogView } from './log-view.ts'
 import type { Progress } from './progress.ts'
-import type { LeaderReads } from './leader-reads.ts'
+import type { LeaderReads } from './read-index-queue.ts'
 import type { HardState, RaftMessage, RaftOptions, RaftStart, Ready, Role, SnapshotMeta } from './types.ts'
 
 type Body<T> = T extends unknown ? Omit<T, 'from' | 'to' | 'term'> : never
@@ -47,7 +47,7 @@ export type Core = {
   readonly votes: Map<MemberId, boolean>
   /** This server is campaigning in place of a candidate with a shorter log. */
   isSubstituteCandidate: boolean
-  /** Expiry of the lease granted to a leader. Until then this server neither votes nor campaigns (`promises.ts`). */
+  /** Expiry of the lease granted to a leader. Until then this server neither votes nor campaigns (`leader-lease.ts`). */
   leaseGrantedUntil: number
   /** Duration of the granted leader lease. */
   promiseMs: number
@@ -73,7 +73,7 @@ export type Core = {
   uncommittedBytes: number
   /** Total bytes ever proposed. Compared with `Progress.sentBytes` to see what a follower has not been sent. */
   proposedBytes: number
-  /** When appends delayed by lazy replication are due (`spares.ts`), or Infinity. */
+  /** When appends delayed by lazy replication are due (`lazy-replication.ts`), or Infinity. */
   heldUntilMs: number
 
   // Reads that a follower has forwarded to the leader, by the number that the message has.

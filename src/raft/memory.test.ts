@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { logIndex, memberId, term } from '../platform/base/index.ts'
-import { createLeaderReads, MAX_READS } from './leader-reads.ts'
+import { createLeaderReads, MAX_READS } from './read-index-queue.ts'
 import { addToTail, truncateTail, dropThrough, emptyTail, type LogTail, sliceOfBytes, trimTail } from './log-tail.ts'
 
 const ONE = memberId(1n)

@@ -1,12 +1,12 @@
 /** Handles what all messages have in common before their own handlers run: newer and older terms (Raft 5.1). */
 import type { MemberId } from '../platform/base/index.ts'
 import { logIndex } from '../platform/base/index.ts'
-import { onAppend, onCommit, onHeartbeat, onSnapshot } from './appends.ts'
+import { onAppend, onCommit, onHeartbeat, onSnapshot } from './follower-handlers.ts'
 import type { Core, MessageOf } from './core.ts'
 import { sendOnceTermIsDurable } from './core.ts'
 import { ignoresVote, onTimeoutNow, onVote, onVoteReply } from './election.ts'
-import { onAppendReply, onHeartbeatReply } from './followers.ts'
-import { onReadIndex, onReadIndexReply, rejectRead } from './reads.ts'
+import { onAppendReply, onHeartbeatReply } from './leader-handlers.ts'
+import { onReadIndex, onReadIndexReply, rejectRead } from './read-index.ts'
 import { becomeFollower } from './roles.ts'
 import type { RaftMessage } from './types.ts'
 

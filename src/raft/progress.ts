@@ -39,7 +39,7 @@ export interface Progress {
   sentMs: number
   sentBytes: number
   /**
-   * Lazy replication (`spares.ts`): since when sending is delayed, and whether the last entries sent had been delayed.
+   * Lazy replication (`lazy-replication.ts`): since when sending is delayed, and whether the last entries sent had been delayed.
    */
   heldSinceMs: number | undefined
   wasHeld: boolean

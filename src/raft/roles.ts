@@ -4,7 +4,7 @@ import { invariant } from '../platform/base/index.ts'
 import type { Core } from './core.ts'
 import { resetElectionDeadline } from './core.ts'
 import { reachedByQuorum } from './quorum.ts'
-import { rejectReads, rejectForwarded } from './reads.ts'
+import { rejectReads, rejectForwarded } from './read-index.ts'
 
 /**
  * Becomes a follower in `term`, which must not be older than the present one. A newer term clears the vote. A leader

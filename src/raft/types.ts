@@ -94,7 +94,7 @@ export type RaftMessage = Envelope &
         readonly commit: LogIndex
         /** The newest ReadIndex round that an answer to this heartbeat confirms, or 0 for none. */
         readonly round: number
-        /** The requested leader lease duration, or 0 for none (`promises.ts`). */
+        /** The requested leader lease duration, or 0 for none (`leader-lease.ts`). */
         readonly promiseMs: number
       }
     /** `isPromised`: the sender has durably granted the requested leader lease. */
@@ -266,7 +266,7 @@ export type RaftOptions = {
    * yet always stay in memory.
    */
   readonly maxTailBytes: number
-  /** Enables lazy replication: small appends to followers outside the quorum are delayed and batched (`spares.ts`). */
+  /** Enables lazy replication: small appends to followers outside the quorum are delayed and batched (`lazy-replication.ts`). */
   readonly spares?: LazyReplicationOptions | undefined
   /** Returns a number in [0, 1). It is used for election timeouts and for the first number of forwarded reads. */
   readonly random: () => number

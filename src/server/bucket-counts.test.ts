@@ -5,7 +5,7 @@ import { utf8 } from '../platform/base/index.ts'
 import { connectClient } from '../client/index.ts'
 import { createSimCluster, createSimulation } from '../lab/index.ts'
 import { yieldMacrotask } from '../platform/world/node/index.ts'
-import { contentOf, clusterTest } from '../objects/placement-groups/story.testkit.ts'
+import { contentOf, clusterTest } from '../objects/placement-groups/sim-cluster.testkit.ts'
 
 const DAY_MS = 600_000
 const VERSIONING = '<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>'

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { text, utf8 } from '../platform/base/index.ts'
 import { connectClient } from '../client/index.ts'
-import { contentOf, filesOf, clusterTest } from '../objects/placement-groups/story.testkit.ts'
+import { contentOf, filesOf, clusterTest } from '../objects/placement-groups/sim-cluster.testkit.ts'
 
 const DAY_MS = 600_000
 const AT_ONCE = 20

@@ -1,5 +1,5 @@
 /**
- * Assembles a running server from the member, the listener and the client APIs. Start with `host.ts`.
+ * Assembles a running server from the member, the listener and the client APIs. Start with `start-server.ts`.
  *
  * Guarantees: (1) the same code runs standalone, embedded and in the simulator; (2) a failed start leaks no resources;
  * (3) `stop` is idempotent. Never: calls the operating system directly, or exits the process. Source: ARCHITECTURE.md,
@@ -7,4 +7,4 @@
  */
 export type { PageFiles } from './console.ts'
 export { pageFile } from './console.ts'
-export { startServer } from './host.ts'
+export { startServer } from './start-server.ts'

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { connectClient, connectObjectBackup } from '../client/index.ts'
-import { httpGet } from '../lab/ask-http.ts'
+import { httpGet } from '../lab/http-get.ts'
 import { createSimCluster, createSimulation } from '../lab/index.ts'
 import { yieldMacrotask } from '../platform/world/node/index.ts'
 

@@ -6,7 +6,7 @@ import type { Vitals } from '../platform/world/index.ts'
 import type { RequestMetrics } from '../objects/s3/index.ts'
 import type { Spaces } from '../cluster/spaces/index.ts'
 import { OBJECT_METADATA_SPACE } from '../protocol/wire/index.ts'
-import type { ObjectStorageMetrics } from './files.ts'
+import type { ObjectStorageMetrics } from './object-storage.ts'
 
 /** The names of the gRPC status codes, as go-grpc-prometheus writes them. */
 const CODES: readonly string[] = [

@@ -16,8 +16,8 @@ import {
   shardedSpaceNameOf,
 } from '../protocol/wire/index.ts'
 import type { World } from '../platform/world/index.ts'
-import type { Forwarder } from './pass-on.ts'
-import { createLaggingReplicaReads } from './late-reads.ts'
+import type { Forwarder } from './forwarding.ts'
+import { createLaggingReplicaReads } from './lagging-replica-reads.ts'
 import type { LookupContext, SpaceServices } from './space-lookup.ts'
 import { createSpaceLookup } from './space-lookup.ts'
 import { PAUSE_MS, routeStream } from './stream-route.ts'

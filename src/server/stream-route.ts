@@ -8,7 +8,7 @@ import type { OpenStream } from '../client/index.ts'
 import { toStatus } from '../api/etcd/index.ts'
 import type { StreamCall, StreamHandler, StreamHandlers } from '../api/listener/index.ts'
 import type { Address, World } from '../platform/world/index.ts'
-import type { ForwardCallbacks } from './pass-on.ts'
+import type { ForwardCallbacks } from './forwarding.ts'
 
 /** Retry interval while a new space's replicas start up. */
 export const PAUSE_MS = 25

@@ -112,7 +112,7 @@ const EXAMPLES: readonly {
   {
     rule: 'depend on its core',
     bad: [
-      ['src/client/calls/a.ts', "import type { x } from '../queue/b.ts'"],
+      ['src/client/rpc/a.ts', "import type { x } from '../queue/b.ts'"],
       ['src/client/bytes.ts', "import { x } from './leases/b.ts'"],
       ['src/client/keys/a.ts', "import { x } from '../watches/b.ts'"],
       ['src/client/queue/a.ts', "import type { Client } from '../interface.ts'"],
@@ -121,7 +121,7 @@ const EXAMPLES: readonly {
       ['src/client/client.ts', "import { x } from './queue/b.ts'"],
       ['src/client/queue/a.ts', "import { x } from './b.ts'\nimport { y } from '../keys/b.ts'"],
       ['src/client/queue/a.ts', "import { x } from '../bytes.ts'\nimport { y } from '../calls/b.ts'"],
-      ['src/client/calls/a.test.ts', "import { x } from '../queue/b.ts'"],
+      ['src/client/rpc/a.test.ts', "import { x } from '../queue/b.ts'"],
     ],
   },
   {

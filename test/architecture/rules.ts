@@ -24,10 +24,10 @@ const FEATURES: Readonly<Record<string, readonly string[]>> = {
   watches: ['leases', 'keys'],
   'store-calls.ts': ['keys', 'watches'],
   available: [],
-  wide: ['leases', 'keys', 'watches'],
+  sharded: ['leases', 'keys', 'watches'],
   locks: ['leases', 'keys', 'store-calls.ts'],
-  shared: ['leases', 'keys', 'watches', 'store-calls.ts'],
-  queue: ['leases', 'keys', 'watches', 'store-calls.ts', 'locks', 'shared'],
+  primitives: ['leases', 'keys', 'watches', 'store-calls.ts'],
+  queue: ['leases', 'keys', 'watches', 'store-calls.ts', 'locks', 'primitives'],
 }
 /** The files that join the features to one client. No others import them. */
 const JOINS: readonly string[] = ['client.ts', 'coordination-calls.ts', 'index.ts', 'interface.ts', 'option-table.ts']

@@ -18,7 +18,7 @@ import {
 import type { World } from '../../src/platform/world/index.ts'
 import { openNodeWorld } from '../../src/platform/world/node/index.ts'
 import { pause, type ServerProcesses, serverProcesses } from '../support/processes.testkit.ts'
-import { dial, ended, rawGrpcCaller } from './rude.testkit.ts'
+import { dial, ended, rawGrpcCaller } from './misbehaving-clients.testkit.ts'
 import { PREFIX, startBackgroundWrites, type BackgroundWrites } from '../support/background-writes.testkit.ts'
 
 export type CaseReport = {

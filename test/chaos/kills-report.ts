@@ -9,7 +9,7 @@ import {
   problemsOf,
 } from '../../src/lab/checkers/index.ts'
 import { GUARDED, LOCK } from './kills-holder.ts'
-import { type Contents, checkContents, checkLock } from './kills-judge.ts'
+import { type Contents, checkContents, checkLock } from './kills-checker.ts'
 import { type Load, PREFIXES, writeLast } from './kills-load.ts'
 import { pause } from '../support/processes.testkit.ts'
 

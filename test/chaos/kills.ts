@@ -7,7 +7,7 @@
  * linearizable and reads monotonic, that watches had no gaps or duplicates, and that the lock was exclusive. Exits with
  * 1 on any violation.
  *
- * `--servers 6 --spaces 6` loads six spaces and moves their replicas. `--wide` tests a sharded space (`kills-wide.ts`),
+ * `--servers 6 --spaces 6` loads six spaces and moves their replicas. `--wide` tests a sharded space (`kills-sharded.ts`),
  * where `--minutes 2` limits each cluster to two minutes. Use `--election-timeout-ms 5000` on a busy machine.
  */
 import { fileURLToPath } from 'node:url'
@@ -19,8 +19,8 @@ import type { World } from '../../src/platform/world/index.ts'
 import { openNodeWorld } from '../../src/platform/world/node/index.ts'
 import { type Load, type LoadOptions, SMALL_LOAD, startLoad, FULL_LOAD } from './kills-load.ts'
 import { checkLoad, type LoadReport, sumOf } from './kills-report.ts'
-import { killRepeatedly } from './kills-turns.ts'
-import { killShardedInRounds } from './kills-wide.ts'
+import { killRepeatedly } from './kills-schedule.ts'
+import { killShardedInRounds } from './kills-sharded.ts'
 import { pause, type ServerProcesses, serverProcesses } from '../support/processes.testkit.ts'
 
 /** Kills per cluster. Bounded, because all responses stay in memory until they are checked. */

@@ -120,7 +120,7 @@ export const LAB_EXAMPLES: Readonly<Record<string, Shown>> = {
   },
 }
 
-/** Examples that need another program. `test/integration/coming.long.test.ts` and `test/integration/to-postgresql.long.test.ts` run them. */
+/** Examples that need another program. `test/integration/migration-guide.long.test.ts` and `test/integration/to-postgresql.long.test.ts` run them. */
 export const WITH_PROGRAMS = ['from-bullmq', 'from-redis', 'moving-sessions', 'to-postgresql'] as const
 
 /** Runs an example, and throws unless it exits cleanly with the expected output. */

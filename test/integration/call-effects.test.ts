@@ -1,13 +1,13 @@
 /** Holds every gRPC method to its class in `protocol/wire/call-effects.ts`: a call with effects runs twice only under a session. */
 import assert from 'node:assert/strict'
 import { EMPTY, ok, SkeinError, utf8 } from '../../src/platform/base/index.ts'
-import { createCalls } from '../../src/client/calls/calls.ts'
+import { createCalls } from '../../src/client/rpc/calls.ts'
 import type { Client } from '../../src/client/index.ts'
 import { connectClient } from '../../src/client/index.ts'
 import { parseMetrics } from '../../src/ops/health/index.ts'
-import { httpGet } from '../../src/lab/ask-http.ts'
-import type { Harness } from '../../src/objects/placement-groups/story.testkit.ts'
-import { clusterTest } from '../../src/objects/placement-groups/story.testkit.ts'
+import { httpGet } from '../../src/lab/http-get.ts'
+import type { Harness } from '../../src/objects/placement-groups/sim-cluster.testkit.ts'
+import { clusterTest } from '../../src/objects/placement-groups/sim-cluster.testkit.ts'
 import { alwaysWrites, CALL_EFFECTS, DO_PATH, SPACE_PATHS } from '../../src/protocol/wire/index.ts'
 
 /** How many calls of each method the servers have received together. */

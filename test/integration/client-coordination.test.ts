@@ -13,7 +13,7 @@ import { startCluster, until } from '../support/cluster.testkit.ts'
 import type { EtcdCluster } from '../compatibility/etcd/etcd.testkit.ts'
 import { missing, startEtcd } from '../compatibility/etcd/etcd.testkit.ts'
 import { LONG_TIMEOUTS } from '../compatibility/etcd/etcdctl.testkit.ts'
-import { codeOf } from '../../src/platform/base/refusals.testkit.ts'
+import { codeOf } from '../../src/platform/base/error-code.testkit.ts'
 
 /** Commands that may still run after a failed test. */
 const children: ChildProcess[] = []

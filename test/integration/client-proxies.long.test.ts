@@ -7,7 +7,7 @@ import { connectClient } from '../../src/client/index.ts'
 import { openNodeWorld } from '../../src/platform/world/node/index.ts'
 import type { FakeProxy } from '../support/proxy.testkit.ts'
 import { grpc, openFakeProxy, page, TTL } from '../support/proxy.testkit.ts'
-import { codeOf } from '../../src/platform/base/refusals.testkit.ts'
+import { codeOf } from '../../src/platform/base/error-code.testkit.ts'
 
 const PUT = '/etcdserverpb.KV/Put'
 /** The responses that proxies send when the backend is down. */

@@ -11,7 +11,7 @@ import type { NodeWorld } from '../../src/platform/world/node/index.ts'
 import { openNodeWorld } from '../../src/platform/world/node/index.ts'
 import type { TestCluster } from '../support/cluster.testkit.ts'
 import { startCluster } from '../support/cluster.testkit.ts'
-import { testScenarios, testScenariosOnEtcd } from '../support/stories.testkit.ts'
+import { testScenarios, testScenariosOnEtcd } from '../support/scenarios.testkit.ts'
 
 const PUT = { lease: 0n, prevKv: false, ignoreValue: false, ignoreLease: false }
 const prefix = (of: string): Pick<WatchOptions, 'key' | 'rangeEnd'> => {

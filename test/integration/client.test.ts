@@ -16,7 +16,7 @@ import type { TestCluster } from '../support/cluster.testkit.ts'
 import { allListed, startCluster, until } from '../support/cluster.testkit.ts'
 import type { EtcdCluster } from '../compatibility/etcd/etcd.testkit.ts'
 import { ELECTION_TIMEOUT_MS, missing, startEtcd } from '../compatibility/etcd/etcd.testkit.ts'
-import { codeOf } from '../../src/platform/base/refusals.testkit.ts'
+import { codeOf } from '../../src/platform/base/error-code.testkit.ts'
 
 const EMPTY = new Uint8Array(0)
 const PUT = { lease: 0n, prevKv: false, ignoreValue: false, ignoreLease: false }

@@ -6,10 +6,10 @@ import { connectClient } from '../../src/client/index.ts'
 import type { Health, MemberResponse, Scrape } from '../../src/ops/health/index.ts'
 import { examineResponses, keepsNoHistory, parseMetrics } from '../../src/ops/health/index.ts'
 import { summary } from '../../src/cli/cluster/status.ts'
-import { httpGet } from '../../src/lab/ask-http.ts'
+import { httpGet } from '../../src/lab/http-get.ts'
 import type { SimServer } from '../../src/lab/index.ts'
-import type { Harness } from '../../src/objects/placement-groups/story.testkit.ts'
-import { contentOf, clusterTest, until } from '../../src/objects/placement-groups/story.testkit.ts'
+import type { Harness } from '../../src/objects/placement-groups/sim-cluster.testkit.ts'
+import { contentOf, clusterTest, until } from '../../src/objects/placement-groups/sim-cluster.testkit.ts'
 
 const COMMANDS = { name: 'skein', line: (words: string) => words, place: '', howToReach: () => '' }
 

@@ -9,9 +9,9 @@ import { MAX_SUPPORTED_LEVEL, LEVELS, RELEASED } from '../../src/platform/base/i
 import { runHere } from '../../src/cli/cli.testkit.ts'
 import { CLIENT_OPTIONS, withSession } from '../../src/cli/client-session.ts'
 import { COMMANDS } from '../../src/cli/commands.ts'
-import { levelGuard } from '../../src/cli/level-guard.ts'
-import type { LevelNeed } from '../../src/cli/level-needs.ts'
-import { levelNeedOf } from '../../src/cli/level-needs.ts'
+import { levelGuard } from '../../src/cli/feature-level-guard.ts'
+import type { LevelNeed } from '../../src/cli/feature-level-needs.ts'
+import { levelNeedOf } from '../../src/cli/feature-level-needs.ts'
 import { parseOptions } from '../../src/cli/options.ts'
 import { createOutput } from '../../src/cli/output.ts'
 import { startCluster } from '../support/cluster.testkit.ts'
@@ -95,6 +95,6 @@ test('the manual lists exactly the levels that callers of Levels.need ask for', 
   assert.deepEqual(
     new Set([...table.matchAll(/^\| (\d+) /gm)].map(([, level]) => Number(level))),
     levels,
-    'update docs/operations.md, and src/cli/level-needs.ts for the commands that reach the new caller',
+    'update docs/operations.md, and src/cli/feature-level-needs.ts for the commands that reach the new caller',
   )
 })

@@ -3,7 +3,7 @@ import { SkeinError, text } from '../../src/platform/base/index.ts'
 import type { Client } from '../../src/client/index.ts'
 import { connectClient } from '../../src/client/index.ts'
 import type { World } from '../../src/platform/world/index.ts'
-import { checkContents } from '../chaos/kills-judge.ts'
+import { checkContents } from '../chaos/kills-checker.ts'
 import { pause } from './processes.testkit.ts'
 
 export interface BackgroundWrites {

@@ -1,9 +1,9 @@
-/** A button for an action of `rights.ts`: hidden without the permission, and shows the error if it fails. */
+/** A button for an action of `permissions.ts`: hidden without the permission, and shows the error if it fails. */
 import type { ComponentChildren, JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { usePage } from './page.tsx'
-import { ErrorMessage } from './problem.tsx'
-import { type ActionName, isAllowed } from './rights.ts'
+import { ErrorMessage } from './error-message.tsx'
+import { type ActionName, isAllowed } from './permissions.ts'
 
 type Props = {
   /** Omitted if only the servers can check the permission. */

@@ -13,8 +13,8 @@ import {
 } from '../../src/client/index.ts'
 import type { Member } from '../../src/protocol/etcd/index.ts'
 import { addressOfUrl, type World } from '../../src/platform/world/index.ts'
-import { fetchFromServer, createMetricsReader, type ReadMetrics } from './figures.ts'
-import { byName } from './names.ts'
+import { fetchFromServer, createMetricsReader, type ReadMetrics } from './metrics.ts'
+import { byName } from './escape.ts'
 
 /** The default space. Available spaces share its users. */
 export const HOME = 'default'

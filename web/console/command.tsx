@@ -4,7 +4,7 @@
  */
 import { quote, text, toHex, utf8 } from '../../src/platform/base/index.ts'
 import { HOME } from './cluster.ts'
-import { isPlain } from './names.ts'
+import { isPlain } from './escape.ts'
 import { useState } from 'preact/hooks'
 import type { JSX } from 'preact'
 

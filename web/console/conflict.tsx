@@ -6,12 +6,12 @@ import { strictText, utf8 } from '../../src/platform/base/index.ts'
 import { codecs } from '../../src/client/index.ts'
 import { Action } from './action.tsx'
 import { Command } from './command.tsx'
-import { Formatted } from './formatted.tsx'
-import { escapeText } from './names.ts'
+import { Formatted } from './formatted-value.tsx'
+import { escapeText } from './escape.ts'
 import { usePage } from './page.tsx'
-import { READ_MS } from './reading.ts'
+import { READ_MS } from './stale-reads.ts'
 import { count } from './units.ts'
-import type { Value } from './value-list.ts'
+import type { Value } from './crdt-listing.ts'
 
 type Props = { readonly value: Value; readonly onDone: () => void }
 

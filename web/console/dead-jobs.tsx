@@ -5,10 +5,10 @@ import { SkeinError, utf8 } from '../../src/platform/base/index.ts'
 import { codecs } from '../../src/client/index.ts'
 import { Action } from './action.tsx'
 import { type Dead, DeadJobRow, JobCommand } from './dead-job.tsx'
-import { escapeText } from './names.ts'
+import { escapeText } from './escape.ts'
 import { useClient, usePage } from './page.tsx'
 import { usePoll } from './poll.ts'
-import { PollResult } from './shown.tsx'
+import { PollResult } from './poll-result.tsx'
 import { count } from './units.ts'
 
 const FIRST = 100

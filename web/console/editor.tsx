@@ -7,9 +7,9 @@ import { Action } from './action.tsx'
 import { CopyableCommand } from './command.tsx'
 import { aroundChanges, diffLines } from './diff.ts'
 import { editableText } from './format.ts'
-import { escapeLines } from './names.ts'
+import { escapeLines } from './escape.ts'
 import { useClient, usePage } from './page.tsx'
-import { isSameVersion, saveCommand, saveUnchanged } from './saving.ts'
+import { isSameVersion, saveCommand, saveUnchanged } from './compare-and-swap.ts'
 
 type Props = {
   readonly name: Uint8Array

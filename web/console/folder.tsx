@@ -3,13 +3,13 @@ import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { equalBytes, utf8 } from '../../src/platform/base/index.ts'
 import { Command } from './command.tsx'
-import { type Entry, parentFolders, type Listing, listFolder, stripFolder } from './folders.ts'
-import { escapeBytes } from './names.ts'
+import { type Entry, parentFolders, type Listing, listFolder, stripFolder } from './key-listing.ts'
+import { escapeBytes } from './escape.ts'
 import { usePage } from './page.tsx'
 import { usePoll } from './poll.ts'
-import { READ_PACE, type Read, readWithStaleFallback } from './reading.ts'
+import { READ_PACE, type Read, readWithStaleFallback } from './stale-reads.ts'
 import { hrefOf } from './route.ts'
-import { StaleWarning, PollResult } from './shown.tsx'
+import { StaleWarning, PollResult } from './poll-result.tsx'
 
 const FIRST = 100
 

@@ -2,11 +2,11 @@
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { findJob, type FoundJob } from '../../src/client/index.ts'
-import { escapeText } from './names.ts'
+import { escapeText } from './escape.ts'
 import { usePoll } from './poll.ts'
 import { nameOf } from './queue-state.ts'
-import { READ_MS } from './reading.ts'
-import { PollResult } from './shown.tsx'
+import { READ_MS } from './stale-reads.ts'
+import { PollResult } from './poll-result.tsx'
 import { count, formatTimestamp } from './units.ts'
 
 export function JobSearch({ queue }: { readonly queue: string }): JSX.Element {

@@ -2,7 +2,7 @@
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import type { UserOptions } from '../../src/client/index.ts'
-import { ErrorMessage } from './problem.tsx'
+import { ErrorMessage } from './error-message.tsx'
 
 type Props = {
   /** What the user logs in to, such as `the cluster`. */

@@ -9,7 +9,7 @@
  * - `usePoll(async (client, signal) => …, inputs)` polls while the tab is visible, and `<Shown of={…}>` renders the
  *   last result, and handles staleness, login and failover. Give each call a timeout and the signal. `readWithStaleFallback` falls
  *   back to a serializable read without a quorum.
- * - `<Action does="…" run={…}>` is a button for an action of `rights.ts`, hidden without the permission. A destructive
+ * - `<Action does="…" run={…}>` is a button for an action of `permissions.ts`, hidden without the permission. A destructive
  *   action first awaits `ask({ title, action, count, name })`. Afterwards call the poll's `refresh()`.
  * - `<Command words={['get']} keys={[key]} />` shows the equivalent CLI command.
  * - `<Many items={…}>` paginates a list.
@@ -19,14 +19,14 @@ import { render } from 'preact'
 import { Changes } from './changes.tsx'
 import { createCluster } from './cluster.ts'
 import { Data } from './data.tsx'
-import { ObjectBrowser } from './files.tsx'
-import { Layout } from './frame.tsx'
+import { ObjectBrowser } from './objects.tsx'
+import { Layout } from './layout.tsx'
 import { History } from './history.tsx'
 import { Locks } from './locks.tsx'
 import { Overview } from './overview.tsx'
 import type { View } from './page.tsx'
 import { Queues } from './queues.tsx'
-import { Values } from './values.tsx'
+import { Values } from './crdt-values.tsx'
 import { openBrowserWorld } from './world.ts'
 
 const VIEWS: readonly View[] = [

@@ -3,14 +3,14 @@ import type { JSX } from 'preact'
 import { keepsNoHistory } from '../../src/ops/health/index.ts'
 import { useRef } from 'preact/hooks'
 import { HOME } from './cluster.ts'
-import { EventHistory, useEventHistory } from './lately.tsx'
+import { EventHistory, useEventHistory } from './event-history.tsx'
 import { usePage } from './page.tsx'
 import { usePoll } from './poll.ts'
 import { Servers } from './servers.tsx'
-import { PollResult } from './shown.tsx'
+import { PollResult } from './poll-result.tsx'
 import { Spaces } from './spaces.tsx'
 import { type Survey, surveyCluster } from './survey.ts'
-import { HealthLoading, HealthSummary } from './verdict.tsx'
+import { HealthLoading, HealthSummary } from './health-summary.tsx'
 
 /** With more servers than this, the replica placement chart needs the full page width. */
 const FEW = 9

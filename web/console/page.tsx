@@ -3,8 +3,8 @@ import { createContext, type JSX } from 'preact'
 import { useContext } from 'preact/hooks'
 import type { Client, SpaceInfo } from '../../src/client/index.ts'
 import type { Cluster } from './cluster.ts'
-import type { Confirmation } from './question.tsx'
-import type { UserPermissions } from './rights.ts'
+import type { Confirmation } from './confirm-dialog.tsx'
+import type { UserPermissions } from './permissions.ts'
 import type { Route } from './route.ts'
 
 export type Page = {

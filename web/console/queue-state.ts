@@ -1,7 +1,7 @@
 /** Reads the state of one queue, and describes its workers. */
 import { type ActiveJob, type Client, codecs, type IdleWorker, type JobCounts } from '../../src/client/index.ts'
-import { escapeText } from './names.ts'
-import { READ_MS } from './reading.ts'
+import { escapeText } from './escape.ts'
+import { READ_MS } from './stale-reads.ts'
 import { span } from './units.ts'
 
 /** Workers are listed only up to this many active jobs. */

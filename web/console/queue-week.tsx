@@ -4,8 +4,8 @@ import { useMemo } from 'preact/hooks'
 import type { EventHistoryResponse } from '../../src/protocol/wire/index.ts'
 import { usePage } from './page.tsx'
 import { usePolledRequest } from './poll.ts'
-import { createHistoryReader } from './record.ts'
-import { Timeline } from './strip/strip.tsx'
+import { createHistoryReader } from './history-reader.ts'
+import { Timeline } from './strip/timeline.tsx'
 import { count } from './units.ts'
 
 const HOUR_MS = 3_600_000

@@ -1,8 +1,8 @@
 /** The table of servers: state, version and data size. */
 import type { JSX } from 'preact'
 import { type ServerProbe, slowServersIn } from '../../src/ops/health/index.ts'
-import { Paginated } from './many.tsx'
-import { escapeText } from './names.ts'
+import { Paginated } from './paginated.tsx'
+import { escapeText } from './escape.ts'
 import { usePage } from './page.tsx'
 import type { Survey } from './survey.ts'
 import { size } from './units.ts'

@@ -3,11 +3,11 @@
  */
 import { type JSX, render } from 'preact'
 import { useState } from 'preact/hooks'
-import { Patterns } from '../console/strip/across.tsx'
+import { Patterns } from '../console/strip/overlays.tsx'
 import type { CampaignPicture, ShownFailure } from '../../src/lab/picture/campaign.ts'
-import { Thumbnail } from './small.tsx'
+import { Thumbnail } from './thumbnail.tsx'
 import { ScenarioRuns } from './scenario-runs.tsx'
-import { RunSummary } from './whole.tsx'
+import { RunSummary } from './run-summary.tsx'
 
 const count = (amount: number, one: string): string =>
   `${amount.toLocaleString('en-US')} ${one}${amount === 1 ? '' : 's'}`

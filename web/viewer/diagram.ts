@@ -3,10 +3,10 @@ import type { Picture } from '../../src/lab/picture/picture.ts'
 import type { Colours } from './colours.ts'
 import { EVENT, type Events } from './events.ts'
 import { type Row, rowsOf, RULER_PX, type Scale, scaleOf, tickMs, timeAt, xOf } from './layout.ts'
-import { drawFaults, drawOperations, drawRoles, type Scene } from './lives.ts'
+import { drawFaults, drawOperations, drawRoles, type Scene } from './lanes.ts'
 import { drawMessages, endsOf, visibleMessages, label, messageAt, type Messages } from './messages.ts'
 import type { State } from './state.ts'
-import { duration } from './words.ts'
+import { duration } from './describe.ts'
 
 /** With more visible messages than this, they are drawn behind the lines of the processes. */
 const DENSE = 1_200

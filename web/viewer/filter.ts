@@ -1,7 +1,7 @@
 /** Chooses the visible events: by topic, by process, and by words, all of which must occur. */
 import type { Picture } from '../../src/lab/picture/picture.ts'
 import { EVENT, type Events } from './events.ts'
-import { describe } from './words.ts'
+import { describe } from './describe.ts'
 
 export type EventFilter = {
   readonly hiddenTopics: ReadonlySet<string>

@@ -1,7 +1,7 @@
 /** Shows the events as a list. Only the visible rows exist as elements. */
 import type { Picture } from '../../src/lab/picture/picture.ts'
 import { type Events, bisect } from './events.ts'
-import { describe, formatTime } from './words.ts'
+import { describe, formatTime } from './describe.ts'
 
 const ROW_PX = 24
 

@@ -3,13 +3,13 @@
  * that it needs. Some ideas are from ShiViz (Beschastnikh et al.) and from profilers' timelines.
  */
 import type { Picture } from '../../src/lab/picture/picture.ts'
-import { drawEvent, drawProblems, drawServers } from './aside.ts'
+import { drawEvent, drawProblems, drawServers } from './side-panel.ts'
 import { type Colours, coloursOf } from './colours.ts'
 import { createDiagram } from './diagram.ts'
 import { element, requireElement, requireElementOf } from './element.ts'
 import { EVENT, eventsOf } from './events.ts'
 import { filterEvents } from './filter.ts'
-import { bindKeys } from './keys.ts'
+import { bindKeys } from './keyboard.ts'
 import { createLabels } from './labels.ts'
 import { createList } from './list.ts'
 import { messagesOf } from './messages.ts'
@@ -17,10 +17,10 @@ import { createOverview } from './overview.ts'
 import { bindPointer } from './pointers.ts'
 import { SKELETON } from './skeleton.ts'
 import { createStore } from './state.ts'
-import { createNavigation } from './steps.ts'
-import { createToolbar } from './tools.ts'
-import { drawSummary } from './whole.tsx'
-import { formatTime } from './words.ts'
+import { createNavigation } from './navigation.ts'
+import { createToolbar } from './toolbar.ts'
+import { drawSummary } from './run-summary.tsx'
+import { formatTime } from './describe.ts'
 
 /** If a run has fewer events than this, all of them are shown at the beginning. */
 const FEW = 400

@@ -7,8 +7,8 @@ import { delayOf, type Diagram } from './diagram.ts'
 import { EVENT, type Events } from './events.ts'
 import { timeAt } from './layout.ts'
 import type { Store } from './state.ts'
-import type { RunNavigation } from './steps.ts'
-import { describe, formatTime } from './words.ts'
+import type { RunNavigation } from './navigation.ts'
+import { describe, formatTime } from './describe.ts'
 
 const CLICK_PX = 4
 

@@ -1,7 +1,7 @@
 /** A chart of all runs of one scenario, with failures marked and details of the selected run. */
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
-import { Overlays } from '../console/strip/across.tsx'
+import { Overlays } from '../console/strip/overlays.tsx'
 import type { Axis } from '../console/strip/axis.ts'
 import { Curve } from '../console/strip/plot.tsx'
 import type { CampaignPicture, ShownScenario } from '../../src/lab/picture/campaign.ts'

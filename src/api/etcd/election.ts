@@ -5,7 +5,7 @@
  */
 import { EMPTY, equalBytes } from '../../platform/base/index.ts'
 import type { StreamHandler, UnaryHandler } from '../listener/index.ts'
-import { observeHandler } from './observe.ts'
+import { observeHandler } from './election-observe.ts'
 import type { GrpcStatus } from '../../protocol/http/index.ts'
 import type { LeaderKey, RequestOp, ResponseHeader } from '../../protocol/etcd/index.ts'
 import {
@@ -24,8 +24,8 @@ import type { World } from '../../platform/world/index.ts'
 import { rejectCall } from './call.ts'
 import type { Fail, InnerCalls, CallContext } from './inner-calls.ts'
 import { cleanupContext } from './inner-calls.ts'
-import { awaitPredecessors, keyOf, prefixOf, readOldest, withLease } from './line.ts'
-import type { WaitingService } from './waiting-call.ts'
+import { awaitPredecessors, keyOf, prefixOf, readOldest, withLease } from './wait-queue.ts'
+import type { WaitingService } from './blocking-call.ts'
 
 /** etcd sends its errors about elections with the gRPC code `unknown`. */
 const unknown = (message: string): GrpcStatus => ({ code: GRPC_STATUS.unknown, message })

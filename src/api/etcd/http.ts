@@ -3,7 +3,7 @@ import type { Metric } from '../../platform/base/index.ts'
 import { utf8 } from '../../platform/base/index.ts'
 import type { HttpResponse } from '../listener/index.ts'
 import type { Requests } from '../../cluster/member/index.ts'
-import { exposition } from './exposition.ts'
+import { exposition } from './prometheus.ts'
 import { createProbes } from './probes.ts'
 import { clusterVersion, ETCD_VERSION } from './version.ts'
 

@@ -4,7 +4,7 @@ import type { StreamHandler } from '../listener/index.ts'
 import type { Requests } from '../../cluster/member/index.ts'
 import { AWAIT_JOB_PATH, decodeAwaitJobRequest } from '../../protocol/wire/index.ts'
 import { toStatus } from './errors.ts'
-import type { WaitingService } from './waiting-call.ts'
+import type { WaitingService } from './blocking-call.ts'
 
 export function jobStreams(requests: Requests, waiting: WaitingService): ReadonlyMap<string, StreamHandler> {
   const awaitJob = waiting.handler(decodeAwaitJobRequest, ({ request: { queue }, call, respond, fail }) => {

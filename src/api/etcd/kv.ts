@@ -24,7 +24,7 @@ import {
 } from '../../protocol/etcd/index.ts'
 import { DO_PATH, TRUST_CLOCKS_METADATA } from '../../protocol/wire/index.ts'
 import { answer, rejectCall, sessionOf } from './call.ts'
-import { costOfPut, costOfTxn, costsNothing } from './cost.ts'
+import { costOfPut, costOfTxn, costsNothing } from './quota-cost.ts'
 
 /**
  * Backpressure: larger write responses wait until the client has read earlier ones, unless `MAX_HELD_BYTES` are already

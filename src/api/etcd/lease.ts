@@ -22,7 +22,7 @@ import {
   encodeLeaseTimeToLiveResponse,
 } from '../../protocol/etcd/index.ts'
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
-import { LEASE_BYTES } from './cost.ts'
+import { LEASE_BYTES } from './quota-cost.ts'
 import type { World } from '../../platform/world/index.ts'
 import { answer, header, rejectCall, sessionOf } from './call.ts'
 import { toStatus } from './errors.ts'

@@ -7,7 +7,7 @@ import { utf8 } from '../../platform/base/index.ts'
 import type { HttpResponse } from '../listener/index.ts'
 import type { Requests } from '../../cluster/member/index.ts'
 import { alarmName } from './maintenance.ts'
-import { ProbeResults } from './probe-results.ts'
+import { ProbeResults } from './probe-metrics.ts'
 
 type ProbedRequests = Pick<Requests, 'alarms' | 'problem' | 'status'>
 type Check = (requests: ProbedRequests) => string | undefined

@@ -8,8 +8,8 @@ import { MAX_RESPONSE_BYTES } from '../../storage/mvcc/index.ts'
 import type { StreamCall, StreamHandlers } from '../listener/index.ts'
 import type { Requests } from '../../cluster/member/index.ts'
 import { asGoPrints, toStatus } from './errors.ts'
-import type { Fragment } from './watch-parts.ts'
-import { FRAGMENT_BYTES, isWithin, fragmentsOf } from './watch-parts.ts'
+import type { Fragment } from './watch-fragments.ts'
+import { FRAGMENT_BYTES, isWithin, fragmentsOf } from './watch-fragments.ts'
 
 /** The watch id of responses that apply to the whole stream. */
 const NO_WATCH = -1

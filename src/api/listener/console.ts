@@ -2,7 +2,7 @@
 import { utf8 } from '../../platform/base/index.ts'
 import type { HttpReply, HttpRequest } from '../../protocol/http/index.ts'
 import { acceptWebSocket } from '../../protocol/http/index.ts'
-import { isOwnHost, isOwnOrigin } from './host-rule.ts'
+import { isOwnHost, isOwnOrigin } from './host-check.ts'
 import type { SessionContext } from './session.ts'
 
 const SOCKET_PATH = '/console/ws'

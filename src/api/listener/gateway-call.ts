@@ -6,7 +6,7 @@ import type { HttpExchange, HttpRequest, Metadata } from '../../protocol/http/in
 import { GRPC_STATUS, parseTimeout } from '../../protocol/http/index.ts'
 import { JsonStreamSplitter } from '../../protocol/etcd/index.ts'
 import { createDeadlines } from './deadlines.ts'
-import { createGatewayResponse } from './gateway-answer.ts'
+import { createGatewayResponse } from './gateway-response.ts'
 import type { CallHost, OpenCall } from './open-call.ts'
 import { OpenStream, OpenUnary } from './open-call.ts'
 import type { SessionContext } from './session.ts'

@@ -7,7 +7,7 @@ import { createSimulation } from '../../lab/index.ts'
 import type { Connection, World } from '../../platform/world/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import type { HttpOutput, Port } from './index.ts'
-import { listen, makeKit } from './port.testkit.ts'
+import { listen, makeKit } from './listener.testkit.ts'
 
 type Exchange = Partial<HttpExchange>
 type Stage = {

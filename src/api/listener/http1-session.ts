@@ -2,11 +2,11 @@
 import { Http1Server } from '../../protocol/http/index.ts'
 import type { HttpExchange } from '../../protocol/http/index.ts'
 import type { ConnectionHandlers, Timer } from '../../platform/world/index.ts'
-import type { BacklogConnection } from './backlog.ts'
+import type { BacklogConnection } from './output-backlog.ts'
 import type { Flushable } from './flusher.ts'
 import type { HttpOutput } from './types.ts'
-import { answerHttp, takeRequest } from './http-answer.ts'
-import { OutputGate, MAX_UNREAD_BYTES } from './room.ts'
+import { answerHttp, takeRequest } from './http-router.ts'
+import { OutputGate, MAX_UNREAD_BYTES } from './output-gate.ts'
 import type { PortSession, SessionContext } from './session.ts'
 
 /** What the connection's timeout is waiting for: the rest of a request, the client reading, or the next request. */

@@ -1,7 +1,7 @@
 /**
  * The client listener: detects a connection's protocol from its first bytes and connects that protocol's state machine
  * to the services.
- * Start with `port.ts` (accepts connections), then `grpc-session.ts`.
+ * Start with `listener.ts` (accepts connections), then `grpc-session.ts`.
  *
  * Guarantees: (1) one write per connection and turn; (2) every send queue is bounded: a client that stops reading gets
  * backpressure and is later disconnected; (3) peer connections are detected and handed on unchanged; (4) a drain
@@ -10,10 +10,10 @@
  * Never: interprets a request.
  * Source: RFC 9113 section 3.4 (connection preface).
  */
-export { overrideCall, overrideStream } from './changed-call.ts'
-export { NO_SNIFFING } from './http-answer.ts'
-export { openPort } from './port.ts'
-export { withChecksummedDials } from './summed-connection.ts'
+export { overrideCall, overrideStream } from './call-overrides.ts'
+export { NO_SNIFFING } from './http-router.ts'
+export { openPort } from './listener.ts'
+export { withChecksummedDials } from './checksummed-connection.ts'
 export type {
   Call,
   ConsolePage,

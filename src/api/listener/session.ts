@@ -1,10 +1,10 @@
 /** The interface of a client session of any protocol, and the context that the listener gives it. */
 import type { GrpcLimits } from '../../protocol/http/index.ts'
 import type { Connection, ConnectionHandlers, World } from '../../platform/world/index.ts'
-import type { Backlog } from './backlog.ts'
+import type { Backlog } from './output-backlog.ts'
 import type { Flusher } from './flusher.ts'
 import type { Method } from './methods.ts'
-import type { LogRejection } from './refusals.ts'
+import type { LogRejection } from './rejection-log.ts'
 import type { Services } from './types.ts'
 
 export interface PortSession {
@@ -27,7 +27,7 @@ export type SessionContext = {
   readonly limits: GrpcLimits
   readonly times: SessionTimes
   readonly services: Services
-  /** Whether plain HTTP requests get the Host check against DNS rebinding (`host-rule.ts`). */
+  /** Whether plain HTTP requests get the Host check against DNS rebinding (`host-check.ts`). */
   readonly checksHost: boolean
   readonly demandsCertificates: boolean
   readonly methods: ReadonlyMap<string, Method>

@@ -10,7 +10,7 @@ import type {
   Metadata,
 } from '../../protocol/http/index.ts'
 import type { JsonWriter } from '../../protocol/etcd/index.ts'
-import type { CallStatsSample, CallKind } from './client-work.ts'
+import type { CallStatsSample, CallKind } from './call-stats.ts'
 
 /** What a service knows of a call and its client. */
 interface CallContext {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { filesBelow } from '../data/folder-files.ts'
+import { filesBelow } from '../data/walk-directory.ts'
 import { freePortRange, skein, startCluster, temporaryDirectory } from '../cli.testkit.ts'
 import { fill, LARGE, ROOT, s3Client, seen, withClient } from './backup-files.testkit.ts'
 

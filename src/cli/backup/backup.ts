@@ -14,12 +14,12 @@ import { isForEtcd, sourcesOf, stateOf, WHERE_LOST } from './sources.ts'
 import { allSpaceFilesIn, writeManifest } from './space-files.ts'
 import { DATA_OPTIONS, spaceName } from '../client-session.ts'
 import { EXIT, exitCodeOf, refuse, usage } from '../exit.ts'
-import { commandLine } from '../name.ts'
+import { commandLine } from '../command-name.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
 import { flag, option } from '../options.ts'
 import type { Output } from '../output.ts'
 import { temporaryAt } from '../temporary.ts'
-import { unwritable } from '../unwritable.ts'
+import { unwritable } from '../write-errors.ts'
 
 export const BACKUP_OPTIONS: OptionSpecs = {
   ...DATA_OPTIONS,

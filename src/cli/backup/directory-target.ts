@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path'
 import type { Backend, Stored } from '../../ops/backup/index.ts'
 import { refuse } from '../exit.ts'
 import { temporaryAt } from '../temporary.ts'
-import { unwritable } from '../unwritable.ts'
+import { unwritable } from '../write-errors.ts'
 import { processesAt } from './local-processes.ts'
 
 /** Matches files that are being written, or that a crash has left. */

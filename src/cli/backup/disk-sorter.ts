@@ -5,7 +5,7 @@
 import { closeSync, openSync, readSync, rmSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import type { PairSorter } from '../../storage/mvcc/index.ts'
-import { unwritable } from '../unwritable.ts'
+import { unwritable } from '../write-errors.ts'
 
 /** Each pair of a run: key length u32, value length u32, key, value. */
 const HEAD_BYTES = 8

@@ -15,7 +15,7 @@ import { decodeEtcdLease, etcdNumber, isBolt, openBolt } from '../../protocol/wi
 import { nodeChecksums } from '../../platform/world/node/index.ts'
 import { refuse } from '../exit.ts'
 import { withTemporaryDirectory } from '../temporary.ts'
-import { unwritable } from '../unwritable.ts'
+import { unwritable } from '../write-errors.ts'
 import { createDiskSorter } from './disk-sorter.ts'
 import { firstMissing } from './etcd-log.ts'
 import { claimScratchPrefix } from './scratch-directory.ts'

@@ -1,6 +1,6 @@
 /** The commands that follow the creation of a cluster from a backup. Each runs as it is printed. */
 import { LEVELS, quote } from '../../platform/base/index.ts'
-import { commandLine } from '../name.ts'
+import { commandLine } from '../command-name.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { S3_OPTIONS } from './s3-settings.ts'

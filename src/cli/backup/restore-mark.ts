@@ -5,7 +5,7 @@
 import { EMPTY, failure, SkeinError, text } from '../../platform/base/index.ts'
 import type { Client, SpaceInfo } from '../../client/index.ts'
 import { refuse } from '../exit.ts'
-import { commandLine } from '../name.ts'
+import { commandLine } from '../command-name.ts'
 import { count } from './backup-file.ts'
 
 /** It looks like a key of a folder, because wide spaces have no others. */

@@ -3,7 +3,7 @@ import { compareBytes, DEFAULT_REPLICAS, EMPTY, quote, SkeinError } from '../../
 import type { Client, SpaceInfo } from '../../client/index.ts'
 import type { SpaceSettings } from '../../protocol/wire/index.ts'
 import { OBJECT_METADATA_SPACE } from '../../protocol/wire/index.ts'
-import { commandLine } from '../name.ts'
+import { commandLine } from '../command-name.ts'
 import type { Output } from '../output.ts'
 
 /** The settings of the shard that had this key. Unsharded spaces have one, which begins at the empty key. */

@@ -2,7 +2,7 @@
 import type { SpaceSource } from '../../ops/backup/index.ts'
 import { SkeinError } from '../../platform/base/index.ts'
 import type { Client, SpaceInfo } from '../../client/index.ts'
-import { addressesFromHere } from '../cluster/ask-members.ts'
+import { addressesFromHere } from '../cluster/survey.ts'
 import { findEndpoints } from '../endpoints.ts'
 import { refuse, usage } from '../exit.ts'
 import type { Parsed } from '../options.ts'

@@ -19,7 +19,7 @@ import { refuse } from '../exit.ts'
 import type { Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
 import { temporaryAt } from '../temporary.ts'
-import { unwritable } from '../unwritable.ts'
+import { unwritable } from '../write-errors.ts'
 import { SUFFIX } from './backup-file.ts'
 
 /** Hidden, so that `DIR/*` in scripts still matches backup files only. */

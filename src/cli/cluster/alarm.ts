@@ -3,7 +3,7 @@ import type { Client } from '../../client/index.ts'
 import type { AlarmMember } from '../../protocol/etcd/index.ts'
 import { ALARM_TYPE } from '../../protocol/etcd/index.ts'
 import { EXIT, usage } from '../exit.ts'
-import { commandName } from '../name.ts'
+import { commandName } from '../command-name.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 

@@ -1,10 +1,10 @@
 /** `skein defrag`. Defragments one server at a time, because a server is slower while it does so. */
 import { SkeinError } from '../../platform/base/index.ts'
-import { addressesFromHere } from './ask-members.ts'
+import { addressesFromHere } from './survey.ts'
 import type { CommandSession } from '../client-session.ts'
 import { CLIENT_OPTIONS, shortReason } from '../client-session.ts'
 import { EXIT, usage } from '../exit.ts'
-import { commandName } from '../name.ts'
+import { commandName } from '../command-name.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
 import { flag } from '../options.ts'
 import type { Output } from '../output.ts'

@@ -1,8 +1,8 @@
 /** Diagnoses a stalled `skein drain`. */
 import type { Client, SpaceInfo } from '../../client/index.ts'
 import { OBJECT_METADATA_SPACE } from '../../protocol/wire/index.ts'
-import { describeFullDisks } from '../data/check-files.ts'
-import { commandName } from '../name.ts'
+import { describeFullDisks } from '../data/bucket-check.ts'
+import { commandName } from '../command-name.ts'
 
 /** True for the object metadata space, as named in the drain response. */
 const isObjectMetadataSpace = ({ name }: SpaceInfo): boolean => name === OBJECT_METADATA_SPACE

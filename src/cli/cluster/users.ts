@@ -3,11 +3,11 @@ import { SkeinError, text } from '../../platform/base/index.ts'
 import type { Client, Right } from '../../client/index.ts'
 import { EXIT, usage } from '../exit.ts'
 import { followUp } from '../follow-up.ts'
-import { commandName } from '../name.ts'
+import { commandName } from '../command-name.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
 import { flag } from '../options.ts'
 import type { Output } from '../output.ts'
-import { permissionText } from '../right-text.ts'
+import { permissionText } from '../permission-text.ts'
 import { newPassword } from '../password.ts'
 
 export const USER_OPTIONS: OptionSpecs = {

@@ -1,6 +1,6 @@
 /** The section of `skein status` on server versions. */
 import { compareVersions, describeLevel, firstVersionWith, LEVELS } from '../../platform/base/index.ts'
-import { commandName } from '../name.ts'
+import { commandName } from '../command-name.ts'
 import { canFinishUpgrade, levelIn, versionsIn } from '../../ops/health/index.ts'
 import type { ClusterState } from '../../ops/health/index.ts'
 

@@ -4,12 +4,12 @@ import type { Client } from '../../client/index.ts'
 import { EXIT, usage } from '../exit.ts'
 import { show } from './kv.ts'
 import { leaseIdOf } from './lease-id.ts'
-import { commandName } from '../name.ts'
+import { commandName } from '../command-name.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
 import { flag, option } from '../options.ts'
 import type { Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
-import { listenForStop } from '../until-stopped.ts'
+import { listenForStop } from '../stop-signals.ts'
 
 export const LEASE_OPTIONS: OptionSpecs = {
   id: option('ID', 'grant: use this id, instead of one that the server chooses'),

@@ -6,7 +6,7 @@ import type { Client, Contender } from '../../client/index.ts'
 import { lockLines } from '../../client/index.ts'
 import { spanText } from '../duration.ts'
 import { EXIT, usage } from '../exit.ts'
-import { commandName } from '../name.ts'
+import { commandName } from '../command-name.ts'
 import type { Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
 

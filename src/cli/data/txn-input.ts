@@ -11,7 +11,7 @@ import { COMPARE_RESULT, COMPARE_TARGET } from '../../protocol/etcd/index.ts'
 import { usage } from '../exit.ts'
 import { leaseIdOf } from './lease-id.ts'
 import { parseOperation } from './txn-operation.ts'
-import { QUOTED, unquote } from './txn-words.ts'
+import { QUOTED, unquote } from './txn-tokenizer.ts'
 
 /** etcdctl wants the key and the operand in quotes. Here they may be bare, unless that would hide a sign such as `>=`. */
 const CONDITION = new RegExp(

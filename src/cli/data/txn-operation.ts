@@ -5,7 +5,7 @@ import { PUT_DEFAULTS, RANGE_DEFAULTS, SORT_ORDER, SORT_TARGET } from '../../pro
 import { usage } from '../exit.ts'
 import { leaseIdOf } from './lease-id.ts'
 import { prefixEnd } from './prefix.ts'
-import { unquote, wordsOf } from './txn-words.ts'
+import { unquote, wordsOf } from './txn-tokenizer.ts'
 
 const FLAGS: ReadonlyMap<string, readonly string[]> = new Map([
   ['put', ['lease', 'prev-kv', 'ignore-value', 'ignore-lease']],

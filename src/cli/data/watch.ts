@@ -2,12 +2,12 @@
 import type { Client, WatchEvent } from '../../client/index.ts'
 import { EXIT, usage } from '../exit.ts'
 import { plain, RANGE_OPTIONS, rangeOf, show } from './kv.ts'
-import { commandName } from '../name.ts'
+import { commandName } from '../command-name.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
 import { flag, option } from '../options.ts'
 import type { Output } from '../output.ts'
 import { onStdoutClosed } from '../output.ts'
-import { listenForStop } from '../until-stopped.ts'
+import { listenForStop } from '../stop-signals.ts'
 
 export const WATCH_OPTIONS: OptionSpecs = {
   ...RANGE_OPTIONS,

@@ -1,12 +1,12 @@
 /** `skein demo grow`: adds servers to a cluster, then loses one permanently. Each step is verified before printing. */
 import type { Client, SpaceInfo } from '../../client/index.ts'
-import { pause } from '../cluster/agreement.ts'
+import { pause } from '../cluster/wait-for-leader.ts'
 import type { Connect } from '../client-session.ts'
 import type { Load } from './demo-load.ts'
 import { startLoad } from './demo-load.ts'
 import type { DemoServers } from './demo-servers.ts'
-import type { Narrator } from './demo-story.ts'
-import { expect } from './demo-story.ts'
+import type { Narrator } from './demo-failover.ts'
+import { expect } from './demo-failover.ts'
 import type { ServerView } from '../up/supervisor.ts'
 
 const SPACES = ['carts', 'mail', 'orders', 'prices', 'stock', 'users'] as const

@@ -1,7 +1,7 @@
 /** The demo's load generator: writes continuously to several spaces and records the acknowledged writes. */
 import { SkeinError, text } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
-import { pause } from '../cluster/agreement.ts'
+import { pause } from '../cluster/wait-for-leader.ts'
 
 const PREFIX = 'payment/'
 /** The pause between writes to a space, which leaves CPU time for the servers. */

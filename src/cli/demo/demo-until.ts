@@ -1,7 +1,7 @@
 /** A polling helper for the demos. */
 import { SkeinError } from '../../platform/base/index.ts'
-import { pause } from '../cluster/agreement.ts'
-import { expect } from './demo-story.ts'
+import { pause } from '../cluster/wait-for-leader.ts'
+import { expect } from './demo-failover.ts'
 
 const LIMIT_MS = 30_000
 const POLL_MS = 50

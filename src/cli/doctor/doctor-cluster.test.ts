@@ -8,10 +8,10 @@ import type { Finding } from '../../ops/health/findings.ts'
 import { mergeFindings } from '../../ops/health/findings.ts'
 import { commandsFor } from './doctor-commands.ts'
 import type { Endpoints } from '../endpoints.ts'
-import { quantileOf } from '../../ops/health/figures.ts'
-import { parseMetrics } from '../../ops/health/figures.ts'
-import type { ServerProbe } from '../../ops/health/standing.ts'
-import { clusterStateOf } from '../../ops/health/standing.ts'
+import { quantileOf } from '../../ops/health/prometheus.ts'
+import { parseMetrics } from '../../ops/health/prometheus.ts'
+import type { ServerProbe } from '../../ops/health/cluster-state.ts'
+import { clusterStateOf } from '../../ops/health/cluster-state.ts'
 
 const NOW_MS = 1_800_000_000_000
 

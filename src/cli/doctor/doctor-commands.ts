@@ -3,7 +3,7 @@ import { quote } from '../../platform/base/index.ts'
 import type { Commands } from '../../ops/health/index.ts'
 import { howToReach, describeEndpoints, tlsHint } from '../client-session.ts'
 import type { Endpoints } from '../endpoints.ts'
-import { commandLine, commandName } from '../name.ts'
+import { commandLine, commandName } from '../command-name.ts'
 
 export function commandsFor(endpoints: Endpoints, speaksTls: boolean): Commands {
   return {

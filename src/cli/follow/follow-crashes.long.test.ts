@@ -9,8 +9,8 @@ import { createSimulation } from '../../lab/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import { codeOf, makePair } from './follow.testkit.ts'
 import { beginToFollow, follow } from './follower.ts'
-import { transition } from './steps.ts'
-import { cutOver } from './take-over.ts'
+import { transition } from './phases.ts'
+import { cutOver } from './cutover.ts'
 
 const SEED = Number(process.env['SKEIN_SEED'] ?? 1)
 const SEEDS = Number(process.env['SKEIN_SEEDS'] ?? 1)

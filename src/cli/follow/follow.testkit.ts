@@ -8,7 +8,7 @@ import type { SimCluster, Simulation } from '../../lab/index.ts'
 import { createSimCluster } from '../../lab/index.ts'
 import { restoreServer } from '../../cluster/member/index.ts'
 import { sidesOf } from './sides.ts'
-import type { Sides } from './steps.ts'
+import type { Sides } from './phases.ts'
 
 export type Pair = {
   readonly old: SimCluster

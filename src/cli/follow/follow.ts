@@ -11,8 +11,8 @@ import { finish, withoutToken } from './finish.ts'
 import type { Progress } from './follower.ts'
 import { beginToFollow, follow } from './follower.ts'
 import { sidesOf } from './sides.ts'
-import type { Sides } from './steps.ts'
-import { unblockWrites, retry, transition } from './steps.ts'
+import type { Sides } from './phases.ts'
+import { unblockWrites, retry, transition } from './phases.ts'
 
 const PROGRESS_INTERVAL_MS = 5_000
 

@@ -1,5 +1,5 @@
 /**
- * Replicates an etcd's changes into the cluster that will replace it (see `replica/follow.ts`). The follower is
+ * Replicates an etcd's changes into the cluster that will replace it (see `replica/etcd-mirror.ts`). The follower is
  * stateless: the cluster stores the position, so it can be restarted at any time, and running two is safe.
  */
 import { failure, SkeinError } from '../../platform/base/index.ts'
@@ -11,8 +11,8 @@ import type {
   FollowEntry,
   FollowState,
 } from '../../protocol/wire/index.ts'
-import type { Sides } from './steps.ts'
-import { unblockWrites, retry, MAX_WRITE_BLOCK_MS, transition } from './steps.ts'
+import type { Sides } from './phases.ts'
+import { unblockWrites, retry, MAX_WRITE_BLOCK_MS, transition } from './phases.ts'
 
 export type Follower = Sides & {
   /** Called with the replication position after each poll of the etcd. */

@@ -3,8 +3,8 @@
  * channel means that `finish` has exited.
  */
 import { withWorld } from '../client-session.ts'
-import type { WatchdogSettings } from './start-guard.ts'
-import { runWatchdog } from './guard.ts'
+import type { WatchdogSettings } from './start-watchdog.ts'
+import { runWatchdog } from './watchdog.ts'
 import { sidesOf } from './sides.ts'
 
 const gone = new Promise<void>((resolve) => process.once('disconnect', resolve))

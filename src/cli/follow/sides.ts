@@ -2,7 +2,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Client } from '../../client/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import type { Sides } from './steps.ts'
+import type { Sides } from './phases.ts'
 
 export function sidesOf(
   { random }: Pick<World, 'random'>,

@@ -7,8 +7,8 @@ import { type CampaignPicture, type Case, runScenario, type Scenario, scenarioOf
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import { runCommandLine } from '../dispatch.ts'
 import { type FailedSeed, startCampaign, traceHashOf } from './lab-campaign.ts'
-import { createReportWriter } from './lab-drawer.ts'
-import { createReproducerWriter } from './lab-keeper.ts'
+import { createReportWriter } from './campaign-report.ts'
+import { createReproducerWriter } from './save-reproducers.ts'
 import { appendResults, readResults, resultsSoFar } from './lab-results.ts'
 import type { Output } from '../output.ts'
 

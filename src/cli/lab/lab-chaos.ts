@@ -4,14 +4,14 @@ import { quote } from '../../platform/base/index.ts'
 import { startChaos, TARGETS } from '../../lab/real/index.ts'
 import type { ChaosResult } from '../../lab/real/index.ts'
 import { usage } from '../exit.ts'
-import { limitOf } from './lab-limit.ts'
-import { commandName } from '../name.ts'
+import { limitOf } from './time-limit.ts'
+import { commandName } from '../command-name.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
 import { option } from '../options.ts'
 import type { Output } from '../output.ts'
-import { STOP_SIGNALS } from '../until-stopped.ts'
+import { STOP_SIGNALS } from '../stop-signals.ts'
 import { paint } from '../output.ts'
-import { makeDirectoryFor } from '../unwritable.ts'
+import { makeDirectoryFor } from '../write-errors.ts'
 
 export const LAB_CHAOS_OPTIONS: OptionSpecs = {
   target: option('NAME', `what to test: ${TARGETS.join(', ')} (default skein)`),

@@ -13,7 +13,7 @@ import {
 } from '../../lab/checkers/index.ts'
 import { describe, describeForPrograms, EXIT, usage } from '../exit.ts'
 import { readPieces } from './history-file.ts'
-import { commandName } from '../name.ts'
+import { commandName } from '../command-name.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
 import { flag, option } from '../options.ts'
 import type { Output } from '../output.ts'

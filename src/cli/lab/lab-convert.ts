@@ -15,18 +15,18 @@ import {
   historyLines,
   type ModelName,
 } from '../../lab/checkers/index.ts'
-import { buildOf } from './build.ts'
+import { buildOf } from './build-id.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
 import { rereadable } from './history-file.ts'
-import { rerun } from './lab-again.ts'
+import { rerun } from './rerun.ts'
 import { LAB_CHECK_OPTIONS, modelAsked, oneOf } from './lab-check.ts'
-import { commandName } from '../name.ts'
+import { commandName } from '../command-name.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
 import { flag, option } from '../options.ts'
 import type { Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
-import { readRun } from './run-file.ts'
-import { unwritable } from '../unwritable.ts'
+import { readRun } from './reproducer-file.ts'
+import { unwritable } from '../write-errors.ts'
 
 const { format, model, initial } = LAB_CHECK_OPTIONS
 

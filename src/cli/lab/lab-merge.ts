@@ -1,10 +1,10 @@
 /** `skein lab merge`: summarises a campaign from the result files of several machines. */
 import { EXIT, usage } from '../exit.ts'
-import { createReportWriter } from './lab-drawer.ts'
-import { createReproducerWriter } from './lab-keeper.ts'
+import { createReportWriter } from './campaign-report.ts'
+import { createReproducerWriter } from './save-reproducers.ts'
 import { readResults } from './lab-results.ts'
 import { printSummary, summaryOf } from './lab-summary.ts'
-import { commandName } from '../name.ts'
+import { commandName } from '../command-name.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 

@@ -8,12 +8,12 @@ import type { Mutant, CaughtBySeeds, MutantBuilder } from './mutants.ts'
 import { openMutantBuilder, WORKER } from './mutants.ts'
 import { type NamedTest, runNamedTest, type Verdict } from './mutant-tests.ts'
 import { mutantsTable } from './mutants-table.ts'
-import { commandName } from '../name.ts'
+import { commandName } from '../command-name.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
 import { option } from '../options.ts'
 import type { Output } from '../output.ts'
 import { paint } from '../output.ts'
-import { textOf } from './run-file.ts'
+import { textOf } from './reproducer-file.ts'
 
 export const LAB_MUTANTS_OPTIONS: OptionSpecs = {
   only: option('NAMES', 'try only the mistakes whose name contains one of these words, with commas between them'),

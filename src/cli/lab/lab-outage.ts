@@ -1,7 +1,7 @@
 /** `skein lab outage`: simulates the fault pattern of a well-known outage, and prints what Skein's clients saw. */
 import { type Outage, OUTAGES } from '../../lab/index.ts'
 import { EXIT, usage } from '../exit.ts'
-import { rerun } from './lab-again.ts'
+import { rerun } from './rerun.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
 import { option } from '../options.ts'
 import type { Output } from '../output.ts'

@@ -6,7 +6,7 @@ import { after, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { type Case, formatReproducer, type Reproducer, runScenario, scenarioOf } from '../../lab/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
-import { buildOf } from './build.ts'
+import { buildOf } from './build-id.ts'
 import { runCommandLine } from '../dispatch.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'skein-replay-'))

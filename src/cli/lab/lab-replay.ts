@@ -1,16 +1,16 @@
 /** `skein lab replay` repeats a recorded run, and says whether it was exactly the same. */
 import { checkOf, type Reproducer } from '../../lab/index.ts'
-import { buildOf } from './build.ts'
+import { buildOf } from './build-id.ts'
 import { EXIT, usage } from '../exit.ts'
-import { rerun } from './lab-again.ts'
+import { rerun } from './rerun.ts'
 import type { Result } from './lab-thread.ts'
-import { commandName } from '../name.ts'
+import { commandName } from '../command-name.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
 import { flag } from '../options.ts'
 import type { Output } from '../output.ts'
 import { paint } from '../output.ts'
 import { inOneLine } from '../printable.ts'
-import { readRun } from './run-file.ts'
+import { readRun } from './reproducer-file.ts'
 
 export const LAB_REPLAY_OPTIONS: OptionSpecs = {
   anyway: flag('accept a run that another build recorded; it may run differently'),

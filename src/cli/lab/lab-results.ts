@@ -7,8 +7,8 @@ import { failure, SkeinError } from '../../platform/base/index.ts'
 import { refuse } from '../exit.ts'
 import { type Campaign, type FailedSeed, inOrder, isOutcome } from './lab-campaign.ts'
 import type { Outcome } from './lab-worker.ts'
-import { textOf } from './run-file.ts'
-import { unwritable } from '../unwritable.ts'
+import { textOf } from './reproducer-file.ts'
+import { unwritable } from '../write-errors.ts'
 
 /** The prefix of a result line, which sets it apart from other log lines. */
 const MARK = '{"skein-run":1,'

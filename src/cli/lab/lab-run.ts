@@ -1,22 +1,22 @@
 /** `skein lab run` runs a campaign, with progress on stderr and a summary at its end. */
 import { availableParallelism, constants } from 'node:os'
 import { SCENARIOS } from '../../lab/index.ts'
-import { buildOf } from './build.ts'
+import { buildOf } from './build-id.ts'
 import { EXIT, usage } from '../exit.ts'
 import type { Campaign, FailedSeed } from './lab-campaign.ts'
 import { startCampaign } from './lab-campaign.ts'
-import { createReportWriter } from './lab-drawer.ts'
-import { createReproducerWriter } from './lab-keeper.ts'
-import { limitOf } from './lab-limit.ts'
+import { createReportWriter } from './campaign-report.ts'
+import { createReproducerWriter } from './save-reproducers.ts'
+import { limitOf } from './time-limit.ts'
 import { appendResults, resultsSoFar } from './lab-results.ts'
 import { printSummary, progressOf, summaryOf } from './lab-summary.ts'
 import { RUN_LIMIT_MS } from './lab-thread.ts'
-import { commandName } from '../name.ts'
+import { commandName } from '../command-name.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
 import { flag, option } from '../options.ts'
 import type { Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
-import { makeDirectoryFor } from '../unwritable.ts'
+import { makeDirectoryFor } from '../write-errors.ts'
 
 export const LAB_RUN_OPTIONS: OptionSpecs = {
   scenario: option(

@@ -1,14 +1,14 @@
 /** `skein lab show`: renders a recorded run as an HTML trace viewer. */
 import { writeFileSync } from 'node:fs'
 import type { Span } from '../../lab/index.ts'
-import { buildOf } from './build.ts'
+import { buildOf } from './build-id.ts'
 import { EXIT, usage } from '../exit.ts'
-import { rerun } from './lab-again.ts'
-import { commandName } from '../name.ts'
+import { rerun } from './rerun.ts'
+import { commandName } from '../command-name.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
-import { readRun } from './run-file.ts'
-import { unwritable } from '../unwritable.ts'
+import { readRun } from './reproducer-file.ts'
+import { unwritable } from '../write-errors.ts'
 
 /** Exits with 1 if the run does not finish, because there is nothing to show then. */
 export async function labShow(parsed: Parsed, output: Output): Promise<number> {

@@ -12,18 +12,18 @@ import {
   type ShrinkStep,
 } from '../../lab/index.ts'
 import { quote } from '../../platform/base/index.ts'
-import { buildOf } from './build.ts'
+import { buildOf } from './build-id.ts'
 import { EXIT, usage } from '../exit.ts'
-import { limitOf } from './lab-limit.ts'
+import { limitOf } from './time-limit.ts'
 import { type LabThread, openLabThread } from './lab-thread.ts'
-import { createTrial } from './lab-trial.ts'
-import { commandName } from '../name.ts'
+import { createTrial } from './shrink-trial.ts'
+import { commandName } from '../command-name.ts'
 import { pagePath, writeTrace } from './lab-show.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
 import { option } from '../options.ts'
 import type { Output } from '../output.ts'
 import { paint } from '../output.ts'
-import { readRun, textOf, writeRun } from './run-file.ts'
+import { readRun, textOf, writeRun } from './reproducer-file.ts'
 
 export const LAB_SHRINK_OPTIONS: OptionSpecs = {
   check: option('NAME', 'check that must still fail (default: the one that failed when the run was recorded)'),

@@ -1,7 +1,7 @@
 /** A worker thread that runs simulations one at a time, and can be terminated if one hangs. */
 import { Worker } from 'node:worker_threads'
-import { type Started, starvedMs } from './lab-starving.ts'
-import { THREAD_LIMITS, tuneForSimulations } from './lab-tuning.ts'
+import { type Started, starvedMs } from './cpu-starvation.ts'
+import { THREAD_LIMITS, tuneForSimulations } from './v8-tuning.ts'
 import type { SimulationJob, Outcome } from './lab-worker.ts'
 
 /**

@@ -12,8 +12,8 @@ import {
 import { guarded } from '../../lab/sandbox/index.ts'
 import type { ProbeName } from '../../platform/world/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
-import { type RenderedTrace, type TraceFormat, renderTrace } from './lab-picture.ts'
-import { ownSchedule, type Started } from './lab-starving.ts'
+import { type RenderedTrace, type TraceFormat, renderTrace } from './render-trace.ts'
+import { ownSchedule, type Started } from './cpu-starvation.ts'
 
 export type SimulationJob = {
   readonly id: number

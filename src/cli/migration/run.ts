@@ -5,7 +5,7 @@ import type { MigrationClock, RedisConnection, Reporter } from '../../ops/migrat
 import { exportPostgresql, importBullmq, importRedis, REDIS_ENCODINGS, RemoteError } from '../../ops/migration/index.ts'
 import { spaceName, withSpace } from '../client-session.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
-import { commandName } from '../name.ts'
+import { commandName } from '../command-name.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { toJson } from '../output.ts'

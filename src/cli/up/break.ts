@@ -17,7 +17,7 @@ import type { BreakCommand, BreakState } from '../../protocol/wire/index.ts'
 import { BREAK_SPACES, BREAK_FAULT_MS } from '../../protocol/wire/index.ts'
 import type { Links } from './break-links.ts'
 import { openLinks } from './break-links.ts'
-import { asOwner } from './owner.ts'
+import { asOwner } from './root-auth.ts'
 import type { Supervisor } from './supervisor.ts'
 
 export interface Breakable {

@@ -6,7 +6,7 @@ import type { ChildProcess } from 'node:child_process'
 import { spawn } from 'node:child_process'
 import type { FailureCode } from '../../platform/base/index.ts'
 import { failure, FAILURES, SkeinError } from '../../platform/base/index.ts'
-import { hangupEnvironment } from '../server/hangup.ts'
+import { hangupEnvironment } from '../server/nohup.ts'
 
 export type ChildEvents = {
   /** Called when the server is ready for clients. */

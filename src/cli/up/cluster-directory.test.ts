@@ -7,7 +7,7 @@ import { SkeinError } from '../../platform/base/index.ts'
 import { isLockFile, openNodeWorld } from '../../platform/world/node/index.ts'
 import { temporaryDirectory } from '../cli.testkit.ts'
 import { openClusterDirectory, readClusterFile } from './cluster-directory.ts'
-import { sendControlRequest, openControl } from './control.ts'
+import { sendControlRequest, openControl } from './control-socket.ts'
 import { brief } from '../endpoints.ts'
 import { refuse } from '../exit.ts'
 

@@ -4,9 +4,9 @@
 import type { Client } from '../../client/index.ts'
 import type { Endpoints } from '../endpoints.ts'
 import { addressesOf, otherPort, readClusterFile, serverName } from './cluster-directory.ts'
-import { sendControlRequest } from './control.ts'
+import { sendControlRequest } from './control-socket.ts'
 import { refuse } from '../exit.ts'
-import { commandLine } from '../name.ts'
+import { commandLine } from '../command-name.ts'
 
 const STATUS_TIMEOUT_MS = 1_000
 

@@ -1,7 +1,7 @@
 /** `skein upgrade finish` raises the cluster feature level once all servers run the new version. */
 import { CLIENT_OPTIONS, withClient } from '../client-session.ts'
 import { EXIT, usage } from '../exit.ts'
-import { commandName } from '../name.ts'
+import { commandName } from '../command-name.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 

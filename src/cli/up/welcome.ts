@@ -1,10 +1,10 @@
 /** What `npm start` shows: a value that is saved through one server and read through another, and what to try next. */
 import { text, utf8 } from '../../platform/base/index.ts'
 import type { Client, ClientOptions } from '../../client/index.ts'
-import { countCaughtUp } from '../cluster/agreement.ts'
+import { countCaughtUp } from '../cluster/wait-for-leader.ts'
 import { majorityOf } from '../../ops/health/index.ts'
 import { refuse } from '../exit.ts'
-import { commandLine } from '../name.ts'
+import { commandLine } from '../command-name.ts'
 import type { Output } from '../output.ts'
 import { paint } from '../output.ts'
 import type { ServerView } from './supervisor.ts'

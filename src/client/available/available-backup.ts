@@ -22,7 +22,7 @@ import {
   WRITE_ACTION,
 } from '../../protocol/wire/index.ts'
 import type { AvailableWatches } from './available-watch.ts'
-import type { Call } from '../calls/calls.ts'
+import type { Call } from '../rpc/calls.ts'
 
 /** Restoring a counter takes two operations, and a request has at most 128. */
 const RECORD_CHANGES = 60

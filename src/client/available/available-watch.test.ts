@@ -14,11 +14,11 @@ import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import type { AvailableChange } from './available-change.ts'
 import type { AvailableWatches } from './available-watch.ts'
 import { createAvailableWatches } from './available-watch.ts'
-import { createOwnWrites } from './own-writes.ts'
+import { createOwnWrites } from './read-your-writes.ts'
 import { codecs } from '../codec.ts'
-import type { StreamHandlers } from '../calls/connection.ts'
-import { createSignals } from '../calls/signals.ts'
-import { createStreamPool } from '../calls/stream-rooms.ts'
+import type { StreamHandlers } from '../rpc/connection.ts'
+import { createSignals } from '../rpc/abort-signals.ts'
+import { createStreamPool } from '../rpc/stream-pool.ts'
 
 /** One stream, as its server sees it. */
 type Served = {

@@ -14,13 +14,13 @@ import type { AvailableChange } from './available-change.ts'
 import { changeOf } from './available-change.ts'
 import type { Bytes } from '../bytes.ts'
 import { toBytes } from '../bytes.ts'
-import { cancelled } from '../calls/cancellation.ts'
+import { cancelled } from '../rpc/cancellation.ts'
 import type { Codec } from '../codec.ts'
 import { codecs } from '../codec.ts'
-import type { OwnWrites } from './own-writes.ts'
-import { createFailoverStream } from '../calls/failover-stream.ts'
-import type { Signals } from '../calls/signals.ts'
-import type { StreamPool } from '../calls/stream-rooms.ts'
+import type { OwnWrites } from './read-your-writes.ts'
+import { createFailoverStream } from '../rpc/failover-stream.ts'
+import type { Signals } from '../rpc/abort-signals.ts'
+import type { StreamPool } from '../rpc/stream-pool.ts'
 
 const READ_AHEAD_CHANGES = 1_000
 const READ_AHEAD_BYTES = 1024 * 1024

@@ -25,13 +25,13 @@ import type { DeviceCalls } from './device-calls.ts'
 import type { AvailableWatch, AvailableWatches, AvailableWatchOptions } from './available-watch.ts'
 import type { Bytes } from '../bytes.ts'
 import { toBytes } from '../bytes.ts'
-import type { Call } from '../calls/calls.ts'
+import type { Call } from '../rpc/calls.ts'
 import type { Codec } from '../codec.ts'
 import { codecs, decodeValue, encodeValue, checkedCodec } from '../codec.ts'
-import type { OwnWrites } from './own-writes.ts'
-import { checkTypes } from '../option-types.ts'
+import type { OwnWrites } from './read-your-writes.ts'
+import { checkTypes } from '../option-type-checks.ts'
 import type { CallOptions } from '../types.ts'
-import { encodeWritableName, rejectWritesIfMalformed } from '../whole-names.ts'
+import { encodeWritableName, rejectWritesIfMalformed } from '../well-formed-names.ts'
 
 export type AvailableReadOptions = CallOptions & {
   /**

@@ -7,10 +7,10 @@ import { failure } from '../../platform/base/index.ts'
 import type { Metadata } from '../../protocol/http/index.ts'
 import { DEVICE_PATHS } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import type { Calls } from '../calls/calls.ts'
-import { CLOSED } from '../calls/cancellation.ts'
-import { createFailoverStream } from '../calls/failover-stream.ts'
-import type { StreamPool } from '../calls/stream-rooms.ts'
+import type { Calls } from '../rpc/calls.ts'
+import { CLOSED } from '../rpc/cancellation.ts'
+import { createFailoverStream } from '../rpc/failover-stream.ts'
+import type { StreamPool } from '../rpc/stream-pool.ts'
 
 /** Below the ten seconds after which a device retries. */
 const TIMEOUT_MS = 8_000

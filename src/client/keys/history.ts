@@ -4,8 +4,8 @@ import type { KeyValue } from '../../protocol/etcd/index.ts'
 import type { HistoryChange, HistoryRequest, HistoryResponse } from '../../protocol/wire/index.ts'
 import { decodeHistoryResponse, encodeHistoryRequest, HISTORY_PATH } from '../../protocol/wire/index.ts'
 import { keysOf } from '../bytes.ts'
-import type { Call } from '../calls/calls.ts'
-import { checkTypes } from '../option-types.ts'
+import type { Call } from '../rpc/calls.ts'
+import { checkTypes } from '../option-type-checks.ts'
 import type { CallOptions, Keys } from '../types.ts'
 
 export type HistoryOptions = Keys &

@@ -17,10 +17,10 @@ import {
 } from '../../protocol/etcd/index.ts'
 import { DO_PATH } from '../../protocol/wire/index.ts'
 import { keysOf, toBytes, withBytes } from '../bytes.ts'
-import type { Call } from '../calls/calls.ts'
-import { leaseId } from '../lease.ts'
+import type { Call } from '../rpc/calls.ts'
+import { leaseId } from '../lease-types.ts'
 import { checkDeletedRange } from './deleted-range.ts'
-import { writeMany } from './many.ts'
+import { writeMany } from './bulk.ts'
 import { createHistory } from './history.ts'
 import { createScan } from './scan.ts'
 import type { KeyLeases } from './touch.ts'
@@ -28,7 +28,7 @@ import { touch } from './touch.ts'
 import { createTransaction } from './transaction.ts'
 import type { KeyCalls } from './key-types.ts'
 import type { CallOptions, WriteAnswer } from '../types.ts'
-import { encodeWritableName } from '../whole-names.ts'
+import { encodeWritableName } from '../well-formed-names.ts'
 
 export function createKeyCalls(call: Call, leases: KeyLeases, clientOf: () => KeyCalls): KeyCalls {
   const range: KeyCalls['range'] = async (request, options) => {

@@ -12,7 +12,7 @@ import type {
   TxnResponse,
 } from '../../protocol/etcd/index.ts'
 import type { Bytes } from '../bytes.ts'
-import type { LeaseName } from '../lease.ts'
+import type { LeaseName } from '../lease-types.ts'
 import type { TtlOptions } from '../leases/ttl-leases.ts'
 import type { CallOptions, Keys, ReadOptions, WriteAnswer } from '../types.ts'
 import type { History, HistoryOptions } from './history.ts'

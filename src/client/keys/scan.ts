@@ -9,7 +9,7 @@ import { SkeinError } from '../../platform/base/index.ts'
 import type { KeyValue, RangeRequest, RangeResponse } from '../../protocol/etcd/index.ts'
 import type { Interval } from '../bytes.ts'
 import { keyAfter } from '../bytes.ts'
-import { isOtherCluster, otherCluster } from '../calls/known-cluster.ts'
+import { isOtherCluster, otherCluster } from '../rpc/cluster-identity.ts'
 import type { ReadOptions } from '../types.ts'
 
 const FIRST_PAGE_ENTRIES = 100

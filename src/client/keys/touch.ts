@@ -2,11 +2,11 @@
 import { EMPTY, equalBytes } from '../../platform/base/index.ts'
 import type { KeyValue, RequestOp } from '../../protocol/etcd/index.ts'
 import { COMPARE_RESULT, COMPARE_TARGET, PUT_DEFAULTS, RANGE_DEFAULTS } from '../../protocol/etcd/index.ts'
-import type { ForeignLeases } from '../leases/others-leases.ts'
+import type { ForeignLeases } from '../leases/foreign-leases.ts'
 import type { TtlLeases } from '../leases/ttl-leases.ts'
 import type { CallOptions } from '../types.ts'
 import type { KeyCalls, TouchOptions } from './key-types.ts'
-import { merged } from './merged.ts'
+import { merged } from './coalescing.ts'
 import type { Operation } from './transaction.ts'
 import { expected } from './transaction.ts'
 

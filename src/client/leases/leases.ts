@@ -1,4 +1,4 @@
-/** The client's lease calls. Granted leases are kept alive by `lease-stream.ts`. */
+/** The client's lease calls. Granted leases are kept alive by `keep-alive-stream.ts`. */
 import { EMPTY, failure, SkeinError } from '../../platform/base/index.ts'
 import type { Failure, FailureCode } from '../../platform/base/index.ts'
 import type { LeaseTimeToLiveResponse } from '../../protocol/etcd/index.ts'
@@ -11,13 +11,13 @@ import {
   encodeLeaseRevokeRequest,
   encodeLeaseTimeToLiveRequest,
 } from '../../protocol/etcd/index.ts'
-import type { Call } from '../calls/calls.ts'
-import type { StreamServers } from '../calls/failover-stream.ts'
-import { createLeaseRenewals } from './lease-renewals.ts'
-import type { TrackedLease } from './lease-stream.ts'
-import { createLeaseStream } from './lease-stream.ts'
-import type { Lease, LeaseCalls } from '../lease.ts'
-import type { Signals } from '../calls/signals.ts'
+import type { Call } from '../rpc/calls.ts'
+import type { StreamServers } from '../rpc/failover-stream.ts'
+import { createLeaseRenewals } from './keep-alive-once.ts'
+import type { TrackedLease } from './keep-alive-stream.ts'
+import { createLeaseStream } from './keep-alive-stream.ts'
+import type { Lease, LeaseCalls } from '../lease-types.ts'
+import type { Signals } from '../rpc/abort-signals.ts'
 import type { CallOptions } from '../types.ts'
 
 /** A one-off renewal that fails with one of these codes also aborts the holder's `Lease`. */

@@ -3,8 +3,8 @@
  * much as a plain one. A key outlives its TTL by up to a tenth plus one second.
  */
 import { failure, SkeinError } from '../../platform/base/index.ts'
-import type { Lease, LeaseCalls } from '../lease.ts'
-import { checkTypes } from '../option-types.ts'
+import type { Lease, LeaseCalls } from '../lease-types.ts'
+import { checkTypes } from '../option-type-checks.ts'
 
 export type TtlOptions = {
   /** The key expires this many seconds after the put, or up to 10% plus one second later. `touch` extends it. */

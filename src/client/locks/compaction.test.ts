@@ -1,6 +1,6 @@
 /** A lock's waiter is disconnected while the revision from which it watches its predecessor is compacted. */
 import assert from 'node:assert/strict'
-import { codeOf } from '../../platform/base/refusals.testkit.ts'
+import { codeOf } from '../../platform/base/error-code.testkit.ts'
 import type { Client } from '../index.ts'
 import { type Scene, clusterTest } from '../simulated.testkit.ts'
 

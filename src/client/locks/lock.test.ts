@@ -8,9 +8,9 @@ import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import { createElection } from './election.ts'
 import type { Client } from '../index.ts'
 import { connectClient } from '../index.ts'
-import { createKeyCleanup } from '../leases/leaving.ts'
-import { createLeasePool } from '../leases/spare-leases.ts'
-import { createSignals } from '../calls/signals.ts'
+import { createKeyCleanup } from '../leases/key-cleanup.ts'
+import { createLeasePool } from '../leases/lease-pool.ts'
+import { createSignals } from '../rpc/abort-signals.ts'
 import type { CallOptions } from '../types.ts'
 
 test('cancelling a lock during key creation leaves no key on the caller’s lease', async () => {

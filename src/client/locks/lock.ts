@@ -8,13 +8,13 @@ import { concatBytes, failure, SkeinError, text, utf8, DEFAULT_TTL_SECONDS } fro
 import { toBytes } from '../bytes.ts'
 import type { Bytes } from '../bytes.ts'
 import { waiterKey } from '../../protocol/wire/index.ts'
-import type { Lease } from '../lease.ts'
-import type { CoordinationHost, BlockingPrefixes, WaiterKey } from './line.ts'
-import type { Held } from './held.ts'
-import { heldOf } from './held.ts'
-import { awaitTurn, enter, isTurn, deleteIfCreatedAfter, revisionNow } from './line.ts'
-import type { HoldOptions, WaitOptions } from '../scope.ts'
-import { startHold } from '../scope.ts'
+import type { Lease } from '../lease-types.ts'
+import type { CoordinationHost, BlockingPrefixes, WaiterKey } from './wait-queue.ts'
+import type { Held } from './lock-handle.ts'
+import { heldOf } from './lock-handle.ts'
+import { awaitTurn, enter, isTurn, deleteIfCreatedAfter, revisionNow } from './wait-queue.ts'
+import type { HoldOptions, WaitOptions } from '../wait-scope.ts'
+import { startHold } from '../wait-scope.ts'
 
 export type LockOptions = HoldOptions & WaitOptions
 

@@ -1,9 +1,9 @@
 /** Groups pending writes into batches and builds their push requests. */
-import { localName, writeNameOf } from './mirror.ts'
+import { localName, writeNameOf } from './cache.ts'
 import type { Records } from './records.ts'
 import { stage } from './records.ts'
 import type { DeviceState } from './state.ts'
-import { senderOf, setSender } from './senders.ts'
+import { senderOf, setSender } from './client-ids.ts'
 import type { Batch, Name, LocalWrite, PullUpdate, PushRequest, PushWrite, WriteDot } from './types.ts'
 
 const MAX_BATCH_WRITES = 64

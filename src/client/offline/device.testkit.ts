@@ -7,7 +7,7 @@ import type { Dot, DottedValue } from '../../protocol/wire/index.ts'
 import { sha256 } from '@noble/hashes/sha2.js'
 import { utf8 } from '../../platform/base/index.ts'
 import { joinKey, splitKey, TYPES } from './keys.ts'
-import { nameOf } from './mirror.ts'
+import { nameOf } from './cache.ts'
 import type { EntryKey, EntryValue, PushResponse, PushRequest, Remote, Store, WriteDot } from './types.ts'
 
 const LIFE = '1'

@@ -4,7 +4,7 @@
  */
 import { toBase64, utf8 } from '../../platform/base/index.ts'
 import { joinKey, splitKey } from './keys.ts'
-import { nameOf } from './mirror.ts'
+import { nameOf } from './cache.ts'
 import type { EntryUpdate, PullUpdate, PushResponse, PushRequest, Remote, WriteDot } from './types.ts'
 
 /** Sends a request and reports each line of the response. Returns a function that aborts it. */

@@ -8,7 +8,7 @@
  * Never: acts as a replica or assigns dots; depends on a platform: storage, requests and time are injected.
  * Source: Zawirski et al., "Write Fast, Read in the Past: Causal Consistency for Client-Side Applications" (2015).
  */
-export type { Edge, EdgeCounter, EdgeRefusal, EdgeRegister, EdgeSet, EdgeState, EdgeWrite, TextCodec } from './edge.ts'
+export type { Edge, EdgeCounter, EdgeRefusal, EdgeRegister, EdgeSet, EdgeState, EdgeWrite, TextCodec } from './api.ts'
 export type { Device } from './device.ts'
 export { openDevice } from './device.ts'
 export type { RequestLines } from './http-remote.ts'
@@ -17,5 +17,5 @@ export { keyOf } from './keys.ts'
 export { createMemoryStore } from './memory-store.ts'
 export type { DeviceOptions } from './open.ts'
 export { validateDeviceOptions, openOn } from './open.ts'
-export { openRecordFile } from './record-file.ts'
+export { openRecordFile } from './file-store.ts'
 export type { Store } from './types.ts'

@@ -1,10 +1,10 @@
 /** Loads the offline client's state from its store. */
-import { createEntryCache } from './mirror.ts'
+import { createEntryCache } from './cache.ts'
 import type { Records } from './records.ts'
 import { stage, readRecords } from './records.ts'
-import { newSender, fallbackSenderOf } from './senders.ts'
+import { newSender, fallbackSenderOf } from './client-ids.ts'
 import type { DeviceSettings, DeviceState } from './state.ts'
-import { commit } from './storage.ts'
+import { commit } from './persistence.ts'
 import type { DeviceEnvironment } from './types.ts'
 
 /** Retention limit for writes. Servers forget a client after a year, and can then no longer deduplicate its writes. */

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createTestStore } from './device.testkit.ts'
-import { play, put, type Stage } from './stage.testkit.ts'
+import { play, put, type Stage } from './scripted-remote.testkit.ts'
 import type { PushResponse } from './types.ts'
 
 test('a black-holed link is detected after 10 s with a pending write, which is sent on reconnect', () => {

@@ -1,14 +1,14 @@
 /** Opens an offline client on a given platform and returns its public API. */
 import type { Warn } from '../../platform/base/index.ts'
 import { callback, failure, messageOf, SkeinError, throttleWarnings } from '../../platform/base/index.ts'
-import { withPolling } from './briefly.ts'
+import { withPolling } from './polling.ts'
 import type { SharedDevice } from './device.ts'
 import { openDevice } from './device.ts'
-import type { Edge } from './edge.ts'
-import { createEdge } from './edge.ts'
+import type { Edge } from './api.ts'
+import { createEdge } from './api.ts'
 import type { RequestLines } from './http-remote.ts'
 import { createHttpRemote } from './http-remote.ts'
-import type { Sharing } from './sharing.ts'
+import type { Sharing } from './tabs-platform.ts'
 import { openTabs } from './tabs.ts'
 import type { DeviceEnvironment } from './types.ts'
 

@@ -1,5 +1,5 @@
 /** The offline client's state. Changes apply in memory first, and are then persisted. */
-import type { EntryCache } from './mirror.ts'
+import type { EntryCache } from './cache.ts'
 import type { Records } from './records.ts'
 import type {
   Batch,

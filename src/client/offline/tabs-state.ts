@@ -1,10 +1,10 @@
 /** A tab's state in the leader election among tabs that share a store. */
 import { toHex } from '../../platform/base/index.ts'
 import type { Timer } from '../../platform/world/index.ts'
-import type { Follower, Status } from './follower.ts'
-import type { Leadership } from './lead.ts'
+import type { Follower, Status } from './follower-tab.ts'
+import type { Leadership } from './leader-tab.ts'
 import type { DeviceSettings } from './state.ts'
-import type { TabsOptions } from './sharing.ts'
+import type { TabsOptions } from './tabs-platform.ts'
 import type { Changed, PendingWrite } from './tab-messages.ts'
 
 export type Tabs = {

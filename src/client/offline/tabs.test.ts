@@ -6,7 +6,7 @@ import { drawsOf } from '../../replication/crdt/random.testkit.ts'
 import type { Tab, TestBrowser } from './browser.testkit.ts'
 import { createBrowser } from './browser.testkit.ts'
 import { heldAt } from './device.testkit.ts'
-import { LIKES, TITLE } from './stage.testkit.ts'
+import { LIKES, TITLE } from './scripted-remote.testkit.ts'
 import type { TabMessage } from './tab-messages.ts'
 
 const likes = ({ device }: Tab): number => Number(device.shown(LIKES).sum)

@@ -2,8 +2,8 @@
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../types.ts'
-import type { Records } from './records.ts'
-import { dueKey } from './records.ts'
+import type { Records } from './key-layout.ts'
+import { dueKey } from './key-layout.ts'
 
 const ATTEMPTS = 16
 

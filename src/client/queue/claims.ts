@@ -7,11 +7,11 @@ import type { Compare, RequestOp, ResponseOp, TxnRequest } from '../../protocol/
 import { COMPARE_RESULT, COMPARE_TARGET, PUT_DEFAULTS, RANGE_DEFAULTS } from '../../protocol/etcd/index.ts'
 import { codecs } from '../codec.ts'
 import type { Entry } from '../keys/entry.ts'
-import type { Lease } from '../lease.ts'
+import type { Lease } from '../lease-types.ts'
 import type { Operation } from '../keys/transaction.ts'
 import { expected } from '../keys/transaction.ts'
-import type { JobMetadata, Records } from './records.ts'
-import { keyIn, SETTINGS, DEFAULT_METADATA } from './records.ts'
+import type { JobMetadata, Records } from './key-layout.ts'
+import { keyIn, SETTINGS, DEFAULT_METADATA } from './key-layout.ts'
 
 const DEFAULT_METADATA_BYTES = codecs.json<JobMetadata>().encode(DEFAULT_METADATA)
 

@@ -1,12 +1,12 @@
 /** Tests the resources that workers use: calls, leases, timers and listeners. */
 import assert from 'node:assert/strict'
 import { getEventListeners } from 'node:events'
-import { codeOf } from '../../platform/base/refusals.testkit.ts'
+import { codeOf } from '../../platform/base/error-code.testkit.ts'
 import type { Job, Operation } from '../index.ts'
 import { codecs } from '../index.ts'
 import { type Scene, clusterTest } from '../simulated.testkit.ts'
-import { readQueue } from './look.ts'
-import { recordsOf } from './records.ts'
+import { readQueue } from './read-queue.ts'
+import { recordsOf } from './key-layout.ts'
 import { inBothDispatchModes, queueOf, watched } from './workers.testkit.ts'
 
 const pushMany = async ({ clients }: Scene, count: number, value = 'a'): Promise<unknown> =>

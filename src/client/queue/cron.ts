@@ -1,6 +1,6 @@
 /**
  * Cron expressions: five fields, or six with seconds first. A field is `*`, a number, a range (`1-5`), a step
- * (`0-30/10`) or a list of these. All times are UTC; `zone.ts` handles time zones and DST.
+ * (`0-30/10`) or a list of these. All times are UTC; `time-zone.ts` handles time zones and DST.
  */
 import { failure, SkeinError } from '../../platform/base/index.ts'
 

@@ -5,9 +5,9 @@
  * starts twice, and a poison job that stops its machines cannot move on for ever.
  */
 import { failure, SkeinError } from '../../platform/base/index.ts'
-import type { Signals } from '../calls/signals.ts'
-import { requeue } from './hold.ts'
-import { DEFAULT_METADATA } from './records.ts'
+import type { Signals } from '../rpc/abort-signals.ts'
+import { requeue } from './claimed-job.ts'
+import { DEFAULT_METADATA } from './key-layout.ts'
 import type { ClaimedJob, Session } from './session.ts'
 
 /** Returned by `orLate` when the signal aborted before the work settled. */

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import type { Client, DeadJob, JobQueue } from '../index.ts'
 import { codecs } from '../index.ts'
-import { oldPush, oldTake } from './old-worker.testkit.ts'
+import { oldPush, oldTake } from './legacy-worker.testkit.ts'
 import type { Scene } from '../simulated.testkit.ts'
 import { clusterTest } from '../simulated.testkit.ts'
 

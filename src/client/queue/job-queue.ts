@@ -3,7 +3,7 @@
  *
  * A worker claims a job by creating a key with its lease. If the worker dies, the claim expires and another worker runs
  * the job. The completing transaction is fenced by the claim, deletes the job, and can write the job's results
- * atomically. `queue/records.ts` has the key layout.
+ * atomically. `queue/key-layout.ts` has the key layout.
  * Source: Kleppmann, "How to do distributed locking" (2016), fencing; etcd's `contrib/recipes/queue.go` has no claims.
  */
 import type { OptionNames, Warn } from '../../platform/base/index.ts'
@@ -14,24 +14,24 @@ import { toBytes } from '../bytes.ts'
 import type { Codec } from '../codec.ts'
 import { codecs, encodeValue, checkedCodec } from '../codec.ts'
 import { entryOf } from '../keys/entry.ts'
-import type { ClusterTime } from '../shared/common-time.ts'
-import type { AwaitJob } from './job-waits.ts'
-import type { KeyCleanup } from '../leases/leaving.ts'
+import type { ClusterTime } from '../primitives/cluster-time.ts'
+import type { AwaitJob } from './await-job.ts'
+import type { KeyCleanup } from '../leases/key-cleanup.ts'
 import type { TtlLeases } from '../leases/ttl-leases.ts'
-import type { Names } from '../shared/names.ts'
-import { warnUnknownOptions } from '../option-names.ts'
-import { checkTypes } from '../option-types.ts'
-import { doneJob, doneJobs } from './done.ts'
+import type { Names } from '../primitives/name-collisions.ts'
+import { warnUnknownOptions } from '../unknown-options.ts'
+import { checkTypes } from '../option-type-checks.ts'
+import { doneJob, doneJobs } from './completed-jobs.ts'
 import type { ClaimedJob, Session } from './session.ts'
 import { cancelJob } from './cancel.ts'
 import { markOf } from './claims.ts'
-import { attemptOf, complete, fail, requeue, reportProgress } from './hold.ts'
-import { idleWorkers } from './idle.ts'
-import { limitTime } from './limit.ts'
+import { attemptOf, complete, fail, requeue, reportProgress } from './claimed-job.ts'
+import { idleWorkers } from './idle-workers.ts'
+import { limitTime } from './time-limit.ts'
 import type { ObservedRevision, Pusher, PushOptions } from './push.ts'
 import { checkDelay, createPusher } from './push.ts'
-import type { Records } from './records.ts'
-import { keyIn, recordsOf, SETTINGS, timeText } from './records.ts'
+import type { Records } from './key-layout.ts'
+import { keyIn, recordsOf, SETTINGS, timeText } from './key-layout.ts'
 import { repeatJob } from './repeat.ts'
 import { createSession } from './session.ts'
 import { changeSettings, settingsOf } from './settings.ts'
@@ -44,17 +44,17 @@ import {
   oldestWaiting,
   repeatedJobs,
   retryDeadJob,
-} from './states.ts'
-import { take } from './taking.ts'
+} from './inspect.ts'
+import { take } from './take-jobs.ts'
 import type { Job, JobQueue } from './types.ts'
-import { startWork } from './work.ts'
-import type { HoldOptions, ClientEnvironment, WaitOptions } from '../scope.ts'
-import { checkHold } from '../scope.ts'
+import { startWork } from './worker.ts'
+import type { HoldOptions, ClientEnvironment, WaitOptions } from '../wait-scope.ts'
+import { checkHold } from '../wait-scope.ts'
 import type { Operation } from '../keys/transaction.ts'
-import { createErrorReporter } from '../trouble.ts'
+import { createErrorReporter } from '../background-errors.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../types.ts'
-import { encodeWritableName } from '../whole-names.ts'
+import { encodeWritableName } from '../well-formed-names.ts'
 
 /** The dependencies shared by all of a client's queues. */
 export type QueueDependencies = {

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import { SEED } from '../../platform/base/property-seed.testkit.ts'
-import { codeOf } from '../../platform/base/refusals.testkit.ts'
+import { codeOf } from '../../platform/base/error-code.testkit.ts'
 import type { FoundJob, Job, JobQueue, PushOptions } from '../index.ts'
 import { codecs, findJob } from '../index.ts'
 import type { Scene } from '../simulated.testkit.ts'

@@ -1,7 +1,7 @@
 /** Tests workers during server outages, with both server-side and client-side dispatch. */
 import assert from 'node:assert/strict'
 import { messageOf } from '../../platform/base/index.ts'
-import { codeOf } from '../../platform/base/refusals.testkit.ts'
+import { codeOf } from '../../platform/base/error-code.testkit.ts'
 import { connectClient } from '../index.ts'
 import { clusterTest } from '../simulated.testkit.ts'
 import { inBothDispatchModes, queueOf } from './workers.testkit.ts'

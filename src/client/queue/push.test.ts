@@ -1,6 +1,6 @@
 /** Tests concurrent pushes, push options and cancellation. */
 import assert from 'node:assert/strict'
-import { codeOf } from '../../platform/base/refusals.testkit.ts'
+import { codeOf } from '../../platform/base/error-code.testkit.ts'
 import type { PushOptions } from '../index.ts'
 import { codecs, connectClient } from '../index.ts'
 import { clusterTest } from '../simulated.testkit.ts'

@@ -1,16 +1,16 @@
 /** Pushes jobs to a queue: immediately, delayed, or as part of a transaction. */
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import { COMPARE_RESULT, COMPARE_TARGET } from '../../protocol/etcd/index.ts'
-import { createBatcher } from '../keys/gather.ts'
-import { merged } from '../keys/merged.ts'
-import { checkTypes } from '../option-types.ts'
-import type { ClientEnvironment } from '../scope.ts'
+import { createBatcher } from '../keys/batcher.ts'
+import { merged } from '../keys/coalescing.ts'
+import { checkTypes } from '../option-type-checks.ts'
+import type { ClientEnvironment } from '../wait-scope.ts'
 import type { Comparison, Operation } from '../keys/transaction.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../types.ts'
-import { delayOperations } from './due.ts'
-import type { JobMetadata, Records } from './records.ts'
-import { keyIn, makeId, MAX_PRIORITY, orderOf, DEFAULT_METADATA } from './records.ts'
+import { delayOperations } from './delayed-jobs.ts'
+import type { JobMetadata, Records } from './key-layout.ts'
+import { keyIn, makeId, MAX_PRIORITY, orderOf, DEFAULT_METADATA } from './key-layout.ts'
 
 export type PushOptions = {
   /** A custom job id, for deduplication: while a job with this id exists, further pushes add nothing. */

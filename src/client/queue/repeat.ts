@@ -6,15 +6,15 @@
  * The first instance records its start time. After downtime, the first instance back catches up on the last missed
  * tick.
  */
-import type { ClusterTime } from '../shared/common-time.ts'
-import type { ClientEnvironment } from '../scope.ts'
+import type { ClusterTime } from '../primitives/cluster-time.ts'
+import type { ClientEnvironment } from '../wait-scope.ts'
 import type { Entry } from '../keys/entry.ts'
-import { commitUnconditionally } from '../keys/together.ts'
+import { commitUnconditionally } from '../keys/unconditional-txn.ts'
 import type { Operation } from '../keys/transaction.ts'
-import type { ErrorReporter } from '../trouble.ts'
+import type { ErrorReporter } from '../background-errors.ts'
 import type { StoreCalls } from '../store-calls.ts'
-import type { Records } from './records.ts'
-import { beginText, timeText } from './records.ts'
+import type { Records } from './key-layout.ts'
+import { beginText, timeText } from './key-layout.ts'
 import type { Schedule, TickAfter } from './schedule.ts'
 import { tickOf } from './schedule.ts'
 

@@ -2,7 +2,7 @@
 import { failure, SkeinError, unknownOption } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { nextTick, parseCron } from './cron.ts'
-import { nextTickIn } from './zone.ts'
+import { nextTickIn } from './time-zone.ts'
 
 /**
  * The schedule of a repeated job. Times are Unix milliseconds.

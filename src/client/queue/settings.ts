@@ -4,8 +4,8 @@
  */
 import { documentText, failure, SkeinError, utf8 } from '../../platform/base/index.ts'
 import type { CallOptions } from '../types.ts'
-import type { Records } from './records.ts'
-import { SETTINGS } from './records.ts'
+import type { Records } from './key-layout.ts'
+import { SETTINGS } from './key-layout.ts'
 
 /** A whole number of seconds, minutes, hours or days. */
 export type KeepTime = `${number}${'s' | 'm' | 'h' | 'd'}`

@@ -1,15 +1,15 @@
 /** The public types of queues and jobs. */
-import type { HoldOptions, WaitOptions } from '../scope.ts'
+import type { HoldOptions, WaitOptions } from '../wait-scope.ts'
 import type { Comparison, Operation } from '../keys/transaction.ts'
 import type { CallOptions } from '../types.ts'
-import type { DoneJob } from './done.ts'
-import type { IdleWorker } from './idle.ts'
+import type { DoneJob } from './completed-jobs.ts'
+import type { IdleWorker } from './idle-workers.ts'
 import type { PushOptions, PushOutcome } from './push.ts'
 import type { Repetition } from './repeat.ts'
 import type { Schedule } from './schedule.ts'
-import type { ActiveJob, DeadJob, DelayedJob, JobCounts, RepeatedJob } from './states.ts'
+import type { ActiveJob, DeadJob, DelayedJob, JobCounts, RepeatedJob } from './inspect.ts'
 import type { QueueSettings } from './settings.ts'
-import type { Worker, WorkOptions } from './work.ts'
+import type { Worker, WorkOptions } from './worker.ts'
 
 export type RepeatOptions = Omit<PushOptions, 'id' | 'at' | 'delayMs' | 'priority'> & {
   /**

@@ -4,9 +4,9 @@ import { callback, SkeinError } from '../../platform/base/index.ts'
 import type { Bytes } from '../bytes.ts'
 import type { Entry } from '../keys/entry.ts'
 import type { ViewRange } from '../keys/operations.ts'
-import { checkTypes } from '../option-types.ts'
-import { isTransient } from '../scope.ts'
-import type { Following, FollowOptions, View, ViewEvent } from './view.ts'
+import { checkTypes } from '../option-type-checks.ts'
+import { isTransient } from '../wait-scope.ts'
+import type { Following, FollowOptions, View, ViewEvent } from './view-types.ts'
 
 /** A full listing (initially and after a gap), or a batch of watch events. */
 type Update<T> = { readonly all: readonly Entry<T>[] } | { readonly events: readonly ViewEvent<T>[] }

@@ -5,8 +5,8 @@ import type { CreateLinks } from '../../replication/transport/index.ts'
 import type { ReplicaObserver } from '../../replication/replica/index.ts'
 import type { AutoCompaction } from './storage/compactor.ts'
 import type { BootstrapMember } from './members/identity.ts'
-import type { Levels } from './members/levels.ts'
-import type { HistoryView } from './past/remembered.ts'
+import type { Levels } from './members/feature-levels.ts'
+import type { HistoryView } from './history/history-view.ts'
 
 export type ServerOptions = {
   /** This server's name: unique in the cluster, and listed in `cluster` if that is given. */
@@ -214,6 +214,6 @@ export type ServerStatus = {
   readonly commitIndex: number
   readonly appliedIndex: number
   readonly revision: number
-  /** The cluster feature level, which gates features of newer versions (base/levels.ts). It never decreases. */
+  /** The cluster feature level, which gates features of newer versions (base/feature-levels.ts). It never decreases. */
   readonly level: number
 }

@@ -1,16 +1,16 @@
 /**
- * placement: decides which servers hold a space's replicas and which one leads. Start with `life.ts` (replica states)
+ * placement: decides which servers hold a space's replicas and which one leads. Start with `replica-lifecycle.ts` (replica states)
  * and `plan.ts` (the next moves).
  *
  * Guarantees: (1) the functions are pure: the same input gives the same plan on every server; (2) rebalancing converges
  * and no replica oscillates; (3) two replicas of a space never share a server. Never: removes a replica from the
  * catalogue, or knows how a move is executed.
  */
-export type { AddressedServer, PlacementServer } from './choosing.ts'
-export { randomReplicaId, placeNew } from './choosing.ts'
-export type { LeaderTransfer, LedSpace } from './leading.ts'
-export { planLeaderTransfer } from './leading.ts'
-export { markCaughtUp } from './life.ts'
-export type { Capacity } from './loads.ts'
+export type { AddressedServer, PlacementServer } from './server-selection.ts'
+export { randomReplicaId, placeNew } from './server-selection.ts'
+export type { LeaderTransfer, LedSpace } from './leader-balancing.ts'
+export { planLeaderTransfer } from './leader-balancing.ts'
+export { markCaughtUp } from './replica-lifecycle.ts'
+export type { Capacity } from './server-load.ts'
 export type { PlacementContext, Plan } from './plan.ts'
 export { planRequestedMove, planMoves } from './plan.ts'

@@ -4,12 +4,12 @@ import { MIN_SAFE_REPLICAS } from '../../platform/base/index.ts'
 import { splittingShards } from '../../replication/replica/index.ts'
 import type { ReplicaReason, SpaceReplica, SpaceRecord } from '../../protocol/wire/index.ts'
 import { MAX_LISTED_REPLICAS } from '../../protocol/wire/index.ts'
-import type { PlacementServer } from './choosing.ts'
-import { chooseServerFor, compareIds, failureDomainOverlap, canHostReplica } from './choosing.ts'
-import type { ReplicaList } from './life.ts'
-import { addJoining, markLeaving, moveReplica } from './life.ts'
-import type { Loads, Capacity } from './loads.ts'
-import { createLoads } from './loads.ts'
+import type { PlacementServer } from './server-selection.ts'
+import { chooseServerFor, compareIds, failureDomainOverlap, canHostReplica } from './server-selection.ts'
+import type { ReplicaList } from './replica-lifecycle.ts'
+import { addJoining, markLeaving, moveReplica } from './replica-lifecycle.ts'
+import type { Loads, Capacity } from './server-load.ts'
+import { createLoads } from './server-load.ts'
 
 export type PlacementContext = {
   /** All members. A server that is missing here has left the cluster. */

@@ -4,7 +4,7 @@ import { EMPTY, utf8 } from '../../platform/base/index.ts'
 import type { AvailableSpace } from '../../client/index.ts'
 import type { AvailableChange as WireChange } from '../../protocol/wire/index.ts'
 import { encodeAvailableWatchResponse, VALUE_TYPE } from '../../protocol/wire/index.ts'
-import { cartsAt, clientOf, isolate, untilEqual } from './available.testkit.ts'
+import { cartsAt, clientOf, isolate, untilEqual } from './available-replicas.testkit.ts'
 import type { ClusterTest } from '../member/scenario.testkit.ts'
 import { clusterTest } from '../member/scenario.testkit.ts'
 

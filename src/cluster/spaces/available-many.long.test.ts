@@ -1,6 +1,6 @@
 /** Several available spaces need anti-entropy after a long partition, with only a few engine snapshots to share. */
 import assert from 'node:assert/strict'
-import { clientOf, isolate } from './available.testkit.ts'
+import { clientOf, isolate } from './available-replicas.testkit.ts'
 import { clusterTest } from '../member/scenario.testkit.ts'
 
 const NAMES = ['a', 'b', 'c', 'd', 'e'] as const

@@ -5,7 +5,7 @@ import type { MemberId } from '../../platform/base/index.ts'
 import { memberId } from '../../platform/base/index.ts'
 import type { SpaceReplica } from '../../protocol/wire/index.ts'
 import { isHandedOver, nextReplicas } from './available-moves.ts'
-import { withoutLost } from './lost-copies.ts'
+import { withoutLost } from './lost-replicas.ts'
 
 const [ONE, TWO, THREE] = [memberId(1n), memberId(2n), memberId(3n)] as const
 const copy = (server: MemberId, state: SpaceReplica['state']): SpaceReplica => ({

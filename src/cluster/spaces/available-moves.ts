@@ -5,7 +5,7 @@
  * - A leaving replica rejects writes, and is removed once the remaining replicas have acknowledged all its data.
  *
  * An unreachable server does not know that it should leave and still accepts writes. So its replica stays listed until
- * it returns or an operator declares its disk lost (lost-copies.ts). Even an unlisted replica is kept until its writes
+ * it returns or an operator declares its disk lost (lost-replicas.ts). Even an unlisted replica is kept until its writes
  * are replicated (`isHandedOver`).
  */
 import type { MemberId } from '../../platform/base/index.ts'
@@ -15,9 +15,9 @@ import type { SpaceReplica, SpaceRecord } from '../../protocol/wire/index.ts'
 import { encodeSpaceChange } from '../../protocol/wire/index.ts'
 import type { StepDone, Task } from '../../platform/tasks/index.ts'
 import { UNTIL_WOKEN } from '../../platform/tasks/index.ts'
-import type { ReplicationState } from './available.ts'
-import { withoutLost } from './lost-copies.ts'
-import type { SpacesContext } from './keeping.ts'
+import type { ReplicationState } from './available-replicas.ts'
+import { withoutLost } from './lost-replicas.ts'
+import type { SpacesContext } from './context.ts'
 
 /** The replica list after this server's next step, or undefined if there is none. */
 export function nextReplicas(

@@ -10,7 +10,7 @@ import {
   VALUE_TYPE,
   WRITE_ACTION,
 } from '../../protocol/wire/index.ts'
-import { cartsAt, clientOf } from './available.testkit.ts'
+import { cartsAt, clientOf } from './available-replicas.testkit.ts'
 
 const HUGE = Number.MAX_SAFE_INTEGER
 

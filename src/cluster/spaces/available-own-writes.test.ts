@@ -1,7 +1,7 @@
 /** A client's last write to an available space wins, whichever servers it uses. */
 import assert from 'node:assert/strict'
 import type { AvailableSpace, Client } from '../../client/index.ts'
-import { clientOf } from './available.testkit.ts'
+import { clientOf } from './available-replicas.testkit.ts'
 import type { ClusterTest } from '../member/scenario.testkit.ts'
 import { clusterTest } from '../member/scenario.testkit.ts'
 

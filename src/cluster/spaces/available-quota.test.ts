@@ -1,7 +1,7 @@
 /** Each available space has its own quota on each server, like a strong space. */
 import assert from 'node:assert/strict'
 import { SkeinError } from '../../platform/base/index.ts'
-import { cartsAt, clientOf } from './available.testkit.ts'
+import { cartsAt, clientOf } from './available-replicas.testkit.ts'
 import { SMALL, clusterTest } from '../member/scenario.testkit.ts'
 
 const QUOTA_BYTES = 200_000

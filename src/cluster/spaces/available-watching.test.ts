@@ -1,6 +1,6 @@
 /** Watches of available spaces in a cluster of whole servers. */
 import assert from 'node:assert/strict'
-import { cartsAt, clientOf, isolate, untilEqual } from './available.testkit.ts'
+import { cartsAt, clientOf, isolate, untilEqual } from './available-replicas.testkit.ts'
 import { clusterTest } from '../member/scenario.testkit.ts'
 
 clusterTest('reading a set and then applying its watch events yields the set’s contents', {}, async (it) => {

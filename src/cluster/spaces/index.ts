@@ -8,9 +8,9 @@
  * none; (4) moves are small steps that any later leader can resume. Never: speaks a client protocol, or decides cluster
  * membership. Source: ARCHITECTURE.md, "How do spaces work?" and "How do available spaces work?".
  */
-export type { AvailableReplica } from './available.ts'
-export { type ValueAccess, type ValueUsers, createValueUsers } from './value-users.ts'
+export type { AvailableReplica } from './available-replicas.ts'
+export { type ValueAccess, type ValueUsers, createValueUsers } from './available-auth.ts'
 export { type Server, openServer } from './server.ts'
 export { type Spaces, unknownSpace } from './spaces.ts'
-export { shardedSpaceError } from './parts/wide.ts'
-export type { ShardAuth } from './parts/wide-rights.ts'
+export { shardedSpaceError } from './sharding/sharded-spaces.ts'
+export type { ShardAuth } from './sharding/shard-auth.ts'

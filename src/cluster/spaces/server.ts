@@ -6,7 +6,7 @@ import type { Connection, ConnectionHandlers, World } from '../../platform/world
 import type { EventHistoryQuery } from '../../protocol/wire/index.ts'
 import { createApi, historyOf, openMember, historyViewOf } from '../member/index.ts'
 import { moveAvailableReplicas } from './available-moves.ts'
-import { createReplicaReconciler } from './catalogue-follower.ts'
+import { createReplicaReconciler } from './replica-reconciler.ts'
 import type {
   AskToJoin,
   DailyDowntime,
@@ -20,17 +20,17 @@ import type {
   ServerOptions,
   ServerStatus,
 } from '../member/index.ts'
-import { createLaggingReplicas, type LaggingReplicas } from './late-copies.ts'
-import { createReplicaRebalancer } from './mover.ts'
-import { createSpaceStatsTracker } from './figures.ts'
-import type { SpaceListener, BlobLocations } from './keeper.ts'
-import { createServerStats, type ServerStats } from './server-figures.ts'
-import { createSpaceListener } from './keeper.ts'
+import { createLaggingReplicas, type LaggingReplicas } from './lagging-replicas.ts'
+import { createReplicaRebalancer } from './replica-rebalancer.ts'
+import { createSpaceStatsTracker } from './space-stats.ts'
+import type { SpaceListener, BlobLocations } from './member-events.ts'
+import { createServerStats, type ServerStats } from './server-stats.ts'
+import { createSpaceListener } from './member-events.ts'
 import type { Spaces } from './spaces.ts'
 import { createSpaces } from './spaces.ts'
-import { rebalanceLeaders } from './spreader.ts'
-import { startAutoSplit } from './parts/growth.ts'
-import { shardHistoryOf } from './parts/told.ts'
+import { rebalanceLeaders } from './leader-rebalancer.ts'
+import { startAutoSplit } from './sharding/auto-split.ts'
+import { shardHistoryOf } from './sharding/shard-history.ts'
 
 /** A server without its listener. The API handlers call it, and the listener hands it peer connections. */
 export interface Server {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import type { Client } from '../../client/index.ts'
 import type { SimServer } from '../../lab/index.ts'
 import { type ClusterTest, clusterTest } from '../member/scenario.testkit.ts'
-import { clientOf } from './available.testkit.ts'
+import { clientOf } from './available-replicas.testkit.ts'
 
 const FIVE = { servers: 5 } as const
 /** After this time a leader counts a silent follower as inactive. */

@@ -7,7 +7,7 @@ import { encodePutRequest, PUT_DEFAULTS } from '../../protocol/etcd/index.ts'
 import { sessionIdAfter } from '../../protocol/wire/index.ts'
 import type { ClusterTest } from '../member/scenario.testkit.ts'
 import { clusterTest } from '../member/scenario.testkit.ts'
-import { codeOf } from '../../platform/base/refusals.testkit.ts'
+import { codeOf } from '../../platform/base/error-code.testkit.ts'
 
 const SIX = { servers: 6 } as const
 

@@ -13,7 +13,7 @@ import type {
   SpaceView,
 } from '../../protocol/wire/index.ts'
 import { OBJECT_METADATA_SPACE, shardNameOf, shardedSpaceNameOf } from '../../protocol/wire/index.ts'
-import type { SpacesContext } from './keeping.ts'
+import type { SpacesContext } from './context.ts'
 
 /** Returns all spaces that this server knows, `default` first. */
 export function allSpaces(keeping: SpacesContext): readonly SpaceView[] {

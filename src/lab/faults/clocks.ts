@@ -3,7 +3,7 @@
  * anything, since no guarantee depends on it.
  */
 import type { FaultParams } from './fault.ts'
-import { numberFrom, TARGET, TARGETS } from './fields.ts'
+import { numberFrom, TARGET, TARGETS } from './param-validation.ts'
 import { DONE, type KindOf, repeat, resolveAll, withTarget } from './kind.ts'
 
 type Kinds = 'clock-drift' | 'clock-leap' | 'clock-freeze' | 'wall-jump' | 'wall-offset' | 'wall-freeze' | 'wall-strobe'

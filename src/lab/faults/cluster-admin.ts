@@ -1,7 +1,7 @@
 /** Sends membership changes to a cluster, like an operator's CLI, from a process that never fails. */
 import { SkeinError } from '../../platform/base/index.ts'
 import { type Client, connectClient } from '../../client/index.ts'
-import type { FaultEnvironment } from './setting.ts'
+import type { FaultEnvironment } from './environment.ts'
 
 export interface ClusterAdmin {
   /**

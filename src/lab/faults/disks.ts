@@ -1,7 +1,7 @@
 /** Disk faults. Lost, torn and reordered writes are not listed: every crash causes them for unsynced data. */
 import type { DiskEffect, DiskOperation } from '../sim/disk-effects.ts'
 import type { FaultParams, Target } from './fault.ts'
-import { FLAG, integerFrom, maybe, numberFrom, TARGET, TARGETS } from './fields.ts'
+import { FLAG, integerFrom, maybe, numberFrom, TARGET, TARGETS } from './param-validation.ts'
 import { type FaultRandom, type KindOf, resolveAll, type FaultContext, withTarget, undoAll } from './kind.ts'
 
 type Kinds =

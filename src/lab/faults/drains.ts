@@ -1,6 +1,6 @@
 /** The drain fault: an operator temporarily moves all replicas off a server, as before maintenance. */
 import type { FaultParams } from './fault.ts'
-import { TARGET } from './fields.ts'
+import { TARGET } from './param-validation.ts'
 import { type KindOf, withTarget } from './kind.ts'
 
 export const DRAIN_KINDS: { readonly [Kind in 'drain' & keyof FaultParams]: KindOf<Kind> } = {

@@ -6,7 +6,7 @@
  * separately.
  */
 
-import type { Moment } from '../moments.ts'
+import type { Moment } from '../fault-triggers.ts'
 
 /**
  * A server: by index, the current `leader`, or the one that fired the fault's trigger (`there`; the leader if there is

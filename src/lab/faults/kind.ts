@@ -1,15 +1,15 @@
 /** The interface of a fault kind: how its parameters are drawn, and how it is injected and healed. */
-import { type Draws, drawsOf, type Seed } from '../sim/draws.ts'
+import { type Draws, drawsOf, type Seed } from '../sim/keyed-random.ts'
 import type { SimServer } from '../cluster.ts'
 import type { LinkEffect } from '../sim/link.ts'
-import type { SimMessages } from '../messages.ts'
+import type { SimMessages } from '../message-faults.ts'
 import type { Simulation } from '../sim/simulation.ts'
-import type { LossBudget } from './budget.ts'
+import type { LossBudget } from './loss-budget.ts'
 import type { FaultKind, FaultParams, Target } from './fault.ts'
-import type { Fields } from './fields.ts'
+import type { Fields } from './param-validation.ts'
 import type { Operator } from './operator.ts'
-import type { Repairer } from './repairer.ts'
-import type { FaultEnvironment } from './setting.ts'
+import type { Repairer } from './member-replacer.ts'
+import type { FaultEnvironment } from './environment.ts'
 
 /** The parts of a run that a fault can change. */
 export type FaultContext = FaultEnvironment & {

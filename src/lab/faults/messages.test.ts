@@ -6,7 +6,7 @@ import { LIMITS } from '../../cluster/member/index.ts'
 import { decodePeerFrame, encodePeerFrame } from '../../protocol/wire/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import { checkOf, createSimulation, drawsOf, type FaultPlan, type ScenarioDoors, scenarioOf } from '../index.ts'
-import { createSimMessages, type MessageEffect } from '../messages.ts'
+import { createSimMessages, type MessageEffect } from '../message-faults.ts'
 
 const [ONE, TWO] = [memberId(1n), memberId(2n)]
 

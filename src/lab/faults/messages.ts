@@ -3,9 +3,9 @@
  * never generated, and a run with one is expected to fail.
  */
 import type { RaftMessage } from '../../raft/index.ts'
-import type { Listener, MessageEffect } from '../messages.ts'
+import type { Listener, MessageEffect } from '../message-faults.ts'
 import type { FaultParams } from './fault.ts'
-import { numberFrom, oneOf, TARGET } from './fields.ts'
+import { numberFrom, oneOf, TARGET } from './param-validation.ts'
 import { type KindOf, members, resolve, type FaultContext, undoAll } from './kind.ts'
 
 type Kinds = 'lost-messages' | 'repeated-messages' | 'late-messages' | 'liar'

@@ -1,12 +1,12 @@
 /** The nemesis (fault injector): injects and heals each fault of a plan on schedule. */
 import type { FaultTrigger, Fault, FaultCounts, FaultPlan, FaultThatCame } from './fault.ts'
-import { type LossBudget, createLossBudget } from './budget.ts'
+import { type LossBudget, createLossBudget } from './loss-budget.ts'
 import { type FaultContext, undoAll } from './kind.ts'
-import { type FaultEnvironment } from './setting.ts'
+import { type FaultEnvironment } from './environment.ts'
 import { KINDS } from './kinds.ts'
 import { type Changes, createOperator } from './operator.ts'
-import { createRepairer } from './repairer.ts'
-import { MEMBERSHIP_TRIGGERS } from '../moments.ts'
+import { createRepairer } from './member-replacer.ts'
+import { MEMBERSHIP_TRIGGERS } from '../fault-triggers.ts'
 
 export interface Nemesis {
   /** The number of injected faults by kind. Faults without a target are not counted. */

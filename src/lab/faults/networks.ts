@@ -5,7 +5,7 @@
 import type { SimServer } from '../cluster.ts'
 import type { LinkEffect } from '../sim/link.ts'
 import type { FaultParams } from './fault.ts'
-import { integerFrom, numberFrom, TARGET } from './fields.ts'
+import { integerFrom, numberFrom, TARGET } from './param-validation.ts'
 import { impairBetween, type KindOf, resolve, type FaultContext, withTarget, undoAll } from './kind.ts'
 
 type Kinds = 'slow-links' | 'slow-pair' | 'far-away' | 'narrow-links' | 'stall' | 'reset-connections' | 'reset-clients'

@@ -4,12 +4,12 @@
  */
 import { memberId } from '../../platform/base/index.ts'
 import type { SimServer } from '../cluster.ts'
-import type { LossBudget } from './budget.ts'
+import type { LossBudget } from './loss-budget.ts'
 import { createClusterAdmin } from './cluster-admin.ts'
 import type { FaultParams } from './fault.ts'
-import type { HowAdded, Newcomer, MembershipRequests } from './orders.ts'
-import { addressOf, announce, ask, changeNewcomer, differences } from './orders.ts'
-import type { FaultEnvironment } from './setting.ts'
+import type { HowAdded, Newcomer, MembershipRequests } from './membership-requests.ts'
+import { addressOf, announce, ask, changeNewcomer, differences } from './membership-requests.ts'
+import type { FaultEnvironment } from './environment.ts'
 
 /** The limit on joins per run. `MAX_SERVERS` limits the cluster's size. */
 const MAX_JOINS = 8

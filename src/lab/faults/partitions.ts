@@ -4,7 +4,7 @@
  */
 import type { SimServer } from '../cluster.ts'
 import type { FaultParams } from './fault.ts'
-import { integerFrom, listOf, numberFrom, oneOf, TARGET, TARGETS } from './fields.ts'
+import { integerFrom, listOf, numberFrom, oneOf, TARGET, TARGETS } from './param-validation.ts'
 import { type KindOf, resolve, resolveAll, type FaultContext, undoAll } from './kind.ts'
 
 type Kinds = 'isolate' | 'unaware-leader' | 'rivals' | 'cut-pair' | 'ring' | 'bridge'

@@ -3,13 +3,13 @@
  * weights the rest. Each kind has its own random stream.
  */
 import { err, failure, ok, type Result } from '../../platform/base/index.ts'
-import { drawsOf, type Seed } from '../sim/draws.ts'
-import { type Moment, FAULT_TRIGGERS } from '../moments.ts'
+import { drawsOf, type Seed } from '../sim/keyed-random.ts'
+import { type Moment, FAULT_TRIGGERS } from '../fault-triggers.ts'
 import type { FaultTrigger, Fault, FaultKind, FaultPlan } from './fault.ts'
-import { validateParams, numberFrom, oneOf } from './fields.ts'
+import { validateParams, numberFrom, oneOf } from './param-validation.ts'
 import { FaultRandom } from './kind.ts'
 import { FAULT_KINDS, KINDS } from './kinds.ts'
-import { MEMBER_KINDS } from './members.ts'
+import { MEMBER_KINDS } from './membership.ts'
 
 export type PlanOptions = {
   readonly seed: Seed

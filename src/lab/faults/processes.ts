@@ -1,6 +1,6 @@
 /** Faults of processes. */
 import type { FaultParams } from './fault.ts'
-import { FLAG, integerFrom, listOf, numberFrom, TARGET, TARGETS } from './fields.ts'
+import { FLAG, integerFrom, listOf, numberFrom, TARGET, TARGETS } from './param-validation.ts'
 import { DONE, type KindOf, resolve, resolveAll, withTarget, undoAll } from './kind.ts'
 
 type Kinds = 'crash' | 'crash-in-recovery' | 'stop' | 'pause' | 'slow-processor' | 'reconfigure' | 'move'

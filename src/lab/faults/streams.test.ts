@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type Failure, utf8 } from '../../platform/base/index.ts'
-import { MAGIC } from '../../replication/transport/recognise.ts'
+import { MAGIC } from '../../replication/transport/detect-peer.ts'
 import type { Connection } from '../../platform/world/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import {
@@ -12,7 +12,7 @@ import {
   type Simulation,
   startNemesis,
 } from '../index.ts'
-import { createTampered } from '../sim/tampered.ts'
+import { createTampered } from '../sim/corrupted-handshakes.ts'
 
 /** Writes these chunks from `from` to S2. Returns what S2 receives, and how the connection closed. */
 function heard(simulation: Simulation, from: string, pieces: readonly Uint8Array[]): { text: string; end: string } {

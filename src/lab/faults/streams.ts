@@ -6,7 +6,7 @@ import { detectPeer } from '../../replication/transport/index.ts'
 import { detectChecksumPreamble } from '../../protocol/wire/index.ts'
 import type { Tamper } from '../sim/link.ts'
 import type { FaultParams, Target } from './fault.ts'
-import { numberFrom, TARGET } from './fields.ts'
+import { numberFrom, TARGET } from './param-validation.ts'
 import { impairBetween, type KindOf, members, resolve, type FaultContext, withTarget, undoAll } from './kind.ts'
 
 type Kinds = 'broken-frames' | 'changed-bytes' | 'replayed-bytes'

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { logIndex, memberId, term } from '../../platform/base/index.ts'
 import type { Config } from '../../raft/index.ts'
-import { createRaftModel, type ServerModel } from './facts.ts'
+import { createRaftModel, type ServerModel } from './raft-model.ts'
 import { checkCommitRule } from './raft-commits.ts'
 
 const [S1, S2, OLD, NEW] = [memberId(1n), memberId(2n), memberId(3n), memberId(4n)] as const

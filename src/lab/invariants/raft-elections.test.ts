@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { createRaftModel } from './facts.ts'
+import { createRaftModel } from './raft-model.ts'
 import { checkLeaderCompleteness } from './raft-elections.ts'
 
 /** Returns the violations when a server becomes leader in `term` without an entry committed in term 3. */

@@ -3,8 +3,8 @@
  * leader has the votes of a quorum.
  */
 import type { HardState, RaftMessage } from '../../raft/index.ts'
-import type { RaftModel, ObservedReady, ServerModel, ReportViolation } from './facts.ts'
-import { inTerm, isQuorum } from './facts.ts'
+import type { RaftModel, ObservedReady, ServerModel, ReportViolation } from './raft-model.ts'
+import { inTerm, isQuorum } from './raft-model.ts'
 
 export function checkElections(facts: RaftModel, { server, ready, now }: ObservedReady, report: ReportViolation): void {
   for (const message of ready.messages) checkVote(facts, server, message, report)

@@ -2,7 +2,7 @@
  * Log invariants: logs that share an entry's index and term are identical up to it (Log Matching); a leader never
  * truncates its log (Leader Append-Only); no server truncates a committed entry, or one that it appends again.
  */
-import type { RaftModel, ObservedReady, ReportViolation } from './facts.ts'
+import type { RaftModel, ObservedReady, ReportViolation } from './raft-model.ts'
 
 export function checkLogs(
   facts: RaftModel,

@@ -5,7 +5,7 @@
  */
 import type { Config } from '../../raft/index.ts'
 import { decodeConfigEntry } from '../../raft/index.ts'
-import type { ObservedReady, ReportViolation } from './facts.ts'
+import type { ObservedReady, ReportViolation } from './raft-model.ts'
 
 export function checkMembership({ server, entries, now }: ObservedReady, report: ReportViolation): void {
   if (now.role !== 'leader') return

@@ -1,5 +1,5 @@
 /** The data of a simulation campaign's report page. Runs are stored as columns, since there may be many thousands. */
-import type { WholeRun } from './whole.ts'
+import type { WholeRun } from './run-summary.ts'
 
 export type ShownFailure = {
   readonly scenario: string

@@ -3,8 +3,8 @@
  */
 import { createPassiveDecoder } from '../../replication/transport/index.ts'
 import type { Connection, ConnectionHandlers, Network, World } from '../../platform/world/index.ts'
-import { createCallTap } from './calls.ts'
-import { type MessageLabel, describeFrame } from './words.ts'
+import { createCallTap } from './grpc-tap.ts'
+import { type MessageLabel, describeFrame } from './labels.ts'
 
 export type Message = MessageLabel & {
   readonly from: string

@@ -2,7 +2,7 @@
 import buffer from 'node:buffer'
 import type { MarkOptions, MeasureOptions } from 'node:perf_hooks'
 import { blaming, type Guest } from './guest.ts'
-import type { Replacer } from './replace.ts'
+import type { Replacer } from './monkey-patch.ts'
 
 const NS_PER_MS = 1_000_000
 const NS_PER_S = 1_000_000_000n

@@ -9,10 +9,10 @@ import { scheduler, setInterval as every } from 'node:timers/promises'
 import { inspect, promisify } from 'node:util'
 import vm from 'node:vm'
 import zlib from 'node:zlib'
-import { MODULES } from './allowed.ts'
+import { MODULES } from './allowlist.ts'
 import { lab } from './index.ts'
 import { redirected } from './redirect.ts'
-import { createReplacer } from './replace.ts'
+import { createReplacer } from './monkey-patch.ts'
 import { SimulationFailed } from './failure.ts'
 
 /** Modules that are allowed as a whole. */

@@ -4,7 +4,7 @@
  */
 import os from 'node:os'
 import process from 'node:process'
-import type { Replacer } from './replace.ts'
+import type { Replacer } from './monkey-patch.ts'
 
 const MIB = 1024 * 1024
 const MEMORY_BYTES = 4_096 * MIB

@@ -1,7 +1,7 @@
 /** Replaces `Math.random` and `crypto`'s random functions with seeded versions. */
 import crypto, { type KeyObject } from 'node:crypto'
 import type { Guest } from './guest.ts'
-import type { Replacer } from './replace.ts'
+import type { Replacer } from './monkey-patch.ts'
 
 /** `randomInt` draws a whole number below this one. */
 const RANDOM_INT_RANGE = 2 ** 48

@@ -10,7 +10,7 @@ import {
   isOwed,
   type TraceEvent,
 } from '../index.ts'
-import { type Faults, startFaultInjection } from './adversity.ts'
+import { type Faults, startFaultInjection } from './fault-injection.ts'
 import { type Problem, messageWithCause } from './failure.ts'
 import { type Guest, guestOf, type RealWorldTouched } from './guest.ts'
 import { runCheck, runCheckSync, type CheckResult } from './check-results.ts'

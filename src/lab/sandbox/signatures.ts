@@ -6,7 +6,7 @@ import crypto, { KeyObject, type SignKeyObjectInput, type VerifyKeyObjectInput }
 import { types } from 'node:util'
 import { type Answer, answer } from './random.ts'
 import type { Guest } from './guest.ts'
-import type { Replacer } from './replace.ts'
+import type { Replacer } from './monkey-patch.ts'
 
 /** A key in one of the forms that Node.js takes: an object, a text or bytes, alone or with a padding. */
 type SigningKey = SignKeyObjectInput | KeyObject | string

@@ -5,7 +5,7 @@
  * Source: FoundationDB's simulation (Zhou et al., SIGMOD 2021, section 4).
  */
 import { differenceOf, FAULT_KINDS, type FaultCounts } from '../index.ts'
-import { type Rerun, diagnoseFailure } from './explained.ts'
+import { type Rerun, diagnoseFailure } from './diagnose.ts'
 import { fileOfCaller, SEED_VARIABLE, SimulationFailed } from './failure.ts'
 import type { OptionNames } from '../../platform/base/index.ts'
 import { rejectUnknownOptions } from './options.ts'

@@ -4,7 +4,7 @@
  */
 import crypto from 'node:crypto'
 import zlib from 'node:zlib'
-import type { Replacer } from './replace.ts'
+import type { Replacer } from './monkey-patch.ts'
 
 type Compute = (...args: readonly unknown[]) => unknown
 

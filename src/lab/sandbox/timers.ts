@@ -8,8 +8,8 @@ import promises from 'node:timers/promises'
 import { asViolation } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { Guest } from './guest.ts'
-import type { Replacer } from './replace.ts'
-import type { RealTimeout, CapturedTimers } from './earlier-timers.ts'
+import type { Replacer } from './monkey-patch.ts'
+import type { RealTimeout, CapturedTimers } from './captured-timers.ts'
 import { IMMEDIATE_MS, type Numbered, type PresentClock, SimulatedTimeout } from './timeout.ts'
 
 /**

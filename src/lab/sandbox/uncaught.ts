@@ -3,7 +3,7 @@
  * and not the test. The simulator itself catches exceptions within a turn.
  */
 import process from 'node:process'
-import type { Replacer } from './replace.ts'
+import type { Replacer } from './monkey-patch.ts'
 
 type Ticking = readonly [callback: (...args: readonly unknown[]) => void, ...unknown[]]
 

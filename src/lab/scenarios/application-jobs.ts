@@ -7,7 +7,7 @@ import { SkeinError } from '../../platform/base/index.ts'
 import type { Job, Operation } from '../../client/index.ts'
 import { codecs, connectClient } from '../../client/index.ts'
 import type { Stage } from '../run-case.ts'
-import { drawsOf } from '../sim/draws.ts'
+import { drawsOf } from '../sim/keyed-random.ts'
 
 const WORKERS = 2
 const JOBS = 60

@@ -6,7 +6,7 @@ import { SkeinError } from '../../platform/base/index.ts'
 import { connectClient } from '../../client/index.ts'
 import type { SimServer } from '../cluster.ts'
 import type { Stage } from '../run-case.ts'
-import { drawsOf } from '../sim/draws.ts'
+import { drawsOf } from '../sim/keyed-random.ts'
 
 const LOCKS = 2
 const TTL_SECONDS = 20

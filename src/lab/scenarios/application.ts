@@ -7,11 +7,11 @@ import type { FaultKind } from '../faults/fault.ts'
 import { judgeLimit, type Limit, type LimitedCall } from '../checkers/index.ts'
 import type { Stage } from '../run-case.ts'
 import { drawCase, type Scenario } from '../scenario.ts'
-import { checkIdleWorkers } from './application-idle.ts'
+import { checkIdleWorkers } from './application-idle-workers.ts'
 import { checkJobs } from './application-jobs.ts'
 import { checkLocks } from './application-locks.ts'
-import type { ScenarioTemplate, OperationContext } from './sketch.ts'
-import { isUnknownOutcome, scenarioFrom } from './sketch.ts'
+import type { ScenarioTemplate, OperationContext } from './scenario-template.ts'
+import { isUnknownOutcome, scenarioFrom } from './scenario-template.ts'
 
 const WORKLOAD = { servers: 3, clients: 4, durationMs: 6_000, planet: 'lan' } as const
 /** Range of intervals between membership changes. */

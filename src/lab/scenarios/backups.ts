@@ -14,12 +14,12 @@ import type { SimCluster } from '../cluster.ts'
 import { createSimCluster } from '../cluster.ts'
 import { unexpectedCrashes, describeAbortedRun } from '../problems.ts'
 import type { Scenario } from '../scenario.ts'
-import { drawsOf } from '../sim/draws.ts'
+import { drawsOf } from '../sim/keyed-random.ts'
 import type { Simulation } from '../sim/simulation.ts'
 import { simulationOf } from '../sim/simulation.ts'
-import type { SavedBucket } from './backup-files.ts'
-import { savedBucket } from './backup-files.ts'
-import { BackupStore, type CallerLife, untilRunnable, WELL } from './backup-store.ts'
+import type { SavedBucket } from './backup-objects.ts'
+import { savedBucket } from './backup-objects.ts'
+import { BackupStore, type CallerLife, untilRunnable, WELL } from './backup-target.ts'
 
 const MINUTE_MS = 60_000
 const DURATION_MS = 15 * MINUTE_MS

@@ -3,7 +3,7 @@
  * every read of all accounts must see the same total and no negative balance.
  */
 import { type Client, codecs, type View } from '../../client/index.ts'
-import type { ScenarioTemplate } from './sketch.ts'
+import type { ScenarioTemplate } from './scenario-template.ts'
 
 const OWNERS = ['ann', 'bob', 'eve', 'joe', 'sue'] as const
 const EACH = 100

@@ -3,7 +3,7 @@
  * those attempted before it completed.
  */
 import type { Client } from '../../client/index.ts'
-import { isUnknownOutcome, type ScenarioTemplate } from './sketch.ts'
+import { isUnknownOutcome, type ScenarioTemplate } from './scenario-template.ts'
 
 type CountAnswer = { readonly by: string; readonly count: number; readonly least: number; readonly most: number }
 

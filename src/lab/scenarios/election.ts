@@ -5,7 +5,7 @@
 import type { Client } from '../../client/index.ts'
 import { codecs } from '../../client/index.ts'
 import { type Hold, judgeTokens, problemsOf } from '../checkers/index.ts'
-import type { ScenarioTemplate } from './sketch.ts'
+import type { ScenarioTemplate } from './scenario-template.ts'
 
 /** Result of a leader query. `known` is the highest token any client had observed when it started. */
 type LeaderAnswer = { readonly by: string; readonly token: number; readonly known: number }

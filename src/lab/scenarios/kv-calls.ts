@@ -2,7 +2,7 @@
 import { crc32, SkeinError, strictText, utf8 } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
 import { COMPARE_RESULT, COMPARE_TARGET, PUT_DEFAULTS } from '../../protocol/etcd/index.ts'
-import type { Draws } from '../sim/draws.ts'
+import type { Draws } from '../sim/keyed-random.ts'
 import type { Answer, Call, HistoryRecorder } from '../checkers/index.ts'
 
 /** Pads a value with dots; their number derives from the value. */

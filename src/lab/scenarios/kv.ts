@@ -4,7 +4,7 @@
  */
 import { SkeinError, text, utf8 } from '../../platform/base/index.ts'
 import { type Client, connectClient } from '../../client/index.ts'
-import { type Draws, drawsOf, type Seed } from '../sim/draws.ts'
+import { type Draws, drawsOf, type Seed } from '../sim/keyed-random.ts'
 import {
   checkLinearizable,
   createHistory,
@@ -21,7 +21,7 @@ import { runCase, several, type Stage } from '../run-case.ts'
 import { drawCase, type Scenario } from '../scenario.ts'
 import type { SimServer } from '../cluster.ts'
 import type { ServerOptions } from '../../cluster/member/index.ts'
-import { maybeUseLeaseReads } from './trust.ts'
+import { maybeUseLeaseReads } from './lease-read-cases.ts'
 
 /** Small bounds, so that a short run compacts its log, rotates segments and sends snapshots. */
 const SMALL = { checkpointBytes: 8_192, checkpointDelayMs: 300, segmentBytes: 65_536 } as const

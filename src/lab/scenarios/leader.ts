@@ -7,7 +7,7 @@
  */
 import { utf8 } from '../../platform/base/index.ts'
 import { connectClient } from '../../client/index.ts'
-import { type Draws, drawsOf } from '../sim/draws.ts'
+import { type Draws, drawsOf } from '../sim/keyed-random.ts'
 import { runCase, type Stage as Shared } from '../run-case.ts'
 import type { Scenario } from '../scenario.ts'
 import type { SimServer } from '../cluster.ts'

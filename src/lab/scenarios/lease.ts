@@ -10,7 +10,7 @@
 import { SkeinError, utf8 } from '../../platform/base/index.ts'
 import type { Client, Lease, WatchEvent } from '../../client/index.ts'
 import { connectClient } from '../../client/index.ts'
-import { type Draws, drawsOf } from '../sim/draws.ts'
+import { type Draws, drawsOf } from '../sim/keyed-random.ts'
 import type { FaultKind } from '../faults/fault.ts'
 import { judgeLeaseEnd, judgeLeaseKeys, type LeaseRevision, problemsOf } from '../checkers/index.ts'
 import { runCase, several, type Stage } from '../run-case.ts'

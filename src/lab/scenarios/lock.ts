@@ -11,7 +11,7 @@
 import { SkeinError, strictText } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
 import { codecs, connectClient } from '../../client/index.ts'
-import { type Draws, drawsOf } from '../sim/draws.ts'
+import { type Draws, drawsOf } from '../sim/keyed-random.ts'
 import type { Fault } from '../faults/fault.ts'
 import {
   type FencedWrite,

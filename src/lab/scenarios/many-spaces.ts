@@ -4,14 +4,14 @@
  */
 import type { Client } from '../../client/index.ts'
 import type { Scenario } from '../scenario.ts'
-import type { Record } from './record.ts'
+import type { Record } from './history-recorder.ts'
 import { REGISTER } from './register.ts'
-import type { ScenarioTemplate } from './sketch.ts'
-import { scenarioFrom } from './sketch.ts'
-import type { SpaceGenerations } from './space-lives.ts'
-import { createSpaceGenerations } from './space-lives.ts'
+import type { ScenarioTemplate } from './scenario-template.ts'
+import { scenarioFrom } from './scenario-template.ts'
+import type { SpaceGenerations } from './space-generations.ts'
+import { createSpaceGenerations } from './space-generations.ts'
 import { createSpaceWithRetries, drawWithSpaces } from './space-plan.ts'
-import { awaitSizeMetrics, awaitStablePlacement } from './space-rest.ts'
+import { awaitSizeMetrics, awaitStablePlacement } from './stable-placement.ts'
 
 const SERVERS = 6
 const NAMES = ['one', 'two'] as const

@@ -15,10 +15,10 @@ import {
 import { hashOfChange, noteKey } from '../../ops/proof/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { Stage } from '../run-case.ts'
-import { type Draws, drawsOf } from '../sim/draws.ts'
+import { type Draws, drawsOf } from '../sim/keyed-random.ts'
 import type { Scenario } from '../scenario.ts'
-import { deadlineAfter } from './lateness.ts'
-import { type ScenarioTemplate, scenarioFrom, type OperationContext } from './sketch.ts'
+import { deadlineAfter } from './deadline.ts'
+import { type ScenarioTemplate, scenarioFrom, type OperationContext } from './scenario-template.ts'
 
 const DIRECTORY = 'tree'
 const KEYS = 5

@@ -5,7 +5,7 @@
  */
 import { type Client, codecs, type Job, type JobQueue } from '../../client/index.ts'
 import { SkeinError } from '../../platform/base/index.ts'
-import type { ScenarioTemplate, OperationContext } from './sketch.ts'
+import type { ScenarioTemplate, OperationContext } from './scenario-template.ts'
 
 type PushedOptions = { readonly notBeforeMs: number; readonly attempts: number }
 

@@ -4,8 +4,8 @@
  */
 import type { View } from '../../client/index.ts'
 import { codecs } from '../../client/index.ts'
-import { createRecord, checkRecord, type Record } from './record.ts'
-import type { ScenarioTemplate, OperationContext } from './sketch.ts'
+import { createRecord, checkRecord, type Record } from './history-recorder.ts'
+import type { ScenarioTemplate, OperationContext } from './scenario-template.ts'
 
 const VALUES = 5
 /** Operations per client on each register. More make the linearizability check slower. */

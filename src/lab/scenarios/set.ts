@@ -3,7 +3,7 @@
  * never added. This detects lost writes, late writes and stale reads.
  */
 import { type Client, codecs } from '../../client/index.ts'
-import type { ScenarioTemplate } from './sketch.ts'
+import type { ScenarioTemplate } from './scenario-template.ts'
 
 /** `owed`: elements acknowledged when the read started. `asked`: elements attempted when it completed. */
 type Read = Readonly<Record<'owed' | 'found' | 'asked', ReadonlySet<string>>> & { readonly by: string }

@@ -1,7 +1,7 @@
 /** Extra faults that force replica moves: long downtime, drains and disk losses. */
 import type { Fault, FaultPlan } from '../faults/fault.ts'
-import type { Moment } from '../moments.ts'
-import { type Draws, drawsOf } from '../sim/draws.ts'
+import type { Moment } from '../fault-triggers.ts'
+import { type Draws, drawsOf } from '../sim/keyed-random.ts'
 
 const FIRST_MS = 2_500
 /** Downtime range: long enough to trigger re-replication, with some servers returning in the middle of it. */

@@ -2,7 +2,7 @@
 import { SkeinError } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
 import type { Fault } from '../faults/fault.ts'
-import { drawTopology } from '../planets.ts'
+import { drawTopology } from '../topologies.ts'
 import type { Case, Scenario, Workload } from '../scenario.ts'
 import { drawSpaceFaults } from './space-faults.ts'
 

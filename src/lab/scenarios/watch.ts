@@ -9,11 +9,11 @@ import type { Client, Watch } from '../../client/index.ts'
 import { connectClient } from '../../client/index.ts'
 import type { TxnRequest } from '../../protocol/etcd/index.ts'
 import { PUT_DEFAULTS } from '../../protocol/etcd/index.ts'
-import { type Draws, drawsOf } from '../sim/draws.ts'
+import { type Draws, drawsOf } from '../sim/keyed-random.ts'
 import { runCase, several, type Stage } from '../run-case.ts'
 import { drawCase, type Scenario } from '../scenario.ts'
 import { type AcknowledgedWrite, judgeWatches, problemsOf, type WatchSegment } from '../checkers/index.ts'
-import { type RawWatch, openRawWatch } from './plain-watcher.ts'
+import { type RawWatch, openRawWatch } from './raw-etcd-watcher.ts'
 
 const KEYS = 4
 const PLAIN_WATCHERS = 2

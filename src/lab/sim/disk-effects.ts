@@ -2,7 +2,7 @@
  * Fault effects on a simulated disk, which may overlap. Draws are keyed by operation number, so removing a fault does
  * not change others.
  */
-import type { Draws } from './draws.ts'
+import type { Draws } from './keyed-random.ts'
 
 export type DiskOperation =
   | 'open'

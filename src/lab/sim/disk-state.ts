@@ -1,7 +1,7 @@
 /** A simulated disk's state: directory entries, inodes and unsynced changes. */
 import type { FailureCode } from '../../platform/base/index.ts'
 import { createDiskEffects, type DiskEffects, type DiskOperation } from './disk-effects.ts'
-import { type Draws, drawsOf, type Seed } from './draws.ts'
+import { type Draws, drawsOf, type Seed } from './keyed-random.ts'
 import type { SimCore } from './host.ts'
 import { SimInode } from './inode.ts'
 import type { Traced } from './trace.ts'

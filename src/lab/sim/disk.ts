@@ -5,7 +5,7 @@
 import type { FailureCode } from '../../platform/base/index.ts'
 import type { Disk } from '../../platform/world/index.ts'
 import type { DiskEffect, DiskOperation } from './disk-effects.ts'
-import { joinDisk } from './disk-life.ts'
+import { joinDisk } from './disk-api.ts'
 import {
   crash,
   damage,
@@ -17,7 +17,7 @@ import {
   removeNewest,
   usedBytes,
 } from './disk-state.ts'
-import type { Seed } from './draws.ts'
+import type { Seed } from './keyed-random.ts'
 import type { SimCore, SimHost } from './host.ts'
 import type { Traced } from './trace.ts'
 

@@ -3,7 +3,7 @@
  * `endOfTurn` callbacks. An exception kills it and is reported as a finding.
  */
 import { asViolation, invariant, type InvariantViolation, type Writable } from '../../platform/base/index.ts'
-import type { SimCpu } from './pace.ts'
+import type { SimCpu } from './cpu.ts'
 import type { Scheduler } from './scheduler.ts'
 import type { Trace, Traced } from './trace.ts'
 

@@ -4,7 +4,7 @@
  * has healed.
  */
 import type { Writable } from '../../platform/base/index.ts'
-import { type Draws, drawsOf, type Seed } from './draws.ts'
+import { type Draws, drawsOf, type Seed } from './keyed-random.ts'
 import type { SimCore } from './host.ts'
 import type { SimEvent } from './scheduler.ts'
 import type { Traced } from './trace.ts'

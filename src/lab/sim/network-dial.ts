@@ -6,7 +6,7 @@ import type { Address, Network } from '../../platform/world/index.ts'
 import { identityOf } from './fake-tls.ts'
 import type { SimLink } from './link.ts'
 import { isSelf, linkOf, makeEnd, type NetworkState, parse, soon, type NetworkHost } from './network-state.ts'
-import type { SimSocket } from './stream.ts'
+import type { SimSocket } from './tcp-socket.ts'
 
 type Opened = Parameters<Network['dial']>[2]
 

@@ -1,10 +1,10 @@
 /** The state of the simulated network: its processes, and the links and connections between them. */
 import type { Address, Connection, ConnectionHandlers, ListenOptions, TlsIdentity } from '../../platform/world/index.ts'
-import type { Seed } from './draws.ts'
+import type { Seed } from './keyed-random.ts'
 import type { SimCore, SimHost } from './host.ts'
 import { createSimLink, type LinkProfile, type SimLink } from './link.ts'
-import { SimSocket } from './stream.ts'
-import { createTampered } from './tampered.ts'
+import { SimSocket } from './tcp-socket.ts'
+import { createTampered } from './corrupted-handshakes.ts'
 import type { Traced } from './trace.ts'
 
 const FIRST_EPHEMERAL_PORT = 49_152

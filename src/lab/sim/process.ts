@@ -3,13 +3,13 @@ import { crc32, invariant, type InvariantViolation } from '../../platform/base/i
 import type { LogFields, LogLevel, ProbeName, World } from '../../platform/world/index.ts'
 import { createClockState, createSimClock, type SimClockState } from './clock.ts'
 import { createSimDisk, type DiskProfile, type SimDisk } from './disk.ts'
-import { drawsOf, type Seed } from './draws.ts'
+import { drawsOf, type Seed } from './keyed-random.ts'
 import { fakeHashes, HASH_MS } from './fake-hashes.ts'
 import { createHost, type SimCore, type SimHost } from './host.ts'
 import type { SimNetwork } from './network.ts'
-import type { RunObserver } from './onlooker.ts'
-import { createSimCpu } from './pace.ts'
-import { fakeHmac } from './seal.ts'
+import type { RunObserver } from './run-observer.ts'
+import { createSimCpu } from './cpu.ts'
+import { fakeHmac } from './fake-hmac.ts'
 import type { Traced, TraceKind } from './trace.ts'
 
 /** A process that failed by itself: a broken invariant or an exception. */

@@ -4,10 +4,10 @@
  */
 import { createSlab, invariant, InvariantViolation } from '../../platform/base/index.ts'
 import type { Address } from '../../platform/world/index.ts'
-import { type Draws, drawsOf, type Seed } from './draws.ts'
+import { type Draws, drawsOf, type Seed } from './keyed-random.ts'
 import { type DiskProfile, NVME } from './disk.ts'
 import type { SimCore } from './host.ts'
-import type { RunObserver } from './onlooker.ts'
+import type { RunObserver } from './run-observer.ts'
 import { LAN, type LinkProfile, type SimLink } from './link.ts'
 import { createSimNetwork } from './network.ts'
 import {

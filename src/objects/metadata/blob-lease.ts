@@ -3,7 +3,7 @@
  * garbage-collected. Uploads share a lease, because each lease costs Raft log entries.
  */
 import type { World } from '../../platform/world/index.ts'
-import type { MetadataSpace } from './files-space.ts'
+import type { MetadataSpace } from './metadata-space.ts'
 
 const LEASE_MS = 60_000
 const RENEW_MS = 15_000

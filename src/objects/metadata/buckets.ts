@@ -52,7 +52,7 @@ export function parseVersioning(bucket: RangeResponse | undefined): VersioningSt
   return { isOn: versions !== VERSIONING.off, revision: stored.modRevision, createdMs }
 }
 
-/** A bucket under restore has the usual record, under a key starting with `e` (`objects/s3/saving/closed-bucket.ts`). */
+/** A bucket under restore has the usual record, under a key starting with `e` (`objects/s3/backup-restore/restoring-bucket.ts`). */
 export function restoringKey(key: Uint8Array): Uint8Array {
   const own = key.slice()
   own.set(fromLatin1('e'))

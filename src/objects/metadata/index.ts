@@ -6,7 +6,7 @@
  * store blobs.
  */
 export type { BlobHealth, InspectBlobs } from './health.ts'
-export type { WatchChange, PrefixWatcher } from './follow.ts'
+export type { WatchChange, PrefixWatcher } from './prefix-watch.ts'
 export type { VersioningState } from './buckets.ts'
 export {
   bucketExists,
@@ -23,9 +23,9 @@ export {
   versionedBucketKey,
   neverVersioned,
 } from './buckets.ts'
-export type { MetadataSpace, MetadataSpaceContext } from './files-space.ts'
-export { createMetadataSpace } from './files-space.ts'
-export { batchReads } from './joined-reads.ts'
+export type { MetadataSpace, MetadataSpaceContext } from './metadata-space.ts'
+export { createMetadataSpace } from './metadata-space.ts'
+export { batchReads } from './batched-reads.ts'
 export type { BlobLeases, LeaseRef } from './blob-lease.ts'
 export { createBlobLeases } from './blob-lease.ts'
 export type {

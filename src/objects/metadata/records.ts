@@ -3,16 +3,16 @@
  * read content.
  *
  * - `b/BUCKET`: a bucket (`buckets.ts`). `k/ID`: an access key. Both hold their creation time.
- * - `e/BUCKET`: a bucket under restore, not yet usable (`objects/s3/saving/closed-bucket.ts`).
+ * - `e/BUCKET`: a bucket under restore, not yet usable (`objects/s3/backup-restore/restoring-bucket.ts`).
  * - `a/BUCKET/PERMISSION/USER`: grants `read` or `write` to a user number.
  * - `o/BUCKET/KEY`: an object's head. Its content is inline in `d/BUCKET/KEY`, or in the blobs listed in
  *   `l/BUCKET/KEY`.
  *   Versioned buckets have more records (`versions.ts`).
  * - `s/GROUP`: the replica set of a placement group.
  * - `c/GROUP/BLOB`: a blob that must exist. `g/BLOB`: the blobs of a deleted object, awaiting garbage collection.
- * - `r/BUCKET`: lifecycle rules. `q/BUCKET`: when they last ran. `n/BUCKET`: the bucket's usage then (`objects/s3/rules/`).
- * - `h/ID`: pins all blobs listed under `g/` after it (`objects/s3/saving/holds.ts`).
- * - `t/backup`: the time of the last full backup (`objects/s3/saving/last-backup.ts`).
+ * - `r/BUCKET`: lifecycle rules. `q/BUCKET`: when they last ran. `n/BUCKET`: the bucket's usage then (`objects/s3/lifecycle/`).
+ * - `h/ID`: pins all blobs listed under `g/` after it (`objects/s3/backup-restore/pins.ts`).
+ * - `t/backup`: the time of the last full backup (`objects/s3/backup-restore/last-backup.ts`).
  * - `t/replicas`: exists if the operator has set this space's replication factor (`server/metadata-replicas.ts`).
  * - `m/GROUP/BLOB`: the blob has bytes missing on all servers. Deleted on recovery, or with `c/GROUP/BLOB`.
  *

@@ -6,8 +6,8 @@ import type { Failure, MemberId } from '../../platform/base/index.ts'
 import { failure } from '../../platform/base/index.ts'
 import type { BlobEvents, BlobName, BlobWriter } from '../../storage/blobs/index.ts'
 import type { Clock, Timer } from '../../platform/world/index.ts'
-import type { Coalescer } from './pieces.ts'
-import { createCoalescer } from './pieces.ts'
+import type { Coalescer } from './coalesce.ts'
+import { createCoalescer } from './coalesce.ts'
 
 /** A replica that stalls this long is dropped from the upload, if enough others remain. */
 const STALL_MS = 5_000

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { latin1, memberId, ok } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
 import { type MetadataSpace, prefixRange } from '../metadata/index.ts'
-import { FakeEnvironment } from '../s3/surroundings.testkit.ts'
+import { FakeEnvironment } from '../s3/fake-environment.testkit.ts'
 import type { GroupReplica } from './records.ts'
 
 export const copyOn = (server: number, state: GroupReplica['state'] = 'stays'): GroupReplica => ({

@@ -1,6 +1,6 @@
 /** Tests blob replication while a single-server cluster grows. */
 import assert from 'node:assert/strict'
-import { areEqual, contentOf, filesOf, clusterTest, until } from './story.testkit.ts'
+import { areEqual, contentOf, filesOf, clusterTest, until } from './sim-cluster.testkit.ts'
 
 /** Longer than it takes to detect an unreachable server. */
 const LONGEST_REFUSAL_MS = 10_000

@@ -1,5 +1,5 @@
 /**
- * Blob placement and replication, by placement group. Start with `blobs.ts` (reads and writes) and `keeper.ts`
+ * Blob placement and replication, by placement group. Start with `blobs.ts` (reads and writes) and `reconciler.ts`
  * (reconciles the local disk with the metadata).
  *
  * Guarantees: (1) a blob is acknowledged only once it is durable on two servers, or on one if there is only one; (2) a
@@ -7,6 +7,6 @@
  * unreferenced ones are garbage-collected; (4) all of this is automatic and resumes after a crash at any point. Never:
  * knows object keys or permissions. Source: Ghemawat et al., "The Google File System" (SOSP 2003), sections 4.3 to 5.2.
  */
-export type { BlobStorage } from './shards.ts'
-export type { BlobMetrics } from './figures.ts'
-export { createBlobStorage } from './shards.ts'
+export type { BlobStorage } from './blob-storage.ts'
+export type { BlobMetrics } from './metrics.ts'
+export { createBlobStorage } from './blob-storage.ts'

@@ -5,8 +5,8 @@ import type { Client } from '../../client/index.ts'
 import { connectClient } from '../../client/index.ts'
 import { OBJECT_METADATA_SPACE } from '../../protocol/wire/index.ts'
 import type { SimServer } from '../../lab/index.ts'
-import type { Harness } from './story.testkit.ts'
-import { contentOf, filesOf, clusterTest, until } from './story.testkit.ts'
+import type { Harness } from './sim-cluster.testkit.ts'
+import { contentOf, filesOf, clusterTest, until } from './sim-cluster.testkit.ts'
 
 const operatorOf = ({ simulation, cluster }: Harness): Client =>
   connectClient(simulation.process('operator').world, { endpoints: cluster.endpoints, timeoutMs: 30_000 })

@@ -1,8 +1,8 @@
 /** Tests uploads whose placement group moves before they finish. */
 import assert from 'node:assert/strict'
 import { connectClient } from '../../client/index.ts'
-import type { Harness } from './story.testkit.ts'
-import { contentOf, clusterTest, until } from './story.testkit.ts'
+import type { Harness } from './sim-cluster.testkit.ts'
+import { contentOf, clusterTest, until } from './sim-cluster.testkit.ts'
 
 const UPLOADS = 8
 const SIZE_BYTES = 130_000

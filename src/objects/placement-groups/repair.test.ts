@@ -3,8 +3,8 @@ import assert from 'node:assert/strict'
 import type { Client, FilesCheck } from '../../client/index.ts'
 import { connectClient } from '../../client/index.ts'
 import type { SimServer } from '../../lab/index.ts'
-import type { Harness } from './story.testkit.ts'
-import { areEqual, contentOf, filesOf, clusterTest, until } from './story.testkit.ts'
+import type { Harness } from './sim-cluster.testkit.ts'
+import { areEqual, contentOf, filesOf, clusterTest, until } from './sim-cluster.testkit.ts'
 
 const pathsOf = ({ process }: SimServer): readonly string[] =>
   process.disk.files().flatMap(({ path }) => (path.includes('/files/') ? [path] : []))

@@ -1,7 +1,7 @@
 /** Tests how peers report a server that has rebooted. */
 import assert from 'node:assert/strict'
 import { connectClient } from '../../client/index.ts'
-import { areEqual, contentOf, clusterTest, until } from './story.testkit.ts'
+import { areEqual, contentOf, clusterTest, until } from './sim-cluster.testkit.ts'
 
 clusterTest('a server that is back after a power loss is not reported as unreachable', { seed: 1 }, async (b) => {
   const { simulation, cluster } = b

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto'
 import { concatBytes, fromLatin1, latin1 } from '../../platform/base/index.ts'
 import type { SimProcess } from '../../lab/index.ts'
-import { signatureFor, targetOf } from '../s3/signature.ts'
+import { signatureFor, targetOf } from '../s3/sigv4.ts'
 
 export type SimS3Answer = { readonly status: number; readonly body: Uint8Array; readonly isWhole: boolean }
 

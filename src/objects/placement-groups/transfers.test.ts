@@ -17,8 +17,8 @@ import type { Call, StreamCall, StreamHandlers } from '../../api/listener/index.
 import { encodeBlobStatsResponse } from '../../protocol/wire/index.ts'
 import { createBlobUpload } from './blob-upload.ts'
 import { memoryFiles } from './fake-space.testkit.ts'
-import { createPeers, type PeersContext } from './peers.ts'
-import { chunkServices } from './serving.ts'
+import { createPeers, type PeersContext } from './peer-client.ts'
+import { chunkServices } from './peer-handlers.ts'
 
 const BLOB = { shard: 1, id: '0'.repeat(32) }
 const TALLIES = { shards: [], roomAndOne: 5 }

@@ -10,8 +10,8 @@
  */
 import type { Done } from '../../platform/base/index.ts'
 import { latin1, ok } from '../../platform/base/index.ts'
-import type { S3Error } from './problem.ts'
-import type { OperationContext } from './service-types.ts'
+import type { S3Error } from './errors.ts'
+import type { OperationContext } from './context.ts'
 import {
   ACCESS_KEYS,
   accessKeyKey,

@@ -5,7 +5,7 @@ import { utf8 } from '../../platform/base/index.ts'
 import { createBucket, makeBucket, removeBucket } from './buckets.ts'
 import { addGrant } from './grants.ts'
 import { MemorySpace } from './memory-space.testkit.ts'
-import { encodeUpload, uploadKey } from './uploads/records.ts'
+import { encodeUpload, uploadKey } from './multipart/records.ts'
 import { putOp } from '../metadata/index.ts'
 
 test('deleting a bucket name with a slash leaves the enclosing bucket unchanged', () => {

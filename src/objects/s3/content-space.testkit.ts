@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict'
 import { concatBytes, crc32, ok } from '../../platform/base/index.ts'
 import type { Blobs, WrittenBlob } from '../../storage/blobs/index.ts'
-import type { S3Response } from './answer.ts'
+import type { S3Response } from './response.ts'
 import { digestsOf } from './digests.ts'
 import { knowsVersions, MemorySpace } from './memory-space.testkit.ts'
-import type { OperationContext } from './service-types.ts'
+import type { OperationContext } from './context.ts'
 
 export function contentSpace(): {
   readonly space: MemorySpace

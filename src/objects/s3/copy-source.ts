@@ -1,11 +1,11 @@
 /** Parses `x-amz-copy-source`: a URL-encoded `BUCKET/KEY`, optionally followed by `?versionId=ID`. */
 import type { Result } from '../../platform/base/index.ts'
 import { latin1, ok } from '../../platform/base/index.ts'
-import type { S3Request } from './ask.ts'
-import { parseObjectPath } from './ask.ts'
-import { percentDecoded } from './percent.ts'
-import type { S3Error } from './problem.ts'
-import { s3Error } from './problem.ts'
+import type { S3Request } from './request.ts'
+import { parseObjectPath } from './request.ts'
+import { percentDecoded } from './percent-encoding.ts'
+import type { S3Error } from './errors.ts'
+import { s3Error } from './errors.ts'
 
 export type CopySource = {
   /** The objects that the header can mean. The first that exists is the source. */

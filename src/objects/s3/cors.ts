@@ -3,9 +3,9 @@
  * signature proves that the page was given an access key or a presigned URL. Source: WHATWG, "Fetch", section 3.2.
  */
 import type { HttpReply, HttpRequest } from '../../protocol/http/index.ts'
-import type { HeaderList } from './answer.ts'
-import { emptyResponse } from './answer.ts'
-import { isSigned } from './signature.ts'
+import type { HeaderList } from './response.ts'
+import { emptyResponse } from './response.ts'
+import { isSigned } from './sigv4.ts'
 
 const REQUEST_HEADERS = 'access-control-request-headers'
 const ALLOW_ANY_ORIGIN = ['access-control-allow-origin', '*'] as const

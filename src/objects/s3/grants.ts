@@ -2,9 +2,9 @@
 import type { Done, Result } from '../../platform/base/index.ts'
 import { latin1, ok } from '../../platform/base/index.ts'
 import type { RequestOp } from '../../protocol/etcd/index.ts'
-import type { S3Error } from './problem.ts'
-import { s3Error } from './problem.ts'
-import type { OperationContext } from './service-types.ts'
+import type { S3Error } from './errors.ts'
+import { s3Error } from './errors.ts'
+import type { OperationContext } from './context.ts'
 import type { Store } from './store.ts'
 import {
   bucketExists,

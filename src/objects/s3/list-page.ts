@@ -1,7 +1,7 @@
 /** Parses a ListObjectsV2 response, for clients that request `encoding-type=url`. */
 import type { Result } from '../../platform/base/index.ts'
 import { err, failure, latin1, ok, text, utf8 } from '../../platform/base/index.ts'
-import { percentDecoded } from './percent.ts'
+import { percentDecoded } from './percent-encoding.ts'
 import type { Element } from './xml.ts'
 import { readXml } from './xml.ts'
 

@@ -14,13 +14,13 @@ import type {
   TxnResponse,
 } from '../../protocol/etcd/index.ts'
 import { COMPARE_RESULT } from '../../protocol/etcd/index.ts'
-import type { S3Users } from './access.ts'
-import { s3Error } from './problem.ts'
-import { createRuleCache } from './rules/known-rules.ts'
-import type { OperationContext } from './service-types.ts'
+import type { S3Users } from './authorization.ts'
+import { s3Error } from './errors.ts'
+import { createRuleCache } from './lifecycle/rule-cache.ts'
+import type { OperationContext } from './context.ts'
 import type { Store } from './store.ts'
-import { createVersionedBuckets } from './versions/kept-buckets.ts'
-import { createObjectLocks } from './versions/lines.ts'
+import { createVersionedBuckets } from './versioning/versioned-buckets.ts'
+import { createObjectLocks } from './versioning/object-locks.ts'
 import { blobKey, placementGroupKey } from '../metadata/index.ts'
 
 /** A cluster with auth disabled. */

@@ -1,5 +1,5 @@
 /** Maps operations to their AWS names, for metric labels. */
-import { objectAttributes } from './attributes.ts'
+import { objectAttributes } from './get-object-attributes.ts'
 import {
   accessControl,
   bucketLocation,
@@ -9,17 +9,17 @@ import {
   listBuckets,
   objectTagging,
 } from './buckets.ts'
-import { copyObject } from './copying.ts'
-import { deleteObjects } from './deleting-many.ts'
-import { listAll } from './listing-answers.ts'
+import { copyObject } from './copy-object.ts'
+import { deleteObjects } from './delete-objects.ts'
+import { listAll } from './list-objects.ts'
 import { deleteObject, getObject, putObject } from './objects.ts'
-import type { Route } from './operations.ts'
-import { OTHER } from './request-figures.ts'
-import { completeUpload } from './uploads/completing.ts'
-import { listUploads } from './uploads/listing.ts'
-import { copyPart, listParts, uploadPart } from './uploads/parts.ts'
-import { abortUpload, createUpload } from './uploads/uploads.ts'
-import { listAllVersions } from './versions/listing-answer.ts'
+import type { Route } from './router.ts'
+import { OTHER } from './request-metrics.ts'
+import { completeUpload } from './multipart/complete.ts'
+import { listUploads } from './multipart/listing.ts'
+import { copyPart, listParts, uploadPart } from './multipart/parts.ts'
+import { abortUpload, createUpload } from './multipart/create-abort.ts'
+import { listAllVersions } from './versioning/list-object-versions.ts'
 
 const NAMES: ReadonlyMap<Route['run'], string> = new Map<Route['run'], string>([
   [abortUpload, 'AbortMultipartUpload'],

@@ -28,8 +28,8 @@ import {
   placementGroupKey,
 } from '../metadata/index.ts'
 import { accessKeyId, isKeyId, ownerOf } from './access-keys.ts'
-import { decodeUpload, decodeUploadedPart, encodeUpload, encodeUploadedPart } from './uploads/records.ts'
-import { uploadedPartKey, uploadId, uploadKey } from './uploads/records.ts'
+import { decodeUpload, decodeUploadedPart, encodeUpload, encodeUploadedPart } from './multipart/records.ts'
+import { uploadedPartKey, uploadId, uploadKey } from './multipart/records.ts'
 
 const BLOB = { shard: 10, id: 'ab'.repeat(16) }
 const FIELD = { name: 'a', value: 'b' }

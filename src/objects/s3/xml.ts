@@ -4,8 +4,8 @@
  */
 import type { Result } from '../../platform/base/index.ts'
 import { ok, strictText, utf8 } from '../../platform/base/index.ts'
-import type { S3Error } from './problem.ts'
-import { s3Error } from './problem.ts'
+import type { S3Error } from './errors.ts'
+import { s3Error } from './errors.ts'
 
 /** An element's children, as name and value pairs. Undefined values are omitted. A name may include attributes. */
 export type Tree = readonly (readonly [name: string, value: string | number | boolean | Tree | undefined])[]

@@ -9,7 +9,7 @@ import type { Timer } from '../../platform/world/index.ts'
 import type { BackupContext } from './context.ts'
 import { randomId, sleep, stopwatch } from './context.ts'
 import { isContentName } from './inventory.ts'
-import { isManifestPath } from './moment.ts'
+import { isManifestPath } from './manifest.ts'
 import type { Target } from './target.ts'
 
 const LOCKS = 'lock/'

@@ -4,7 +4,7 @@ import { percentDecoded, percentEncoded } from '../../objects/s3/index.ts'
 import { xmlOf } from '../../objects/s3/xml.ts'
 import { latin1 } from '../../platform/base/index.ts'
 import type { S3Response } from './s3-errors.ts'
-import type { S3Bucket, S3Request } from './s3-place.ts'
+import type { S3Bucket, S3Request } from './s3-backend.ts'
 
 export type Quirks = {
   /** What the server does with `If-None-Match: *`. */

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { text, utf8 } from '../../platform/base/index.ts'
 import type { ObjectBackupCalls } from '../../client/index.ts'
-import { contentOf } from '../../objects/placement-groups/story.testkit.ts'
-import { withCluster } from './files.testkit.ts'
+import { contentOf } from '../../objects/placement-groups/sim-cluster.testkit.ts'
+import { withCluster } from './cluster.testkit.ts'
 
 const DAY_MS = 86_400_000
 const rule = (id: string, prefix: string, action: string): string =>

@@ -1,11 +1,11 @@
 /** The retention policy: which snapshots a prune may delete. All lists are in creation order. */
 import { chunksOf } from './chunks.ts'
-import { blobsIn } from './content.ts'
+import { blobsIn } from './saved-objects.ts'
 import type { BackupContext } from './context.ts'
 import { isDamage } from './context.ts'
 import type { Inventory } from './inventory.ts'
-import type { ListedSnapshot, Manifest } from './moment.ts'
-import { snapshotName } from './moment.ts'
+import type { ListedSnapshot, Manifest } from './manifest.ts'
+import { snapshotName } from './manifest.ts'
 import { getPiece } from './pieces.ts'
 
 /** A snapshot dated further in the future than this was made with a wrong clock. */

@@ -3,7 +3,7 @@ import { EMPTY, failure, SkeinError } from '../../platform/base/index.ts'
 import type { BackupHeader, BackupPair } from '../../protocol/wire/index.ts'
 import { createBackupDecoder } from '../../protocol/wire/index.ts'
 import type { BackupContext } from './context.ts'
-import type { SavedSpace } from './moment.ts'
+import type { SavedSpace } from './manifest.ts'
 import { getPiece, inPieces, type Pieces } from './pieces.ts'
 
 /** A space that can be saved. */

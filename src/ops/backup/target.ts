@@ -1,7 +1,7 @@
 /**
  * The storage interface for backups: bytes under names, as in a directory or an S3 bucket.
  *
- * A delete or create-if-absent never takes effect more than `MAX_EFFECT_DELAY_MS` after the call (`limits.ts`), which makes it
+ * A delete or create-if-absent never takes effect more than `MAX_EFFECT_DELAY_MS` after the call (`deadlines.ts`), which makes it
  * safe to take over a paused command's lock. Other late puts are harmless.
  */
 export interface Target {

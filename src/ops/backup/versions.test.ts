@@ -3,9 +3,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { text, utf8 } from '../../platform/base/index.ts'
 import type { ObjectBackupCalls } from '../../client/index.ts'
-import { contentOf } from '../../objects/placement-groups/story.testkit.ts'
+import { contentOf } from '../../objects/placement-groups/sim-cluster.testkit.ts'
 import { checkTarget } from './check.ts'
-import { withCluster } from './files.testkit.ts'
+import { withCluster } from './cluster.testkit.ts'
 
 const LARGE = contentOf(60_000, 1)
 const SMALL = contentOf(9, 2)

@@ -1,6 +1,6 @@
 /** Warns about stale backups, based on the servers' metrics. */
-import type { Scrape } from './figures.ts'
-import { singleSample } from './figures.ts'
+import type { Scrape } from './prometheus.ts'
+import { singleSample } from './prometheus.ts'
 import type { Finding } from './findings.ts'
 
 const LAST = 'skein_backup_last_success_timestamp_seconds'

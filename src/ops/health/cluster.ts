@@ -1,19 +1,19 @@
 /** Cluster-level health checks, as pure functions of the servers' status and metrics. */
-import { majorityOf } from './standing.ts'
-import { WALL_CLOCK_METRIC, type ClockReading, examineClocks } from './clocks.ts'
-import { slowServersIn, SLOW_SERVER_ADVICE } from './busy.ts'
-import { peerRejection } from './causes.ts'
+import { majorityOf } from './cluster-state.ts'
+import { WALL_CLOCK_METRIC, type ClockReading, examineClocks } from './clock-skew.ts'
+import { slowServersIn, SLOW_SERVER_ADVICE } from './slow-servers.ts'
+import { peerRejection } from './root-causes.ts'
 import type { Finding } from './findings.ts'
 import { gibibytes, percent } from './findings.ts'
 import type { Commands } from './commands.ts'
-import type { Scrape } from './figures.ts'
+import type { Scrape } from './prometheus.ts'
 import { examineBackups } from './backups.ts'
-import { examineFollowing } from './following.ts'
-import { examineObjectStorage } from './files.ts'
-import { quantileOf } from './figures.ts'
-import { singleSample } from './figures.ts'
-import type { ServerProbe, ClusterState } from './standing.ts'
-import { fullVoters, isUp, storing, votersIn } from './standing.ts'
+import { examineFollowing } from './etcd-migration.ts'
+import { examineObjectStorage } from './object-storage.ts'
+import { quantileOf } from './prometheus.ts'
+import { singleSample } from './prometheus.ts'
+import type { ServerProbe, ClusterState } from './cluster-state.ts'
+import { fullVoters, isUp, storing, votersIn } from './cluster-state.ts'
 import { canFinishUpgrade, commonLevelIn } from './versions.ts'
 import { levelIn } from './versions.ts'
 import { versionsIn } from './versions.ts'
@@ -152,7 +152,7 @@ function newServers({ standing, commands }: LiveState): Finding[] {
 
 function absentServers({ standing, commands }: LiveState): Finding[] {
   const busy = slowServersIn(standing)
-  // A replaced member may be down without harm. `leaving.ts` reports what blocks its removal.
+  // A replaced member may be down without harm. `leaving-members.ts` reports what blocks its removal.
   const counted = standing.asked.filter(({ leaves }) => leaves !== true)
   return counted
     .filter(

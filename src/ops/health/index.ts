@@ -1,14 +1,14 @@
 /**
  * Diagnoses a cluster from its servers' responses, for `skein doctor`, `skein status` and the console. Start with
- * `answers.ts`.
+ * `examine.ts`.
  *
  * Guarantees: (1) the same responses always give the same findings; (2) each finding has a problem, its evidence and
  * one fix. Never: contacts a server, reads a clock or a file, or uses Node.js, so that it also runs in a browser.
  * Source: the thresholds are those of etcd's documentation and alerting rules.
  */
-export { aboutMember, type ClusterResponses, examineResponses, type Health, type MemberResponse } from './answers.ts'
-export { isInDoubt, withPeerConnections } from './witnesses.ts'
-export { slowServersIn, isTimeout, SLOW_SERVER_ADVICE } from './busy.ts'
+export { aboutMember, type ClusterResponses, examineResponses, type Health, type MemberResponse } from './examine.ts'
+export { isInDoubt, withPeerConnections } from './peer-reachability.ts'
+export { slowServersIn, isTimeout, SLOW_SERVER_ADVICE } from './slow-servers.ts'
 export {
   leaderAmong,
   majorityOf,
@@ -25,25 +25,25 @@ export {
   takingPart,
   votersIn,
   votersUp,
-} from './standing.ts'
-export { type Scrape, parseMetrics } from './figures.ts'
-export { aboutFollowing, followingIn } from './following.ts'
+} from './cluster-state.ts'
+export { type Scrape, parseMetrics } from './prometheus.ts'
+export { aboutFollowing, followingIn } from './etcd-migration.ts'
 export { movesOf, canStore, examineSpaces } from './spaces.ts'
-export { countReplicasOn, examineLeaving } from './leaving.ts'
+export { countReplicasOn, examineLeaving } from './leaving-members.ts'
 export { canFinishUpgrade, commonLevelIn, keepsNoHistory, levelIn, versionsIn } from './versions.ts'
 export type { Commands } from './commands.ts'
 export { type Finding, gibibytes, percent, seconds, errorsFirst, mergeFindings } from './findings.ts'
-export { isPeerRejection, peerRejection, rootCausesOf } from './causes.ts'
-export { type Downtime, mergeHistories, type ClusterHistory, type Leadership } from './past.ts'
-export { rate, series, type StepRange } from './series.ts'
-export { type Interval, unrecordedIn } from './recorded.ts'
-export { examineGrowth } from './growth.ts'
-export { type KnownHistory, withSince } from './since.ts'
+export { isPeerRejection, peerRejection, rootCausesOf } from './root-causes.ts'
+export { type Downtime, mergeHistories, type ClusterHistory, type Leadership } from './event-history.ts'
+export { rate, series, type StepRange } from './time-series.ts'
+export { type Interval, unrecordedIn } from './recording-gaps.ts'
+export { examineGrowth } from './disk-growth.ts'
+export { type KnownHistory, withSince } from './onset.ts'
 export { examineSlowWrites, SLOW_WRITE_METRICS, incidentsWithSlowWrites } from './slow-writes.ts'
-export { formatList, formatDuration } from './spans.ts'
-export { type Outage, type IncidentReport, incidentReportOf, type Incident } from './story.ts'
-export { WALL_CLOCK_METRIC, readClock } from './clocks.ts'
-export { unreadMetrics, unreadSpaces } from './unknown.ts'
+export { formatList, formatDuration } from './format.ts'
+export { type Outage, type IncidentReport, incidentReportOf, type Incident } from './incidents.ts'
+export { WALL_CLOCK_METRIC, readClock } from './clock-skew.ts'
+export { unreadMetrics, unreadSpaces } from './unexamined.ts'
 export { type Uptime, uptimes } from './uptimes.ts'
 export { type LiveState, examineCluster, isClusterUnreachable } from './cluster.ts'
-export { describeGroup, examineObjectGroups, type Margin, marginOf } from './margin.ts'
+export { describeGroup, examineObjectGroups, type Margin, marginOf } from './failure-margin.ts'

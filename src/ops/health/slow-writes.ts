@@ -1,11 +1,11 @@
 /** Explains slow writes by correlating them with disk, event loop and CPU metrics of the same time steps. */
 import type { EventHistoryResponse, HistoryMetric } from '../../protocol/wire/index.ts'
 import type { Finding } from './findings.ts'
-import type { StepRange } from './series.ts'
-import { series } from './series.ts'
-import { formatList, formatDuration } from './spans.ts'
-import type { ClusterHistory } from './past.ts'
-import type { Outage, IncidentReport, Incident } from './story.ts'
+import type { StepRange } from './time-series.ts'
+import { series } from './time-series.ts'
+import { formatList, formatDuration } from './format.ts'
+import type { ClusterHistory } from './event-history.ts'
+import type { Outage, IncidentReport, Incident } from './incidents.ts'
 
 /** The metrics that must be fetched to explain slow writes. */
 export const SLOW_WRITE_METRICS: readonly HistoryMetric[] = [

@@ -1,7 +1,7 @@
 /** Health checks for spaces: no leader, missing replicas and moving replicas. */
 import type { SpaceInfo } from '../../client/index.ts'
 import type { Finding } from './findings.ts'
-import { majorityOf } from './standing.ts'
+import { majorityOf } from './cluster-state.ts'
 import type { Commands } from './commands.ts'
 
 /** Maximum number of spaces named in a warning. An error names all. */

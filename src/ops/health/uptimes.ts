@@ -1,6 +1,6 @@
 /** Computes each space's daily downtime and availability from the servers' counters. */
 import type { EventHistoryResponse } from '../../protocol/wire/index.ts'
-import { series } from './series.ts'
+import { series } from './time-series.ts'
 
 const HOUR_MS = 3_600_000
 const DAY_MS = 24 * HOUR_MS

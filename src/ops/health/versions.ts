@@ -1,6 +1,6 @@
 /** Determines each server's Skein version and the cluster feature level. */
 import { LEVELS, versionAtLevel } from '../../platform/base/index.ts'
-import type { ServerProbe, ClusterState } from './standing.ts'
+import type { ServerProbe, ClusterState } from './cluster-state.ts'
 
 /**
  * Each server's version, in the order of `asked`. Undefined for etcd or if unknown. Servers of 0.1.0 report no version,

@@ -2,7 +2,7 @@
 import { equalBytes, SkeinError } from '../../platform/base/index.ts'
 import type { Client, WatchBatch } from '../../client/index.ts'
 import { hashOfChange } from '../proof/index.ts'
-import type { Journal } from './journal.ts'
+import type { Journal } from './tree-store.ts'
 import type { Leaf } from './leaves.ts'
 
 export type Audit = {

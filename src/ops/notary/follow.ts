@@ -9,7 +9,7 @@ import type { Client, Watch, WatchBatch } from '../../client/index.ts'
 import { hashOfChange } from '../proof/index.ts'
 import type { Clock } from '../../platform/world/index.ts'
 import { audit } from './audit.ts'
-import type { Journal } from './journal.ts'
+import type { Journal } from './tree-store.ts'
 import type { Leaf } from './leaves.ts'
 import { areEqual } from './leaves.ts'
 

@@ -10,6 +10,6 @@
  */
 export { audit } from './audit.ts'
 export { follow, oldestRevision } from './follow.ts'
-export type { Journal, Signer, TreeMetadata } from './journal.ts'
-export { beginTree, openJournal, readTreeMetadata } from './journal.ts'
-export { promised } from './promised.ts'
+export type { Journal, Signer, TreeMetadata } from './tree-store.ts'
+export { beginTree, openJournal, readTreeMetadata } from './tree-store.ts'
+export { promised } from './promisify.ts'

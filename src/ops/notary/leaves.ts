@@ -5,7 +5,7 @@
 import { equalBytes } from '../../platform/base/index.ts'
 import { BLOCK_LEAVES, HASH_BYTES } from '../proof/index.ts'
 import type { DiskFile } from '../../platform/world/index.ts'
-import { promised } from './promised.ts'
+import { promised } from './promisify.ts'
 
 const REVISION_BYTES = 8
 const LEAF_BYTES = REVISION_BYTES + HASH_BYTES

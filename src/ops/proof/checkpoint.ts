@@ -1,9 +1,9 @@
 /** Parses checkpoints (signed tree heads). Source: c2sp.org/tlog-checkpoint. */
 import { toBase64 } from '../../platform/base/index.ts'
-import { HASH_BYTES } from './hashes.ts'
+import { HASH_BYTES } from './merkle.ts'
 import { decodeCanonicalBase64, invalid } from './invalid.ts'
-import type { NoteKey } from './note.ts'
-import { readNote } from './note.ts'
+import type { NoteKey } from './signed-note.ts'
+import { readNote } from './signed-note.ts'
 
 export type Checkpoint = {
   /** The name of the tree, which is also the name of its key. */

@@ -5,7 +5,7 @@
  * Never: changes, which would invalidate existing proofs. A new encoding needs a new format byte.
  */
 import { concatBytes, EMPTY, failure, SkeinError, utf8 } from '../../platform/base/index.ts'
-import { leafHash } from './hashes.ts'
+import { leafHash } from './merkle.ts'
 
 /** A put or delete to prove. Strings are encoded as UTF-8. */
 export type Change = {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { toHex } from '../../platform/base/index.ts'
 import { type Change, hashOfChange, inclusionText, verifyExtension, verifyProof } from './index.ts'
-import { readKey, readNote } from './note.ts'
+import { readKey, readNote } from './signed-note.ts'
 import { pair, treeOf as signTree } from './proof.testkit.ts'
 
 const notary = pair('notary.example/orders/1-ab')

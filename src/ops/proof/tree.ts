@@ -2,8 +2,8 @@
  * An append-only Merkle tree that keeps one hash per 256 leaves in memory, plus the last block: about 50 MB for 100
  * million leaves. Callers supply other leaves for proofs.
  */
-import type { Subtrees } from './hashes.ts'
-import { consistencyPath, inclusionPath, nodeHash, rootOf } from './hashes.ts'
+import type { Subtrees } from './merkle.ts'
+import { consistencyPath, inclusionPath, nodeHash, rootOf } from './merkle.ts'
 
 /** Leaves are kept and read in blocks of this many. */
 export const BLOCK_LEAVES = 256

@@ -2,12 +2,12 @@
 import { equalBytes, toBase64 } from '../../platform/base/index.ts'
 import type { Checkpoint } from './checkpoint.ts'
 import { readCheckpoint } from './checkpoint.ts'
-import { rootByInclusion, rootsByConsistency } from './hashes.ts'
+import { rootByInclusion, rootsByConsistency } from './merkle.ts'
 import { invalid } from './invalid.ts'
 import type { Change } from './leaf.ts'
 import { hashOfChange } from './leaf.ts'
-import { readKey } from './note.ts'
-import { readExtension, readInclusion } from './texts.ts'
+import { readKey } from './signed-note.ts'
+import { readExtension, readInclusion } from './proof-format.ts'
 
 /**
  * Verifies offline that a tree signed by one of `keys` includes this change. Resolves with the checkpoint, or rejects

@@ -2,7 +2,7 @@
  * Guards application callbacks such as error handlers and subscribers. Their exceptions must not affect Skein, which
  * may be in the middle of an operation and has no caller to rethrow to.
  */
-import { handleRejection } from './promises.ts'
+import { handleRejection } from './thenables.ts'
 import { messageOf } from './thrown.ts'
 import type { Warn } from './warnings.ts'
 import { throttleWarnings } from './warnings.ts'

@@ -85,7 +85,7 @@ export type FailureCode =
   | 'usage'
   | 'internal'
 
-/** The `retryable` flag and hint of each error code. The meanings are in `failures.ts`. */
+/** The `retryable` flag and hint of each error code. The meanings are in `failure-meanings.ts`. */
 export const KINDS: Readonly<Record<FailureCode, Omit<FailureKind, 'meaning'>>> = {
   'not-leader': kind(true, 'Retry: servers pass requests on once they know the leader.'),
   'no-leader': kind(true, 'Start the servers that `skein status` shows as missing.'),

@@ -3,7 +3,7 @@
  * Sets, errors and other objects whose content is not in enumerable fields.
  */
 import { failure, SkeinError } from './failure.ts'
-import { handleRejection, isAwaitable } from './promises.ts'
+import { handleRejection, isAwaitable } from './thenables.ts'
 
 export type JsonLoss = {
   /** The kind of the object: `Promise`, `Map`, `Error` and so on. */

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { MAX_SUPPORTED_LEVEL, unsupportedLevel, needsUpgrade } from './levels.ts'
+import { MAX_SUPPORTED_LEVEL, unsupportedLevel, needsUpgrade } from './feature-levels.ts'
 import { compareVersions, firstVersionWith, versionAtLevel } from './releases.ts'
 import { VERSION } from './version.ts'
 

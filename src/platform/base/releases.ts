@@ -1,4 +1,4 @@
-/** Maps feature levels (`levels.ts`) to releases. Servers before 0.3.0 report only their level, not their version. */
+/** Maps feature levels (`feature-levels.ts`) to releases. Servers before 0.3.0 report only their level, not their version. */
 import { VERSION } from './version.ts'
 
 /** Earlier releases with their highest feature level, oldest first. */

@@ -18,8 +18,8 @@ import type { ProbeName } from './probe.ts'
 import type { Random } from './random.ts'
 import type { OpenSigner } from './signatures.ts'
 import type { Tracing } from './tracing.ts'
-import type { Vitals } from './vitals.ts'
-import type { OffsetAt } from './zones.ts'
+import type { Vitals } from './process-metrics.ts'
+import type { OffsetAt } from './time-zones.ts'
 
 export { addressOfUrl, addressProblem, formatAddress, isHostName, isLoopback, parseAddress } from './addresses.ts'
 export type { Clock, Timer } from './clock.ts'
@@ -44,8 +44,8 @@ export { type ProbeName, PROBES } from './probe.ts'
 export type { Random } from './random.ts'
 export type { SignatureKeys, Signer } from './signatures.ts'
 export type { Span, Tracing } from './tracing.ts'
-export type { Vitals } from './vitals.ts'
-export type { OffsetAt } from './zones.ts'
+export type { Vitals } from './process-metrics.ts'
+export type { OffsetAt } from './time-zones.ts'
 
 /** An incremental hash function. */
 export type Hasher = {

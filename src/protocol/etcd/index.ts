@@ -51,7 +51,7 @@ export {
   bytesField,
 } from './protobuf-message.ts'
 export { KEY_VALUE } from './etcd-kv.ts'
-export { JsonStreamSplitter } from './json-documents.ts'
+export { JsonStreamSplitter } from './json-stream-splitter.ts'
 export { jsonString, JsonWriter, messageFromJson, parseJson } from './json-message.ts'
 export {
   decodeCompactionRequest,
@@ -123,7 +123,7 @@ export {
   encodeWatchResponse,
 } from './etcd-codec.ts'
 export { PUT_DEFAULTS, RANGE_DEFAULTS } from './etcd-kv.ts'
-export { isSerializable, isReadOnlyTxn } from './etcd-reading.ts'
+export { isSerializable, isReadOnlyTxn } from './etcd-read-only-txn.ts'
 export {
   type EncodedResponseOp,
   type KeyValueLayout,

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ok, utf8 } from '../../platform/base/index.ts'
 import { decodeLeaseGrantRequest, decodeRangeRequest, encodeRangeResponse } from './etcd-codec.ts'
-import { JsonStreamSplitter } from './json-documents.ts'
+import { JsonStreamSplitter } from './json-stream-splitter.ts'
 import { JsonWriter, messageFromJson, parseJson } from './json-message.ts'
 
 test('numbers are exact, as numbers and as strings, and decimals are left alone', () => {

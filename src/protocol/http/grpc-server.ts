@@ -1,10 +1,10 @@
 /**
- * gRPC's server side over one HTTP/2 connection. The contract is in grpc-types.ts, and grpc-answers.ts sends the
+ * gRPC's server side over one HTTP/2 connection. The contract is in grpc-types.ts, and grpc-responses.ts sends the
  * answers.
  */
 import type { Failure } from '../../platform/base/index.ts'
 import { utf8 } from '../../platform/base/index.ts'
-import type { ResponseContext } from './grpc-answers.ts'
+import type { ResponseContext } from './grpc-responses.ts'
 import {
   abortHttp,
   beginHttp,
@@ -18,7 +18,7 @@ import {
   sendParts,
   ServerCall,
   writeHttp,
-} from './grpc-answers.ts'
+} from './grpc-responses.ts'
 import { http2LimitsOf, reassemblyBudgetOf } from './grpc-limits.ts'
 import { MessageReader } from './grpc-message.ts'
 import type { RequestKind } from './grpc-request.ts'

@@ -27,5 +27,5 @@ export { decodeGrpcMessage, encodeGrpcMessage, parseTimeout } from './grpc-messa
 export { createGrpcServer } from './grpc-server.ts'
 export { Http1Server } from './http1-server.ts'
 export { httpReason, httpStatusOf } from './http-status.ts'
-export { type DetectedProtocol, detectProtocol } from './recognise.ts'
+export { type DetectedProtocol, detectProtocol } from './detect-protocol.ts'
 export { acceptWebSocket, CLOSE, closeFrame, messageHeader, pongFrame, WebSocketReader } from './websocket.ts'

@@ -2,7 +2,7 @@
  * Messages of `skein.v1.Available`, which reads and writes the CRDTs of an available space. The schema is in
  * docs/skein.proto. Field numbers never change; fields may be added.
  */
-import type { Dot } from './causal-types.ts'
+import type { Dot } from './crdt-types.ts'
 import type { MessageCodec } from '../etcd/index.ts'
 import {
   bigInt64Field,

@@ -41,7 +41,7 @@ export type BackupHeader = {
   readonly term: number
   readonly revision: number
   readonly compactedRevision: number
-  /** The lowest feature level (platform/base/levels.ts) that can restore everything in the backup. */
+  /** The lowest feature level (platform/base/feature-levels.ts) that can restore everything in the backup. */
   readonly level: number
 }
 

@@ -5,7 +5,7 @@
  */
 import type { Result, Term } from '../../platform/base/index.ts'
 import { EMPTY } from '../../platform/base/index.ts'
-import { finishReader, finishWriter, getTerm, putCount, startReader, startWriter } from './peer-bytes.ts'
+import { finishReader, finishWriter, getTerm, putCount, startReader, startWriter } from './reader-writer.ts'
 
 export type ClockNote = { readonly term: Term }
 

@@ -26,8 +26,8 @@ import {
   remaining,
   startReader,
   startWriter,
-} from './peer-bytes.ts'
-import type { Reader } from './peer-bytes.ts'
+} from './reader-writer.ts'
+import type { Reader } from './reader-writer.ts'
 
 export const MAX_SESSION_ID_BYTES = 64
 
@@ -68,7 +68,7 @@ export type CommandKind = keyof typeof KIND
 /** Command kinds that the leader stamps with the cluster time. */
 const TIMED: ReadonlySet<CommandKind | undefined> = new Set<CommandKind>(['do', 'clock', 'follow'])
 
-/** The cluster feature level (platform/base/levels.ts) required to propose each kind. Unlisted kinds need none. */
+/** The cluster feature level (platform/base/feature-levels.ts) required to propose each kind. Unlisted kinds need none. */
 export const COMMAND_LEVELS: Partial<Readonly<Record<CommandKind, number>>> = {
   space: LEVELS.spaces,
   auth: LEVELS.auth,
@@ -104,7 +104,7 @@ export type Command = {
   readonly timeMs?: number
   /**
    * The etcd request for `kind`, or a format from lease-command.ts, clock-command.ts, member-change.ts,
-   * space-change.ts, part.ts, cut.ts, follow.ts or auth-change.ts.
+   * space-change.ts, shard-bounds.ts, shard-split.ts, etcd-migration.ts or auth-change.ts.
    */
   readonly body: Uint8Array
 }

@@ -3,7 +3,7 @@
  * Browsers send them as JSON, with the names in docs/skein.proto. Field numbers never change; fields may be added.
  */
 import type { ValueAddress } from './available-service.ts'
-import type { Dot } from './causal-types.ts'
+import type { Dot } from './crdt-types.ts'
 import type { MessageCodec } from '../etcd/index.ts'
 import {
   BYTES,

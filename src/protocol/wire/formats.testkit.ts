@@ -12,10 +12,10 @@ import {
   encodeChanges,
   encodeDottedValues,
   encodeVector,
-} from './causal.ts'
-import type { CrdtMessage, Change, DottedValue, VersionVector } from './causal-types.ts'
-import { decodeSplitEntry, decodeShardSplits, encodeSplitEntry, encodeShardSplits } from './cut.ts'
-import type { SplitEntry, ShardSplits } from './cut.ts'
+} from './crdt-codec.ts'
+import type { CrdtMessage, Change, DottedValue, VersionVector } from './crdt-types.ts'
+import { decodeSplitEntry, decodeShardSplits, encodeSplitEntry, encodeShardSplits } from './shard-split.ts'
+import type { SplitEntry, ShardSplits } from './shard-split.ts'
 import {
   decodeFollowEntry,
   decodeFollowRecord,
@@ -23,8 +23,8 @@ import {
   encodeFollowEntry,
   encodeFollowRecord,
   encodeFollowState,
-} from './follow.ts'
-import type { FollowEntry, FollowRecord } from './follow.ts'
+} from './etcd-migration.ts'
+import type { FollowEntry, FollowRecord } from './etcd-migration.ts'
 import {
   decodeLeaseCheckpoints,
   decodeLeaseExpiry,
@@ -34,8 +34,8 @@ import {
 import type { LeaseCheckpoints, LeaseExpiry } from './lease-command.ts'
 import { decodeMemberChange, decodeMemberRecord, encodeMemberChange, encodeMemberRecord } from './member-change.ts'
 import type { MemberChange, MemberRecord } from './member-change.ts'
-import { decodeShardBounds, encodeShardBounds } from './part.ts'
-import type { ShardBounds } from './part.ts'
+import { decodeShardBounds, encodeShardBounds } from './shard-bounds.ts'
+import type { ShardBounds } from './shard-bounds.ts'
 import { decodePeerFrame, encodePeerFrame } from './peer-frame.ts'
 import type { PeerFrame } from './peer-types.ts'
 import { exampleFrames, exampleMessages } from './peer.testkit.ts'

@@ -26,9 +26,9 @@ export {
   createChecksumReader,
   detectChecksumPreamble,
   CHECKSUM_PREAMBLE,
-} from './summed-stream.ts'
-export { createdAt, firstPage, isWaiterKey, predecessorOf, waitQueueRange, nextPage, waiterKey } from './line-keys.ts'
-export type { DescribeResponse } from './skein-session.ts'
+} from './checksummed-stream.ts'
+export { createdAt, firstPage, isWaiterKey, predecessorOf, waitQueueRange, nextPage, waiterKey } from './lock-keys.ts'
+export type { DescribeResponse } from './session-handshake.ts'
 export {
   decodeDescribeResponse,
   DESCRIBE_PATH,
@@ -37,7 +37,7 @@ export {
   positionInSessionId,
   RESULTS_PER_SESSION,
   sessionIdAfter,
-} from './skein-session.ts'
+} from './session-handshake.ts'
 export type {
   EventHistoryQuery,
   DaysOfSpace,
@@ -47,27 +47,27 @@ export type {
   HistoryShard,
   QueueHistory,
   HistorySpace,
-} from './history-answer.ts'
-export { EVENT_HISTORY_PATH, HISTORY_SECTIONS } from './history-answer.ts'
-export type { SplitCause, HistoryEvent, HistoryEventBody, SpaceRanges } from './past-event.ts'
-export { decodeHistoryEvent, encodeHistoryEvent, numbersIn, rangesOf } from './past-event.ts'
-export type { HistoryMetric } from './past-figures.ts'
-export { aggregateMetric, HISTORY_METRIC_NAMES, HISTORY_METRICS, HISTORY_STEPS } from './past-figures.ts'
-export type { HistoryChange, HistoryRequest, HistoryResponse } from './history-service.ts'
+} from './event-history-response.ts'
+export { EVENT_HISTORY_PATH, HISTORY_SECTIONS } from './event-history-response.ts'
+export type { SplitCause, HistoryEvent, HistoryEventBody, SpaceRanges } from './history-event.ts'
+export { decodeHistoryEvent, encodeHistoryEvent, numbersIn, rangesOf } from './history-event.ts'
+export type { HistoryMetric } from './history-metrics.ts'
+export { aggregateMetric, HISTORY_METRIC_NAMES, HISTORY_METRICS, HISTORY_STEPS } from './history-metrics.ts'
+export type { HistoryChange, HistoryRequest, HistoryResponse } from './key-history-service.ts'
 export {
   decodeHistoryRequest,
   decodeHistoryResponse,
   encodeHistoryRequest,
   encodeHistoryResponse,
   HISTORY_PATH,
-} from './history-service.ts'
+} from './key-history-service.ts'
 export {
   AWAIT_JOB_PATH,
   decodeAwaitJobRequest,
   DO_PATH,
   encodeAwaitJobRequest,
   FINISH_UPGRADE_PATH,
-} from './skein-store.ts'
+} from './store-service.ts'
 export {
   decodeProveKeyRequest,
   decodeProveKeyResponse,
@@ -75,7 +75,7 @@ export {
   encodeProveKeyResponse,
   KEY_NONCE_BYTES,
   PROVE_KEY_PATH,
-} from './key-proof.ts'
+} from './cluster-key-proof.ts'
 export type { ClientSession, Command, CommandKind, CommandUser } from './command.ts'
 export type { ClockNote } from './clock-command.ts'
 export { decodeClockNote, encodeClockNote } from './clock-command.ts'
@@ -104,10 +104,10 @@ export {
   MAX_MEMBER_URL_BYTES,
   MAX_MEMBER_URLS,
 } from './member-change.ts'
-export type { KeyInterval } from './folders.ts'
-export { partitionKeyOf, isValidSplitKey, keysOfTransaction, rejectCrossPartition } from './folders.ts'
-export type { SplitEntry, SplitPosition, Handoff, ShardSplits, SplitPair } from './cut.ts'
-export { decodeSplitEntry, decodeShardSplits, encodeSplitEntry, encodeShardSplits } from './cut.ts'
+export type { KeyInterval } from './partition-keys.ts'
+export { partitionKeyOf, isValidSplitKey, keysOfTransaction, rejectCrossPartition } from './partition-keys.ts'
+export type { SplitEntry, SplitPosition, Handoff, ShardSplits, SplitPair } from './shard-split.ts'
+export { decodeSplitEntry, decodeShardSplits, encodeSplitEntry, encodeShardSplits } from './shard-split.ts'
 export type {
   FollowedChange,
   FollowedLease,
@@ -117,7 +117,7 @@ export type {
   FollowRecord,
   FollowState,
   FollowStep,
-} from './follow.ts'
+} from './etcd-migration.ts'
 export {
   decodeFollowEntry,
   decodeFollowRecord,
@@ -126,7 +126,7 @@ export {
   encodeFollowRecord,
   encodeFollowState,
   FOLLOW_PATH,
-} from './follow.ts'
+} from './etcd-migration.ts'
 export type { RestoreEntry, RestoreProgress, RestoreRecord, SpaceSettings } from './restore.ts'
 export {
   decodeRestoreEntry,
@@ -140,7 +140,7 @@ export {
   MAX_RESTORE_RECORDS,
   RESTORE_PATH,
 } from './restore.ts'
-export type { ShardBounds } from './part.ts'
+export type { ShardBounds } from './shard-bounds.ts'
 export {
   boundsBetween,
   covers,
@@ -149,7 +149,7 @@ export {
   MAX_SPLIT_KEY_BYTES,
   MAX_INITIAL_SHARDS,
   intersectBounds,
-} from './part.ts'
+} from './shard-bounds.ts'
 export type {
   ReplicaReason,
   ReplicaPhase,
@@ -231,8 +231,8 @@ export {
   encodeDeviceWrite,
   PUSH_OUTCOME,
 } from './device-service.ts'
-export type { SpacePermission } from './space-right.ts'
-export { permissionToNumber, permissionFromNumber } from './space-right.ts'
+export type { SpacePermission } from './space-permission.ts'
+export { permissionToNumber, permissionFromNumber } from './space-permission.ts'
 export type {
   AllowRequest,
   CreateShardedRequest,
@@ -280,15 +280,15 @@ export {
   TRUST_CLOCKS_METADATA,
   SPACE_PATHS,
 } from './space-service.ts'
-export type { ShardRedirect } from './part-moved.ts'
+export type { ShardRedirect } from './shard-redirect.ts'
 export {
   decodeShardRedirect,
   encodeShardRedirect,
   MOVED_METADATA,
   redirectFromCancelReason,
   redirectToCancelReason,
-} from './part-moved.ts'
-export type { CrdtMessage, CrdtEntry, Change, Dot, DottedValue, CounterShare, VersionVector } from './causal-types.ts'
+} from './shard-redirect.ts'
+export type { CrdtMessage, CrdtEntry, Change, Dot, DottedValue, CounterShare, VersionVector } from './crdt-types.ts'
 export {
   decodeChanges,
   decodeDottedValues,
@@ -296,7 +296,7 @@ export {
   encodeChanges,
   encodeDottedValues,
   encodeVector,
-} from './causal.ts'
+} from './crdt-codec.ts'
 export type { BackupTrailer, BackupFormat, BackupHeader, BackupPair } from './backup-file.ts'
 export { createBackupDecoder, createBackupEncoder, FORMAT_METADATA } from './backup-file.ts'
 export type { HashFunctions } from './sha256.ts'
@@ -305,7 +305,7 @@ export type { BoltFile, BoltSource } from './bolt-reader.ts'
 export { isBolt } from './bolt-layout.ts'
 export { openBolt } from './bolt-reader.ts'
 export { writeBolt } from './bolt-writer.ts'
-export type { EtcdBucket } from './etcd-file.ts'
+export type { EtcdBucket } from './etcd-snapshot.ts'
 export {
   decodeEtcdLease,
   decodeEtcdUser,
@@ -315,7 +315,7 @@ export {
   encodeEtcdUser,
   encodeRevision,
   etcdNumber,
-} from './etcd-file.ts'
+} from './etcd-snapshot.ts'
 export { createPeerEncoder, decodePeerFrame, encodePeerFrame } from './peer-frame.ts'
 export { MAX_LEASE_QUERIES, MAX_SPACE_PORTS } from './peer-types.ts'
 export type {
@@ -328,8 +328,8 @@ export type {
   SpacePort,
   SnapshotPair,
 } from './peer-types.ts'
-export type { BlobRange } from './chunks-service.ts'
-export { BLOB_PATHS, decodeBlobRange, encodeBlobRange } from './chunks-service.ts'
+export type { BlobRange } from './blob-service.ts'
+export { BLOB_PATHS, decodeBlobRange, encodeBlobRange } from './blob-service.ts'
 export type {
   CheckFilesRequest,
   CheckFilesResponse,
@@ -337,7 +337,7 @@ export type {
   LostObject,
   BlobStatsResponse,
   PlacementGroupStats,
-} from './files-check.ts'
+} from './objects-check.ts'
 export {
   decodeCheckFilesRequest,
   decodeCheckFilesResponse,
@@ -345,7 +345,7 @@ export {
   encodeCheckFilesRequest,
   encodeCheckFilesResponse,
   encodeBlobStatsResponse,
-} from './files-check.ts'
+} from './objects-check.ts'
 export type {
   PinAction,
   PinResponse,
@@ -354,7 +354,7 @@ export type {
   RestoreObjectRequest,
   RestoreKeyRequest,
   RestoreResponse,
-} from './files-saving.ts'
+} from './objects-backup.ts'
 export {
   decodePinRequest,
   decodePinResponse,
@@ -371,8 +371,8 @@ export {
   encodeRestoreKeyRequest,
   encodeRestoreResponse,
   OBJECT_BACKUP_PATHS,
-} from './files-saving.ts'
-export type { BucketCounts, FilesEntry, FilesRequest, FilesResponse } from './files-service.ts'
+} from './objects-backup.ts'
+export type { BucketCounts, FilesEntry, FilesRequest, FilesResponse } from './objects-service.ts'
 export {
   decodeFilesRequest,
   decodeFilesResponse,
@@ -380,7 +380,7 @@ export {
   encodeFilesResponse,
   FILES_PATHS,
   NO_COUNTS,
-} from './files-service.ts'
+} from './objects-service.ts'
 export {
   BREAK_FAULT_MS,
   BREAK_PATH,
@@ -392,7 +392,7 @@ export {
   type BreakRequest,
   type BreakServer,
   type BreakState,
-} from './break-protocol.ts'
+} from './fault-injection-protocol.ts'
 export type {
   PresignRequest,
   PresignResponse,
@@ -401,7 +401,7 @@ export type {
   ListFilesResponse,
   MeasureRequest,
   MeasureResponse,
-} from './files-looking.ts'
+} from './objects-browse.ts'
 export {
   decodePresignRequest,
   decodePresignResponse,
@@ -415,7 +415,7 @@ export {
   encodeListFilesResponse,
   encodeMeasureRequest,
   encodeMeasureResponse,
-} from './files-looking.ts'
+} from './objects-browse.ts'
 export type {
   Expiration,
   VersioningRequest,
@@ -424,7 +424,7 @@ export type {
   RuleSummary,
   UndeleteRequest,
   UndeleteResponse,
-} from './files-undo.ts'
+} from './objects-versioning.ts'
 export {
   decodeVersioningRequest,
   decodeVersioningResponse,
@@ -434,5 +434,5 @@ export {
   encodeVersioningResponse,
   encodeUndeleteRequest,
   encodeUndeleteResponse,
-} from './files-undo.ts'
+} from './objects-versioning.ts'
 export { alwaysWrites, CALL_EFFECTS } from './call-effects.ts'

@@ -6,7 +6,7 @@
  * full TTL). The format is persisted and frozen.
  */
 import type { Result, Term } from '../../platform/base/index.ts'
-import { count, format, i64, list, record, term } from './table.ts'
+import { count, format, i64, list, record, term } from './codec.ts'
 
 export type LeaseExpiry = { readonly term: Term; readonly ids: readonly bigint[] }
 export type LeaseCheckpoint = { readonly id: bigint; readonly remaining: number }

@@ -6,9 +6,9 @@
  * length prefix, an instance id a presence flag. A leaving member's record differs only in having version 2.
  */
 import type { MemberId, Result } from '../../platform/base/index.ts'
-import { getRaw, getU64, putRaw, putU64 } from './peer-bytes.ts'
-import type { Codec } from './table.ts'
-import { flag, format, list, member, oneOf, optional, record, text, u16, word } from './table.ts'
+import { getRaw, getU64, putRaw, putU64 } from './reader-writer.ts'
+import type { Codec } from './codec.ts'
+import { flag, format, list, member, oneOf, optional, record, text, u16, word } from './codec.ts'
 
 /** Limits on a member's name and each URL, in UTF-8 bytes, and on the number of URLs of each kind. */
 export const MAX_MEMBER_NAME_BYTES = 128
@@ -32,7 +32,7 @@ export type MemberRecord = {
   readonly replaces: MemberId | undefined
   /**
    * The member was replaced as a voter, and is removed once it has no replicas or blobs. Written only if all members
-   * support the feature level of the same name (platform/base/levels.ts).
+   * support the feature level of the same name (platform/base/feature-levels.ts).
    */
   readonly leaves: boolean
 }
@@ -51,7 +51,7 @@ export type MemberChange =
   | { readonly type: 'remove'; readonly id: MemberId }
   | { readonly type: 'update'; readonly id: MemberId; readonly peerUrls: readonly string[] }
   | { readonly type: 'promote'; readonly id: MemberId }
-  /** Raises the cluster feature level (platform/base/levels.ts). Written only if every member supports the new level. */
+  /** Raises the cluster feature level (platform/base/feature-levels.ts). Written only if every member supports the new level. */
   | { readonly type: 'raise'; readonly level: number }
   /** A server announces its name and addresses. `peerUrls` is left empty, because it does not change. */
   | {

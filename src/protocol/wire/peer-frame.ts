@@ -8,14 +8,14 @@
  */
 import type { FailureCode, Result } from '../../platform/base/index.ts'
 import { FAILURE_KINDS } from '../../platform/base/index.ts'
-import { crdtMessage } from './causal.ts'
-import type { Writer } from './peer-bytes.ts'
-import { fault, finishReader, finishWriter, getU8, putU8, startReader, startWriter } from './peer-bytes.ts'
+import { crdtMessage } from './crdt-codec.ts'
+import type { Writer } from './reader-writer.ts'
+import { fault, finishReader, finishWriter, getU8, putU8, startReader, startWriter } from './reader-writer.ts'
 import { getRaftMessage, MIN_RAFT_MESSAGE_BYTES, putRaftMessage } from './peer-raft.ts'
 import { SPACES_FRAME_FIELDS } from './peer-space.ts'
 import type { LeaseAnswer, LeaseQuery, PeerFrame, SnapshotPair } from './peer-types.ts'
 import { MAX_LEASE_QUERIES, MAX_TEXT_CHARS } from './peer-types.ts'
-import type { Codec, Fields } from './table.ts'
+import type { Codec, Fields } from './codec.ts'
 import {
   bytes,
   checked,
@@ -34,7 +34,7 @@ import {
   u32,
   u64,
   word,
-} from './table.ts'
+} from './codec.ts'
 
 const FORMAT = 1
 const SHARED_BYTES = 4_096

@@ -5,7 +5,7 @@
 import type { Config, Entry, RaftMessage } from '../../raft/index.ts'
 import type { GroupId, LogIndex, MemberId } from '../../platform/base/index.ts'
 import { invariant } from '../../platform/base/index.ts'
-import type { Reader, Writer } from './peer-bytes.ts'
+import type { Reader, Writer } from './reader-writer.ts'
 import {
   fault,
   getBytes,
@@ -25,7 +25,7 @@ import {
   putU32,
   putU64,
   putU8,
-} from './peer-bytes.ts'
+} from './reader-writer.ts'
 
 const TAG = {
   vote: 1,

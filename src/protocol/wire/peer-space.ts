@@ -4,8 +4,8 @@ import type { PeerFrame, ServedReplica, ServerSite, SpaceStats, SpacePort } from
 import { MAX_SPACE_PORTS } from './peer-types.ts'
 import { spaceName } from './space-change.ts'
 import { isFailureDomainName } from './space-rules.ts'
-import type { Codec, Fields } from './table.ts'
-import { checked, count, flag, group, list, member, optional, record, term, text } from './table.ts'
+import type { Codec, Fields } from './codec.ts'
+import { checked, count, flag, group, list, member, optional, record, term, text } from './codec.ts'
 
 const MAX_ADDRESS_BYTES = 300
 

@@ -4,7 +4,7 @@
  */
 import type { FailureCode, GroupId, LogIndex, MemberId, Term } from '../../platform/base/index.ts'
 import type { RaftMessage } from '../../raft/index.ts'
-import type { CrdtMessage } from './causal-types.ts'
+import type { CrdtMessage } from './crdt-types.ts'
 
 export type SnapshotPair = { readonly key: Uint8Array; readonly value: Uint8Array }
 
@@ -174,7 +174,7 @@ export type PeerFrame =
       readonly sinceMs: number
       readonly runs: readonly { readonly run: string; readonly number: number }[]
     }
-  /** Events of the event history as JSON lines: see past-event.ts. */
+  /** Events of the event history as JSON lines: see history-event.ts. */
   | { readonly type: 'pastEvents'; readonly events: readonly string[] }
   /** The sender is shutting down gracefully. It must not become leader, and its absence is not a failure. */
   | { readonly type: 'stopping' }

@@ -4,7 +4,7 @@
  */
 import type { Result } from '../../platform/base/index.ts'
 import type { BackupPair } from './backup-file.ts'
-import { bytes, count, flag, format, list, oneOf, optional, ownBytes, record, text, u8, word } from './table.ts'
+import { bytes, count, flag, format, list, oneOf, optional, ownBytes, record, text, u8, word } from './codec.ts'
 
 /** Takes a RestoreEntry, and answers with the RestoreProgress after it. */
 export const RESTORE_PATH = '/skein.v1.Server/Restore'

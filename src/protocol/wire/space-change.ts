@@ -7,15 +7,15 @@
  */
 import type { GroupId, MemberId, Result } from '../../platform/base/index.ts'
 import { concatBytes, strictText } from '../../platform/base/index.ts'
-import type { Reader } from './peer-bytes.ts'
-import { fault, finishReader, finishWriter, getBytes, getU8, putU8, startReader, startWriter } from './peer-bytes.ts'
-import type { ShardBounds, SpaceShard } from './part.ts'
-import { BOUNDS, withBounds } from './part.ts'
+import type { Reader } from './reader-writer.ts'
+import { fault, finishReader, finishWriter, getBytes, getU8, putU8, startReader, startWriter } from './reader-writer.ts'
+import type { ShardBounds, SpaceShard } from './shard-bounds.ts'
+import { BOUNDS, withBounds } from './shard-bounds.ts'
 import { isFailureDomainName, isStoredSpaceName, MAX_LISTED_REPLICAS, MAX_REPLICATION_FACTOR } from './space-rules.ts'
-import type { SpacePermission } from './space-right.ts'
-import { PERMISSIONS } from './space-right.ts'
-import type { Codec, Fields } from './table.ts'
-import { checked, elsewhere, flag, group, list, member, oneOf, ownBytes, record, text, u32, u8, word } from './table.ts'
+import type { SpacePermission } from './space-permission.ts'
+import { PERMISSIONS } from './space-permission.ts'
+import type { Codec, Fields } from './codec.ts'
+import { checked, elsewhere, flag, group, list, member, oneOf, ownBytes, record, text, u32, u8, word } from './codec.ts'
 
 /**
  * A replica only advances from `joining` to `stays` (which it may skip) to `leaving`. So a step computed from a stale

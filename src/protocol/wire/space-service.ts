@@ -114,7 +114,7 @@ export type LeadSpaceRequest = { readonly name: string; readonly zone: string }
  * declares its data unrecoverable, so the drain does not wait for its replicas.
  */
 export type DrainRequest = { readonly member: bigint; readonly undo: boolean; readonly diskLost: boolean }
-/** Sets the permission of a user of `default` on an available space. `right` is a number from space-right.ts. */
+/** Sets the permission of a user of `default` on an available space. `right` is a number from space-permission.ts. */
 export type AllowRequest = { readonly name: string; readonly user: string; readonly right: number }
 /** `serializable` means the same as in `ListSpacesRequest`. */
 export type SpaceUsersRequest = { readonly name: string; readonly serializable: boolean }

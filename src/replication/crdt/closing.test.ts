@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { EMPTY } from '../../platform/base/index.ts'
 import type { Machine } from './machine.testkit.ts'
 import { assertIdle } from './machine.testkit.ts'
-import { begin, put, putOf, register } from './scene.testkit.ts'
+import { begin, put, putOf, register } from './scripted-peers.testkit.ts'
 import type { CrdtReplica } from './types.ts'
 
 const UNKNOWN = { run: 7n, number: 1 }

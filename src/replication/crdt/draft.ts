@@ -5,8 +5,8 @@
 import type { Failure } from '../../platform/base/index.ts'
 import { latin1 } from '../../platform/base/index.ts'
 import type { CrdtEntry, Change, Dot, DottedValue, VersionVector } from '../../protocol/wire/index.ts'
-import { applyChange, checkCounterOverflow } from './held.ts'
-import { compareDots, includes, isSameDot } from './vectors.ts'
+import { applyChange, checkCounterOverflow } from './crdt-values.ts'
+import { compareDots, includes, isSameDot } from './version-vector.ts'
 
 /** A client's operation on one CRDT entry. */
 export type Operation = {

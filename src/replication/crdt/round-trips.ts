@@ -5,7 +5,7 @@
 import type { MemberId } from '../../platform/base/index.ts'
 import type { CrdtEnvironment } from './types.ts'
 
-/** Probe number reserved for RTT measurement; `freshness.ts` numbers its probes from 1. */
+/** Probe number reserved for RTT measurement; `bounded-staleness.ts` numbers its probes from 1. */
 const RTT_PROBE_NUMBER = 0
 const PROBE_INTERVAL_MS = 10_000
 

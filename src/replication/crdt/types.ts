@@ -4,7 +4,7 @@ import type { Engine } from '../../storage/engine/index.ts'
 import type { RecoveredGroup, WriteAheadLog } from '../../storage/wal/index.ts'
 import type { CrdtMessage, Dot, DottedValue, VersionVector } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import type { OfflineClients } from './device-types.ts'
+import type { OfflineClients } from './offline-client-types.ts'
 import type { Operation } from './draft.ts'
 import type { Watching, WatchSink, WatchSpec } from './watch-types.ts'
 

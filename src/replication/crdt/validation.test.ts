@@ -3,8 +3,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY } from '../../platform/base/index.ts'
 import type { CrdtMessage, Change, DottedValue, VersionVector } from '../../protocol/wire/index.ts'
-import type { ScriptedReplica } from './scene.testkit.ts'
-import { changeOf, has, heldAt, putOf, register, scriptedReplica, upTo } from './scene.testkit.ts'
+import type { ScriptedReplica } from './scripted-peers.testkit.ts'
+import { changeOf, has, heldAt, putOf, register, scriptedReplica, upTo } from './scripted-peers.testkit.ts'
 import { MAX_NUMBER, whyInvalid } from './validation.ts'
 
 const HUGE = Number.MAX_SAFE_INTEGER

@@ -3,8 +3,8 @@
  * or hostile. Once stored, such a message would break an invariant at each start, and spread by anti-entropy.
  */
 import type { CrdtMessage, CrdtEntry, Change, Dot, VersionVector } from '../../protocol/wire/index.ts'
-import { MAX_ENTRY_KEY_BYTES } from './cells.ts'
-import { includes } from './vectors.ts'
+import { MAX_ENTRY_KEY_BYTES } from './entry-keys.ts'
+import { includes } from './version-vector.ts'
 
 /** The largest sequence number, timestamp or TTL. It leaves room to add to them below 2^53, the limit of the encoding. */
 export const MAX_NUMBER: number = 2 ** 48 - 1

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY, text, utf8 } from '../../platform/base/index.ts'
-import { decodeEntryKey, prefixesOf } from './cells.ts'
-import type { ScriptedReplica } from './scene.testkit.ts'
-import { cellWith, changeOf, names, putOf, register, scriptedReplica, upTo } from './scene.testkit.ts'
+import { decodeEntryKey, prefixesOf } from './entry-keys.ts'
+import type { ScriptedReplica } from './scripted-peers.testkit.ts'
+import { cellWith, changeOf, names, putOf, register, scriptedReplica, upTo } from './scripted-peers.testkit.ts'
 import type { Watching, WatchUpdate, WatchSpec } from './watch-types.ts'
 
 type Watch = Watching & {

@@ -12,10 +12,10 @@ import { err, failure, ok } from '../../platform/base/index.ts'
 import type { CrdtEntry, VersionVector } from '../../protocol/wire/index.ts'
 import type { Draft } from './draft.ts'
 import type { CrdtState, Mark } from './state.ts'
-import { covers } from './vectors.ts'
+import { covers } from './version-vector.ts'
 import { createWatchedPrefixes } from './watched-prefixes.ts'
-import type { Watcher } from './watch-steps.ts'
-import { createWatchCatchUp, isIdle } from './watch-steps.ts'
+import type { Watcher } from './watch-catch-up.ts'
+import { createWatchCatchUp, isIdle } from './watch-catch-up.ts'
 import type { Watching, WatchSink, WatchSpec } from './watch-types.ts'
 
 const MAX_WATCHERS = 10_000

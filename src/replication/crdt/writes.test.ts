@@ -3,12 +3,12 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type Result, utf8 } from '../../platform/base/index.ts'
 import type { Dot, DottedValue } from '../../protocol/wire/index.ts'
-import { encodeEntryKey } from './cells.ts'
+import { encodeEntryKey } from './entry-keys.ts'
 import { createDraft, type Operation } from './draft.ts'
-import { latestFirst, sumOf } from './held.ts'
+import { latestFirst, sumOf } from './crdt-values.ts'
 import { createMachines, type Machines } from './machine.testkit.ts'
 import { drawsOf } from './random.testkit.ts'
-import { changeOf, has, heldAt, putOf, register, scriptedReplica } from './scene.testkit.ts'
+import { changeOf, has, heldAt, putOf, register, scriptedReplica } from './scripted-peers.testkit.ts'
 
 const cell = encodeEntryKey({ type: 'register', name: utf8('title'), map: new Uint8Array() })
 const put = { type: 'put', cell, timeMs: 0, bytes: utf8('Oslo') } as const

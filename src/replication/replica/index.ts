@@ -10,19 +10,19 @@
  */
 export type { Membership, MemberView } from './members/members.ts'
 export { createMembers, memberMessage } from './members/members.ts'
-export { isMisplacedWrite, loadBounds, checkReadInShard, checkShardOpen } from './spaces/bounds.ts'
+export { isMisplacedWrite, loadBounds, checkReadInShard, checkShardOpen } from './spaces/shard-bounds.ts'
 export { openCatalogue } from './spaces/catalogue.ts'
-export { type SplitStep, nextSplitSteps } from './spaces/cut-steps.ts'
-export { holdsOldVersions, loadSplits } from './spaces/cuts.ts'
+export { type SplitStep, nextSplitSteps } from './spaces/split-steps.ts'
+export { holdsOldVersions, loadSplits } from './spaces/splits.ts'
 export { versionsFrom } from '../../storage/mvcc/index.ts'
-export { bytesOf, chooseSplitPoint, chooseLoadSplitPoint } from './spaces/cut-choice.ts'
-export { MAX_CONCURRENT_SPLITS } from './spaces/new-heirs.ts'
+export { bytesOf, chooseSplitPoint, chooseLoadSplitPoint } from './spaces/split-point.ts'
+export { MAX_CONCURRENT_SPLITS } from './spaces/catalogue-splits.ts'
 export { recordToRestore } from './spaces/restoring.ts'
 export { catalogueRecordIn, settingsIn, settingsOf } from './snapshots/settings.ts'
-export { isOpenShard, keysOfShard, splittingShards, spaceNameOf } from './spaces/lives.ts'
-export { authorizeLeaseUse, authorizeRead, authorizeRoot, authorizeValues } from './users/access.ts'
-export type { Auth } from './users/auth.ts'
-export { NO_USER_NAMED, unknownRole, unknownUser } from './users/auth-changes.ts'
+export { isOpenShard, keysOfShard, splittingShards, spaceNameOf } from './spaces/space-records.ts'
+export { authorizeLeaseUse, authorizeRead, authorizeRoot, authorizeValues } from './auth/authorization.ts'
+export type { Auth } from './auth/auth.ts'
+export { NO_USER_NAMED, unknownRole, unknownUser } from './auth/auth-changes.ts'
 export type { Backup } from './snapshots/backup.ts'
 export { openBackup } from './snapshots/backup.ts'
 export type { EtcdSummary } from './snapshots/from-etcd.ts'
@@ -33,8 +33,8 @@ export { openReplica } from './replica.ts'
 export { clusterLevelIn, createRestored, restoredInterval } from './snapshots/restore.ts'
 export type { UserOrRole } from './snapshots/user-records.ts'
 export { numberedUserIn, userOrRoleOf } from './snapshots/user-records.ts'
-export type { Clocks } from './time.ts'
-export { medianOf } from './time.ts'
+export type { Clocks } from './cluster-time.ts'
+export { medianOf } from './cluster-time.ts'
 export type {
   Answer,
   GroupLevels,
@@ -47,6 +47,6 @@ export type {
   SnapshotStats,
   Transport,
 } from './types.ts'
-export type { WriteAvailabilityEvent } from './upkeep/writability.ts'
+export type { WriteAvailabilityEvent } from './maintenance/write-availability.ts'
 // Re-exported mvcc types that a server passes between the store and its callers.
 export type { HashKind, JobOutcomes, KeysHash, ReadRequest, WatchSink, WatchStream } from '../../storage/mvcc/index.ts'

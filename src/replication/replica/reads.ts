@@ -10,7 +10,7 @@
 import type { LogIndex, Result } from '../../platform/base/index.ts'
 import { err, failure, ok } from '../../platform/base/index.ts'
 import type { Failure } from '../../platform/base/index.ts'
-import type { PendingRequests } from './proposals/waiting.ts'
+import type { PendingRequests } from './proposals/pending-requests.ts'
 
 type PendingRead = { readonly deadlineMs: number; readonly done: (result: Result<void>) => void }
 /** An in-flight ReadIndex request. `askedMs` is undefined if it is due to be resent. */

@@ -19,7 +19,7 @@ import {
   encodeShardBounds,
   encodeRestoreEntry,
 } from '../../protocol/wire/index.ts'
-import { readPosition } from './records.ts'
+import { readPosition } from './metadata-records.ts'
 import type { ReplicaEnvironment, ReplicaOptions } from './types.ts'
 
 export function recover(

@@ -8,15 +8,15 @@ import { jobOutcomesIn, countWorkers, readQueueMetrics } from '../../storage/mvc
 import type { RaftOptions, RaftStart } from '../../raft/index.ts'
 import { createRaft } from '../../raft/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import type { Applier } from './applying/applier.ts'
-import { createApplier } from './applying/applier.ts'
+import type { Applier } from './apply/applier.ts'
+import { createApplier } from './apply/applier.ts'
 import { createCommitNotices } from './proposals/commit-notices.ts'
-import type { Consistency } from './upkeep/consistency.ts'
-import { createConsistency } from './upkeep/consistency.ts'
-import { createDiskStalls } from './upkeep/disk-stalls.ts'
-import type { LeaseManager } from './leases/lease-keeper.ts'
-import { isBeforeCutover, checkClientsAllowed } from './follow.ts'
-import { createLeaseManager } from './leases/lease-keeper.ts'
+import type { Consistency } from './maintenance/consistency.ts'
+import { createConsistency } from './maintenance/consistency.ts'
+import { createDiskStalls } from './maintenance/disk-stalls.ts'
+import type { LeaseManager } from './leases/lease-manager.ts'
+import { isBeforeCutover, checkClientsAllowed } from './etcd-mirror.ts'
+import { createLeaseManager } from './leases/lease-manager.ts'
 import type { MemberChanges } from './members/member-changes.ts'
 import { createMemberChanges } from './members/member-changes.ts'
 import { neededByFollowers, onClientsWait, onFrame, onPeerDown, onPeerUp, successor } from './peers.ts'
@@ -30,13 +30,13 @@ import { closeReceiver, createSnapshotReceiver, openSnapshots } from './snapshot
 import { closeSender, createSnapshotSender, resumeSending } from './snapshots/snapshot-sender.ts'
 import type { ReplicaState } from './state.ts'
 import { step } from './state.ts'
-import type { RevisionTimestamps } from './upkeep/time-notes.ts'
-import { createRevisionTimestamps } from './upkeep/time-notes.ts'
-import { createWritability, type Writability } from './upkeep/writability.ts'
-import { hashScope } from './spaces/cuts.ts'
+import type { RevisionTimestamps } from './maintenance/revision-timestamps.ts'
+import { createRevisionTimestamps } from './maintenance/revision-timestamps.ts'
+import { createWritability, type Writability } from './maintenance/write-availability.ts'
+import { hashScope } from './spaces/splits.ts'
 import { isRestoring, restoreRefusal } from './spaces/restoring.ts'
-import { createTransfers } from './members/transfers.ts'
-import type { Clocks } from './time.ts'
+import { createTransfers } from './members/leader-transfers.ts'
+import type { Clocks } from './cluster-time.ts'
 import { runTurn } from './turn.ts'
 import type {
   Replica,
@@ -46,7 +46,7 @@ import type {
   ReplicaStatus,
   SnapshotStats,
 } from './types.ts'
-import { withSharedShape } from './proposals/waiting.ts'
+import { withSharedShape } from './proposals/pending-requests.ts'
 
 /** Timeout for the leader's own lease and timestamp proposals, after which it proposes them again. */
 const LEASE_PROPOSAL_MS = 10_000

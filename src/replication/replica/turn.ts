@@ -9,7 +9,7 @@ import { processReady } from './ready.ts'
 import { isLeaderless, noLeader } from './requests.ts'
 import { ALARM_TYPE } from '../../protocol/etcd/index.ts'
 import type { ReplicaState } from './state.ts'
-import type { WriteBlockReason } from './upkeep/writability.ts'
+import type { WriteBlockReason } from './maintenance/write-availability.ts'
 import { step } from './state.ts'
 
 /** Minimum interval between deadline checks, and the pause before retrying a rejected request. */

@@ -11,7 +11,7 @@ import type {
 } from '../../platform/base/index.ts'
 import type { Engine, EngineReader } from '../../storage/engine/index.ts'
 import type { RecoveredGroup, WriteAheadLog } from '../../storage/wal/index.ts'
-import type { LeaseTimes } from './leases/lease-asks.ts'
+import type { LeaseTimes } from './leases/lease-requests.ts'
 import type {
   HashKind,
   JobOutcomes,
@@ -21,9 +21,9 @@ import type {
   WatchHub,
   WatchStats,
 } from '../../storage/mvcc/index.ts'
-import type { Auth } from './users/auth.ts'
-import type { Clocks } from './time.ts'
-import type { UserPermissions } from './spaces/space-rights.ts'
+import type { Auth } from './auth/auth.ts'
+import type { Clocks } from './cluster-time.ts'
+import type { UserPermissions } from './spaces/space-permissions.ts'
 import type { UserNumbers } from './spaces/user-numbers.ts'
 import type { Config, RaftMessage, RaftOptions, RaftStart, RaftBasicStatus, Ready, Role } from '../../raft/index.ts'
 import type { AlarmMember } from '../../protocol/etcd/index.ts'
@@ -39,7 +39,7 @@ import type {
 } from '../../protocol/wire/index.ts'
 import type { Tasks } from '../../platform/tasks/index.ts'
 import type { Membership } from './members/members.ts'
-import type { WriteAvailabilityEvent } from './upkeep/writability.ts'
+import type { WriteAvailabilityEvent } from './maintenance/write-availability.ts'
 
 /** An encoded response without its header, and the store's revision after it. */
 export type Answer = { readonly body: Uint8Array; readonly revision: number }
@@ -140,7 +140,7 @@ export type ReplicaEnvironment = {
   readonly beforeStart?: (start: () => void) => void
 }
 
-/** Links a group's feature level (base/levels.ts) to the server's peer connections. */
+/** Links a group's feature level (base/feature-levels.ts) to the server's peer connections. */
 export type GroupLevels = {
   /** The highest feature level that the member supports. Undefined if it has not been heard from. */
   of(member: MemberId): number | undefined

@@ -2,7 +2,7 @@
 import type { MemberId } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { LocalMember } from './handshake.ts'
-import type { RejectionReporter } from './refusals.ts'
+import type { RejectionReporter } from './rejections.ts'
 import type { LinkSession } from './session.ts'
 import type { LinksHandlers, LinksOptions } from './types.ts'
 

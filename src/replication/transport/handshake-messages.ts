@@ -3,7 +3,7 @@
  * the first is preceded by magic bytes. The layout of `refusal` is frozen, so any two versions can exchange a reason.
  */
 import { type FailureCode } from '../../platform/base/index.ts'
-import { MAGIC, detectPeer } from './recognise.ts'
+import { MAGIC, detectPeer } from './detect-peer.ts'
 import { PROOF_BYTES } from './secrets.ts'
 import type { Lane } from './types.ts'
 

@@ -26,7 +26,7 @@ import {
   type RefusalReason,
   SESSION_BYTES,
 } from './handshake-messages.ts'
-import { MAGIC } from './recognise.ts'
+import { MAGIC } from './detect-peer.ts'
 import { equalProofs, PROOF_BYTES, prove } from './secrets.ts'
 import type { Lane } from './types.ts'
 

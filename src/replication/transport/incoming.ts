@@ -9,7 +9,7 @@ import type { Context, Remote } from './context.ts'
 import { createAcceptorHandshake, encodeRefusal, type AuthenticatedPeer, type Step } from './handshake.ts'
 import { NONCE_BYTES, type ReportedReason } from './handshake-messages.ts'
 import { considerDialler, type Link, openLink } from './link.ts'
-import { certificateRejection, rejectedByUs, rejectedByPeer } from './refusals.ts'
+import { certificateRejection, rejectedByUs, rejectedByPeer } from './rejections.ts'
 
 export const MAX_UNAUTHENTICATED = 256
 

@@ -15,7 +15,7 @@
  * collisions).
  */
 export { createLinks } from './links.ts'
-export { createPassiveDecoder } from './onlooker.ts'
-export { detectPeer } from './recognise.ts'
+export { createPassiveDecoder } from './passive-decoder.ts'
+export { detectPeer } from './detect-peer.ts'
 export { accessKeySecret, equalProofs, proveKey, signOfflineToken, signToken } from './secrets.ts'
 export type { CreateLinks, Lane, Links, LinksHandlers, LinksOptions, Peer } from './types.ts'

@@ -1,11 +1,11 @@
 /**
  * A link: one lane to one peer. It redials until connected, then carries frames. Both sides dial, the lower member id
- * first; `crossing.ts` resolves collisions.
+ * first; `collision.ts` resolves collisions.
  */
 import { failure } from '../../platform/base/index.ts'
 import type { Connection, ConnectionHandlers, Timer } from '../../platform/world/index.ts'
 import type { Context, Remote } from './context.ts'
-import { resolveCollision, type CurrentSession } from './crossing.ts'
+import { resolveCollision, type CurrentSession } from './collision.ts'
 import { lengthOf, type Parts } from './framing.ts'
 import { type SessionKeys, NO_SESSION, type AuthenticatedPeer } from './handshake.ts'
 import { dialOut, type Outgoing } from './outgoing.ts'

@@ -1,13 +1,13 @@
 /** Manages all peer connections of one member: two lanes per peer, and their shared state. */
 import { equalBytes, invariant, type MemberId, type Writable } from '../../platform/base/index.ts'
 import type { Timer } from '../../platform/world/index.ts'
-import { createAdmission, type PeerAdmission } from './admission.ts'
+import { createAdmission, type PeerAdmission } from './instance-pinning.ts'
 import type { Context } from './context.ts'
 import type { LocalMember } from './handshake.ts'
 import { INSTANCE_BYTES, PROCESS_BYTES } from './handshake-messages.ts'
 import { createIncoming } from './incoming.ts'
 import { createLink, closeIfTooOld, redialNow, type Link, sendFrame, startLink, statsOf, stopLink } from './link.ts'
-import { createRejectionReporter } from './refusals.ts'
+import { createRejectionReporter } from './rejections.ts'
 import { flush, type LinkSession, pause, resume, tick, TICK_MS } from './session.ts'
 import type { CreateLinks, Lane, Links, Peer } from './types.ts'
 

@@ -1,11 +1,11 @@
 /** One outgoing connection attempt: the dial and the dialler's side of the handshake, with a timeout per message. */
 import { failure, type Failure, tlsHintFor } from '../../platform/base/index.ts'
 import type { Connection, ConnectionHandlers, Timer } from '../../platform/world/index.ts'
-import { connect, type DialPlan } from './connecting.ts'
+import { connect, type DialPlan } from './dial.ts'
 import type { Context, Remote } from './context.ts'
 import { type SessionKeys, createDiallerHandshake, type AuthenticatedPeer, type Step } from './handshake.ts'
 import { NONCE_BYTES } from './handshake-messages.ts'
-import { rejectedByUs, rejectedByPeer } from './refusals.ts'
+import { rejectedByUs, rejectedByPeer } from './rejections.ts'
 import type { Lane } from './types.ts'
 
 export interface OutgoingEvents {

@@ -18,8 +18,8 @@ export {
   addBlockChecksums,
 } from './layout.ts'
 export { createChunkStore } from './store.ts'
-export type { Semaphore } from './turnstile.ts'
-export { createSemaphore } from './turnstile.ts'
+export type { Semaphore } from './semaphore.ts'
+export { createSemaphore } from './semaphore.ts'
 export type {
   ChunkName,
   ChunkStore,

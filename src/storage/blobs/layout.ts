@@ -8,7 +8,7 @@
 import type { Result } from '../../platform/base/index.ts'
 import { err, failure, readU32, utf8, writeU32 } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import type { Semaphore } from './turnstile.ts'
+import type { Semaphore } from './semaphore.ts'
 import type { ChunkName } from './types.ts'
 
 export const PLACEMENT_GROUPS = 256

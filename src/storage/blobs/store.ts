@@ -6,7 +6,7 @@ import type { ChunkContext, Sizes } from './layout.ts'
 import { chunkOf, directoryOf, pathOf, SIZES, TEMP_SUFFIX } from './layout.ts'
 import { readBlob } from './blob-reader.ts'
 import { createBlobWriter } from './blob-writer.ts'
-import { createSemaphore } from './turnstile.ts'
+import { createSemaphore } from './semaphore.ts'
 import type { ChunkName, ChunkStore, BlobEvents, BlobName, BlobWriter } from './types.ts'
 
 /** Maximum number of concurrent disk operations. */

@@ -8,7 +8,7 @@ import type { Timer, World } from '../../platform/world/index.ts'
 import { type Committer, createCommitter } from './committer.ts'
 import { DiscardedKeys } from './discarded-keys.ts'
 import { Overlay, type Segment } from './overlay.ts'
-import { putIndex } from './records.ts'
+import { putIndex } from './metadata.ts'
 import { type Routes, slotOf } from './routes.ts'
 import type { Store, StoreTransaction } from './store.ts'
 

@@ -23,7 +23,7 @@ import {
   type Visit,
   type Walk,
   reportProblem,
-} from './lmdb-expected.ts'
+} from './lmdb-check-pages.ts'
 
 /** Pages to read, and the function that receives them. */
 export type PageRead = {

@@ -2,7 +2,7 @@
 import { open as openLibrary } from 'lmdb'
 import type { Database, RootDatabase } from 'lmdb'
 import type { World } from '../../platform/world/index.ts'
-import type { TreeContent } from './lmdb-expected.ts'
+import type { TreeContent } from './lmdb-check-pages.ts'
 import { PAGE_BYTES } from './lmdb-pages.ts'
 import { arenaEncoder, type ReadMode, type VerifyValue, verifyValue, type Stored } from './lmdb-values.ts'
 import { type WhenReported, type Writer, serializeWrites } from './lmdb-writer.ts'

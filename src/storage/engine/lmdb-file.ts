@@ -6,7 +6,7 @@ import type { Failure, Result } from '../../platform/base/index.ts'
 import { err, failure, ok, text, utf8 } from '../../platform/base/index.ts'
 import type { DiskFile, World } from '../../platform/world/index.ts'
 import { createLmdbCheck, type LmdbCheck } from './lmdb-check.ts'
-import type { TreeContent, Problem } from './lmdb-expected.ts'
+import type { TreeContent, Problem } from './lmdb-check-pages.ts'
 import { FORMAT, type Meta, metaAt, PAGE_BYTES } from './lmdb-pages.ts'
 
 export const FILE = 'data.mdb'

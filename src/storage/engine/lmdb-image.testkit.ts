@@ -5,7 +5,7 @@
 import type { Result } from '../../platform/base/index.ts'
 import { crc32, err, failure, ok, utf8 } from '../../platform/base/index.ts'
 import type { DiskFile, World } from '../../platform/world/index.ts'
-import type { TreeContent } from './lmdb-expected.ts'
+import type { TreeContent } from './lmdb-check-pages.ts'
 import { checkFile } from './lmdb-file.ts'
 import type { Tree } from './lmdb-pages.ts'
 import { BIG, BRANCH, LEAF, OVERFLOW, PAGE_BYTES, TREE } from './lmdb-pages.ts'

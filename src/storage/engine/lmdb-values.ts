@@ -1,7 +1,7 @@
 /** Value encoding for LMDB, which has no checksums: each value is followed by a checksum of key and value. */
 import { invariant, readU32 } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import { CHECKSUM_BYTES } from './lmdb-expected.ts'
+import { CHECKSUM_BYTES } from './lmdb-check-pages.ts'
 import type { Pair } from './store.ts'
 import { HEAD_BYTES } from './types.ts'
 

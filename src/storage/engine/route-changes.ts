@@ -6,7 +6,7 @@
  * crash removes them; `staged` protects them until then.
  */
 import type { Committer } from './committer.ts'
-import { putRoutes } from './records.ts'
+import { putRoutes } from './metadata.ts'
 import { overlaps, slotRangesOf, type SlotRange, type Routes } from './routes.ts'
 import { FIRST_DATA_SLOT, type StoreTransaction } from './store.ts'
 

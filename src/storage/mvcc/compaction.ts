@@ -1,12 +1,12 @@
 /**
  * The persistent compaction record. Compaction first records the compacted revision, which makes older revisions
- * unreadable, then removes obsolete versions in time slices (`old-versions.ts`). After a restart the removal resumes
+ * unreadable, then removes obsolete versions in time slices (`version-gc.ts`). After a restart the removal resumes
  * from `CompactionState`.
  */
 import type { SpaceId } from '../../platform/base/index.ts'
 import { invariant } from '../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../engine/index.ts'
-import { metaKey } from './keys.ts'
+import { metaKey } from './key-layout.ts'
 
 export type CompactionState = {
   readonly compacted: number

@@ -9,12 +9,12 @@
 import type { Failure, SpaceId } from '../../platform/base/index.ts'
 import { crc32c, err, invariant, ok, utf8 } from '../../platform/base/index.ts'
 import type { EngineReader } from '../engine/index.ts'
-import { etcdRecord } from './exported.ts'
+import { etcdRecord } from './etcd-export.ts'
 import type { HashCursor } from './hash.ts'
-import { revisionKey, revisionMain, revisionSub } from './keys.ts'
+import { revisionKey, revisionMain, revisionSub } from './key-layout.ts'
 import type { RevisionView } from './range-cursor.ts'
-import { revisionCompacted, revisionInFuture } from './revisions.ts'
-import { isTombstone, stepsOf, storedMain, storedSub } from './stored.ts'
+import { revisionCompacted, revisionInFuture } from './revision-errors.ts'
+import { isTombstone, stepsOf, storedMain, storedSub } from './version-encoding.ts'
 import { liveVersion, versionAt } from './versions.ts'
 
 /** The hash fails after compactions have restarted it this many times. */

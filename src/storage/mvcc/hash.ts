@@ -12,10 +12,10 @@
 import type { Failure, Result, SpaceId } from '../../platform/base/index.ts'
 import { EMPTY, err, invariant, ok } from '../../platform/base/index.ts'
 import type { EngineReader } from '../engine/index.ts'
-import { isSuperseded, supersededFrom, supersededKey, versionsAfter, versionsEnd, versionsStart } from './keys.ts'
+import { isSuperseded, supersededFrom, supersededKey, versionsAfter, versionsEnd, versionsStart } from './key-layout.ts'
 import type { RevisionView } from './range-cursor.ts'
-import { revisionCompacted, revisionInFuture } from './revisions.ts'
-import { isTombstone, stepsOf, storedMain, storedSub } from './stored.ts'
+import { revisionCompacted, revisionInFuture } from './revision-errors.ts'
+import { isTombstone, stepsOf, storedMain, storedSub } from './version-encoding.ts'
 
 /** The hash fails after compactions have restarted it this many times. */
 const MAX_RESTARTS = 3

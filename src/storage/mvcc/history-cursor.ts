@@ -7,11 +7,11 @@ import { compareBytes, EMPTY, err, invariant, ok } from '../../platform/base/ind
 import type { EngineReader } from '../engine/index.ts'
 import type { HistoryChange, HistoryRequest } from '../../protocol/wire/index.ts'
 import { encodeHistoryResponse } from '../../protocol/wire/index.ts'
-import { revisionKey, revisionMain, revisionSub } from './keys.ts'
+import { revisionKey, revisionMain, revisionSub } from './key-layout.ts'
 import type { RangeCursor, RevisionView } from './range-cursor.ts'
-import type { RevisionMetadata } from './revision-notes.ts'
-import { revisionCompacted } from './revisions.ts'
-import { isTombstone, stepsOf, storedKeyValue } from './stored.ts'
+import type { RevisionMetadata } from './revision-metadata.ts'
+import { revisionCompacted } from './revision-errors.ts'
+import { isTombstone, stepsOf, storedKeyValue } from './version-encoding.ts'
 import { versionAt } from './versions.ts'
 
 /** Limits of one history response: changes, bytes, and revision index records scanned. */

@@ -9,8 +9,8 @@ import type { SortedEngine } from '../../../test/support/sorted-engine.ts'
 import { createSortedEngine } from '../../../test/support/sorted-engine.ts'
 import type { LeaseChange, MvccOperation, MvccStore, Slice, StoreOptions } from './index.ts'
 import { MAX_LEASES, openStore } from './index.ts'
-import { leaseCountKey } from './keys.ts'
-import { CHANGE_STEPS } from './slice.ts'
+import { leaseCountKey } from './key-layout.ts'
+import { CHANGE_STEPS } from './time-slice.ts'
 import { SEED } from '../../platform/base/property-seed.testkit.ts'
 
 const SPACE = spaceId(0)

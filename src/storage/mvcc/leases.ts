@@ -19,7 +19,7 @@ import {
   writeU32,
 } from '../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../engine/index.ts'
-import { attachedKey, attachedUserKey, holderKey, leaseCountKey, leaseIdOf, leaseKey, leasesEnd } from './keys.ts'
+import { attachedKey, attachedUserKey, holderKey, leaseCountKey, leaseIdOf, leaseKey, leasesEnd } from './key-layout.ts'
 import { MAX_LEASES } from './limits.ts'
 
 /**

@@ -29,11 +29,18 @@ import {
   revisionValue,
   supersededKey,
   userKeyOf,
-} from './keys.ts'
+} from './key-layout.ts'
 import { decodeLease, LEASE_RECORD_BYTES } from './leases.ts'
 import { MAX_LEASE_TTL } from './limits.ts'
-import { TIME_NOTE_BYTES } from './revision-notes.ts'
-import { encodedKeyValue, isTombstone, STORED_HEADER_BYTES, storedLease, storedMain, storedSub } from './stored.ts'
+import { TIME_NOTE_BYTES } from './revision-metadata.ts'
+import {
+  encodedKeyValue,
+  isTombstone,
+  STORED_HEADER_BYTES,
+  storedLease,
+  storedMain,
+  storedSub,
+} from './version-encoding.ts'
 
 export type LoadedCounts = { readonly keys: number; readonly leases: number }
 

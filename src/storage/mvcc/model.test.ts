@@ -43,7 +43,7 @@ import {
 import type { RangeRequest } from '../../protocol/etcd/index.ts'
 import type { ApplyResponse, MvccOperation, MvccStore, RangeCursor } from './index.ts'
 import { openStore, validateTxn } from './index.ts'
-import { revisionKey, revisionMain, versionsEnd, versionsStart } from './keys.ts'
+import { revisionKey, revisionMain, versionsEnd, versionsStart } from './key-layout.ts'
 
 const SCALE = Number(process.env['SKEIN_SEEDS'] ?? 200) / 200
 const SEED = Number(process.env['SKEIN_SEED'] ?? 1)

@@ -2,7 +2,7 @@
  * Secondary index of queue jobs: unclaimed jobs in dequeue order, delayed jobs by due time. It lives in the engine, so
  * it needs no memory and is part of snapshots and backups.
  *
- * A queue is a set of keys that clients write with any transaction (client/queue/records.ts):
+ * A queue is a set of keys that clients write with any transaction (client/queue/key-layout.ts):
  *
  *   NAME/jobs/ID        a job that may run now
  *   NAME/claims/ID      exists while a worker holds the job
@@ -29,12 +29,12 @@ import {
   writeU53,
 } from '../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../engine/index.ts'
-import { keyFits, newestKey, queueKey, READY_BYTES, readyKey } from './keys.ts'
+import { keyFits, newestKey, queueKey, READY_BYTES, readyKey } from './key-layout.ts'
 import type { QueueSettings } from './queue-settings.ts'
 import { NO_SETTINGS, readSettings } from './queue-settings.ts'
-import { isTombstone, storedKey, storedLayout, storedLease, storedSub, storedValue } from './stored.ts'
-import type { Slice, Work } from './slice.ts'
-import { CHANGE_STEPS } from './slice.ts'
+import { isTombstone, storedKey, storedLayout, storedLease, storedSub, storedValue } from './version-encoding.ts'
+import type { Slice, Work } from './time-slice.ts'
+import { CHANGE_STEPS } from './time-slice.ts'
 import { versionInterval, visitLive } from './versions.ts'
 
 /** Maximum number of existing keys that one command backfills into a newly registered queue's index. */

@@ -15,7 +15,7 @@ import { RangeBody, SORT_ORDER, SORT_TARGET } from '../../protocol/etcd/index.ts
 import { MAX_RESPONSE_BYTES, MAX_SORTED_PAIRS } from './limits.ts'
 import type { Sorter } from './sort.ts'
 import { createSorter } from './sort.ts'
-import { STORED_HEADER_BYTES, storedLayout, storedValue } from './stored.ts'
+import { STORED_HEADER_BYTES, storedLayout, storedValue } from './version-encoding.ts'
 
 /** A stored pair, the value by which it is sorted, and its position in key order. */
 type Entry = { readonly stored: Uint8Array; readonly by: number | Uint8Array; readonly place: number }

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { putOp, testStore } from '../../../test/support/mvcc-requests.ts'
 import { EMPTY, spaceId, text } from '../../platform/base/index.ts'
-import { kindInterval } from './keys.ts'
+import { kindInterval } from './key-layout.ts'
 import type { SampledKey } from './sample.ts'
 
 const ALL = { start: EMPTY, end: EMPTY }

@@ -8,9 +8,9 @@
 import { compareBytes, concatBytes } from '../../platform/base/index.ts'
 import type { EngineReader } from '../engine/index.ts'
 import type { StoreState } from './apply.ts'
-import type { TransferRange } from './handover.ts'
-import { newestKey, revisionKey, revisionMain, revisionSub } from './keys.ts'
-import { isTombstone, storedKeyValue, storedMain, storedSub } from './stored.ts'
+import type { TransferRange } from './range-transfer.ts'
+import { newestKey, revisionKey, revisionMain, revisionSub } from './key-layout.ts'
+import { isTombstone, storedKeyValue, storedMain, storedSub } from './version-encoding.ts'
 
 export type SampledKey = {
   readonly key: Uint8Array

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { utf8 } from '../../platform/base/index.ts'
 import { txnRequest } from '../../../test/support/mvcc-requests.ts'
 import type { TakeRequest } from '../../protocol/etcd/index.ts'
-import { MAX_KEY_BYTES } from './keys.ts'
+import { MAX_KEY_BYTES } from './key-layout.ts'
 import { MAX_TAKEN } from './limits.ts'
 import { validateTxn } from './validate.ts'
 

@@ -14,8 +14,8 @@ import type {
   TakeRequest,
   TxnRequest,
 } from '../../protocol/etcd/index.ts'
-import { checkIntervals } from './overlap.ts'
-import { escapedLength, keyFits, MAX_KEY_BYTES } from './keys.ts'
+import { checkIntervals } from './duplicate-keys.ts'
+import { escapedLength, keyFits, MAX_KEY_BYTES } from './key-layout.ts'
 import { MAX_LEASE_TTL, MAX_TAKEN, MAX_TOTAL_TXN_OPS, MAX_TXN_OPS } from './limits.ts'
 
 export type TxnLimits = { readonly maxTxnOps: number; readonly maxTotalTxnOps: number }

@@ -13,9 +13,9 @@ import {
   versionsAfter,
   versionsEnd,
   versionsStart,
-} from './keys.ts'
-import type { Interval } from './keys.ts'
-import { isTombstone, stepsOf, storedMain, storedSub } from './stored.ts'
+} from './key-layout.ts'
+import type { Interval } from './key-layout.ts'
+import { isTombstone, stepsOf, storedMain, storedSub } from './version-encoding.ts'
 
 /** Old versions to step over before seeking past the rest. A seek costs about as much as a few steps. */
 const STEPS_BEFORE_SEEK = 4

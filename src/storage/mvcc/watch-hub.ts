@@ -11,11 +11,11 @@
  */
 import type { Result } from '../../platform/base/index.ts'
 import { compareBytes, err, failure, ok } from '../../platform/base/index.ts'
-import { CompactionNotices } from './compaction-news.ts'
+import { CompactionNotices } from './compaction-notices.ts'
 import { MAX_CHANGES_PER_SLICE, MAX_SLICE_BYTES, MAX_WATCHERS } from './limits.ts'
 import type { MvccStore } from './store.ts'
 import type { WrittenChange } from './write.ts'
-import { encodedKeyValue, isTombstone, storedMain } from './stored.ts'
+import { encodedKeyValue, isTombstone, storedMain } from './version-encoding.ts'
 import { earlierValue, deliverToSynced, deliverHistory } from './watch-delivery.ts'
 import { WatchEvent } from './watch-event.ts'
 import { isUnbounded, WatchGroup } from './watch-group.ts'

@@ -2,7 +2,7 @@
  * The watch hub's state, and watcher transitions between `synced`, `behind` and `held`. `watch-hub.ts` has the API;
  * `watch-delivery.ts` sends events.
  */
-import type { CompactionNotices } from './compaction-news.ts'
+import type { CompactionNotices } from './compaction-notices.ts'
 import type { MvccStore } from './store.ts'
 import type { WatchEvent } from './watch-event.ts'
 import type { WatchedRange, WatchGroup } from './watch-group.ts'

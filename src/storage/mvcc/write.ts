@@ -1,6 +1,6 @@
 /**
  * One write transaction: a request's puts, deletes and ranges, which share a main revision and see earlier changes.
- * Large operations run in time slices (`unfinished.ts`). A failed put changes nothing; after any other failure the
+ * Large operations run in time slices (`rollback.ts`). A failed put changes nothing; after any other failure the
  * caller must call `undo`. Source: etcd 3.4 `mvcc/kvstore_txn.go`, `etcdserver/apply.go`.
  */
 import type { Failure, Result, SpaceId } from '../../platform/base/index.ts'
@@ -8,7 +8,7 @@ import { EMPTY, err, failure, invariant, ok } from '../../platform/base/index.ts
 import type { EngineReader } from '../engine/index.ts'
 import type { DeleteRangeRequest, KeyValue, PutRequest, RangeRequest } from '../../protocol/etcd/index.ts'
 import { encodeDeleteRangeBody, encodePrevKvs, encodePutBody } from '../../protocol/etcd/index.ts'
-import { newestKey, revisionKey, revisionValue, supersededKey } from './keys.ts'
+import { newestKey, revisionKey, revisionValue, supersededKey } from './key-layout.ts'
 import { MAX_RESPONSE_BYTES } from './limits.ts'
 import type { RangeCollector } from './range.ts'
 import { pointResponse, createCollector } from './range.ts'
@@ -24,11 +24,11 @@ import {
   storedLease,
   storedMain,
   storedSub,
-} from './stored.ts'
-import type { StoreContext } from './unfinished.ts'
-import type { Slice, Work } from './slice.ts'
-import { moveLease, rollBack, writeUnfinished } from './unfinished.ts'
-import { CHANGE_STEPS } from './slice.ts'
+} from './version-encoding.ts'
+import type { StoreContext } from './rollback.ts'
+import type { Slice, Work } from './time-slice.ts'
+import { moveLease, rollBack, writeUnfinished } from './rollback.ts'
+import { CHANGE_STEPS } from './time-slice.ts'
 import { checkKeyLength } from './validate.ts'
 import { liveVersion, versionInterval, visitLive } from './versions.ts'
 

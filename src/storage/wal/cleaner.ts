@@ -6,7 +6,7 @@
 import type { GroupId } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { GroupLog, Extent, Segment } from './group-log.ts'
-import { readExtent } from './reading.ts'
+import { readExtent } from './read-entries.ts'
 import { type LogRecord, recordBytes } from './records.ts'
 import type { Segments } from './segments.ts'
 import type { LogEntry } from './types.ts'

@@ -8,7 +8,7 @@ import { InvariantViolation } from '../../platform/base/index.ts'
 import type { DiskFile, World } from '../../platform/world/index.ts'
 import { sectors } from './format.ts'
 import type { Segment } from './group-log.ts'
-import { FIRST_RECORDED_SEGMENT, recordNewest } from './newest.ts'
+import { FIRST_RECORDED_SEGMENT, recordNewest } from './newest-segment.ts'
 
 const MAX_GROWTH_BYTES = 1024 * 1024
 const MAX_RESERVE_BYTES = 64 * 1024

@@ -13,7 +13,7 @@ import { type Client, Skein, SkeinError } from '../../../src/index.ts'
 import { checkUnderLoad } from '../../chaos/kills.ts'
 import { buildOlder, missing, type Release, RELEASES } from './older.testkit.ts'
 import { type ServerProcesses, serverProcesses } from '../../support/processes.testkit.ts'
-import { startObjectsLoad } from '../../support/files-load.testkit.ts'
+import { startObjectsLoad } from '../../support/objects-load.testkit.ts'
 import { s3Client } from '../../support/s3.testkit.ts'
 
 const SERVERS = [0, 1, 2] as const

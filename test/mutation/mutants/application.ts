@@ -7,7 +7,7 @@ export const APPLICATION_MUTANTS: readonly Mutant[] = [
     mistake: 'what a caller used in one window of a rate limit still counts in the next one',
     edits: [
       {
-        file: 'src/client/shared/rate-rules.ts',
+        file: 'src/client/primitives/rate-limit-algorithms.ts',
         text: 'const used = use?.atMs === atMs ? use.used : 0\n    if (used',
         replacement: 'const used = use?.used ?? 0\n    if (used',
       },
@@ -22,7 +22,7 @@ export const APPLICATION_MUTANTS: readonly Mutant[] = [
       'a job stays with a worker that does not know of it, because the answer was lost with which it got the job',
     edits: [
       {
-        file: 'src/client/queue/free-jobs.ts',
+        file: 'src/client/queue/client-dispatch.ts',
         text: 'readClaim(text(value)).mark !== mark) continue',
         replacement: "readClaim(text(value)).mark !== '') continue",
       },
@@ -36,13 +36,13 @@ export const APPLICATION_MUTANTS: readonly Mutant[] = [
     mistake: 'of the calls that a large rate limit notes together only the last ones count',
     edits: [
       {
-        file: 'src/client/shared/rate-rules.ts',
+        file: 'src/client/primitives/rate-limit-algorithms.ts',
         text: 'count: cost + (same?.count ?? 0)',
         replacement: 'count: cost',
       },
     ],
     test: {
-      file: 'src/client/shared/rate-rules.test.ts',
+      file: 'src/client/primitives/rate-limit-algorithms.test.ts',
       name: 'no sliding window has more calls than its limit, however large that is',
     },
   },
@@ -51,7 +51,7 @@ export const APPLICATION_MUTANTS: readonly Mutant[] = [
     mistake: 'a job waits for the worker that was woken for it, although that one has vanished and others are idle',
     edits: [
       {
-        file: 'src/cluster/member/requests/job-lines.ts',
+        file: 'src/cluster/member/requests/job-waiters.ts',
         text: 'const CLAIM_TIMEOUT_MS = 50',
         replacement: 'const CLAIM_TIMEOUT_MS = 5_000',
       },
@@ -65,7 +65,7 @@ export const APPLICATION_MUTANTS: readonly Mutant[] = [
     mistake: 'a client that waits for a lock misses that it was released before the client began to watch',
     edits: [
       {
-        file: 'src/client/scope.ts',
+        file: 'src/client/wait-scope.ts',
         text: '{ ...keys, startRevision: revision + 1, signal, noPut }',
         replacement: '{ ...keys, signal, noPut }',
       },

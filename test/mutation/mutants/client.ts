@@ -1,7 +1,7 @@
 /** Mutants in the client: retries, watch resumption, leases and locks. */
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
-const LINE = 'src/client/locks/line.ts'
+const LINE = 'src/client/locks/wait-queue.ts'
 
 export const CLIENT_MUTANTS: readonly Mutant[] = [
   {
@@ -9,7 +9,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     mistake: 'a write that its client sends again takes effect again',
     edits: [
       {
-        file: 'src/replication/replica/applying/apply-command.ts',
+        file: 'src/replication/replica/apply/apply-command.ts',
         text: "if (earlier !== undefined) {\n      world.probe?.('resent-write-recognised')",
         replacement: "if (earlier !== undefined && entry.index < 0) {\n      world.probe?.('resent-write-recognised')",
       },
@@ -37,7 +37,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     mistake: 'the client numbers a write anew when it sends it again',
     edits: [
       {
-        file: 'src/client/calls/claim.ts',
+        file: 'src/client/rpc/write-tracker.ts',
         text: 'if (this.#slot === undefined && !isOpen) this.#slot = this.#sessions.take(server)',
         replacement: 'this.#slot = this.#sessions.take(server)',
       },
@@ -51,11 +51,15 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     mistake: 'the client sends a write again that no server can recognise',
     edits: [
       {
-        file: 'src/client/calls/claim.ts',
+        file: 'src/client/rpc/write-tracker.ts',
         text: 'if (!isOpen) this.release()\n      return isOpen ? undefined : this.#metadata',
         replacement: 'return this.#metadata',
       },
-      { file: 'src/client/calls/claim.ts', text: 'return this.#slot !== undefined\n', replacement: 'return true\n' },
+      {
+        file: 'src/client/rpc/write-tracker.ts',
+        text: 'return this.#slot !== undefined\n',
+        replacement: 'return true\n',
+      },
     ],
     scenario: 'clash',
     check: 'revisions',
@@ -66,13 +70,13 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     mistake: 'the client reports the last refusal though an earlier attempt may have taken effect',
     edits: [
       {
-        file: 'src/client/calls/attempts.ts',
+        file: 'src/client/rpc/attempts.ts',
         text: "if (open === undefined || last.code === 'outcome-unknown') return last",
         replacement: 'if (open === undefined || last.message.length > 0) return last',
       },
     ],
     test: {
-      file: 'src/client/calls/asking.test.ts',
+      file: 'src/client/rpc/retry-policy.test.ts',
       name: 'a rejection after a lost attempt leaves the outcome unknown',
     },
   },
@@ -81,7 +85,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     mistake: 'the client waits for a server that is cut off from the leader, though others would answer',
     edits: [
       {
-        file: 'src/client/calls/attempts.ts',
+        file: 'src/client/rpc/attempts.ts',
         text: 'const LATE_AFTER_MS = 1_000',
         replacement: 'const LATE_AFTER_MS = 60_000',
       },
@@ -95,7 +99,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     mistake: 'whoever waits for a lock gives up if he was cut off while the history since then was compacted',
     edits: [
       {
-        file: 'src/client/scope.ts',
+        file: 'src/client/wait-scope.ts',
         text: "!['compacted', 'wrong-cluster'].includes(error.code)",
         replacement: "!['wrong-cluster'].includes(error.code)",
       },
@@ -168,7 +172,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     mistake: 'the comparison that should hold while the lock is held always holds',
     edits: [
       {
-        file: 'src/client/locks/held.ts',
+        file: 'src/client/locks/lock-handle.ts',
         text: 'held: stillExists(place),',
         replacement: 'held: stillExists({ key: new Uint8Array(1), token: 0 }),',
       },
@@ -182,7 +186,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     mistake: 'who takes its place in the line right after another does not see that one',
     edits: [
       {
-        file: 'src/protocol/wire/line-keys.ts',
+        file: 'src/protocol/wire/lock-keys.ts',
         text: 'createRevision < revision)',
         replacement: 'createRevision < revision - 1)',
       },
@@ -196,7 +200,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     mistake: 'a worker completes a job that it has lost to another one',
     edits: [
       {
-        file: 'src/client/queue/hold.ts',
+        file: 'src/client/queue/claimed-job.ts',
         text: '.if(...all.map(({ hold }) => hold.held))',
         replacement: '.if()',
       },
@@ -216,7 +220,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
         replacement: '',
       },
       {
-        file: 'src/client/queue/look.ts',
+        file: 'src/client/queue/read-queue.ts',
         text: '.filter(({ id }) => !taken.has(id))',
         replacement: '.filter(({ id }) => !taken.has(`not ${id}`))',
       },
@@ -231,17 +235,17 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     mistake: 'jobs with a delay are given to the first who asks',
     edits: [
       {
-        file: 'src/client/queue/free-jobs.ts',
+        file: 'src/client/queue/client-dispatch.ts',
         text: 'seen.due.some(({ atMs }) => atMs <= world.clock.wallMs())',
         replacement: 'seen.due.some(({ atMs }) => atMs > 0)',
       },
       {
-        file: 'src/client/queue/due.ts',
+        file: 'src/client/queue/delayed-jobs.ts',
         text: 'due.filter(({ atMs }) => atMs <= nowMs)',
         replacement: 'due.filter(({ atMs }) => atMs > 0)',
       },
       {
-        file: 'src/client/queue/taking.ts',
+        file: 'src/client/queue/take-jobs.ts',
         text: 'about.atMs > session.world.clock.wallMs()',
         replacement: 'about.atMs < 0',
       },
@@ -255,7 +259,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     mistake: 'a job is tried once more than it may be',
     edits: [
       {
-        file: 'src/client/queue/records.ts',
+        file: 'src/client/queue/key-layout.ts',
         text: 'return about.version - about.value.writes',
         replacement: 'return about.version - about.value.writes - 1',
       },
@@ -269,7 +273,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     mistake: 'a counter is written whatever others have made of it meanwhile',
     edits: [
       {
-        file: 'src/client/shared/cell.ts',
+        file: 'src/client/primitives/cas-updates.ts',
         text: "view.when('').modRevision.equals(known?.modRevision ?? 0)",
         replacement: "view.when('').modRevision.notEquals(-1 - (known?.modRevision ?? 0))",
       },
@@ -283,7 +287,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     mistake: 'what a subject has used of its limit is forgotten when another client writes it',
     edits: [
       {
-        file: 'src/client/shared/cell.ts',
+        file: 'src/client/primitives/cas-updates.ts',
         text: 'cell.known = result.succeeded ? { value, modRevision: revision } : result.results[0]',
         replacement:
           'cell.known = result.succeeded ? { value, modRevision: revision } : result.results[0] && { value: known?.value, modRevision: result.results[0].modRevision }',

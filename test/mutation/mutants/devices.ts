@@ -10,7 +10,7 @@ const HISTORIES = {
 
 const LOSSES = {
   test: {
-    file: 'src/client/offline/losses.test.ts',
+    file: 'src/client/offline/disk-loss.test.ts',
     name: 'the client resends writes lost with a disk, unless they were reported as replicated',
   },
 } as const
@@ -22,13 +22,13 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
       'a copy takes an attempt that it has refused before, although the device has sent the writes elsewhere since',
     edits: [
       {
-        file: 'src/replication/crdt/devices.ts',
+        file: 'src/replication/crdt/offline-clients.ts',
         text: 'batch.door === door && batch.attempt > (fenced.get(latin1(batch.device)) ?? 0)',
         replacement: 'batch.door === door',
       },
     ],
     test: {
-      file: 'src/replication/crdt/devices.test.ts',
+      file: 'src/replication/crdt/offline-clients.test.ts',
       name: 'a rejected attempt stays fenced, and a later attempt is accepted',
     },
   },
@@ -37,7 +37,7 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
     mistake: 'a write of a device replaces everything that the copy has, also what the device had not seen',
     edits: [
       {
-        file: 'src/replication/crdt/devices.ts',
+        file: 'src/replication/crdt/offline-clients.ts',
         text: 'const asked = { ...operation, seen: [...seen, ...ownSeen] }',
         replacement: 'const asked = { ...operation, unseen: [...seen, ...ownSeen] }',
       },
@@ -49,7 +49,7 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
     mistake: 'a batch without an answer goes to the next server that the device reaches',
     edits: [
       {
-        file: 'src/client/offline/sending.ts',
+        file: 'src/client/offline/push.ts',
         text: '      target = { life, server, door }\n',
         replacement:
           '      target = { life, server, door }\n      if (state.batch !== undefined) state.batch = { ...state.batch, ...target }\n',
@@ -62,13 +62,13 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
     mistake: 'a write leaves the screen when a server has taken it, and comes back with the news of others',
     edits: [
       {
-        file: 'src/client/offline/outcomes.ts',
+        file: 'src/client/offline/push-responses.ts',
         text: 'return state.mirror.includes(name) ? confirmWrite(',
         replacement: "return name !== '' ? confirmWrite(",
       },
     ],
     test: {
-      file: 'src/client/offline/answers.test.ts',
+      file: 'src/client/offline/push-responses.test.ts',
       name: 'an accepted write stays visible until cached, and later writes refer to its dot',
     },
   },
@@ -78,7 +78,7 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
       'a copy that was started again decides alone what became of a batch, although its log may have lost it and others may have it',
     edits: [
       {
-        file: 'src/replication/crdt/devices.ts',
+        file: 'src/replication/crdt/offline-clients.ts',
         text: 'if (batch.door !== door) return look()',
         replacement: 'if (batch.door !== door) return decide(batch, true, done)',
       },
@@ -90,7 +90,7 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
     mistake: 'a device forgets a write that it has read back, although only one copy has it',
     edits: [
       {
-        file: 'src/client/offline/keeping.ts',
+        file: 'src/client/offline/retained-writes.ts',
         text: 'if (isAlone) keep(',
         replacement: 'if (isAlone && id === 0) keep(',
       },
@@ -102,20 +102,23 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
     mistake: 'after a disk was lost, a device sends a text again that its next one had replaced, and both stay',
     edits: [
       {
-        file: 'src/client/offline/outcomes.ts',
+        file: 'src/client/offline/push-responses.ts',
         text: '      if (answer.known < lastAcceptedBatch(batch)) resendLost(',
         replacement:
           '      for (const name of answer.lacking) dropLostDependency(state, name, records)\n      if (answer.known < lastAcceptedBatch(batch)) resendLost(',
       },
     ],
-    test: { file: 'src/client/offline/answers.test.ts', name: 'writes that all replicas lost with a disk are resent' },
+    test: {
+      file: 'src/client/offline/push-responses.test.ts',
+      name: 'writes that all replicas lost with a disk are resent',
+    },
   },
   {
     name: 'device-decided-elsewhere',
     mistake: 'a server answers for the one that was asked, which may still take the batch',
     edits: [
       {
-        file: 'src/api/etcd/devices.ts',
+        file: 'src/api/etcd/offline-push.ts',
         text: 'if (!isHere && server !== 0n && copy.isAt(memberId(server)))',
         replacement: 'if (!isHere && server !== 0n && copy.isAt(memberId(server)) && life === 0n)',
       },
@@ -130,7 +133,7 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
     mistake: 'what a device has sent is noted in an entry of the log after that of its writes',
     edits: [
       {
-        file: 'src/replication/crdt/devices.ts',
+        file: 'src/replication/crdt/offline-clients.ts',
         text: '        return taken.changes\n',
         replacement:
           '        writes.add({ sizeBytes: 256, make: () => taken.changes.slice(-1), done() {} })\n        return taken.changes.slice(0, -1)\n',
@@ -143,14 +146,14 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
     mistake: 'a device stores what it has seen before the values that belong to it',
     edits: [
       {
-        file: 'src/client/offline/pulling.ts',
+        file: 'src/client/offline/pull.ts',
         text: '    if (seen.length > 0 || isReset) stage.seen(records, state.mirror.seen)\n',
         replacement:
           '    const apart: Records = new Map()\n    stage.seen(apart, state.mirror.seen)\n    commit(state, apart)\n',
       },
     ],
     test: {
-      file: 'src/client/offline/answers.test.ts',
+      file: 'src/client/offline/push-responses.test.ts',
       name: 'values and the version vector are stored atomically',
     },
   },
@@ -171,13 +174,13 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
     mistake: 'a device goes on under the same id when its store has failed, so that numbers are used twice',
     edits: [
       {
-        file: 'src/client/offline/senders.ts',
+        file: 'src/client/offline/client-ids.ts',
         text: 'toBase64(bytes.map((byte) => byte ^ 0xff))',
         replacement: 'toBase64(bytes)',
       },
     ],
     test: {
-      file: 'src/client/offline/answers.test.ts',
+      file: 'src/client/offline/push-responses.test.ts',
       name: 'after a store failure, new writes use the fallback id and stored ones are held back',
     },
   },

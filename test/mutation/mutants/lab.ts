@@ -69,7 +69,7 @@ export const LAB_MUTANTS: readonly Mutant[] = [
     mistake: 'a server takes part without noting that it does, and after a restart would not miss its log',
     edits: [
       {
-        file: 'src/cluster/member/opening.ts',
+        file: 'src/cluster/member/open-member.ts',
         text: 'return member.identity.change({ founded: true }, serve)',
         replacement: 'return serve(kept)',
       },
@@ -83,7 +83,7 @@ export const LAB_MUTANTS: readonly Mutant[] = [
     mistake: 'a server whose log is gone begins again, and votes although it has forgotten its promises',
     edits: [
       {
-        file: 'src/cluster/member/opening.ts',
+        file: 'src/cluster/member/open-member.ts',
         text: 'identity.founded && !hasHomeGroup',
         replacement: 'identity.removed && !hasHomeGroup',
       },
@@ -97,7 +97,7 @@ export const LAB_MUTANTS: readonly Mutant[] = [
     mistake: 'a server that was removed stops without noting it',
     edits: [
       {
-        file: 'src/cluster/member/members/leaving.ts',
+        file: 'src/cluster/member/members/removal.ts',
         text: 'identity.change({ [why]: true }, ',
         replacement: 'identity.change({}, ',
       },
@@ -111,7 +111,7 @@ export const LAB_MUTANTS: readonly Mutant[] = [
     mistake: 'a server looks for the others only where they were before, and not where its list says that they are',
     edits: [
       {
-        file: 'src/cluster/member/members/membership.ts',
+        file: 'src/cluster/member/members/directory.ts',
         text: '...given.filter((member) => member.name === name).map(({ address }) => address),',
         replacement: '',
       },
@@ -125,7 +125,7 @@ export const LAB_MUTANTS: readonly Mutant[] = [
     mistake: 'a server that has moved does not tell its new address, so that all others remember the old one',
     edits: [
       {
-        file: 'src/cluster/member/members/publisher.ts',
+        file: 'src/cluster/member/members/publish-addresses.ts',
         text: 'entry.peerUrls.length === 0 || hasMoved',
         replacement: 'entry.peerUrls.length === 0',
       },
@@ -153,7 +153,7 @@ export const LAB_MUTANTS: readonly Mutant[] = [
     mistake: 'a server looks for the others where its list says, and not where they have told that they are',
     edits: [
       {
-        file: 'src/cluster/member/members/membership.ts',
+        file: 'src/cluster/member/members/directory.ts',
         text: '[...urls.map(addressOfUrl), ...knownAddresses(id, name)]',
         replacement: '[...knownAddresses(id, name), ...urls.map(addressOfUrl)].slice(0, 1)',
       },
@@ -224,7 +224,7 @@ export const LAB_MUTANTS: readonly Mutant[] = [
     name: 'short-outage-untold',
     mistake: 'a time without writes is told only if it is longer than five seconds',
     edits: [
-      { file: 'src/ops/health/story.ts', text: 'const OUTAGE_MS = 1_000', replacement: 'const OUTAGE_MS = 5_000' },
+      { file: 'src/ops/health/incidents.ts', text: 'const OUTAGE_MS = 1_000', replacement: 'const OUTAGE_MS = 5_000' },
     ],
     scenario: 'past',
     check: 'untold',
@@ -235,7 +235,7 @@ export const LAB_MUTANTS: readonly Mutant[] = [
     mistake: 'an outage ends three seconds after the next leader has committed its first entry',
     edits: [
       {
-        file: 'src/cluster/member/past/past.ts',
+        file: 'src/cluster/member/history/event-history.ts',
         text: 'number: ++count, atMs: Math.round(atMs + aheadMs) }',
         replacement: "number: ++count, atMs: Math.round(atMs + aheadMs) + (news.type === 'leads' ? 3_000 : 0) }",
       },

@@ -7,12 +7,12 @@ export const NOTARY_MUTANTS: readonly Mutant[] = [
     mistake: 'inner nodes are hashed like leaves, so that two hashes can be passed off as a change',
     edits: [
       {
-        file: 'src/ops/proof/hashes.ts',
+        file: 'src/ops/proof/merkle.ts',
         text: 'const NODE: Readonly<Uint8Array> = Uint8Array.of(1)',
         replacement: 'const NODE: Readonly<Uint8Array> = LEAF',
       },
     ],
-    test: { file: 'src/ops/proof/hashes.test.ts', name: 'roots are the published ones' },
+    test: { file: 'src/ops/proof/merkle.test.ts', name: 'roots are the published ones' },
   },
   {
     name: 'notary-old-root-believed',
@@ -64,7 +64,11 @@ export const NOTARY_MUTANTS: readonly Mutant[] = [
     name: 'notary-adds-twice',
     mistake: 'changes that a full disk has taken, but not their signature, are added once more when it has room',
     edits: [
-      { file: 'src/ops/notary/journal.ts', text: 'if (tree.size === size) {', replacement: 'if (tree.size >= size) {' },
+      {
+        file: 'src/ops/notary/tree-store.ts',
+        text: 'if (tree.size === size) {',
+        replacement: 'if (tree.size >= size) {',
+      },
     ],
     scenario: 'notary',
     check: 'notary',

@@ -2,7 +2,7 @@
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const TAKEN = {
-  file: 'src/storage/mvcc/take.test.ts',
+  file: 'src/storage/mvcc/dequeue.test.ts',
   name: 'take claims the same jobs as a model without an index',
 }
 
@@ -23,14 +23,14 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: 'index-not-taken-back',
     mistake: 'the index of free jobs stays as it is when a write is taken back',
     edits: [
-      { file: 'src/storage/mvcc/unfinished.ts', text: 'queues.follow(writer, key, newest, before)', replacement: '' },
+      { file: 'src/storage/mvcc/rollback.ts', text: 'queues.follow(writer, key, newest, before)', replacement: '' },
     ],
     test: TAKEN,
   },
   {
     name: 'job-given-back-and-taken',
     mistake: 'the transaction that gives a job back takes it again',
-    edits: [{ file: 'src/storage/mvcc/take.ts', text: ' || write.hasChanged(claims)', replacement: '' }],
+    edits: [{ file: 'src/storage/mvcc/dequeue.ts', text: ' || write.hasChanged(claims)', replacement: '' }],
     test: TAKEN,
   },
   {
@@ -38,25 +38,25 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     mistake: 'the highest of the clocks counts instead of the median',
     edits: [
       {
-        file: 'src/replication/replica/time.ts',
+        file: 'src/replication/replica/cluster-time.ts',
         text: 'const upper = clocks[Math.floor(clocks.length / 2)]',
         replacement: 'const upper = clocks[clocks.length - 1]',
       },
     ],
-    test: { file: 'src/replication/replica/time.test.ts', name: 'one wrong clock changes nothing' },
+    test: { file: 'src/replication/replica/cluster-time.test.ts', name: 'one wrong clock changes nothing' },
   },
   {
     name: 'time-goes-back',
     mistake: 'a new leader goes by the clocks alone, also if a later time was applied before',
     edits: [
       {
-        file: 'src/replication/replica/time.ts',
+        file: 'src/replication/replica/cluster-time.ts',
         text: 'Math.max(clockMs, last.timeMs + passedMs * SLEW_RATE)',
         replacement: 'clockMs',
       },
     ],
     test: {
-      file: 'src/replication/replica/time.test.ts',
+      file: 'src/replication/replica/cluster-time.test.ts',
       name: 'time advances without clocks, and at half speed after a leader that ran ahead',
     },
   },

@@ -7,7 +7,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
     mistake: 'the mark of a freshly installed snapshot stays while term and configuration do',
     edits: [
       {
-        file: 'src/replication/replica/applying/applier.ts',
+        file: 'src/replication/replica/apply/applier.ts',
         text: ' && !position.restored) return',
         replacement: ') return',
       },
@@ -22,7 +22,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
     mistake: 'applying entries carries the mark of a freshly installed snapshot over',
     edits: [
       {
-        file: 'src/replication/replica/applying/applier.ts',
+        file: 'src/replication/replica/apply/applier.ts',
         text: 'term: last.term, restored: false }',
         replacement: 'term: last.term, restored: position.restored }',
       },
@@ -37,7 +37,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
     mistake: 'after a restart the applier does not know that the mark of a snapshot is still stored',
     edits: [
       {
-        file: 'src/replication/replica/applying/applier.ts',
+        file: 'src/replication/replica/apply/applier.ts',
         text: 'const position = readPosition(engine, space) ?? { term, config, restored: false }',
         replacement: 'const position = { ...(readPosition(engine, space) ?? { term, config }), restored: false }',
       },
@@ -203,7 +203,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
     mistake: 'only the first two leaving replicas are tried, although the quorum needs both',
     edits: [
       {
-        file: 'src/cluster/spaces/regroup.ts',
+        file: 'src/cluster/spaces/reconfigure.ts',
         text: 'unreplaced[unreplaced.findIndex(({ id }) => id === refused) + 1]',
         replacement: 'unreplaced.find(({ id }) => id !== refused)',
       },
@@ -218,14 +218,14 @@ export const RARE_MUTANTS: readonly Mutant[] = [
     mistake: 'appends to a distant replica are delayed because of another one that is down',
     edits: [
       {
-        file: 'src/raft/spares.ts',
+        file: 'src/raft/lazy-replication.ts',
         text: '  for (const other of core.progress.values()) {\n',
         replacement:
           '  for (const other of core.progress.values()) {\n    if (isQuicker(other, peer)) farthest = Math.max(farthest, distanceTo(other.id) ?? -1)\n',
       },
     ],
     test: {
-      file: 'src/raft/spares.test.ts',
+      file: 'src/raft/lazy-replication.test.ts',
       name: 'if one of two distant replicas is unreachable, the other gets every entry at once until it is back',
     },
   },
@@ -233,10 +233,14 @@ export const RARE_MUTANTS: readonly Mutant[] = [
     name: 'distant-replica-late-by-newest',
     mistake: 'a silent replica counts as prompt as long as it is sent new appends',
     edits: [
-      { file: 'src/raft/spares.ts', text: 'peer.inflight[0]?.sentMs', replacement: 'peer.inflight.at(-1)?.sentMs' },
+      {
+        file: 'src/raft/lazy-replication.ts',
+        text: 'peer.inflight[0]?.sentMs',
+        replacement: 'peer.inflight.at(-1)?.sentMs',
+      },
     ],
     test: {
-      file: 'src/raft/spares.test.ts',
+      file: 'src/raft/lazy-replication.test.ts',
       name: 'if one of two distant replicas is silent, the other gets entries at once although a quorum answers',
     },
   },
@@ -245,13 +249,13 @@ export const RARE_MUTANTS: readonly Mutant[] = [
     mistake: 'a replica whose window is full counts as prompt',
     edits: [
       {
-        file: 'src/raft/spares.ts',
+        file: 'src/raft/lazy-replication.ts',
         text: "peer.state !== 'replicate' || isPaused(peer, options)",
         replacement: "peer.state !== 'replicate'",
       },
     ],
     test: {
-      file: 'src/raft/spares.test.ts',
+      file: 'src/raft/lazy-replication.test.ts',
       name: 'a distant replica whose window of appends is full does not stand in for the other',
     },
   },
@@ -303,7 +307,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
   {
     name: 'restart-before-lease-durable',
     mistake: 'a lease promise is confirmed before its write has begun',
-    edits: [{ file: 'src/raft/promises.ts', text: 'core.durableGrantMs >= minMs && ', replacement: '' }],
+    edits: [{ file: 'src/raft/leader-lease.ts', text: 'core.durableGrantMs >= minMs && ', replacement: '' }],
     test: {
       file: 'src/raft/dissertation-reads.test.ts',
       name: '6.4.1: a follower whose disk has not stored the promise before a restart does not confirm it afterwards',
@@ -313,7 +317,11 @@ export const RARE_MUTANTS: readonly Mutant[] = [
     name: 'restart-shortens-lease',
     mistake: 'a shorter lease promise replaces a longer one on disk',
     edits: [
-      { file: 'src/raft/promises.ts', text: 'Math.max(activeGrantMs(core), durationMs)', replacement: 'durationMs' },
+      {
+        file: 'src/raft/leader-lease.ts',
+        text: 'Math.max(activeGrantMs(core), durationMs)',
+        replacement: 'durationMs',
+      },
     ],
     test: {
       file: 'src/raft/dissertation-reads.test.ts',
@@ -325,7 +333,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
     mistake: 'a waiter takes a compaction for the release of the lock',
     edits: [
       {
-        file: 'src/client/locks/line.ts',
+        file: 'src/client/locks/wait-queue.ts',
         text: 'found.revision, scope.signal, true)\n',
         replacement: 'found.revision, scope.signal, true)\n    return\n',
       },
@@ -340,7 +348,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
     mistake: 'a waiter watches again from a compacted revision',
     edits: [
       {
-        file: 'src/client/locks/line.ts',
+        file: 'src/client/locks/wait-queue.ts',
         text: 'found.revision, scope.signal, true)',
         replacement: 'place.token, scope.signal, true)',
       },
@@ -353,7 +361,9 @@ export const RARE_MUTANTS: readonly Mutant[] = [
   {
     name: 'compacted-waiter-fails',
     mistake: 'a waiter fails although the lock is free after a compaction',
-    edits: [{ file: 'src/client/scope.ts', text: "['compacted', 'wrong-cluster']", replacement: "['wrong-cluster']" }],
+    edits: [
+      { file: 'src/client/wait-scope.ts', text: "['compacted', 'wrong-cluster']", replacement: "['wrong-cluster']" },
+    ],
     test: {
       file: 'src/client/locks/compaction.test.ts',
       name: 'a waiter gets the lock although the release was compacted',
@@ -363,7 +373,11 @@ export const RARE_MUTANTS: readonly Mutant[] = [
     name: 'compacted-waiter-without-key',
     mistake: 'a waiter gets the lock although its own key is gone',
     edits: [
-      { file: 'src/client/locks/line.ts', text: "ranges, { signal }, place),\n  )", replacement: 'ranges, { signal }))' },
+      {
+        file: 'src/client/locks/wait-queue.ts',
+        text: 'ranges, { signal }, place),\n  )',
+        replacement: 'ranges, { signal }))',
+      },
     ],
     test: {
       file: 'src/client/locks/compaction.test.ts',
@@ -375,7 +389,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
     mistake: 'the Lock service takes a compaction for the release of the lock',
     edits: [
       {
-        file: 'src/api/etcd/line.ts',
+        file: 'src/api/etcd/wait-queue.ts',
         text: 'outOfRange) return look()',
         replacement: 'outOfRange) return done(undefined)',
       },
@@ -401,13 +415,13 @@ export const RARE_MUTANTS: readonly Mutant[] = [
     mistake: 'a watch that resumes from before a split is sent to the child at once',
     edits: [
       {
-        file: 'src/cluster/spaces/parts/part-requests.ts',
+        file: 'src/cluster/spaces/sharding/shard-requests.ts',
         text: '(spec.startRevision === 0 || spec.startRevision > gift.revision)',
         replacement: 'spec.startRevision >= 0',
       },
     ],
     test: {
-      file: 'src/cluster/spaces/parts/slow-watcher.test.ts',
+      file: 'src/cluster/spaces/sharding/slow-watcher.test.ts',
       name: 'a watcher that stops reading misses nothing over two splits',
     },
   },
@@ -416,13 +430,13 @@ export const RARE_MUTANTS: readonly Mutant[] = [
     mistake: 'a watch that resumes from before a split is never sent to the child',
     edits: [
       {
-        file: 'src/cluster/spaces/parts/part-requests.ts',
+        file: 'src/cluster/spaces/sharding/shard-requests.ts',
         text: '      if (gift !== undefined) stream.whenSynced()\n',
         replacement: '',
       },
     ],
     test: {
-      file: 'src/cluster/spaces/parts/slow-watcher.test.ts',
+      file: 'src/cluster/spaces/sharding/slow-watcher.test.ts',
       name: 'a watcher that stops reading misses nothing over two splits',
     },
   },
@@ -430,10 +444,14 @@ export const RARE_MUTANTS: readonly Mutant[] = [
     name: 'split-skips-child-changes',
     mistake: 'a watch begins in the child shard at its present revision',
     edits: [
-      { file: 'src/client/wide/wide-watch.ts', text: 'isNew ? undefined : revision + 1', replacement: 'undefined' },
+      {
+        file: 'src/client/sharded/sharded-watch.ts',
+        text: 'isNew ? undefined : revision + 1',
+        replacement: 'undefined',
+      },
     ],
     test: {
-      file: 'src/cluster/spaces/parts/slow-watcher.test.ts',
+      file: 'src/cluster/spaces/sharding/slow-watcher.test.ts',
       name: 'a watcher that stops reading misses nothing over two splits',
     },
   },
@@ -442,13 +460,13 @@ export const RARE_MUTANTS: readonly Mutant[] = [
     mistake: 'a split ends a watch that has not received all changes of the parent',
     edits: [
       {
-        file: 'src/cluster/spaces/parts/part-requests.ts',
+        file: 'src/cluster/spaces/sharding/shard-requests.ts',
         text: 'if (stream.isSynced(watchId)) {',
         replacement: 'if (stream.isSynced(watchId) || !isLate) {',
       },
     ],
     test: {
-      file: 'src/cluster/spaces/parts/slow-watcher.test.ts',
+      file: 'src/cluster/spaces/sharding/slow-watcher.test.ts',
       name: 'a watcher on a congested connection drains the parent before it follows the child',
     },
   },
@@ -457,13 +475,13 @@ export const RARE_MUTANTS: readonly Mutant[] = [
     mistake: 'a watch that lags at a split is not sent to the child once it has caught up',
     edits: [
       {
-        file: 'src/cluster/spaces/parts/part-requests.ts',
+        file: 'src/cluster/spaces/sharding/shard-requests.ts',
         text: '    if (isLate) stream.whenSynced()\n',
         replacement: '',
       },
     ],
     test: {
-      file: 'src/cluster/spaces/parts/slow-watcher.test.ts',
+      file: 'src/cluster/spaces/sharding/slow-watcher.test.ts',
       name: 'a watcher on a congested connection drains the parent before it follows the child',
     },
   },
@@ -472,13 +490,13 @@ export const RARE_MUTANTS: readonly Mutant[] = [
     mistake: 'a watch that needs only the last revision before a split misses it',
     edits: [
       {
-        file: 'src/cluster/spaces/parts/part-requests.ts',
+        file: 'src/cluster/spaces/sharding/shard-requests.ts',
         text: 'spec.startRevision > gift.revision',
         replacement: 'spec.startRevision >= gift.revision',
       },
     ],
     test: {
-      file: 'src/cluster/spaces/parts/slow-watcher.test.ts',
+      file: 'src/cluster/spaces/sharding/slow-watcher.test.ts',
       name: 'a watch resumes from its token before, at and after the last revision of a split',
     },
   },
@@ -487,13 +505,13 @@ export const RARE_MUTANTS: readonly Mutant[] = [
     mistake: 'a watch is not told that the last change before a split was dropped',
     edits: [
       {
-        file: 'src/storage/mvcc/handover.ts',
+        file: 'src/storage/mvcc/range-transfer.ts',
         text: 'const after = revision + 1',
         replacement: 'const after = revision',
       },
     ],
     test: {
-      file: 'src/cluster/spaces/parts/slow-watcher.test.ts',
+      file: 'src/cluster/spaces/sharding/slow-watcher.test.ts',
       name: 'a watcher that lags until the parent has dropped the moved keys fails, and skips nothing',
     },
   },
@@ -522,7 +540,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
     mistake: 'a later message of a snapshot may have values that the first vector does not cover',
     edits: [
       {
-        file: 'src/replication/crdt/adoption.ts',
+        file: 'src/replication/crdt/full-sync-receiver.ts',
         text: '!covers(merge.theirs, message.vector)',
         replacement: '!covers(message.vector, merge.theirs)',
       },

@@ -1,9 +1,9 @@
 /** Mutants in the replica: forwarding, proposal deduplication, snapshots and leases. */
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
-const COMMANDS = 'src/replication/replica/applying/apply-command.ts'
+const COMMANDS = 'src/replication/replica/apply/apply-command.ts'
 const PROPOSALS = 'src/replication/replica/proposals/proposals.ts'
-const KEEPER = 'src/replication/replica/leases/lease-keeper.ts'
+const KEEPER = 'src/replication/replica/leases/lease-manager.ts'
 
 export const REPLICA_MUTANTS: readonly Mutant[] = [
   {
@@ -17,7 +17,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/cluster/member/groups/twice.test.ts',
+      file: 'src/cluster/member/groups/duplicate-proposals.test.ts',
       name: 'a write that reaches the log twice takes effect once',
     },
   },
@@ -26,7 +26,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     mistake: 'after a snapshot a server knows only the proposals that it had applied before',
     edits: [
       {
-        file: 'src/replication/replica/applying/applier.ts',
+        file: 'src/replication/replica/apply/applier.ts',
         text: 'state.windows = loadWindows(environment, options)',
         replacement: '',
       },
@@ -171,7 +171,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/replication/replica/leases/lease-keeper.test.ts',
+      file: 'src/replication/replica/leases/lease-manager.test.ts',
       name: 'a keep-alive is answered once leadership is confirmed, and not before',
     },
   },

@@ -2,7 +2,7 @@
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const RESTORING = 'src/replication/replica/spaces/restoring.ts'
-const APPLIER = 'src/replication/replica/applying/applier.ts'
+const APPLIER = 'src/replication/replica/apply/applier.ts'
 const file = 'src/cli/backup/restore-revisions.test.ts'
 const FAULTS = { file, name: 'a restored space equals its backup despite faults' } as const
 

@@ -4,7 +4,7 @@ import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 const CATALOGUE = { file: 'src/replication/replica/spaces/catalogue.test.ts' } as const
 
 const CHANGES = 'src/replication/replica/members/member-changes.ts'
-const LEAVING = { file: 'src/replication/replica/members/leaving-model.test.ts' } as const
+const LEAVING = { file: 'src/replication/replica/members/replacement-model.test.ts' } as const
 
 export const SPACES_MUTANTS: readonly Mutant[] = [
   {
@@ -12,7 +12,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
     mistake: 'a late deletion also deletes a space that was made under the same name since',
     edits: [
       {
-        file: 'src/replication/replica/spaces/lives.ts',
+        file: 'src/replication/replica/spaces/space-records.ts',
         text: 'spaceNameOf(one) === name && (one.part?.first ?? one.number) === number',
         replacement: 'spaceNameOf(one) === name && number >= 0',
       },
@@ -100,13 +100,13 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
     mistake: 'a server with an old catalogue does not hear the copies that are new since, so their space has no leader',
     edits: [
       {
-        file: 'src/cluster/member/groups/copy-addresses.ts',
+        file: 'src/cluster/member/groups/replica-addresses.ts',
         text: 'unlisted.set(server, copy)',
         replacement: 'if (copy > 0n) return false',
       },
     ],
     test: {
-      file: 'src/cluster/spaces/old-catalogue.test.ts',
+      file: 'src/cluster/spaces/stale-catalogue.test.ts',
       name: 'an unlisted replica’s server is learned from its first message',
     },
   },
@@ -115,7 +115,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
     mistake: 'a server deletes its copy as soon as that is to leave, while it still counts in its group',
     edits: [
       {
-        file: 'src/cluster/spaces/catalogue-follower.ts',
+        file: 'src/cluster/spaces/replica-reconciler.ts',
         text: 'space.copies.findLast(({ server }) => server === member.self)?.id',
         replacement: "space.copies.findLast((copy) => copy.server === member.self && copy.state !== 'leaving')?.id",
       },
@@ -129,7 +129,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
     mistake: 'a copy that leaves vanishes from the catalogue before its group has agreed to go on without it',
     edits: [
       {
-        file: 'src/cluster/spaces/regroup.ts',
+        file: 'src/cluster/spaces/reconfigure.ts',
         text: "state !== 'leaving' || !removed.has(id)",
         replacement: "state !== 'leaving'",
       },
@@ -143,7 +143,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
     mistake: 'a server deletes copies by a catalogue that may be old: after a restart also those that were made lately',
     edits: [
       {
-        file: 'src/cluster/spaces/catalogue-follower.ts',
+        file: 'src/cluster/spaces/replica-reconciler.ts',
         text: 'if (isDifferent) confirm(reconciler)',
         replacement: 'if (isDifferent) applyCatalogue(reconciler)',
       },
@@ -158,7 +158,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
       'a copy takes part before its server has noted it: after a crash it begins again, with nothing of what it promised',
     edits: [
       {
-        file: 'src/cluster/spaces/catalogue-follower.ts',
+        file: 'src/cluster/spaces/replica-reconciler.ts',
         text: '(begin) => persistReplica(reconciler, one, begin)',
         replacement: '(begin) => begin()',
       },
@@ -214,11 +214,11 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
     mistake: 'only the server that leads a space knows how large it is',
     edits: [
       {
-        file: 'src/cluster/spaces/figures.ts',
+        file: 'src/cluster/spaces/space-stats.ts',
         text: 'if (measure(one, { ...reading, addedBytes }, endMs)) served.changed()',
         replacement: 'measure(one, { ...reading, addedBytes }, endMs)',
       },
-      { file: 'src/cluster/spaces/figures.ts', text: 'if (isNotable) served.changed()', replacement: '' },
+      { file: 'src/cluster/spaces/space-stats.ts', text: 'if (isNotable) served.changed()', replacement: '' },
     ],
     scenario: 'spaces',
     check: 'figures',
@@ -229,7 +229,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
     mistake: 'a space seems to be as large after compaction as it was before',
     edits: [
       {
-        file: 'src/cluster/spaces/figures.ts',
+        file: 'src/cluster/spaces/space-stats.ts',
         text: 'era: replica.store.oldVersionsRemovedTo()',
         replacement: 'era: 0',
       },
@@ -244,13 +244,13 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
     mistake: 'whoever gets the name of a deleted user may use the available spaces that this one could use',
     edits: [
       {
-        file: 'src/replication/replica/applying/apply-command.ts',
+        file: 'src/replication/replica/apply/apply-command.ts',
         text: "type === 'userDelete'",
         replacement: "type === 'disable'",
       },
     ],
     test: {
-      file: 'src/cluster/spaces/value-users.test.ts',
+      file: 'src/cluster/spaces/available-auth.test.ts',
       name: 'users have the permissions that root grants on an available space, through any server',
     },
   },
@@ -259,13 +259,13 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
     mistake: 'a server forgets in a restart what the others know, so that one that is down holds up every new function',
     edits: [
       {
-        file: 'src/cluster/member/members/levels.ts',
+        file: 'src/cluster/member/members/feature-levels.ts',
         text: 'heard.get(member) ?? identity.current.peerLevels.get(member)',
         replacement: 'heard.get(member)',
       },
     ],
     test: {
-      file: 'src/cluster/member/members/levels.test.ts',
+      file: 'src/cluster/member/members/feature-levels.test.ts',
       name: 'a member that is down blocks no feature, even after all others have restarted',
     },
   },
@@ -280,7 +280,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/cluster/member/members/levels.test.ts',
+      file: 'src/cluster/member/members/feature-levels.test.ts',
       name: 'a feature waits a bounded time for members that have not connected yet',
     },
   },
@@ -288,9 +288,9 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
     name: 'space-lost-write-called-refused',
     mistake:
       'a write that was passed on and lost its answer is called refused, because another server refuses it later',
-    edits: [{ file: 'src/server/pass-on.ts', text: 'call.fail(open ?? status)', replacement: 'call.fail(status)' }],
+    edits: [{ file: 'src/server/forwarding.ts', text: 'call.fail(open ?? status)', replacement: 'call.fail(status)' }],
     test: {
-      file: 'src/cluster/spaces/pass-on.test.ts',
+      file: 'src/cluster/spaces/forwarding.test.ts',
       name: 'a forwarded write with a lost response is not reported as rejected',
     },
   },

@@ -80,7 +80,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
     mistake: 'compaction removes what can still be read at the compacted revision',
     edits: [
       {
-        file: 'src/storage/mvcc/old-versions.ts',
+        file: 'src/storage/mvcc/version-gc.ts',
         text: 'const target = underWay ? state.target : state.compacted',
         replacement: 'const target = underWay ? state.target : state.compacted + 1',
       },
@@ -94,7 +94,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
     mistake: 'a key that is given to another lease stays with the first one as well',
     edits: [
       {
-        file: 'src/storage/mvcc/unfinished.ts',
+        file: 'src/storage/mvcc/rollback.ts',
         text: 'if (from !== 0n) writer.remove(attachedKey(space, from, key))',
         replacement: '',
       },

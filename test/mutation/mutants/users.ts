@@ -14,14 +14,14 @@ export const USERS_MUTANTS: readonly Mutant[] = [
     mistake: 'the user root of any space may change the members of the cluster',
     edits: [
       {
-        file: 'src/api/etcd/guard.ts',
+        file: 'src/api/etcd/authorization.ts',
         text: "return need === 'cluster' || hasUsers ? clusterUsers.refusal('root', by) : users.refusal('root', by)",
         replacement:
           "return need === 'cluster' && hasUsers ? users.refusal('root', by) : clusterUsers.refusal('root', by)",
       },
     ],
     test: {
-      file: 'src/api/etcd/guard.test.ts',
+      file: 'src/api/etcd/authorization.test.ts',
       name: 'the cluster’s root may change members, a space’s root may not',
     },
   },
@@ -30,7 +30,7 @@ export const USERS_MUTANTS: readonly Mutant[] = [
     mistake: 'the user root of any space may defragment a whole server, which has all spaces in one file',
     edits: [
       {
-        file: 'src/api/etcd/guard.ts',
+        file: 'src/api/etcd/authorization.ts',
         text: "'server', ['Defragment', 'MoveLeader']",
         replacement: "'root', ['Defragment', 'MoveLeader']",
       },
@@ -42,7 +42,7 @@ export const USERS_MUTANTS: readonly Mutant[] = [
     mistake: 'a transaction tells whoever may only write whether a key has a certain value',
     edits: [
       {
-        file: 'src/replication/replica/users/access.ts',
+        file: 'src/replication/replica/auth/authorization.ts',
         text: 'for (const keys of compare) {',
         replacement: 'for (const keys of compare.slice(compare.length)) {',
       },
@@ -54,7 +54,7 @@ export const USERS_MUTANTS: readonly Mutant[] = [
     mistake: 'whoever may only write an available space can read it too',
     edits: [
       {
-        file: 'src/api/etcd/guard.ts',
+        file: 'src/api/etcd/authorization.ts',
         text: "[AVAILABLE_PATHS.read, 'read']",
         replacement: "[AVAILABLE_PATHS.read, 'any']",
       },
@@ -90,7 +90,7 @@ export const USERS_MUTANTS: readonly Mutant[] = [
     mistake: 'a write counts if its user had the right when its server looked, although users have changed since',
     edits: [
       {
-        file: 'src/replication/replica/users/access.ts',
+        file: 'src/replication/replica/auth/authorization.ts',
         text: 'if (user.revision < auth.revision) {',
         replacement: 'if (user.revision < 0) {',
       },
@@ -102,7 +102,7 @@ export const USERS_MUTANTS: readonly Mutant[] = [
     mistake: 'a right that lies within another one takes away what comes after it',
     edits: [
       {
-        file: 'src/replication/replica/users/rights.ts',
+        file: 'src/replication/replica/auth/permissions.ts',
         text: 'else if (endsBefore(last, range)) result',
         replacement: 'else result',
       },
@@ -157,7 +157,7 @@ export const USERS_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/cli/follow/take-over.test.ts',
+      file: 'src/cli/follow/cutover.test.ts',
       name: 'a cluster does not take over if the permissions of a role have changed at the etcd',
     },
   },

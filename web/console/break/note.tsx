@@ -5,7 +5,7 @@ import { SkeinError, text } from '../../../src/platform/base/index.ts'
 import type { Client } from '../../../src/client/index.ts'
 import { BREAK_SPACES } from '../../../src/protocol/wire/index.ts'
 import { usePolledRequest } from '../poll.ts'
-import { needsLogin } from '../problem.tsx'
+import { needsLogin } from '../error-message.tsx'
 import { clockTime, span } from '../units.ts'
 import type { Kind } from './clients.ts'
 

@@ -8,7 +8,7 @@ import type { Clocks, Replica } from '../../../replication/replica/index.ts'
 import { medianOf } from '../../../replication/replica/index.ts'
 import type { StepDone, Tasks } from '../../../platform/tasks/index.ts'
 import type { World } from '../../../platform/world/index.ts'
-import type { Levels } from './levels.ts'
+import type { Levels } from './feature-levels.ts'
 import type { ServerTransport } from '../groups/transport.ts'
 
 const SEND_EVERY_MS = 10_000

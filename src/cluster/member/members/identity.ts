@@ -53,7 +53,7 @@ export type Identity = Omit<BootstrapInfo, 'members'> & {
   /** The server bootstrapped alone, lost its disk after others joined, and bootstrapped again. It may never restart. */
   readonly lostDisk: boolean
   /**
-   * The cluster feature level (platform/base/levels.ts), including uncommitted raises. Older versions must reject this
+   * The cluster feature level (platform/base/feature-levels.ts), including uncommitted raises. Older versions must reject this
    * directory, as they cannot read its WAL.
    */
   readonly level: number

@@ -6,11 +6,11 @@ import { encodeMemberListResponse } from '../../../protocol/etcd/index.ts'
 import type { MemberChange } from '../../../protocol/wire/index.ts'
 import { encodeMemberChange } from '../../../protocol/wire/index.ts'
 import type { World } from '../../../platform/world/index.ts'
-import { drainMember } from './clearance.ts'
+import { drainMember } from './drain.ts'
 import type { MemberState } from '../member.ts'
 import type { MemberChangeRequest, Requests } from '../requests.ts'
 import { createSessionCheck } from '../requests/session-check.ts'
-import type { ServedSpace } from '../space-copy.ts'
+import type { ServedSpace } from '../served-space.ts'
 
 const UNCERTAIN: ReadonlySet<FailureCode> = new Set(['timed-out', 'outcome-unknown', 'member-not-found'])
 

@@ -5,7 +5,7 @@ import type { Client } from '../../../client/index.ts'
 import { connectClient } from '../../../client/index.ts'
 import type { SimServer } from '../../../lab/index.ts'
 import type { Member } from '../../../protocol/etcd/index.ts'
-import { codeOf } from '../../../platform/base/refusals.testkit.ts'
+import { codeOf } from '../../../platform/base/error-code.testkit.ts'
 import { type ClusterTest, clusterTest } from '../scenario.testkit.ts'
 
 function operator(it: ClusterTest): Client {

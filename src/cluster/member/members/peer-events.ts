@@ -3,7 +3,7 @@ import type { Failure, MemberId } from '../../../platform/base/index.ts'
 import { LEVELS, protocolOf, VERSION } from '../../../platform/base/index.ts'
 import type { LinksHandlers } from '../../../replication/transport/index.ts'
 import type { MemberState } from '../member.ts'
-import { leave } from './leaving.ts'
+import { leave } from './removal.ts'
 
 export function linksHandlers(member: () => MemberState): LinksHandlers {
   return {

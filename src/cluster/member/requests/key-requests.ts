@@ -5,7 +5,7 @@ import type { CommandUser } from '../../../protocol/wire/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import type { Read, Write } from '../requests.ts'
 import type { Users } from '../users/users.ts'
-import { createKeyReads, openKeyReads, startKeyRead } from './key-reads.ts'
+import { createKeyReads, openKeyReads, startKeyRead } from './read-scheduler.ts'
 
 /** Retries of a write whose auth revision became stale before it was applied. */
 const MAX_AUTH_RETRIES = 3

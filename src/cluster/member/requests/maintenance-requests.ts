@@ -5,7 +5,7 @@ import { HOME_GROUP } from '../groups/home-group.ts'
 import type { MemberState } from '../member.ts'
 import type { Readiness } from '../members/readiness.ts'
 import type { Requests } from '../requests.ts'
-import type { ServedSpace } from '../space-copy.ts'
+import type { ServedSpace } from '../served-space.ts'
 
 export type MaintenanceRequests = Pick<
   Requests,

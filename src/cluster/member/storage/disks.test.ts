@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { connectClient } from '../../../client/index.ts'
 import { DISK_FULL_TEXT } from '../../../protocol/etcd/index.ts'
-import { httpGet } from '../../../lab/ask-http.ts'
+import { httpGet } from '../../../lab/http-get.ts'
 import type { SimServer } from '../../../lab/index.ts'
 import { SMALL, type ClusterTest, clusterTest } from '../scenario.testkit.ts'
 

@@ -7,7 +7,7 @@ import type { SimServer } from '../../../lab/index.ts'
 import { ALARM_TYPE, PUT_DEFAULTS } from '../../../protocol/etcd/index.ts'
 import type { ClusterTest } from '../scenario.testkit.ts'
 import { SMALL, clusterTest } from '../scenario.testkit.ts'
-import { codeOf } from '../../../platform/base/refusals.testkit.ts'
+import { codeOf } from '../../../platform/base/error-code.testkit.ts'
 
 const QUOTA_BYTES = 200_000
 

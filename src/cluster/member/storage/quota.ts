@@ -16,10 +16,10 @@
  */
 import type { Failure, MemberId } from '../../../platform/base/index.ts'
 import { failure } from '../../../platform/base/index.ts'
-import type { QuotaCompactor } from './history.ts'
+import type { QuotaCompactor } from './quota-compactor.ts'
 import type { StoredBytes } from './stored-bytes.ts'
-import type { Admitted, Fit, WaitingHost } from './waiting-writes.ts'
-import { createWaitingWrites } from './waiting-writes.ts'
+import type { Admitted, Fit, WaitingHost } from './quota-wait-queue.ts'
+import { createWaitingWrites } from './quota-wait-queue.ts'
 import type { AlarmMember } from '../../../protocol/etcd/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import { ALARM_ACTION, ALARM_TYPE, encodeAlarmRequest } from '../../../protocol/etcd/index.ts'

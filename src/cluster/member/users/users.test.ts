@@ -8,7 +8,7 @@ import { startServer } from '../../../server/index.ts'
 import type { RunningServer } from '../index.ts'
 import { restoreServer } from '../index.ts'
 import type { ClusterTest } from '../scenario.testkit.ts'
-import { codeOf } from '../../../platform/base/refusals.testkit.ts'
+import { codeOf } from '../../../platform/base/error-code.testkit.ts'
 import { clusterTest } from '../scenario.testkit.ts'
 
 const ROOT = { username: 'root', password: 'secret' }

@@ -8,7 +8,7 @@ import { NO_USER_NAMED, authorizeLeaseUse, authorizeRead, authorizeRoot } from '
 import type { AuthChange, ClientSession, CommandUser } from '../../../protocol/wire/index.ts'
 import type { RangeRequest, TxnRequest } from '../../../protocol/etcd/index.ts'
 import { encodeAuthChange, FORWARDED_METADATA } from '../../../protocol/wire/index.ts'
-import type { Levels } from '../members/levels.ts'
+import type { Levels } from '../members/feature-levels.ts'
 import type { Passwords } from './passwords.ts'
 import type { Holder, Tokens } from './tokens.ts'
 

@@ -10,7 +10,7 @@ import { hostname, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { networkFileSystem } from './file-systems.ts'
-import { lockBySocket } from './lock-names.ts'
+import { lockBySocket } from './lock-socket.ts'
 import { lockByFile } from './lock-process.ts'
 import { isLockFile, takeLock } from './lock.ts'
 
@@ -104,7 +104,7 @@ test('the lock has one holder at a time among many competing and crashing proces
   const path = directoryFor(t)
   writeFileSync(`${path}.holder`, '0')
   t.after(() => rmSync(`${path}.holder`))
-  const contenders = Array.from({ length: 8 }, () => startScript(t, CONTENDER, [moduleUrl('lock-names'), path, '5']))
+  const contenders = Array.from({ length: 8 }, () => startScript(t, CONTENDER, [moduleUrl('lock-socket'), path, '5']))
   assert.deepEqual(await Promise.all(contenders.map(({ ended }) => ended)), Array(8).fill(''))
   const left = readdirSync(path)
   assert.ok(left.every(isLockFile))

@@ -3,8 +3,8 @@ import type { X509Certificate } from 'node:crypto'
 import { isIP, type Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
 import type { CertificateRules } from '../index.ts'
-import type { Revocations } from './revocations.ts'
-import { isRevoked } from './revocations.ts'
+import type { Revocations } from './crl.ts'
+import { isRevoked } from './crl.ts'
 
 /** Explains OpenSSL's codes. Others are shown as they are. */
 const REASONS: Readonly<Record<string, string>> = {

@@ -4,8 +4,8 @@
  * pending I/O callbacks.
  */
 import { asViolation, type Histogram, type InvariantViolation } from '../../base/index.ts'
-import type { ReadBudget } from './rounds.ts'
-import { createReadBudget } from './rounds.ts'
+import type { ReadBudget } from './read-budget.ts'
+import { createReadBudget } from './read-budget.ts'
 import { time } from './time.ts'
 
 /**

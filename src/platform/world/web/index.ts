@@ -7,6 +7,15 @@
  * Source: WHATWG Fetch, Streams and Encoding.
  */
 export { createPageClock, webClock, webRandom } from './clock.ts'
-export { openIndexedRecords } from './indexed-records.ts'
-export { canShare, isVisible, openChannel, persist, requestLock, warnPage, watchNetwork, watchSleep } from './pages.ts'
+export { openIndexedRecords } from './indexeddb-records.ts'
+export {
+  canShare,
+  isVisible,
+  openChannel,
+  persist,
+  requestLock,
+  warnPage,
+  watchNetwork,
+  watchSleep,
+} from './browser-page.ts'
 export { fetchLines } from './requests.ts'

@@ -8,7 +8,7 @@
  */
 import type { Lease, LeaseChange } from '../../../storage/mvcc/index.ts'
 import type { LeaseCheckpoint } from '../../../protocol/wire/index.ts'
-import { createDeadlines } from '../upkeep/deadlines.ts'
+import { createDeadlines } from '../maintenance/deadline-heap.ts'
 
 /** How often a long lease's remaining TTL is checkpointed, as with etcd's `--experimental-enable-lease-checkpoint`. */
 export const CHECKPOINT_INTERVAL_MS = 300_000

@@ -18,11 +18,11 @@ import {
   decodeSpaceChange,
   encodeMemberChange,
 } from '../../../protocol/wire/index.ts'
-import type { Applier } from '../applying/applier.ts'
+import type { Applier } from '../apply/applier.ts'
 import type { Health } from './member-rules.ts'
 import { nextMemberStep, planChange } from './member-rules.ts'
 import type { ReplicaEnvironment } from '../types.ts'
-import type { PendingRequests } from '../proposals/waiting.ts'
+import type { PendingRequests } from '../proposals/pending-requests.ts'
 
 /** Interval for checking whether a joining member has caught up, as a fraction of the election timeout. */
 const JOIN_CHECK_FRACTION = 1 / 4

@@ -13,7 +13,7 @@ import { decodeMemberRecord, encodeMemberRecord } from '../../../protocol/wire/i
 import { encodeMemberAddResponse, encodeMemberListResponse } from '../../../protocol/etcd/index.ts'
 import type { KnownMembers } from './member-rules.ts'
 import { isLeaving } from './member-rules.ts'
-import { readU64, recordEnd, recordKey, u64 } from '../records.ts'
+import { readU64, recordEnd, recordKey, u64 } from '../metadata-records.ts'
 
 /** A member is `leaving` while a joint configuration still contains it and the next one does not. */
 export type MemberRole = 'voter' | 'learner' | 'joining' | 'leaving'
@@ -29,7 +29,7 @@ export type MemberView = MemberRecord & {
 export type Membership = {
   readonly members: readonly MemberView[]
   readonly removed: ReadonlySet<MemberId>
-  /** The cluster feature level: see base/levels.ts. */
+  /** The cluster feature level: see base/feature-levels.ts. */
   readonly level: number
 }
 

@@ -6,7 +6,7 @@ import type { Failure, MemberId, SpaceId } from '../../../platform/base/index.ts
 import { failure } from '../../../platform/base/index.ts'
 import type { PeerFrame } from '../../../protocol/wire/index.ts'
 import { decodeCommand, decodeMemberChange } from '../../../protocol/wire/index.ts'
-import { operationOf, termOf } from '../applying/operations.ts'
+import { operationOf, termOf } from '../apply/operations.ts'
 
 /** Says what is wrong with a proposal, or returns undefined if its sender may propose it. */
 export function checkCommand(

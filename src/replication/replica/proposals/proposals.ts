@@ -1,6 +1,6 @@
 /**
  * This server's pending proposals. Each has a sequence number by which the server recognises its entry at apply time,
- * whoever was leader. A proposal is resent after a leader change or reconnect, and deduplicated by `window.ts`.
+ * whoever was leader. A proposal is resent after a leader change or reconnect, and deduplicated by `dedup-window.ts`.
  *
  * Guarantees: (1) every proposal is answered exactly once; (2) a rejection is returned only if no other attempt can
  * still take effect, otherwise the proposal is retried until its deadline; (3) pending sequences span less than
@@ -9,9 +9,9 @@
  */
 import type { Failure, Result } from '../../../platform/base/index.ts'
 import { err, failure } from '../../../platform/base/index.ts'
-import { WINDOW_SIZE } from './window.ts'
+import { WINDOW_SIZE } from './dedup-window.ts'
 import type { Answer } from '../types.ts'
-import type { PendingRequests } from './waiting.ts'
+import type { PendingRequests } from './pending-requests.ts'
 
 export type NewProposal = {
   readonly sequence: number

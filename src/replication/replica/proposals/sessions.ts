@@ -19,7 +19,7 @@ import { concatBytes, crc32, EMPTY, err, failure, invariant, ok, utf8 } from '..
 import type { EngineReader, EngineWriter } from '../../../storage/engine/index.ts'
 import type { ClientSession, Command, CommandKind } from '../../../protocol/wire/index.ts'
 import { positionInSessionId, RESULTS_PER_SESSION } from '../../../protocol/wire/index.ts'
-import { numberKey, readU64, recordEnd, recordKey, u64 } from '../records.ts'
+import { numberKey, readU64, recordEnd, recordKey, u64 } from '../metadata-records.ts'
 import type { SessionResult } from './session-record.ts'
 import { allResults, findResult, lastUseOf, withResult } from './session-record.ts'
 import type { Answer } from '../types.ts'

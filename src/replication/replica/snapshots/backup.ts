@@ -9,9 +9,9 @@ import { revisionsOf } from '../../../storage/mvcc/index.ts'
 import type { BackupPair, SpaceSettings } from '../../../protocol/wire/index.ts'
 import { createBackupEncoder, encodeSpaceSettings } from '../../../protocol/wire/index.ts'
 import type { World } from '../../../platform/world/index.ts'
-import { readPosition, recordEnd, recordKey } from '../records.ts'
+import { readPosition, recordEnd, recordKey } from '../metadata-records.ts'
 import type { ReplicaOptions } from '../types.ts'
-import { backupSections, laterKey } from './later-records.ts'
+import { backupSections, laterKey } from './backup-compat.ts'
 
 const BLOCK_BYTES = 64 * 1024
 /** Maximum key-value pairs per block: many small pairs cost more than a few large ones. */

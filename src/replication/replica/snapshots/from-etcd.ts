@@ -32,7 +32,7 @@ import {
   ETCD_BUCKETS,
   etcdNumber,
 } from '../../../protocol/wire/index.ts'
-import { encodePosition, positionKey, recordKey } from '../records.ts'
+import { encodePosition, positionKey, recordKey } from '../metadata-records.ts'
 
 /** The space `default` and its group in every cluster. */
 const HOME = { group: 1, space: 1 } as const

@@ -7,10 +7,10 @@ import { compareBytes, equalBytes, MAX_SUPPORTED_LEVEL } from '../../../platform
 import { recompacted, replicaPrefix, spaceInterval } from '../../../storage/mvcc/index.ts'
 import type { Config } from '../../../raft/index.ts'
 import type { BackupPair } from '../../../protocol/wire/index.ts'
-import { firstFollow } from '../follow.ts'
+import { firstFollow } from '../etcd-mirror.ts'
 import { firstMembers } from '../members/members.ts'
-import { encodePosition, isAuthRecord, levelInPosition, positionKey } from '../records.ts'
-import { laterRecord } from './later-records.ts'
+import { encodePosition, isAuthRecord, levelInPosition, positionKey } from '../metadata-records.ts'
+import { laterRecord } from './backup-compat.ts'
 
 export type RestoredAs = {
   readonly space: SpaceId

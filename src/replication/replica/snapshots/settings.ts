@@ -3,7 +3,7 @@ import type { Result } from '../../../platform/base/index.ts'
 import { EMPTY } from '../../../platform/base/index.ts'
 import type { BackupPair, SpaceRecord, SpaceSettings } from '../../../protocol/wire/index.ts'
 import { decodeSpaceRecord, decodeSpaceSettings } from '../../../protocol/wire/index.ts'
-import { kindOfRecord } from '../records.ts'
+import { kindOfRecord } from '../metadata-records.ts'
 
 export function settingsOf({ part, wanted, leadZone = '' }: SpaceRecord): SpaceSettings {
   return { start: part?.start ?? EMPTY, copies: wanted, leadZone }

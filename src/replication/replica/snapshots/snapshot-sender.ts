@@ -14,7 +14,7 @@ import type { RaftMessage } from '../../../raft/index.ts'
 import { encodeConfig } from '../../../raft/index.ts'
 import type { PeerFrame, SnapshotPair } from '../../../protocol/wire/index.ts'
 import type { Timer, World } from '../../../platform/world/index.ts'
-import { decodePosition, encodePosition, positionKey } from '../records.ts'
+import { decodePosition, encodePosition, positionKey } from '../metadata-records.ts'
 import type { ReplicaEnvironment, ReplicaOptions } from '../types.ts'
 
 const CHUNK_BYTES = 64 * 1024

@@ -18,7 +18,7 @@ import {
   writeBolt,
 } from '../../../protocol/wire/index.ts'
 import type { World } from '../../../platform/world/index.ts'
-import { recordEnd, recordKey, type RecordKind } from '../records.ts'
+import { recordEnd, recordKey, type RecordKind } from '../metadata-records.ts'
 import type { Backup } from './backup.ts'
 
 /** The failure is `too-many-requests` if too many snapshots are open. */

@@ -3,7 +3,7 @@ import type { Result } from '../../../platform/base/index.ts'
 import { SkeinError, text } from '../../../platform/base/index.ts'
 import type { AuthRecord, BackupPair, RoleRecord, UserRecord } from '../../../protocol/wire/index.ts'
 import { decodeAuthRecord, decodeRoleRecord, decodeUserRecord } from '../../../protocol/wire/index.ts'
-import { kindOfRecord, readU64, recordKeySuffix } from '../records.ts'
+import { kindOfRecord, readU64, recordKeySuffix } from '../metadata-records.ts'
 
 export type UserOrRole =
   | { readonly type: 'auth'; readonly auth: AuthRecord }

@@ -36,13 +36,13 @@ import {
   encodeRestoreProgress,
   encodeRestoreRecord,
 } from '../../../protocol/wire/index.ts'
-import type { Operation } from '../applying/operations.ts'
-import { kindOfRecord, recordKey } from '../records.ts'
-import { laterRecord, SPACE_BYTES } from '../snapshots/later-records.ts'
+import type { Operation } from '../apply/operations.ts'
+import { kindOfRecord, recordKey } from '../metadata-records.ts'
+import { laterRecord, SPACE_BYTES } from '../snapshots/backup-compat.ts'
 import type { Answer, ReplicaEnvironment, ReplicaOptions } from '../types.ts'
-import { isRoot, ROOT } from '../users/auth-changes.ts'
-import type { Auth } from '../users/auth.ts'
-import { openAuth } from '../users/auth.ts'
+import { isRoot, ROOT } from '../auth/auth-changes.ts'
+import type { Auth } from '../auth/auth.ts'
+import { openAuth } from '../auth/auth.ts'
 
 const RESERVED: RestoreRecord = {
   phase: 'reserved',

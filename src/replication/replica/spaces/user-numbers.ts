@@ -5,7 +5,7 @@
 import type { SpaceId } from '../../../platform/base/index.ts'
 import { EMPTY, text, utf8 } from '../../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../../../storage/engine/index.ts'
-import { readU64, recordEnd, recordKey, u64 } from '../records.ts'
+import { readU64, recordEnd, recordKey, u64 } from '../metadata-records.ts'
 
 export interface UserNumbers {
   of(user: string): number | undefined

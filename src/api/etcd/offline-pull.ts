@@ -1,0 +1,140 @@
+/** skein.v1.Devices/Pull: streams changes under an offline client's permitted prefixes from the local replica. */
+import type { Failure, Result } from '../../platform/base/index.ts'
+import { EMPTY, err, failure, ok, startsWith } from '../../platform/base/index.ts'
+import type { Watching, WatchUpdate, WatchSpec } from '../../replication/crdt/index.ts'
+import { MAX_ENTRY_KEY_BYTES, decodeEntryKey, prefixesOf, latestFirst } from '../../replication/crdt/index.ts'
+import type { StreamHandler } from '../listener/index.ts'
+import type { AvailableReplica } from '../../cluster/spaces/index.ts'
+import type { CrdtEntry, DeviceEntry, DevicePullResponse, DeviceToken, Dot } from '../../protocol/wire/index.ts'
+import { decodeDevicePull, encodeDevicePullResponse, VALUE_TYPE } from '../../protocol/wire/index.ts'
+import type { Timer, World } from '../../platform/world/index.ts'
+import type { DeviceUsers } from './offline-push.ts'
+import { verifyDeviceToken, refusalOfPerson, refusalOfToken } from './offline-push.ts'
+import { toStatus } from './errors.ts'
+
+/** An idle stream gets a heartbeat at this interval. */
+const HEARTBEAT_MS = 15_000
+const MAX_PREFIXES = 64
+
+export interface DevicePulls {
+  handler(copy: AvailableReplica, users: DeviceUsers): StreamHandler
+  /** Closes all streams at shutdown. */
+  stop(): void
+}
+
+export function createDevicePulls({ clock }: Pick<World, 'clock'>): DevicePulls {
+  const open = new Set<(why: Failure) => void>()
+  return {
+    handler: (copy, users) => (call) => {
+      let watching: Watching | undefined
+      let silence: Timer | undefined
+      let isOver = false
+      const close = (): boolean => {
+        if (isOver) return false
+        isOver = true
+        open.delete(end)
+        silence?.cancel()
+        watching?.close()
+        return true
+      }
+      const end = (why: Failure): void => {
+        if (close()) call.finish(toStatus(why))
+      }
+      open.add(end)
+
+      const begin = (message: Uint8Array): void => {
+        const token = verifyDeviceToken(copy, users, call.metadata, clock.wallMs())
+        const asked = token.ok ? specOf(message, token.value) : token
+        if (!token.ok || !asked.ok) return end(asked.ok ? failure('internal', 'no token') : asked.error)
+        const news = createResponseBuilder(copy, asked.value.after)
+        const send = (response: DevicePullResponse): boolean => {
+          const refusal = refusalOfToken(copy, users, token.value, clock.wallMs())
+          if (refusal !== undefined) {
+            end(refusal)
+            return false
+          }
+          silence?.cancel()
+          silence = clock.setTimer(HEARTBEAT_MS, () => send(news({ cells: [], vector: undefined, isReset: false })))
+          return call.send(encodeDevicePullResponse(response))
+        }
+        const opened = copy.watch(asked.value, { tell: (told) => send(news(told)), end })
+        if (!opened.ok) return end(opened.error)
+        watching = opened.value
+        return undefined
+      }
+      return {
+        onMessage(message) {
+          if (watching === undefined && !isOver) begin(message)
+        },
+        onHalfClose() {
+          // The client sends a single request and may half-close at once.
+        },
+        onWritable: () => watching?.resume(),
+        onCancel: () => void close(),
+      }
+    },
+    stop() {
+      for (const end of Array.from(open)) end(failure('stopping', 'this server is shutting down'))
+    },
+  }
+}
+
+function specOf(message: Uint8Array, token: DeviceToken): Result<WatchSpec> {
+  const request = decodeDevicePull(message)
+  if (!request.ok) return request
+  const { prefixes, seen } = request.value
+  const { person, read, write } = token
+  const refusal = refusalOfPerson(token, request.value.person)
+  if (refusal !== undefined) return err(refusal)
+  if (prefixes.length === 0 || prefixes.length > MAX_PREFIXES)
+    return err(failure('invalid-request', `a device asks for 1 to ${MAX_PREFIXES} beginnings of names`))
+  const forbidden = prefixes.find((prefix) => ![...read, ...write].some((one) => startsWith(prefix, one)))
+  if (forbidden !== undefined)
+    return err(failure('permission-denied', `${person} may not read everything that is asked for`))
+  if (prefixes.some(({ length }) => length > MAX_ENTRY_KEY_BYTES))
+    return err(failure('invalid-request', `a name has at most ${MAX_ENTRY_KEY_BYTES} bytes`))
+  const widest = prefixes.filter(
+    (one, place) => !prefixes.some((other, at) => startsWith(one, other) && (other.length < one.length || at < place)),
+  )
+  return ok({
+    prefixes: widest.flatMap((name) => prefixesOf({ name, map: EMPTY, prefix: true })),
+    after: seen.length === 0 ? undefined : new Map(seen.map(({ run, number }) => [run, number])),
+    withExisting: seen.length === 0,
+  })
+}
+
+/** Returns a builder of pull responses. Each carries only the version vector entries that changed since the last. */
+function createResponseBuilder(
+  { clusterId: life, memberId: server, devices }: AvailableReplica,
+  after: WatchSpec['after'],
+): (news: Pick<WatchUpdate, 'cells' | 'vector' | 'isReset'>) => DevicePullResponse {
+  let known = new Map(after)
+  return ({ cells, vector, isReset }) => {
+    if (isReset) known = new Map()
+    const seen: Dot[] = []
+    for (const [run, number] of vector ?? []) {
+      if (known.get(run) === number) continue
+      known.set(run, number)
+      seen.push({ run, number })
+    }
+    const told = cells.flatMap((cell) => cellOf(cell) ?? [])
+    return { life, server, door: devices.door, cells: told, seen, whole: vector !== undefined, reset: isReset }
+  }
+}
+
+function cellOf({ key, held }: CrdtEntry): DeviceEntry | undefined {
+  const place = decodeEntryKey(key)
+  if (place === undefined) return undefined
+  const { type, name, map, element } = place
+  const values = latestFirst(held).map(({ dot, bytes, timeMs, shares }) => ({
+    run: dot.run,
+    number: dot.number,
+    value: bytes,
+    timeMs,
+    sum: BigInt.asIntN(
+      64,
+      shares.reduce((sum, share) => sum + share.sum, 0n),
+    ),
+  }))
+  return { type: VALUE_TYPE[type], name, map, element, values }
+}

@@ -1,0 +1,192 @@
+/**
+ * skein.v1.Devices: accepts writes from offline clients and signs their access tokens. The token in `authorization` is
+ * not a user's auth token, so these calls are authorized here and not in `authorization.ts`.
+ */
+import { sha256 } from '@noble/hashes/sha2.js'
+import type { Failure, Result } from '../../platform/base/index.ts'
+import { concatBytes, EMPTY, err, failure, memberId, ok, startsWith, utf8 } from '../../platform/base/index.ts'
+import type { OfflineBatchResult, OfflineOperation } from '../../replication/crdt/index.ts'
+import type { Metadata } from '../../protocol/http/index.ts'
+import type { Call, UnaryHandler } from '../listener/index.ts'
+import { LIMITS } from '../../cluster/member/index.ts'
+import type { AvailableReplica, ValueUsers } from '../../cluster/spaces/index.ts'
+import type {
+  DevicePushRequest,
+  DevicePushResponse,
+  DeviceToken,
+  DeviceTokenRequest,
+  DeviceWrite,
+} from '../../protocol/wire/index.ts'
+import {
+  decodeDevicePush,
+  decodeDeviceTokenRequest,
+  DEVICE_PATHS,
+  encodeDevicePushResponse,
+  encodeDeviceToken,
+  encodeDeviceWrite,
+  PUSH_OUTCOME,
+  WRITE_ACTION,
+} from '../../protocol/wire/index.ts'
+import { operationOf } from './available.ts'
+import { rejectCall } from './call.ts'
+
+export const DEVICE_BYTES = 16
+const MAX_WRITES = 128
+const MAX_PREFIXES = 64
+const MAX_PERSON_BYTES = 256
+const MAX_TTL_SECONDS = 366 * 86_400
+const DIGEST_BYTES = 16
+
+export type DeviceUsers = Pick<ValueUsers, 'allowed' | 'refusalLater'>
+
+export function deviceHandlers(
+  copy: AvailableReplica,
+  users: DeviceUsers,
+  wallMs: () => number,
+): ReadonlyMap<string, UnaryHandler> {
+  const token: UnaryHandler = (bytes, call) => {
+    const request = decodeDeviceTokenRequest(bytes)
+    if (!request.ok) return rejectCall(call, request.error)
+    const { person, read, write, ttlSeconds } = request.value
+    const wrong = validateTokenRequest(request.value)
+    if (wrong !== undefined) return rejectCall(call, failure('invalid-request', wrong))
+    const caller = users.allowed('read', call)
+    const writer = write.length > 0 && caller.ok ? users.allowed('write', call) : caller
+    if (!writer.ok) return rejectCall(call, writer.error)
+    const { name: user = '', passwordRevision = 0 } = writer.value ?? {}
+    const endsMs = Math.floor(wallMs()) + ttlSeconds * 1_000
+    const said = { life: copy.clusterId, person, read, write, endsMs, user, passwordRevision }
+    return call.respond([encodeDeviceToken({ token: copy.deviceTokens.sign(said) })])
+  }
+  const push: UnaryHandler = (bytes, call) => {
+    const request = decodeDevicePush(bytes)
+    if (!request.ok) return rejectCall(call, request.error)
+    const held = verifyDeviceToken(copy, users, call.metadata, wallMs())
+    const refusal = held.ok
+      ? (refusalOfPerson(held.value, request.value.person) ?? refusalOf(request.value, bytes.length))
+      : held.error
+    if (!held.ok || refusal !== undefined) return rejectCall(call, refusal ?? failure('internal', 'no token'))
+    return applyBatch(copy, held.value, request.value, wallMs(), call)
+  }
+  return new Map([
+    [DEVICE_PATHS.token, token],
+    [DEVICE_PATHS.push, push],
+  ])
+}
+
+/** Verifies the call's offline-client token. Errors: authentication-failed, permission-denied. */
+export function verifyDeviceToken(
+  copy: Pick<AvailableReplica, 'clusterId' | 'deviceTokens'>,
+  users: Pick<DeviceUsers, 'refusalLater'>,
+  metadata: Metadata,
+  nowMs: number,
+): Result<DeviceToken> {
+  const text = (metadata.get('authorization') ?? '').replace(/^bearer /i, '')
+  const token = text === '' ? undefined : copy.deviceTokens.open(text)
+  if (token === undefined) return err(failure('authentication-failed', 'the call has no token for devices'))
+  const refusal = refusalOfToken(copy, users, token, nowMs)
+  return refusal === undefined ? ok(token) : err(refusal)
+}
+
+export function refusalOfToken(
+  copy: Pick<AvailableReplica, 'clusterId'>,
+  users: Pick<DeviceUsers, 'refusalLater'>,
+  { life, endsMs, user, passwordRevision, write }: DeviceToken,
+  nowMs: number,
+): Failure | undefined {
+  if (life !== copy.clusterId) return failure('authentication-failed', 'the token is for another space')
+  if (nowMs >= endsMs) return failure('authentication-failed', 'the token has ended')
+  const caller = user === '' ? undefined : { name: user, passwordRevision, revision: passwordRevision }
+  return users.refusalLater('read', caller) ?? (write.length > 0 ? users.refusalLater('write', caller) : undefined)
+}
+
+/** Keeps one person's queued offline writes from being pushed under the token of the device's next user. */
+export function refusalOfPerson({ person }: DeviceToken, asked: string): Failure | undefined {
+  return asked === '' || asked === person
+    ? undefined
+    : failure('authentication-failed', `the token is for ${person}, and the device for ${asked}`)
+}
+
+function validateTokenRequest({ person, read, write, ttlSeconds }: DeviceTokenRequest): string | undefined {
+  if (person === '' || utf8(person).length > MAX_PERSON_BYTES)
+    return `the name of a person has 1 to ${MAX_PERSON_BYTES} bytes`
+  if (read.length + write.length === 0) return 'a token is for names that begin with something: name `read` or `write`'
+  if (read.length + write.length > MAX_PREFIXES) return `a token has at most ${MAX_PREFIXES} beginnings of names`
+  if (ttlSeconds < 1 || ttlSeconds > MAX_TTL_SECONDS) return `ttlSeconds is from 1 to ${MAX_TTL_SECONDS}`
+  return undefined
+}
+
+function refusalOf({ device, number, attempt, writes }: DevicePushRequest, sizeBytes: number): Failure | undefined {
+  if (sizeBytes > LIMITS.maxRequestBytes)
+    return failure('request-too-large', `the request has ${sizeBytes} bytes, the limit is ${LIMITS.maxRequestBytes}`)
+  if (writes.length > MAX_WRITES)
+    return failure('invalid-request', `${writes.length} writes in one request, the limit is ${MAX_WRITES}`)
+  if (device.length !== DEVICE_BYTES || number < 1 || attempt < 1)
+    return failure('invalid-request', `a batch names its device with ${DEVICE_BYTES} bytes, and counts from 1`)
+  return undefined
+}
+
+function applyBatch(
+  copy: AvailableReplica,
+  token: DeviceToken,
+  request: DevicePushRequest,
+  nowMs: number,
+  call: Call,
+): void {
+  const { life, server, door, attempt, device, number, writes } = request
+  const respond = (answer: Partial<DevicePushResponse>): void =>
+    call.respond([
+      encodeDevicePushResponse({
+        outcome: PUSH_OUTCOME.taken,
+        results: [],
+        known: 0,
+        whole: false,
+        lacking: [],
+        alone: false,
+        ...answer,
+      }),
+    ])
+  if (life !== copy.clusterId) return respond({ outcome: PUSH_OUTCOME.otherLife })
+  const isHere = server === copy.memberId
+  // While the server first sent this batch still has a replica, only it can tell that it did not accept the batch.
+  if (!isHere && server !== 0n && copy.isAt(memberId(server)))
+    return rejectCall(call, failure('space-elsewhere', 'another server was asked to take this batch'))
+  const operations = writes.map((write) => allowed(copy, token, write, nowMs))
+  const digest = sha256(concatBytes(writes.map((write) => encodeDeviceWrite(write)))).subarray(0, DIGEST_BYTES)
+  const { person } = token
+  const batch = { device, person, number, digest, door: isHere ? door : undefined, attempt, operations }
+  return copy.devices.push(batch, call.deadlineMs, (answer) => {
+    if (!answer.ok) return rejectCall(call, answer.error)
+    return respond(toPushResponse(answer.value))
+  })
+}
+
+const NOTHING: OfflineOperation['operation'] = { type: 'remove', cell: EMPTY }
+
+/** Validates and authorizes one write. A rejected write does not affect the rest of its batch. */
+function allowed(copy: AvailableReplica, token: DeviceToken, write: DeviceWrite, nowMs: number): OfflineOperation {
+  const { name, map, seen, own, timeMs, action, value } = write
+  // Clamp the timestamp: a client clock years ahead would make its values sort first for years.
+  const operation = operationOf({ ...write, ttlMs: 0 }, Math.min(timeMs, Math.max(0, Math.floor(nowMs))))
+  if (!operation.ok) return { operation: NOTHING, seen: [], own: [], refusal: operation.error.message }
+  const first = map.length > 0 ? map : name
+  const mayWrite = token.write.some((prefix) => startsWith(first, prefix))
+  const full = action === WRITE_ACTION.remove ? undefined : copy.refusalOfSize(value.length)
+  const refusal = mayWrite ? full?.message : `${token.person} may not write this`
+  return { operation: operation.value as OfflineOperation['operation'], seen, own, refusal }
+}
+
+function toPushResponse(answer: OfflineBatchResult): Partial<DevicePushResponse> {
+  switch (answer.type) {
+    case 'taken': {
+      const results = answer.results.map(({ name, refusal = '' }) => ({ run: 0n, number: 0, ...name, refusal }))
+      return { results, alone: answer.isAlone }
+    }
+    case 'behind':
+      return { outcome: PUSH_OUTCOME.behind, known: answer.known, whole: answer.isWhole, lacking: answer.lacking }
+    case 'copied':
+      return { outcome: PUSH_OUTCOME.copied }
+    default:
+      return answer satisfies never
+  }
+}

@@ -1,0 +1,139 @@
+/** Answers plain HTTP requests, for HTTP/1.1 and HTTP/2. */
+import { EMPTY, utf8 } from '../../platform/base/index.ts'
+import type { HttpExchange, HttpReply, HttpRequest } from '../../protocol/http/index.ts'
+import type { HttpContext } from './console.ts'
+import { serveConsole, describeRejectedOrigin, rejectHost } from './console.ts'
+import { encodedFor } from './content-encoding.ts'
+import type { HttpOutput } from './types.ts'
+import { openGatewayCall } from './gateway-call.ts'
+import { isOwnHost, isWhitelisted } from './host-check.ts'
+import type { SessionContext } from './session.ts'
+import type { Services } from './types.ts'
+
+const NOT_FOUND: HttpReply = {
+  status: 404,
+  contentType: 'text/plain',
+  body: utf8(
+    'not found: this port serves /health, /livez, /readyz, /version, /metrics and /v3/... over HTTP, etcd v3 over gRPC, and S3 for signed requests\n',
+  ),
+}
+const WRONG_METHOD: HttpReply = {
+  status: 405,
+  contentType: 'text/plain',
+  body: utf8('plain HTTP is for GET and HEAD here\n'),
+  allow: 'GET, HEAD',
+}
+/** gRPC demands this answer to a POST with another content type (PROTOCOL-HTTP2.md, "Requests"). */
+const WRONG_TYPE: HttpReply = {
+  status: 415,
+  contentType: 'text/plain',
+  body: utf8('gRPC calls have a content-type that begins with application/grpc\n'),
+}
+const NOT_WHITELISTED: HttpReply = {
+  status: 421,
+  contentType: 'text/plain; charset=utf-8',
+  body: utf8('The host of this request is not in the --host-whitelist of this server.\n'),
+}
+const ONLY_POST: HttpReply = {
+  status: 405,
+  contentType: 'text/plain; charset=utf-8',
+  body: utf8('Method Not Allowed\n'),
+  allow: 'POST',
+}
+
+function split(target: string): { readonly path: string; readonly query: string } {
+  const mark = target.indexOf('?')
+  return mark < 0 ? { path: target, query: '' } : { path: target.slice(0, mark), query: target.slice(mark + 1) }
+}
+
+/** The response to a disallowed origin (CSRF protection): CORS hides a response, but the request could still write. */
+const FORBIDDEN_ORIGIN: HttpReply = {
+  status: 403,
+  contentType: 'text/plain; charset=utf-8',
+  body: utf8('Web pages of this origin may not call this server: start it with --cors and the origin to allow them.\n'),
+}
+
+/** The response to a CORS preflight. */
+const PREFLIGHT_OK: HttpReply = { status: 200, contentType: 'text/plain', body: EMPTY }
+
+/** Returns the CORS headers, as etcd sends them. */
+function corsFields({ cors = [] }: Services, { fields }: HttpRequest): NonNullable<HttpReply['fields']> {
+  const own = fields.get('origin') ?? ''
+  const origin = cors.includes('*') ? '*' : cors.includes(own) ? own : undefined
+  if (origin === undefined) return []
+  return [
+    ['access-control-allow-methods', 'POST, GET, OPTIONS, PUT, DELETE'],
+    ['access-control-allow-origin', origin],
+    ['access-control-allow-headers', 'accept, content-type, authorization'],
+  ]
+}
+
+/** Disables MIME sniffing, so that browsers never treat user data as HTML. */
+export const NO_SNIFFING = ['x-content-type-options', 'nosniff'] as const
+
+/** Answers a request without a body. */
+export function answerHttp(context: HttpContext, version: 1 | 2, request: HttpRequest): HttpReply {
+  return encodedFor(context, request, findReply(context, version, request))
+}
+
+function findReply(context: HttpContext, version: 1 | 2, request: HttpRequest): HttpReply {
+  const { services, checksHost, connection, tellRefusal } = context
+  if (!isWhitelisted(request.fields.get('host'), services.hostWhitelist)) return NOT_WHITELISTED
+  const page = serveConsole(context, version, request)
+  if (page !== undefined) return page
+  const reply = (): HttpReply => {
+    if (request.method === 'OPTIONS' && services.cors !== undefined) return PREFLIGHT_OK
+    if (checksHost && !isOwnHost(request.fields.get('host'), services.hosts ?? (() => [])))
+      return rejectHost(connection, tellRefusal)
+    return findAnswer(services, version, request)
+  }
+  return { ...reply(), fields: [NO_SNIFFING, ...corsFields(services, request)] }
+}
+
+function findAnswer(services: Services, version: 1 | 2, { method, path: target }: HttpRequest): HttpReply {
+  const { path, query } = split(target)
+  const answer = services.http(method, path, query)
+  if (answer !== undefined) return answer
+  if (method === 'GET' || method === 'HEAD') return NOT_FOUND
+  return version === 2 && method === 'POST' ? WRONG_TYPE : WRONG_METHOD
+}
+
+/** Claims S3 and JSON gateway requests. Returns undefined for all others. */
+export function takeRequest(context: SessionContext, request: HttpRequest, out: HttpOutput): HttpExchange | undefined {
+  const { services, commonName } = context
+  if (!isWhitelisted(request.fields.get('host'), services.hostWhitelist)) return replyAfterBody(out, NOT_WHITELISTED)
+  // A signed request cannot be forged by a web page, so Host and Origin are not checked.
+  if (services.objects?.isFor(request) === true) return services.objects.open(request, out)
+  // Skip the common name check for a rejected certificate: the call itself reports the reason.
+  const route = services.gateway?.(split(request.path).path, services.refusal === undefined ? commonName : undefined)
+  const isForPages = typeof route === 'object' && 'isForPages' in route && route.isForPages
+  if (route === undefined || (request.method === 'OPTIONS' && services.cors !== undefined && !isForPages))
+    return undefined
+  const fields = corsFields(isForPages ? { ...services, cors: ['*'] } : services, request)
+  const shared: HttpOutput = {
+    ...out,
+    reply: (reply) => out.reply({ ...reply, fields: [NO_SNIFFING, ...fields] }),
+    begin: (head) => out.begin({ ...head, fields: [NO_SNIFFING, ...fields] }),
+  }
+  if (fields.length === 0 && request.fields.has('origin')) {
+    context.tellRefusal(context.connection.remoteAddress, describeRejectedOrigin(request))
+    return replyAfterBody(shared, FORBIDDEN_ORIGIN)
+  }
+  if (route === 'unknown') return replyAfterBody(shared, NOT_FOUND)
+  if ('status' in route) return replyAfterBody(shared, route)
+  if (isForPages && request.method === 'OPTIONS') return replyAfterBody(shared, PREFLIGHT_OK)
+  return request.method === 'POST'
+    ? openGatewayCall(context, route, request, shared)
+    : replyAfterBody(shared, ONLY_POST)
+}
+
+/** Replies only after the request body ends, because some clients treat an early response as a failure. */
+export function replyAfterBody(out: HttpOutput, reply: HttpReply): HttpExchange {
+  return {
+    isOpenEnded: false,
+    onBody() {},
+    onBodyEnd: () => out.reply(reply),
+    onWritable() {},
+    onCancel() {},
+  }
+}

@@ -1,0 +1,74 @@
+/** `skein status --since 1h`: prints the servers' recent event history. */
+import type { ClusterState, Incident } from '../../ops/health/index.ts'
+import {
+  SLOW_WRITE_METRICS,
+  isWritable,
+  keepsNoHistory,
+  incidentReportOf,
+  incidentsWithSlowWrites,
+} from '../../ops/health/index.ts'
+import type { CommandSession } from '../client-session.ts'
+import { EXIT } from '../exit.ts'
+import type { Output } from '../output.ts'
+import { paint } from '../output.ts'
+import { inOneLine } from '../printable.ts'
+import { sinceOf } from '../since.ts'
+import { surveyCluster } from './survey.ts'
+import { fetchHistory } from './fetch-history.ts'
+
+const MINUTE_MS = 60_000
+const HOUR_MS = 60 * MINUTE_MS
+/** Retention of per-minute metrics. */
+const MINUTE_RETENTION_MS = 48 * HOUR_MS
+
+export async function showHistory(session: CommandSession, output: Output, since: string): Promise<number> {
+  const from = sinceOf(since)
+  const { standing } = await surveyCluster(session)
+  const lengthMs = 'withinMs' in from ? from.withinMs : Math.max(0, Date.now() - from.since.getTime())
+  const stepMs = lengthMs > MINUTE_RETENTION_MS ? HOUR_MS : MINUTE_MS
+  const figures = { stepMs, names: SLOW_WRITE_METRICS }
+  const { past, answers } = await fetchHistory(session, standing.asked, { lengthMs, figures })
+  const incidents = incidentsWithSlowWrites(incidentReportOf(past), past, answers, stepMs)
+  const older = standing.asked.filter((server) => keepsNoHistory(server) && past.silent.includes(server.name))
+  if (output.json) {
+    const { fromMs, toMs, silent } = past
+    output.object({ from: timeOf(fromMs), to: timeOf(toMs), events: incidents.toReversed().map(incidentJson), silent })
+  } else {
+    const [first] = past.events
+    if (first !== undefined && first.atMs > past.fromMs) output.print(`The record begins at ${secondOf(first.atMs)}.`)
+    for (const one of incidents.toReversed()) output.print(incidentLine(one, output))
+    if (past.silent.length === past.servers.length) output.print('No server told anything about the past.')
+    else if (incidents.length === 0) output.print('No server was away, and every space took writes all the time.')
+    if (older.length > 0)
+      output.print(`${older.map(({ name }) => name).join(', ')} did not tell: that version keeps no history.`)
+    const away = past.silent.filter((name) => !older.some((one) => one.name === name))
+    if (away.length > 0 && away.length < past.servers.length)
+      output.print(`This is what the others know: ${away.join(', ')} did not answer.`)
+  }
+  return isWritable(standing) ? EXIT.ok : EXIT.unreachable
+}
+
+/** Returns the ongoing incidents: servers that are down, and spaces that reject writes. */
+export async function ongoingIncidents(session: CommandSession, { asked }: ClusterState): Promise<readonly Incident[]> {
+  const answering = asked.filter(({ status }) => status !== undefined)
+  if (answering.length === 0) return []
+  const { past } = await fetchHistory(session, asked, { lengthMs: 0 })
+  return incidentReportOf(past).told.filter(({ toMs }) => toMs === undefined)
+}
+
+export const secondOf = (ms: number): string => `${timeOf(ms).slice(0, 19)}Z`
+const timeOf = (ms: number): string => new Date(ms).toISOString()
+
+export function incidentLine({ atMs, text, isOutage }: Incident, output: Output): string {
+  const sentence = inOneLine(text.replaceAll('\u00a0', ' '))
+  return `${secondOf(atMs)}  ${isOutage ? paint(output, 'red', sentence) : sentence}`
+}
+
+export function incidentJson({ atMs, toMs, text, isOutage }: Incident): Record<string, unknown> {
+  return {
+    at: timeOf(atMs),
+    ...(toMs !== undefined && { until: timeOf(toMs) }),
+    outage: isOutage,
+    text: text.replaceAll('\u00a0', ' '),
+  }
+}

@@ -1,0 +1,209 @@
+/** Fetches every member's status, for `skein status` and `skein doctor`. */
+import { SkeinError } from '../../platform/base/index.ts'
+import type { Client } from '../../client/index.ts'
+import type { Member, StatusResponse } from '../../protocol/etcd/index.ts'
+import type { TlsOptions } from '../../platform/world/index.ts'
+import { addressOfUrl } from '../../platform/world/index.ts'
+import { pause } from './wait-for-leader.ts'
+import type { Connect, CommandSession } from '../client-session.ts'
+import { shortReason } from '../client-session.ts'
+import { serverName } from '../up/cluster-directory.ts'
+import { sendControlRequest } from '../up/control-socket.ts'
+import type { ServerProbe, ServerState, ClusterState } from '../../ops/health/index.ts'
+import { scrape } from '../doctor/scrape.ts'
+import {
+  aboutMember,
+  isInDoubt,
+  majorityOf,
+  votersIn,
+  isTimeout,
+  isSettled,
+  clusterStateOf,
+  withPeerConnections,
+} from '../../ops/health/index.ts'
+
+const STATUS_TIMEOUT_MS = 1_000
+/** The longer timeout if too few servers respond: they may be overloaded. A closed port still fails at once. */
+const SLOW_TIMEOUT_MS = 5_000
+/** How long to wait for the end of an election or a restart, so that `kill leader ; status` shows the new leader. */
+const SETTLE_MS = 1_500
+const RETRY_MS = 50
+
+/** The state of a cluster as seen from a command's endpoints. */
+export type Survey = {
+  readonly standing: ClusterState
+  /** Endpoints that are unreachable or belong to another cluster. */
+  readonly strangers: readonly ServerProbe[]
+}
+
+/**
+ * Fetches every member's status. Members not among the endpoints are tried at their advertised addresses, which may be
+ * unreachable from here. Retries for up to `SETTLE_MS` during an election or restart.
+ */
+export async function surveyCluster(session: Omit<CommandSession, 'world'>): Promise<Survey> {
+  const { connect, options, endpoints } = session
+  const [members, processes] = await Promise.all([
+    membersFrom(connect, options, endpoints.addresses),
+    processesOf(endpoints.directory),
+  ])
+  const addresses = [...new Set([...endpoints.addresses, ...members.flatMap(addressesOf)])]
+  const client = connect({ ...options, endpoints: addresses })
+  const survey = async (timeoutMs = STATUS_TIMEOUT_MS): Promise<Survey> => {
+    const answers = await Promise.all(
+      addresses.map(async (address) => probeServer(client, '?', address, processes.get(address)?.state, timeoutMs)),
+    )
+    if (members.length > 0) return matchMembers(members, answers, endpoints.addresses, options.tls)
+    const named = answers.map((answer, i) => {
+      const name = processes.get(answer.address)?.name ?? knownName(endpoints, i)
+      return Object.assign(answer, { name })
+    })
+    return { standing: clusterStateOf(named), strangers: [] }
+  }
+  const end = performance.now() + SETTLE_MS
+  let found = await survey()
+  if (isUnclear(found.standing)) found = await survey(SLOW_TIMEOUT_MS)
+  while (!isSettled(found.standing) && !isUnclear(found.standing) && performance.now() < end) {
+    await pause(RETRY_MS)
+    found = await survey()
+  }
+  return found
+}
+
+/** True if fewer than a quorum responded and some of the others may only be slow. */
+function isUnclear(standing: ClusterState): boolean {
+  const answered = standing.asked.filter(({ status }) => status !== undefined).length
+  return (
+    answered < majorityOf(votersIn(standing)) &&
+    standing.asked.some(({ isSilent, process = 'up' }) => isSilent === true && process === 'up')
+  )
+}
+
+/** Returns an address per started member: the endpoint at which it responded, or else its advertised address. */
+export async function addressesFromHere(client: Client, given: readonly string[]): Promise<readonly string[]> {
+  const [{ members }, answers] = await Promise.all([
+    client.memberList(),
+    Promise.all(given.map(async (address) => probeServer(client, '?', address, undefined))),
+  ])
+  return members
+    .filter(({ name }) => name !== '')
+    .flatMap((member) => {
+      const answer = answers.find(({ status }) => status?.header?.memberId === member.id)
+      return answer?.address ?? addressesOf(member)[0] ?? []
+    })
+}
+
+/** Matches responses to members by id, because through a tunnel the endpoint differs from the advertised address. */
+async function matchMembers(
+  members: readonly Member[],
+  answers: readonly ServerProbe[],
+  given: readonly string[],
+  tls: TlsOptions | undefined,
+): Promise<Survey> {
+  const cluster = answers.find(({ status }) => members.some(({ id }) => id === status?.header?.memberId))
+  const clusterId = cluster?.status?.header?.clusterId
+  const isFrom = ({ status }: ServerProbe, { id }: Member): boolean =>
+    status?.header?.memberId === id && status.header.clusterId === clusterId
+  const asked = members.map((member): ServerProbe => {
+    const answer = answers.find((one) => isFrom(one, member)) ?? failedProbeOf(member, answers)
+    return { ...answer, ...aboutMember(member) }
+  })
+  const own = new Set(members.flatMap(addressesOf))
+  const strangers = answers.filter(
+    (answer) =>
+      given.includes(answer.address) &&
+      !members.some((member) => isFrom(answer, member)) &&
+      (answer.status !== undefined || !own.has(answer.address)),
+  )
+  return { standing: clusterStateOf(await withConnections(asked, tls)), strangers }
+}
+
+/** Builds the probe result of a member that did not respond, with the reason. */
+function failedProbeOf(member: Member, answers: readonly ServerProbe[]): ServerProbe {
+  const address = addressesOf(member)[0] ?? ''
+  const found = answers.find((one) => one.address === address)
+  const silence = {
+    name: '?',
+    address,
+    latencyMs: 0,
+    process: found?.process,
+    status: undefined,
+    isSilent: found?.isSilent,
+  }
+  return { ...silence, problem: found?.status === undefined ? found?.problem : 'another server answers there' }
+}
+
+/** For unreachable members, checks whether their peers are still connected to them, in which case they are running. */
+async function withConnections(
+  asked: readonly ServerProbe[],
+  tls: TlsOptions | undefined,
+): Promise<readonly ServerProbe[]> {
+  if (!asked.some(isInDoubt)) return asked
+  const scrapes = asked.map(async ({ status, address }) =>
+    status === undefined ? undefined : scrape(address, tls, SLOW_TIMEOUT_MS),
+  )
+  return withPeerConnections(asked, await Promise.all(scrapes))
+}
+
+/** The server name for an endpoint. In a local cluster it follows from the endpoint's index. */
+function knownName({ from }: CommandSession['endpoints'], index: number): string {
+  return from === 'data' || from === 'default' ? serverName(index) : '?'
+}
+
+/** Asks all servers for the list of members, and returns the first answer. */
+async function membersFrom(
+  connect: Connect,
+  options: CommandSession['options'],
+  addresses: readonly string[],
+): Promise<readonly Member[]> {
+  const answers = addresses.map(async (address) => {
+    const response = await connect({ ...options, endpoints: [address] }).memberList({ timeoutMs: SLOW_TIMEOUT_MS })
+    return response.members
+  })
+  return Promise.any(answers).catch(() => [])
+}
+
+/** Returns the supervisor's state of each server process by address, or an empty map without a supervisor. */
+async function processesOf(
+  directory: string | undefined,
+): Promise<ReadonlyMap<string, { readonly name: string; readonly state: ServerState }>> {
+  if (directory === undefined) return new Map()
+  const answer = await sendControlRequest(directory, { command: 'list' }).catch(() => undefined)
+  return new Map((answer?.servers ?? []).map((server) => [server.address, server]))
+}
+
+/** Returns one server's status, or the reason why the request failed. */
+export async function probeServer(
+  client: Client,
+  name: string,
+  address: string,
+  process: ServerState | undefined,
+  timeoutMs: number = STATUS_TIMEOUT_MS,
+): Promise<ServerProbe> {
+  const began = performance.now()
+  const toProbe = (status: StatusResponse | undefined, problem: string | undefined, isSilent = false): ServerProbe => ({
+    name,
+    address,
+    status,
+    latencyMs: performance.now() - began,
+    problem,
+    process,
+    ...(isSilent && { isSilent }),
+  })
+  try {
+    return toProbe(await client.status(address, { timeoutMs }), undefined)
+  } catch (error) {
+    // The server is up, but the command has no valid credentials.
+    if (error instanceof SkeinError && error.code === 'authentication-failed') throw error
+    return toProbe(undefined, problemOf(error, timeoutMs), isTimeout(error))
+  }
+}
+
+function problemOf(error: unknown, timeoutMs: number): string {
+  if (!(error instanceof SkeinError)) return error instanceof Error ? error.message : String(error)
+  return isTimeout(error) ? `no answer within ${timeoutMs / 1000} s` : shortReason(error)
+}
+
+/** Returns a member's client addresses, or its peer addresses if it has not started yet. */
+function addressesOf({ clientUrls, peerUrls }: Member): readonly string[] {
+  return (clientUrls.length > 0 ? clientUrls : peerUrls).map(addressOfUrl)
+}

@@ -1,0 +1,145 @@
+/** `skein bucket check`: reports under-replicated and lost objects, or what would be lost without given servers. */
+import type { Client, FilesCheck, LostFileInfo } from '../../client/index.ts'
+import { withClient } from '../client-session.ts'
+import { findMember } from '../cluster/member.ts'
+import { EXIT, usage } from '../exit.ts'
+import { commandName } from '../command-name.ts'
+import type { Parsed } from '../options.ts'
+import type { Output } from '../output.ts'
+import { inOneLine } from '../printable.ts'
+import { sizeText } from '../size.ts'
+import { requireBucket } from './require-bucket.ts'
+
+/** Maps a member id to its server name. */
+type Names = (id: bigint) => string
+
+export function checkBucket(parsed: Parsed, output: Output): Promise<number> {
+  const [, bucket, ...more] = parsed.positionals
+  const asked = parsed.text('without')
+  const words = asked?.split(',').map((word) => word.trim()) ?? []
+  if (more.length > 0 || bucket === '' || words.includes(''))
+    usage(`usage: ${commandName()} bucket check [BUCKET] [--without S1,S2]`)
+  return withClient(parsed, async (client) => {
+    if (bucket !== undefined) await requireBucket(client, bucket)
+    const without = await idsOf(client, words)
+    const { members } = await client.memberList()
+    const nameOf: Names = (id) => members.find((one) => one.id === id)?.name || id.toString(16)
+    const check = await client.buckets.check({ ...(bucket !== undefined && { bucket }), without })
+    const isWell = without.length > 0 ? !wouldLose(check) : isFullyReplicated(check)
+    if (output.json) output.object({ isWell, ...check })
+    else for (const line of describeCheck(check, without, nameOf)) output.print(line)
+    return isWell ? EXIT.ok : EXIT.refused
+  })
+}
+
+async function idsOf(client: Client, words: readonly string[]): Promise<readonly bigint[]> {
+  const ids: bigint[] = []
+  for (const word of words) ids.push((await findMember(client, word)).id)
+  return ids
+}
+
+const isFullyReplicated = ({ files, servers, missing }: FilesCheck): boolean =>
+  files.length === 0 &&
+  missing === 0 &&
+  servers.every(({ isAway, late, unchecked }) => !isAway && late + unchecked === 0)
+
+/** True if the object metadata space has lost its quorum, so that no object can be read. */
+const lacksMetadataQuorum = ({ nameCopies, nameCopiesLeft }: FilesCheck): boolean =>
+  nameCopies > 0 && nameCopiesLeft * 2 <= nameCopies
+
+const wouldLose = (check: FilesCheck): boolean => check.files.length > 0 || lacksMetadataQuorum(check)
+
+/** Formats the result: a one-sentence summary, then the affected objects. */
+export function describeCheck(check: FilesCheck, without: readonly bigint[], nameOf: Names): readonly string[] {
+  if (without.length > 0) {
+    const unchecked = check.servers.filter((one) => !one.isAway && one.unchecked > 0 && !without.includes(one.memberId))
+    const away = check.servers.filter((one) => one.isAway && !without.includes(one.memberId))
+    return [
+      describeWhatIf(check, {
+        servers: listed(without.map(nameOf)),
+        unchecked: names(unchecked, nameOf),
+        away: names(away, nameOf),
+      }),
+      ...check.files.map(lineOf),
+      ...rest(check),
+    ]
+  }
+  return [present(check, nameOf), ...check.files.map(lineOf), ...rest(check)]
+}
+
+/** Server names for `--without`: those assumed lost, those with unfinished anti-entropy, and those that are down. */
+type WhatIfServers = { readonly servers: string; readonly unchecked: string; readonly away: string }
+
+function describeWhatIf(check: FilesCheck, { servers, unchecked, away }: WhatIfServers): string {
+  const { files, nameCopies, nameCopiesLeft } = check
+  if (nameCopies > 0 && nameCopiesLeft === 0 && away === '')
+    return `Without ${servers} every file would be lost, because no other server knows their names.`
+  const where = away === '' ? 'there' : `there or away with ${away}`
+  const stops = lacksMetadataQuorum(check)
+    ? `Without ${servers} no file could be read, because most copies of their names are ${where}`
+    : undefined
+  if (files.length === 0) return stops === undefined ? `Without ${servers} no file would be lost.` : `${stops}.`
+  const content = `the content of ${count(check)}`
+  const lost =
+    unchecked === ''
+      ? `${content} would be lost`
+      : `${content} may be lost, as ${unchecked} did not compare all files yet`
+  return stops === undefined ? `Without ${servers} ${lost}:` : `${stops}, and ${lost}:`
+}
+
+function present(check: FilesCheck, nameOf: Names): string {
+  const { files, servers } = check
+  const away = servers.filter(({ isAway }) => isAway)
+  const filled = servers.filter(({ isAway, isFull, late }) => !isAway && !isFull && late > 0)
+  const unchecked = servers.filter((one) => !one.isAway && one.unchecked > 0)
+  const copies = filled.reduce((sum, { late }) => sum + late, 0)
+  const whole = files.length > 0 ? capital(`${count(check)} cannot be read whole`) : undefined
+  const reasons = [
+    ...(away.length > 0 ? [`${names(away, nameOf)} ${away.length === 1 ? 'is' : 'are'} away`] : []),
+    ...(filled.length > 0
+      ? [`${copies} ${copies === 1 ? 'copy is' : 'copies are'} being made again on ${names(filled, nameOf)}`]
+      : []),
+    ...(unchecked.length > 0
+      ? [`${names(unchecked, nameOf)} still ${unchecked.length === 1 ? 'compares its' : 'compare their'} files`]
+      : []),
+    ...lacking(check, nameOf),
+  ]
+  if (whole === undefined && reasons.length === 0) return 'Every file has all its copies.'
+  if (whole === undefined) return `Every file can be read, but not all have all their copies: ${listed(reasons)}.`
+  return reasons.length === 0 ? `${whole}:` : `${whole}, and ${listed(reasons)}:`
+}
+
+/** Describes missing replicas that are not being repaired, and the fix. */
+function lacking({ servers, missing }: FilesCheck, nameOf: Names): readonly string[] {
+  const full = servers.filter(({ isAway, isFull }) => !isAway && isFull)
+  const copies = full.reduce((sum, { late }) => sum + late, missing)
+  if (copies === 0) return []
+  const what = `${copies} ${copies === 1 ? 'copy is' : 'copies are'} missing`
+  if (full.length === 0) return [what]
+  return [`${what} because ${describeFullDisks(full.map(({ memberId }) => nameOf(memberId)))}`]
+}
+
+/** Reports that these servers' disks are too full for more objects, and the fix. */
+export const describeFullDisks = (servers: readonly string[]): string =>
+  `the ${servers.length === 1 ? 'disk' : 'disks'} of ${listed(servers)} ${
+    servers.length === 1 ? 'takes' : 'take'
+  } no more files (free space there, or add a server)`
+
+const capital = (text: string): string => text.slice(0, 1).toUpperCase() + text.slice(1)
+
+const names = (servers: FilesCheck['servers'], nameOf: Names): string =>
+  listed(servers.map(({ memberId }) => nameOf(memberId)))
+
+const listed = (words: readonly string[]): string =>
+  words.length < 2 ? words.join('') : `${words.slice(0, -1).join(', ')} and ${words.at(-1)}`
+
+const count = ({ files, hasMore }: FilesCheck): string =>
+  hasMore ? `more than ${files.length} files` : files.length === 1 ? 'one file' : `${files.length} files`
+
+/** Object keys are untrusted, so terminal control characters are escaped. */
+const lineOf = ({ bucket, key, sizeBytes, lostBytes, version }: LostFileInfo): string =>
+  `  ${inOneLine(`${bucket}/${key}`)}${version === undefined ? '' : ` (version ${version})`}  ${
+    lostBytes === 0 ? sizeText(sizeBytes) : `${sizeText(lostBytes)} of ${sizeText(sizeBytes)} lost`
+  }`
+
+const rest = ({ hasMore }: FilesCheck): readonly string[] => (hasMore ? ['  and more'] : [])

@@ -1,0 +1,157 @@
+/** `skein bucket copy`: uploads a directory to a bucket concurrently. One failed file does not stop the others. */
+import { createHash } from 'node:crypto'
+import type { FileHandle } from 'node:fs/promises'
+import { open } from 'node:fs/promises'
+import { strictText, utf8 } from '../../platform/base/index.ts'
+import { percentEncoded } from '../../objects/s3/index.ts'
+import { refuse } from '../exit.ts'
+import type { Servers } from './s3-request.ts'
+import { ATTEMPTS, openRequest, PAUSE_MS } from './s3-request.ts'
+import type { Failed, FolderFile } from './walk-directory.ts'
+import { filesBelow, readable, reasonOf } from './walk-directory.ts'
+import { mediaTypeOf } from './media-types.ts'
+
+const CONCURRENCY = 4
+
+/** `place` is `BUCKET/PREFIX`. */
+export type Target = Servers & { readonly place: string }
+
+/** `leftOut` counts links and special files, such as sockets. */
+export type Copied = {
+  readonly files: number
+  readonly bytes: number
+  readonly leftOut: number
+  readonly failed: readonly Failed[]
+}
+
+/** Uploads all regular files under the directory. Aborts only if all servers fail or the bucket rejects access. */
+export async function copyFiles(folder: string, target: Target): Promise<Copied> {
+  const listed = await filesBelow(folder).catch((error: NodeJS.ErrnoException) => {
+    if (error.code === 'ENOTDIR')
+      refuse('invalid-request', `${folder} is no folder`, 'Name the folder that has the file.')
+    const code = error.code === 'EACCES' ? 'permission-denied' : 'not-found'
+    return refuse(code, `${folder} cannot be read: ${error.message}`)
+  })
+  const left = [...listed.files]
+  const failed = [...listed.failed]
+  const sizes: number[] = []
+  const work = async (): Promise<void> => {
+    for (let file = left.pop(); file !== undefined; file = left.pop()) {
+      const copied = await copyFile(file, target)
+      if (typeof copied === 'number') sizes.push(copied)
+      else failed.push({ name: readable(file.name), reason: copied.reason })
+    }
+  }
+  await Promise.all(Array.from({ length: CONCURRENCY }, work))
+  return {
+    files: sizes.length,
+    bytes: sizes.reduce((sum, size) => sum + size, 0),
+    leftOut: listed.others,
+    failed: failed.toSorted((a, b) => (a.name < b.name ? -1 : 1)),
+  }
+}
+
+async function copyFile(file: FolderFile, target: Target): Promise<number | Pick<Failed, 'reason'>> {
+  const name = strictText(file.name)
+  if (name === undefined) return { reason: 'its name is not UTF-8, as names in a bucket are' }
+  return putFile(file, { name, place: `${target.place.replace(/\/?$/, '/')}${name}` }, target)
+}
+
+/**
+ * Uploads a file to `place` (`BUCKET/KEY`), and returns its size or the reason why this file failed. `name` is used in
+ * messages and determines the content type.
+ */
+export async function putFile(
+  file: Pick<FolderFile, 'path'>,
+  { name, place }: { readonly name: string; readonly place: string },
+  target: Servers,
+): Promise<number | Pick<Failed, 'reason'>> {
+  const path = `/${percentEncoded(utf8(place), true)}`
+  for (let attempt = 0; ; attempt++) {
+    const address = target.addresses[attempt % target.addresses.length] ?? ''
+    const sent = await sendOnce(file, { path, type: mediaTypeOf(name), address }, target)
+    if (typeof sent === 'number') return sent
+    if (!sent.isTransient || attempt >= ATTEMPTS) {
+      if (sent.of === 'file') return { reason: sent.message }
+      refuse('invalid-request', `${name} was not copied: ${sent.message}`)
+    }
+    await new Promise((resolve) => setTimeout(resolve, PAUSE_MS))
+  }
+}
+
+type Destination = { readonly path: string; readonly type: string | undefined; readonly address: string }
+/** An upload error: `passes` if it is transient, and `of` for whether it affects this file or all. */
+type SendProblem = { readonly message: string; readonly isTransient: boolean; readonly of: 'file' | 'all' }
+
+/** Returns the number of bytes sent. The file is held open, so deleting it meanwhile is harmless. */
+async function sendOnce(
+  file: Pick<FolderFile, 'path'>,
+  way: Destination,
+  target: Servers,
+): Promise<number | SendProblem> {
+  let content: FileHandle | undefined
+  try {
+    content = await open(file.path)
+    const { size } = await content.stat()
+    return (await send(content, size, way, target)) ?? size
+  } catch (error) {
+    return { message: reasonOf(error), isTransient: false, of: 'file' }
+  } finally {
+    await content?.close()
+  }
+}
+
+/** Rejects with the system's error if the file cannot be read. */
+function send(
+  file: FileHandle,
+  size: number,
+  { path, type, address }: Destination,
+  servers: Servers,
+): Promise<SendProblem | undefined> {
+  const fields = new Map([
+    ['content-length', String(size)],
+    ['expect', '100-continue'],
+  ])
+  if (type !== undefined) fields.set('content-type', type)
+  return new Promise((resolve, reject) => {
+    const md5 = createHash('md5')
+    const request = openRequest(servers, address, { method: 'PUT', path, fields }, (response) => {
+      const parts: Buffer[] = []
+      response.on('data', (part: Buffer) => void parts.push(part))
+      response.on('error', fail)
+      response.on('end', () => {
+        const { statusCode = 500, headers: answered } = response
+        if (statusCode !== 200) return resolve(classifyError(statusCode, String(Buffer.concat(parts))))
+        const isSame = answered.etag === `"${md5.digest('hex')}"`
+        return resolve(isSame ? undefined : { message: 'it has changed on its way', isTransient: true, of: 'file' })
+      })
+    })
+    const fail = (error: Error): void => resolve({ message: error.message, isTransient: true, of: 'all' })
+    request.on('error', fail)
+    request.flushHeaders()
+    request.on('continue', () => {
+      if (size === 0) return request.end()
+      const content = file.createReadStream({ start: 0, end: size - 1, autoClose: false })
+      content.on('data', (part) => void md5.update(part))
+      content.on('error', (error) => {
+        reject(error)
+        request.destroy()
+      })
+      content.on('end', () => {
+        if (content.bytesRead === size) return
+        // The file shrank: abort, or the server would wait for the rest of `Content-Length`.
+        resolve({ message: 'it became shorter while it was copied', isTransient: true, of: 'file' })
+        request.destroy()
+      })
+      request.on('close', () => content.destroy())
+      return content.pipe(request)
+    })
+  })
+}
+
+/** Classifies an error response: 403, 404 and transient 5xx affect all files, anything else only this one. */
+function classifyError(status: number, body: string): SendProblem {
+  const [, message = `the server answered ${status}`] = /<Message>([^<]*)/.exec(body) ?? []
+  const passes = status >= 500 && status !== 501
+  return { message, isTransient: passes, of: passes || status === 403 || status === 404 ? 'all' : 'file' }
+}

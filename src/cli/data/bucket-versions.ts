@@ -1,0 +1,71 @@
+/** `skein bucket versions` configures versioning, and `skein bucket undelete` restores deleted objects. */
+import type { BucketVersions, Client, Expiration } from '../../client/index.ts'
+import { describeExpirations, describeRule } from '../../client/index.ts'
+import { EXIT, usage } from '../exit.ts'
+import { commandName } from '../command-name.ts'
+import type { Parsed } from '../options.ts'
+import type { Output } from '../output.ts'
+import { inOneLine } from '../printable.ts'
+import { sinceOf } from '../since.ts'
+
+const utcDay = (ms: number): string => new Date(ms).toISOString().slice(0, 10)
+
+/** `word` is a retention such as `30d`, or `off`. If it is empty, prints the current setting. */
+export async function changeVersions(client: Client, bucket: string, word: string, output: Output): Promise<void> {
+  const [, days] = /^(\d{1,5})d$/.exec(word) ?? []
+  if (word !== '' && word !== 'off' && days === undefined)
+    return usage(`versions are kept for days, such as 30d, or not any more: off. This is neither: ${word}`)
+  const change = days === undefined ? 'off' : { days: Number(days) }
+  const versions = await (word === '' ? client.buckets.versions(bucket) : client.buckets.keepVersions(bucket, change))
+  if (output.json) return output.object({ bucket, ...versions })
+  output.print(describe(bucket, versions))
+  for (const rule of versions.rules ?? []) output.print(inOneLine(describeRule(rule, utcDay)))
+}
+
+function describe(bucket: string, { state, days, rules = [] }: BucketVersions): string {
+  const limit = days ?? Number.POSITIVE_INFINITY
+  const hasEarlier = rules.some(({ noncurrentDays }) => noncurrentDays > 0 && noncurrentDays < limit)
+  const after = `They end after ${days === 1 ? '1 day' : `${days} days`}${hasEarlier ? ', or earlier by the rules below' : ''}.`
+  const never = hasEarlier ? 'Only the rules below expire them.' : 'No lifecycle rule expires them.'
+  const ends = days === undefined ? never : after
+  if (state === 'never')
+    return `${bucket} keeps no old versions. Keep them for 30 days: ${commandName()} bucket versions ${bucket} 30d`
+  if (state === 'off') return `${bucket} keeps no new versions any more, and still has those from before. ${ends}`
+  return `${bucket} keeps what is replaced or deleted. ${ends}`
+}
+
+export async function undelete(client: Client, place: string, parsed: Parsed, output: Output): Promise<number> {
+  const since = parsed.text('since')
+  if (since === undefined) return usage(`usage: ${commandName()} bucket undelete BUCKET/PREFIX --since 1h [--dry-run]`)
+  const slash = place.indexOf('/')
+  const bucket = slash === -1 ? place : place.slice(0, slash)
+  const prefix = slash === -1 ? '' : place.slice(slash + 1)
+  const isDryRun = parsed.flag('dry-run')
+  const asked = sinceOf(since)
+  const withinMs = 'withinMs' in asked ? asked.withinMs : Math.max(0, Date.now() - asked.since.getTime())
+  const expired = parsed.flag('expired')
+  const expirations: Expiration[] = []
+  const keys = await client.buckets.undelete(bucket, withinMs, {
+    prefix,
+    dryRun: isDryRun,
+    expired,
+    onExpiration: (expiration) => expirations.push(expiration),
+  })
+  if (output.json) output.object({ bucket, keys, isDryRun, ...(expirations.length > 0 && { expirations }) })
+  else if (keys.length === 0) {
+    const byRules = expired
+      ? []
+      : await client.buckets.undelete(bucket, withinMs, { prefix, dryRun: true, expired: true })
+    output.print(
+      byRules.length === 0
+        ? `No file of ${inOneLine(place)} was deleted within that time.`
+        : `Only lifecycle rules deleted objects of ${inOneLine(place)} within that time. Add --expired to put them back.`,
+    )
+  } else {
+    for (const key of keys) output.print(inOneLine(`${bucket}/${key}`))
+    const files = keys.length === 1 ? '1 file' : `${keys.length} files`
+    output.print(isDryRun ? `${files} would come back.` : `${files} ${keys.length === 1 ? 'is' : 'are'} back.`)
+    for (const line of describeExpirations(expirations, utcDay)) output.print(inOneLine(line))
+  }
+  return EXIT.ok
+}

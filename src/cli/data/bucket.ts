@@ -1,0 +1,244 @@
+/** `skein bucket` and `skein access-key`: manage buckets and S3 credentials. */
+import type { Client } from '../../client/index.ts'
+import { connectObjectBackup } from '../../client/index.ts'
+import type { CommandSession } from '../client-session.ts'
+import { CLIENT_OPTIONS, withClient } from '../client-session.ts'
+import { EXIT, refuse, usage } from '../exit.ts'
+import { checkBucket } from './bucket-check.ts'
+import type { Servers } from './s3-request.ts'
+import type { Copied } from './bucket-copy.ts'
+import { commandName } from '../command-name.ts'
+import type { OptionSpecs, Parsed } from '../options.ts'
+import { flag, option } from '../options.ts'
+import type { Output } from '../output.ts'
+import { inOneLine } from '../printable.ts'
+import { sizeText } from '../size.ts'
+import { table } from '../table.ts'
+import { managePermissions } from '../permission-commands.ts'
+import { SINCE_HELP } from '../since.ts'
+import { changeVersions, undelete } from './bucket-versions.ts'
+import { requireBucket } from './require-bucket.ts'
+
+export const ACCESS_KEY_OPTIONS: OptionSpecs = CLIENT_OPTIONS
+export const BUCKET_OPTIONS: OptionSpecs = {
+  ...CLIENT_OPTIONS,
+  since: option('TIME', `undelete: put back what was deleted ${SINCE_HELP}`),
+  'dry-run': flag('undelete: only say what would come back'),
+  expired: flag('undelete: also what a rule of the bucket has deleted'),
+  recursive: flag('ls, rm: everything below the folder'),
+  without: option('S1,S2', 'check: say what would be lost if these servers and their disks were'),
+}
+
+type Forms<Form extends string> = Readonly<Record<Form, string>>
+
+const BUCKET_FORMS = {
+  list: '',
+  create: 'NAME',
+  delete: 'NAME',
+  ls: 'BUCKET[/FOLDER] [--recursive]',
+  get: 'BUCKET/KEY [FILE|-]',
+  put: 'FILE|- BUCKET[/KEY]',
+  rm: 'BUCKET/KEY [--recursive]',
+  open: 'NAME',
+  copy: 'FOLDER BUCKET/PREFIX',
+  users: 'NAME',
+  allow: 'NAME USER read|readwrite',
+  disallow: 'NAME USER',
+  versions: 'NAME [30d|off]',
+  undelete: 'BUCKET[/PREFIX]',
+  check: '[BUCKET] [--without S1,S2]',
+} as const
+const KEY_FORMS = { list: '', create: '[USER]', revoke: 'ID' } as const
+
+/** Returns the subcommand and its arguments. The first argument is `''` if there is none. */
+function formOf<Form extends string>(
+  command: string,
+  forms: Forms<Form>,
+  { positionals }: Parsed,
+): [Form, string, ...string[]] {
+  const [word, ...given] = positionals
+  const [argument = '', ...more] = given
+  const form = Object.keys(forms).find((one): one is Form => one === word)
+  if (form === undefined) usage(`usage: ${commandName()} ${command} ${Object.keys(forms).join(' | ')}`)
+  const wanted = forms[form].split(' ').filter((one) => one !== '' && !one.startsWith('[--'))
+  const least = wanted.filter((one) => !one.startsWith('[')).length
+  if (given.length < least || given.length > wanted.length || given.includes(''))
+    usage(`usage: ${commandName()} ${command} ${form} ${forms[form]}`.trimEnd())
+  return [form, argument, ...more]
+}
+
+export function bucket(parsed: Parsed, output: Output): Promise<number> {
+  if (parsed.positionals[0] === 'check') return checkBucket(parsed, output)
+  if (parsed.text('without') !== undefined) usage('--without can only be used with skein bucket check')
+  const [form, name, place = '', right = ''] = formOf('bucket', BUCKET_FORMS, parsed)
+  const isDeep = parsed.flag('recursive')
+  if (isDeep && form !== 'ls' && form !== 'rm') usage('--recursive can only be used with skein bucket ls and rm')
+  // An ignored --dry-run or --since would make `rm` delete what the operator meant to keep.
+  const misplaced = ['dry-run', 'expired', 'since'].find((one) => parsed.flag(one) || parsed.text(one) !== undefined)
+  if (misplaced !== undefined && !['undelete', 'list', 'ls', 'users'].includes(form))
+    usage(`--${misplaced} can only be used with skein bucket undelete`)
+  return withClient(parsed, async (client, session) => {
+    if (form === 'list') await listBuckets(client, output)
+    else if (form === 'copy') return copyTo(client, session, { folder: name, place }, output)
+    else if (form === 'ls' || form === 'get' || form === 'put' || form === 'rm') {
+      const { getObject, listObjects, removeObjects, putObject } = await import('./bucket-objects.ts')
+      await requireBucket(client, (form === 'put' ? place : name).split('/', 1)[0] ?? '')
+      return withKey(client, session, (servers) => {
+        if (form === 'ls') return listObjects(servers, name, isDeep, output)
+        if (form === 'get') return getObject(servers, name, place, output)
+        if (form === 'put') return putObject(servers, name, place, output)
+        return removeObjects(servers, name, isDeep, output)
+      })
+    } else if (form === 'users' || form === 'allow' || form === 'disallow') {
+      const shared = { what: 'bucket', name, rights: ['read', 'readwrite'], calls: client.buckets } as const
+      await managePermissions(form, shared, [place, right], output)
+    } else if (form === 'open') return openRestored(name, session, output)
+    else if (form === 'versions') await changeVersions(client, name, place, output)
+    else if (form === 'undelete') return undelete(client, name, parsed, output)
+    else if (form === 'create') {
+      await client.buckets.create(name)
+      if (output.json) output.object({ event: 'created', name })
+      else
+        output.print(`${name} is there. Programs for S3 use it with an access key: ${commandName()} access-key create`)
+    } else {
+      await requireBucket(client, name)
+      await client.buckets.delete(name)
+      if (output.json) output.object({ event: 'deleted', name })
+      else output.print(`${name} is deleted.`)
+    }
+    return EXIT.ok
+  })
+}
+
+/** Unlocks a bucket whose restore was interrupted and cannot be repeated. */
+async function openRestored(
+  name: string,
+  { world, endpoints, options }: CommandSession,
+  output: Output,
+): Promise<number> {
+  const calls = connectObjectBackup(world, { ...options, endpoints: endpoints.addresses })
+  try {
+    const nobody = { record: new Uint8Array(0), readers: [], writers: [] }
+    const { isNew } = await calls.restoreBucket({ bucket: name, ...nobody, opens: true })
+    if (!isNew) refuse('not-found', `no bucket ${name} waits for the end of a restore`, 'See all: skein bucket list')
+    if (output.json) output.object({ event: 'opened', name })
+    else output.print(`${name} can be used, with the files that have come back.`)
+    return EXIT.ok
+  } finally {
+    calls.close()
+  }
+}
+
+type Way = { readonly folder: string; readonly place: string }
+
+/** Calls `use` with a temporary access key, which is revoked afterwards. */
+async function withKey(
+  client: Client,
+  { endpoints, options }: CommandSession,
+  use: (servers: Servers) => Promise<number>,
+): Promise<number> {
+  const signer = await client.accessKeys.create()
+  try {
+    return await use({ addresses: endpoints.addresses, tls: options.tls, signer })
+  } finally {
+    await client.accessKeys.revoke(signer.id)
+  }
+}
+
+async function copyTo(
+  client: Client,
+  session: CommandSession,
+  { folder, place }: Way,
+  output: Output,
+): Promise<number> {
+  const [name = ''] = place.split('/', 1)
+  await requireBucket(client, name)
+  // Imported lazily: SigV4 signing pulls in server code, which other commands should not load.
+  const { copyFiles } = await import('./bucket-copy.ts')
+  return withKey(client, session, async (servers) => {
+    const copied = await copyFiles(folder, { ...servers, place })
+    if (output.json) output.object({ event: 'copied', ...copied })
+    else for (const line of describeCopy(copied, place)) output.print(line)
+    return copied.failed.length === 0 ? EXIT.ok : EXIT.refused
+  })
+}
+
+/** Summarises the upload, and lists every failure because the user may delete the directory next. */
+function describeCopy({ files, bytes, leftOut, failed }: Copied, place: string): readonly string[] {
+  return [
+    `${files === 1 ? '1 file' : `${files} files`} with ${sizeText(bytes)} ${files === 1 ? 'is' : 'are'} in ${place}.`,
+    ...(leftOut > 0 ? [`Links and special files that were not copied: ${leftOut}`] : []),
+    ...(failed.length > 0 ? [`Files that could not be copied: ${failed.length}`] : []),
+    ...failed.map(({ name, reason }) => `  ${inOneLine(name)}: ${inOneLine(reason)}`),
+  ]
+}
+
+async function listBuckets(client: Client, output: Output): Promise<void> {
+  const buckets = await client.buckets.list()
+  if (output.json) return output.object({ buckets })
+  const rows = buckets.map(({ name, createdMs, counts }) => {
+    const { objects, bytes, oldVersions, oldBytes } = counts ?? {}
+    const of = (count: number | undefined, size: number = 0): string =>
+      count === undefined ? '' : count === 0 ? '0' : `${count} (${sizeText(size)})`
+    return { cells: [name, dateOf(createdMs), of(objects, bytes), of(oldVersions, oldBytes)].map((text) => ({ text })) }
+  })
+  const columns = [
+    { title: 'BUCKET', leaveOut: 0 },
+    { title: 'CREATED', leaveOut: 2 },
+    { title: 'FILES LAST NIGHT', leaveOut: 0 },
+    { title: 'OLD VERSIONS', leaveOut: 1 },
+  ]
+  for (const line of table(output, columns, rows)) output.print(line)
+}
+
+export function accessKey(parsed: Parsed, output: Output): Promise<number> {
+  const [form, word] = formOf('access-key', KEY_FORMS, parsed)
+  return withClient(parsed, async (client, { endpoints, options }) => {
+    if (form === 'create') {
+      const key = await client.accessKeys.create(word === '' ? {} : { user: word })
+      const urls = endpoints.addresses.map((address) => `${options.tls === undefined ? 'http' : 'https'}://${address}`)
+      if (output.json) output.object({ ...key, endpoints: urls })
+      else for (const line of howToUse(key, urls)) output.print(line)
+    } else if (form === 'revoke') {
+      const keys = await client.accessKeys.list()
+      if (!keys.some((one) => one.id === word))
+        refuse(
+          'not-found',
+          `there is no access key ${JSON.stringify(word)}`,
+          `See all: ${commandName()} access-key list`,
+        )
+      await client.accessKeys.revoke(word)
+      if (output.json) output.object({ event: 'revoked', id: word })
+      else output.print(`${word} opens nothing any more.`)
+    } else {
+      const keys = await client.accessKeys.list()
+      if (output.json) output.object({ accessKeys: keys })
+      const rows = keys.map(({ id, createdMs, user = '' }) => ({
+        cells: [{ text: id }, { text: dateOf(createdMs) }, { text: user }],
+      }))
+      const columns = [
+        { title: 'ACCESS KEY', leaveOut: 0 },
+        { title: 'CREATED', leaveOut: 1 },
+        { title: 'USER', leaveOut: 0 },
+      ]
+      if (!output.json) for (const line of table(output, columns, rows)) output.print(line)
+    }
+    return EXIT.ok
+  })
+}
+
+const dateOf = (ms: number): string => new Date(ms).toISOString().replace(/\.\d+Z$/, 'Z')
+
+/** Prints the credentials as the environment variables of the AWS CLI and SDKs. */
+function howToUse({ id, secret }: { readonly id: string; readonly secret: string }, urls: readonly string[]): string[] {
+  const [url = ''] = urls
+  return [
+    `export AWS_ACCESS_KEY_ID=${id}`,
+    `export AWS_SECRET_ACCESS_KEY=${secret}`,
+    `export AWS_ENDPOINT_URL=${url}`,
+    'export AWS_REGION=us-east-1',
+    '',
+    'The secret is not shown again. Every server answers for all buckets. For rclone:',
+    `  rclone config create skein s3 provider=Other endpoint=${url} access_key_id=${id} secret_access_key=${secret}`,
+  ]
+}

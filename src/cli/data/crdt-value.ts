@@ -1,0 +1,144 @@
+/**
+ * Reads and changes values of available spaces: `skein get | put | del` for registers, and `skein value` for all types.
+ */
+import { strictText, text, toHex, utf8 } from '../../platform/base/index.ts'
+import type {
+  AvailableReadOptions,
+  AvailableSpace,
+  AvailableValues,
+  AvailableWriteOptions,
+  Written,
+} from '../../client/index.ts'
+import { codecs } from '../../client/index.ts'
+import { MAX_REPLICATION_FACTOR } from '../../protocol/wire/index.ts'
+import { EXIT, usage } from '../exit.ts'
+import { readInput } from '../input.ts'
+import { show, STALE_OPTION, WRITTEN_OPTIONS } from './kv.ts'
+import { commandName } from '../command-name.ts'
+import type { OptionSpecs, Parsed } from '../options.ts'
+import { option } from '../options.ts'
+import type { Output } from '../output.ts'
+
+/** Parses the staleness bound `--at-most-stale-ms`. */
+function staleness(parsed: Parsed): AvailableReadOptions {
+  const atMostStaleMs = parsed.number('at-most-stale-ms', 0, Number.MAX_SAFE_INTEGER)
+  return atMostStaleMs === undefined ? {} : { atMostStaleMs }
+}
+
+function writing(parsed: Parsed): AvailableWriteOptions {
+  const ttlSeconds = parsed.number('ttl', 1, 999_999_999)
+  const copies = parsed.number('copies', 1, MAX_REPLICATION_FACTOR)
+  return { ...(ttlSeconds !== undefined && { ttlSeconds }), ...(copies !== undefined && { copies }) }
+}
+
+export const VALUE_OPTIONS: OptionSpecs = {
+  map: option('NAME', 'use the value of this name inside the map NAME'),
+  ...STALE_OPTION,
+  ...WRITTEN_OPTIONS,
+}
+
+/** These options need revisions, ranges or leases, which available spaces do not have. */
+const ONLY_STRONG = {
+  flags: ['prefix', 'from-key', 'hex', 'keys-only', 'count-only', 'prev'],
+  texts: ['limit', 'rev', 'order', 'sort-by', 'lease'],
+} as const
+
+function keyOf(command: string, parsed: Parsed): string {
+  const strange =
+    ONLY_STRONG.flags.find((name) => parsed.flag(name)) ??
+    ONLY_STRONG.texts.find((name) => parsed.text(name) !== undefined)
+  if (strange !== undefined) usage(`--${strange} is for strong spaces, and ${parsed.text('space')} is available`)
+  const [key = '', ...rest] = parsed.positionals
+  if (key === '' || rest.length > (command === 'put' ? 1 : 0)) {
+    usage(`usage in an available space: ${commandName()} ${command} KEY${command === 'put' ? ' [VALUE]' : ''}`)
+  }
+  return key
+}
+
+/** Prints all concurrent values of a multi-value register, latest first. */
+export async function getRegister(space: AvailableSpace, parsed: Parsed, output: Output): Promise<number> {
+  const key = keyOf('get', parsed)
+  const values = await space.register(key, codecs.bytes).all(staleness(parsed))
+  const [latest] = values
+  if (output.json) output.object({ key, values: values.map(plainBytes) })
+  else if (latest !== undefined && parsed.flag('value-only') && !output.terminal) output.raw(latest)
+  else {
+    if (latest !== undefined && !parsed.flag('value-only')) output.print(show(utf8(key), output))
+    for (const value of values) output.print(show(value, output))
+  }
+  if (latest !== undefined) return EXIT.ok
+  if (!output.json) output.progress(`skein: there is no register ${JSON.stringify(key)}`)
+  return EXIT.notFound
+}
+
+export async function putRegister(space: AvailableSpace, parsed: Parsed, output: Output): Promise<number> {
+  const key = keyOf('put', parsed)
+  const given = parsed.positionals[1]
+  const value = given === undefined ? await readInput(`the value of ${key}, from standard input`) : utf8(given)
+  const written = await space.register(key, codecs.bytes).put(value, writing(parsed))
+  return printWritten(written, parsed, output)
+}
+
+export async function deleteRegister(space: AvailableSpace, parsed: Parsed, output: Output): Promise<number> {
+  const written = await space.register(keyOf('del', parsed)).delete()
+  return printWritten(written, parsed, output)
+}
+
+/** If the bytes are not UTF-8, the text has replacement characters, so the exact bytes are added. */
+const plainBytes = (bytes: Uint8Array): Readonly<Record<string, string>> =>
+  strictText(bytes) === undefined ? { value: text(bytes), valueHex: toHex(bytes) } : { value: text(bytes) }
+
+const FORMS = 'counter NAME [add N | delete] | set NAME [add | delete ELEMENT] | register NAME [put VALUE | delete]'
+
+/** `skein value TYPE NAME` prints a value. With a further word, such as `add`, it changes the value. */
+export async function value(space: AvailableSpace, parsed: Parsed, output: Output): Promise<number> {
+  const [type = '', name = '', verb, word, ...rest] = parsed.positionals
+  const map = parsed.text('map')
+  const values = map === undefined ? space : space.map(map)
+  const change = changeOf(values, name, {
+    what: verb === undefined ? type : `${type} ${verb}`,
+    word,
+    reading: staleness(parsed),
+    writing: writing(parsed),
+  })
+  if (name === '' || rest.length > 0 || change === undefined) usage(`usage: ${commandName()} value ${FORMS}`)
+  const found = await change()
+  if (typeof found === 'object' && 'copies' in found) return printWritten(found, parsed, output)
+  if (output.json) output.object({ type, name, ...(map !== undefined && { map }), value: found })
+  else
+    for (const line of [found].flat()) output.print(typeof line === 'string' ? show(utf8(line), output) : String(line))
+  return EXIT.ok
+}
+
+type ValueRequest = {
+  readonly what: string
+  readonly word: string | undefined
+  readonly reading: AvailableReadOptions
+  readonly writing: AvailableWriteOptions
+}
+type ValueAnswer = number | readonly string[] | Written
+
+function changeOf(
+  values: AvailableValues,
+  name: string,
+  { what, word, reading, writing: options }: ValueRequest,
+): (() => Promise<ValueAnswer>) | undefined {
+  if (word === undefined) {
+    if (what === 'counter') return async () => values.counter(name).get(reading)
+    if (what === 'set') return async () => values.set(name).values(reading)
+    if (what === 'register') return async () => values.register(name).all(reading)
+    if (what === 'counter delete') return async () => values.counter(name).delete(options)
+    return what === 'register delete' ? async () => values.register(name).delete(options) : undefined
+  }
+  if (what === 'counter add' && /^-?\d+$/.test(word)) return async () => values.counter(name).add(Number(word), options)
+  if (what === 'set add') return async () => values.set(name).add(word, options)
+  if (what === 'set delete') return async () => values.set(name).delete(word, options)
+  return what === 'register put' ? async () => values.register(name).put(word, options) : undefined
+}
+
+function printWritten({ copies }: Written, parsed: Parsed, output: Output): number {
+  if (output.json) output.object({ ok: true, copies })
+  else if (parsed.text('copies') === undefined) output.print('OK')
+  else output.print(`OK on ${copies === 1 ? '1 copy' : `${copies} copies`}`)
+  return EXIT.ok
+}

@@ -1,0 +1,72 @@
+/** `skein watch` in an available space prints one line for each changed value, of every type. */
+import { strictText, text, toHex, utf8 } from '../../platform/base/index.ts'
+import type { AvailableChange, AvailableSpace } from '../../client/index.ts'
+import { codecs } from '../../client/index.ts'
+import { EXIT, usage } from '../exit.ts'
+import { show } from './kv.ts'
+import { commandName } from '../command-name.ts'
+import type { Parsed } from '../options.ts'
+import type { Output } from '../output.ts'
+import { onStdoutClosed } from '../output.ts'
+import { listenForStop } from '../stop-signals.ts'
+
+const ONLY_STRONG = { flags: ['from-key', 'hex', 'prev', 'no-put', 'no-delete'], texts: ['rev'] } as const
+
+export async function watchValues(space: AvailableSpace, parsed: Parsed, output: Output): Promise<number> {
+  const strange =
+    ONLY_STRONG.flags.find((name) => parsed.flag(name)) ??
+    ONLY_STRONG.texts.find((name) => parsed.text(name) !== undefined)
+  if (strange !== undefined) usage(`--${strange} is for strong spaces, and this one is available`)
+  const [name, ...rest] = parsed.positionals
+  const isPrefix = parsed.flag('prefix')
+  if (name === undefined || rest.length > 0 || (name === '' && !isPrefix))
+    usage(`usage in an available space: ${commandName()} watch NAME; for all values, write: "" --prefix`)
+  const after = parsed.text('after')
+  const watched = space.watch({
+    ...(isPrefix ? { prefix: name } : { name }),
+    codec: codecs.bytes,
+    existing: parsed.flag('existing'),
+    ...(after !== undefined && { after }),
+  })
+  const signals = listenForStop()
+  void signals.asked.then(() => watched.close())
+  onStdoutClosed(() => watched.close())
+  try {
+    watched.started.then(() => output.progress('skein: watching; Ctrl-C ends it')).catch(() => undefined)
+    for await (const change of watched) {
+      if (output.json) output.object({ ...plain(change), token: watched.token })
+      else output.print(line(change, output))
+    }
+    return EXIT.ok
+  } finally {
+    signals.release()
+    watched.close()
+  }
+}
+
+/** Returns a line such as `set ann + book`, `counter views = 12` or `register theme deleted`. */
+function line(change: AvailableChange<Uint8Array>, output: Output): string {
+  if (change.type === 'reset') return 'reset: some changes were missed, so all existing values follow'
+  const { type, name, map } = change
+  const shown = (word: string): string => show(utf8(word), output)
+  const what = `${map === undefined ? '' : `map ${shown(map)} `}${type} ${shown(name)}`
+  if (type === 'set') return `${what} ${change.has ? '+' : '-'} ${show(change.element, output)}`
+  if (type === 'counter') return change.value === undefined ? `${what} deleted` : `${what} = ${change.value}`
+  const values = change.values.map((value) => show(value, output))
+  return values.length === 0 ? `${what} deleted` : `${what} = ${values.join(' | ')}`
+}
+
+/** If the bytes are not UTF-8, the text has replacement characters, so the exact bytes are added as hex digits. */
+function plain(change: AvailableChange<Uint8Array>): Record<string, unknown> {
+  if (change.type === 'set') {
+    const { element } = change
+    return {
+      ...change,
+      element: text(element),
+      ...(strictText(element) === undefined && { elementHex: toHex(element) }),
+    }
+  }
+  if (change.type !== 'register') return { ...change }
+  const isText = change.values.every((value) => strictText(value) !== undefined)
+  return { ...change, values: change.values.map(text), ...(!isText && { valuesHex: change.values.map(toHex) }) }
+}

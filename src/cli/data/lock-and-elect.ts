@@ -1,0 +1,194 @@
+/** `skein lock` and `skein elect`. They compete for the same locks and elections as etcdctl and as Skein's client. */
+import { spawn } from 'node:child_process'
+import { constants } from 'node:os'
+import { SkeinError } from '../../platform/base/index.ts'
+import type { Client, Held } from '../../client/index.ts'
+import { EXIT, refuse, usage } from '../exit.ts'
+import { listLocks } from './lock-list.ts'
+import { commandName } from '../command-name.ts'
+import type { OptionSpecs, Parsed } from '../options.ts'
+import { flag, option } from '../options.ts'
+import type { Output } from '../output.ts'
+import { onStdoutClosed } from '../output.ts'
+import { listenForStop, type StopSignals } from '../stop-signals.ts'
+
+const HOLD_OPTIONS: OptionSpecs = {
+  ttl: option('SECONDS', 'how long others must wait if this command dies without releasing it (default 15)'),
+  'wait-ms': option('N', 'how long to wait for the lock or the leadership (default: without end)'),
+}
+export const LOCK_OPTIONS: OptionSpecs = HOLD_OPTIONS
+export const ELECT_OPTIONS: OptionSpecs = {
+  ...HOLD_OPTIONS,
+  listen: flag('do not take part, but print the leader each time it changes'),
+}
+
+const MAX_TTL_SECONDS = 9_000_000_000
+/** Shells report death by a signal as 128 plus the signal number. */
+const SIGNAL_EXIT = 128
+
+const WHY_NOT_RUN: Readonly<Record<string, string>> = {
+  ENOENT: 'there is no such program',
+  EACCES: 'it is not executable for this user',
+}
+
+/** Holds the lock until Ctrl-C, or while a command runs. In that case the exit code is that of the command. */
+export async function lock(client: Client, parsed: Parsed, output: Output): Promise<number> {
+  const [name, ...command] = parsed.positionals
+  if (name === undefined) usage(`usage: ${commandName()} lock NAME [-- COMMAND ARGUMENT…] | lock list [NAME]`)
+  // `lock list -- COMMAND` and `lock -- list` still hold a lock that is called "list".
+  if (name === 'list' && parsed.literals === 0) return listLocks(client, command, output)
+  rejectEmptyName(name, 'lock')
+  return holding(
+    parsed,
+    output,
+    (options) => client.lock(name, options),
+    async (held, signals) => {
+      if (command.length > 0) return runHolding(held, command, signals)
+      printHeld(held, output)
+      return untilOver(held, signals)
+    },
+  )
+}
+
+/** Takes part in the election and leads until Ctrl-C, or only prints each leader. */
+export async function elect(client: Client, parsed: Parsed, output: Output): Promise<number> {
+  const [name, proposal, ...rest] = parsed.positionals
+  const isListening = parsed.flag('listen')
+  if (name === undefined || rest.length > 0 || (proposal === undefined) !== isListening)
+    usage(`usage: ${commandName()} elect NAME PROPOSAL | elect NAME --listen`)
+  rejectEmptyName(name, 'election')
+  const election = client.election(name)
+  if (isListening) return listen(election, output)
+  return holding(
+    parsed,
+    output,
+    (options) => election.campaign(proposal ?? '', options),
+    (held, signals) => {
+      printHeld(held, output, proposal)
+      return untilOver(held, signals)
+    },
+  )
+}
+
+/** Rejects an empty name, which usually comes from an unset shell variable. */
+function rejectEmptyName(name: string, what: string): void {
+  if (name === '')
+    refuse('invalid-request', `the name of the ${what} is empty`, 'Give it a name that all participants use.')
+}
+
+async function holding(
+  parsed: Parsed,
+  output: Output,
+  take: (options: { signal: AbortSignal; ttlSeconds?: number; timeoutMs?: number }) => Promise<Held>,
+  use: (held: Held, signals: StopSignals) => Promise<number>,
+): Promise<number> {
+  const ttlSeconds = parsed.number('ttl', 1, MAX_TTL_SECONDS)
+  const timeoutMs = parsed.number('wait-ms', 1, Number.MAX_SAFE_INTEGER)
+  const signals = listenForStop()
+  const stopped = new AbortController()
+  let isStopped = false
+  void signals.asked.then(() => {
+    isStopped = true
+    stopped.abort()
+  })
+  try {
+    const held = await take({
+      signal: stopped.signal,
+      ...(ttlSeconds !== undefined && { ttlSeconds }),
+      ...(timeoutMs !== undefined && { timeoutMs }),
+    })
+    try {
+      return await use(held, signals)
+    } finally {
+      await held.release()
+    }
+  } catch (error) {
+    if (!(error instanceof SkeinError)) throw error
+    const isTooLate = timeoutMs !== undefined && error.code === 'timed-out'
+    if (!isTooLate && !(isStopped && error.code === 'cancelled')) throw error
+    output.progress(`skein: ${isTooLate ? error.message : 'stopped while it waited'}; nothing is held`)
+    return EXIT.refused
+  } finally {
+    signals.release()
+  }
+}
+
+function printHeld(held: Held, output: Output, proposal?: string): void {
+  if (output.json) output.object({ key: held.key, token: held.token, ...(proposal !== undefined && { proposal }) })
+  else {
+    output.print(held.key)
+    if (proposal !== undefined) output.print(proposal)
+  }
+  output.progress(`skein: held, with fencing token ${held.token}, until Ctrl-C`)
+}
+
+/** Resolves when the lock or the leadership is lost. */
+function lossOf({ signal }: Held): Promise<void> {
+  return new Promise((resolve) => {
+    if (signal.aborted) resolve()
+    else signal.addEventListener('abort', () => resolve(), { once: true })
+  })
+}
+
+async function untilOver(held: Held, signals: StopSignals): Promise<number> {
+  const isLost = await Promise.race([lossOf(held).then(() => true), signals.asked.then(() => false)])
+  if (!isLost) return EXIT.ok
+  if (held.signal.reason instanceof SkeinError) throw held.signal.reason
+  return EXIT.refused
+}
+
+/**
+ * Runs the command while holding the lock, and sends it SIGTERM if the lock is lost. It may still write before it
+ * exits, so the protected resource should check the fencing token.
+ */
+async function runHolding(held: Held, command: readonly string[], signals: StopSignals): Promise<number> {
+  const [program = '', ...words] = command
+  const token = String(held.token)
+  const own = { SKEIN_LOCK_KEY: held.key, SKEIN_LOCK_TOKEN: token }
+  // Scripts that were written for `etcdctl lock` read these names.
+  const etcds = { ETCD_LOCK_KEY: held.key, ETCD_LOCK_REV: token }
+  const child = spawn(program, words, { stdio: 'inherit', env: { ...process.env, ...own, ...etcds } })
+  let isLost = false
+  void lossOf(held).then(() => {
+    isLost = true
+    child.kill('SIGTERM')
+  })
+  void signals.asked.then(() => child.kill('SIGTERM'))
+  const code = await new Promise<number>((resolve, reject) => {
+    child.on('error', reject)
+    child.on('close', (status, signal) =>
+      resolve(status ?? (signal === null ? EXIT.refused : SIGNAL_EXIT + constants.signals[signal])),
+    )
+  }).catch((error: NodeJS.ErrnoException) =>
+    refuse(
+      'not-found',
+      `${program} cannot be run: ${WHY_NOT_RUN[error.code ?? ''] ?? error.message}`,
+      'Check the command after --.',
+    ),
+  )
+  if (isLost && held.signal.reason instanceof SkeinError) throw held.signal.reason
+  return code
+}
+
+async function listen(election: ReturnType<Client['election']>, output: Output): Promise<number> {
+  const signals = listenForStop()
+  const stopped = new AbortController()
+  void signals.asked.then(() => stopped.abort())
+  onStdoutClosed(() => stopped.abort())
+  try {
+    for await (const leader of election.observe({ signal: stopped.signal })) {
+      if (output.json) output.object({ key: leader?.key, leader: leader?.text, token: leader?.token })
+      else if (leader === undefined) output.progress('skein: nobody leads')
+      else {
+        output.print(leader.key)
+        output.print(leader.text)
+      }
+    }
+    return EXIT.ok
+  } catch (error) {
+    if (error instanceof SkeinError && error.code === 'cancelled') return EXIT.ok
+    throw error
+  } finally {
+    signals.release()
+  }
+}

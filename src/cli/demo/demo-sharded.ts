@@ -1,0 +1,122 @@
+/** `skein demo wide`: fills a sharded space beyond any one server's quota. Each step is verified before printing. */
+import { SkeinError } from '../../platform/base/index.ts'
+import type { Client, SpaceInfo, WideSpace } from '../../client/index.ts'
+import { pause, waitForLeader } from '../cluster/wait-for-leader.ts'
+import type { Connect } from '../client-session.ts'
+import type { DemoServers } from './demo-servers.ts'
+import type { Narrator } from './demo-failover.ts'
+import { expect } from './demo-failover.ts'
+import { sizeText } from '../size.ts'
+import type { ServerView } from '../up/supervisor.ts'
+
+/** Each server's `--quota-bytes`. */
+export const QUOTA_BYTES = 4_000_000
+/** The final size of the space, as a multiple of the quota. */
+const QUOTAS = 4
+const SERVERS = 6
+const SPLIT_KEYS = Array.from('cegikmoqsuwy', (letter) => `${letter}/`)
+const VALUE_BYTES = 100_000
+/** The number of concurrent writers. */
+const WRITERS = 8
+const LIMIT_MS = 60_000
+const POLL_MS = 100
+
+export async function runShardedDemo(
+  servers: DemoServers,
+  connect: Connect,
+  { chapter, say: tell }: Narrator,
+): Promise<void> {
+  const cluster = await servers.begin(SERVERS)
+  const addresses = cluster.servers.map(({ address }) => address)
+  const client = connect({ endpoints: addresses, timeoutMs: LIMIT_MS })
+  const end = performance.now() + LIMIT_MS
+  const leader = await waitForLeader(client, addresses, () => performance.now() > end)
+  expect(leader !== undefined, 'the servers have found no leader')
+  const users = client.space('users', { kind: 'wide' })
+
+  chapter(`Six servers make one space of ${SPLIT_KEYS.length + 1} parts.`)
+  await client.spaces.createWide('users', { cuts: SPLIT_KEYS })
+  const shards = await untilLed(client)
+  const most = Math.max(...cluster.servers.map(({ name }) => replicasOn(shards, name).length))
+  expect(most < shards.length, `one server has a copy of each of the ${shards.length} parts`)
+  tell(`Each part has its own keys, and copies on three servers. No server has more than ${most} of them.`, {
+    parts: shards.length,
+    most,
+  })
+
+  chapter(`The space gets ${QUOTAS} times as much as a space may have on a server.`)
+  const written = await fill(users)
+  const sizeBytes = written.size * VALUE_BYTES
+  expect(sizeBytes >= QUOTAS * QUOTA_BYTES, `only ${sizeBytes} bytes were written`)
+  tell(
+    `${written.size} users have ${sizeText(sizeBytes)} together, and the servers were started with --quota-bytes ${QUOTA_BYTES}.`,
+    { keys: written.size, sizeBytes, quotaBytes: QUOTA_BYTES },
+  )
+
+  chapter('One server is killed.')
+  const lost = cluster.servers[1] as ServerView
+  await cluster.kill(lost.name)
+  const began = performance.now()
+  await together(Array.from(written), async (key) => users.update(key, (value = '') => `2${value.slice(1)}`))
+  const seconds = ((performance.now() - began) / 1000).toFixed(1)
+  tell(`Every user was changed after that, in ${seconds} s.`, { killed: lost.name, seconds: Number(seconds) })
+
+  chapter('Every user is there.')
+  const found = new Set<string>()
+  let before = ''
+  for await (const { key, value } of users.scan()) {
+    expect(key > before, `the scan has read ${key} after ${before}`)
+    expect(value.startsWith('2') && value.length === VALUE_BYTES, `the user ${key} is not as it was written`)
+    found.add(key)
+    before = key
+  }
+  expect(found.size === written.size, `${written.size - found.size} users are missing`)
+  tell(`One scan reads all ${found.size} of them, in the order of their keys, from every part.`, { found: found.size })
+}
+
+/** Retries during a failover, which takes seconds on a busy machine. */
+async function withRetries(act: () => Promise<unknown>): Promise<void> {
+  const end = performance.now() + LIMIT_MS
+  for (;;) {
+    try {
+      await act()
+      return
+    } catch (error) {
+      if (!(error instanceof SkeinError) || !error.retryable || performance.now() > end) throw error
+    }
+    await pause(POLL_MS)
+  }
+}
+
+/** Fills the space to its target size, with keys spread over the partition keys `a/` to `z/`. */
+async function fill(users: WideSpace): Promise<ReadonlySet<string>> {
+  const count = Math.ceil((QUOTAS * QUOTA_BYTES) / VALUE_BYTES)
+  const keys = Array.from({ length: count }, (_, n) => `${String.fromCharCode(97 + (n % 26))}/${n}`)
+  await together(keys, async (key) => users.put(key, '1'.repeat(VALUE_BYTES)))
+  return new Set(keys)
+}
+
+/** Runs `act` for all keys, `WRITERS` at a time. */
+async function together(keys: readonly string[], act: (key: string) => Promise<unknown>): Promise<void> {
+  const left = [...keys]
+  const work = async (): Promise<void> => {
+    for (let key = left.shift(); key !== undefined; key = left.shift()) {
+      const one = key
+      await withRetries(async () => act(one))
+    }
+  }
+  await Promise.all(Array.from({ length: WRITERS }, work))
+}
+
+async function untilLed(client: Client): Promise<readonly SpaceInfo[]> {
+  const end = performance.now() + LIMIT_MS
+  for (;;) {
+    const shards = (await client.spaces.list()).filter(({ part }) => part?.of === 'users')
+    if (shards.every(({ leader }) => leader !== undefined)) return shards
+    expect(performance.now() < end, 'a part of the space has no leader')
+    await pause(POLL_MS)
+  }
+}
+
+const replicasOn = (shards: readonly SpaceInfo[], server: string): readonly SpaceInfo[] =>
+  shards.filter(({ copies }) => copies.some(({ name }) => name === server))

@@ -1,0 +1,80 @@
+/**
+ * Tells the operator when a command raises the cluster feature level so far that an older release can no longer run.
+ * On a terminal it asks first. Scripts are never stopped.
+ */
+import { createInterface } from 'node:readline/promises'
+import { describeLevel, firstVersionWith, MAX_SUPPORTED_LEVEL, LEVELS, RELEASED } from '../platform/base/index.ts'
+import type { CommandSession, SessionGuard } from './client-session.ts'
+import { refuse } from './exit.ts'
+import type { LevelNeed } from './feature-level-needs.ts'
+import type { Output } from './output.ts'
+import { toJson } from './output.ts'
+
+const STATUS_MS = 3_000
+
+/** Resolves with true if the operator confirms. */
+export type Confirm = () => Promise<boolean>
+
+/** Returns a y/N prompt, or undefined if the session is not interactive. */
+export function terminalConfirm({ json, terminal }: Output): Confirm | undefined {
+  const { stdin, stderr } = process
+  if (json || !terminal || !stdin.isTTY || !stderr.isTTY) return undefined
+  return async () => {
+    const lines = createInterface({ input: stdin, output: stderr })
+    const closed = new Promise<string>((done) => lines.once('close', () => done('')))
+    const answer = await Promise.race([lines.question('Continue? [y/N] ').catch(() => ''), closed])
+    lines.close()
+    return /^y(?:es)?$/i.test(answer.trim())
+  }
+}
+
+/** Names the releases that can run at level `from` and not at `to`. Empty if there are none. */
+const lockedOut = (from: number, to: number): string =>
+  RELEASED.filter(({ level }) => level >= from && level < to)
+    .map(({ version }) => version)
+    .join(', ')
+
+export function levelGuard({ feature, isUncertain }: LevelNeed, output: Output, confirm?: Confirm): SessionGuard {
+  const needed = LEVELS[feature]
+  // A command may open several sessions.
+  let isAnnounced = false
+  const announce = async (level: number): Promise<void> => {
+    const releases = lockedOut(level, needed)
+    // With --json, stderr is read by programs, which must find nothing but the error if the command fails.
+    if (isAnnounced || releases === '' || output.json || (isUncertain && confirm === undefined)) return
+    isAnnounced = true
+    output.progress(
+      `skein: this command ${isUncertain ? 'may need up to' : 'needs'} cluster feature ${describeLevel(needed)}, and the cluster has level ${level}. Raising it ends the way back to ${releases}.`,
+    )
+    if (confirm !== undefined && !(await confirm())) refuse('cancelled', 'nothing was changed', 'To go on, add --yes.')
+  }
+  return async (session, run) => {
+    const before = await Promise.any(levelsOf(session)).catch(() => undefined)
+    if (before === undefined || lockedOut(before, MAX_SUPPORTED_LEVEL) === '') return run()
+    await announce(before)
+    try {
+      return await run()
+    } finally {
+      // Also a command that fails may have raised the level. A follower may lag, so all endpoints are asked.
+      const levels = await Promise.all(levelsOf(session).map((level) => level.catch(() => before)))
+      report(before, Math.max(...levels), output)
+    }
+  }
+}
+
+function report(from: number, to: number, output: Output): void {
+  const releases = lockedOut(from, to)
+  if (releases === '') return
+  const message = `the cluster feature level has risen from ${from} to ${to}: there is no way back to ${releases}, and servers need ${firstVersionWith(to)} or newer`
+  output.progress(output.json ? toJson({ event: 'level-raised', from, to, message }) : `skein: ${message}`)
+}
+
+/** Fetches the feature level from each endpoint. A real etcd has none. */
+function levelsOf({ connect, endpoints: { addresses }, options }: CommandSession): readonly Promise<number>[] {
+  const client = connect({ ...options, endpoints: addresses })
+  const timeoutMs = Math.min(options.timeoutMs ?? STATUS_MS, STATUS_MS)
+  return addresses.map(async (address) => {
+    const { level = 0, knownLevel } = await client.status(address, { timeoutMs })
+    return knownLevel === undefined ? MAX_SUPPORTED_LEVEL : level
+  })
+}

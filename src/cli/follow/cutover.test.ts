@@ -1,0 +1,84 @@
+/** Tests which changes to a followed etcd still allow the cutover. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { Client } from '../../client/index.ts'
+import { createSimulation } from '../../lab/index.ts'
+import { yieldMacrotask } from '../../platform/world/node/index.ts'
+import { codeOf, makePair } from './follow.testkit.ts'
+import { beginToFollow, follow } from './follower.ts'
+import { cutOver } from './cutover.ts'
+
+type Work = (etcd: Client) => Promise<unknown>
+
+/** Returns the code with which the takeover fails, or `done`, and the same for a client's write afterwards. */
+async function takeOverAfter(beforeSnapshot: Work, whileFollowed: Work): Promise<readonly string[]> {
+  const simulation = createSimulation({ seed: 1, yieldMacrotask })
+  return simulation.runAsync(async () => {
+    const pair = await makePair(simulation, 1, async (etcd) => void (await beforeSnapshot(etcd)))
+    const sides = pair.sides('follower')
+    const known = await beginToFollow(sides)
+    await follow(sides, ({ revision, etcd }) => revision >= etcd)
+    await whileFollowed(sides.etcd)
+    const [etcd, skein] = [
+      { client: sides.etcd, endpoint: pair.old.endpoints[0] as string },
+      { client: sides.skein, endpoint: pair.endpoints[0] as string },
+    ]
+    const codes = [await codeOf(cutOver(sides, etcd, skein, known)), await codeOf(sides.skein.put('after', 'x'))]
+    for (const { client } of [etcd, skein]) client.close()
+    return codes
+  })
+}
+
+const OPEN = ['done', 'done']
+const CLOSED = ['data-corrupt', 'following']
+
+const addRole: Work = async ({ users }) => {
+  await users.roles.add('reader')
+  await users.roles.allow('reader', 'read', { prefix: 'public/' })
+}
+const addUser: Work = async (etcd) => {
+  await addRole(etcd)
+  await etcd.users.add('ann', undefined)
+  await etcd.users.grant('ann', 'reader')
+}
+
+test('a cluster does not take over if the permissions of a role have changed at the etcd', async () => {
+  const revoke: Work = ({ users }) => users.roles.disallow('reader', { prefix: 'public/' })
+  const widen: Work = ({ users }) => users.roles.allow('reader', 'readwrite', { prefix: 'public/' })
+  assert.deepEqual(await takeOverAfter(addUser, (etcd) => etcd.put('a', '1')), OPEN)
+  assert.deepEqual(await takeOverAfter(addUser, revoke), CLOSED)
+  assert.deepEqual(await takeOverAfter(addUser, widen), CLOSED)
+})
+
+test('roles are compared even if there are no users', async () => {
+  assert.deepEqual(await takeOverAfter((etcd) => etcd.put('a', '1'), addRole), CLOSED)
+})
+
+test('a cluster takes over from an etcd that is compacted at its newest revision', async () => {
+  const write: Work = async (etcd) => {
+    for (const value of ['1', '2']) await etcd.put('a', value)
+  }
+  const compact: Work = (etcd) => etcd.compact(3)
+  assert.deepEqual(await takeOverAfter(write, compact), OPEN)
+  const both: Work = async (etcd) => [await write(etcd), await compact(etcd)]
+  assert.deepEqual(await takeOverAfter(both, async () => undefined), OPEN)
+})
+
+test('the follower fails instead of hanging if the etcd skips a compacted deletion', async () => {
+  for (const writesAgain of [false, true]) {
+    const simulation = createSimulation({ seed: 1, yieldMacrotask })
+    await simulation.runAsync(async () => {
+      const pair = await makePair(simulation, 1, async (etcd) => void (await etcd.put('a', '1')))
+      const sides = pair.sides('follower')
+      await sides.etcd.delete('a')
+      await sides.etcd.compact(3)
+      if (writesAgain) await sides.etcd.put('b', '1')
+      // The Skein server that stands for the etcd would deliver the deletion, which etcd 3.4 does not.
+      const watch = () => sides.etcd.watch({ prefix: '', startRevision: 4 })
+      const etcd = new Proxy(sides.etcd, { get: (from, name) => (name === 'watch' ? watch : Reflect.get(from, name)) })
+      await beginToFollow(sides)
+      assert.equal(await codeOf(follow({ ...sides, etcd }, (at) => at.revision >= at.etcd)), 'compacted')
+      for (const client of [sides.etcd, sides.skein]) client.close()
+    })
+  }
+})

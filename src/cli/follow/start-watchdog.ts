@@ -1,0 +1,50 @@
+/** Spawns the watchdog process of `skein follow finish`. */
+import { fork } from 'node:child_process'
+import { fileURLToPath } from 'node:url'
+import type { ClientOptions } from '../../client/index.ts'
+import { refuse } from '../exit.ts'
+import { MAX_WRITE_BLOCK_MS } from './phases.ts'
+import type { Watchdog } from './block-writes.ts'
+
+/** Client options for both clusters. */
+export type WatchdogSettings = { readonly etcd: ClientOptions; readonly skein: ClientOptions }
+
+const SCRIPT = fileURLToPath(new URL('guard-process.js', import.meta.url))
+
+/** Resolves once the watchdog has reached both clusters. */
+export async function startWatchdog(settings: WatchdogSettings): Promise<Watchdog> {
+  // Detached, so that neither Ctrl-C nor a terminal hangup reaches the watchdog.
+  const child = fork(SCRIPT, [], {
+    detached: true,
+    serialization: 'advanced',
+    stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
+  })
+  let hasEnded = false
+  const exit = new Promise<void>((resolve) => {
+    child.once('exit', () => {
+      hasEnded = true
+      resolve()
+    })
+  })
+  const said = await new Promise<unknown>((resolve) => {
+    child.once('message', resolve)
+    child.once('exit', () => resolve(undefined))
+    child.once('error', resolve)
+    child.send(settings)
+  })
+  if (said !== 'watching') {
+    const why = typeof said === 'object' && said !== null && 'problem' in said ? `: ${String(said.problem)}` : ''
+    return refuse('internal', `the process that would watch over this one did not start${why}`)
+  }
+  const endMs = performance.now() + MAX_WRITE_BLOCK_MS
+  return {
+    whyOver() {
+      if (hasEnded) return 'the process that watches over this one has ended'
+      return performance.now() > endMs ? `it took longer than ${MAX_WRITE_BLOCK_MS / 1_000} s` : undefined
+    },
+    async end() {
+      if (child.connected) child.disconnect()
+      await exit
+    },
+  }
+}

@@ -1,0 +1,152 @@
+/** Writes a campaign's HTML report, and trace pages for some of its failures. */
+import { basename, join } from 'node:path'
+import { SkeinError } from '../../platform/base/index.ts'
+import { type CampaignPicture, checkOf, scenarioOf, type ShownFailure, type WholeRun } from '../../lab/index.ts'
+import { commandName } from '../command-name.ts'
+import type { Output } from '../output.ts'
+import { makeDirectoryFor } from '../write-errors.ts'
+import { buildOf } from './build-id.ts'
+import { type Campaign, type FailedSeed, isOutcome } from './lab-campaign.ts'
+import { DEFAULT_OUT } from './save-reproducers.ts'
+import { campaignPageOf } from './render-trace.ts'
+import { writeTrace } from './lab-show.ts'
+import type { Result } from './lab-thread.ts'
+import type { Outcome } from './lab-worker.ts'
+
+/** A trace page needs a rerun and has megabytes, so only the first failures per invariant and scenario get one. */
+const MAX_TRACE_PAGES = 12
+const DRAWN_ALIKE = 2
+/** Maximum number of failures shown in detail. The rest are only marked in the overview. */
+const MAX_SHOWN_FAILURES = 300
+const SHOWN_OF_CHECK = 50
+const SHOWN_PROBLEMS = 3
+const PROBLEM_CHARS = 300
+
+const PAGE = 'campaign.html'
+
+type DrawnFailure = Pick<ShownFailure, 'page'> & { readonly whole: WholeRun }
+
+export type ReportWriter = {
+  /** Whether the failed run should be repeated to record a trace page. */
+  readonly wants: (failed: FailedSeed) => boolean
+  /** Writes the trace page of a repeated run. */
+  readonly add: (failed: FailedSeed, again: Result) => void
+  /** Writes the campaign report. A write error is only printed, so that the results are not lost. */
+  readonly finish: (campaign: Campaign, replayOf: (failed: FailedSeed) => string) => void
+}
+
+/** `ran` is the id of the build that produced the runs. Defaults to this build. */
+export function createReportWriter(
+  output: Pick<Output, 'progress'>,
+  directory: string = DEFAULT_OUT,
+  ran?: string,
+): ReportWriter {
+  const drawn = new Map<FailedSeed, DrawnFailure | undefined>()
+  const write = (text: string, file: string): string | undefined => {
+    const path = join(directory, file)
+    try {
+      makeDirectoryFor(directory)
+      writeTrace(text, path)
+      return path
+    } catch (error) {
+      if (!(error instanceof SkeinError)) throw error
+      output.progress(error.message)
+      return undefined
+    }
+  }
+  return {
+    wants(failed) {
+      const alike = [...drawn.keys()].filter(
+        (one) => one.scenario === failed.scenario && checkIn(one) === checkIn(failed),
+      ).length
+      // A run that hung would hang again.
+      const isWanted = failed.traceHash !== undefined && drawn.size < MAX_TRACE_PAGES && alike < DRAWN_ALIKE
+      if (isWanted) drawn.set(failed, undefined)
+      return isWanted
+    },
+    add(failed, { picture, whole }) {
+      if (picture === undefined || whole === undefined) return
+      const path = write(picture, `${failed.scenario}-${failed.seed}.html`)
+      drawn.set(failed, { whole, ...(path !== undefined && { page: basename(path) }) })
+    },
+    finish(campaign, replayOf) {
+      // A single run has its trace page, and needs no campaign report.
+      if (campaign.outcomes.length < 2) return
+      const failures = shownOf(campaign.failures, drawn).map((failed): ShownFailure => {
+        const { scenario, seed, problems } = failed
+        const short = problems.slice(0, SHOWN_PROBLEMS).map((text) => text.slice(0, PROBLEM_CHARS))
+        const shown = { scenario, seed, check: checkIn(failed), problems: short, replay: replayOf(failed) }
+        return Object.assign(shown, drawn.get(failed))
+      })
+      const path = write(campaignPageOf(pictureOf(campaign, failures, ran ?? buildOf())), PAGE)
+      if (path !== undefined) output.progress(`${path} shows all runs on one page`)
+    },
+  }
+}
+
+const checkIn = ({ problems: [first = ''] }: FailedSeed): string => checkOf(first)
+
+/** Picks the failures to show: round-robin over the invariants, preferring those with a trace page. */
+function shownOf(
+  failures: readonly FailedSeed[],
+  drawn: ReadonlyMap<FailedSeed, DrawnFailure | undefined>,
+): readonly FailedSeed[] {
+  const isDrawn = (failed: FailedSeed): number => (drawn.get(failed) === undefined ? 0 : 1)
+  const alike = [...new Set(failures.map(checkIn))].map((check) =>
+    failures
+      .filter((failed) => checkIn(failed) === check)
+      .sort((one, other) => isDrawn(other) - isDrawn(one))
+      .slice(0, SHOWN_OF_CHECK),
+  )
+  const inTurn = Array.from({ length: SHOWN_OF_CHECK }, (_, i) => alike.flatMap((found) => found[i] ?? []))
+  const shown = new Set(inTurn.flat().slice(0, MAX_SHOWN_FAILURES))
+  return alike.flat().filter((failed) => shown.has(failed))
+}
+
+function pictureOf(
+  { scenarios = [], outcomes, failures, wallSeconds }: Campaign,
+  shown: readonly ShownFailure[],
+  build: string,
+): CampaignPicture {
+  const kinds = new Map<string, number>()
+  const kindOf = (name: string): number => {
+    const known = kinds.get(name) ?? kinds.size
+    kinds.set(name, known)
+    return known
+  }
+  const names = new Set([
+    ...scenarios,
+    ...outcomes.map(({ scenario }) => scenario),
+    ...failures.map(({ scenario }) => scenario),
+  ])
+  const failed = new Set(failures.map(({ scenario, seed }) => `${scenario} ${seed}`))
+  const checks = new Map<string, number>()
+  for (const check of failures.map(checkIn)) checks.set(check, (checks.get(check) ?? 0) + 1)
+  const runs = [...outcomes, ...failures.filter((one) => !isOutcome(one) && one.traceHash === undefined)]
+  return {
+    runs: runs.length,
+    failed: failures.length,
+    wallSeconds,
+    build,
+    again: `${commandName()} lab run --scenario SCENARIO --seed SEED --seeds 1 --keep`,
+    scenarios: [...names].map((name) => {
+      const own = runs.filter(({ scenario }) => scenario === name).sort((one, other) => one.seed - other.seed)
+      const column = <T>(read: (outcome: Outcome) => T, missing: T): T[] =>
+        own.map((run) => (isOutcome(run) ? read(run) : missing))
+      return {
+        name,
+        summary: scenarioOf(name)?.summary ?? '',
+        seeds: own.map(({ seed }) => seed),
+        answered: column(({ answered }) => answered, 0),
+        elections: column(({ elections }) => elections, 0),
+        seconds: column(({ simulatedMs }) => Math.round(simulatedMs / 1_000), 0),
+        faults: column(({ faults }) => Object.entries(faults).flatMap(([kind, count]) => [kindOf(kind), count]), []),
+        failed: own.flatMap(({ seed }, i) => (failed.has(`${name} ${seed}`) ? [i] : [])),
+      }
+    }),
+    // Must be evaluated after `scenarios`, which fills `kinds`.
+    kinds: [...kinds.keys()],
+    checks: [...checks],
+    failures: shown,
+  }
+}

@@ -1,0 +1,40 @@
+/** The `users`, `allow` and `disallow` subcommands, which manage the permissions of a space or a bucket. */
+import { usage } from './exit.ts'
+import type { Output } from './output.ts'
+import { permissionText } from './permission-text.ts'
+
+/** A space or a bucket, with the client methods that manage its permissions. */
+type PermissionTarget<Right extends string> = {
+  readonly what: 'space' | 'bucket'
+  readonly name: string
+  readonly rights: readonly Right[]
+  readonly calls: {
+    users(name: string): Promise<readonly { readonly name: string; readonly right: string }[]>
+    allow(name: string, user: string, right: Right): Promise<void>
+    disallow(name: string, user: string): Promise<void>
+  }
+}
+
+export async function managePermissions<Right extends string>(
+  form: 'users' | 'allow' | 'disallow',
+  { what, name, rights, calls }: PermissionTarget<Right>,
+  [user, word]: readonly [string, string],
+  output: Output,
+): Promise<void> {
+  if (form === 'users') {
+    const users = await calls.users(name)
+    if (output.json) return output.object({ [what]: name, users })
+    for (const one of users) output.print(`${one.right} ${one.name}`)
+    return undefined
+  }
+  if (form === 'disallow') {
+    await calls.disallow(name, user)
+    if (output.json) return output.object({ [what]: name, user })
+    return output.print(`${user} may no longer use ${name}.`)
+  }
+  const right = rights.find((one) => one === word)
+  if (right === undefined) return usage(`a right must be one of ${rights.join(', ')}, not ${JSON.stringify(word)}`)
+  await calls.allow(name, user, right)
+  if (output.json) return output.object({ [what]: name, user, right })
+  return output.print(`${user} may ${permissionText(right)} ${name}.`)
+}

@@ -1,0 +1,44 @@
+/**
+ * Reports errors of background work (workers and repeated jobs) to the application's `onError`, or else as rate-limited
+ * process warnings, so that they do not go unnoticed.
+ */
+import { callback, messageOf, SkeinError } from '../platform/base/index.ts'
+import { type ClientEnvironment, isTransient } from './wait-scope.ts'
+
+export interface ErrorReporter {
+  report(error: unknown): void
+  /** Resets the error state after a success. */
+  isOver(): void
+}
+
+/** Transient errors cause a warning only after this long, which outlasts elections and restarts. */
+const TRANSIENT_GRACE_MS = 60_000
+/** The minimum interval between warnings with the same code. */
+const QUIET_MS = 600_000
+
+/** `what` prefixes each warning, as in "the repeated job a of the queue b cannot be added". */
+export function createErrorReporter(
+  { clock, warn }: Pick<ClientEnvironment, 'clock' | 'warn'>,
+  what: string,
+  onError: ((error: unknown) => void) | undefined,
+): ErrorReporter {
+  let sinceMs: number | undefined
+  const toldMs = new Map<string, number>()
+  const report = onError && callback(warn, 'the function onError', onError)
+  return {
+    report(error) {
+      if (report !== undefined) return report(error)
+      const nowMs = clock.monotonicMs()
+      sinceMs ??= nowMs
+      if (isTransient(error) && nowMs - sinceMs < TRANSIENT_GRACE_MS) return
+      const code = error instanceof SkeinError ? error.code : 'error'
+      if (nowMs - (toldMs.get(code) ?? Number.NEGATIVE_INFINITY) < QUIET_MS) return
+      toldMs.set(code, nowMs)
+      warn?.(code, `${what}: ${messageOf(error)}`)
+    },
+    isOver() {
+      sinceMs = undefined
+      toldMs.clear()
+    },
+  }
+}

@@ -1,0 +1,379 @@
+/** Administers buckets and access keys for the S3 API. Objects are read and written with any S3 client. */
+import { EMPTY, failure, SkeinError, text, utf8 } from '../platform/base/index.ts'
+import type {
+  BucketCounts,
+  Expiration,
+  FilesEntry,
+  FilesRequest,
+  ServerBlobStats,
+  VersioningRequest,
+  RuleFlaw,
+  RuleSummary,
+} from '../protocol/wire/index.ts'
+import {
+  decodePresignResponse,
+  decodeCheckFilesResponse,
+  decodeFilesResponse,
+  decodeVersioningResponse,
+  decodeListFilesResponse,
+  decodeMeasureResponse,
+  decodeUndeleteResponse,
+  encodePresignRequest,
+  encodeCheckFilesRequest,
+  encodeFilesRequest,
+  encodeVersioningRequest,
+  encodeListFilesRequest,
+  encodeMeasureRequest,
+  encodeUndeleteRequest,
+  FILES_PATHS,
+  permissionToNumber,
+  permissionFromNumber,
+} from '../protocol/wire/index.ts'
+import type { Call } from './rpc/calls.ts'
+import type { CallOptions } from './types.ts'
+
+export type BucketInfo = {
+  readonly name: string
+  readonly createdMs: number
+  /** Usage from the last nightly count, without delete markers. Absent for newer buckets. */
+  readonly counts?: BucketCounts
+}
+export type AccessKeyInfo = {
+  readonly id: string
+  readonly createdMs: number
+  /** The key's owner. Absent for root's keys, and for keys created before the cluster had users. */
+  readonly user?: string
+}
+export type BucketRight = 'read' | 'readwrite'
+/** A user of the `default` space, and their permission on a bucket. */
+export type BucketUser = { readonly name: string; readonly right: BucketRight }
+
+/** An object that is not fully readable, or would not be without the given servers. */
+export type LostFileInfo = {
+  readonly bucket: string
+  readonly key: string
+  readonly sizeBytes: number
+  /** Bytes that no server has. 0 if their servers are only unreachable, or listed in `without`. */
+  readonly lostBytes: number
+  /** The unreadable version's id. Absent if the object was written without versioning. */
+  readonly version?: string
+}
+
+export type FilesCheck = {
+  readonly files: readonly LostFileInfo[]
+  /** More objects are affected than `limit` allowed to list. */
+  readonly hasMore: boolean
+  /**
+   * Each server's blob status. `late` counts blobs of which it has no complete replica yet, and `unchecked` those not
+   * checked since it started. `isFull` means that its disk accepts no more.
+   */
+  readonly servers: readonly ServerBlobStats[]
+  /** The replicas of the object metadata (which includes small objects): now, and after losing `without`. */
+  readonly nameCopies: number
+  readonly nameCopiesLeft: number
+  /** Replicas that no server is creating yet, for lack of space or because the target has not started. */
+  readonly missing: number
+}
+
+export type FilesCheckOptions = CallOptions & {
+  /** Reports only objects in this bucket. */
+  readonly bucket?: string
+  /** Simulates the loss of these members and their disks. */
+  readonly without?: readonly bigint[]
+  /** The maximum number of objects to report. Default: 10,000. */
+  readonly limit?: number
+}
+
+export type BucketVersions = {
+  /** The versioning state. `off` (suspended) keeps the existing versions. */
+  readonly state: 'never' | 'on' | 'off'
+  /** Days until the earliest bucket-wide lifecycle rule expires noncurrent versions, if there is one. */
+  readonly days?: number
+  /** The enabled lifecycle rules that expire objects or versions, besides that of `keepVersions`. Left out if there are none. */
+  readonly rules?: readonly RuleSummary[]
+  /** Rules stored by an older release that do not work as written. Absent if there are none. */
+  readonly flaws?: readonly RuleFlaw[]
+}
+
+export type UndeleteOptions = CallOptions & {
+  /** Restores only objects whose keys have this prefix. */
+  readonly prefix?: string
+  /** Only reports which objects would be restored. */
+  readonly dryRun?: boolean
+  /** Also restores objects that a lifecycle rule deleted. */
+  readonly expired?: boolean
+  /** Called for each restored object that a lifecycle rule will expire. */
+  readonly onExpiration?: (expiration: Expiration) => void
+}
+
+/** An object, or a folder (common prefix) whose key ends with a slash. */
+export type ListedFileInfo = {
+  readonly key: string
+  /** Absent for a folder, like `modifiedMs`. */
+  readonly sizeBytes?: number
+  readonly modifiedMs?: number
+}
+export type FileList = {
+  readonly entries: readonly ListedFileInfo[]
+  /** Pass as `after` to get the next page. Absent on the last page. */
+  readonly next?: string
+}
+export type ListFilesOptions = CallOptions & {
+  /** Lists only keys with this prefix, such as `2026/`. */
+  readonly prefix?: string
+  /** The previous page's `next`. */
+  readonly after?: string
+  /** The maximum entries per page. Default: 1,000. */
+  readonly limit?: number
+}
+
+export type BucketSize = {
+  readonly files: number
+  readonly sizeBytes: number
+  /** The count is partial: there are more objects. */
+  readonly hasMore: boolean
+}
+export type BucketSizeOptions = CallOptions & {
+  /** Counts only objects whose keys have this prefix. */
+  readonly prefix?: string
+  /** Stops after one request, even if the count is incomplete. */
+  readonly quick?: boolean
+}
+
+const MAX_REPORTED_OBJECTS = 10_000
+
+export interface FileCalls {
+  readonly buckets: {
+    /** Creates a bucket. Does nothing if it exists. */
+    create(name: string, options?: CallOptions): Promise<void>
+    /** Deletes a bucket. Rejects with `invalid-request` if it has objects. */
+    delete(name: string, options?: CallOptions): Promise<void>
+    /** Lists all buckets for root, and for other users those that they may read. */
+    list(options?: CallOptions): Promise<readonly BucketInfo[]>
+    /** Lists the users, besides root, who have access to a bucket. */
+    users(name: string, options?: CallOptions): Promise<readonly BucketUser[]>
+    /**
+     * Sets a `default` user's permission on a bucket, which applies once authentication is enabled. Rejects with
+     * `invalid-request` if the user or bucket does not exist.
+     */
+    allow(name: string, user: string, right: BucketRight, options?: CallOptions): Promise<void>
+    /** Revokes the user's permission. Rejects with `invalid-request` if there is none. */
+    disallow(name: string, user: string, options?: CallOptions): Promise<void>
+    /** Resolves with a bucket's versioning state and lifecycle rules. */
+    versions(name: string, options?: CallOptions): Promise<BucketVersions>
+    /** Enables versioning and keeps noncurrent versions for `days`, or suspends it with `off`. */
+    keepVersions(
+      name: string,
+      change: { readonly days: number } | 'off',
+      options?: CallOptions,
+    ): Promise<BucketVersions>
+    /** Restores the deleted objects that existed `withinMs` ago, and resolves with their keys. */
+    undelete(name: string, withinMs: number, options?: UndeleteOptions): Promise<readonly string[]>
+    /** Lists one page of the objects and folders directly under a prefix. */
+    files(name: string, options?: ListFilesOptions): Promise<FileList>
+    /** Counts the objects and their bytes, without noncurrent versions. A million objects take a few seconds. */
+    size(name: string, options?: BucketSizeOptions): Promise<BucketSize>
+    /**
+     * Resolves with a presigned download path for an object on `host`. It is valid for a minute, with the caller's
+     * permissions.
+     */
+    address(name: string, key: string, host: string, options?: CallOptions): Promise<string>
+    /** Reports unreadable objects and the servers' replication backlog. */
+    check(options?: FilesCheckOptions): Promise<FilesCheck>
+  }
+  readonly accessKeys: {
+    /**
+     * Creates an access key with the caller's permissions; root can create one for another `user`. The secret is
+     * returned only here.
+     *
+     * ```ts
+     * const { id, secret } = await client.accessKeys.create()
+     * const s3 = new S3Client({
+     *   endpoint: 'http://127.0.0.1:7701', region: 'us-east-1', forcePathStyle: true,
+     *   credentials: { accessKeyId: id, secretAccessKey: secret },
+     * })
+     * ```
+     */
+    create(options?: CallOptions & { readonly user?: string }): Promise<AccessKeyInfo & { readonly secret: string }>
+    /** Revokes an access key. It stops working by the time this resolves. */
+    revoke(id: string, options?: CallOptions): Promise<void>
+    /** Lists all keys for root, and for other users their own. */
+    list(options?: CallOptions): Promise<readonly AccessKeyInfo[]>
+  }
+}
+
+async function check(
+  call: Call,
+  { bucket = '', without = [], limit = MAX_REPORTED_OBJECTS, ...options }: FilesCheckOptions,
+): Promise<FilesCheck> {
+  const files: LostFileInfo[] = []
+  for (let after: Uint8Array = EMPTY; ;) {
+    const message = encodeCheckFilesRequest({ bucket, without, after })
+    const rpc = { path: FILES_PATHS.check, message, writes: false, decode: decodeCheckFilesResponse }
+    const { files: found, next, ...rest } = await call(rpc, options)
+    for (const { version, key, ...file } of found)
+      files.push({ ...file, key: text(key), ...(version !== '' && { version }) })
+    if (next.length === 0 || files.length >= limit)
+      return { ...rest, files: files.slice(0, limit), hasMore: next.length > 0 || files.length > limit }
+    after = next
+  }
+}
+
+async function keep(call: Call, request: VersioningRequest, options: CallOptions | undefined): Promise<BucketVersions> {
+  if (!Number.isSafeInteger(request.days) || request.days < 0)
+    throw new SkeinError(failure('invalid-request', `versions are kept for whole days, not ${request.days}`))
+  const message = encodeVersioningRequest(request)
+  const rpc = { path: FILES_PATHS.keep, message, writes: request.act !== 'show', decode: decodeVersioningResponse }
+  const { state, days, rules, flaws } = await call(rpc, options)
+  return {
+    state: state === 'on' || state === 'off' ? state : 'never',
+    ...(days > 0 && { days }),
+    ...(rules.length > 0 && { rules }),
+    ...(flaws.length > 0 && { flaws }),
+  }
+}
+
+async function undelete(
+  call: Call,
+  bucket: string,
+  withinMs: number,
+  { prefix = '', dryRun = false, expired = false, onExpiration, ...options }: UndeleteOptions,
+): Promise<readonly string[]> {
+  if (!(withinMs >= 0 && withinMs <= Number.MAX_SAFE_INTEGER))
+    throw new SkeinError(failure('invalid-request', `files come back from a number of milliseconds, not ${withinMs}`))
+  const keys: string[] = []
+  for (let after: Uint8Array = EMPTY; ;) {
+    const request = {
+      bucket,
+      prefix: utf8(prefix),
+      withinMs: Math.ceil(withinMs),
+      isDryRun: dryRun,
+      withExpired: expired,
+      after,
+    }
+    const rpc = {
+      path: FILES_PATHS.undelete,
+      message: encodeUndeleteRequest(request),
+      writes: !dryRun,
+      decode: decodeUndeleteResponse,
+    }
+    const answer = await call(rpc, options)
+    keys.push(...answer.keys.map(text))
+    for (const expiration of answer.expirations) onExpiration?.(expiration)
+    if (answer.next.length === 0) return keys
+    after = answer.next
+  }
+}
+
+async function listFiles(
+  call: Call,
+  bucket: string,
+  { prefix = '', after = '', limit = 0, ...options }: ListFilesOptions,
+): Promise<FileList> {
+  const message = encodeListFilesRequest({ bucket, prefix: utf8(prefix), after: utf8(after), most: limit })
+  const rpc = { path: FILES_PATHS.list, message, writes: false, decode: decodeListFilesResponse }
+  const { entries, next } = await call(rpc, options)
+  const infos = entries.map(({ name, sizeBytes, modifiedMs }) =>
+    modifiedMs === 0 ? { key: text(name) } : { key: text(name), sizeBytes, modifiedMs },
+  )
+  return { entries: infos, ...(next.length > 0 && { next: text(next) }) }
+}
+
+async function measure(
+  call: Call,
+  bucket: string,
+  { prefix = '', quick = false, ...options }: BucketSizeOptions,
+): Promise<BucketSize> {
+  let [files, sizeBytes] = [0, 0]
+  for (let after: Uint8Array = EMPTY; ;) {
+    const message = encodeMeasureRequest({ bucket, prefix: utf8(prefix), after })
+    const rpc = { path: FILES_PATHS.measure, message, writes: false, decode: decodeMeasureResponse }
+    const answer = await call(rpc, options)
+    files += answer.files
+    sizeBytes += answer.sizeBytes
+    after = answer.next
+    if (quick || after.length === 0) return { files, sizeBytes, hasMore: after.length > 0 }
+  }
+}
+
+export function createFileCalls(call: Call): FileCalls {
+  const ask = async (
+    path: string,
+    writes: boolean,
+    asked: string | Partial<FilesRequest>,
+    options: CallOptions | undefined,
+  ): Promise<readonly FilesEntry[]> => {
+    const request = { name: '', user: '', right: 0, ...(typeof asked === 'string' ? { name: asked } : asked) }
+    const rpc = { path, message: encodeFilesRequest(request), writes, decode: decodeFilesResponse }
+    return (await call(rpc, options)).entries
+  }
+  return {
+    buckets: {
+      async create(name, options) {
+        await ask(FILES_PATHS.createBucket, true, name, options)
+      },
+      async delete(name, options) {
+        await ask(FILES_PATHS.deleteBucket, true, name, options)
+      },
+      async list(options) {
+        const entries = await ask(FILES_PATHS.listBuckets, false, '', options)
+        return entries.map(infoOf)
+      },
+      async users(bucket, options) {
+        const entries = await ask(FILES_PATHS.listUsers, false, bucket, options)
+        return entries.map(({ name, right }) => ({
+          name,
+          right: permissionFromNumber(right) === 'read' ? 'read' : 'readwrite',
+        }))
+      },
+      async allow(name, user, right, options) {
+        await ask(FILES_PATHS.allow, true, { name, user, right: permissionToNumber(right) }, options)
+      },
+      async disallow(name, user, options) {
+        await ask(FILES_PATHS.allow, true, { name, user, right: permissionToNumber(undefined) }, options)
+      },
+      versions: (bucket, options) => keep(call, { bucket, act: 'show', days: 0 }, options),
+      keepVersions: (bucket, change, options) =>
+        keep(
+          call,
+          change === 'off' ? { bucket, act: 'off', days: 0 } : { bucket, act: 'on', days: change.days },
+          options,
+        ),
+      undelete: (bucket, withinMs, options = {}) => undelete(call, bucket, withinMs, options),
+      files: (bucket, options = {}) => listFiles(call, bucket, options),
+      size: (bucket, options = {}) => measure(call, bucket, options),
+      async address(bucket, key, host, options) {
+        const message = encodePresignRequest({ bucket, key: utf8(key), host })
+        const rpc = { path: FILES_PATHS.address, message, writes: false, decode: decodePresignResponse }
+        return (await call(rpc, options)).path
+      },
+      check: (options = {}) => check(call, options),
+    },
+    accessKeys: {
+      async create(options) {
+        const [made] = await ask(FILES_PATHS.createKey, true, { user: options?.user ?? '' }, options)
+        if (made === undefined) throw new SkeinError(failure('protocol-error', 'the answer has no access key'))
+        return { ...keyOf(made), secret: made.secret }
+      },
+      async revoke(id, options) {
+        await ask(FILES_PATHS.deleteKey, true, id, options)
+      },
+      async list(options) {
+        const entries = await ask(FILES_PATHS.listKeys, false, '', options)
+        return entries.map(keyOf)
+      },
+    },
+  }
+}
+
+const infoOf = ({ name, createdMs, countedMs, objects, bytes, oldVersions, oldBytes }: FilesEntry): BucketInfo => ({
+  name,
+  createdMs,
+  ...(countedMs > 0 && { counts: { countedMs, objects, bytes, oldVersions, oldBytes } }),
+})
+
+const keyOf = ({ name: id, createdMs, user }: FilesEntry): AccessKeyInfo => ({
+  id,
+  createdMs,
+  ...(user !== '' && { user }),
+})

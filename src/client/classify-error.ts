@@ -1,0 +1,147 @@
+/**
+ * Classifies a failed attempt: the error to report, whether it may have been applied, and whether and where to retry.
+ */
+import type { Failure, FailureCode } from '../platform/base/index.ts'
+import { failure, withTlsHint } from '../platform/base/index.ts'
+import type { GrpcStatus } from '../protocol/http/index.ts'
+import { decodeGrpcMessage, GRPC_STATUS } from '../protocol/http/index.ts'
+import { MOVED_METADATA } from '../protocol/wire/index.ts'
+import type { CallResult } from './rpc/connection.ts'
+import { classifyStatus, TOO_LARGE } from './rpc/error-status.ts'
+import { FEWER_KEYS, hintFor } from './rpc/error-hints.ts'
+
+/** The error code for a read that got no response, by gRPC status. Default: `connection-lost`. */
+const LOST: Readonly<Record<number, FailureCode>> = {
+  [GRPC_STATUS.deadlineExceeded]: 'timed-out',
+  // The server has reset the call with ENHANCE_YOUR_CALM.
+  [GRPC_STATUS.resourceExhausted]: 'too-many-requests',
+}
+
+/** The classification of a failed attempt. */
+export type Verdict = {
+  readonly error: Failure
+  readonly mayHaveEffect: boolean
+  /** `elsewhere`: retry on another server now. `later`: retry after a backoff. `never`: do not retry. */
+  readonly again: 'never' | 'elsewhere' | 'later'
+  /** If every server fails like this, fail fast instead of waiting. */
+  readonly isHopeless: boolean
+  /** The server is healthy, and rejected only this call. */
+  readonly isAnswer: boolean
+  /** Every server would reject this too, so watches and leases must fail instead of retrying. */
+  readonly isFinal: boolean
+}
+
+/** Classifies a failed attempt. `writes` is true if the call may have side effects. */
+export function classifyFailure(address: string, ended: CallResult, writes: boolean): Verdict {
+  const { status, outcome } = ended
+  const details = { endpoint: address, grpcCode: status.code }
+  // Strip Skein's message prefix, which is noise after the address.
+  const text = status.message.replace(/^skein: /, '')
+  // Connection errors already include the address.
+  const message = text.includes(address) ? text : `${address}: ${text}`
+  if (outcome === 'not-processed') {
+    const error = withTlsHint(failure('unreachable', `no server answers at ${address}: ${status.message}`, details))
+    const isHopeless = !(ended.isFromProxy === true && isTransientProxyError(status))
+    return { error, mayHaveEffect: false, again: 'elsewhere', isHopeless, isAnswer: false, isFinal: false }
+  }
+  if (outcome === 'unknown' && !writes && status.message.includes(TOO_LARGE)) {
+    // The response exceeds the client's size limit, and would from any server.
+    const error = { ...failure('request-too-large', message, details), hint: FEWER_KEYS }
+    return { error, mayHaveEffect: false, again: 'never', isHopeless: false, isAnswer: true, isFinal: false }
+  }
+  if (outcome === 'unknown') {
+    const code = writes ? 'outcome-unknown' : (LOST[status.code] ?? 'connection-lost')
+    const error = withTlsHint(failure(code, message, details))
+    const again = code === 'too-many-requests' ? 'later' : 'elsewhere'
+    return { error, mayHaveEffect: writes, again, isHopeless: false, isAnswer: false, isFinal: false }
+  }
+  const { code, isCertain, isFromServer: isServers } = classifyStatus(status)
+  const moved = status.metadata?.get(MOVED_METADATA)
+  const about = isServers ? { ...details, ...(moved !== undefined && { moved }) } : { ...details, maybeProxy: true }
+  const mayHaveEffect = writes && !isCertain
+  const again = mayHaveEffect ? 'elsewhere' : againAfter(code, isServers)
+  return {
+    error: rejectionError(mayHaveEffect ? 'outcome-unknown' : code, code, message, { status, details: about, writes }),
+    mayHaveEffect,
+    again,
+    isHopeless: isServers
+      ? (code === 'no-leader' && ended.isNew !== true) || code === 'disk-full'
+      : !isTransientProxyError(status),
+    isAnswer: again === 'never' || (isServers && code !== 'no-leader' && code !== 'stopping'),
+    isFinal: isServers && ENDS_STREAMS.has(code),
+  }
+}
+
+const ENDS_STREAMS: ReadonlySet<FailureCode> = new Set<FailureCode>([
+  'invalid-request',
+  'space-unknown',
+  'space-kind',
+  'permission-denied',
+  'authentication-failed',
+  'certificate-refused',
+  'unimplemented',
+])
+
+/** Whether this error is final for a watch or lease, because every server would return it. Proxy errors never are. */
+export function endsStreams({ code, details }: Failure): boolean {
+  return ENDS_STREAMS.has(code) && details?.['maybeProxy'] !== true
+}
+
+/** Whether a proxy's error suggests that its backend will return soon. */
+function isTransientProxyError({ code, httpStatus }: GrpcStatus): boolean {
+  if (httpStatus !== undefined) return httpStatus >= 500 || httpStatus === 429
+  return code === GRPC_STATUS.unavailable || code === GRPC_STATUS.unknown || code === GRPC_STATUS.internal
+}
+
+type Said = {
+  readonly status: GrpcStatus
+  readonly details: NonNullable<Failure['details']>
+  readonly writes: boolean
+}
+
+/** Builds the error for a rejection. `said` is the server's code, and `code` the one to report. */
+function rejectionError(
+  code: FailureCode,
+  said: FailureCode,
+  message: string,
+  { status, details, writes }: Said,
+): Failure {
+  const { httpStatus } = status
+  if (httpStatus !== undefined) {
+    const hint = 'Check the proxy or load balancer at this address, and the servers behind it.'
+    return { ...failure(code, `${message}: this is not an answer of an etcd server`, { ...details, httpStatus }), hint }
+  }
+  const detail = status.metadata?.get('skein-detail')
+  const told = failure(code, detail === undefined ? message : `${message}: ${decodeGrpcMessage(detail)}`, details)
+  const error = code === 'certificate-refused' ? withTlsHint(told) : told
+  const way = code === said ? hintFor(code, error.message, writes) : undefined
+  if (way !== undefined) return { ...error, hint: way }
+  if (code !== 'outcome-unknown' || said !== 'quota-exceeded') return error
+  const hint = `Read the key to find out whether the write took effect. ${failure('quota-exceeded', '').hint}`
+  return { ...error, hint }
+}
+
+/** Errors to retry after a backoff. Those in `ELSEWHERE` are retried on another server; all others are final. */
+const LATER: ReadonlySet<FailureCode> = new Set<FailureCode>([
+  'too-many-requests',
+  'transfer-in-progress',
+  'not-leader',
+  'part-full',
+])
+const ELSEWHERE: ReadonlySet<FailureCode> = new Set<FailureCode>([
+  'space-elsewhere',
+  'stopping',
+  'no-leader',
+  // Only that one server's disk is full.
+  'disk-full',
+  'timed-out',
+  'outcome-unknown',
+  'connection-lost',
+])
+
+function againAfter(code: FailureCode, isServers: boolean): Verdict['again'] {
+  // Another endpoint may bypass this proxy. Only `request-too-large` would fail there as well.
+  if (!isServers) return code === 'request-too-large' ? 'never' : 'elsewhere'
+  if (LATER.has(code)) return 'later'
+  return ELSEWHERE.has(code) ? 'elsewhere' : 'never'
+}

@@ -1,0 +1,50 @@
+/**
+ * Caches the expiry of TTL leases granted by other clients. When instances of an application share login sessions,
+ * `touch` can then skip the write if another instance's lease has enough time left.
+ */
+import type { Lease, LeaseCalls } from '../lease-types.ts'
+import type { Clock } from '../../platform/world/index.ts'
+
+export interface ForeignLeases {
+  /**
+   * Whether lease `id` has the same granted TTL as `own` and at least `ttlSeconds` left. A lease with another TTL may
+   * belong to a process and be revoked when that exits.
+   */
+  coversTtl(id: bigint, own: Lease, ttlSeconds: number): Promise<boolean>
+}
+
+/** A lease's granted TTL and its expiry on the monotonic clock; undefined if unknown. */
+type ForeignLeaseTimes = { readonly grantedSeconds: number; readonly endMs: number } | undefined
+
+/** Cache size, in leases. The cache is cleared when full. */
+const MAX_CACHED = 1_000
+
+export function createForeignLeases(
+  { leaseTimeToLive }: Pick<LeaseCalls, 'leaseTimeToLive'>,
+  clock: Pick<Clock, 'monotonicMs'>,
+): ForeignLeases {
+  const known = new Map<bigint, Promise<ForeignLeaseTimes>>()
+
+  const ask = async (id: bigint): Promise<ForeignLeaseTimes> => {
+    const askedMs = clock.monotonicMs()
+    const times = await leaseTimeToLive(id)
+    return times && { grantedSeconds: times.grantedSeconds, endMs: askedMs + times.ttlSeconds * 1_000 }
+  }
+  const find = async (id: bigint): Promise<ForeignLeaseTimes> => {
+    const before = known.get(id)
+    if (before !== undefined) return before
+    if (known.size >= MAX_CACHED) known.clear()
+    const asking = ask(id).catch(() => undefined)
+    known.set(id, asking)
+    const found = await asking
+    if (found === undefined) known.delete(id)
+    return found
+  }
+  return {
+    async coversTtl(id, own, ttlSeconds) {
+      const other = id === 0n ? undefined : await find(id)
+      if (other?.grantedSeconds !== own.ttlSeconds) return false
+      return other.endMs >= clock.monotonicMs() + ttlSeconds * 1_000
+    },
+  }
+}

@@ -1,0 +1,72 @@
+/**
+ * A pool of the leases of released locks. Reusing one cuts a lock cycle from three writes to two.
+ *
+ * A lease serves one lock at a time. Callers pool a lease only if it has no keys and the application has never seen its
+ * id.
+ */
+import type { Timer } from '../../platform/world/index.ts'
+import type { Lease } from '../lease-types.ts'
+import type { ClientEnvironment } from '../wait-scope.ts'
+
+const IDLE_TIMEOUT_MS = 10_000
+/** Pool size. Leases beyond it are revoked on release. */
+const MAX_POOLED = 100
+/** Longer leases are not pooled: they would linger if the client exited before revoking them. */
+const MAX_TTL_SECONDS = 60
+/** A pooled lease with less than this fraction of its TTL left is not reused. */
+const MIN_REMAINING_FRACTION = 0.5
+
+export interface LeasePool {
+  /** Removes and returns a pooled lease with this TTL, if any. */
+  take(ttlSeconds: number): Lease | undefined
+  /** Whether the pool would accept a lease with this TTL now. */
+  wants(ttlSeconds: number): boolean
+  keep(ttlSeconds: number, lease: Lease): void
+}
+
+type Spare = { readonly ttlSeconds: number; readonly lease: Lease; readonly timer: Timer; readonly off: () => void }
+
+export function createLeasePool({ clock, signals }: Pick<ClientEnvironment, 'clock' | 'signals'>): LeasePool {
+  const spares = new Set<Spare>()
+
+  const remove = (spare: Spare): void => {
+    spares.delete(spare)
+    spare.timer.cancel()
+    spare.off()
+  }
+  const end = (lease: Lease): void => {
+    lease.letGo()
+    // If the revocation fails, the lease simply expires.
+    void lease.revoke().catch(() => undefined)
+  }
+  const wants = (ttlSeconds: number): boolean => spares.size < MAX_POOLED && ttlSeconds <= MAX_TTL_SECONDS
+
+  return {
+    take(ttlSeconds) {
+      for (const spare of Array.from(spares)) {
+        if (spare.ttlSeconds !== ttlSeconds) continue
+        remove(spare)
+        const { lease } = spare
+        if (lease.remainingMs() >= MIN_REMAINING_FRACTION * lease.ttlSeconds * 1_000) return lease
+        end(lease)
+      }
+      return undefined
+    },
+    wants,
+    keep(ttlSeconds, lease) {
+      if (lease.signal.aborted) return
+      if (!wants(ttlSeconds)) return end(lease)
+      const spare: Spare = {
+        ttlSeconds,
+        lease,
+        timer: clock.setTimer(IDLE_TIMEOUT_MS, () => {
+          remove(spare)
+          end(lease)
+        }),
+        // Closing the client aborts the lease. Cancel the timer then, so that the process can exit.
+        off: signals.on(lease.signal, () => remove(spare)),
+      }
+      spares.add(spare)
+    },
+  }
+}

@@ -1,0 +1,167 @@
+/**
+ * Lists the holders and waiters of locks and elections, for operators. There is no registry: lock keys are recognised
+ * by ending in their lease id.
+ */
+import { EMPTY, fromLatin1, latin1, SkeinError, text } from '../../platform/base/index.ts'
+import { RANGE_DEFAULTS } from '../../protocol/etcd/index.ts'
+import type { KeyValue } from '../../protocol/etcd/index.ts'
+import { isWaiterKey } from '../../protocol/wire/index.ts'
+import type { Bytes } from '../bytes.ts'
+import { toBytes } from '../bytes.ts'
+import { commitUnconditionally } from '../keys/unconditional-txn.ts'
+import type { Operation } from '../keys/transaction.ts'
+import { expected } from '../keys/transaction.ts'
+import type { StoreCalls } from '../store-calls.ts'
+import type { CallOptions } from '../types.ts'
+
+/** A holder or waiter of a lock or election. */
+export type Contender = {
+  readonly key: Uint8Array
+  readonly lease: bigint
+  /** The fencing token, if it holds the lock. */
+  readonly token: number
+  readonly isShared: boolean
+  /** When the lock was requested, by the contender's clock. Only Skein's client records this. */
+  readonly sinceMs: number | undefined
+  /** The client name stored in the lock key's value, or an election candidate's value. */
+  readonly by: string | undefined
+  /** The client name recorded with the lease, if `by` does not name the client. */
+  readonly holder: string | undefined
+}
+
+export type LockQueue = {
+  readonly name: Uint8Array
+  readonly holders: readonly Contender[]
+  readonly waiting: readonly Contender[]
+}
+
+export type LockListing = {
+  /** Sorted by name. */
+  readonly lines: readonly LockQueue[]
+  /** The number of leases whose keys this user may not read. */
+  readonly hidden: number
+  /** The listing was truncated at `most`. */
+  readonly more: boolean
+}
+
+type ContenderKeys = Omit<LockListing, 'lines'> & { readonly keys: readonly Uint8Array[] }
+
+/** Shared holders' keys have this suffix after the lock's name. */
+const SHARED = '/read'
+const SLASH = 0x2f
+const CONCURRENCY = 16
+const KEYS_PER_TXN = 100
+
+/**
+ * Lists locks under `prefix`. With no prefix, walks the leases instead of the whole store. `most` limits the keys or
+ * leases examined.
+ */
+export async function lockLines(
+  client: StoreCalls,
+  given: CallOptions & { readonly prefix?: Bytes; readonly most?: number } = {},
+): Promise<LockListing> {
+  const { prefix = EMPTY, most = Number.POSITIVE_INFINITY, ...options } = given
+  const begin = toBytes('the prefix', prefix)
+  const found = await (begin.length > 0 ? underPrefix(client, begin, most, options) : onLeases(client, most, options))
+  const kvs: KeyValue[] = []
+  for (let i = 0; i < found.keys.length; i += KEYS_PER_TXN) {
+    const reads = found.keys.slice(i, i + KEYS_PER_TXN).map(readKey)
+    const { results } = await commitUnconditionally(client, reads, options)
+    // Missing keys were released in the meantime.
+    kvs.push(...results.flatMap((kv) => (kv === undefined ? [] : [kv])))
+  }
+  const lines = new Map<string, Contender[]>()
+  for (const { lock, contender } of await mapInBatches(kvs, async (kv) => contenderOf(client, kv, options)))
+    lines.set(lock, [...(lines.get(lock) ?? []), contender])
+  const names = [...lines.keys()].toSorted()
+  return { lines: names.map((name) => queueOf(name, lines.get(name) ?? [])), hidden: found.hidden, more: found.more }
+}
+
+/** Whether the key has the form of a lock or election key. */
+function isContender(kv: Pick<KeyValue, 'key' | 'lease'>): boolean {
+  const { key } = kv
+  return isWaiterKey(key.subarray(0, key.lastIndexOf(SLASH) + 1), kv) && key.lastIndexOf(SLASH) > 0
+}
+
+async function underPrefix(
+  client: StoreCalls,
+  prefix: Uint8Array,
+  most: number,
+  options: CallOptions,
+): Promise<ContenderKeys> {
+  const limit = Number.isFinite(most) ? { limit: most } : {}
+  const keys: Uint8Array[] = []
+  let seen = 0
+  for await (const { key, lease } of client.scan({ prefix, keysOnly: true, ...limit, ...options })) {
+    seen++
+    if (isContender({ key, lease })) keys.push(key)
+  }
+  return { keys, hidden: 0, more: seen === most }
+}
+
+async function onLeases(client: StoreCalls, most: number, options: CallOptions): Promise<ContenderKeys> {
+  const leases = await client.leases(options)
+  const some = leases.slice(0, most)
+  let hidden = 0
+  const keys = await mapInBatches(some, async (lease) => {
+    try {
+      const times = await client.leaseTimeToLive(lease, { ...options, keys: true })
+      return times?.keys.filter((key) => isContender({ key, lease })) ?? []
+    } catch (error) {
+      if (!(error instanceof SkeinError) || error.code !== 'permission-denied') throw error
+      hidden++
+      return []
+    }
+  })
+  return { keys: keys.flat(), hidden, more: leases.length > some.length }
+}
+
+async function mapInBatches<T, R>(items: readonly T[], ask: (item: T) => Promise<R>): Promise<readonly R[]> {
+  const answers: R[] = []
+  for (let i = 0; i < items.length; i += CONCURRENCY)
+    answers.push(...(await Promise.all(items.slice(i, i + CONCURRENCY).map(ask))))
+  return answers
+}
+
+function readKey(key: Uint8Array): Operation<KeyValue | undefined> {
+  return {
+    request: { type: 'range', range: { ...RANGE_DEFAULTS, key } },
+    read: (response) => expected(response, 'range').range.kvs[0],
+  }
+}
+
+/** `lock` is the lock's name in Latin-1. */
+async function contenderOf(
+  client: StoreCalls,
+  { key, lease, createRevision, value }: KeyValue,
+  options: CallOptions,
+): Promise<{ readonly lock: string; readonly contender: Contender }> {
+  const whole = latin1(key.subarray(0, key.lastIndexOf(SLASH)))
+  const isShared = whole.endsWith(SHARED)
+  const said = readValue(text(value))
+  // Only locks from Skein 0.3.0 and later have the client's name in their value.
+  const isNamed = said.sinceMs !== undefined && said.by !== undefined
+  const holder = isNamed ? undefined : (await client.leaseTimeToLive(lease, options))?.name
+  return {
+    lock: isShared ? whole.slice(0, -SHARED.length) : whole,
+    contender: { key, lease, token: createRevision, isShared, ...said, holder },
+  }
+}
+
+/**
+ * Parses a lock key's value. Skein writes the request time and, since 0.3.0, the client's name. Other clients write
+ * nothing, and election candidates write their own value.
+ */
+function readValue(value: string): Pick<Contender, 'sinceMs' | 'by'> {
+  const [, ms, name] = /^(\d{13})(?: (.+))?$/s.exec(value) ?? []
+  if (ms === undefined) return { sinceMs: undefined, by: value === '' ? undefined : value }
+  return { sinceMs: Number(ms), by: name }
+}
+
+/** Splits contenders into holders and waiters. The holder is the first one, or the leading run of shared ones. */
+function queueOf(name: string, all: readonly Contender[]): LockQueue {
+  const line = all.toSorted((a, b) => a.token - b.token)
+  const alone = line.findIndex(({ isShared }) => !isShared)
+  const holders = alone < 0 ? line.length : Math.max(1, alone)
+  return { name: fromLatin1(name), holders: line.slice(0, holders), waiting: line.slice(holders) }
+}

@@ -1,0 +1,144 @@
+/** The handle of an acquired lock or leadership, and its release. */
+import { failure, SkeinError, text, DEFAULT_TTL_SECONDS } from '../../platform/base/index.ts'
+import type { Comparison, Operation, ResultsOf } from '../keys/transaction.ts'
+import { checkOperations } from '../keys/transaction.ts'
+import type { CoordinationHost, WaiterKey } from './wait-queue.ts'
+import type { HolderLease } from '../wait-scope.ts'
+import { isTransient } from '../wait-scope.ts'
+import type { CallOptions } from '../types.ts'
+import { deletionOf, leave, stillExists } from './wait-queue.ts'
+
+/** A lock or leadership, held until it is released or its lease is lost. */
+export interface Held {
+  /** The holder's own key in the store. */
+  readonly key: string
+  /** The fencing token. It is greater than that of every earlier holder of the same name. */
+  readonly token: number
+  /**
+   * Aborted with a `SkeinError` on release, or when the lease expires by this client's clock. Stop the protected work
+   * then: another client may hold the lock.
+   */
+  readonly signal: AbortSignal
+  /** The id of the holder's lease. Keys attached to it are deleted when it expires or is revoked. */
+  readonly lease: bigint
+  /** A compare that fences a transaction: it holds only while the lock is held. Unlike `signal`, it needs no clock. */
+  readonly held: Comparison
+  /**
+   * Releases the lock. Also resolves if it was already lost or no server responds. The lease then expires; if it is the
+   * caller's lease, the client keeps retrying the key's deletion.
+   */
+  release(): Promise<void>
+  /**
+   * Runs up to 127 operations and releases the lock in one transaction, saving a write. Rejects with `lease-lost` if
+   * the lock is no longer held. If it rejects like `Transaction.commit`, the lock is still released.
+   *
+   * ```ts
+   * const lock = await client.lock('ada')
+   * const balance = (await accounts.get('ada'))?.value ?? 0
+   * await lock.releaseWith([accounts.op.put('ada', balance + 10)])
+   * ```
+   */
+  releaseWith<const Operations extends readonly Operation<unknown>[]>(
+    operations: Operations,
+    options?: CallOptions,
+  ): Promise<{ readonly revision: number; readonly results: ResultsOf<Operations> }>
+  /** The same as `release`. */
+  [Symbol.asyncDispose](): Promise<void>
+}
+
+/**
+ * Creates the handle for an acquired lock. Releasing takes one write: either delete the key and pool the lease, or
+ * revoke the lease.
+ */
+export function heldOf(
+  host: CoordinationHost,
+  place: WaiterKey,
+  { lease, isOwn }: HolderLease,
+  ttlSeconds: number = DEFAULT_TTL_SECONDS,
+): Held {
+  const { world, client, leaving, spares } = host
+  const controller = new AbortController()
+  const onLost = (): void => controller.abort(lease.signal.reason)
+  const off = world.signals.on(lease.signal, onLost)
+  if (lease.signal.aborted) onLost()
+  /** Once the application has read the lease id it may have attached keys, so the lease must be revoked, not pooled. */
+  let isLeaseExposed = false
+
+  /** Deletes only the key, so that the next lock can use the lease. */
+  const leaveLease = async (): Promise<void> => {
+    try {
+      await leave(client, place)
+    } catch (error) {
+      if (isTransient(error)) throw error
+      return lease.revoke()
+    }
+    spares.keep(ttlSeconds, lease)
+  }
+  /** `deleting` resolves with whether an in-flight `releaseWith` transaction deleted the key. */
+  const leaveAll = async (deleting?: Promise<boolean>): Promise<void> => {
+    off()
+    const isSpare =
+      isOwn && !isLeaseExposed && place.hadUnknownOutcome !== true && !lease.signal.aborted && spares.wants(ttlSeconds)
+    if (!controller.signal.aborted) controller.abort(new SkeinError(failure('cancelled', 'it was released')))
+    let attempts = 0
+    // Await that transaction inside the cleanup, so that reacquiring the same key waits for it.
+    await leaving.leave(place.key, lease, async () => {
+      const isDeleted = deleting !== undefined && (await deleting)
+      if (!isOwn) return isDeleted ? undefined : leave(client, place)
+      if (isDeleted && isSpare) return spares.keep(ttlSeconds, lease)
+      // If the first deletion fails, revoke the lease to be sure that the key is gone.
+      return isSpare && attempts++ === 0 ? leaveLease() : lease.revoke()
+    })
+  }
+  /** Release only once: afterwards the pooled lease may belong to another lock. */
+  let released: Promise<void> | undefined
+  const release = (): Promise<void> => (released ??= leaveAll())
+  const releaseWith = async (operations: readonly Operation<unknown>[], options?: CallOptions): Promise<Committed> => {
+    if (released !== undefined) throw notHeld(place)
+    const committed = commitAndDelete(client, place, operations, options)
+    released = leaveAll(
+      committed.then(
+        () => true,
+        () => false,
+      ),
+    )
+    await released
+    return committed
+  }
+  return {
+    key: text(place.key),
+    token: place.token,
+    signal: controller.signal,
+    get lease() {
+      isLeaseExposed = true
+      return lease.id
+    },
+    held: stillExists(place),
+    release,
+    releaseWith: releaseWith as Held['releaseWith'],
+    [Symbol.asyncDispose]: release,
+  }
+}
+
+type Committed = { readonly revision: number; readonly results: readonly unknown[] }
+
+async function commitAndDelete(
+  client: CoordinationHost['client'],
+  place: WaiterKey,
+  operations: readonly Operation<unknown>[],
+  options: CallOptions | undefined,
+): Promise<Committed> {
+  checkOperations(operations)
+  const deletion = { request: deletionOf(place.key), read: () => undefined }
+  const { succeeded, revision, results } = await client
+    .txn()
+    .if(stillExists(place))
+    .do(...operations, deletion)
+    .commit(options)
+  if (!succeeded) throw notHeld(place)
+  return { revision, results: results.slice(0, -1) }
+}
+
+function notHeld({ key }: WaiterKey): SkeinError {
+  return new SkeinError(failure('lease-lost', `${text(key)} is not held any more, so nothing was done`))
+}

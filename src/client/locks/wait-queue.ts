@@ -1,0 +1,213 @@
+/**
+ * The wait queue behind locks and elections, following etcd's recipe: each contender creates a leased key under a
+ * common prefix, and the oldest key holds the lock. `etcdctl lock`, `etcdctl elect` and `clientv3/concurrency` can
+ * share the queue.
+ *
+ * Guarantees: (1) the holder key's create revision is a monotonic fencing token; (2) a client holds the lock only if
+ * one read shows its own key and no older one; (3) creating the key is idempotent, as it is named after the lease, and
+ * is retried if the outcome is unknown.
+ * Source: etcd 3.4 `clientv3/concurrency/key.go`, `mutex.go`; Kleppmann, "How to do distributed locking" (2016).
+ */
+import { EMPTY, equalBytes, failure, SkeinError } from '../../platform/base/index.ts'
+import type { KeyValue, RangeRequest, RangeResponse, RequestOp, ResponseOp } from '../../protocol/etcd/index.ts'
+import { COMPARE_RESULT, COMPARE_TARGET, PUT_DEFAULTS, RANGE_DEFAULTS } from '../../protocol/etcd/index.ts'
+import { createdAt, firstPage, isWaiterKey, predecessorOf, nextPage } from '../../protocol/wire/index.ts'
+import type { KeyCleanup } from '../leases/key-cleanup.ts'
+import type { LeasePool } from '../leases/lease-pool.ts'
+import type { HolderLease, Scope, ClientEnvironment } from '../wait-scope.ts'
+import { nextChange } from '../wait-scope.ts'
+import type { Comparison } from '../keys/transaction.ts'
+import type { StoreCalls } from '../store-calls.ts'
+import type { CallOptions } from '../types.ts'
+
+/** The dependencies of locks, elections and barriers. */
+export type CoordinationHost = {
+  readonly world: ClientEnvironment
+  readonly client: StoreCalls
+  readonly leaving: KeyCleanup
+  readonly spares: LeasePool
+}
+
+/** Maximum attempts to create the waiter's key when outcomes are unknown. */
+const MAX_CREATIONS = 5
+/** Keys read in the transaction that joins the wait queue; usually enough to see that the lock is uncontended. */
+const PEEK_KEYS = 8
+
+export type WaiterKey = {
+  readonly key: Uint8Array
+  readonly token: number
+  /** The creating transaction saw no older key, so there is no need to wait. */
+  readonly isFirst?: boolean
+  /** An attempt to create the key had an unknown outcome. On etcd it may still apply and recreate the key. */
+  readonly hadUnknownOutcome?: boolean
+}
+
+/** A compare that holds while the key exists with create revision `token`. */
+export function stillExists({ key, token }: WaiterKey): Comparison {
+  return { compare: createdAt(key, token) }
+}
+
+/**
+ * Joins the wait queue: creates the key, or finds this lease's existing one. With a caller's lease, ignores `signal`
+ * during the write: a late creation after cleanup would block the queue for as long as that lease lives.
+ */
+export async function enter(
+  client: StoreCalls,
+  {
+    key,
+    value,
+    before = [],
+  }: { readonly key: Uint8Array; readonly value: Uint8Array; readonly before?: BlockingPrefixes },
+  { lease, isOwn }: HolderLease,
+  signal: AbortSignal,
+): Promise<WaiterKey> {
+  const options = isOwn ? { signal } : {}
+  const put = { ...PUT_DEFAULTS, key, value, lease: lease.id }
+  const request = {
+    compare: [stillExists({ key, token: 0 }).compare],
+    success: [{ type: 'put', put }, ...before.map((prefix) => rangeOp({ ...firstPage(prefix), limit: PEEK_KEYS }))],
+    failure: [{ type: 'range', range: { ...RANGE_DEFAULTS, key } }],
+  } as const
+  for (let attempt = 1; ; attempt++) {
+    try {
+      const { succeeded, header, responses } = await client.txn(request, options)
+      if (succeeded)
+        return {
+          key,
+          token: header?.revision ?? 0,
+          hadUnknownOutcome: attempt > 1,
+          isFirst: before.length > 0 && isAlone(key, before, responses),
+        }
+      const [found] = responses
+      const kv = found?.type === 'range' ? found.range.kvs[0] : undefined
+      if (kv === undefined) throw new SkeinError(failure('protocol-error', 'a key is neither created nor there'))
+      return { key, token: kv.createRevision, hadUnknownOutcome: true }
+    } catch (error) {
+      const isUnknown = error instanceof SkeinError && error.code === 'outcome-unknown'
+      if (!isUnknown || signal.aborted || attempt >= MAX_CREATIONS) throw error
+    }
+  }
+}
+
+function rangeOp(range: RangeRequest): RequestOp {
+  return { type: 'range', range }
+}
+
+/** Whether the range responses are complete and show no other waiter. Skips the first response, the put's. */
+function isAlone(key: Uint8Array, before: BlockingPrefixes, [, ...responses]: readonly ResponseOp[]): boolean {
+  return before.every((prefix, i) => {
+    const response = responses[i]
+    const kvs = response?.type === 'range' ? response.range.kvs : []
+    return kvs.length < PEEK_KEYS && kvs.every((kv) => !isWaiterKey(prefix, kv) || equalBytes(kv.key, key))
+  })
+}
+
+/**
+ * The prefixes of the wait queues whose older keys block a contender. Shared holders do not block each other. Keys
+ * under a prefix that are not its waiter keys are ignored.
+ */
+export type BlockingPrefixes = readonly Uint8Array[]
+
+/** Lists all waiter keys under these prefixes, unordered. No older waiter can appear after `revision`. */
+export async function readWaiters(
+  prefixes: BlockingPrefixes,
+  read: (ranges: readonly RangeRequest[]) => Promise<Read>,
+): Promise<{ readonly places: readonly KeyValue[]; readonly revision: number }> {
+  const places: KeyValue[] = []
+  let revision: number | undefined
+  let open = prefixes.map((prefix) => ({ prefix, page: firstPage(prefix) }))
+  while (open.length > 0) {
+    const answer = await read(open.map(({ page }) => page))
+    revision ??= answer.revision
+    open = open.flatMap(({ prefix, page }, i) => {
+      const kvs = answer.found[i]?.kvs ?? []
+      places.push(...kvs.filter((kv) => isWaiterKey(prefix, kv)))
+      const next = nextPage(prefix, page, kvs)
+      return next === undefined ? [] : [{ prefix, page: next }]
+    })
+  }
+  return { places, revision: revision ?? 0 }
+}
+
+type Read = { readonly found: readonly Pick<RangeResponse, 'kvs' | 'count'>[]; readonly revision: number }
+
+/** Reads these ranges at one revision. Rejects with `lease-lost` if `place` is given and its key is gone. */
+export async function readRanges(
+  client: StoreCalls,
+  ranges: readonly RangeRequest[],
+  options: CallOptions | undefined,
+  place?: WaiterKey,
+): Promise<Read> {
+  const compare = place === undefined ? [] : [stillExists(place).compare]
+  const { succeeded, header, responses } = await client.txn(
+    { compare, success: ranges.map(rangeOp), failure: [] },
+    options,
+  )
+  if (!succeeded) throw new SkeinError(failure('lease-lost', 'the place in the line is gone, and its lease with it'))
+  const found = responses.flatMap((response) => (response.type === 'range' ? [response.range] : []))
+  return { found, revision: header?.revision ?? 0 }
+}
+
+/** Waits until no older waiter is left. Rejects with `lease-lost` if this client's key is gone. */
+export async function awaitTurn(
+  client: StoreCalls,
+  place: WaiterKey,
+  before: BlockingPrefixes,
+  scope: Scope,
+): Promise<void> {
+  for (;;) {
+    const found = await scope.retry(() => readPredecessor(client, place, before, scope.signal))
+    if (found.kv === undefined) return
+    await nextChange(client, { key: found.kv.key }, found.revision, scope.signal, true)
+  }
+}
+
+/** Whether no older waiter is left, without waiting. */
+export async function isTurn(
+  client: StoreCalls,
+  place: WaiterKey,
+  before: BlockingPrefixes,
+  signal: AbortSignal,
+): Promise<boolean> {
+  return (await readPredecessor(client, place, before, signal)).kv === undefined
+}
+
+async function readPredecessor(
+  client: StoreCalls,
+  place: WaiterKey,
+  before: BlockingPrefixes,
+  signal: AbortSignal,
+): Promise<{ readonly kv: KeyValue | undefined; readonly revision: number }> {
+  const { places, revision } = await readWaiters(before, async (ranges) =>
+    readRanges(client, ranges, { signal }, place),
+  )
+  return { kv: predecessorOf(places, place.token), revision }
+}
+
+/** Returns the store's current revision. Any key created later has a higher one. */
+export async function revisionNow(client: StoreCalls, key: Uint8Array, signal: AbortSignal): Promise<number> {
+  return (await client.range({ key, countOnly: true }, { signal })).header?.revision ?? 0
+}
+
+/** Deletes the key if it was created after `revision`. An older key belongs to another call with the same lease. */
+export async function deleteIfCreatedAfter(client: StoreCalls, key: Uint8Array, revision: number): Promise<void> {
+  const operand = { type: 'create', revision } as const
+  await client.txn({
+    compare: [{ key, rangeEnd: EMPTY, result: COMPARE_RESULT.greater, target: COMPARE_TARGET.create, operand }],
+    success: [deletionOf(key)],
+    failure: [],
+  })
+}
+
+/** Deletes the waiter's key, unless it has been recreated since. */
+export async function leave(client: StoreCalls, place: WaiterKey): Promise<void> {
+  await client.txn({
+    compare: [stillExists(place).compare],
+    success: [deletionOf(place.key)],
+    failure: [],
+  })
+}
+
+export function deletionOf(key: Uint8Array): RequestOp {
+  return { type: 'deleteRange', deleteRange: { key, rangeEnd: EMPTY, prevKv: false } }
+}

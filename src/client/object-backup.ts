@@ -1,0 +1,158 @@
+/** Root-only calls to back up and restore a cluster's S3 objects. Applications use the S3 API instead. */
+import type { Result } from '../platform/base/index.ts'
+import { crc32, EMPTY, failure, ok, readU32, SkeinError } from '../platform/base/index.ts'
+import type { Metadata } from '../protocol/http/index.ts'
+import { GRPC_STATUS } from '../protocol/http/index.ts'
+import type {
+  ObjectBlob,
+  PinAction,
+  BlobRange,
+  RestoreBucketRequest,
+  RestoreObjectRequest,
+  RestoreKeyRequest,
+  RestoreResponse,
+} from '../protocol/wire/index.ts'
+import {
+  decodePinResponse,
+  decodeRestoreResponse,
+  encodeObjectBlob,
+  encodePinRequest,
+  encodeBlobRange,
+  encodeRestoreBucketRequest,
+  encodeRestoreObjectRequest,
+  encodeRestoreKeyRequest,
+  OBJECT_BACKUP_PATHS,
+} from '../protocol/wire/index.ts'
+import type { Address, World } from '../platform/world/index.ts'
+import type { Calls } from './rpc/calls.ts'
+import { createCalls } from './rpc/calls.ts'
+import type { OpenStream } from './rpc/connection.ts'
+import { classifyFailure } from './classify-error.ts'
+import type { SnapshotPart } from './maintenance.ts'
+import { openSnapshot } from './maintenance.ts'
+import { maintenanceHost } from './server-calls.ts'
+import type { ClientOptions } from './types.ts'
+
+/** Every method rejects with SkeinError. */
+export interface ObjectBackupCalls {
+  /**
+   * Manages a backup's pin. Resolves with the object metadata space's revision, or 0 if the pin is gone or there are no
+   * objects.
+   */
+  hold(id: string, act: PinAction): Promise<number>
+  /** Streams a snapshot of the object metadata space, like `maintenance.snapshot`. */
+  snapshot(server?: Address): AsyncIterable<SnapshotPart>
+  /** Reads a range of a blob. May return fewer bytes than requested. */
+  readBlob(range: BlobRange): Promise<Uint8Array>
+  /** Uploads a blob of an object being restored, and resolves with its entry for the object's blob list. */
+  writeBlob(blob: ObjectBlob, content: AsyncIterable<Uint8Array>): Promise<Uint8Array>
+  /** Restores an object's metadata, unless the object already exists. */
+  restoreFile(file: RestoreObjectRequest): Promise<RestoreResponse>
+  restoreBucket(bucket: RestoreBucketRequest): Promise<RestoreResponse>
+  restoreKey(key: RestoreKeyRequest): Promise<RestoreResponse>
+  /** Records in the cluster that a full backup has just completed. */
+  noteBackup(): Promise<void>
+  close(): void
+}
+
+export function connectObjectBackup(world: World, options: ClientOptions): ObjectBackupCalls {
+  const calls = createCalls(world, options)
+  const host = maintenanceHost(calls)
+  const ask = <T>(
+    path: string,
+    writes: boolean,
+    message: Uint8Array,
+    decode: (bytes: Uint8Array) => Result<T>,
+  ): Promise<T> => calls.call({ path, writes, message, decode }, undefined)
+  return {
+    hold: async (id, act) =>
+      (await ask(OBJECT_BACKUP_PATHS.hold, true, encodePinRequest({ id, act }), decodePinResponse)).revision,
+    snapshot: (server) => ({
+      [Symbol.asyncIterator]: () => openSnapshot(host, OBJECT_BACKUP_PATHS.snapshot, server, 'skein'),
+    }),
+    readBlob: (range) => ask(OBJECT_BACKUP_PATHS.readBlob, false, encodeBlobRange(range), checkedBytes),
+    writeBlob: (blob, content) => writeBlob(calls, blob, content),
+    restoreFile: (file) =>
+      ask(OBJECT_BACKUP_PATHS.restoreFile, file.asks !== true, encodeRestoreObjectRequest(file), decodeRestoreResponse),
+    restoreBucket: (bucket) =>
+      ask(OBJECT_BACKUP_PATHS.restoreBucket, true, encodeRestoreBucketRequest(bucket), decodeRestoreResponse),
+    restoreKey: (key) => ask(OBJECT_BACKUP_PATHS.restoreKey, true, encodeRestoreKeyRequest(key), decodeRestoreResponse),
+    noteBackup: async () => void (await ask(OBJECT_BACKUP_PATHS.noteBackup, true, EMPTY, () => ok({}))),
+    close: () => calls.asker.close(),
+  }
+}
+
+/** Verifies a blob's CRC-32, so that corruption on a plaintext connection cannot enter a backup. */
+function checkedBytes(answer: Uint8Array): Result<Uint8Array> {
+  const bytes = answer.subarray(4)
+  if (answer.length >= 4 && readU32(answer, 0) === crc32(bytes)) return ok(bytes)
+  return { ok: false, error: failure('data-corrupt', 'the content of a file was changed on its way') }
+}
+
+const UPLOAD_TIMEOUT_MS = 86_400_000
+/** The flow-control window: the maximum unacknowledged bytes. */
+const MAX_UNACKED_BYTES = 1_048_576
+
+/** Streams a blob to one server. The caller handles retries, since they must re-read the content. */
+async function writeBlob(
+  { world, connections, balancer, authorize }: Calls,
+  blob: ObjectBlob,
+  content: AsyncIterable<Uint8Array>,
+): Promise<Uint8Array> {
+  const to = connections[balancer.pick(new Set()) ?? 0]
+  if (to === undefined) throw new SkeinError(failure('unreachable', 'there is no server to ask'))
+  const metadata = await new Promise<Metadata>((resolve, reject) =>
+    authorize((told) => (told instanceof Map ? resolve(told) : reject(new SkeinError(told as never)))),
+  )
+  let stream: OpenStream | undefined
+  let written: Uint8Array | undefined
+  let problem: SkeinError | undefined
+  let isOver = false
+  const sent: number[] = []
+  let waitingBytes = 0
+  let wake = (): void => {}
+  const until = async (isReady: () => boolean): Promise<void> => {
+    const isDone = (): boolean => isOver || isReady()
+    while (!isDone())
+      await new Promise<void>((resolve) => {
+        wake = resolve
+      })
+    if (problem !== undefined) throw problem
+  }
+  const cancel = to.stream(
+    { path: OBJECT_BACKUP_PATHS.writeBlob, metadata, deadlineMs: world.clock.monotonicMs() + UPLOAD_TIMEOUT_MS },
+    (opened) => {
+      stream = opened
+      wake()
+    },
+    {
+      onMessage(message) {
+        if (message.length > 0) written = message.slice()
+        else waitingBytes -= sent.shift() ?? 0
+        wake()
+      },
+      onEnd(ended) {
+        isOver = true
+        if (ended.status.code !== GRPC_STATUS.ok)
+          problem = new SkeinError(classifyFailure(to.address, ended, false).error)
+        wake()
+      },
+    },
+  )
+  try {
+    await until(() => stream !== undefined)
+    stream?.send(encodeObjectBlob(blob))
+    for await (const bytes of content) {
+      await until(() => waitingBytes < MAX_UNACKED_BYTES)
+      if (bytes.length === 0) continue
+      sent.push(bytes.length)
+      waitingBytes += bytes.length
+      stream?.send(bytes)
+    }
+    stream?.halfClose()
+    await until(() => written !== undefined)
+  } finally {
+    if (!isOver) cancel()
+  }
+  return written ?? EMPTY
+}

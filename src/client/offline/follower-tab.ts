@@ -1,0 +1,121 @@
+/**
+ * A follower tab. The leader tab talks to the servers and broadcasts each store change. A follower applies these
+ * changes, and overlays its own writes until the leader has stored them.
+ */
+import type { Device } from './device.ts'
+import { createEntryCache, localName } from './cache.ts'
+import { readRecords } from './records.ts'
+import type { BroadcastChanges, TabMessage, PendingWrite } from './tab-messages.ts'
+import { messageOf, sharedName } from './tab-messages.ts'
+import type { Name, LocalWrite, RejectedWrite } from './types.ts'
+
+export type Status = { isOnline: boolean; hasFailed: boolean; trouble: string | undefined }
+
+export type Follower = Pick<Device, 'state' | 'trouble' | 'unsent' | 'dismiss' | 'connect'> & {
+  /** Applies the leader tab's changes. `isStored` is false if the leader's store has failed. */
+  take(changes: BroadcastChanges, isStored: boolean): void
+  /** Applies a write locally and forwards it to the leader tab. */
+  add(write: PendingWrite): void
+}
+
+export type FollowerOptions = {
+  readonly tab: string
+  readonly records: ReadonlyMap<string, string>
+  readonly status: Status
+  /** This tab's writes that are not yet confirmed as stored. */
+  readonly waiting: Map<number, PendingWrite>
+  readonly nowMs: () => number
+  /** Sends a write or command to the leader tab. */
+  readonly send: (message: TabMessage) => void
+  /** Called when the leader tab has assigned `id` to this tab's write `number`. */
+  readonly onAccepted: (number: number, id: number, isStored: boolean) => void
+}
+
+/** Id offset that sorts unconfirmed writes after all stored ones. */
+const PENDING_ID_OFFSET = 2 ** 40
+
+export function createFollower({
+  tab,
+  records,
+  status,
+  waiting,
+  nowMs,
+  send,
+  onAccepted: had,
+}: FollowerOptions): Follower {
+  const mirror = createEntryCache()
+  const writes = new Map<number, LocalWrite>()
+  const refused = new Map<number, RejectedWrite>()
+
+  const store = (name: string, text: string | undefined, isStored = true): void => {
+    const [kind = '', id = ''] = name.split(' ')
+    const stored = readRecords(new Map(text === undefined ? [] : [[name, text]]))
+    if (kind === 'cell') mirror.applyUpdate(new Map([[id, stored.cells.get(id) ?? []]]), [], false)
+    else if (kind === 'refused') {
+      refused.delete(Number(id))
+      for (const one of stored.refused) refused.set(one.id, one)
+    } else if (kind === 'write') {
+      const before = writes.get(Number(id))
+      if (before !== undefined) mirror.removePending(before)
+      writes.delete(Number(id))
+      for (const write of stored.writes) {
+        writes.set(write.id, write)
+        mirror.addPending(write)
+        arrived(write, isStored)
+        if (write.name !== undefined) rename(localName(write.id), write.name)
+      }
+    }
+  }
+  const arrived = ({ id, from }: LocalWrite, isStored: boolean): void => {
+    const [maker, text] = from?.split(':') ?? []
+    const number = Number(text)
+    const write = maker === tab ? waiting.get(number) : undefined
+    if (write === undefined) return
+    mirror.removePending(laid(write))
+    rename(sharedName(tab, number), localName(id))
+    had(number, id, isStored)
+  }
+  /** Updates the causal contexts of later writes, which would otherwise not replace the renamed write. */
+  const rename = (from: Name, to: Name): void => {
+    for (const write of waiting.values()) {
+      if (!write.seen.includes(from)) continue
+      const now = { ...write, seen: write.seen.map((name) => (name === from ? to : name)) }
+      waiting.set(write.number, now)
+      mirror.addPending(laid(now))
+    }
+  }
+  const laid = (write: PendingWrite): LocalWrite => ({
+    ...messageOf(tab, write, waiting).write,
+    id: PENDING_ID_OFFSET + write.number,
+    timeMs: nowMs(),
+    name: sharedName(tab, write.number),
+  })
+  const add = (write: PendingWrite): void => {
+    mirror.addPending(laid(write))
+    send(messageOf(tab, write, waiting))
+  }
+
+  for (const [name, text] of records) store(name, text)
+  for (const write of waiting.values()) add(write)
+  return {
+    state: Object.assign(status, { refused, mirror, writes }),
+    get trouble() {
+      return status.trouble
+    },
+    get unsent() {
+      return waiting.size + Array.from(writes.values()).filter(({ name }) => name === undefined).length
+    },
+    take(changes, isStored) {
+      for (const [name, text] of changes) store(name, text, isStored)
+      // Resend: a 0.3.0 leader tab ignores a write while earlier ones are pending.
+      const [next] = waiting.values()
+      if (next !== undefined) send(messageOf(tab, next, waiting))
+    },
+    add,
+    dismiss(id) {
+      refused.delete(id)
+      send({ type: 'dismiss', id })
+    },
+    connect: () => send({ type: 'connect' }),
+  }
+}

@@ -1,0 +1,168 @@
+/**
+ * The pull stream of server changes. The cache and its version vector change atomically, in memory and in the store.
+ */
+import type { Timer } from '../../platform/world/index.ts'
+import { reconcileWrites } from './retained-writes.ts'
+import type { Records } from './records.ts'
+import { stage } from './records.ts'
+import { rejectAll } from './push-responses.ts'
+import { createBackoff } from './backoff.ts'
+import type { DeviceState } from './state.ts'
+import { commit } from './persistence.ts'
+import type { EntryKey, EntryValue, PullUpdate, WriteDot } from './types.ts'
+
+/** Idle timeout of the pull stream. Servers send something at least every 15 s. */
+const IDLE_TIMEOUT_MS = 40_000
+/** Timeout for the first message, which servers send at once. Doubled on each attempt. */
+const FIRST_MESSAGE_TIMEOUT_MS = 10_000
+/** `connect()` does not restart a connection attempt younger than this. */
+const MIN_ATTEMPT_MS = 3_000
+/** A timer this late means that the program was suspended, not that the server is silent. */
+const SUSPEND_THRESHOLD_MS = 5_000
+/** Maximum backoff while writes are pending. */
+const MAX_PENDING_BACKOFF_MS = 10_000
+
+export interface PullStream {
+  /** Reconnects at once. `isOther`: the network changed, so drop the current stream. */
+  now(isOther: boolean): void
+  /** Reports a push timeout. If the stream was also silent since `sinceMs`, the connection is dead. */
+  onPushTimeout(sinceMs: number): void
+  /** Restarts the stream, which begins with everything that the cache lacks. */
+  again(): void
+  /** Why the last stream closed. */
+  readonly trouble: string | undefined
+  close(): void
+}
+
+/** A partially received update. */
+type PartialUpdate = {
+  cells: Map<EntryKey, readonly EntryValue[]>
+  seen: readonly WriteDot[]
+  isReset: boolean
+}
+
+const emptyUpdate = (): PartialUpdate => ({ cells: new Map(), seen: [], isReset: false })
+
+/** `isBack`: this is the first message after being offline. */
+export function createPullStream(state: DeviceState, heard: (update: PullUpdate, isBack: boolean) => void): PullStream {
+  const { clock, remote } = state.surroundings
+  let part = emptyUpdate()
+  let stop: (() => void) | undefined
+  let timer: Timer | undefined
+  const pause = createBackoff(state.surroundings)
+  let firstMessageTimeoutMs = FIRST_MESSAGE_TIMEOUT_MS
+  let trouble: string | undefined
+  let openedMs = 0
+  let heardMs = 0
+  /** Whether the program was suspended since the last message. */
+  let wasLate = false
+
+  const open = (): void => {
+    timer?.cancel()
+    pause.end()
+    if (state.isClosed || stop !== undefined) return
+    part = emptyUpdate()
+    const seen = Array.from(state.mirror.seen, ([run, number]) => ({ run, number }))
+    openedMs = clock.monotonicMs()
+    listen(firstMessageTimeoutMs)
+    firstMessageTimeoutMs = Math.min(IDLE_TIMEOUT_MS, firstMessageTimeoutMs * 2)
+    stop = remote.pull({ keep: state.identity.keep, seen }, onMessage, ended)
+  }
+  const listen = (forMs: number): void => {
+    const latestMs = clock.monotonicMs() + forMs + SUSPEND_THRESHOLD_MS
+    timer?.cancel()
+    timer = clock.setTimer(forMs, () => {
+      if (wasLate || clock.monotonicMs() < latestMs) return silent()
+      wasLate = true
+      return again()
+    })
+  }
+  const silent = (): void => {
+    stop?.()
+    ended('the servers were silent')
+  }
+  const ended = (why: string): void => {
+    stop = undefined
+    const isNews = state.isOnline || trouble !== why
+    trouble = why
+    timer?.cancel()
+    if (state.isClosed) return
+    pause.begin(open, state.writes.size > 0 ? MAX_PENDING_BACKOFF_MS : undefined)
+    state.isOnline = false
+    if (isNews) state.changed()
+  }
+  const onMessage = (update: PullUpdate): void => {
+    if (state.isClosed) return
+    listen(IDLE_TIMEOUT_MS)
+    pause.reset()
+    firstMessageTimeoutMs = FIRST_MESSAGE_TIMEOUT_MS
+    heardMs = clock.monotonicMs()
+    wasLate = false
+    trouble = undefined
+    const { life = update.life } = state.identity
+    if (life !== update.life) return resetForGeneration(update.life)
+    const isBack = !state.isOnline
+    const isNews = isBack || update.whole
+    state.isOnline = true
+    if (update.reset) part = { ...emptyUpdate(), isReset: true }
+    for (const { cell, values } of update.cells) part.cells.set(cell, values)
+    part.seen = [...part.seen, ...update.seen]
+    if (update.whole) applyUpdate(update.life)
+    heard(update, isBack)
+    if (isNews) state.changed()
+  }
+  const applyUpdate = (life: string): void => {
+    const records: Records = new Map()
+    const { cells, seen, isReset } = part
+    part = emptyUpdate()
+    for (const cell of state.mirror.applyUpdate(cells, seen, isReset)) stage.cell(records, cell, [])
+    for (const [cell, values] of cells) stage.cell(records, cell, values)
+    if (seen.length > 0 || isReset) stage.seen(records, state.mirror.seen)
+    reconcileWrites(state, records)
+    if (state.identity.life === undefined) {
+      state.identity = { ...state.identity, life }
+      stage.identity(records, state.identity)
+    }
+    commit(state, records)
+  }
+  const resetForGeneration = (life: string): void => {
+    const records: Records = new Map()
+    rejectAll(state, records)
+    for (const cell of state.mirror.applyUpdate(new Map(), [], true)) stage.cell(records, cell, [])
+    stage.seen(records, state.mirror.seen)
+    state.identity = { ...state.identity, life, number: 0, safe: 0 }
+    stage.identity(records, state.identity)
+    commit(state, records)
+    state.changed()
+    // Restart: the stream used the version vector of the space's previous generation.
+    again()
+  }
+  const again = (): void => {
+    stop?.()
+    stop = undefined
+    open()
+  }
+
+  open()
+  return {
+    now(isOther) {
+      pause.reset()
+      firstMessageTimeoutMs = FIRST_MESSAGE_TIMEOUT_MS
+      const isOld = !state.isOnline && clock.monotonicMs() - openedMs > MIN_ATTEMPT_MS
+      if (isOther || isOld) again()
+      else if (stop === undefined) open()
+    },
+    onPushTimeout(sinceMs) {
+      if (stop !== undefined && heardMs < sinceMs) silent()
+    },
+    again,
+    get trouble() {
+      return trouble
+    },
+    close() {
+      timer?.cancel()
+      pause.end()
+      stop?.()
+    },
+  }
+}

@@ -1,0 +1,211 @@
+/** Applies push responses: marks writes as accepted, resends them, or returns them to the application as rejected. */
+import { causalContextOf } from './batches.ts'
+import { confirmWrite, requeueRetained, dropRetained, removePending } from './retained-writes.ts'
+import { localName, writeNameOf } from './cache.ts'
+import type { Records } from './records.ts'
+import { stage } from './records.ts'
+import type { DeviceState } from './state.ts'
+import { isFallback, newSender, renewedIdentity, senderOf, setSender, fallbackSenderOf } from './client-ids.ts'
+import type { Batch, FormerName, Name, LocalWrite, PushResponse, PushResult } from './types.ts'
+
+/** How many renamed writes to remember for other tabs' causal contexts. */
+const MAX_FORMER_NAMES = 1_000
+
+/** Rejection reasons shown to the application. */
+export const REJECTION_REASONS = {
+  unknown: 'outcome-unknown: it may have been added, and nobody can tell',
+  replaced: 'outcome-unknown: the storage had failed, and something newer may have been sent since',
+  deleted: 'the counter was deleted meanwhile',
+  otherLife: 'the space was deleted and made anew',
+} as const
+
+/** Applies a push response to the client's state. */
+export function applyPushResponse(
+  state: DeviceState,
+  batch: Batch,
+  answer: Exclude<PushResponse, { readonly type: 'failed' }>,
+  records: Records,
+): void {
+  state.batch = undefined
+  switch (answer.type) {
+    case 'taken':
+      setSender(state, batch.device, { number: batch.number, ...(answer.isAlone !== true && { safe: batch.number }) })
+      if (answer.isAlone !== true && !isFallback(state, batch.device)) dropRetained(state, records)
+      for (const [place, id] of batch.ids.entries())
+        applyWriteResult(state, batch, id, answer.results[place] ?? {}, records)
+      return undefined
+    case 'behind':
+      if (!answer.isWhole) return undefined
+      // Resent writes get new dots, so only other clients' writes are permanently missing.
+      if (answer.known < lastAcceptedBatch(batch)) resendLost(state, batch.device, answer.known, records)
+      for (const name of answer.lacking) dropLostDependency(state, name, records)
+      return undefined
+    case 'copied':
+      // The fallback id sends only in-memory writes, which a clone of the store cannot have.
+      if (isFallback(state, batch.device)) return setSender(state, batch.device, newSender(state.surroundings))
+      renewClientId(state, records)
+      // The clone may have sent these pending increments too, so their outcome is unknown.
+      for (const { id, kind, name } of Array.from(state.writes.values()))
+        if (kind === 'add' && name === undefined && !state.unstored.has(id))
+          rejectWrite(state, id, REJECTION_REASONS.unknown, records)
+      return undefined
+    case 'other-life':
+      return rejectAll(state, records)
+    default:
+      return answer satisfies never
+  }
+}
+
+/** The number of the last accepted batch. A probe has no writes and carries that number itself. */
+const lastAcceptedBatch = ({ number, ids }: Batch): number => (ids.length === 0 ? number : number - 1)
+
+function applyWriteResult(
+  state: DeviceState,
+  { number, ids }: Batch,
+  id: number,
+  { name, refusal }: PushResult,
+  records: Records,
+): void {
+  const write = state.writes.get(id)
+  if (write === undefined) return undefined
+  if (refusal !== undefined) return rejectWrite(state, id, refusal, records)
+  // Also drop the held-back writes that this one replaces, even if the servers had nothing to remove.
+  if (write.kind !== 'add')
+    for (const { id: before } of causalContextOf(state, write, ids).waiting) drop(state, before, records)
+  if (name === undefined)
+    return write.kind === 'add' ? rejectWrite(state, id, REJECTION_REASONS.deleted, records) : drop(state, id, records)
+  rename(state, write, [localName(id), [name]], records)
+  const named = { ...write, name, batch: number }
+  return state.mirror.includes(name) ? confirmWrite(state, named, records) : change(state, named, records)
+}
+
+/** Handles a failed commit. An increment that may be stored anyway is rejected: the next session would resend it. */
+export function markUnstored(state: DeviceState, id: number, isUncertain: boolean): void {
+  const write = state.writes.get(id)
+  if (write === undefined || write.name !== undefined) return undefined
+  if (!isUncertain || write.kind !== 'add') return void state.unstored.add(id)
+  rejectWrite(state, id, REJECTION_REASONS.unknown, new Map())
+  return state.changed()
+}
+
+function change(state: DeviceState, write: LocalWrite, records: Records): void {
+  state.writes.set(write.id, write)
+  state.mirror.addPending(write)
+  stage.write(records, write)
+}
+
+/** Removes a lost write from causal contexts, which would otherwise wait forever for a replica that has it. */
+function dropLostDependency(state: DeviceState, lost: Name, records: Records): void {
+  for (const write of state.writes.values()) {
+    if (write.name !== undefined || !write.seen.includes(lost)) continue
+    change(state, { ...write, seen: write.seen.filter((name) => name !== lost) }, records)
+  }
+}
+
+/** Replaces a write's name in the causal contexts of later writes: by its dot, or by its own context. */
+function rename(
+  state: DeviceState,
+  { id, cell, from }: LocalWrite,
+  [before, names]: readonly [Name, readonly Name[]],
+  records: Records,
+): void {
+  // Persist the old name, which other tabs may still use, even after a change of leader tab.
+  if (from !== undefined) {
+    recordRename(state, id, before === localName(id) ? { from, names } : undefined, records)
+    recordRename(state, id - MAX_FORMER_NAMES, undefined, records)
+  }
+  for (const write of Array.from(state.mirror.pendingWrites(cell))) {
+    if (!write.seen.includes(before)) continue
+    const seen = write.seen.flatMap((name) => (name === before ? names : [name]))
+    change(state, { ...write, seen: knownTo(write.kind, seen) }, records)
+  }
+}
+
+function recordRename({ formerNames }: DeviceState, id: number, now: FormerName | undefined, records: Records): void {
+  const name = localName(id)
+  if (now === undefined) formerNames.delete(name)
+  else formerNames.set(name, now)
+  stage.renamed(records, name, now)
+}
+
+/** An increment's causal context may contain only counter generations that servers know. */
+export const knownTo = (kind: LocalWrite['kind'], names: readonly Name[]): readonly Name[] =>
+  kind === 'add' ? names.filter((name) => writeNameOf(name) !== undefined) : names
+
+/** Resolves a local name, which another tab may still use, to the write's current names. */
+export const currentNames = (state: DeviceState, name: Name): readonly Name[] =>
+  state.formerNames.get(name)?.names.flatMap((one) => currentNames(state, one)) ?? [name]
+
+export function drop(state: DeviceState, id: number, records: Records): void {
+  const write = state.writes.get(id)
+  if (write !== undefined) removePending(state, write, records)
+}
+
+function rejectWrite(state: DeviceState, id: number, why: string, records: Records): void {
+  const write = state.writes.get(id)
+  if (write === undefined) return
+  drop(state, id, records)
+  rename(state, write, [localName(id), write.seen], records)
+  const refused = { id, write, why }
+  state.refused.set(id, refused)
+  stage.refused(records, refused)
+}
+
+/** Resends the retained writes of batches after `known`, which all replicas lack after a disk loss. */
+function resendLost(state: DeviceState, device: string, known: number, records: Records): void {
+  const isUnstored = isFallback(state, device)
+  const isLost = ({ batch = 0 }: LocalWrite): boolean => !isUnstored && batch > known
+  requeueRetained(state, Array.from(state.kept.values()).filter(isLost), records)
+  for (const id of Array.from(state.writes.keys())) {
+    // Read the write again: an earlier iteration may have changed its causal context.
+    const { name, batch = 0, ...write } = state.writes.get(id) as LocalWrite
+    if (name === undefined || batch <= known || state.unstored.has(id) !== isUnstored) continue
+    change(state, { ...write, seen: write.seen.filter((one) => one !== name) }, records)
+    rename(state, write, [name, [localName(write.id)]], records)
+  }
+  if (known > 0 || isUnstored) setSender(state, device, { number: known, safe: Math.min(known, senderOf(state).safe) })
+  else renewClientId(state, records)
+}
+
+/** Assigns a new client id, whose batch numbers start at one. See `renewedIdentity` for `isKnown`. */
+function renewClientId(state: DeviceState, records: Records, isKnown = false): void {
+  state.identity = { ...state.identity, ...renewedIdentity(state, isKnown) }
+  dropRetained(state, records)
+  for (const write of Array.from(state.writes.values()))
+    if (write.batch !== undefined && !state.unstored.has(write.id)) change(state, withoutBatch(write), records)
+}
+
+/** Batch numbers are valid only under the client id that sent them. */
+export const withoutBatch = ({ batch: _batch, ...write }: LocalWrite): LocalWrite => write
+
+/** Recovers after an earlier session continued without its store: rejects stored puts that it may have overwritten. */
+export function resolveEarlierSession(state: DeviceState, records: Records): void {
+  const { before = 0, isWhole = false } = state.recovery ?? {}
+  state.recovery = undefined
+  renewClientId(state, records, true)
+  // Safe to change: this session sends nothing under its fallback id before recovery.
+  if (state.substitute !== undefined) state.substitute = fallbackSenderOf(state.identity)
+  stage.identity(records, state.identity)
+  for (const write of Array.from(state.writes.values())) {
+    if (write.kind !== 'put' || write.name !== undefined || write.id >= before) continue
+    const { names } = causalContextOf(state, write, [])
+    const held = state.mirror.cells.get(write.cell) ?? []
+    // A match means that the earlier session sent this write, after a commit with unknown outcome.
+    const same = held.find(({ value, timeMs }) => value === write.value && timeMs === write.timeMs)
+    // An empty entry proves nothing: the write may have been deleted since, which leaves no trace.
+    const isUntouched =
+      isWhole && held.length > 0 && held.length === names.size && held.every(({ name }) => names.has(name))
+    if (same !== undefined) {
+      rename(state, write, [localName(write.id), [same.name]], records)
+      drop(state, write.id, records)
+    } else if (!isUntouched) rejectWrite(state, write.id, REJECTION_REASONS.replaced, records)
+  }
+}
+
+/** Rejects all pending writes: they must not reach a recreated space of the same name. */
+export function rejectAll(state: DeviceState, records: Records): void {
+  state.batch = undefined
+  for (const id of Array.from(state.writes.keys())) rejectWrite(state, id, REJECTION_REASONS.otherLife, records)
+  dropRetained(state, records)
+  stage.batch(records, undefined)
+}

@@ -1,0 +1,208 @@
+/**
+ * The push loop: sends local writes one batch at a time. A batch is persisted with its target server, and retried there
+ * until that server responds. Trying another could apply the writes twice.
+ */
+import type { Target } from './batches.ts'
+import { nextBatch, requestOf } from './batches.ts'
+import { createDurabilityProbes, hasWritesAtRisk, hasUnconfirmedWrites } from './durability-probes.ts'
+import { resolveEarlierSession, applyPushResponse } from './push-responses.ts'
+import { createTimedPush } from './push-timeout.ts'
+import { createBackoff } from './backoff.ts'
+import type { Records } from './records.ts'
+import { stage } from './records.ts'
+import type { DeviceState, SessionRecovery } from './state.ts'
+import { isFallback, senderOf } from './client-ids.ts'
+import { commit, recover } from './persistence.ts'
+import type { Batch, PullUpdate, PushResponse } from './types.ts'
+
+/** An impossibly high batch number, which makes a replica respond with the last one that it knows. */
+const NEVER_REACHED = 2 ** 40
+/** Retries of the query about an earlier session while replicas are unreachable: about 3 s in total. */
+const MAX_INCONCLUSIVE = 4
+/** Retry interval for a full store. */
+const RETRY_MS = 10_000
+
+export interface PushLoop {
+  /** Sends the next batch, if any. */
+  pump(): void
+  /** Makes this server the target of new batches. `isBack`: the client was offline. */
+  heard(from: Target & Pick<PullUpdate, 'whole'>, isBack: boolean): void
+  /** Aborts and retries the push in flight, after a network change. */
+  again(): void
+  close(): void
+}
+
+/** Callbacks into the pull stream. */
+type Link = {
+  /** Restarts the pull stream. */
+  readonly refresh: () => void
+  /** Reports that a push sent at `sinceMs` timed out. */
+  readonly doubt: (sinceMs: number) => void
+}
+
+export function createPushLoop(state: DeviceState, { refresh, doubt }: Link): PushLoop {
+  const { clock } = state.surroundings
+  let target: Target | undefined
+  let isBusy = false
+  const pause = createBackoff(state.surroundings)
+  /** When to retry a failed store. */
+  let retryMs = 0
+  /** The number of inconclusive responses about an earlier session. */
+  let inconclusive = 0
+  const { push, giveUp } = createTimedPush(state.surroundings, doubt)
+
+  /** `isProbe`: send a durability probe if there are no pending writes. */
+  const pump = (isProbe = false): void => {
+    if (isBusy || pause.isOn() || state.isClosed) return
+    // Store recovery changes the client id, so it waits until the earlier session has been queried.
+    const maySettle = state.hasFailed && state.batch === undefined && state.recovery === undefined
+    if (maySettle && clock.monotonicMs() >= retryMs) {
+      isBusy = true
+      return recover(state, () => {
+        isBusy = false
+        retryMs = clock.monotonicMs() + RETRY_MS
+        return pump()
+      })
+    }
+    if (!state.isOnline || target === undefined) return
+    if (state.recovery !== undefined && state.recovery.about !== 'news')
+      return queryEarlierSession(state.recovery, target)
+    if (state.batch === undefined) {
+      if (state.recovery !== undefined) return
+      const records: Records = new Map()
+      const batch = nextBatch(state, target, records)
+      if (batch === undefined) return isProbe ? probe(target) : checks.schedule()
+      state.batch = batch
+      isBusy = true
+      return commit(state, records, (isStored) => {
+        if (isStored === true || isFallback(state, batch.device)) return send()
+        // The store just failed. Rebuild the batch from the in-memory writes.
+        isBusy = false
+        state.batch = undefined
+        return pump()
+      })
+    }
+    isBusy = true
+    return send()
+  }
+  const send = (): void => {
+    const { batch } = state
+    if (batch === undefined || state.isClosed) return void (isBusy = false)
+    return push(requestOf(state, batch), (answer) => {
+      isBusy = false
+      if (state.isClosed || state.batch !== batch) return undefined
+      if (answer.type === 'failed') return wait()
+      if (answer.type !== 'behind') pause.reset()
+      if (answer.type === 'taken') checks.reset()
+      if (handleResponse(state, batch, answer)) refresh()
+      // The replica is lagging, so back off.
+      return answer.type === 'behind' ? wait() : pump()
+    })
+  }
+  /** Sends a durability probe. It blocks nothing: if it fails or is inconclusive, it is repeated later. */
+  const probe = (from: Target): void => {
+    const { device, attempt, number } = senderOf(state)
+    const asked: Batch = { ...from, device, attempt, number, ids: [] }
+    const records: Records = new Map()
+    stage.identity(records, state.identity)
+    isBusy = true
+    // Persist the identity first: the response may change it, and the store may fail before that is saved.
+    return commit(state, records, (isStored) => {
+      isBusy = isStored === true || isFallback(state, device)
+      if (!isBusy) return pump()
+      return push(requestOf(state, asked), (answer) => {
+        isBusy = false
+        if (state.isClosed) return undefined
+        if (answer.type !== 'failed' && handleResponse(state, asked, answer)) refresh()
+        return pump()
+      })
+    })
+  }
+  /** Queries a client id's last batch number, to learn what an earlier session sent after its store failed. */
+  const queryEarlierSession = (doubt: SessionRecovery, from: Target): void => {
+    const { batch } = state
+    const { ids: _ids, ...sent } = batch ?? { ...from, device: '', attempt: 1, ids: [] }
+    const about = doubt.about === 'run' ? { ...from, device: doubt.fallbackSender, attempt: 1 } : sent
+    isBusy = true
+    push({ ...about, number: NEVER_REACHED, writes: [] }, (answer) => {
+      isBusy = false
+      if (state.isClosed || state.recovery !== doubt) return undefined
+      if (answer.type === 'failed') return wait()
+      const known = answer.type === 'behind' ? answer.known : 0
+      // An unreachable replica may know more about that session. Wait only briefly: it may be down for days.
+      const isWhole = answer.type !== 'behind' || answer.isWhole
+      if (doubt.about === 'run' && !isWhole && inconclusive++ < MAX_INCONCLUSIVE) return wait()
+      const told = doubt.about === 'run' ? { ...doubt, door: from.door, isWhole } : doubt
+      if (doubt.about === 'run' && known === 0 && doubt.door === undefined) state.recovery = undefined
+      else if (doubt.about === 'run' && batch !== undefined) state.recovery = { ...told, about: 'batch' }
+      else {
+        state.recovery = { ...told, about: 'news' }
+        // The earlier session never sent the stored batch, or learned that it was not accepted.
+        if (batch !== undefined && known < batch.number) state.batch = undefined
+        refresh()
+      }
+      return pump()
+    })
+  }
+  const wait = (): void => pause.begin(pump)
+  /** Connectivity may have changed, so cancel the backoff. */
+  const pumpNow = (): void => {
+    pause.end()
+    pause.reset()
+    pump()
+  }
+
+  const checks = createDurabilityProbes(state, () => pump(hasWritesAtRisk(state)))
+
+  return {
+    pump,
+    heard(from, isBack) {
+      const isOther = target?.server !== from.server || target.door !== from.door
+      const { life, server, door } = from
+      target = { life, server, door }
+      const { recovery: doubt, batch } = state
+      const isAnswer = from.whole && doubt?.about === 'news' && batch === undefined
+      if (isAnswer && doubt.door !== door) {
+        // This replica may lack the earlier session's writes, so query it too.
+        inconclusive = 0
+        state.recovery = { ...doubt, about: 'run' }
+      } else if (isAnswer) {
+        const records: Records = new Map()
+        resolveEarlierSession(state, records)
+        stage.batch(records, undefined)
+        commit(state, records)
+        state.changed()
+      }
+      // A restarted server may have lost writes.
+      if (isOther) checks.reset()
+      return isOther || isBack ? pumpNow() : pump()
+    },
+    again() {
+      giveUp()
+      pumpNow()
+    },
+    close() {
+      pause.end()
+      checks.close()
+    },
+  }
+}
+
+/** Applies and persists a push response. Returns whether the pull stream must restart. */
+function handleResponse(
+  state: DeviceState,
+  batch: Batch,
+  answer: Exclude<PushResponse, { readonly type: 'failed' }>,
+): boolean {
+  const records: Records = new Map()
+  applyPushResponse(state, batch, answer, records)
+  stage.identity(records, state.identity)
+  stage.batch(records, state.batch)
+  commit(state, records)
+  state.changed()
+  // A restarted replica accepts only requests addressed to its new incarnation.
+  const isStale = answer.type === 'behind' && answer.isWhole && answer.lacking.length === 0
+  // The servers have writes that the cache lacks. Outside `keep`, only a new stream reports them promptly.
+  const isThere = answer.type === 'taken' && batch.ids.length === 0 && hasUnconfirmedWrites(state)
+  return state.recovery !== undefined || isStale || isThere
+}

@@ -1,0 +1,243 @@
+/**
+ * Batched compare-and-swap for contended keys (counters and rate limits). Updates that arrive during a write are folded
+ * into the next one, so hundreds cost a few transactions, and none is lost or applied twice.
+ */
+import { failure, latin1, SkeinError, text } from '../../platform/base/index.ts'
+import type { Codec } from '../codec.ts'
+import { createBatcher } from '../keys/batcher.ts'
+import { isTxnRejection, keysIfMergeable, merged } from '../keys/coalescing.ts'
+import type { Lease } from '../lease-types.ts'
+import type { Comparison, Operation } from '../keys/transaction.ts'
+import type { TtlLeases } from '../leases/ttl-leases.ts'
+import type { StoreCalls } from '../store-calls.ts'
+import type { View } from '../watches/view-types.ts'
+
+/** The result of applying a change to a value. If `next` is undefined, the value stays as it is. */
+export type Step<T, Answer> = { readonly next: T | undefined; readonly answer: Answer }
+
+export type Change<T, Answer> = {
+  readonly step: (current: T | undefined) => Step<T, Answer>
+  /** The key's TTL, counted from its creation. Undefined means none. */
+  readonly ttlSeconds?: number | undefined
+  /** If true, each update restarts the TTL. */
+  readonly isRenewed?: boolean
+  /** Compares for creating the key. If they fail, the update rejects with `Displaced`. */
+  readonly onlyIf?: readonly Comparison[]
+  /** Operations to commit with the write, only if this update changes the value. */
+  readonly operations?: readonly Operation<unknown>[]
+}
+
+/** An update's answer, and its operations' results (empty if the value did not change). */
+export type Changed<Answer> = { readonly answer: Answer; readonly results: readonly unknown[] }
+
+/** Thrown when a rate limit's key is used by another limit, or its state lives under another key. */
+export class Displaced extends Error {}
+
+/** A value to write, with its TTL settings and accompanying operations. */
+type NewValue = {
+  readonly value: unknown
+  readonly lasts: Omit<Change<unknown, unknown>, 'step'>
+  readonly operations: readonly Operation<unknown>[]
+}
+
+export interface CasUpdater {
+  /**
+   * Applies an update. Rejects with `contended` after 64 conflicts, with `outcome-unknown` if it may have been applied,
+   * or with whatever `step` throws.
+   */
+  change<T, Answer>(key: Uint8Array, codec: Codec<T>, change: Change<T, Answer>): Promise<Changed<Answer>>
+  /** Invalidates the cached value after an external write. */
+  forget(key: Uint8Array, codec: Pick<Codec<unknown>, 'name'>): void
+}
+
+/** A cached value and its mod revision; undefined if the key is missing or unread. */
+type StoredValue<T> = { readonly value: T; readonly modRevision: number } | undefined
+type CachedKey<T> = {
+  known: StoredValue<T>
+  readMs: number
+  readonly change: (change: Change<T, unknown>) => Promise<ChangeOutcome>
+}
+type ChangeOutcome = Changed<unknown> | { readonly error: unknown }
+
+const ATTEMPTS = 64
+const MAX_CHANGES = 10_000
+/** A batch's operations write at most this many keys. The default transaction limit is 128. */
+const MAX_KEYS = 64
+/** The size of the cache of recently updated values, which saves a read before each write. */
+const MAX_CACHED_KEYS = 10_000
+/** How long a cached value may answer updates that write nothing, without a re-read. */
+const FRESH_MS = 1_000
+
+export type CasDependencies = {
+  readonly client: StoreCalls
+  readonly ttlLeases: TtlLeases
+  readonly nowMs: () => number
+  /** Jittered backoff that grows with `attempt`. */
+  readonly pause: (attempt: number) => Promise<void>
+}
+
+export function createCasUpdater(parts: CasDependencies): CasUpdater {
+  const cells = new Map<string, CachedKey<unknown>>()
+  const nameOf = (key: Uint8Array, { name }: Pick<Codec<unknown>, 'name'>): string =>
+    JSON.stringify([name, latin1(key)])
+  return {
+    async change(key, codec, change) {
+      const name = nameOf(key, codec)
+      const cell = cells.get(name) ?? createCachedKey(parts, parts.client.with({ codec, prefix: key }) as View<unknown>)
+      if (cells.size >= MAX_CACHED_KEYS) cells.clear()
+      cells.set(name, cell)
+      const done = await cell.change(change as Change<unknown, unknown>)
+      if ('error' in done) throw done.error
+      return done as never
+    },
+    forget: (key, codec) => void cells.delete(nameOf(key, codec)),
+  }
+}
+
+/** Creates the cache entry and update batcher for one key, which is the view's prefix. */
+function createCachedKey(parts: CasDependencies, view: View<unknown>): CachedKey<unknown> {
+  const cell: CachedKey<unknown> = {
+    known: undefined,
+    readMs: Number.NEGATIVE_INFINITY,
+    change: createBatcher(async (changes) => inTurn(splitIntoTransactions(changes)), MAX_CHANGES),
+  }
+  const inTurn = async (lists: readonly Changes[]): Promise<readonly ChangeOutcome[]> => {
+    const outcomes: (readonly ChangeOutcome[])[] = []
+    for (const changes of lists) outcomes.push(await together(changes))
+    return outcomes.flat()
+  }
+  const together = async (changes: Changes): Promise<readonly ChangeOutcome[]> => {
+    try {
+      return await changeAll(parts, view, cell, changes)
+    } catch (error) {
+      // Drop the cached value: it may be undecodable, and get fixed externally.
+      cell.known = undefined
+      // Bisect a rejected batch, so that no update fails because of another's operations.
+      const isShared = changes.length > 1 && changes.some(({ operations = [] }) => operations.length > 0)
+      if (!isShared || !isTxnRejection(error)) return changes.map(() => ({ error }))
+      const half = changes.length >> 1
+      return inTurn([changes.slice(0, half), changes.slice(half)])
+    }
+  }
+  return cell
+}
+
+type Changes = readonly Change<unknown, unknown>[]
+
+/** Splits updates, in order, into batches that each fit one transaction. */
+function splitIntoTransactions(changes: Changes): readonly Changes[] {
+  const lists: Change<unknown, unknown>[][] = []
+  /** The keys written by the last batch's operations; undefined if that batch is closed. */
+  let written: Set<string> | undefined
+  for (const change of changes) {
+    const keys = keysOf(change.operations ?? [])
+    const fits = keys?.every((key) => written?.has(key) === false && written.size + keys.length <= MAX_KEYS) === true
+    if (written !== undefined && fits) lists.at(-1)?.push(change)
+    else {
+      lists.push([change])
+      written = keys && new Set()
+    }
+    for (const key of keys ?? []) written?.add(key)
+  }
+  return lists
+}
+
+function keysOf(operations: readonly Operation<unknown>[]): readonly string[] | undefined {
+  return keysIfMergeable(operations.map(({ request }) => request))
+}
+
+async function changeAll(
+  parts: CasDependencies,
+  view: View<unknown>,
+  cell: CachedKey<unknown>,
+  changes: Changes,
+): Promise<readonly ChangeOutcome[]> {
+  const { client, nowMs, pause } = parts
+  const lasts = changes.find(({ ttlSeconds }) => ttlSeconds !== undefined) ?? {}
+  const read = async (): Promise<void> => {
+    cell.known = (await merged(client).read(view.op.get(''))).result
+    cell.readMs = nowMs()
+  }
+  if (cell.known === undefined) await read()
+  for (let attempt = 1; attempt <= ATTEMPTS; attempt++) {
+    const { value, done, operations } = runSteps(cell.known?.value, changes)
+    if (value === undefined) {
+      if (nowMs() - cell.readMs < FRESH_MS) return done
+      await read()
+      continue
+    }
+    const results = await write(parts, view, cell, { value, lasts, operations: operations.flat() })
+    if (results !== undefined) return withResults(done, operations, results)
+    await pause(attempt)
+  }
+  const message = `others changed ${text(view.when('').exists().compare.key)} before each of ${ATTEMPTS} attempts`
+  throw new SkeinError(failure('contended', message))
+}
+
+/** Applies the updates in order. Returns the value to write (undefined if unchanged) and each update's operations. */
+function runSteps(
+  current: unknown,
+  changes: Changes,
+): { readonly value: unknown; readonly done: readonly ChangeOutcome[]; readonly operations: OperationsOfEach } {
+  let value: unknown
+  const toRun: (readonly Operation<unknown>[])[] = changes.map(() => [])
+  const done = changes.map(({ step, operations }, i): ChangeOutcome => {
+    try {
+      const { next, answer } = step(value ?? current)
+      value = next ?? value
+      if (next !== undefined && operations !== undefined) toRun[i] = operations
+      return { answer, results: [] }
+    } catch (error) {
+      return { error }
+    }
+  })
+  return { value, done, operations: toRun }
+}
+
+type OperationsOfEach = readonly (readonly Operation<unknown>[])[]
+
+/** Distributes a transaction's results to the updates that it batched. */
+function withResults(
+  done: readonly ChangeOutcome[],
+  operations: OperationsOfEach,
+  results: readonly unknown[],
+): readonly ChangeOutcome[] {
+  let end = 0
+  return done.map((outcome, i) => {
+    const start = end
+    end += operations[i]?.length ?? 0
+    return 'error' in outcome || start === end ? outcome : { ...outcome, results: results.slice(start, end) }
+  })
+}
+
+/** One compare-and-swap. Resolves with the operations' results, or on a conflict with undefined and a fresh cache. */
+async function write(
+  { client, ttlLeases, nowMs }: CasDependencies,
+  view: View<unknown>,
+  cell: CachedKey<unknown>,
+  { value, lasts: { ttlSeconds, isRenewed, onlyIf = [] }, operations }: NewValue,
+): Promise<readonly unknown[] | undefined> {
+  const { known } = cell
+  const commit = async (lease?: Lease) => {
+    // Without a new lease, an existing key keeps its own and thus its expiry.
+    const options = lease === undefined ? { ignoreLease: known !== undefined } : { lease }
+    const isSame = view.when('').modRevision.equals(known?.modRevision ?? 0)
+    const change = client
+      .txn()
+      .if(isSame, ...(known === undefined ? onlyIf : []))
+      .do(view.op.put('', value, options), ...operations)
+      .else(view.op.get(''))
+    if (keysOf(operations) !== undefined) return merged(client).write(change.nested())
+    const result = await change.commit()
+    return { result, revision: result.revision }
+  }
+  // Invalidate the cache first, in case the write's outcome is unknown.
+  cell.known = undefined
+  const isTimed = ttlSeconds !== undefined && (known === undefined || isRenewed === true)
+  const { result, revision } = await (isTimed ? ttlLeases.withLease(ttlSeconds, commit) : commit())
+  cell.known = result.succeeded ? { value, modRevision: revision } : result.results[0]
+  cell.readMs = nowMs()
+  // The key is still missing, so it was `onlyIf` that failed.
+  if (!result.succeeded && known === undefined && cell.known === undefined && onlyIf.length > 0) throw new Displaced()
+  return result.succeeded ? result.results.slice(1) : undefined
+}

@@ -1,0 +1,100 @@
+/** Distributed counters: integers that many clients can update concurrently without lost updates. */
+import { failure, assertNotPromise, SkeinError, text } from '../../platform/base/index.ts'
+import type { Bytes } from '../bytes.ts'
+import { toBytes } from '../bytes.ts'
+import type { CasUpdater, Step } from './cas-updates.ts'
+import type { Codec } from '../codec.ts'
+import { codecs } from '../codec.ts'
+import { collisionError, unwrapCollision } from './name-collisions.ts'
+import { checkTypes } from '../option-type-checks.ts'
+import { readUsage } from './rate-limit-codec.ts'
+import type { StoreCalls } from '../store-calls.ts'
+import type { CallOptions } from '../types.ts'
+
+export type AddOptions = CallOptions & {
+  /**
+   * The counter expires this many seconds after its creation, or up to 10% plus one second later. Further additions do
+   * not extend it.
+   */
+  readonly ttlSeconds?: number
+}
+
+export interface Counter {
+  /** The value, or 0 if the counter does not exist. */
+  get(options?: CallOptions): Promise<number>
+  /**
+   * Adds an integer (default 1) and resolves with the new value. Concurrent additions are batched. Rejects with
+   * `contended` after 64 conflicts, and with `outcome-unknown`, without retrying, if it may have been applied.
+   */
+  add(by?: number, options?: AddOptions): Promise<number>
+  /** Sets the value to `next` if it equals `expected`, and resolves with whether it did. */
+  compareAndSet(expected: number, next: number, options?: CallOptions): Promise<boolean>
+}
+
+const ATTEMPTS = 64
+
+/** Stores safe integers as decimal text, so that they are human-readable and editable. */
+const INTEGER_CODEC: Codec<number> = Object.freeze({
+  name: 'whole number',
+  encode: (value: number) => codecs.text.encode(String(checked(value))),
+  decode: (raw: Uint8Array) => checked(Number(codecs.text.decode(raw))),
+})
+
+/** A counter's codec. It reports a name collision if the key holds a rate limit's state. */
+function countOf(name: string): Codec<number> {
+  return {
+    ...INTEGER_CODEC,
+    decode(raw) {
+      const use = readUsage(raw)
+      if (use === undefined) return INTEGER_CODEC.decode(raw)
+      const limit = typeof use.of === 'string' ? use.of : name.slice(0, name.indexOf('/'))
+      throw collisionError(`the counter ${name}`, `the rate limit ${limit} for ${name.slice(limit.length + 1)}`)
+    },
+  }
+}
+
+function checked(value: number): number {
+  if (!Number.isSafeInteger(value)) throw new RangeError(`${value} is no whole number below 2^53`)
+  return value
+}
+
+function whole(value: number): number {
+  assertNotPromise('the number', value)
+  if (Number.isSafeInteger(value)) return value
+  throw new SkeinError(failure('invalid-request', `a counter counts whole numbers below 2^53, not ${String(value)}`))
+}
+
+export function createCounter(client: StoreCalls, cells: CasUpdater, name: Bytes): Counter {
+  const codec = countOf(text(toBytes('the name', name)))
+  const view = client.with({ codec })
+  return {
+    get: async (options) => unwrapCollision(view.get(name, options).then((found) => found?.value ?? 0)),
+    async add(by = 1, options = {}) {
+      whole(by)
+      checkTypes(options)
+      const { ttlSeconds, signal, timeoutMs } = options
+      if (ttlSeconds === undefined && (signal !== undefined || timeoutMs !== undefined)) {
+        // Do not batch a call with its own timeout or signal: others could delay it, or be cancelled with it.
+        const more = (count = 0): number => count + by
+        const { value = 0 } = await unwrapCollision(view.update(name, more, { ...options, attempts: ATTEMPTS }))
+        return value
+      }
+      const step = (count = 0): Step<number, number> => {
+        const sum = whole(count + by)
+        return { next: sum, answer: sum }
+      }
+      return (await unwrapCollision(cells.change(toBytes('the name', name), codec, { ttlSeconds, step }))).answer
+    },
+    async compareAndSet(expected, next, options) {
+      const is = view.when(name)
+      const put = view.op.put(name, whole(next))
+      const outcome = await client
+        .txn()
+        .if(is.value.equals(whole(expected)))
+        .do(put)
+        .commit(options)
+      if (outcome.succeeded || expected !== 0) return outcome.succeeded
+      return (await client.txn().if(is.missing()).do(put).commit(options)).succeeded
+    },
+  }
+}

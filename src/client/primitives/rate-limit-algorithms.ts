@@ -1,0 +1,167 @@
+/**
+ * Rate limiting algorithms (fixed window, sliding window, token bucket) as pure functions of stored usage and time.
+ *
+ * Older clients share the stored values, but know neither `times` nor `counts`, and do not discard usage from the
+ * future.
+ */
+import type { Step } from './cas-updates.ts'
+
+export type RateLimit = {
+  /** The number of calls allowed per window, or the bucket's capacity. */
+  readonly limit: number
+  /** The window's length, or the time to refill an empty bucket. */
+  readonly windowMs: number
+  /**
+   * - `fixed`: fixed windows, aligned to multiples of `windowMs`. Allows twice the limit across a boundary.
+   * - `sliding` (default): no window of this length exceeds the limit. Above a limit of 16, calls are grouped and may
+   *   count for up to 1/30 of a window longer.
+   * - `bucket`: a token bucket with even refill. Allows a burst after a pause.
+   */
+  readonly kind?: 'fixed' | 'sliding' | 'bucket'
+  /**
+   * How subjects are grouped. `name` (default): each string is a subject. `address`: all IPv6 addresses in a /64 are
+   * one subject, since one client controls them all.
+   */
+  readonly by?: 'name' | 'address'
+}
+
+export type Allowance = {
+  readonly allowed: boolean
+  /** How many more calls would be allowed now. */
+  readonly remaining: number
+  /** How long to wait until a call of this cost can be allowed; 0 if it was allowed. */
+  readonly retryAfterMs: number
+}
+
+/**
+ * A subject's stored usage. `used` counts calls in the window starting at `atMs`, and `before` those in the previous
+ * one. For a token bucket, `used` is the number of tokens missing at `atMs`.
+ */
+export type Usage = {
+  readonly atMs: number
+  readonly used: number
+  readonly before?: number
+  /** Call timestamps, oldest first (sliding window only). */
+  readonly times?: readonly number[]
+  /** The number of calls grouped under each of `times`, which is then the latest one's time. Default: 1 each. */
+  readonly counts?: readonly number[]
+}
+export type Rule = (use: Usage | undefined, nowMs: number, cost: number) => Step<Usage, Allowance>
+
+/** Up to this limit, the sliding window stores each call's timestamp. */
+const MAX_EXACT_LIMIT = 16
+/** For larger limits, calls are grouped into this many sub-windows, to keep the value small. */
+const SUB_WINDOWS = 32
+/** The maximum clock skew expected between application instances. */
+const SKEW_MS = 60_000
+const ROUNDING = 1e-6
+
+export function ruleOf(rate: RateLimit): Rule {
+  const { windowMs, kind = 'sliding' } = rate
+  const rule = { fixed, sliding, bucket }[kind](rate)
+  // Ignore usage that a fast clock recorded in the future, which would block callers until then.
+  return (use, nowMs, cost) =>
+    rule(use !== undefined && use.atMs > nowMs + skewOf(windowMs) ? undefined : use, nowMs, cost)
+}
+
+function skewOf(windowMs: number): number {
+  return Math.min(windowMs, SKEW_MS)
+}
+
+function allow(use: Usage, remaining: number): Step<Usage, Allowance> {
+  return { next: use, answer: { allowed: true, remaining: Math.max(0, Math.floor(remaining)), retryAfterMs: 0 } }
+}
+
+function deny(remaining: number, retryAfterMs: number): Step<Usage, Allowance> {
+  const answer = {
+    allowed: false,
+    remaining: Math.max(0, Math.floor(remaining)),
+    retryAfterMs: Math.max(1, Math.ceil(retryAfterMs)),
+  }
+  return { next: undefined, answer }
+}
+
+/** The start of the current window. A client with a faster clock may already have started the next one. */
+function windowOf(use: Usage | undefined, nowMs: number, windowMs: number): number {
+  return Math.max(Math.floor(nowMs / windowMs) * windowMs, use?.atMs ?? 0)
+}
+
+function fixed({ limit, windowMs }: RateLimit): Rule {
+  return (use, nowMs, cost) => {
+    const atMs = windowOf(use, nowMs, windowMs)
+    const used = use?.atMs === atMs ? use.used : 0
+    if (used + cost <= limit) return allow({ atMs, used: used + cost }, limit - used - cost)
+    return deny(limit - used, atMs + windowMs - nowMs)
+  }
+}
+
+/** `count` calls, recorded under one timestamp. */
+type Note = { readonly ms: number; readonly count: number }
+
+/** Sliding window log: counts the calls of the last `windowMs`. */
+function sliding({ limit, windowMs }: RateLimit): Rule {
+  return (use, nowMs, cost) => {
+    const latestMs = nowMs + skewOf(windowMs)
+    const recent = notesOf(use, nowMs, windowMs).filter(({ ms }) => ms > nowMs - windowMs && ms <= latestMs)
+    const left = limit - sum(recent)
+    if (cost > left) {
+      let free = left
+      for (const { ms, count } of recent) {
+        free += count
+        if (free >= cost) return deny(left, ms + windowMs - nowMs)
+      }
+      return deny(left, windowMs)
+    }
+    const notes = withCalls(recent, Math.floor(nowMs), cost, limit <= MAX_EXACT_LIMIT ? 0 : windowMs / SUB_WINDOWS)
+    const atMs = Math.floor(nowMs / windowMs) * windowMs
+    const used = sum(notes.filter(({ ms }) => ms >= atMs))
+    const times = notes.map(({ ms }) => ms)
+    const before = sum(notes) - used
+    if (limit <= MAX_EXACT_LIMIT) return allow({ atMs, used, before, times }, left - cost)
+    // Scale `before` up, because older clients weight it by the remaining fraction of the window.
+    const all = Math.ceil((before * windowMs) / (atMs + windowMs - nowMs))
+    return allow({ atMs, used, before: all, times, counts: notes.map(({ count }) => count) }, left - cost)
+  }
+}
+
+const sum = (notes: readonly Note[]): number => notes.reduce((all, { count }) => all + count, 0)
+
+/** Records calls in their sub-window of length `partMs`, or individually if it is 0. */
+function withCalls(notes: readonly Note[], ms: number, cost: number, partMs: number): readonly Note[] {
+  const partOf = (note: Note): number => Math.floor(note.ms / partMs)
+  const same = partMs === 0 ? undefined : notes.find((note) => partOf(note) === Math.floor(ms / partMs))
+  const added =
+    partMs === 0
+      ? Array.from({ length: cost }, () => ({ ms, count: 1 }))
+      : [{ ms: Math.max(ms, same?.ms ?? 0), count: cost + (same?.count ?? 0) }]
+  return [...notes.filter((note) => note !== same), ...added].toSorted((a, b) => a.ms - b.ms)
+}
+
+/** The recorded calls. Older clients store only counts, so their calls are assumed to be evenly spread. */
+function notesOf(use: Usage | undefined, nowMs: number, windowMs: number): readonly Note[] {
+  if (use === undefined) return []
+  const { atMs, used, before = 0, times, counts } = use
+  if (times !== undefined) return times.map((ms, i) => ({ ms, count: counts?.[i] ?? 1 }))
+  const spread = (count: number, fromMs: number, toMs: number): readonly Note[] => {
+    const parts = Math.min(count, SUB_WINDOWS)
+    return Array.from({ length: parts }, (_, i) => ({
+      ms: fromMs + ((toMs - fromMs) * (i + 1)) / (parts + 1),
+      count: Math.floor(((i + 1) * count) / parts) - Math.floor((i * count) / parts),
+    }))
+  }
+  return [
+    ...spread(before, atMs - windowMs, atMs),
+    ...spread(used, atMs, Math.max(atMs, Math.min(nowMs, atMs + windowMs))),
+  ]
+}
+
+function bucket({ limit, windowMs }: RateLimit): Rule {
+  return (use, nowMs, cost) => {
+    const atMs = Math.max(nowMs, use?.atMs ?? 0)
+    const missing = use === undefined ? 0 : Math.max(0, use.used - ((atMs - use.atMs) * limit) / windowMs)
+    // `ROUNDING` keeps floating-point error from hiding a refilled token.
+    const left = limit - missing + ROUNDING
+    if (cost <= left) return allow({ atMs, used: missing + cost }, left - cost)
+    return deny(left, ((cost - left) * windowMs) / limit)
+  }
+}

@@ -1,0 +1,94 @@
+/**
+ * Chooses the key for a rate limit's per-subject state. The primary key `LIMIT/SUBJECT` is ambiguous (`a` + `b/c` and
+ * `a/b` + `c`), so such values record their owner, and a limit that finds the key taken uses a fallback key while that
+ * exists. Different limits thus never interfere, and older clients, which know only the primary key, share the count.
+ */
+import { concatBytes, utf8 } from '../../platform/base/index.ts'
+import type { Codec } from '../codec.ts'
+import { codecs } from '../codec.ts'
+import type { Entry } from '../keys/entry.ts'
+import type { Comparison } from '../keys/transaction.ts'
+import { when } from '../keys/transaction.ts'
+import type { StoreCalls } from '../store-calls.ts'
+import type { CallOptions } from '../types.ts'
+import type { Owner } from './rate-limit-codec.ts'
+import { isOwnedBy, readUsage, usageCodec } from './rate-limit-codec.ts'
+import { collisionError } from './name-collisions.ts'
+import type { Usage } from './rate-limit-algorithms.ts'
+
+export type LimitKey = {
+  readonly key: Uint8Array
+  readonly codec: Codec<Usage>
+  /** Compares that must hold to create the key. */
+  readonly onlyIf: readonly Comparison[]
+}
+
+/**
+ * Precedes the subject in a fallback key. Subjects containing it always use their fallback key, so that a crafted
+ * subject cannot occupy another limit's.
+ */
+const OWN = '\u0001'
+
+type Subject = { readonly name: string; readonly nameBytes: Uint8Array; readonly subject: string }
+
+/** The primary key, `LIMIT/SUBJECT`. */
+function sharedKey({ nameBytes, subject }: Subject): Uint8Array {
+  return concatBytes([nameBytes, utf8(`/${subject}`)])
+}
+
+function ownKey({ nameBytes, subject }: Subject): Uint8Array {
+  return concatBytes([nameBytes, utf8(`/${OWN}${subject}`)])
+}
+
+/** Returns whether another limit may have the same key. */
+function isAmbiguous({ name, subject }: Subject): boolean {
+  return name.includes('/') || subject.includes('/') || subject.includes(OWN)
+}
+
+function ownPlaceOf(subject: Subject): Omit<LimitKey, 'onlyIf'> {
+  return { key: ownKey(subject), codec: usageCodec(subject, [subject.name, subject.subject]) }
+}
+
+/** The key to try first. It must not be created while the subject's fallback key exists. */
+export function primaryKey(subject: Subject): LimitKey {
+  if (subject.subject.includes(OWN)) return { ...ownPlaceOf(subject), onlyIf: [] }
+  const key = sharedKey(subject)
+  const owner = isAmbiguous(subject) ? subject.name : undefined
+  const onlyIf = owner === undefined ? [] : [when(codecs.bytes, ownKey(subject)).missing()]
+  return { key, codec: usageCodec(subject, owner), onlyIf }
+}
+
+/** Picks the key to use after a collision, by reading both candidates. Rejects if both are taken. */
+export async function resolveKey(client: StoreCalls, subject: Subject): Promise<LimitKey> {
+  const [shared, own] = [sharedKey(subject), ownKey(subject)]
+  const owner: Owner = [subject.name, subject.subject]
+  const [taken, there] = await client.with({ codec: codecs.bytes }).getMany([shared, own])
+  const ownPlace = ownPlaceOf(subject)
+  // Do not recreate the fallback key after it expires: the primary key may be free by then.
+  if (there !== undefined && isOwnedBy(readUsage(there.bytes), owner))
+    return { ...ownPlace, onlyIf: [when(codecs.bytes, own).exists()] }
+  const isAsNow = (key: Uint8Array, found: Entry<Uint8Array> | undefined): Comparison =>
+    when(codecs.bytes, key).createRevision.equals(found?.createRevision ?? 0)
+  if (taken === undefined || isOwnedBy(readUsage(taken.bytes), subject.name))
+    return { ...primaryKey(subject), onlyIf: [isAsNow(own, there)] }
+  if (there === undefined) return { ...ownPlace, onlyIf: [isAsNow(shared, taken)] }
+  const [first, second] = [taken, there].map(({ key }) => `the key ${key}`)
+  throw collisionError(`the rate limit ${subject.name} for ${subject.subject}`, `${first} and ${second}`)
+}
+
+/** Deletes a subject's state, leaving colliding limits' keys alone. */
+export async function deleteUsage(client: StoreCalls, subject: Subject, options?: CallOptions): Promise<void> {
+  if (!isAmbiguous(subject)) return void (await client.delete(sharedKey(subject), options))
+  const view = client.with({ codec: codecs.bytes })
+  const places: readonly (readonly [Uint8Array, Owner])[] = [
+    [sharedKey(subject), subject.name],
+    [ownKey(subject), [subject.name, subject.subject]],
+  ]
+  for (const [key, owner] of places) {
+    const found = await view.get(key, options)
+    if (found === undefined || !isOwnedBy(readUsage(found.bytes), owner)) continue
+    const isSame = view.when(key).createRevision.equals(found.createRevision)
+    await client.txn().if(isSame).do(view.op.delete(key)).commit(options)
+  }
+  return undefined
+}

@@ -1,0 +1,144 @@
+/**
+ * A distributed rate limiter, with one small expiring key per subject. Once a client sees the limit reached, it rejects
+ * calls locally for a second.
+ */
+import { failure, SkeinError, text } from '../../platform/base/index.ts'
+import type { Bytes } from '../bytes.ts'
+import { toBytes } from '../bytes.ts'
+import type { CasUpdater, Change, Changed } from './cas-updates.ts'
+import { Displaced } from './cas-updates.ts'
+import type { Operation, ResultsOf } from '../keys/transaction.ts'
+import { checkOperations } from '../keys/transaction.ts'
+import type { ClusterTime } from './cluster-time.ts'
+import type { Names } from './name-collisions.ts'
+import type { LimitKey } from './rate-limit-keys.ts'
+import { primaryKey, deleteUsage, resolveKey } from './rate-limit-keys.ts'
+import { unwrapCollision } from './name-collisions.ts'
+import { networkOf } from './ip-network.ts'
+import { checkTypes } from '../option-type-checks.ts'
+import type { Allowance, RateLimit, Usage } from './rate-limit-algorithms.ts'
+import { ruleOf } from './rate-limit-algorithms.ts'
+import type { StoreCalls } from '../store-calls.ts'
+import type { CallOptions } from '../types.ts'
+import { encodeWritableName } from '../well-formed-names.ts'
+
+/** The result of `takeWith`. `results` is present only if the call was allowed and the operations ran. */
+export type AllowanceWith<Results> = Allowance &
+  ({ readonly allowed: true; readonly results: Results } | { readonly allowed: false; readonly results?: undefined })
+
+export interface RateLimiter {
+  /**
+   * Requests `cost` calls (default 1), all or none, for `subject`: a user, address or API key. Windows follow the
+   * servers' clocks, or the caller's on etcd. Rejects like `Counter.add`.
+   */
+  take(subject: string, cost?: number): Promise<Allowance>
+  /**
+   * Like `take`, but if allowed, commits up to 127 operations atomically with the count, saving a write. Also rejects
+   * like `Transaction.commit`.
+   *
+   * ```ts
+   * const { allowed } = await limiter.takeWith(user, [mails.op.push({ to: user })])
+   * ```
+   */
+  takeWith<const Operations extends readonly Operation<unknown>[]>(
+    subject: string,
+    operations: Operations,
+    cost?: number,
+  ): Promise<AllowanceWith<ResultsOf<Operations>>>
+  /** Resets a subject's usage. Other clients may keep rejecting it for up to a second. */
+  reset(subject: string, options?: CallOptions): Promise<void>
+}
+
+export type LimiterDependencies = {
+  readonly client: StoreCalls
+  readonly cells: CasUpdater
+  readonly names: Names
+  readonly time: ClusterTime
+}
+
+const KINDS = ['fixed', 'sliding', 'bucket'] as const
+/** The size of the cache of subjects that had a key collision. */
+const MAX_MOVED = 1_000
+const ATTEMPTS = 16
+
+export function createRateLimiter(
+  { client, cells, names, time }: LimiterDependencies,
+  name: Bytes,
+  rate: RateLimit,
+): RateLimiter {
+  checkTypes(rate)
+  const { limit, windowMs, kind = 'sliding', by = 'name' } = rate
+  if (!KINDS.includes(kind))
+    throw new SkeinError(failure('invalid-request', `a rate limit is ${KINDS.join(', ')}, not ${kind}`))
+  if (!(Number.isSafeInteger(limit) && limit > 0 && windowMs > 0 && windowMs < 1e12))
+    throw new SkeinError(
+      failure('invalid-request', `a rate limit has a whole limit and a windowMs above 0, not ${limit} and ${windowMs}`),
+    )
+  if (by !== 'name' && by !== 'address')
+    throw new SkeinError(failure('invalid-request', `a rate limit is by name or address, not ${JSON.stringify(by)}`))
+  const nameBytes = toBytes('the name', name)
+  const label = text(nameBytes)
+  const callerOf = (subject: string): string => (by === 'address' ? networkOf(subject) : subject)
+  const asked = (subject: string) => ({ name: label, nameBytes, subject: callerOf(subject) })
+  /** The resolved key of each subject that had a collision. */
+  const moved = new Map<string, LimitKey>()
+  const count = async (subject: string, change: Change<Usage, Allowance>): Promise<Changed<Allowance>> => {
+    const place = moved.get(subject) ?? primaryKey(asked(subject))
+    return unwrapCollision(cells.change(place.key, place.codec, { ...change, onlyIf: place.onlyIf }))
+  }
+  const move = async (subject: string): Promise<void> => {
+    const place = await resolveKey(client, asked(subject))
+    if (moved.size >= MAX_MOVED) moved.clear()
+    moved.set(subject, place)
+  }
+  const decide = ruleOf({ ...rate, kind })
+  const take = async (
+    subject: string,
+    cost: number,
+    operations: readonly Operation<unknown>[],
+  ): Promise<Changed<Allowance>> => {
+    if (!(Number.isSafeInteger(cost) && cost > 0 && cost <= limit))
+      throw new SkeinError(
+        failure(
+          'invalid-request',
+          `cost is from 1 to the limit of ${limit}, not ${typeof cost === 'object' ? JSON.stringify(cost) : String(cost)}`,
+        ),
+      )
+    encodeWritableName('the subject', subject)
+    names.useKey(`the rate limit ${label} for ${callerOf(subject)}`, `${label}/${callerOf(subject)}`)
+    await time.heard()
+    const change: Change<Usage, Allowance> = {
+      // Keep the state for two windows, because the previous one counts too.
+      ttlSeconds: Math.ceil((2 * windowMs) / 1_000),
+      isRenewed: true,
+      operations,
+      step: (use) => decide(use, time.wallMs(), cost),
+    }
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await count(subject, change)
+      } catch (error) {
+        if (!isDisplaced(error) || attempt >= ATTEMPTS) throw error
+        await move(subject)
+      }
+    }
+  }
+  return {
+    take: async (subject, cost = 1) => (await take(subject, cost, [])).answer,
+    async takeWith(subject, operations, cost = 1) {
+      checkOperations(operations)
+      const { answer, results } = await take(subject, cost, [...operations])
+      return (answer.allowed ? { ...answer, results } : answer) as never
+    },
+    async reset(subject, options) {
+      await deleteUsage(client, asked(subject), options)
+      // Invalidate the cache, or this client too would keep rejecting for a second.
+      for (const place of [primaryKey(asked(subject)), moved.get(subject)])
+        if (place !== undefined) cells.forget(place.key, place.codec)
+    },
+  }
+}
+
+function isDisplaced(error: unknown): boolean {
+  return error instanceof Displaced || (error instanceof SkeinError && error.cause instanceof Displaced)
+}

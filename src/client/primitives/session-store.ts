@@ -1,0 +1,137 @@
+/** A session store for `express-session`. The caller passes the base class, so the client needs no dependency on it. */
+import type { OptionNames } from '../../platform/base/index.ts'
+import { callback } from '../../platform/base/index.ts'
+import { codecs } from '../codec.ts'
+import type { Entry } from '../keys/entry.ts'
+import { merged } from '../keys/coalescing.ts'
+import { createTtlLeases } from '../leases/ttl-leases.ts'
+import { warnUnknownOptions } from '../unknown-options.ts'
+import type { StoreCalls } from '../store-calls.ts'
+
+/** The subset of `express-session`'s session data that the store reads. */
+type SessionData = { readonly cookie?: Cookie }
+type Cookie = {
+  readonly originalMaxAge?: number | null
+  /** The remaining lifetime in milliseconds. Set only on the cookie of an in-flight request. */
+  readonly maxAge?: number | null | undefined
+}
+type NodeCallback<T> = (error?: unknown, value?: T) => void
+
+export type SessionStoreOptions = {
+  /** The key prefix for sessions. Default: `session/`. */
+  readonly prefix?: string
+  /** The TTL of sessions whose cookie has no `maxAge`. Default: one day. */
+  readonly ttlSeconds?: number
+}
+
+export interface SessionStore {
+  get(id: string, done: NodeCallback<SessionData | null>): void
+  set(id: string, data: SessionData, done?: NodeCallback<void>): void
+  destroy(id: string, done?: NodeCallback<void>): void
+  touch(id: string, data: SessionData, done?: NodeCallback<void>): void
+  length(done: NodeCallback<number>): void
+  clear(done?: NodeCallback<void>): void
+}
+
+const OPTIONS: OptionNames<SessionStoreOptions> = { prefix: true, ttlSeconds: true }
+const DAY_SECONDS = 86_400
+/** The maximum TTL, about 31 years. Longer cookie lifetimes are capped at it, counted from each use. */
+const MAX_TTL_SECONDS = 999_999_999
+
+/** A session's TTL in seconds, or `over` if its cookie has expired, which is one way to log out. */
+function ttlOf({ cookie }: SessionData, ttlSeconds: number): number | 'over' {
+  // Each request resets the cookie's age, so use the original max age, which is also the same for all sessions.
+  const lifeMs = cookie?.originalMaxAge ?? cookie?.maxAge ?? Number.NaN
+  if (lifeMs <= 0 || (cookie?.maxAge ?? 1) <= 0) return 'over'
+  return lifeMs > 0 ? Math.min(Math.ceil(lifeMs / 1_000), MAX_TTL_SECONDS) : ttlSeconds
+}
+
+/**
+ * Creates an `express-session` store. Sessions expire automatically, and a request whose session has most of its TTL
+ * left costs only one read.
+ *
+ * ```ts
+ * app.use(session({ store: sessionStore(session.Store, client), secret, resave: false, saveUninitialized: false }))
+ * ```
+ */
+export function sessionStore<Store extends object>(
+  base: abstract new () => Store,
+  client: StoreCalls,
+  options: SessionStoreOptions = {},
+): Store & SessionStore {
+  const { prefix = 'session/', ttlSeconds = DAY_SECONDS } = options
+  warnUnknownOptions(merged(client).warn, 'sessionStore', options, OPTIONS)
+  const sessions = client.with({ codec: codecs.json<SessionData>(), prefix })
+  const leases = createTtlLeases(async (seconds, options) => client.grantLease(seconds, options))
+  /**
+   * Sessions known to have been stored. They are saved only if their key still exists, so that a concurrent request
+   * cannot undo a logout.
+   */
+  const stored = new WeakSet<object>()
+  /** The entry that each session was read from, which saves `touch` a read. */
+  const entries = new WeakMap<object, Entry<SessionData>>()
+
+  const save = async (id: string, data: SessionData): Promise<void> => {
+    const ttl = ttlOf(data, ttlSeconds)
+    if (ttl === 'over') return destroy(id)
+    entries.delete(data)
+    await leases.withLease(ttl, async (lease) => {
+      const put = sessions.op.put(id, data, { lease })
+      if (!stored.has(data)) return merged(client).write(put)
+      const isThere = sessions.when(id).exists()
+      return merged(client).write(sessions.txn().if(isThere).do(put).nested())
+    })
+    stored.add(data)
+  }
+  const destroy = async (id: string): Promise<void> => void (await sessions.delete(id))
+  const renew = async (id: string, data: SessionData): Promise<void> => {
+    const ttl = ttlOf(data, ttlSeconds)
+    if (ttl === 'over') return destroy(id)
+    const known = entries.get(data)
+    // The cached entry is stale once `touch` may have changed the lease.
+    entries.delete(data)
+    await sessions.touch(id, ttl, known && { known })
+  }
+
+  const tell = callback(merged(client).warn, 'the answer to a session', (done: () => void) => done())
+  const answer = <T>(call: Promise<T>, done: NodeCallback<T> | undefined): void => {
+    void call.then(
+      (value) => tell(() => done?.(undefined, value)),
+      (error) => tell(() => done?.(error)),
+    )
+  }
+  const find = async (id: string): Promise<SessionData | null> => {
+    const { result: entry } = await merged(client).read(sessions.op.get(id))
+    const data = entry?.value ?? null
+    if (entry !== undefined && typeof data === 'object' && data !== null) entries.set(data, entry)
+    return data
+  }
+  const count = async (): Promise<number> => (await client.range({ prefix, countOnly: true })).count
+  const clear = async (): Promise<void> => void (await sessions.deleteRange({}))
+  const store: SessionStore = {
+    get: (id, done) => answer(find(id), done),
+    set: (id, data, done) => answer(save(id, data), done),
+    destroy: (id, done) => answer(destroy(id), done),
+    touch: (id, data, done) => answer(renew(id, data), done),
+    length: (done) => answer(count(), done),
+    clear: (done) => answer(clear(), done),
+  }
+  // Cast away `abstract`: the base class only lacks the methods assigned here.
+  const whole: Store & SessionStore & Loading = Object.assign(new (base as new () => Store)(), store)
+  const { createSession } = whole
+  if (createSession !== undefined) {
+    whole.createSession = (request, data) => {
+      const session = createSession.call(whole, request, data)
+      stored.add(session)
+      const entry = entries.get(data)
+      if (entry !== undefined) entries.set(session, entry)
+      // Reset the cookie's expiry: read-only requests do not save the session, so the stored expiry may have passed.
+      session.touch()
+      return session
+    }
+  }
+  return whole
+}
+
+/** `express-session` calls `createSession` only for sessions loaded from the store, not for new ones. */
+type Loading = { createSession?: (request: unknown, data: object) => { touch(): unknown } }

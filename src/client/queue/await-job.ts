@@ -1,0 +1,42 @@
+/** Long-polls a server until a queue may have a job. The server wakes one client per job. */
+import { SkeinError } from '../../platform/base/index.ts'
+import { AWAIT_JOB_PATH, encodeAwaitJobRequest } from '../../protocol/wire/index.ts'
+import { CLOSED } from '../rpc/cancellation.ts'
+import type { StreamServers } from '../rpc/failover-stream.ts'
+import { createFailoverStream } from '../rpc/failover-stream.ts'
+import type { Signals } from '../rpc/abort-signals.ts'
+
+const OPEN_TIMEOUT_MS = 2_000
+
+/** Resolves when there may be a job or the signal aborts. Rejects if the servers reject it or the client closes. */
+export type AwaitJob = (queue: Uint8Array, signal: AbortSignal) => Promise<void>
+
+/** `closed` aborts when the client closes, which stops the stream from failing over for ever. */
+export function createJobWaits(servers: StreamServers, signals: Signals, closed: AbortSignal): AwaitJob {
+  return async (queue, signal) =>
+    new Promise((resolve, reject) => {
+      let isOver = signal.aborted
+      const end = (tell: () => void): void => {
+        if (isOver) return
+        isOver = true
+        for (const off of unsubscribes) off()
+        stream.close()
+        tell()
+      }
+      const stream = createFailoverStream(servers, {
+        path: AWAIT_JOB_PATH,
+        openTimeoutMs: () => OPEN_TIMEOUT_MS,
+        isWanted: () => !isOver,
+        onOpen: () => stream.send(encodeAwaitJobRequest({ queue })),
+        onMessage: () => end(resolve),
+        onLost(refusal) {
+          if (refusal !== undefined) end(() => reject(new SkeinError(refusal)))
+        },
+      })
+      const refuse = (): void => end(() => reject(new SkeinError(CLOSED)))
+      const unsubscribes = [signals.on(signal, () => end(resolve)), signals.on(closed, refuse)]
+      if (isOver) resolve()
+      else if (closed.aborted) refuse()
+      else stream.open()
+    })
+}

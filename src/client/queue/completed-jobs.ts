@@ -1,0 +1,114 @@
+/**
+ * Retention of completed jobs. If the queue's settings ask for it, the completing transaction writes `done/ID` with a
+ * TTL: one line of JSON, then the job's value.
+ */
+import { concatBytes, SkeinError, text, utf8 } from '../../platform/base/index.ts'
+import type { Codec } from '../codec.ts'
+import type { Entry } from '../keys/entry.ts'
+import { entryOf } from '../keys/entry.ts'
+import type { Operation } from '../keys/transaction.ts'
+import type { CallOptions } from '../types.ts'
+import type { ClaimedJob, Session } from './session.ts'
+import type { Records } from './key-layout.ts'
+import { attemptsOf } from './key-layout.ts'
+import { secondsOf } from './settings.ts'
+
+export type DoneJob<T> = {
+  readonly id: string
+  /** Undefined for values over 256 KiB, which are not retained. Throws `codec-failed` if decoding fails. */
+  readonly value: T | undefined
+  /** The completion time by the worker's clock, and the number of attempts. */
+  readonly doneMs: number
+  readonly attempts: number
+}
+
+/** The retained value shares a size-limited request with the application's own writes. */
+const MAX_RETAINED_BYTES = 262_144
+const LINE_END = 0x0a
+/** On these errors, complete the job without retaining it. Completing jobs frees space in a full store. */
+const CANNOT_KEEP: readonly string[] = ['quota-exceeded', 'request-too-large', 'lease-not-found', 'permission-denied']
+
+/** Completes jobs through `commit`, which gets one operation per job that removes (and maybe retains) it. */
+export async function removeWith<T>(
+  session: Session,
+  holds: readonly ClaimedJob[],
+  commit: (removals: readonly Operation<unknown>[]) => Promise<T>,
+): Promise<T> {
+  const { records, client, ttlLeases, world } = session
+  const removals = holds.map(({ job }) => records.jobs.op.delete(job.key))
+  const seconds = secondsOf(session.settings.keepDone)
+  if (seconds === undefined) return commit(removals)
+  const doneMs = Math.round(world.clock.wallMs())
+  let isSent = false
+  try {
+    return await ttlLeases.withLease(seconds, async (lease) => {
+      isSent = true
+      // Nest removal and retention in one operation, to leave the rest of the per-transaction limit to the application.
+      const keepOne = (hold: ClaimedJob, removal: Operation<unknown>): Operation<unknown> =>
+        client
+          .txn()
+          .do(removal, records.done.op.put(hold.job.key, recordOf(hold, doneMs), { lease }))
+          .nested()
+      return commit(holds.map((hold, i) => keepOne(hold, removals[i] as Operation<unknown>)))
+    })
+  } catch (error) {
+    if (isSent && !(error instanceof SkeinError && CANNOT_KEEP.includes(error.code))) throw error
+    return commit(removals)
+  }
+}
+
+function recordOf({ job: { bytes }, about }: ClaimedJob, doneMs: number): Uint8Array {
+  const attempts = about === undefined ? 1 : attemptsOf(about)
+  const isKept = bytes.length <= MAX_RETAINED_BYTES
+  const line = JSON.stringify({ doneMs, attempts, ...(!isKept && { cut: true }) })
+  return concatBytes([utf8(`${line}\n`), ...(isKept ? [bytes] : [])])
+}
+
+export async function doneJob<T>(
+  { done }: Records,
+  codec: Codec<T>,
+  id: string,
+  options?: CallOptions,
+): Promise<DoneJob<T> | undefined> {
+  const entry = await done.get(id, options)
+  return entry && readDone(codec, entry)
+}
+
+export async function* doneJobs<T>(
+  { done }: Records,
+  codec: Codec<T>,
+  options: CallOptions = {},
+): AsyncGenerator<DoneJob<T>, void, void> {
+  for await (const entry of done.scan(options)) {
+    const job = readDone(codec, entry)
+    if (job !== undefined) yield job
+  }
+}
+
+/** Parses a `done/` record. Returns undefined if the key holds unrelated data. */
+function readDone<T>(codec: Codec<T>, entry: Entry<Uint8Array>): DoneJob<T> | undefined {
+  const { bytes } = entry
+  const end = bytes.indexOf(LINE_END)
+  const about = end < 0 ? undefined : readLine(text(bytes.subarray(0, end)))
+  if (about === undefined) return undefined
+  const decoded = entryOf(codec, 0, { ...entry, key: entry.keyBytes, value: bytes.subarray(end + 1) })
+  return {
+    id: entry.key,
+    get value() {
+      return about.cut === true ? undefined : decoded.value
+    },
+    doneMs: about.doneMs,
+    attempts: about.attempts,
+  }
+}
+
+type Line = { readonly doneMs: number; readonly attempts: number; readonly cut?: boolean }
+
+function readLine(line: string): Line | undefined {
+  try {
+    const said = JSON.parse(line) as Partial<Line> | null
+    return typeof said?.doneMs === 'number' && typeof said.attempts === 'number' ? (said as Line) : undefined
+  } catch {
+    return undefined
+  }
+}

@@ -1,0 +1,70 @@
+/** Delayed jobs. Once a job is due, the next client that reads the queue promotes it from `later/` to `jobs/`. */
+import type { Operation } from '../keys/transaction.ts'
+import { commitUnconditionally } from '../keys/unconditional-txn.ts'
+import type { StoreCalls } from '../store-calls.ts'
+import type { Due } from './read-queue.ts'
+import type { Records } from './key-layout.ts'
+import { dueKey } from './key-layout.ts'
+
+/** Value bytes moved per transaction, well below the request limit. */
+const MAX_MOVE_BYTES = 524_288
+/** Retry delay for promoting a delayed job whose id is in use by another job. */
+const ID_CONFLICT_RETRY_MS = 1_000
+
+/** Promotes the jobs that are due. Safe to run from several clients at once. */
+export async function promoteDueJobs(
+  client: StoreCalls,
+  records: Records,
+  due: readonly Due[],
+  nowMs: number,
+): Promise<void> {
+  const { later } = records
+  const ready = due.filter(({ atMs }) => atMs <= nowMs)
+  const { results } = await commitUnconditionally(
+    client,
+    ready.map(({ id }) => later.op.get(id)),
+  )
+  let moves: Operation<unknown>[] = []
+  let bytes = 0
+  for (const [i, { atMs, id }] of ready.entries()) {
+    const value = results[i]?.bytes
+    moves.push(moveOne(client, records, { atMs, id }, value, nowMs))
+    bytes += value?.length ?? 0
+    if (bytes < MAX_MOVE_BYTES && i < ready.length - 1) continue
+    await commitUnconditionally(client, moves)
+    moves = []
+    bytes = 0
+  }
+}
+
+function moveOne(
+  client: StoreCalls,
+  { jobs, later, due }: Records,
+  { atMs, id }: Due,
+  value: Uint8Array | undefined,
+  nowMs: number,
+): Operation<unknown> {
+  const key = dueKey(atMs, id)
+  if (value === undefined) return client.txn().if(later.when(id).missing()).do(due.op.delete(key)).nested()
+  // A 0.1.0 client cannot see delayed jobs, and may have pushed another job with the same id.
+  const again = client
+    .txn()
+    .if(due.when(key).exists())
+    .do(due.op.delete(key), due.op.put(dueKey(nowMs + ID_CONFLICT_RETRY_MS, id), ''))
+  return client
+    .txn()
+    .if(due.when(key).exists(), later.when(id).exists(), jobs.when(id).missing())
+    .do(due.op.delete(key), later.op.delete(id), jobs.op.put(id, value))
+    .else(again.nested())
+    .nested()
+}
+
+/** Returns the operations that delay a job until `atMs`. */
+export function delayOperations(
+  { later, due }: Records,
+  id: string,
+  value: Uint8Array,
+  atMs: number,
+): readonly Operation<unknown>[] {
+  return [later.op.put(id, value), due.op.put(dueKey(atMs, id), '')]
+}

@@ -1,0 +1,199 @@
+/** Queue inspection for operators: counts by state, job listings, and the dead-letter queue. */
+import { failure, SkeinError, text } from '../../platform/base/index.ts'
+import type { Codec } from '../codec.ts'
+import { entryOf } from '../keys/entry.ts'
+import { commitUnconditionally } from '../keys/unconditional-txn.ts'
+import type { Operation } from '../keys/transaction.ts'
+import { expected } from '../keys/transaction.ts'
+import type { StoreCalls } from '../store-calls.ts'
+import type { CallOptions } from '../types.ts'
+import type { View } from '../watches/view-types.ts'
+import { readClaim } from './claims.ts'
+import type { Records, DeadJobMetadata } from './key-layout.ts'
+import { isTick, pushedMs, readDueKey } from './key-layout.ts'
+
+/** Dead jobs per page. A page's failure reasons are read in one transaction. */
+const PAGE = 100
+
+export type JobCounts = {
+  /** Jobs that are ready to run and unclaimed. */
+  readonly waiting: number
+  readonly active: number
+  /** Jobs scheduled for later, including retries in backoff. */
+  readonly delayed: number
+  readonly dead: number
+}
+
+export type ActiveJob = {
+  readonly id: string
+  /** The lease of the worker that claimed the job. */
+  readonly lease: bigint
+  /** The name of the worker's client, if it has one. Clients before 0.3.0 have none. */
+  readonly worker: string | undefined
+  /** When the job was claimed, by the worker's clock. Undefined for 0.1.0 clients. */
+  readonly sinceMs: number | undefined
+  /** The value last passed to `Job.progress`. */
+  readonly progress: unknown
+}
+
+export type DelayedJob = { readonly id: string; readonly atMs: number }
+
+export type DeadJob<T> = {
+  readonly id: string
+  /** Throws `codec-failed` if decoding fails. */
+  readonly value: T
+  /** The last attempt's error, and its time by the worker's clock. */
+  readonly error: string
+  readonly failedMs: number
+  readonly attempts: number
+}
+
+/** Counts the keys of each state, without reading values. */
+export async function countJobs(client: StoreCalls, records: Records, options?: CallOptions): Promise<JobCounts> {
+  const { jobs, claims, later, dead } = records
+  const reads = [countOf(jobs), countOf(claims), countOf(later), countOf(dead)] as const
+  const { results } = await commitUnconditionally(client, reads, options)
+  const [ready, active, delayed, failed] = results
+  return { waiting: Math.max(0, ready - active), active, delayed, dead: failed }
+}
+
+function countOf<T>(view: View<T>): Operation<number> {
+  const { request } = view.op.list()
+  return {
+    request: request.type === 'range' ? { type: 'range', range: { ...request.range, countOnly: true } } : request,
+    read: (response) => expected(response, 'range').range.count,
+  }
+}
+
+export async function activeJobs({ claims }: Records, options: CallOptions = {}): Promise<readonly ActiveJob[]> {
+  const all: ActiveJob[] = []
+  for await (const { key, bytes, lease } of claims.scan(options)) {
+    const { worker, sinceMs, progress } = readClaim(text(bytes))
+    all.push({ id: key, lease, worker, sinceMs, progress })
+  }
+  return all
+}
+
+/** Lists delayed jobs with their due times, earliest first. */
+export async function delayedJobs(
+  { due }: Records,
+  options: CallOptions & { readonly limit?: number } = {},
+): Promise<readonly DelayedJob[]> {
+  return (await due.scan({ ...options, keysOnly: true }).all()).map(({ key }) => readDueKey(key))
+}
+
+export async function* deadJobs<T>(
+  client: StoreCalls,
+  { dead, why }: Records,
+  codec: Codec<T>,
+  options: CallOptions = {},
+): AsyncGenerator<DeadJob<T>, void, void> {
+  for await (const page of dead.scan({ ...options, pageSize: PAGE }).pages()) {
+    const reasons = await commitUnconditionally(
+      client,
+      page.map(({ key }) => why.op.get(key)),
+      options,
+    )
+    for (const [i, job] of page.entries()) {
+      const reason = reasons.results[i]?.value
+      const decoded = entryOf(codec, 0, { ...job, key: job.keyBytes, value: job.bytes })
+      yield {
+        id: job.key,
+        get value() {
+          return decoded.value
+        },
+        error: reason?.error ?? '',
+        failedMs: reason?.failedMs ?? 0,
+        attempts: reason?.tries ?? 0,
+      }
+    }
+  }
+}
+
+/**
+ * The push time (producer's clock) of the oldest waiting job. Ignores jobs with a custom id or a priority, whose ids
+ * have no timestamp.
+ */
+export async function oldestWaiting({ jobs, claims }: Records, options: CallOptions = {}): Promise<number | undefined> {
+  const taken = new Set((await claims.scan({ ...options, keysOnly: true }).all()).map(({ key }) => key))
+  const range = { from: '0', to: '1', keysOnly: true, limit: taken.size + 1 }
+  for (const { key } of await jobs.scan({ ...options, ...range }).all()) {
+    const atMs = taken.has(key) ? undefined : pushedMs(key)
+    if (atMs !== undefined) return atMs
+  }
+  return undefined
+}
+
+export type RepeatedJob = {
+  readonly name: string
+  /** The time of the last pushed tick, or 0 before the first. */
+  readonly lastMs: number
+  /** The time of the next tick. Undefined if there is none, or a client before 0.3.0 pushed the last one. */
+  readonly nextMs: number | undefined
+}
+
+export async function repeatedJobs(
+  client: StoreCalls,
+  { ticks, next }: Records,
+  options?: CallOptions,
+): Promise<readonly RepeatedJob[]> {
+  const { results } = await commitUnconditionally(client, [ticks.op.list(), next.op.list()], options)
+  const announced = new Map(results[1].entries.map(({ key, value }) => [key, Number(value)]))
+  return results[0].entries.map(({ key, value }) => {
+    const [notedMs, nextMs = 0] = [Number(value), announced.get(key)]
+    return { name: key, lastMs: isTick(value) ? notedMs : 0, nextMs: nextMs > notedMs ? nextMs : undefined }
+  })
+}
+
+/** Requeues a dead job with a fresh attempt count and optionally a new value. Rejects with `not-found` if missing. */
+export async function retryDeadJob(
+  client: StoreCalls,
+  records: Records,
+  { id, value }: { readonly id: string; readonly value: Uint8Array | undefined },
+  options?: CallOptions,
+): Promise<void> {
+  const { jobs, later, about, dead, why } = records
+  const { results } = await commitUnconditionally(client, [dead.op.get(id), why.op.get(id)], options)
+  const [job, reason] = results
+  if (job === undefined) throw missing(id)
+  const {
+    attempts,
+    backoffMs,
+    backoffFactor,
+    timeLimitMs,
+  }: Pick<DeadJobMetadata, 'attempts' | 'backoffMs' | 'backoffFactor' | 'timeLimitMs'> = reason?.value ?? {
+    attempts: 1,
+    backoffMs: 0,
+    backoffFactor: 1,
+  }
+  const limit = timeLimitMs === undefined ? {} : { timeLimitMs }
+  const { succeeded } = await client
+    .txn()
+    .if(dead.when(id).unchangedSince(job), jobs.when(id).missing(), later.when(id).missing())
+    .do(
+      dead.op.delete(id),
+      why.op.delete(id),
+      jobs.op.put(id, value ?? job.bytes),
+      about.op.put(id, { attempts, backoffMs, backoffFactor, ...limit, writes: 1 }),
+    )
+    .commit(options)
+  if (!succeeded) {
+    const message = `the job ${id} was added again, or revived by somebody else, at the same time`
+    throw new SkeinError(failure('already-exists', message))
+  }
+}
+
+/** Deletes a dead job. Resolves with false if it does not exist. */
+export async function deleteDeadJob(
+  client: StoreCalls,
+  { dead, why }: Records,
+  id: string,
+  options?: CallOptions,
+): Promise<boolean> {
+  const { results } = await commitUnconditionally(client, [dead.op.delete(id), why.op.delete(id)], options)
+  return results[0].deleted > 0
+}
+
+function missing(id: string): SkeinError {
+  return new SkeinError(failure('not-found', `there is no dead job ${id}`))
+}

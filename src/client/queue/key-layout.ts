@@ -1,0 +1,179 @@
+/**
+ * A queue's key layout. All keys are under `QUEUE/`; ID is a job id.
+ *
+ *   jobs/ID        the value of a waiting or active job
+ *   claims/ID      a worker's claim on the job, attached to its lease
+ *   later/ID       the value of a delayed job
+ *   due/TIME-ID    index of `later/` by due time
+ *   about/ID       job metadata (retry policy, attempts, last error), from `push` options or the first attempt
+ *   dead/ID        the value of a dead-lettered job
+ *   why/ID         the metadata of a dead-lettered job
+ *   done/ID        a retained completed job (`completed-jobs.ts`)
+ *   ticks/NAME     a repeated job's last tick or, before the first, its start time
+ *   next/NAME      a repeated job's next tick
+ *   workers/LEASE  the name of a client with idle workers, attached to its lease
+ *   settings       queue-wide settings (`settings.ts`)
+ *
+ * 0.1.0 clients know only `jobs/` and `claims/`, and take the smallest unclaimed id. So a job must not be in `jobs/`
+ * before it is due, and creating the claim must confer ownership in every version.
+ */
+import { DEFAULT_ATTEMPTS, concatBytes, EMPTY, text, toHex, utf8 } from '../../platform/base/index.ts'
+import type { Bytes } from '../bytes.ts'
+import { toBytes } from '../bytes.ts'
+import type { Codec } from '../codec.ts'
+import { codecs } from '../codec.ts'
+import type { ClientEnvironment } from '../wait-scope.ts'
+import type { StoreCalls } from '../store-calls.ts'
+import type { View } from '../watches/view-types.ts'
+
+/** A job's metadata, stored under `about/ID`. */
+export type JobMetadata = {
+  /** The maximum number of attempts. */
+  readonly attempts: number
+  /** The backoff after the first failure, and its multiplier. */
+  readonly backoffMs: number
+  readonly backoffFactor: number
+  /** How many versions of this key were not attempts. See `attemptsOf`. */
+  readonly writes: number
+  /** The time limit per attempt, if any. */
+  readonly timeLimitMs?: number
+  /** The job's earliest start time, if any. */
+  readonly atMs?: number
+  /** The last attempt's error, and its time by the worker's clock. */
+  readonly error?: string
+  readonly failedMs?: number
+  /** How often the job was requeued, without counting an attempt, because its worker stopped. */
+  readonly interruptions?: number
+}
+
+/** The metadata of a job pushed without options. */
+export const DEFAULT_METADATA: JobMetadata = {
+  attempts: DEFAULT_ATTEMPTS,
+  backoffMs: 1_000,
+  backoffFactor: 2,
+  writes: 0,
+}
+
+/** A dead-lettered job's metadata, enough to retry it, plus its attempt count. */
+export type DeadJobMetadata = JobMetadata & { readonly tries: number }
+
+export type Records = {
+  readonly name: string
+  readonly nameBytes: Uint8Array
+  /** A view of all the queue's keys. */
+  readonly all: View<Uint8Array>
+  readonly jobs: View<Uint8Array>
+  readonly claims: View<string>
+  readonly later: View<Uint8Array>
+  readonly due: View<string>
+  readonly dead: View<Uint8Array>
+  readonly about: View<JobMetadata>
+  readonly why: View<DeadJobMetadata>
+  readonly done: View<Uint8Array>
+  readonly ticks: View<string>
+  readonly next: View<string>
+  readonly workers: View<string>
+}
+
+/** The key sections under a queue's prefix. */
+export const SECTIONS: readonly string[] = ['jobs', 'claims', 'later', 'due', 'about', 'dead', 'why', 'ticks']
+
+export const SETTINGS = 'settings'
+
+const REVISION_DIGITS = 16
+const TIME_DIGITS = 15
+/** Suffix that marks a `ticks/` value as a start time. It changes neither its numeric value nor its order. */
+const NO_TICK = '.0'
+const ID_BYTES = 8
+/** Matches generated job ids: a priority (unless 0), a revision and a random part. */
+const GENERATED_ID = /^([!~]\d)?\d{16}-[0-9a-f]{16}$/
+export const MAX_PRIORITY = 9
+
+export function recordsOf(client: StoreCalls, name: Bytes): Records {
+  const prefix = concatBytes([toBytes('the name', name), utf8('/')])
+  const view = <T>(codec: Codec<T>, section: string): View<T> =>
+    client.with({ codec, prefix: concatBytes([prefix, utf8(section)]) })
+  return {
+    name: text(toBytes('the name', name)),
+    nameBytes: toBytes('the name', name),
+    all: view(codecs.bytes, ''),
+    jobs: view(codecs.bytes, 'jobs/'),
+    claims: view(codecs.text, 'claims/'),
+    later: view(codecs.bytes, 'later/'),
+    due: view(codecs.text, 'due/'),
+    dead: view(codecs.bytes, 'dead/'),
+    about: view(codecs.json<JobMetadata>(), 'about/'),
+    why: view(codecs.json<DeadJobMetadata>(), 'why/'),
+    done: view(codecs.bytes, 'done/'),
+    ticks: view(codecs.text, 'ticks/'),
+    next: view(codecs.text, 'next/'),
+    workers: view(codecs.text, 'workers/'),
+  }
+}
+
+/** Returns the full key, including the view's prefix. */
+export function keyIn<T>(view: View<T>, key: string): Uint8Array {
+  const { request } = view.op.get(key)
+  return request.type === 'range' ? request.range.key : EMPTY
+}
+
+/**
+ * Generates a job id that sorts by priority, then revision (`!` < digits < `~`), so that 0.1.0 clients, which take the
+ * smallest id, keep the order too. The trailing timestamp is for operators.
+ */
+export function makeId({ random, clock }: ClientEnvironment, revision: number, priority: number): string {
+  const first = priority === 0 ? '' : priority > 0 ? `!${MAX_PRIORITY - priority}` : `~${-priority}`
+  const id = `${first}${orderOf(revision)}-${toHex(random.bytes(ID_BYTES))}`
+  // No timestamp with a priority: older clients parse the priority only from ids without one.
+  return priority === 0 ? `${id}-${Math.round(clock.wallMs()).toString(36)}` : id
+}
+
+/** Extracts the push time (producer's clock) from a job id, if it has one. */
+export function pushedMs(id: string): number | undefined {
+  const [, time] = /^\d{16}-[0-9a-f]{16}-([0-9a-z]{1,10})$/.exec(id) ?? []
+  return time === undefined ? undefined : Number.parseInt(time, 36)
+}
+
+export function orderOf(revision: number): string {
+  return String(revision).padStart(REVISION_DIGITS, '0')
+}
+
+/** Extracts the priority from a generated job id; 0 for other ids. */
+export function priorityOf(id: string): number {
+  if (!id.startsWith('!') && !id.startsWith('~')) return 0
+  const [, first] = GENERATED_ID.exec(id) ?? []
+  if (first === undefined) return 0
+  const digit = Number(first[1])
+  return first.startsWith('!') ? MAX_PRIORITY - digit : -digit
+}
+
+/** Formats a time zero-padded, so that it sorts lexicographically. */
+export function timeText(atMs: number): string {
+  return String(Math.max(0, Math.ceil(atMs))).padStart(TIME_DIGITS, '0')
+}
+
+/**
+ * The `ticks/` value of a repeated job that has not ticked yet. Clients before 0.4.0 read it as a tick, so they too
+ * catch up on a missed first tick.
+ */
+export function beginText(atMs: number): string {
+  return `${timeText(atMs)}${NO_TICK}`
+}
+
+/** Whether a `ticks/` value is a real tick rather than the start time. */
+export function isTick(noted: string): boolean {
+  return !noted.endsWith(NO_TICK)
+}
+
+export function dueKey(atMs: number, id: string): string {
+  return `${timeText(atMs)}-${id}`
+}
+
+export function readDueKey(key: string): { readonly atMs: number; readonly id: string } {
+  return { atMs: Number(key.slice(0, TIME_DIGITS)), id: key.slice(TIME_DIGITS + 1) }
+}
+
+/** The number of attempts so far. Each claim rewrites `about/ID`, so its version also counts crashed attempts. */
+export function attemptsOf(about: { readonly version: number; readonly value: JobMetadata }): number {
+  return about.version - about.value.writes
+}

@@ -1,0 +1,136 @@
+/**
+ * Server-side job dispatch: servers assign free jobs in log order, so workers neither list jobs nor contend.
+ *
+ * etcd and clusters with an unfinished upgrade lack this. Clients then fall back to `client-dispatch.ts` and probe again
+ * later. Both modes write the same keys, so they can share a queue.
+ */
+import { SkeinError, text } from '../../platform/base/index.ts'
+import type { KeyValue, TakeResponse } from '../../protocol/etcd/index.ts'
+import type { Entry } from '../keys/entry.ts'
+import type { Lease } from '../lease-types.ts'
+import type { Operation } from '../keys/transaction.ts'
+import { expected } from '../keys/transaction.ts'
+import type { View } from '../watches/view-types.ts'
+import type { ClaimAttempt, Taken } from './claims.ts'
+import { readClaim } from './claims.ts'
+import { isNested, nestedIn } from './read-queue.ts'
+import type { JobMetadata } from './key-layout.ts'
+import type { Session } from './session.ts'
+import { acquireSessionLease } from './session-lease.ts'
+import { settingsOf } from './settings.ts'
+
+/** How long to use client-side dispatch after the servers rejected `take`. */
+const RETRY_UNSUPPORTED_MS = 60_000
+/** Retry delay while the servers are building the queue's index or have no cluster time yet. */
+const PREPARING_MS = 250
+/** How long a write with an unknown outcome may still be applied. */
+const LOST_MS = 60_000
+
+/** Claims up to `most` jobs. Resolves with undefined if server-side dispatch is unavailable. */
+export async function takeFromServers(
+  session: Session,
+  most: number,
+): Promise<{ readonly taken: readonly Taken[]; readonly revision: number; readonly lease: Lease } | undefined> {
+  const { client, world, served } = session
+  if (world.clock.monotonicMs() < served.notBeforeMs) return undefined
+  if (served.lost.size > 0) await releaseOrphanedClaims(session)
+  const asking = await prepareServerTake(session, most)
+  try {
+    const { results, revision } = await client
+      .txn()
+      .do(...asking.operations)
+      .commit()
+    const taken = asking.settle(results)
+    return served.isOn ? { taken, revision, lease: asking.lease } : undefined
+  } catch (error) {
+    asking.giveUp()
+    if (!fallBackIfUnsupported(session, error)) throw error
+    return undefined
+  }
+}
+
+/** Resolves when the servers may have a job, or another local worker asks for one. */
+export async function awaitJobAtServers(session: Session): Promise<void> {
+  // Another worker may have just found server-side dispatch unavailable.
+  if (!session.served.isOn) return
+  const controller = new AbortController()
+  session.wake = () => controller.abort()
+  // However the wait completes, there may be a job afterwards.
+  session.served.isEmpty = false
+  try {
+    await session.awaitJob(session.records.nameBytes, controller.signal)
+  } catch (error) {
+    if (!fallBackIfUnsupported(session, error)) throw error
+  } finally {
+    session.wake = () => undefined
+  }
+}
+
+/** Builds a `take` operation for any transaction. It claims `most` jobs, plus up to `spare` without metadata. */
+export async function prepareServerTake(session: Session, most: number, spare = 0): Promise<ClaimAttempt> {
+  const { records, world, served, mark } = session
+  const { lease } = await acquireSessionLease(session)
+  const own = `${mark}-${served.asked++}`
+  const queue = records.nameBytes
+  const take: Operation<TakeResponse> = {
+    request: { type: 'take', take: { queue, lease: lease.id, mark: own, most, spare, ttl: 0 } },
+    read: (response) => expected(response, 'take').take,
+  }
+  return {
+    lease,
+    operations: [take],
+    settle([result]) {
+      const { jobs, isPreparing, waiting, settings } = result as TakeResponse
+      served.isOn = !isPreparing
+      if (isPreparing) served.notBeforeMs = world.clock.monotonicMs() + PREPARING_MS
+      served.isEmpty = !isPreparing && waiting === 0 && jobs.length < most
+      served.waiting = waiting
+      if (!isPreparing) session.settings = settingsOf(settings)
+      const taken = jobs.flatMap(({ job, about }) =>
+        job === undefined ? [] : [{ job: entryIn(records.jobs, job), about: about && aboutOf(session, about) }],
+      )
+      const foreign = taken.find(({ job }) => isNested(job.key))
+      if (foreign !== undefined) {
+        // The response has a job of a nested queue: start none, and mark all these claims for release.
+        served.lost.set(own, world.clock.monotonicMs() + LOST_MS)
+        throw nestedIn(records, foreign.job.key)
+      }
+      return taken
+    },
+    giveUp: () => void served.lost.set(own, world.clock.monotonicMs() + LOST_MS),
+  }
+}
+
+/**
+ * If the error means that server-side dispatch is unavailable, switches to client-side dispatch and returns true.
+ * Nothing was written in that case.
+ */
+export function fallBackIfUnsupported({ served, world }: Session, error: unknown): boolean {
+  if (!(error instanceof SkeinError && ['unimplemented', 'permission-denied'].includes(error.code))) return false
+  served.isOn = false
+  served.notBeforeMs = world.clock.monotonicMs() + RETRY_UNSUPPORTED_MS
+  return true
+}
+
+function entryIn<T>(view: View<T>, kv: KeyValue): Entry<T> {
+  const entry = view.op.get('').read({ type: 'range', range: { kvs: [kv], more: false, count: 1 } })
+  return entry as Entry<T>
+}
+
+/** Drops `atMs`: the servers found the job due by cluster time, and a skewed local clock must not re-delay it. */
+function aboutOf({ records }: Session, kv: KeyValue): Entry<JobMetadata> {
+  const entry = entryIn(records.about, kv)
+  const { atMs: _atMs, ...value } = entry.value
+  return { ...entry, value }
+}
+
+/** Releases claims whose response was lost. No worker has them, but their lease is still kept alive. */
+async function releaseOrphanedClaims({ client, records, served, ground, world }: Session): Promise<void> {
+  const nowMs = world.clock.monotonicMs()
+  for await (const { key, lease, createRevision, bytes } of records.claims.scan()) {
+    if (lease !== ground?.lease.id || !served.lost.has(readClaim(text(bytes)).mark)) continue
+    const isSame = records.claims.when(key).createRevision.equals(createRevision)
+    await client.txn().if(isSame).do(records.claims.op.delete(key)).commit()
+  }
+  for (const [mark, untilMs] of served.lost) if (untilMs < nowMs) served.lost.delete(mark)
+}

@@ -1,0 +1,152 @@
+/** Hands jobs to a client's waiting workers. One transaction claims jobs for several of them at once. */
+import { SkeinError } from '../../platform/base/index.ts'
+import type { WaitOptions } from '../wait-scope.ts'
+import { createScope, isTransient } from '../wait-scope.ts'
+import { commitUnconditionally } from '../keys/unconditional-txn.ts'
+import { recordFailure } from './record-failure.ts'
+import { attempt, isListStale, readFreeJobs } from './client-dispatch.ts'
+import type { ClaimedJob, Session, Waiter } from './session.ts'
+import { attemptOf, requeue, claimedJobOf, postpone } from './claimed-job.ts'
+import { registerIdleWorker } from './idle-workers.ts'
+import { awaitQueueChange } from './watch-queue.ts'
+import { awaitJobAtServers, takeFromServers } from './server-dispatch.ts'
+import { pause, backOff } from './session.ts'
+import { releaseLeaseIfIdle, scheduleLeaseRelease } from './session-lease.ts'
+
+/** Jobs claimed per transaction; their values share one size-limited response. */
+const MAX_JOBS_PER_TAKE = 16
+const BACKOFF = { firstMs: 20, longestMs: 500 } as const
+
+/** Resolves with undefined only if `waits` is false and no job is free. */
+export async function take(session: Session, options: WaitOptions, waits: boolean): Promise<ClaimedJob | undefined> {
+  const scope = createScope(session.world, `waiting for a job of ${session.records.name}`, options)
+  if (session.options.lease !== undefined) scope.abortOnLeaseLoss(session.options.lease)
+  let unsubscribe = (): void => undefined
+  try {
+    return await new Promise<ClaimedJob | undefined>((resolve, reject) => {
+      const waiter: Waiter = { waits, scope, wasQueueRead: false, resolve, reject }
+      const giveUp = (): void => {
+        session.waiters.delete(waiter)
+        session.wake()
+        reject(scope.signal.reason)
+      }
+      if (scope.signal.aborted) return giveUp()
+      unsubscribe = session.world.signals.on(scope.signal, giveUp)
+      session.lingerTimer?.cancel()
+      session.waiters.add(waiter)
+      session.wake()
+      void serve(session)
+    })
+  } finally {
+    unsubscribe()
+    scope.end()
+  }
+}
+
+async function serve(session: Session): Promise<void> {
+  if (session.isServing) return
+  session.isServing = true
+  let failures = 0
+  while (session.waiters.size > 0) {
+    try {
+      await serveOnce(session)
+      failures = 0
+    } catch (error) {
+      rejectWaiters(session, error)
+      if (session.waiters.size === 0) break
+      await backOff(session.world, failures++, BACKOFF)
+    }
+  }
+  session.isServing = false
+  scheduleLeaseRelease(session)
+}
+
+/**
+ * Rejects waiting workers with an error. On a transient error only new waiters are rejected, so that an election does
+ * not cost the others their position.
+ */
+function rejectWaiters(session: Session, error: unknown): void {
+  const isLost = error instanceof SkeinError && error.code === 'lease-not-found' && session.ground?.isOwn === true
+  if (isLost) session.ground = undefined
+  for (const waiter of session.waiters) {
+    if (isLost || (waiter.wasQueueRead && isTransient(error))) continue
+    session.waiters.delete(waiter)
+    waiter.reject(error)
+  }
+}
+
+async function serveOnce(session: Session): Promise<void> {
+  const { waiters, served } = session
+  const asking = [...waiters]
+  // Skip the request: the last completion's response already said that no job is free.
+  if (served.isOn && served.isEmpty && asking.every(({ waits }) => waits)) return waitFor(session, awaitJobAtServers)
+  const answer = await takeFromServers(session, Math.min(waiters.size, MAX_JOBS_PER_TAKE))
+  if (answer === undefined) return claimOnce(session)
+  for (const waiter of asking) waiter.wasQueueRead = true
+  for (const one of answer.taken) await handOut(session, claimedJobOf(session, one, answer.revision, answer.lease))
+  if (served.isEmpty) await nothingFree(session, asking, awaitJobAtServers)
+}
+
+/** One round of client-side dispatch for the waiting workers. */
+async function claimOnce(session: Session): Promise<void> {
+  const { waiters, client, list } = session
+  if (isListStale(session)) {
+    const asking = [...waiters]
+    await readFreeJobs(session)
+    for (const waiter of asking) waiter.wasQueueRead = true
+    if (list.free.size === 0) return nothingFree(session, asking, awaitQueueChange)
+  }
+  const trying = await attempt(session, Math.min(waiters.size, MAX_JOBS_PER_TAKE))
+  try {
+    if (trying.operations.length === 0) return await pause(session.world, 1)
+    const { results, revision } = await commitUnconditionally(client, trying.operations)
+    const taken = trying.settle(results)
+    if (taken.length > 0) list.jitterMs = Math.floor(list.jitterMs / 4)
+    for (const one of taken) await handOut(session, claimedJobOf(session, one, revision, trying.lease))
+  } catch (error) {
+    trying.giveUp()
+    throw error
+  }
+}
+
+/** Resolves when there may be a job. */
+type WaitForJobs = (session: Session) => Promise<void>
+
+async function nothingFree(session: Session, asking: readonly Waiter[], news: WaitForJobs): Promise<void> {
+  const leaving = asking.filter((waiter) => !waiter.waits && session.waiters.delete(waiter))
+  if (leaving.length > 0) await releaseLeaseIfIdle(session)
+  for (const { resolve } of leaving) resolve(undefined)
+  // If a worker arrived during the read, read again instead of waiting.
+  const isAnyNew = [...session.waiters].some(({ wasQueueRead: isHeard }) => !isHeard)
+  if (session.waiters.size > 0 && !isAnyNew) await waitFor(session, news)
+}
+
+async function waitFor(session: Session, news: WaitForJobs): Promise<void> {
+  registerIdleWorker(session)
+  await news(session)
+}
+
+/** Gives a job to the worker that has waited longest. */
+async function handOut(session: Session, hold: ClaimedJob): Promise<void> {
+  if (!(await mayBegin(session, hold))) return
+  const [waiter] = session.waiters
+  if (waiter === undefined) return requeue(session, hold)
+  session.waiters.delete(waiter)
+  waiter.resolve(hold)
+}
+
+/** Whether a claimed job may start. If not, re-delays it (not due) or dead-letters it (no attempts left). */
+export async function mayBegin(session: Session, hold: ClaimedJob): Promise<boolean> {
+  const about = hold.about?.value
+  if (about === undefined) return true
+  if (about.atMs !== undefined && about.atMs > session.world.clock.wallMs()) {
+    // If re-delaying fails, requeue the job, or it would stay claimed with no worker.
+    await postpone(session, hold, about, about.atMs).catch(async () => requeue(session, hold))
+    return false
+  }
+  if (attemptOf(hold) <= about.attempts) return true
+  const lost = new Error('each time the worker that had the job was lost')
+  const ended = (): void => session.deadJobReporter.report(new Error(`${hold.job.key}: ${lost.message}`))
+  await recordFailure(session, hold, lost, { ended })
+  return false
+}

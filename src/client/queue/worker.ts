@@ -1,0 +1,296 @@
+/** The worker loop: claim a job, run the handler, then complete the job and claim the next in one transaction. */
+import type { OptionNames } from '../../platform/base/index.ts'
+import { callback, failure, messageOf, SkeinError } from '../../platform/base/index.ts'
+import type { Timer } from '../../platform/world/index.ts'
+import { warnUnknownOptions } from '../unknown-options.ts'
+import { checkTypes } from '../option-type-checks.ts'
+import type { HoldOptions } from '../wait-scope.ts'
+import { isTransient } from '../wait-scope.ts'
+import type { Operation } from '../keys/transaction.ts'
+import { isOperation } from '../keys/transaction.ts'
+import type { ErrorReporter } from '../background-errors.ts'
+import { createErrorReporter } from '../background-errors.ts'
+import { recordFailure } from './record-failure.ts'
+import type { ClaimAttempt } from './claims.ts'
+import { attempt, hasFreeJobs } from './client-dispatch.ts'
+import type { FinishedJob } from './claimed-job.ts'
+import type { ClaimedJob, Session } from './session.ts'
+import { complete, requeue, lost } from './claimed-job.ts'
+import { runBatch } from './batch.ts'
+import { interrupt, LATE, orLate } from './interrupted.ts'
+import { limitTime } from './time-limit.ts'
+import { prepareServerTake } from './server-dispatch.ts'
+import { backOff } from './session.ts'
+import { mayBegin, take } from './take-jobs.ts'
+
+export type WorkOptions = Pick<HoldOptions, 'ttlSeconds'> & {
+  /** How many jobs run concurrently, from 0 to 10,000. Default: 1. */
+  readonly concurrency?: number
+  /** Aborting this signal does the same as `stop`. */
+  readonly signal?: AbortSignal
+  /**
+   * Called when a job fails, its claim is lost, or claiming fails; the worker continues. By default, a process warning
+   * is emitted for dead-lettered jobs and persistent claim errors.
+   */
+  readonly onError?: (error: unknown, jobId: string | undefined) => void
+}
+
+export type StopOptions = { readonly withinMs?: number }
+
+export interface Worker {
+  /**
+   * Stops claiming jobs, and resolves once the active ones finish.
+   *
+   * After `withinMs`, aborts `job.signal` and requeues unfinished jobs for other workers. That does not count as an
+   * attempt until a job has been interrupted `attempts` times, so a single-attempt job is dead-lettered, not run again.
+   */
+  stop(options?: StopOptions): Promise<void>
+  /** Resolves once the worker has stopped, including when its client is closed. */
+  readonly stopped: Promise<void>
+  /** The same as `stop`. */
+  [Symbol.asyncDispose](): Promise<void>
+}
+
+/** A completion with more operations than this does not also claim the next job. The transaction limit is 128. */
+const MAX_OPERATIONS = 64
+/** With fewer free jobs than this, workers do not prefetch, so each job goes to the first available worker. */
+const PREFETCH_THRESHOLD = 20
+/** A worker prefetches at most one fifth of the free jobs. */
+const PREFETCH_DIVISOR = 5
+const PREFETCH_MS = 60
+/** Servers hand out at most 16 jobs per `take`. */
+const MAX_PREFETCH = 15
+/** How long to complete jobs singly after a batched completion failed (two jobs wrote the same key, say). */
+const UNBATCHED_MS = 60_000
+/** The limit on `concurrency`; each unit runs its own worker loop. */
+const MAX_CONCURRENCY = 10_000
+/** How long `stop({ withinMs })` additionally waits for unfinished jobs to be requeued. */
+const REQUEUE_TIMEOUT_MS = 5_000
+const STOP: OptionNames<StopOptions> = { withinMs: true }
+
+type Work = {
+  readonly sessionOf: () => Session
+  readonly handle: (hold: ClaimedJob, session: Session) => Promise<unknown>
+  /** Aborted when the worker stops claiming jobs. */
+  readonly stopping: AbortSignal
+  /** Aborted when the stop deadline (`withinMs`) has passed. */
+  readonly late: AbortSignal
+  readonly onError: WorkOptions['onError']
+  /** Reports errors in claiming jobs. */
+  readonly trouble: ErrorReporter
+}
+
+export function startWork(
+  sessionOf: () => Session,
+  handle: (hold: ClaimedJob, session: Session) => Promise<unknown>,
+  options: WorkOptions,
+): Worker {
+  checkTypes(options)
+  const concurrency = options.concurrency ?? 1
+  if (concurrency > MAX_CONCURRENCY)
+    throw new SkeinError(failure('invalid-request', `concurrency is at most ${MAX_CONCURRENCY}, not ${concurrency}`))
+  const [controller, late] = [new AbortController(), new AbortController()]
+  const { world, records } = sessionOf()
+  const onError =
+    options.onError && callback(world.warn, `the function onError of a worker of ${records.name}`, options.onError)
+  const trouble = createErrorReporter(
+    world,
+    `a worker of the queue ${records.name} gets no jobs`,
+    onError && ((error) => onError(error, undefined)),
+  )
+  const work = { sessionOf, handle, stopping: controller.signal, late: late.signal, onError, trouble }
+  const unsubscribe = world.signals.on(options.signal, () => controller.abort())
+  if (options.signal?.aborted === true) controller.abort()
+  const places = Array.from({ length: concurrency }, async () => runWorker(work))
+  const stopped = Promise.all(places).then(unsubscribe)
+  const stop: Worker['stop'] = async (given) => {
+    // `stop` is often passed as a callback, so it may be called with null.
+    const how: StopOptions = given ?? {}
+    const withinMs = how.withinMs ?? Number.POSITIVE_INFINITY
+    warnUnknownOptions(world.warn, 'worker.stop', how, STOP)
+    checkTypes({ withinMs })
+    if (withinMs < 0) throw new SkeinError(failure('invalid-request', `withinMs is 0 or more, not ${withinMs}`))
+    controller.abort()
+    if (withinMs === Number.POSITIVE_INFINITY) return stopped
+    let timer: Timer | undefined
+    const wait = async (ms: number): Promise<void> =>
+      new Promise((resolve) => void (timer = world.clock.setTimer(ms, resolve)))
+    const leave = async (): Promise<void> => {
+      await wait(withinMs)
+      late.abort()
+      await wait(REQUEUE_TIMEOUT_MS)
+    }
+    await Promise.race([stopped, leave()])
+    timer?.cancel()
+    return undefined
+  }
+  return { stop, stopped, [Symbol.asyncDispose]: stop }
+}
+
+/** Processes jobs sequentially until the worker is stopped or its client is closed. */
+async function runWorker(work: Work): Promise<void> {
+  const { sessionOf, stopping, trouble } = work
+  let failures = 0
+  let next: readonly ClaimedJob[] = []
+  while (!stopping.aborted) {
+    const session = sessionOf()
+    try {
+      const holds = next.length > 0 ? next : [await take(session, { signal: stopping }, true)]
+      next = []
+      next = await processBatch(
+        work,
+        session,
+        holds.filter((hold) => hold !== undefined),
+      )
+      failures = 0
+      trouble.isOver()
+    } catch (error) {
+      if (stopping.aborted) break
+      if (isClosed(error)) return
+      trouble.report(error)
+      await backOff(session.world, failures)
+      failures = isTransient(error) ? 0 : failures + 1
+    }
+  }
+  await Promise.all(next.map(async (hold) => requeue(sessionOf(), hold)))
+}
+
+function isClosed(error: unknown): boolean {
+  return error instanceof SkeinError && error.code === 'connection-lost' && !error.retryable
+}
+
+/** Whether the claim was lost because the application closed its client, which needs no error report. */
+function endedByClosing({ lease: { signal } }: ClaimedJob): boolean {
+  return signal.reason instanceof SkeinError && signal.reason.code === 'connection-lost'
+}
+
+/** The last batch's job count, duration and number of completion operations. */
+type LastBatch = { readonly jobs: number; readonly tookMs: number; readonly writes: number }
+
+async function nextOf(session: Session, last: LastBatch): Promise<ClaimAttempt | undefined> {
+  if (!session.served.isOn) return hasFreeJobs(session) ? attempt(session, 1) : undefined
+  return prepareServerTake(session, 1, prefetchCount(session, last))
+}
+
+/** How many extra jobs to prefetch, estimated from the last batch. */
+function prefetchCount({ served, world }: Session, { jobs, tookMs, writes }: LastBatch): number {
+  if (served.waiting < PREFETCH_THRESHOLD || world.clock.monotonicMs() < served.aloneUntilMs) return 0
+  // The whole batch's operations must fit in one completing transaction.
+  const fit = MAX_OPERATIONS / (1 + writes / jobs)
+  return Math.floor(Math.min(MAX_PREFETCH, served.waiting / PREFETCH_DIVISOR, (PREFETCH_MS * jobs) / tookMs, fit))
+}
+
+/** Processes a batch, and resolves with the next one if the completing transaction claimed any. */
+async function processBatch(
+  work: Work,
+  session: Session,
+  holds: readonly ClaimedJob[],
+): Promise<readonly ClaimedJob[]> {
+  const { clock } = session.world
+  const beganMs = clock.monotonicMs()
+  const done = await runBatch(session, holds, work.stopping, {
+    work: async (hold) => processJob(work, session, hold),
+    end: async (one) => completeOne(work, session, one),
+  })
+  if (done.length === 0) return []
+  const tookMs = clock.monotonicMs() - beganMs
+  const writes = done.reduce((sum, { operations }) => sum + operations.length, 0)
+  const hasRoom = writes <= MAX_OPERATIONS && session.waiters.size === 0
+  // Failing to prepare the next claim must not block this completion.
+  const last = { jobs: holds.length, tookMs, writes }
+  const next = hasRoom && !work.stopping.aborted ? await nextOf(session, last).catch(() => undefined) : undefined
+  const taken = await completeBatch(work, session, done, next)
+  const begun = await Promise.all(taken.map(async (hold) => mayBegin(session, hold)))
+  return taken.filter((_, i) => begun[i])
+}
+
+async function processJob(work: Work, session: Session, hold: ClaimedJob): Promise<FinishedJob | undefined> {
+  const { onError, late } = work
+  if (late.aborted) return requeue(session, hold).then(() => undefined)
+  const stopCounting = limitTime(session, hold, (error, isDead) => {
+    if (onError !== undefined) onError(error, hold.job.key)
+    else if (isDead) reportDeadJob(session, hold, error)
+  })
+  try {
+    const outcome = await orLate(work.handle(hold, session), session.world.signals, late)
+    stopCounting()
+    await hold.overtime
+    // The time limit has already failed this attempt.
+    if (hold.overtime !== undefined) return undefined
+    // The claim was lost, so the handler's result is discarded: report that.
+    if (hold.isLost() && !endedByClosing(hold)) onError?.(lost(hold.job.key), hold.job.key)
+    if (hold.isOver()) return undefined
+    if (outcome !== LATE) return { hold, operations: operationsIn(outcome) }
+    const reason = await interrupt(session, hold)
+    if (reason === undefined) return undefined
+    // Abort the handler at once, even if no server is reachable to record the failure.
+    hold.abort(reason)
+    await failed(work, session, hold, reason)
+    return undefined
+  } catch (error) {
+    stopCounting()
+    await failed(work, session, hold, error)
+    return undefined
+  }
+}
+
+/** Extracts the operations from a handler's result. Anything else, such as a mail server's response, is ignored. */
+function operationsIn(outcome: unknown): readonly Operation<unknown>[] {
+  return (Array.isArray(outcome) ? (outcome as readonly unknown[]) : [outcome]).filter(isOperation)
+}
+
+/** Completes finished jobs, in one transaction if possible, and resolves with the next claimed ones. */
+async function completeBatch(
+  work: Work,
+  session: Session,
+  done: readonly FinishedJob[],
+  next?: ClaimAttempt,
+): Promise<readonly ClaimedJob[]> {
+  try {
+    return await complete(session, done, next)
+  } catch (error) {
+    // One job or the next claim may be at fault, so fall back to completing each job separately.
+    if (done.length > 1) session.served.aloneUntilMs = session.world.clock.monotonicMs() + UNBATCHED_MS
+    for (const one of done) {
+      if (one.hold.isOver()) await failed(work, session, one.hold, error)
+      else await completeOne(work, session, one)
+    }
+    return []
+  }
+}
+
+/**
+ * Completes one job, with retries. It counts as failed only if the handler's own writes are permanently rejected. After
+ * other errors (a revoked permission, say) the work is done, and a new attempt would repeat it.
+ */
+async function completeOne(work: Work, session: Session, done: FinishedJob): Promise<void> {
+  for (let failures = 0; ; failures++) {
+    try {
+      await complete(session, [done])
+      return
+    } catch (error) {
+      const isRefused = !isTransient(error) && (done.operations.length > 0 || work.stopping.aborted || isClosed(error))
+      if (done.hold.isOver() || isRefused) return failed(work, session, done.hold, error)
+      work.trouble.report(error)
+      await backOff(session.world, failures)
+    }
+  }
+}
+
+function reportDeadJob({ deadJobReporter: deaths }: Session, { job }: ClaimedJob, error: unknown): void {
+  deaths.report(new Error(`${job.key}: ${messageOf(error)}`))
+}
+
+async function failed({ onError }: Work, session: Session, hold: ClaimedJob, error: unknown): Promise<void> {
+  // The job has already timed out, and that was reported.
+  if (hold.overtime !== undefined) return hold.overtime
+  const { key: id } = hold.job
+  onError?.(error, id)
+  if (hold.isOver()) return
+  await recordFailure(session, hold, error, {
+    ended(isDead) {
+      if (isDead && onError === undefined) reportDeadJob(session, hold, error)
+    },
+    refused: (why) => onError?.(why, id),
+  })
+}

@@ -1,0 +1,249 @@
+/**
+ * The RPC layer shared by a client's calls: connections, balancer, credentials and cluster identity. The API files
+ * (`key-calls.ts`, `leases.ts`, `members.ts`, `maintenance.ts`) only encode, call and decode.
+ */
+import type { Failure, Result } from '../../platform/base/index.ts'
+import { EMPTY, failure, messageOf, SkeinError, DEFAULT_TIMEOUT_MS } from '../../platform/base/index.ts'
+import type { Metadata } from '../../protocol/http/index.ts'
+import { GRPC_STATUS } from '../../protocol/http/index.ts'
+import { SPACE_METADATA } from '../../protocol/wire/index.ts'
+import type { Address, World } from '../../platform/world/index.ts'
+import type { CallRequest } from './retry-types.ts'
+import type { Invoker } from './retry-policy.ts'
+import { createInvoker } from './retry-policy.ts'
+import type { Balancer, Probe } from './balancer.ts'
+import { createBalancer } from './balancer.ts'
+import { createBudget } from './retry-budget.ts'
+import type { ServerConnection } from './connection.ts'
+import { createServerConnection } from './connection.ts'
+import { createReplicaRouting } from './replica-routing.ts'
+import type { Credentials } from './credentials.ts'
+import { createCredentials } from './credentials.ts'
+import { checkedEndpoint } from './endpoints.ts'
+import { classifyFailure } from '../classify-error.ts'
+import type { StreamServers } from './failover-stream.ts'
+import { createHedging } from './hedging.ts'
+import type { KnownCluster } from './cluster-identity.ts'
+import { createKnownCluster } from './cluster-identity.ts'
+import { createLeaderRouting } from './leader-routing.ts'
+import { checkTypes } from '../option-type-checks.ts'
+import type { RolesDependencies } from './server-roles.ts'
+import { createRoles } from './server-roles.ts'
+import type { Signals } from './abort-signals.ts'
+import { createSignals } from './abort-signals.ts'
+import type { FirstServer } from './sticky-routing.ts'
+import { createStickyRouting } from './sticky-routing.ts'
+import type { CallOptions, ClientOptions, ReadOptions } from '../types.ts'
+
+/** A unary RPC: its request and its response decoder. */
+export type Rpc<T> = {
+  readonly path: string
+  readonly message: Uint8Array
+  /** The call may have side effects, so it is retried only if servers can deduplicate it. */
+  readonly writes: boolean
+  readonly decode: (bytes: Uint8Array) => Result<T>
+}
+
+/** Sends an RPC with retries and failover. Rejects with `SkeinError`. */
+export type Call = <T>(rpc: Rpc<T>, options: ReadOptions | undefined) => Promise<T>
+
+/** Sends an RPC to one specific server. Rejects with `SkeinError`. */
+export type CallAt = <T>(endpoint: Address, rpc: Rpc<T>, options: CallOptions | undefined) => Promise<T>
+
+/** A borrowed connection. Call `release` when done. */
+export type Borrowed = { readonly to: ServerConnection; readonly release: () => void }
+
+export interface Calls {
+  readonly world: World
+  readonly signals: Signals
+  readonly cluster: KnownCluster
+  readonly connections: readonly ServerConnection[]
+  readonly balancer: Balancer
+  /** Picks the preferred first server; undefined if there is no preference. */
+  readonly firstServer: FirstServer | undefined
+  readonly resendWrites: boolean
+  readonly credentials: Credentials
+  readonly asker: Invoker
+  readonly call: Call
+  readonly callAt: CallAt
+  /** Borrows the client's connection to this server, or opens a temporary one. */
+  connectionTo(endpoint: Address): Borrowed
+  /** Creates a separate set of lazy connections to the same endpoints, in order. The caller closes them. */
+  newConnections(): readonly ServerConnection[]
+  /**
+   * Derives an RPC layer over other connections, with its own sessions but the same token, retry budget and balancer.
+   */
+  over(connections: readonly ServerConnection[], firstServer: FirstServer | undefined): Calls
+  /** Calls `done` with a call's auth metadata, fetching a token if needed, or with the failure. */
+  authorize(done: (metadata: Metadata | Failure) => void): void
+  /** A call's deadline on the monotonic clock. */
+  deadlineOf(options: CallOptions | undefined): number
+}
+
+const DIAL_TIMEOUT_MS = 2_000
+/** A server stays ejected if its health probe takes longer than this. */
+const PROBE_TIMEOUT_MS = 2_000
+/** The health probe. etcd serves it without a token, and rejects it if it has no leader. */
+const PROBE = {
+  path: '/etcdserverpb.Maintenance/Status',
+  message: EMPTY,
+  metadata: new Map([['hasleader', 'true']]),
+} as const
+/** The retry budget: a burst of 100, refilled at 20 per second plus one per five successful calls. */
+const RETRIES = { capacity: 100, perSecond: 20, perSuccess: 0.2 } as const
+const HEDGES = { capacity: 10, perSecond: 0, perSuccess: 0.1 } as const
+
+export type CallsOptions = ClientOptions & {
+  /** Sticky routing: calls and streams go to the server that responded last. */
+  readonly staysAtServer?: boolean
+}
+
+export function createCalls(world: World, options: CallsOptions): Calls {
+  const signals = createSignals()
+  const cluster = createKnownCluster(world.clock)
+  const base = metadataOf(options)
+  const connect = (address: Address): ServerConnection =>
+    createServerConnection(world, address, options.tls, DIAL_TIMEOUT_MS, base.get(SPACE_METADATA))
+  const newConnections = (): readonly ServerConnection[] =>
+    options.endpoints.map((endpoint) => connect(checkedEndpoint(endpoint)))
+  const connections = newConnections()
+  const deadlineOf = (call: CallOptions | undefined): number =>
+    world.clock.monotonicMs() + (call?.timeoutMs ?? options.timeoutMs ?? DEFAULT_TIMEOUT_MS)
+
+  const credentials = createCredentials(base, options.auth, (path, message) =>
+    asker.ask({ path, message, writes: false, deadlineMs: deadlineOf(undefined), isOpen: true }),
+  )
+  const balancer = createBalancer(world, connections.length, probeOf(world, connections))
+  const { resendWrites = true } = options
+  const firstServer = routingPolicyOf(world, { connections, balancer, metadata: base, resendWrites }, options)
+  const shared = {
+    credentials,
+    balancer,
+    signals,
+    resendWrites,
+    retries: createBudget(world, RETRIES),
+    hedging: createHedging(options.hedgeReads ?? false, createBudget(world, HEDGES)),
+  }
+  const asker = createInvoker(world, { ...shared, connections, firstServer })
+
+  const askingOf = ({ path, message, writes }: Rpc<unknown>, callOptions: ReadOptions | undefined): CallRequest => {
+    checkTypes(callOptions)
+    const trustsClocks = !writes && callOptions?.trustClocks === true
+    return { path, message, writes, trustsClocks, deadlineMs: deadlineOf(callOptions), signal: callOptions?.signal }
+  }
+  const connectionTo = (endpoint: Address): Borrowed => {
+    const address = checkedEndpoint(endpoint)
+    const known = connections.find((connection) => connection.address === address)
+    if (known !== undefined) return { to: known, release: () => undefined }
+    const to = connect(address)
+    return { to, release: () => to.close() }
+  }
+
+  const callWith =
+    (asker: Invoker, cluster: KnownCluster): Call =>
+    async (rpc, callOptions) => {
+      const response = decoded(rpc.decode(await asker.ask(askingOf(rpc, callOptions))))
+      cluster.observe(response)
+      return response
+    }
+
+  const calls: Calls = {
+    world,
+    signals,
+    cluster,
+    connections,
+    balancer,
+    firstServer,
+    resendWrites,
+    credentials,
+    asker,
+    deadlineOf,
+    connectionTo,
+    newConnections,
+    call: callWith(asker, cluster),
+    over(others, first) {
+      const own = {
+        cluster: createKnownCluster(world.clock),
+        asker: createInvoker(world, { ...shared, connections: others, firstServer: first }),
+      }
+      return { ...calls, ...own, connections: others, firstServer: first, call: callWith(own.asker, own.cluster) }
+    },
+    async callAt(endpoint, rpc, callOptions) {
+      const { to, release } = connectionTo(endpoint)
+      try {
+        const end = await asker.askOne(to, askingOf(rpc, callOptions))
+        if (!end.ok) throw new SkeinError(end.verdict.error)
+        return decoded(rpc.decode(end.value))
+      } finally {
+        release()
+      }
+    },
+    authorize(done) {
+      if (credentials.metadata !== undefined) return done(credentials.metadata)
+      return void credentials.fetch().then(done, (error: unknown) => done(asFailure(error)))
+    },
+  }
+  return calls
+}
+
+/** Chooses the routing policy for a call's first attempt; undefined if any server will do. */
+function routingPolicyOf(
+  world: World,
+  parts: RolesDependencies & { readonly resendWrites: boolean },
+  { staysAtServer }: CallsOptions,
+): FirstServer | undefined {
+  if (parts.connections.length < 2) return undefined
+  const space = parts.metadata.get(SPACE_METADATA) ?? 'default'
+  if (space === 'default') return createLeaderRouting(world, parts)
+  const copies = createReplicaRouting(world, { ...parts, roles: createRoles(world, parts) })
+  return staysAtServer === true ? createStickyRouting(world, parts.balancer, copies) : copies
+}
+
+/** Lower-cases the names: HTTP/2 requires it, and servers reset other calls without explanation. */
+function metadataOf({ metadata = {} }: ClientOptions): Metadata {
+  return new Map(Object.entries(metadata).map(([name, value]) => [name.toLowerCase(), value]))
+}
+
+function probeOf(world: World, connections: readonly ServerConnection[]): Probe {
+  return (serverIndex, done) => {
+    const deadlineMs = world.clock.monotonicMs() + PROBE_TIMEOUT_MS
+    connections[serverIndex]?.call({ ...PROBE, metadata: () => PROBE.metadata, deadlineMs }, (ended) => {
+      const verdict = ended.status.code === GRPC_STATUS.ok ? undefined : classifyFailure('', ended, false)
+      done(ended.outcome === 'answered' && verdict?.isAnswer !== false)
+    })
+  }
+}
+
+/**
+ * The dependencies of a failover stream. `requireLeader`: leaderless servers reject it. `atLeader`: prefer the leader.
+ */
+export function streamServersOf(calls: Calls, requireLeader: boolean, atLeader = false): StreamServers {
+  const { world, connections, balancer, firstServer, credentials, authorize } = calls
+  let used: Metadata = new Map()
+  return {
+    world,
+    connections,
+    choose(avoid) {
+      if (avoid !== undefined) balancer.failed(avoid)
+      return firstServer?.first(atLeader) ?? balancer.pick(new Set(avoid === undefined ? [] : [avoid])) ?? 0
+    },
+    authorize(done) {
+      authorize((metadata) => {
+        if (!(metadata instanceof Map)) return done(metadata)
+        used = metadata
+        done(requireLeader ? new Map([...metadata, ['hasleader', 'true']]) : metadata)
+      })
+    },
+    renew: (why, isVague) => credentials.renew(why, used, isVague),
+  }
+}
+
+function asFailure(error: unknown): Failure {
+  if (error instanceof SkeinError) return failure(error.code, error.message, error.details)
+  return failure('internal', messageOf(error))
+}
+
+function decoded<T>(result: Result<T>): T {
+  if (!result.ok) throw new SkeinError(result.error)
+  return result.value
+}

@@ -1,0 +1,262 @@
+/**
+ * A lazy, shared, reconnecting connection to one server. Each new connection starts with a handshake
+ * (`handshake.ts`). If that times out, the server is unreachable and all calls, being unsent, can fail over.
+ */
+import type { Failure } from '../../platform/base/index.ts'
+import { failure } from '../../platform/base/index.ts'
+import type { GrpcStatus, Metadata } from '../../protocol/http/index.ts'
+import { GRPC_STATUS } from '../../protocol/http/index.ts'
+import { SPACE_METADATA } from '../../protocol/wire/index.ts'
+import type { Address, Timer, TlsOptions, World } from '../../platform/world/index.ts'
+import type { ServerIdentity } from './handshake.ts'
+import { isFromSkein, notFound } from './handshake.ts'
+import type { Endpoint } from './dialling.ts'
+import { dial, failWaiting, repeatHandshakeIfNeeded, startHandshake, pump, flagNewSpace } from './dialling.ts'
+import type { CallResult, OpenStream, StreamHandlers, Transport } from './transport.ts'
+
+export type { ServerIdentity } from './handshake.ts'
+export type { CallResult, OpenStream, StreamHandlers } from './transport.ts'
+
+export type UnaryRequest = {
+  readonly path: string
+  /** Builds the metadata once the server is identified. Returns undefined if the call must not be sent there. */
+  readonly metadata: (server: ServerIdentity) => Metadata | undefined
+  readonly message: Uint8Array
+  readonly deadlineMs: number
+  /** Called at most once, if the call was sent and the server does not answer a PING. */
+  readonly onSilent?: (() => void) | undefined
+  /**
+   * Called at most once, if the call is still unsent after `SLOW_AFTER_MS`, waiting for a connection or a free stream.
+   */
+  readonly onSlow?: (() => void) | undefined
+}
+
+export type StreamRequest = { readonly path: string; readonly metadata: Metadata; readonly deadlineMs: number }
+
+export interface ServerConnection {
+  readonly address: Address
+  /**
+   * Sends a unary call and calls `done` once, with `not-processed` if it was never sent. The returned function cancels
+   * it without calling `done`, and returns whether the server may have received it.
+   */
+  call(asked: UnaryRequest, done: (ended: CallResult) => void): () => boolean
+  /**
+   * Opens a stream, or fails at the deadline. `opened` precedes all handlers, and `onEnd` is called once unless the
+   * stream is cancelled. Returns a cancel function, which also works before it is open.
+   */
+  stream(asked: StreamRequest, opened: (stream: OpenStream) => void, handlers: StreamHandlers): () => void
+  /**
+   * Connects if needed and reports the server's identity: undefined on a timeout or a non-Skein server. Not reported to
+   * `onCall`.
+   */
+  meet(deadlineMs: number, done: (server: ServerIdentity) => void): void
+  /** Repeats the handshake (identity and applied index) before the next call. */
+  forgetIntroduction(): void
+  close(): void
+}
+
+/** The limit on calls queued for a connection; further ones are rejected. */
+const MAX_WAITING = 16_384
+/** How often an unprocessed call is transparently resent, each time on a new connection. */
+const MAX_RESENDS = 5
+/** Handshake timeout for a space. Servers search 7 s for its replicas, since it may be new. */
+const SPACE_MS = 8_000
+const SLOW_AFTER_MS = 500
+
+/** The result of a call or stream that was never sent. `instead` is the status that failed the handshake, if any. */
+function unsent({ message }: Failure, instead: GrpcStatus | undefined): CallResult {
+  if (instead !== undefined && isFromSkein(instead)) return { status: instead, outcome: 'answered', message: undefined }
+  const status = instead ?? { code: GRPC_STATUS.unavailable, message }
+  return { status, outcome: 'not-processed', message: undefined, isFromProxy: instead !== undefined }
+}
+
+export function createServerConnection(
+  world: World,
+  address: Address,
+  tls: TlsOptions | undefined,
+  dialTimeoutMs: number,
+  /** The space to name in the handshake. */
+  space?: string,
+): ServerConnection {
+  const metadata: Metadata = new Map(space === undefined ? [] : [[SPACE_METADATA, space]])
+  const endpoint: Endpoint = {
+    world,
+    address,
+    tls,
+    dialTimeoutMs,
+    introduction: { address, timeoutMs: space === undefined ? dialTimeoutMs : SPACE_MS, metadata },
+    state: { type: 'idle' },
+    waiting: [],
+    transports: new Set(),
+    turnedAwayInARow: 0,
+    hasServed: false,
+  }
+  return {
+    address,
+    call: (asked, done) => call(endpoint, asked, done),
+    stream: (asked, opened, handlers) => stream(endpoint, asked, opened, handlers),
+    meet: (deadlineMs, done) => identify(endpoint, deadlineMs, done),
+    forgetIntroduction() {
+      if (endpoint.state.type === 'ready') startHandshake(endpoint, endpoint.state.transport, endpoint.state.server)
+    },
+    close() {
+      endpoint.state = { type: 'closed' }
+      failWaiting(endpoint, failure('connection-lost', 'the client is closed'))
+      for (const transport of endpoint.transports) transport.close(failure('connection-lost', 'the client was closed'))
+    },
+  }
+}
+
+function call(endpoint: Endpoint, asked: UnaryRequest, done: (ended: CallResult) => void): () => boolean {
+  const { world, address } = endpoint
+  let settled = false
+  let cancel: (() => void) | undefined
+  let slow: Timer | undefined
+  let sentAgain = 0
+  const carried = new Map<string, string>()
+  const span = world.tracing?.client(asked.path, address, (name, value) => void carried.set(name, value))
+  const settle = (ended: CallResult): void => {
+    if (settled) return
+    settled = true
+    timer.cancel()
+    slow?.cancel()
+    span?.end(ended.status.code, ended.status.message)
+    done(ended)
+  }
+  const fail = (why: Failure, instead?: GrpcStatus): void => settle(unsent(why, instead))
+  const timer = world.clock.setTimer(Math.max(0, asked.deadlineMs - world.clock.monotonicMs()), () => {
+    const wasSent = cancel !== undefined
+    cancel?.()
+    endpoint.waiting = endpoint.waiting.filter((entry) => entry.fail !== fail)
+    const { state: way, introduction } = endpoint
+    const isLooking = !wasSent && way.type === 'introducing' && !way.isSilent
+    const refusal = isLooking ? notFound(address, introduction.metadata) : undefined
+    if (refusal !== undefined) return fail(failure('no-leader', refusal.message), refusal)
+    return settle({
+      status: { code: GRPC_STATUS.deadlineExceeded, message: 'it did not answer in time' },
+      outcome: wasSent ? 'unknown' : 'not-processed',
+      message: undefined,
+    })
+  })
+  const start = (transport: Transport): boolean => {
+    if (settled) return true
+    const server = endpoint.state.type === 'ready' ? endpoint.state.server : undefined
+    const metadata = asked.metadata(server)
+    if (metadata === undefined) {
+      fail(failure('unreachable', `${address} is not a server of the cluster that the write was first sent to`))
+      return true
+    }
+    const timeoutMs = Math.max(1, asked.deadlineMs - world.clock.monotonicMs())
+    const { path, message, onSilent } = asked
+    const all = carried.size === 0 ? metadata : new Map([...metadata, ...carried])
+    cancel = transport.open({ path, metadata: all, message, timeoutMs, onSilent }, (answer) => {
+      if (answer.outcome === 'not-processed' && !settled && sentAgain++ < MAX_RESENDS) return sendAgain(transport)
+      const ended = flagNewSpace(endpoint, server, answer)
+      repeatHandshakeIfNeeded(endpoint, transport, ended)
+      settle(ended)
+    })
+    if (cancel !== undefined) slow?.cancel()
+    return cancel !== undefined
+  }
+  const wait = (): void => {
+    endpoint.waiting.push({ start, fail })
+    const { onSlow } = asked
+    if (onSlow !== undefined) slow = world.clock.setTimer(SLOW_AFTER_MS, onSlow)
+    if (endpoint.state.type === 'idle') dial(endpoint)
+    else pump(endpoint)
+  }
+  /**
+   * Proxies recycle connections and refuse calls that race with that. No server saw those, so even writes are resent
+   * transparently.
+   */
+  const sendAgain = (transport: Transport): void => {
+    cancel = undefined
+    transport.retire()
+    wait()
+  }
+  const withdraw = (): boolean => {
+    if (settled) return true
+    settled = true
+    timer.cancel()
+    slow?.cancel()
+    span?.end(GRPC_STATUS.cancelled, 'withdrawn')
+    endpoint.waiting = endpoint.waiting.filter((entry) => entry.fail !== fail)
+    cancel?.()
+    return cancel !== undefined
+  }
+  if (endpoint.state.type === 'closed') fail(failure('connection-lost', 'the client is closed'))
+  else if (endpoint.waiting.length >= MAX_WAITING)
+    fail(failure('too-many-requests', `${MAX_WAITING} calls wait for ${address}`))
+  else if (endpoint.state.type !== 'ready' || endpoint.waiting.length > 0 || !start(endpoint.state.transport)) wait()
+  return withdraw
+}
+
+function stream(endpoint: Endpoint, ...[asked, opened, handlers]: Parameters<ServerConnection['stream']>): () => void {
+  const { world, address } = endpoint
+  let isSettled = false
+  let open: OpenStream | undefined
+  const settle = (): boolean => {
+    if (isSettled) return false
+    isSettled = true
+    timer.cancel()
+    endpoint.waiting = endpoint.waiting.filter((entry) => entry.fail !== fail)
+    return true
+  }
+  const fail = (why: Failure, instead?: GrpcStatus): void => {
+    if (settle()) handlers.onEnd(unsent(why, instead))
+  }
+  const timer = world.clock.setTimer(Math.max(0, asked.deadlineMs - world.clock.monotonicMs()), () =>
+    fail(failure('unreachable', `${address} did not answer in time`)),
+  )
+  const start = (transport: Transport): boolean => {
+    if (isSettled) return true
+    open = transport.stream(asked.path, asked.metadata, {
+      onMessage: handlers.onMessage,
+      onWritable: handlers.onWritable,
+      onEnd(ended) {
+        repeatHandshakeIfNeeded(endpoint, transport, ended)
+        handlers.onEnd(ended)
+      },
+    })
+    if (open === undefined) return false
+    settle()
+    opened(open)
+    return true
+  }
+  const isReady = endpoint.state.type === 'ready' && endpoint.waiting.length === 0 && start(endpoint.state.transport)
+  if (!isReady) {
+    // Handlers are never called before `stream` has returned.
+    if (endpoint.state.type === 'closed')
+      world.endOfTurn(() => fail(failure('connection-lost', 'the client is closed')))
+    else {
+      endpoint.waiting.push({ start, fail })
+      if (endpoint.state.type === 'idle') dial(endpoint)
+    }
+  }
+  return () => {
+    if (settle()) return
+    open?.cancel()
+  }
+}
+
+function identify(endpoint: Endpoint, deadlineMs: number, done: (server: ServerIdentity) => void): void {
+  const { world } = endpoint
+  const answering = (): ServerIdentity => (endpoint.state.type === 'ready' ? endpoint.state.server : undefined)
+  if (endpoint.state.type === 'ready' || endpoint.state.type === 'closed') return done(answering())
+  const settle = (server: ServerIdentity): void => {
+    timer.cancel()
+    endpoint.waiting = endpoint.waiting.filter((entry) => entry !== waits)
+    done(server)
+  }
+  const waits = {
+    start() {
+      settle(answering())
+      return true
+    },
+    fail: () => settle(undefined),
+  }
+  const timer = world.clock.setTimer(Math.max(0, deadlineMs - world.clock.monotonicMs()), () => settle(undefined))
+  endpoint.waiting.push(waits)
+  if (endpoint.state.type === 'idle') dial(endpoint)
+  return undefined
+}

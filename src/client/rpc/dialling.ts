@@ -1,0 +1,191 @@
+/** Dials an endpoint, runs the handshake, and queues calls until it is ready. `connection.ts` sends the calls. */
+import type { Failure, Result } from '../../platform/base/index.ts'
+import { failure, TLS_CAUSES } from '../../platform/base/index.ts'
+import type { GrpcStatus } from '../../protocol/http/index.ts'
+import { GRPC_STATUS } from '../../protocol/http/index.ts'
+import { SPACE_METADATA } from '../../protocol/wire/index.ts'
+import type { Address, Connection, TlsOptions, World } from '../../platform/world/index.ts'
+import type { ServerIdentity, HandshakeOptions } from './handshake.ts'
+import { handshake } from './handshake.ts'
+import { classifyStatus } from './error-status.ts'
+import type { CallResult, Transport } from './transport.ts'
+import { createTransport } from './transport.ts'
+
+/** The server counts as unreachable after this many consecutive connections close before any call. */
+const MAX_TURNED_AWAY = 3
+
+/** The suffix of the transport's error message for an orderly close by the peer. */
+const ENDED = 'ended the connection'
+
+/** A queued call or stream. `instead` is the proxy's or server's status that failed the handshake. */
+export type Waiting = {
+  readonly start: (transport: Transport) => boolean
+  readonly fail: (why: Failure, instead?: GrpcStatus) => void
+}
+
+type ConnectionState =
+  | { readonly type: 'idle' }
+  | { readonly type: 'dialling' }
+  /** `isSilent`: the server does not even answer a PING. */
+  | { readonly type: 'introducing'; readonly transport: Transport; readonly isSilent: boolean }
+  | { readonly type: 'ready'; readonly transport: Transport; readonly server: ServerIdentity }
+  | { readonly type: 'closed' }
+
+/** The client's state for one endpoint. */
+export type Endpoint = {
+  readonly world: World
+  readonly address: Address
+  readonly tls: TlsOptions | undefined
+  /** The connect timeout. The handshake's timeout is in `introduction`. */
+  readonly dialTimeoutMs: number
+  readonly introduction: HandshakeOptions
+  /** The state of the connection for new calls. */
+  state: ConnectionState
+  /** Unsent calls and streams, in FIFO order. */
+  waiting: Waiting[]
+  /** The current transport, and retired ones that are still draining. */
+  readonly transports: Set<Transport>
+  turnedAwayInARow: number
+  /** Whether a handshake with this endpoint has ever succeeded. */
+  hasServed: boolean
+}
+
+/** Starts queued calls until the connection's stream limit is reached. */
+export function pump(endpoint: Endpoint): void {
+  while (endpoint.state.type === 'ready') {
+    const [first] = endpoint.waiting
+    if (first === undefined || !first.start(endpoint.state.transport)) return
+    // A stream that was opened has removed itself from the list.
+    if (endpoint.waiting[0] === first) endpoint.waiting.shift()
+  }
+}
+
+export function failWaiting(endpoint: Endpoint, why: Failure, instead?: GrpcStatus): void {
+  const failed = endpoint.waiting
+  endpoint.waiting = []
+  for (const call of failed) call.fail(why, instead)
+}
+
+export function dial(endpoint: Endpoint): void {
+  const { world, address, tls, dialTimeoutMs } = endpoint
+  endpoint.state = { type: 'dialling' }
+  world.network.dial(address, { timeoutMs: dialTimeoutMs, ...(tls && { tls }) }, (result: Result<Connection>) => {
+    if (endpoint.state.type === 'closed') {
+      if (result.ok) result.value.reset()
+      return undefined
+    }
+    if (!result.ok) {
+      endpoint.state = { type: 'idle' }
+      failWaiting(endpoint, result.error)
+      return undefined
+    }
+    return connected(endpoint, result.value)
+  })
+}
+
+function connected(endpoint: Endpoint, connection: Connection): Transport['handlers'] {
+  const { world, address, tls } = endpoint
+  const scheme = tls === undefined ? 'http' : 'https'
+  const transport: Transport = createTransport(world, { address, scheme }, connection, {
+    onRoom: () => pump(endpoint),
+    onOver: () => void endpoint.transports.delete(transport),
+    onClosing(reason) {
+      const { state: way } = endpoint
+      if (way.type === 'introducing' && way.transport === transport) {
+        if (reason === undefined) return turnedAway(endpoint, transport)
+        endpoint.state = { type: 'idle' }
+        lose(endpoint, reason)
+      } else if (way.type === 'ready' && way.transport === transport) {
+        endpoint.state = { type: 'idle' }
+        if (endpoint.waiting.length > 0) dial(endpoint)
+      }
+    },
+  })
+  endpoint.transports.add(transport)
+  startHandshake(endpoint, transport, undefined)
+  return transport.handlers
+}
+
+/** Runs the handshake. Falls back to the earlier result `known` if the connection has no free stream. */
+export function startHandshake(endpoint: Endpoint, transport: Transport, known: ServerIdentity): void {
+  endpoint.state = { type: 'introducing', transport, isSilent: false }
+  const isCurrent = (): boolean => endpoint.state.type === 'introducing' && endpoint.state.transport === transport
+  const onSilent = (): void => {
+    if (isCurrent()) endpoint.state = { type: 'introducing', transport, isSilent: true }
+  }
+  const isAsked = handshake(endpoint.world, transport, { ...endpoint.introduction, onSilent }, (introduction) => {
+    if (!isCurrent()) return
+    if (introduction.type === 'turned-away') return turnedAway(endpoint, transport)
+    if (introduction.type === 'serves') return isReady(endpoint, transport, introduction.server)
+    endpoint.state = { type: 'idle' }
+    transport.retire()
+    const { why, instead } = introduction
+    lose(endpoint, why, instead)
+  })
+  if (!isAsked) isReady(endpoint, transport, known)
+}
+
+function isReady(endpoint: Endpoint, transport: Transport, server: ServerIdentity): void {
+  if (server !== undefined) transport.isSkein()
+  endpoint.state = { type: 'ready', transport, server }
+  endpoint.turnedAwayInARow = 0
+  endpoint.hasServed = true
+  pump(endpoint)
+}
+
+/** Redials after a connection refused calls, as happens when a proxy recycles it. */
+function turnedAway(endpoint: Endpoint, transport: Transport): void {
+  endpoint.state = { type: 'idle' }
+  transport.retire()
+  if (++endpoint.turnedAwayInARow > MAX_TURNED_AWAY)
+    giveUp(endpoint, failure('connection-lost', `${endpoint.address} ends each connection`))
+  else if (endpoint.waiting.length > 0) dial(endpoint)
+}
+
+/** Fails the queued calls. If the very first connection was closed silently, checks for a TLS mismatch first. */
+function lose(endpoint: Endpoint, why: Failure, instead?: GrpcStatus): void {
+  if (instead === undefined && !endpoint.hasServed && why.message.endsWith(ENDED)) giveUp(endpoint, why)
+  else failWaiting(endpoint, why, instead)
+}
+
+/**
+ * Fails the queued calls after silent closes. A TLS server does that to plaintext clients, so probe with TLS to give a
+ * better error.
+ */
+function giveUp(endpoint: Endpoint, why: Failure): void {
+  const { world, address, tls, dialTimeoutMs: timeoutMs } = endpoint
+  if (tls !== undefined) return failWaiting(endpoint, why)
+  endpoint.state = { type: 'dialling' }
+  world.network.dial(address, { timeoutMs, tls: {} }, (result) => {
+    if (result.ok) result.value.reset()
+    if (endpoint.state.type !== 'dialling') return undefined
+    endpoint.state = { type: 'idle' }
+    // A certificate error also proves that the server speaks TLS.
+    const speaksTls = result.ok || result.error.message.includes('TLS certificate')
+    failWaiting(endpoint, speaksTls ? failure('unreachable', `${address}: ${TLS_CAUSES.speaksTls}`) : why)
+    return undefined
+  })
+}
+
+/** A space's first log entry lists its replicas. Its first leader appends another at once. */
+const FIRST_ENTRY = 1
+
+/**
+ * Flags a `no-leader` error from a new space, whose first election is worth waiting for. (Available spaces always
+ * report index 0.) `server` is the handshake from when the call was sent, as another may have started since.
+ */
+export function flagNewSpace({ introduction }: Endpoint, server: ServerIdentity, ended: CallResult): CallResult {
+  const isNew = server?.appliedIndex === FIRST_ENTRY
+  if (!isNew || !introduction.metadata.has(SPACE_METADATA)) return ended
+  return ended.status.metadata?.get('skein-code') === 'no-leader' ? { ...ended, isNew } : ended
+}
+
+/** Repeats the handshake after a proxy's error, since a different server may be behind it afterwards. */
+export function repeatHandshakeIfNeeded(endpoint: Endpoint, transport: Transport, { status, isNew }: CallResult): void {
+  if (status.code === GRPC_STATUS.ok) return
+  const { isFromServer: isServers, code } = classifyStatus(status)
+  // A missing space has no sessions, but may be created before the next call.
+  const isDoubtful = !isServers || code === 'space-unknown' || isNew === true
+  if (isDoubtful && endpoint.state.type === 'ready' && endpoint.state.transport === transport)
+    startHandshake(endpoint, transport, endpoint.state.server)
+}

@@ -1,0 +1,222 @@
+/**
+ * A long-lived gRPC stream that fails over to the next server if it breaks, cannot be opened or misses a response. Its
+ * users (`watch-streams.ts`, `lease-stream.ts`) resend their requests on each new stream.
+ *
+ * Guarantees: (1) it retries for as long as it is wanted, with backoff once every server has failed; (2) it gives up
+ * only on a rejection that all servers would share, never on a proxy's error; (3) a rejected token is refreshed up to
+ * `MAX_NEW_TOKENS` times.
+ */
+import type { Failure } from '../../platform/base/index.ts'
+import { jitteredBackoffMs } from '../../platform/base/index.ts'
+import type { Metadata } from '../../protocol/http/index.ts'
+import type { Timer, World } from '../../platform/world/index.ts'
+import type { CallResult, OpenStream, ServerConnection } from './connection.ts'
+import { endsStreams, classifyFailure } from '../classify-error.ts'
+
+/** Token refreshes before a rejection is final. Several may be needed if users are changed repeatedly. */
+export const MAX_NEW_TOKENS = 5
+const BACKOFF = { firstMs: 10, longestMs: 500 } as const
+
+type StreamConnection = Pick<ServerConnection, 'address' | 'stream'>
+
+/** The servers and credentials with which streams are opened. */
+export type StreamServers = {
+  readonly world: World
+  readonly connections: readonly StreamConnection[]
+  /** Returns the index of the next server. `avoid` is the one that has just failed. */
+  readonly choose: (avoid: number | undefined) => number
+  /** Calls `done` with a new stream's auth metadata, or with the failure. */
+  readonly authorize: (done: (metadata: Metadata | Failure) => void) => void
+  /** Whether `authorize` will fetch a new token after this rejection. For `isVague`, see `Credentials.renew`. */
+  readonly renew: (why: Failure, isVague?: boolean) => boolean
+}
+
+export type FailoverHandlers = {
+  readonly path: string
+  /** The timeout for opening the stream. */
+  readonly openTimeoutMs: () => number
+  /** If false, a lost stream is not reopened. */
+  readonly isWanted: () => boolean
+  readonly onOpen: () => void
+  readonly onMessage: (message: Uint8Array) => void
+  /** Called on a transient rejection. Return true to treat it as final. */
+  readonly givesUp?: (refusal: Failure) => boolean
+  /**
+   * The stream broke or failed to open; pending requests get no response. With `refusal` the failure is final, until
+   * `open` or `reopen` is called.
+   */
+  readonly onLost: (refusal: Failure | undefined) => void
+}
+
+export interface FailoverStream {
+  readonly isOpen: boolean
+  /** The current server's address, for error messages. */
+  readonly address: string
+  /** Opens the stream unless it is open or opening. */
+  open(): void
+  /** Messages are dropped while the stream is not open. */
+  send(message: Uint8Array): void
+  /** Backpressure; applies only to the current stream. */
+  pause(): void
+  resume(): void
+  /** Sets the response timeout, after which the stream fails over. Undefined clears it. */
+  expectAnswer(ms: number | undefined): void
+  /** Resets the backoff after a successful response. */
+  succeeded(): void
+  /** Fails over to another server, because this one is silent or violates the protocol. */
+  failOver(): void
+  /** Reopens the stream without marking its server as failed. */
+  reopen(): void
+  /** Closes the stream until `open` is called again. */
+  close(): void
+}
+
+type State = {
+  /** Incremented per attempt, so that callbacks of earlier ones are ignored. */
+  attempt: number
+  /** True during an attempt to open, or the backoff before it. */
+  isOpening: boolean
+  stream: OpenStream | undefined
+  /** Cancels the current attempt or stream. */
+  cancel: (() => void) | undefined
+  /** The backoff timer or the response timeout; never both. */
+  timer: Timer | undefined
+  /** The current server's index in `connections`. */
+  place: number | undefined
+  /** The index of the server that has just failed. */
+  avoid: number | undefined
+  /** Consecutive failures. */
+  failures: number
+  /** Consecutive token refreshes. */
+  newTokens: number
+}
+
+export function createFailoverStream(servers: StreamServers, handlers: FailoverHandlers): FailoverStream {
+  const { world, connections, choose, authorize, renew } = servers
+  const state: State = {
+    attempt: 0,
+    isOpening: false,
+    stream: undefined,
+    cancel: undefined,
+    timer: undefined,
+    place: undefined,
+    avoid: undefined,
+    failures: 0,
+    newTokens: 0,
+  }
+
+  const drop = (refusal?: Failure): void => {
+    state.attempt++
+    state.timer?.cancel()
+    state.cancel?.()
+    state.timer = undefined
+    state.cancel = undefined
+    state.stream = undefined
+    state.isOpening = false
+    handlers.onLost(refusal)
+  }
+
+  const openAfterPause = (avoid: number | undefined): void => {
+    drop()
+    if (!handlers.isWanted()) return
+    state.avoid = avoid
+    state.failures++
+    state.isOpening = true
+    state.timer = world.clock.setTimer(pauseMs(), () => {
+      state.timer = undefined
+      authorizeAndOpen()
+    })
+  }
+  /** No backoff in the first round over the servers, so that a single failure costs no time. */
+  const pauseMs = (): number => {
+    const { failures } = state
+    return failures < connections.length ? 0 : jitteredBackoffMs(BACKOFF, failures, world.random.fraction())
+  }
+  const failOver = (): void => openAfterPause(state.place)
+  const reopen = (): void => openAfterPause(undefined)
+
+  const refuse = (why: Failure): void => {
+    state.newTokens = 0
+    drop(why)
+  }
+
+  const authorizeAndOpen = (): void => {
+    state.isOpening = true
+    const mine = ++state.attempt
+    authorize((metadata) => {
+      if (mine !== state.attempt) return
+      if (metadata instanceof Map) return openAt(choose(state.avoid), metadata, mine)
+      const why = metadata as Failure
+      return endsStreams(why) ? refuse(why) : failOver()
+    })
+  }
+
+  const openAt = (serverIndex: number, metadata: Metadata, mine: number): void => {
+    state.place = serverIndex
+    const connection = connections[serverIndex] as StreamConnection
+    const deadlineMs = world.clock.monotonicMs() + handlers.openTimeoutMs()
+    const cancel = connection.stream(
+      { path: handlers.path, metadata, deadlineMs },
+      (opened) => {
+        if (mine !== state.attempt) return opened.cancel()
+        state.stream = opened
+        state.isOpening = false
+        handlers.onOpen()
+      },
+      {
+        onMessage(message) {
+          if (mine === state.attempt) handlers.onMessage(message)
+        },
+        onEnd(ended) {
+          if (mine === state.attempt) afterEnd(connection, ended)
+        },
+      },
+    )
+    // `onOpen` may already have run and dropped the stream.
+    if (mine === state.attempt) state.cancel = cancel
+    else cancel()
+  }
+
+  const afterEnd = (connection: StreamConnection, ended: CallResult): void => {
+    state.cancel = undefined
+    const { error, isFinal, isAnswer } = classifyFailure(connection.address, ended, false)
+    if (isFinal && state.newTokens >= MAX_NEW_TOKENS) refuse(error)
+    else if (renew(error)) {
+      if (isFinal) state.newTokens++
+      reopen()
+    } else if (isFinal || (isAnswer && handlers.givesUp?.(error) === true)) refuse(error)
+    else failOver()
+  }
+
+  return {
+    get isOpen() {
+      return state.stream !== undefined
+    },
+    get address() {
+      return connections[state.place ?? 0]?.address ?? ''
+    },
+    open() {
+      if (!state.isOpening && state.stream === undefined) authorizeAndOpen()
+    },
+    send: (message) => state.stream?.send(message),
+    pause: () => state.stream?.pause(),
+    resume: () => state.stream?.resume(),
+    expectAnswer(ms) {
+      if (state.stream === undefined) return
+      state.timer?.cancel()
+      state.timer = ms === undefined ? undefined : world.clock.setTimer(ms, failOver)
+    },
+    succeeded() {
+      state.failures = 0
+      state.newTokens = 0
+      state.avoid = undefined
+    },
+    failOver,
+    reopen,
+    close() {
+      drop()
+      state.failures = 0
+      state.avoid = undefined
+    },
+  }
+}

@@ -1,0 +1,103 @@
+/**
+ * The connection handshake, which identifies the peer. Skein answers `Describe`, and etcd returns `unimplemented`.
+ * After any other response, an invalid `Range` call tells a proxy in front of etcd from one with no backend. A write is
+ * thus never sent to a dead proxy, whose error would leave its outcome unknown.
+ */
+import type { Failure } from '../../platform/base/index.ts'
+import { EMPTY, failure } from '../../platform/base/index.ts'
+import type { DescribeResponse } from '../../protocol/wire/index.ts'
+import type { GrpcStatus, Metadata } from '../../protocol/http/index.ts'
+import { decodeDescribeResponse, DESCRIBE_PATH, SPACE_METADATA } from '../../protocol/wire/index.ts'
+import { GRPC_STATUS } from '../../protocol/http/index.ts'
+import type { Address, World } from '../../platform/world/index.ts'
+import type { CallResult, Transport } from './transport.ts'
+import { classifyStatus } from './error-status.ts'
+
+/** The server's `Describe` response; undefined if it is not Skein. */
+export type ServerIdentity = DescribeResponse | undefined
+
+export type HandshakeResult =
+  | { readonly type: 'serves'; readonly server: ServerIdentity }
+  /** This connection refuses calls, but a new one may work. Proxies recycle connections. */
+  | { readonly type: 'turned-away' }
+  /** `instead` is the status from a proxy, or from a server that cannot serve the space. */
+  | { readonly type: 'unreachable'; readonly why: Failure; readonly instead: GrpcStatus | undefined }
+
+/** Sent without a key, which every etcd server rejects without touching its store. */
+const RANGE_PATH = '/etcdserverpb.KV/Range'
+
+export type HandshakeOptions = {
+  /** The server's address, for error messages. */
+  readonly address: Address
+  readonly timeoutMs: number
+  /** Names the space to describe, since sessions are per space. */
+  readonly metadata: Metadata
+  /** Called at most once, if the server does not answer a PING during the handshake. */
+  readonly onSilent?: () => void
+}
+
+/** Runs the handshake and calls `done` once. Returns false, without calling it, if there is no free stream. */
+export function handshake(
+  world: World,
+  transport: Transport,
+  { address, timeoutMs, metadata, onSilent }: HandshakeOptions,
+  done: (introduction: HandshakeResult) => void,
+): boolean {
+  const late = unreachable(`${address} accepts connections and does not answer`, notFound(address, metadata))
+  const ask = (path: string, answered: (ended: CallResult) => void): boolean => {
+    const timer = world.clock.setTimer(timeoutMs, () => {
+      cancel?.()
+      done(late)
+    })
+    const cancel = transport.open({ path, metadata, message: EMPTY, timeoutMs, onSilent }, (ended) => {
+      timer.cancel()
+      if (ended.outcome === 'not-processed') done({ type: 'turned-away' })
+      else if (ended.outcome === 'unknown') done(unreachable(ended.status.message))
+      else answered(ended)
+    })
+    if (cancel === undefined) timer.cancel()
+    return cancel !== undefined
+  }
+  const serves = (server: ServerIdentity): void => done({ type: 'serves', server })
+
+  return ask(DESCRIBE_PATH, ({ status, message }) => {
+    if (status.code === GRPC_STATUS.ok) {
+      const described = decodeDescribeResponse(message ?? EMPTY)
+      return serves(described.ok ? described.value : undefined)
+    }
+    if (status.code === GRPC_STATUS.unimplemented && status.httpStatus === undefined) return serves(undefined)
+    if (status.code === GRPC_STATUS.deadlineExceeded) return done(late)
+    // Skein rejects every call if it rejects the client's certificate. Let the application's call report that.
+    if (classifyStatus(status).code === 'certificate-refused') return serves(undefined)
+    // Let the application's call report the unknown space, which may exist by the next call.
+    if (classifyStatus(status).code === 'space-unknown') return serves(undefined)
+    // Skein cannot serve the space now (no leader, say). Fail the queued calls and retry the handshake later, rather
+    // than misidentify it as etcd.
+    if (isFromSkein(status)) return done(unreachable(status.message, status))
+    const isAsked = ask(RANGE_PATH, (second) => {
+      // This is Skein, which was down during the first call. Mistaking it for etcd would disable write retries.
+      if (isFromSkein(second.status)) done({ type: 'turned-away' })
+      else if (second.status.code === GRPC_STATUS.ok || classifyStatus(second.status).isFromServer) serves(undefined)
+      else done(unreachable(second.status.message, second.status))
+    })
+    // No free stream for the second probe: let the application's call find out.
+    if (!isAsked) serves(undefined)
+  })
+}
+
+/** The status for a timeout while a reachable server was still searching for the space. Undefined without a space. */
+export function notFound(address: Address, metadata: Metadata): GrpcStatus | undefined {
+  const space = metadata.get(SPACE_METADATA)
+  if (space === undefined) return undefined
+  const message = `${address} has found no server in time that has a copy of the space ${space}`
+  return { code: GRPC_STATUS.unavailable, message, metadata: new Map([['skein-code', 'no-leader']]) }
+}
+
+/** Whether this status came from a Skein server. */
+export function isFromSkein({ metadata }: GrpcStatus): boolean {
+  return metadata?.has('skein-code') === true
+}
+
+function unreachable(message: string, instead?: GrpcStatus): HandshakeResult {
+  return { type: 'unreachable', why: failure('unreachable', message), instead }
+}

@@ -1,0 +1,50 @@
+/**
+ * Hedged reads: an unusually slow read is also sent to a second server, and the first response wins. A budget allows
+ * one hedge per ten completed reads, plus an initial burst.
+ * Source: Dean and Barroso, "The Tail at Scale" (2013).
+ */
+import type { Budget } from './retry-budget.ts'
+
+export interface Hedging {
+  /** The hedging delay; undefined if reads are not hedged. */
+  delayMs(): number | undefined
+  /** Takes a token from the hedging budget, if there is one. */
+  may(): boolean
+  answered(latencyMs: number): void
+}
+
+/** `true` hedges reads after the p95 of recent latencies; `afterMs` after a fixed delay. */
+export type HedgeOptions = boolean | { readonly afterMs: number }
+
+const SAMPLES = 256
+/** The percentile is recomputed after this many reads. */
+const LEARN_EVERY = 32
+const PERCENTILE = 0.95
+const MIN_DELAY_MS = 1
+
+export function createHedging(options: HedgeOptions, budget: Budget): Hedging {
+  const samples: number[] = []
+  let count = 0
+  /** The current p95; undefined until `LEARN_EVERY` reads have completed. */
+  let learnedMs: number | undefined
+
+  const learn = (): void => {
+    const sorted = samples.toSorted((a, b) => a - b)
+    learnedMs = Math.max(MIN_DELAY_MS, sorted[Math.floor(sorted.length * PERCENTILE)] ?? MIN_DELAY_MS)
+  }
+
+  return {
+    delayMs() {
+      if (options === false) return undefined
+      return options === true ? learnedMs : options.afterMs
+    },
+    may: () => budget.tryTake(),
+    answered(latencyMs) {
+      if (options === false) return
+      budget.succeeded()
+      samples[count % SAMPLES] = latencyMs
+      count++
+      if (count % LEARN_EVERY === 0) learn()
+    },
+  }
+}

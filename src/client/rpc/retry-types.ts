@@ -1,0 +1,41 @@
+/** Types shared by the retry logic: a request, an attempt's result, and the dependencies. */
+import type { Metadata } from '../../protocol/http/index.ts'
+import type { Verdict } from '../classify-error.ts'
+import type { Balancer } from './balancer.ts'
+import type { Budget } from './retry-budget.ts'
+import type { ServerConnection } from './connection.ts'
+import type { Credentials } from './credentials.ts'
+import type { Hedging } from './hedging.ts'
+import type { Signals } from './abort-signals.ts'
+import type { FirstServer } from './sticky-routing.ts'
+
+export type CallRequest = {
+  readonly path: string
+  readonly message: Uint8Array
+  readonly writes: boolean
+  /** A lease read (`trustClocks`), which is sent to the leader first. */
+  readonly trustsClocks?: boolean
+  /** The deadline on the monotonic clock. */
+  readonly deadlineMs: number
+  readonly signal?: AbortSignal | undefined
+  /** Send without an auth token; set for the `Authenticate` call itself. */
+  readonly isOpen?: boolean
+  /** Metadata that replaces the client's, for a call proxied on another's behalf. */
+  readonly as?: Metadata
+}
+
+export type AttemptResult =
+  | { readonly ok: true; readonly value: Uint8Array }
+  | { readonly ok: false; readonly verdict: Verdict }
+
+export type InvokerDependencies = {
+  readonly credentials: Credentials
+  readonly connections: readonly ServerConnection[]
+  readonly balancer: Balancer
+  /** Picks the preferred first server; undefined if there is no preference. */
+  readonly firstServer?: FirstServer | undefined
+  readonly retries: Budget
+  readonly hedging: Hedging
+  readonly resendWrites: boolean
+  readonly signals: Signals
+}

@@ -1,0 +1,45 @@
+/**
+ * Sticky routing for available spaces. Replication is asynchronous, so a client that switched replicas would miss its
+ * own writes, and its deletions and overwrites would not cover them.
+ *
+ * The server that responded last is preferred, even if slow, while it is healthy and has a replica.
+ */
+import type { World } from '../../platform/world/index.ts'
+import type { Balancer } from './balancer.ts'
+import type { ReplicaRouting } from './replica-routing.ts'
+
+/** A routing policy for a call's first attempt. */
+export interface FirstServer {
+  /**
+   * Returns the index of the server to try first, or undefined for no preference. `trustsClocks` marks a lease read.
+   */
+  first(writes: boolean, trustsClocks?: boolean): number | undefined
+  /** Records that this server responded while no other attempt was live. */
+  answered?(serverIndex: number): void
+}
+
+export function createStickyRouting(
+  world: Pick<World, 'random'>,
+  balancer: Balancer,
+  copies: ReplicaRouting,
+): FirstServer {
+  let last: number | undefined
+
+  return {
+    first() {
+      const { holders, others } = copies.look()
+      // Always call `pick`, which also drives the probing of ejected servers.
+      const picked = balancer.pick(new Set())
+      const { healthy } = balancer
+      const fit = holders.filter((serverIndex) => healthy[serverIndex] === true)
+      // Leave a server without a replica: it may forward each call to a different one.
+      const isGood = last !== undefined && healthy[last] === true && (fit.length === 0 || !others.includes(last))
+      if (isGood) return last
+      // Pick uniformly, since each client sends all its calls to one server.
+      const from = fit.length > 0 ? fit : healthy.flatMap((isHealthy, serverIndex) => (isHealthy ? [serverIndex] : []))
+      last = from[Math.floor(world.random.fraction() * from.length)] ?? picked
+      return last
+    },
+    answered: (serverIndex) => void (last = serverIndex),
+  }
+}

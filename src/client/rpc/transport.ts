@@ -1,0 +1,323 @@
+/** One HTTP/2 connection and its open calls. Output is flushed once per turn, and respects socket backpressure. */
+import type { Failure } from '../../platform/base/index.ts'
+import { failure } from '../../platform/base/index.ts'
+import type { GrpcClientConnection, GrpcStatus, Metadata } from '../../protocol/http/index.ts'
+import { createGrpcClient, GRPC_STATUS } from '../../protocol/http/index.ts'
+import type { Address, Connection, ConnectionHandlers, World } from '../../platform/world/index.ts'
+import type { PingMonitor } from './keepalive-ping.ts'
+import { createPingMonitor } from './keepalive-ping.ts'
+
+/** `not-processed`: the server never read the call. `unknown`: it may have executed it. */
+export type CallOutcome = 'answered' | 'not-processed' | 'unknown'
+
+/** A call's final status and outcome. */
+export type CallResult = {
+  readonly status: GrpcStatus
+  readonly outcome: CallOutcome
+  /** A unary call's response, if the status is OK. */
+  readonly message: Uint8Array | undefined
+  /** The call was not sent, because the peer is a proxy with no backend. The status is the proxy's. */
+  readonly isFromProxy?: boolean
+  /** The call's space is new and has not elected its first leader yet. */
+  readonly isNew?: boolean
+}
+
+export type Request = {
+  readonly path: string
+  readonly metadata: Metadata
+  readonly message: Uint8Array
+  readonly timeoutMs: number
+  /** Called at most once, if the server does not answer a PING. */
+  readonly onSilent?: (() => void) | undefined
+}
+
+/** A bidirectional gRPC stream. */
+export interface OpenStream {
+  /** Returns false if further messages should wait for `onWritable`. */
+  send(message: Uint8Array): boolean
+  /** Closes the sending side. The server may keep sending. */
+  halfClose(): void
+  /** Backpressure: at most one more flow-control window arrives until `resume`. */
+  pause(): void
+  resume(): void
+  /** Cancels the stream. No handler is called afterwards. */
+  cancel(): void
+}
+
+export type StreamHandlers = {
+  readonly onMessage: (message: Uint8Array) => void
+  /** The send buffer has drained after `send` returned false. */
+  readonly onWritable?: (() => void) | undefined
+  readonly onEnd: (ended: CallResult) => void
+}
+
+export interface Transport {
+  readonly handlers: ConnectionHandlers
+  /**
+   * Starts a unary call. Returns a function that cancels it without calling `done`, or undefined at the stream limit.
+   */
+  open(request: Request, done: (ended: CallResult) => void): (() => void) | undefined
+  /** Opens a stream; undefined at the concurrent stream limit. */
+  stream(path: string, metadata: Metadata, handlers: StreamHandlers): OpenStream | undefined
+  /** Marks the server as Skein, which does not rate-limit PINGs. */
+  isSkein(): void
+  /** Drains the connection: takes no new calls, and closes after the open ones. */
+  retire(): void
+  /** Closes the connection now. Open calls get an unknown outcome. */
+  close(reason: Failure): void
+}
+
+export type TransportHandlers = {
+  /** A call has completed, freeing a stream. */
+  readonly onRoom: () => void
+  /** The connection is draining: no new calls, but open ones may complete. Called once. */
+  readonly onClosing: (reason: Failure | undefined) => void
+  /** The connection is closed and all its calls have completed. Called once. */
+  readonly onOver: () => void
+}
+
+const LIMITS = {
+  maxMessageBytes: 64 * 1024 * 1024,
+  maxConcurrentCalls: 1_000,
+  maxHeaderListBytes: 64 * 1024,
+  callWindowBytes: 8 * 1024 * 1024,
+  connectionWindowBytes: 16 * 1024 * 1024,
+  maxOutputBytes: 64 * 1024 * 1024,
+} as const
+
+type SentCall = {
+  readonly isUnary: boolean
+  readonly onSilent: (() => void) | undefined
+  readonly onMessage: (message: Uint8Array) => void
+  readonly onWritable: (() => void) | undefined
+  readonly onEnd: (status: GrpcStatus, outcome: CallOutcome) => void
+}
+
+type Open = {
+  readonly world: World
+  readonly address: Address
+  readonly connection: Connection
+  readonly on: TransportHandlers
+  readonly machine: GrpcClientConnection
+  readonly silence: PingMonitor
+  readonly calls: Map<number, SentCall>
+  /** A flush is scheduled for the end of this turn. */
+  isFlushing: boolean
+  /** The socket's send buffer is full. */
+  isHeld: boolean
+  isClosing: boolean
+  isOver: boolean
+}
+
+/** Wraps an open `connection`. The caller must route its events to the result's `handlers`. */
+export function createTransport(
+  world: World,
+  { address, scheme }: { readonly address: Address; readonly scheme: 'http' | 'https' },
+  connection: Connection,
+  on: TransportHandlers,
+): Transport {
+  const open: Open = {
+    world,
+    address,
+    connection,
+    on,
+    machine: createGrpcClient(
+      LIMITS,
+      {
+        onMessage(id, message) {
+          open.silence.spoke()
+          open.calls.get(id)?.onMessage(message)
+        },
+        onEnd: (id, status, outcome) => ended(open, id, status, outcome),
+        onWritable: (id) => open.calls.get(id)?.onWritable?.(),
+        onClosing(reason) {
+          takeNoMore(open, reason)
+          flush(open)
+        },
+      },
+      address,
+      scheme,
+    ),
+    silence: createPingMonitor(world, {
+      ping() {
+        open.machine.ping(() => {})
+        flush(open)
+      },
+      onSuspect() {
+        for (const { onSilent } of Array.from(open.calls.values())) onSilent?.()
+      },
+      onGone(silentMs) {
+        connection.reset()
+        end(open, failure('connection-lost', `${address} has been silent for ${Math.round(silentMs)} ms`))
+      },
+    }),
+    calls: new Map(),
+    isFlushing: false,
+    isHeld: false,
+    isClosing: false,
+    isOver: false,
+  }
+  return {
+    handlers: handlersOf(open),
+    open: (request, done) => openCall(open, request, done),
+    stream: (path, metadata, handlers) => openStream(open, path, metadata, handlers),
+    isSkein: () => open.silence.isSkein(),
+    retire() {
+      takeNoMore(open, undefined)
+      flush(open)
+    },
+    close(reason) {
+      if (open.isOver) return
+      connection.close()
+      end(open, reason)
+    },
+  }
+}
+
+function handlersOf(open: Open): ConnectionHandlers {
+  const { world, address, machine, silence } = open
+  return {
+    onData(bytes) {
+      if (open.isOver) return
+      const nowMs = world.clock.monotonicMs()
+      silence.heard(nowMs)
+      machine.receive(bytes, nowMs)
+      flush(open)
+    },
+    onDrain() {
+      if (!open.isHeld || open.isOver) return
+      open.isHeld = false
+      machine.release()
+      flush(open)
+    },
+    onClose: (reason) => end(open, reason ?? failure('connection-lost', `${address} ended the connection`)),
+  }
+}
+
+function takeNoMore(open: Open, reason: Failure | undefined): void {
+  if (open.isClosing) return
+  open.isClosing = true
+  open.on.onClosing(reason)
+}
+
+function end(open: Open, reason: Failure): void {
+  if (open.isOver) return
+  open.isOver = true
+  open.silence.stop()
+  takeNoMore(open, reason)
+  open.machine.closed(reason)
+  open.on.onOver()
+}
+
+/** Flushes output at the end of the turn, and closes the connection if it has failed or drained. */
+function flush(open: Open): void {
+  if (open.isFlushing || open.isOver) return
+  open.isFlushing = true
+  open.world.endOfTurn(() => {
+    open.isFlushing = false
+    if (open.isOver) return
+    writeOut(open)
+    const { machine, connection, address } = open
+    if (machine.failed === undefined && (!open.isClosing || machine.openCalls > 0)) return
+    connection.close()
+    end(open, machine.failed ?? failure('connection-lost', `${address} takes no more calls on this connection`))
+  })
+}
+
+function writeOut(open: Open): void {
+  const { machine, connection } = open
+  if (open.isHeld) return
+  for (let output = machine.takeOutput(); output !== undefined; output = machine.takeOutput()) {
+    if (connection.write(output) || open.isHeld) continue
+    open.isHeld = true
+    machine.hold()
+  }
+}
+
+/** Returns the new call's id, or undefined if the connection cannot take it. */
+function begin(
+  open: Open,
+  path: string,
+  metadata: Metadata,
+  timeoutMs: number | undefined,
+  call: SentCall,
+): number | undefined {
+  if (open.isClosing || open.isOver) return undefined
+  const id = open.machine.open(path, metadata, timeoutMs)
+  if (id === undefined) return undefined
+  open.calls.set(id, call)
+  open.silence.opened(call.isUnary)
+  return id
+}
+
+function ended(open: Open, id: number, status: GrpcStatus, outcome: CallOutcome): void {
+  const call = open.calls.get(id)
+  if (call === undefined) return
+  open.silence.spoke()
+  forget(open, id, call)
+  call.onEnd(status, outcome)
+  open.on.onRoom()
+  flush(open)
+}
+
+function cancel(open: Open, id: number): void {
+  const call = open.calls.get(id)
+  if (call === undefined) return
+  forget(open, id, call)
+  open.machine.cancel(id)
+  open.on.onRoom()
+  flush(open)
+}
+
+function forget({ calls, silence }: Open, id: number, call: SentCall): void {
+  calls.delete(id)
+  silence.ended(call.isUnary)
+}
+
+function openCall(open: Open, request: Request, done: (ended: CallResult) => void): (() => void) | undefined {
+  let message: Uint8Array | undefined
+  const id = begin(open, request.path, request.metadata, request.timeoutMs, {
+    isUnary: true,
+    onSilent: request.onSilent,
+    onMessage: (received) => (message = received),
+    onWritable: undefined,
+    onEnd: (status, outcome) =>
+      done({ status, outcome, message: status.code === GRPC_STATUS.ok ? message : undefined }),
+  })
+  if (id === undefined) return undefined
+  open.machine.sendMessage(id, request.message, true)
+  flush(open)
+  return () => cancel(open, id)
+}
+
+function openStream(open: Open, path: string, metadata: Metadata, handlers: StreamHandlers): OpenStream | undefined {
+  const { machine, calls } = open
+  const id = begin(open, path, metadata, undefined, {
+    isUnary: false,
+    onSilent: undefined,
+    onMessage: handlers.onMessage,
+    onWritable: handlers.onWritable,
+    onEnd: (status, outcome) => handlers.onEnd({ status, outcome, message: undefined }),
+  })
+  if (id === undefined) return undefined
+  flush(open)
+  return {
+    send(message) {
+      if (!calls.has(id)) return true
+      const hasRoom = machine.sendMessage(id, message)
+      flush(open)
+      return hasRoom
+    },
+    halfClose() {
+      if (!calls.has(id)) return
+      machine.halfClose(id)
+      flush(open)
+    },
+    pause: () => machine.pause(id),
+    resume() {
+      machine.resume(id)
+      flush(open)
+    },
+    cancel: () => cancel(open, id),
+  }
+}

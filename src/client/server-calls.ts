@@ -1,0 +1,71 @@
+/** Calls addressed to one specific server: status, maintenance and leader transfer. */
+import type { Failure } from '../platform/base/index.ts'
+import { EMPTY, failure, SkeinError } from '../platform/base/index.ts'
+import type { StatusResponse } from '../protocol/etcd/index.ts'
+import { decodeStatusResponse, encodeMoveLeaderRequest } from '../protocol/etcd/index.ts'
+import type { Address } from '../platform/world/index.ts'
+import type { Calls } from './rpc/calls.ts'
+import { checkedEndpoint } from './rpc/endpoints.ts'
+import type { Maintenance, MaintenanceHost } from './maintenance.ts'
+import { createMaintenance } from './maintenance.ts'
+import type { CallOptions } from './types.ts'
+
+export interface ServerCalls {
+  /** Reads a server's status: version, leader and database size. */
+  status(endpoint: Address, options?: CallOptions): Promise<StatusResponse>
+  /** Alarms, checksums, defragmentation and backups. */
+  readonly maintenance: Maintenance
+  /** Transfers leadership to member `target`. The current leader must be among the endpoints. */
+  moveLeader(target: bigint, options?: CallOptions): Promise<void>
+}
+
+const PATH = '/etcdserverpb.Maintenance'
+
+export function createServerCalls(calls: Calls): ServerCalls {
+  return {
+    status: (endpoint, options) =>
+      calls.callAt(
+        endpoint,
+        { path: `${PATH}/Status`, message: EMPTY, writes: false, decode: decodeStatusResponse },
+        options,
+      ),
+    moveLeader: (target, options) => moveLeader(calls, target, options),
+    maintenance: createMaintenance(maintenanceHost(calls)),
+  }
+}
+
+/** Only the leader accepts this call, so try each endpoint in turn. */
+async function moveLeader(
+  { asker, connections, deadlineOf }: Calls,
+  ...[target, options]: Parameters<ServerCalls['moveLeader']>
+): Promise<void> {
+  const message = encodeMoveLeaderRequest({ targetId: target })
+  const asking = { path: `${PATH}/MoveLeader`, message, writes: true, deadlineMs: deadlineOf(options) }
+  let refused: Failure | undefined
+  for (const connection of connections) {
+    const end = await asker.askOne(connection, { ...asking, signal: options?.signal })
+    if (end.ok) return
+    const { error, mayHaveEffect, again } = end.verdict
+    if (mayHaveEffect || again === 'never') throw new SkeinError(error)
+    // Prefer a reachable server's rejection to `unreachable`.
+    if (refused === undefined || error.code !== 'unreachable') refused = error
+  }
+  throw new SkeinError(refused ?? failure('no-leader', 'no endpoint answered'))
+}
+
+export function maintenanceHost(calls: Calls): MaintenanceHost {
+  const { world, connections, balancer, credentials, authorize, call, callAt, connectionTo } = calls
+  return {
+    authorize,
+    call,
+    callAt,
+    renew: (why, used) => credentials.renew(why, used),
+    connection(endpoint, tried) {
+      if (endpoint !== undefined) return tried.has(checkedEndpoint(endpoint)) ? undefined : connectionTo(endpoint)
+      const avoid = connections.flatMap(({ address }, place) => (tried.has(address) ? [place] : []))
+      const to = connections[balancer.pick(new Set(avoid)) ?? -1]
+      return to && { to, release: () => undefined }
+    },
+    nowMs: () => world.clock.monotonicMs(),
+  }
+}

@@ -1,0 +1,96 @@
+/**
+ * Resume tokens for watches on a sharded space. A token lists each key range with its shard and next revision. If the
+ * shard has split since, it redirects the resumed watch.
+ */
+import type { Failure } from '../../platform/base/index.ts'
+import {
+  compareBytes,
+  concatBytes,
+  EMPTY,
+  failure,
+  fromBase64,
+  SkeinError,
+  toBase64,
+} from '../../platform/base/index.ts'
+import type { ShardBounds } from '../../protocol/wire/index.ts'
+import { covers, intersectBounds } from '../../protocol/wire/index.ts'
+import type { Interval } from '../bytes.ts'
+import type { Shard } from './shard-map.ts'
+
+/** The keys to watch in one shard. Without `start`, the watch begins with the next change. */
+export type Start = { readonly part: Shard; readonly keys: Interval; readonly start: number | undefined }
+
+type WatchedShard = { readonly part: Shard; readonly keys: Interval; readonly next: number | undefined }
+
+/** A token entry: a shard's id, key range and next revision. */
+type ShardPosition = ShardBounds & { readonly id: string; readonly next: number }
+
+/** Encodes a resume token; undefined until every shard's next revision is known. */
+export function tokenOf(watches: Iterable<WatchedShard>): string | undefined {
+  const all = Array.from(watches).toSorted((a, b) => compareBytes(a.keys.key, b.keys.key))
+  const [first] = all
+  if (first === undefined || all.some(({ next }) => next === undefined)) return undefined
+  const items = all.map(({ part, keys, next }) => `${idOf(part)}:${next}:${toBase64(endOf(keys))}`)
+  return [toBase64(first.keys.key), ...items].join(',')
+}
+
+/** The interval's exclusive end, or empty if it is unbounded. */
+function endOf({ key, rangeEnd }: Interval): Uint8Array {
+  if (rangeEnd.length === 0) return concatBytes([key, Uint8Array.of(0)])
+  return rangeEnd.length === 1 && rangeEnd[0] === 0 ? EMPTY : rangeEnd
+}
+
+/** Whether the shard map has every shard that a token names. */
+export function areListed(parts: readonly Shard[], places: readonly ShardPosition[] | undefined): boolean {
+  const ids = new Set(parts.map(idOf))
+  return places?.every(({ id }) => ids.has(id)) ?? true
+}
+
+/** The per-shard starting points of a watch, from a token if there is one. */
+export function startsIn(
+  parts: readonly Shard[],
+  keys: Interval,
+  places: readonly ShardPosition[] | undefined,
+): readonly Start[] {
+  if (places === undefined)
+    return parts.flatMap((part) => {
+      const here = intersectBounds(part, keys)
+      return here === undefined ? [] : [{ part, keys: here, start: undefined }]
+    })
+  const all = { start: places[0]?.start ?? EMPTY, end: places.at(-1)?.end ?? EMPTY }
+  if (!covers(all, keys.key, keys.rangeEnd)) throw new SkeinError(TOKEN_MISMATCH)
+  return places.flatMap((place) => {
+    const here = intersectBounds(place, keys)
+    if (here === undefined) return []
+    const part = parts.find((one) => idOf(one) === place.id)
+    if (part === undefined) throw new SkeinError(TOKEN_MISMATCH)
+    return [{ part, keys: here, start: place.next }]
+  })
+}
+
+/**
+ * Tokens use shard ids, not names: a cluster restored from a backup reuses the names but restarts revisions, so an old
+ * token would silently miss changes.
+ */
+const idOf = ({ clusterId }: Shard): string => clusterId.toString(16)
+
+/** Parses a resume token. Throws `invalid-request` if it is malformed. */
+export function readToken(token: string): readonly ShardPosition[] {
+  const [first = '', ...items] = token.split(',')
+  let start = fromBase64(first)
+  const places: ShardPosition[] = []
+  for (const item of items) {
+    const [, id, next, text = ''] = /^([0-9a-f]{1,16}):(\d{1,16}):([\w+/=]*)$/.exec(item) ?? []
+    const end = fromBase64(text)
+    if (start === undefined || end === undefined || id === undefined || !Number.isSafeInteger(Number(next))) break
+    places.push({ id, next: Number(next), start, end })
+    start = end
+  }
+  if (places.length > 0 && places.length === items.length) return places
+  throw new SkeinError(failure('invalid-request', 'the option after is no token of a watch of a wide space'))
+}
+
+const TOKEN_MISMATCH: Failure = {
+  ...failure('wrong-cluster', 'the token is of other keys, of an earlier space, or of another cluster'),
+  hint: 'Read the keys anew, and watch from there without a token.',
+}

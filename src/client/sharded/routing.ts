@@ -1,0 +1,128 @@
+/**
+ * Routes requests to the shard that owns their keys. A request is rerouted, by redirect or a fresh map, only after a
+ * shard rejected it without effect. A write with an unknown outcome never moves to another shard, which could not
+ * deduplicate it.
+ */
+import { failure, SkeinError } from '../../platform/base/index.ts'
+import type { KeyInterval } from '../../protocol/wire/index.ts'
+import { keysOfTransaction, rejectCrossPartition } from '../../protocol/wire/index.ts'
+import { keysOf, toBytes, withBytes } from '../bytes.ts'
+import type { Calls } from '../rpc/calls.ts'
+import { streamServersOf } from '../rpc/calls.ts'
+import { observed } from '../rpc/call-reporting.ts'
+import { createKeyCalls } from '../keys/key-calls.ts'
+import type { KeyCalls } from '../keys/key-types.ts'
+import { createTransaction } from '../keys/transaction.ts'
+import { leaseId } from '../lease-types.ts'
+import type { CallOptions, ClientOptions, Watch, WatchOptions } from '../types.ts'
+import { openWatch } from '../watches/watch.ts'
+import type { WatchStreams } from '../watches/watch-streams.ts'
+import { createWatchStreams } from '../watches/watch-streams.ts'
+import { isWrongShard, redirectIn } from './redirects.ts'
+import { callsOfShard } from './shard-calls.ts'
+import type { Shard, ShardMap } from './shard-map.ts'
+
+/** The KV calls that a single shard can serve. */
+export type PartitionCalls = Pick<KeyCalls, 'range' | 'put' | 'deleteRange' | 'txn'>
+
+export type OpenShard = {
+  readonly calls: Calls
+  readonly keys: KeyCalls
+  /** The stream shared by all watches on the shard. */
+  readonly watches: WatchStreams
+}
+
+export interface Routing {
+  readonly keys: PartitionCalls
+  /** Returns the shard's call stack, created on first use. */
+  open(part: Shard): OpenShard
+  /** Opens a watch on one shard. */
+  watch(part: Shard, options: WatchOptions): Watch
+  close(): void
+}
+
+/** A call fails after this many wrong-shard rejections without a redirect. */
+const MAX_MAP_REFRESHES = 5
+
+export function createRouting(calls: Calls, map: ShardMap, onCall: ClientOptions['onCall']): Routing {
+  const opened = new Map<string, OpenShard>()
+
+  const open = (part: Shard): OpenShard => {
+    const known = opened.get(part.name)
+    if (known !== undefined) return known
+    const own = observed(callsOfShard(calls, part.name, map.rolesOf(part.name)), onCall)
+    const keys: KeyCalls = createKeyCalls(own.call, NO_LEASES, () => keys)
+    const made = { calls: own, keys, watches: createWatchStreams(streamServersOf(own, true)) }
+    opened.set(part.name, made)
+    return made
+  }
+
+  const at = async <T>(
+    asked: readonly KeyInterval[],
+    options: CallOptions | undefined,
+    run: (keys: KeyCalls, options: CallOptions) => Promise<T>,
+  ): Promise<T> => {
+    const refusal = rejectCrossPartition(asked)
+    if (refusal !== undefined) throw new SkeinError(refusal)
+    const [first] = asked
+    if (first === undefined) throw new SkeinError(failure('invalid-request', 'a transaction needs at least one key'))
+    const deadlineMs = calls.deadlineOf(options)
+    const leftMs = (): number => deadlineMs - calls.world.clock.monotonicMs()
+    let refreshes = 0
+    for (;;) {
+      const left = { ...options, timeoutMs: Math.max(1, leftMs()) }
+      const part = await map.at(first.key, left)
+      try {
+        return await run(open(part).keys, left)
+      } catch (error) {
+        const move = redirectIn(error)
+        if (move !== undefined && leftMs() > 0) map.learn(part, move.heir)
+        else if (isWrongShard(error) && ++refreshes < MAX_MAP_REFRESHES) map.invalidate(part)
+        else throw error
+      }
+    }
+  }
+
+  return {
+    open,
+    watch(part, options) {
+      const { calls: own, keys, watches } = open(part)
+      const host = {
+        signals: own.signals,
+        cluster: own.cluster,
+        revisionNow: async (key: Uint8Array) => (await keys.range({ key, countOnly: true })).header?.revision,
+      }
+      return openWatch(watches, host, options)
+    },
+    keys: {
+      range: async (request, options) =>
+        at([keysOf(request)], options, async (keys, left) => keys.range(request, left)),
+      async put(key, value, options) {
+        if (options?.ttlSeconds !== undefined || leaseId(options?.lease) !== 0n) throw new SkeinError(WITHOUT_LEASES)
+        const asked = [keysOf({ key: toBytes('the key', key) })]
+        return at(asked, options, async (keys, left) => keys.put(key, value, { ...options, ...left }))
+      },
+      deleteRange: async (request, options) =>
+        at([keysOf(request)], options, async (keys, left) => keys.deleteRange(request, left)),
+      txn: ((given, options) => {
+        const commit: Parameters<typeof createTransaction>[0] = async (request, callOptions) =>
+          at(keysOfTransaction(request), callOptions, async (keys, left) => keys.txn(request, left))
+        return given === undefined ? createTransaction(commit) : commit(withBytes(given), options)
+      }) as KeyCalls['txn'],
+    },
+    close() {
+      for (const part of opened.values()) {
+        part.watches.close()
+        part.calls.asker.close()
+      }
+    },
+  }
+}
+
+const WITHOUT_LEASES = failure('space-kind', 'a wide space has no leases, so its keys do not end by themselves')
+
+const rejectLease = async (): Promise<never> => Promise.reject(new SkeinError(WITHOUT_LEASES))
+const NO_LEASES: Parameters<typeof createKeyCalls>[1] = {
+  ttlLeases: { leaseFor: rejectLease, withLease: rejectLease },
+  othersLeases: { coversTtl: rejectLease },
+}

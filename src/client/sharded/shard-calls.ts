@@ -1,0 +1,84 @@
+/**
+ * Calls to one shard of a sharded space. Shards share the client's connections, auth token and server health, but each
+ * has its own sessions, because a shard deduplicates only its own writes.
+ */
+import type { Result } from '../../platform/base/index.ts'
+import { EMPTY } from '../../platform/base/index.ts'
+import { GRPC_STATUS } from '../../protocol/http/index.ts'
+import type { Metadata } from '../../protocol/http/index.ts'
+import type { DescribeResponse } from '../../protocol/wire/index.ts'
+import { decodeDescribeResponse, DESCRIBE_PATH, SPACE_METADATA } from '../../protocol/wire/index.ts'
+import type { Calls } from '../rpc/calls.ts'
+import type { UnaryRequest, CallResult, ServerConnection } from '../rpc/connection.ts'
+import { createReplicaRouting } from '../rpc/replica-routing.ts'
+import { classifyStatus } from '../rpc/error-status.ts'
+import type { Roles } from '../rpc/server-roles.ts'
+
+/** The shard's cached `Describe` response, which is the same from every server except for the log position. */
+type KnownShard = { server: DescribeResponse | undefined }
+
+export function callsOfShard(calls: Calls, name: string, roles: Roles): Calls {
+  const introduction: KnownShard = { server: undefined }
+  const connections = calls.connections.map((connection) => connectionTo(connection, name, introduction))
+  const { world, balancer, resendWrites } = calls
+  const copies = createReplicaRouting(world, { connections, balancer, resendWrites, roles })
+  return calls.over(connections, connections.length < 2 ? undefined : copies)
+}
+
+/** Wraps a shared connection so that its calls are addressed to one shard. */
+function connectionTo(shared: ServerConnection, name: string, introduction: KnownShard): ServerConnection {
+  const inShard = (metadata: Metadata): Metadata => new Map([...metadata, [SPACE_METADATA, name]])
+
+  const send = (asked: UnaryRequest, done: (ended: CallResult) => void): (() => boolean) =>
+    shared.call(
+      {
+        ...asked,
+        metadata(server) {
+          // Never send to a non-Skein server, which would run the call in its only keyspace.
+          const metadata = server === undefined ? undefined : asked.metadata(introduction.server)
+          return metadata && inShard(metadata)
+        },
+      },
+      done,
+    )
+
+  /** Sends `Describe` to the shard before the first call, because a write's session id must identify the shard. */
+  const introduce = (asked: UnaryRequest, done: (ended: CallResult) => void): (() => boolean) => {
+    let withdraw = (): boolean => false
+    let isWithdrawn = false
+    const question = { ...asked, path: DESCRIBE_PATH, message: EMPTY, metadata: () => NOTHING }
+    const cancel = send(question, (ended) => {
+      if (isWithdrawn) return
+      const described = describedBy(ended)
+      // Only `Describe` failed. The call itself was never sent, so it certainly had no effect.
+      if (described?.ok !== true) return done({ ...ended, outcome: unsent(ended) })
+      introduction.server = described.value
+      withdraw = send(asked, done)
+    })
+    return () => {
+      isWithdrawn = true
+      cancel()
+      return withdraw()
+    }
+  }
+
+  return {
+    address: shared.address,
+    call: (asked, done) => (introduction.server === undefined ? introduce(asked, done) : send(asked, done)),
+    stream: (asked, opened, handlers) =>
+      shared.stream({ ...asked, metadata: inShard(asked.metadata) }, opened, handlers),
+    meet: shared.meet,
+    forgetIntroduction: () => void (introduction.server = undefined),
+    close: () => undefined,
+  }
+}
+
+const NOTHING: ReadonlyMap<string, string> = new Map()
+
+function describedBy({ status, message }: CallResult): Result<DescribeResponse> | undefined {
+  return status.code === GRPC_STATUS.ok ? decodeDescribeResponse(message ?? EMPTY) : undefined
+}
+
+function unsent({ outcome, status }: CallResult): CallResult['outcome'] {
+  return outcome === 'answered' && classifyStatus(status).isCertain ? outcome : 'not-processed'
+}

@@ -1,0 +1,206 @@
+/**
+ * The client's cached shard map: each shard's key range and replicas. It is fetched from any server, refreshed every
+ * few seconds while in use, and refetched when a shard rejects a key.
+ */
+import { compareBytes, EMPTY, failure, SkeinError } from '../../platform/base/index.ts'
+import type { ShardBounds, SpaceView } from '../../protocol/wire/index.ts'
+import { decodeSpacesResponse, encodeShardsRequest, SPACE_PATHS } from '../../protocol/wire/index.ts'
+import type { Calls } from '../rpc/calls.ts'
+import type { Role, Roles } from '../rpc/server-roles.ts'
+import type { CallOptions } from '../types.ts'
+
+export type Shard = ShardBounds & {
+  /** The shard's name on the servers, which is never reused. */
+  readonly name: string
+  /** The cluster id in the shard's responses. It is unique, even across clusters restored from a backup. */
+  readonly clusterId: bigint
+  /** Member ids of the shard's leader (0 if unknown) and of its replicas. */
+  readonly leader: bigint
+  readonly holders: readonly bigint[]
+}
+
+export interface ShardMap {
+  /** Returns the shard that owns the key, according to the cached map. */
+  at(key: Uint8Array, options: CallOptions | undefined): Promise<Shard>
+  /** Fetches all shards in key order. Falls back to the cached map if no server responds. */
+  all(options: CallOptions | undefined): Promise<readonly Shard[]>
+  /** Invalidates the cached map if `part` came from it. */
+  invalidate(part: Shard): void
+  /** Records a split learned from a redirect, which servers may not list yet. */
+  learn(parent: Shard, child: Shard): void
+  /** Returns each endpoint's role (leader, follower or none) for the shard. */
+  rolesOf(name: string): Roles
+}
+
+type ChildShard = { readonly parent: string; readonly part: Shard }
+
+const REFRESH_INTERVAL_MS = 3_000
+/** Shorter than `REFRESH_INTERVAL_MS`, so that probes of one server do not overlap. */
+const TIMEOUT_MS = 2_000
+
+export function createShardMap({ world, connections, balancer, call }: Calls, space: string): ShardMap {
+  let known: readonly Shard[] | undefined
+  let asking: Promise<readonly Shard[]> | undefined
+  /** The cached map may be stale, so the next fetch must ask for a fresh one. */
+  let isStale = false
+  let dueMs: number | undefined
+  /** The member id behind each connection, by index. */
+  const members: (bigint | undefined)[] = connections.map(() => undefined)
+  /** Child shards known only from redirects, by name, each with its parent's name. */
+  const children = new Map<string, ChildShard>()
+  /** Cache of the endpoints' roles per shard, derived from the map and `members`. */
+  const roles = new Map<string, readonly Role[]>()
+
+  const ask = async (options: CallOptions | undefined): Promise<readonly Shard[]> => {
+    const fresh = isStale
+    isStale = false
+    const message = encodeShardsRequest({ name: space, fresh })
+    const rpc = { path: SPACE_PATHS.parts, message, writes: false, decode: decodeSpacesResponse }
+    try {
+      known = withChildren(shardsOf((await call(rpc, options)).spaces), children)
+    } catch (error) {
+      isStale ||= fresh
+      throw error
+    }
+    roles.clear()
+    return known
+  }
+  /** Fetches the map. Concurrent callers share one request; if it fails, each retries with its own deadline. */
+  const renew = async (options: CallOptions | undefined): Promise<readonly Shard[]> => {
+    const shared = asking
+    if (shared !== undefined) return shared.catch(async () => ask(options))
+    asking = ask(options)
+    try {
+      return await asking
+    } finally {
+      asking = undefined
+    }
+  }
+
+  /** Records the member id behind each healthy connection. */
+  const meet = (): void => {
+    const deadlineMs = world.clock.monotonicMs() + TIMEOUT_MS
+    for (const [place, connection] of connections.entries()) {
+      if (balancer.healthy[place] !== true) continue
+      connection.meet(deadlineMs, (server) => {
+        if (members[place] === server?.memberId) return
+        members[place] = server?.memberId
+        roles.clear()
+      })
+    }
+  }
+
+  /** Refreshes the map if due. Skips the first call, so that a one-shot program need not connect to every server. */
+  const refreshIfDue = (): boolean => {
+    const nowMs = world.clock.monotonicMs()
+    const isFirst = dueMs === undefined
+    dueMs ??= nowMs
+    if (isFirst || nowMs < dueMs) return false
+    dueMs = nowMs + REFRESH_INTERVAL_MS
+    meet()
+    renew(undefined).catch(() => undefined)
+    return true
+  }
+
+  /**
+   * Watches need a fresh map, since they fail on a shard that no longer exists. In an outage they get the cached one.
+   */
+  const all = async (options: CallOptions | undefined): Promise<readonly Shard[]> => {
+    isStale = true
+    try {
+      return await renew(options)
+    } catch (error) {
+      if (known === undefined || !(error instanceof SkeinError && error.retryable)) throw error
+      return known
+    }
+  }
+
+  const rolesIn = (name: string): readonly Role[] => {
+    const part = known?.find((one) => one.name === name)
+    return members.map((member) => roleOf(part, member))
+  }
+
+  return {
+    all,
+    async at(key, options) {
+      const parts = known ?? (await renew(options))
+      return parts[indexOfKey(parts, key)] ?? nothing(space)
+    },
+    invalidate(part) {
+      if (known?.includes(part) !== true) return
+      known = undefined
+      isStale = true
+      roles.clear()
+    },
+    learn(parent, child) {
+      children.set(child.name, { parent: parent.name, part: child })
+      if (known === undefined) return
+      known = withChildren(known, new Map(children))
+      roles.clear()
+    },
+    rolesOf(name) {
+      return {
+        get known() {
+          const found = roles.get(name) ?? rolesIn(name)
+          roles.set(name, found)
+          return found
+        },
+        ask: refreshIfDue,
+      }
+    },
+  }
+}
+
+/** The index of the last shard that starts at or before the key. */
+function indexOfKey(parts: readonly Shard[], key: Uint8Array): number {
+  let [low, high] = [0, parts.length]
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    if (compareBytes((parts[middle] as Shard).start, key) <= 0) low = middle + 1
+    else high = middle
+  }
+  return low - 1
+}
+
+function roleOf(part: Shard | undefined, member: bigint | undefined): Role {
+  if (part === undefined || member === undefined) return undefined
+  if (part.leader === member) return 'leads'
+  return part.holders.includes(member) ? 'follows' : 'none'
+}
+
+/** Ends each shard where the next starts, since its listed end may predate a split. */
+function shardsOf(views: readonly SpaceView[]): readonly Shard[] {
+  return views.map((view, at) => ({ ...shardOf(view), end: views[at + 1]?.partStart ?? EMPTY }))
+}
+
+export function shardOf({ name, clusterId, leader, copies, partStart: start, partEnd: end }: SpaceView): Shard {
+  const holders = copies.flatMap(({ memberId, state }) => (state === '' ? [memberId] : []))
+  return { name, clusterId, start, end, leader, holders }
+}
+
+/**
+ * Inserts unlisted child shards, each taking the upper end of its parent's range. Removes from `children` those that are
+ * now listed or whose parent is gone.
+ */
+function withChildren(listed: readonly Shard[], children: Map<string, ChildShard>): readonly Shard[] {
+  let parts = listed
+  for (const [name, { parent, part }] of children) {
+    if (parts.some((one) => one.name === name) || !parts.some((one) => one.name === parent)) {
+      children.delete(name)
+      continue
+    }
+    const at = indexOfKey(parts, part.start)
+    const before = parts[at]
+    if (before === undefined || compareBytes(before.start, part.start) === 0) continue
+    const both = [
+      { ...before, end: part.start },
+      { ...part, end: before.end },
+    ]
+    parts = parts.toSpliced(at, 1, ...both)
+  }
+  return parts
+}
+
+function nothing(space: string): never {
+  throw new SkeinError(failure('protocol-error', `the servers name no parts of the space ${space}`))
+}

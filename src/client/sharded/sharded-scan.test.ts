@@ -1,0 +1,94 @@
+/** Tests scans across splits and compactions, without servers. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { compareBytes, EMPTY, failure, SkeinError, text, utf8 } from '../../platform/base/index.ts'
+import type { FailureCode } from '../../platform/base/index.ts'
+import type { KeyValue, RangeResponse } from '../../protocol/etcd/index.ts'
+import { boundsBetween } from '../../protocol/wire/index.ts'
+import type { Shard, ShardMap } from './shard-map.ts'
+import type { OpenShard } from './routing.ts'
+import { createShardedScan } from './sharded-scan.ts'
+
+const KEYS = Array.from('abcdefghijklmnopqrstuvwxyz', (letter) => `${letter}/1`)
+const ALL = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) }
+
+const pairOf = (key: string): KeyValue => ({
+  key: utf8(key),
+  value: EMPTY,
+  createRevision: 2,
+  modRevision: 2,
+  version: 1,
+  lease: 0n,
+})
+
+const partsAt = (cuts: readonly string[], from: number): readonly Shard[] =>
+  boundsBetween(cuts.map((cut) => utf8(cut))).map(({ start, end }, at) => ({
+    start,
+    end,
+    name: `users.${from + at}`,
+    clusterId: BigInt(from + at),
+    leader: 0n,
+    holders: [],
+  }))
+
+/** A fake space whose shards change when the client invalidates its map. `refuse` can reject a page. */
+function spaceOf(
+  before: readonly Shard[],
+  after: readonly Shard[],
+  refuse: (part: Shard, key: string) => FailureCode | undefined,
+): Parameters<typeof createShardedScan>[0] {
+  let parts = before
+  const range = (part: Shard, from: Uint8Array, end: Uint8Array, limit: number): Promise<RangeResponse> => {
+    const code = refuse(part, text(from))
+    if (code !== undefined) return Promise.reject(new SkeinError(failure(code, 'refused')))
+    const found = KEYS.map(pairOf).filter(
+      ({ key }) => compareBytes(key, from) >= 0 && (end[0] === 0 || compareBytes(key, end) < 0),
+    )
+    return Promise.resolve({ kvs: found.slice(0, limit), more: found.length > limit, count: 0 })
+  }
+  const map: ShardMap = {
+    all: () => Promise.resolve(parts),
+    at: (key) => Promise.resolve(parts.findLast(({ start }) => compareBytes(start, key) <= 0) as Shard),
+    invalidate: () => void (parts = after),
+    learn: () => assert.fail('no refusal names a part'),
+    rolesOf: () => assert.fail('nobody asks for servers'),
+  }
+  return {
+    map,
+    routing: {
+      open(part) {
+        const keys = {
+          range: async (request: { key: Uint8Array; rangeEnd: Uint8Array; limit: number }) =>
+            range(part, request.key, request.rangeEnd, request.limit),
+        }
+        return { keys } as unknown as OpenShard
+      },
+    },
+  }
+}
+
+test('a scan resumes after its last key on a compaction or split', async () => {
+  const [before, after] = [partsAt(['g/', 'p/'], 2), partsAt(['g/', 'k/', 'p/'], 5)]
+  let compactions = 3
+  const space = spaceOf(before, after, (part, key) => {
+    // The second shard has split at k/.
+    if (before.includes(part) && part.name === 'users.3' && key > 'k/') return 'part-moved'
+    if (key > 'r/' && compactions > 0) {
+      compactions--
+      return 'compacted'
+    }
+    return undefined
+  })
+  const scan = createShardedScan(space, ALL, { pageSize: 2 }, ({ key }) => text(key))
+  assert.deepEqual(await scan.all(), KEYS)
+  assert.equal(compactions, 0)
+  assert.deepEqual(await createShardedScan(space, ALL, { limit: 9 }, ({ key }) => text(key)).all(), KEYS.slice(0, 9))
+})
+
+test('a scan fails if a shard keeps rejecting it', async () => {
+  const parts = partsAt(['g/'], 2)
+  const refusing = spaceOf(parts, parts, (_part, key) => (key > 'c/' ? 'part-moved' : undefined))
+  await assert.rejects(createShardedScan(refusing, ALL, { pageSize: 1 }, ({ key }) => text(key)).all(), {
+    code: 'part-moved',
+  })
+})

@@ -1,0 +1,87 @@
+/**
+ * Scans a range of a sharded space, shard by shard.
+ *
+ * Guarantees: (1) keys arrive in order, and a key that exists throughout appears exactly once; (2) each page is
+ * consistent at one revision of its shard. The scan as a whole is no snapshot: after a compaction or split it continues
+ * at a newer revision.
+ */
+import { EMPTY, SkeinError } from '../../platform/base/index.ts'
+import type { KeyValue } from '../../protocol/etcd/index.ts'
+import { intersectBounds } from '../../protocol/wire/index.ts'
+import type { Interval } from '../bytes.ts'
+import { keyAfter } from '../bytes.ts'
+import type { ScanOptions } from '../keys/scan.ts'
+import { createScan } from '../keys/scan.ts'
+import { isWrongShard, redirectIn } from './redirects.ts'
+import type { ShardMap } from './shard-map.ts'
+import type { Routing } from './routing.ts'
+
+/** `timeoutMs` applies per page. */
+export type WideScanOptions = Omit<ScanOptions, 'revision'>
+
+/** Entries in key order. Each `for await` restarts from the first key. */
+export interface WideScan<E> extends AsyncIterable<E> {
+  /** Iterates over the entries one page at a time. */
+  pages(): AsyncIterable<readonly E[]>
+  /** Reads everything into one array. Use it only if the range is known to be small. */
+  all(): Promise<readonly E[]>
+}
+
+/** The limit on consecutive attempts that fail on a wrong shard or a compaction. */
+const MAX_ATTEMPTS = 5
+
+export function createShardedScan<E>(
+  { map, routing }: { readonly map: ShardMap; readonly routing: Pick<Routing, 'open'> },
+  { key: from, rangeEnd }: Interval,
+  options: WideScanOptions,
+  wrap: (kv: KeyValue) => E,
+): WideScan<E> {
+  async function* pages(): AsyncGenerator<readonly E[], void, undefined> {
+    let key = from
+    let left = options.limit ?? Number.POSITIVE_INFINITY
+    let attempts = 0
+    while (left > 0) {
+      const part = await map.at(key, options)
+      const here = intersectBounds(part, { key, rangeEnd })
+      if (here === undefined) return
+      const { keys } = routing.open(part)
+      try {
+        for await (const page of createScan(keys.range, here, { ...options, limit: left }, (kv) => kv).pages()) {
+          yield page.map(wrap)
+          left -= page.length
+          key = keyAfter((page.at(-1) as KeyValue).key)
+          attempts = 0
+        }
+      } catch (error) {
+        const move = redirectIn(error)
+        if (move === undefined && (!isResumable(error) || ++attempts >= MAX_ATTEMPTS)) throw error
+        if (move !== undefined) map.learn(part, move.heir)
+        else if (isWrongShard(error)) map.invalidate(part)
+        continue
+      }
+      // The range is exhausted. Stop here, since a needless shard lookup could fail.
+      if (part.end.length === 0 || intersectBounds({ start: part.end, end: EMPTY }, { key, rangeEnd }) === undefined)
+        return
+      key = part.end
+    }
+  }
+
+  async function* entries(): AsyncGenerator<E, void, undefined> {
+    for await (const page of pages()) yield* page
+  }
+
+  return {
+    pages,
+    async all() {
+      const all: E[] = []
+      for await (const page of pages()) all.push(...page)
+      return all
+    },
+    [Symbol.asyncIterator]: entries,
+  }
+}
+
+/** Whether the scan can resume after its last key. */
+function isResumable(error: unknown): boolean {
+  return isWrongShard(error) || (error instanceof SkeinError && error.code === 'compacted')
+}

@@ -1,0 +1,92 @@
+/**
+ * The client API of a sharded space: a linearizable key-value store that is range-partitioned into shards, so it can
+ * outgrow one server.
+ */
+import { EMPTY, throttleWarnings } from '../../platform/base/index.ts'
+import type { KeyValue } from '../../protocol/etcd/index.ts'
+import type { Bytes } from '../bytes.ts'
+import type { Calls } from '../rpc/calls.ts'
+import { codecs } from '../codec.ts'
+import { createConflictBackoff } from '../conflict-backoff.ts'
+import type { Entry } from '../keys/entry.ts'
+import { entryOf } from '../keys/entry.ts'
+import type { ViewRange } from '../keys/operations.ts'
+import { checkTypes } from '../option-type-checks.ts'
+import type { ClientOptions } from '../types.ts'
+import type { ViewEvent, ViewOptions } from '../watches/view-types.ts'
+import type { PartitionView } from '../watches/views.ts'
+import { createPartitionView, createNaming, defined, viewBatch } from '../watches/views.ts'
+import { createShardMap } from './shard-map.ts'
+import { createRouting } from './routing.ts'
+import type { WideScan, WideScanOptions } from './sharded-scan.ts'
+import { createShardedScan } from './sharded-scan.ts'
+import type { WideWatch, WideWatchOptions } from './sharded-watch.ts'
+import { openShardedWatch } from './sharded-watch.ts'
+
+/**
+ * A sharded space. Each key is linearizable. A transaction or range deletion must stay within one partition key, the
+ * prefix through the first `/` (`ann/profile` and `ann/orders/7` share one), or it rejects with `folders-apart`.
+ * Revisions are per shard, so compare them only for the same key.
+ *
+ * ```ts
+ * const users = client.space('users', { kind: 'wide' })
+ * await users.put('ann/profile', 'Ann')
+ * for await (const { key, value } of users.scan({ prefix: 'a' })) console.log(key, value)
+ * ```
+ */
+export interface WideSpace<T = string> extends PartitionView<T> {
+  /**
+   * Reads entries in key order across shards. Not a snapshot, but a key that exists throughout appears exactly once.
+   */
+  scan(options?: ViewRange & WideScanOptions): WideScan<Entry<T>>
+  /**
+   * Watches a key, a range or (by default) the whole space. Changes under one partition key arrive once and in order;
+   * there is no order across shards.
+   *
+   * ```ts
+   * const watch = users.watch({ prefix: 'ann/', after: savedToken })
+   * for await (const { events } of watch) savedToken = watch.token
+   * ```
+   */
+  watch(options?: ViewRange & WideWatchOptions & { readonly key?: Bytes }): WideWatch<WideBatch<T>>
+  /** Returns a typed view with this prefix and codec. */
+  with<U>(options: ViewOptions<U>): WideSpace<U>
+}
+
+/** All changes of one or more transactions on one shard, in order. */
+export type WideBatch<T> = { readonly events: readonly ViewEvent<T>[] }
+
+export type OpenedShardedSpace = { readonly space: WideSpace; readonly close: () => void }
+
+export function openShardedSpace(calls: Calls, name: string, onCall: ClientOptions['onCall']): OpenedShardedSpace {
+  const map = createShardMap(calls, name)
+  const routing = createRouting(calls, map, onCall)
+  const behind = {
+    client: routing.keys,
+    pause: createConflictBackoff(calls.world),
+    warn: throttleWarnings(calls.world.warn),
+  }
+
+  const spaceOf = <T>(options: ViewOptions<T>): WideSpace<T> => {
+    const { prefix, intervalOf, keyOf } = createNaming(options.prefix)
+    const entry = (kv: KeyValue): Entry<T> => entryOf(options.codec, prefix.length, kv)
+    return {
+      ...createPartitionView(behind, options),
+      scan({ prefix: under, from, to, ...scanOptions } = {}) {
+        checkTypes(scanOptions)
+        const range = intervalOf(defined({ prefix: under, from, to }))
+        return createShardedScan({ map, routing }, range, scanOptions, entry)
+      },
+      watch({ key, prefix: under, from, to, ...watchOptions } = {}) {
+        checkTypes(watchOptions)
+        const range = defined({ prefix: under, from, to })
+        const interval = key === undefined ? intervalOf(range) : { key: keyOf(key), rangeEnd: EMPTY }
+        return openShardedWatch({ world: calls.world, map, routing }, interval, watchOptions, (batch) => ({
+          events: viewBatch(batch, entry).events,
+        }))
+      },
+      with: (inner) => spaceOf(inner),
+    }
+  }
+  return { space: spaceOf({ codec: codecs.text }), close: routing.close }
+}

@@ -1,0 +1,209 @@
+/**
+ * Watches a range of a sharded space by merging one watch per shard.
+ *
+ * Guarantees: (1) changes under one partition key arrive once, in order and with transactions intact, even across a
+ * split; (2) a token resumes exactly after the last consumed change; (3) at most one batch per shard is buffered beyond
+ * that shard's read-ahead.
+ * Never: orders changes across shards.
+ */
+import { EMPTY, failure, SkeinError } from '../../platform/base/index.ts'
+import { intersectBounds } from '../../protocol/wire/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import type { Interval } from '../bytes.ts'
+import { cancelled } from '../rpc/cancellation.ts'
+import type { Watch, WatchBatch, WatchOptions } from '../types.ts'
+import type { Redirect } from './redirects.ts'
+import { redirectIn } from './redirects.ts'
+import type { Shard, ShardMap } from './shard-map.ts'
+import type { Routing } from './routing.ts'
+import type { Start } from './resume-token.ts'
+import { areListed, readToken, startsIn, tokenOf } from './resume-token.ts'
+
+export type WideWatchOptions = Pick<WatchOptions, 'prevKv' | 'noPut' | 'noDelete' | 'signal'> & {
+  /** The `token` of an earlier watch on the same keys, to resume after its last consumed change. */
+  readonly after?: string
+}
+
+export interface WideWatch<Batch> extends AsyncIterable<Batch> {
+  /** Resolves once the watch is established on every shard. Rejects with the same error as the iterator. */
+  readonly started: Promise<void>
+  /** Resume token for the changes consumed so far; pass it as `after`. Undefined until the watch is established. */
+  readonly token: string | undefined
+  /** Closes the iterator without an error. */
+  close(): void
+  /** The same as `close`. */
+  [Symbol.asyncDispose](): Promise<void>
+}
+
+type Parts = {
+  readonly world: Pick<World, 'clock'>
+  readonly map: Pick<ShardMap, 'all' | 'learn'>
+  readonly routing: Pick<Routing, 'watch'>
+}
+
+/** A token may name a new shard that no server lists yet, so refetch the map for a few seconds. */
+const MAX_MAP_RETRIES = 9
+const PAUSE_MS = 500
+
+/** The watch on one shard. */
+type ShardWatch = {
+  readonly part: Shard
+  readonly keys: Interval
+  readonly watch: Watch
+  /** The revision after the last consumed batch. Undefined until the watch is established. */
+  next: number | undefined
+}
+
+/** An unread batch. Its shard's watch is blocked until `taken` is called. */
+type WaitingBatch = { readonly from: ShardWatch; readonly batch: WatchBatch; readonly taken: () => void }
+
+export function openShardedWatch<Batch>(
+  parts: Parts,
+  interval: Interval,
+  options: WideWatchOptions,
+  show: (batch: WatchBatch) => Batch,
+): WideWatch<Batch> {
+  const { after, ...others } = options
+  const waiting: WaitingBatch[] = []
+  const watches = new Set<ShardWatch>()
+  let readers: (() => void)[] = []
+  let isClosed = false
+  let failed: unknown
+  const begun = deferred()
+
+  const wake = (): void => {
+    const woken = readers
+    readers = []
+    for (const resolve of woken) resolve()
+  }
+
+  const end = (error?: unknown): void => {
+    if (isClosed) return
+    isClosed = true
+    failed = error
+    waiting.length = 0
+    for (const { watch } of watches) watch.close()
+    begun.reject(error ?? new SkeinError(failure('connection-lost', 'the watch was closed before it stood')))
+    wake()
+  }
+
+  const pump = async (from: ShardWatch): Promise<void> => {
+    for await (const batch of from.watch) {
+      await new Promise<void>((taken) => {
+        waiting.push({ from, batch, taken })
+        wake()
+      })
+    }
+  }
+
+  const follow = ({ part, keys, start }: Start): void => {
+    const watch = parts.routing.watch(part, {
+      ...others,
+      ...keys,
+      ...(start !== undefined && { startRevision: start }),
+    })
+    const one: ShardWatch = { part, keys, watch, next: start }
+    watches.add(one)
+    const onEstablished = (revision: number): void => {
+      one.next ??= revision + 1
+      if (tokenOf(watches) !== undefined) begun.resolve()
+    }
+    // A shard's watch finishes without an error when the client closes.
+    pump(one).then(
+      () => end(),
+      (error) => followRedirect(one, error),
+    )
+    // The iterator throws the same error.
+    watch.started.then(onEstablished, () => undefined)
+  }
+
+  /** Handles a failed shard watch: follows a redirect, or else fails the whole watch. */
+  const followRedirect = (one: ShardWatch, error: unknown): void => {
+    const move = redirectIn(error)
+    if (move === undefined || isClosed) return end(error)
+    parts.map.learn(one.part, move.heir)
+    watches.delete(one)
+    for (const start of afterMove(one, move)) follow(start)
+  }
+
+  const begin = async (): Promise<void> => {
+    // Validate the token before sending any request.
+    const earlier = after === undefined ? undefined : readToken(after)
+    const find = async (moreAsks: number): Promise<readonly Shard[]> => {
+      const all = await parts.map.all({ ...(options.signal && { signal: options.signal }) })
+      if (moreAsks === 0 || isClosed || areListed(all, earlier)) return all
+      await new Promise<void>((resolve) => void parts.world.clock.setTimer(PAUSE_MS, resolve))
+      return find(moreAsks - 1)
+    }
+    const all = await find(MAX_MAP_RETRIES)
+    if (!isClosed) for (const start of startsIn(all, interval, earlier)) follow(start)
+  }
+  begin().catch(end)
+
+  const read = async (): Promise<IteratorResult<Batch, undefined>> => {
+    const isIdle = (): boolean => waiting.length === 0 && !isClosed
+    while (isIdle()) await new Promise<void>((resolve) => readers.push(resolve))
+    const first = waiting.shift()
+    if (first !== undefined) {
+      first.from.next = first.batch.revision + 1
+      first.taken()
+      return { done: false, value: show(first.batch) }
+    }
+    if (options.signal?.aborted === true) throw cancelled('the watch', options.signal)
+    if (failed !== undefined) throw failed
+    return { done: true, value: undefined }
+  }
+
+  return {
+    started: begun.promise,
+    get token() {
+      return tokenOf(watches)
+    },
+    close: () => end(),
+    [Symbol.asyncIterator]: () => ({
+      next: read,
+      async return() {
+        end()
+        return Promise.resolve({ done: true, value: undefined })
+      },
+    }),
+    [Symbol.asyncDispose]() {
+      end()
+      return Promise.resolve()
+    },
+  }
+}
+
+/**
+ * The watches that replace one after a split: the child shard from its first revision, and the parent for the remaining
+ * keys from where it stopped.
+ */
+function afterMove({ part, keys }: ShardWatch, { heir: child, revision, next }: Redirect): readonly Start[] {
+  const isNew = next === 0
+  const rest = isNew ? undefined : next
+  const begin = isNew ? undefined : revision + 1
+  const here = intersectBounds(child, keys)
+  // The child shard has split again, and will redirect in turn.
+  if (here === undefined) return [{ part: child, keys, start: begin }]
+  const before = intersectBounds({ start: EMPTY, end: child.start }, keys)
+  // Keys beyond the child's range may have moved in an earlier split; the parent will redirect those.
+  const after = child.end.length === 0 ? undefined : intersectBounds({ start: child.end, end: EMPTY }, keys)
+  return [
+    ...(before === undefined ? [] : [{ part, keys: before, start: rest }]),
+    { part: child, keys: here, start: begin },
+    ...(after === undefined ? [] : [{ part, keys: after, start: rest }]),
+  ]
+}
+
+type Deferred = { readonly promise: Promise<void>; resolve(): void; reject(error: unknown): void }
+
+function deferred(): Deferred {
+  let [resolve, reject]: [() => void, (error: unknown) => void] = [() => undefined, () => undefined]
+  const promise = new Promise<void>((yes, no) => {
+    resolve = yes
+    reject = no
+  })
+  // The iterator throws the same error, so avoid an unhandled rejection.
+  promise.catch(() => undefined)
+  return { promise, resolve, reject }
+}

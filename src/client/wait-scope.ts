@@ -1,0 +1,203 @@
+/**
+ * Cancellation scopes for waits on locks, jobs and barriers. A scope combines an AbortSignal, a timeout and lease loss
+ * into one signal, and remembers the cause.
+ */
+import { failure, jitteredBackoffMs, SkeinError, DEFAULT_TTL_SECONDS } from '../platform/base/index.ts'
+import type { World } from '../platform/world/index.ts'
+import type { Lease, LeaseCalls } from './lease-types.ts'
+import { checkTypes } from './option-type-checks.ts'
+import type { Signals } from './rpc/abort-signals.ts'
+import type { WatchCalls } from './types.ts'
+
+export type HoldOptions = {
+  /** The TTL of the holder's lease: how long others wait if the holder dies. Default: 15. */
+  readonly ttlSeconds?: number
+  /**
+   * An existing lease to use. As in etcd, locks, elections and double barriers identify a holder by its lease: calls
+   * with the same name and lease do not exclude each other, and one release frees all. This does not apply to queue
+   * jobs.
+   */
+  readonly lease?: Lease
+}
+
+export type WaitOptions = {
+  /** Rejects with `timed-out` after this many milliseconds. Default: wait for ever. */
+  readonly timeoutMs?: number
+  /** Cancels the wait, which rejects with `cancelled`. */
+  readonly signal?: AbortSignal
+}
+
+/**
+ * Validates option types. Unlike in other calls, `lease` must be a `Lease` and not an id, since its signal is needed.
+ */
+export function checkHold(options: HoldOptions): void {
+  checkTypes(options)
+  const lease: unknown = options.lease
+  if (lease === undefined || (typeof lease === 'object' && lease !== null && 'signal' in lease)) return
+  const message = 'the option lease must be a lease of this client: see grantLease and adoptLease'
+  throw new SkeinError(failure('invalid-request', message))
+}
+
+export interface Scope {
+  readonly signal: AbortSignal
+  /** Aborts the scope when this lease is lost. */
+  abortOnLeaseLoss(lease: Lease): void
+  /** Returns the scope's abort reason, or `error` if it is not aborted. */
+  explain(error: unknown): unknown
+  /**
+   * Retries a read on transient errors, with backoff, until it succeeds or the scope aborts, so that an election does
+   * not cost a waiter its position. Not safe for writes in general.
+   */
+  retry<T>(read: () => Promise<T>): Promise<T>
+  end(): void
+}
+
+/** Error codes that are transient for a read, although not `retryable` in general. */
+const TRANSIENT_CODES: ReadonlySet<string> = new Set(['timed-out', 'outcome-unknown', 'compacted'])
+
+/** Whether the error is transient for a read. */
+export function isTransient(error: unknown): boolean {
+  return error instanceof SkeinError && (error.retryable || TRANSIENT_CODES.has(error.code))
+}
+
+const BACKOFF = { firstMs: 20, longestMs: 500 } as const
+
+/** The environment of locks, barriers and queues, apart from the client. */
+export type ClientEnvironment = Pick<World, 'clock' | 'random' | 'warn' | 'zone'> & {
+  readonly signals: Signals
+  /** This client's name in lock and job listings. */
+  readonly name?: string
+}
+
+export function createScope(world: ClientEnvironment, what: string, options: WaitOptions): Scope {
+  checkTypes(options)
+  const controller = new AbortController()
+  let why: SkeinError | undefined
+  const stop = (error: SkeinError): void => {
+    why ??= error
+    controller.abort(error)
+  }
+  const onSignal = (): void =>
+    stop(
+      new SkeinError(failure('cancelled', `${what} was ended by its AbortSignal`), { cause: options.signal?.reason }),
+    )
+  const { timeoutMs } = options
+  const timer =
+    typeof timeoutMs !== 'number'
+      ? undefined
+      : world.clock.setTimer(timeoutMs, () =>
+          stop(
+            new SkeinError({
+              ...failure('timed-out', `${what} took longer than ${timeoutMs} ms`),
+              // Unlike a timed-out request, a timed-out wait leaves nothing behind, so it is safe to retry.
+              retryable: true,
+              hint: 'Nothing was taken: ask again later, or wait longer.',
+            }),
+          ),
+        )
+  const unsubscribes = [world.signals.on(options.signal, onSignal)]
+  if (options.signal?.aborted === true) onSignal()
+  return {
+    signal: controller.signal,
+    abortOnLeaseLoss({ signal }) {
+      const onLost = (): void =>
+        stop(new SkeinError(failure('lease-lost', `the lease was lost during ${what}`), { cause: signal.reason }))
+      unsubscribes.push(world.signals.on(signal, onLost))
+      if (signal.aborted) onLost()
+    },
+    explain: (error) => why ?? error,
+    async retry(read) {
+      for (let attempt = 0; ; attempt++) {
+        try {
+          return await read()
+        } catch (error) {
+          if (!isTransient(error) || controller.signal.aborted) throw error
+        }
+        await new Promise<void>((resolve) => {
+          world.clock.setTimer(jitteredBackoffMs(BACKOFF, attempt, world.random.fraction()), resolve)
+        })
+        if (controller.signal.aborted) throw why ?? new SkeinError(failure('cancelled', `${what} is over`))
+      }
+    },
+    end() {
+      timer?.cancel()
+      for (const off of unsubscribes) off()
+    },
+  }
+}
+
+/** The lease behind a lock or claim. `giveBack` revokes it, unless it is the caller's. */
+export type HolderLease = { readonly lease: Lease; readonly isOwn: boolean; readonly giveBack: () => Promise<void> }
+
+/**
+ * Creates the scope and lease for acquiring a lock or the like, reusing `spare` if given. The timeout covers the grant.
+ */
+export async function startHold(
+  world: ClientEnvironment,
+  client: LeaseCalls,
+  what: string,
+  options: HoldOptions & WaitOptions,
+  spare?: Lease,
+): Promise<{ readonly scope: Scope; readonly ground: HolderLease }> {
+  checkHold(options)
+  const scope = createScope(world, what, options)
+  try {
+    const ground = spare === undefined ? await holderLeaseOf(world, client, options, scope.signal) : ownedLease(spare)
+    scope.abortOnLeaseLoss(ground.lease)
+    return { scope, ground }
+  } catch (error) {
+    scope.end()
+    throw scope.explain(error)
+  }
+}
+
+export async function holderLeaseOf(
+  { random }: ClientEnvironment,
+  client: LeaseCalls,
+  options: HoldOptions,
+  signal: AbortSignal,
+): Promise<HolderLease> {
+  if (options.lease !== undefined) return { lease: options.lease, isOwn: false, giveBack: () => Promise.resolve() }
+  // Choose the id here, so that the lease can be revoked even if the grant's response is lost.
+  const { buffer, byteOffset } = random.bytes(8)
+  const id = BigInt.asUintN(63, new DataView(buffer, byteOffset).getBigUint64(0)) | 1n
+  const lease = await client
+    .grantLease(options.ttlSeconds ?? DEFAULT_TTL_SECONDS, { id, signal })
+    .catch((error: unknown) => {
+      if (error instanceof SkeinError && error.code === 'outcome-unknown')
+        void client.revokeLease(id).catch(() => undefined)
+      throw error
+    })
+  return ownedLease(lease)
+}
+
+function ownedLease(lease: Lease): HolderLease {
+  return {
+    lease,
+    isOwn: true,
+    async giveBack() {
+      lease.letGo()
+      // If the revocation fails, the lease simply expires.
+      await lease.revoke().catch(() => undefined)
+    },
+  }
+}
+
+/** Resolves when one of these keys has changed after `revision`. */
+export async function nextChange(
+  client: WatchCalls,
+  keys: { readonly key: Uint8Array; readonly rangeEnd?: Uint8Array },
+  revision: number,
+  signal: AbortSignal,
+  noPut = false,
+): Promise<void> {
+  const watch = client.watch({ ...keys, startRevision: revision + 1, signal, noPut })
+  try {
+    await watch[Symbol.asyncIterator]().next()
+  } catch (error) {
+    // After a compaction or a change of cluster, assume a change; the caller re-reads the keys.
+    if (!(error instanceof SkeinError) || !['compacted', 'wrong-cluster'].includes(error.code)) throw error
+  } finally {
+    watch.close()
+  }
+}

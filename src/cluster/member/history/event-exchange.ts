@@ -1,0 +1,74 @@
+/**
+ * Replicates the event history between servers, so that each knows all events, even from its own downtime. New events
+ * are pushed at once. Anti-entropy on connect and every minute repairs gaps, after the local file is loaded.
+ */
+import type { MemberId } from '../../../platform/base/index.ts'
+import { LEVELS, protocolOf } from '../../../platform/base/index.ts'
+import type { Tasks } from '../../../platform/tasks/index.ts'
+import type { HistoryEvent, PeerFrame } from '../../../protocol/wire/index.ts'
+import { decodeHistoryEvent, encodeHistoryEvent } from '../../../protocol/wire/index.ts'
+import type { ServerTransport } from '../groups/transport.ts'
+import type { EventHistory } from './event-history.ts'
+
+const COMPARE_EVERY_MS = 60_000
+/** Bounds the work per frame. */
+const EVENTS_PER_FRAME = 200
+
+export interface EventExchange {
+  /** Pushes new local events to the peers. */
+  tell(events: readonly HistoryEvent[]): void
+  onFrame(from: MemberId, frame: Extract<PeerFrame, { type: 'pastKnown' | 'pastEvents' }>): void
+  onUp(peer: MemberId, protocol: number): void
+  onDown(peer: MemberId): void
+}
+
+type ExchangeContext = {
+  readonly tasks: Tasks
+  readonly transport: Pick<ServerTransport, 'send'>
+  readonly past: () => Pick<EventHistory, 'hear' | 'known' | 'missing' | 'whenRead'>
+}
+
+export function createEventExchange({ tasks, transport, past }: ExchangeContext): EventExchange {
+  /** Connected peers whose version supports the event exchange. */
+  const peers = new Set<MemberId>()
+  /** Peers that have all events so far. Others get no pushes until they report what they lack, which avoids gaps. */
+  const current = new Set<MemberId>()
+  const compare = (peer: MemberId): void =>
+    past().whenRead(() => void transport.send(peer, { type: 'pastKnown', ...past().known() }))
+  const send = (peer: MemberId, events: readonly HistoryEvent[]): void => {
+    for (let from = 0; from < events.length; from += EVENTS_PER_FRAME) {
+      const texts = events.slice(from, from + EVENTS_PER_FRAME).map(encodeHistoryEvent)
+      if (transport.send(peer, { type: 'pastEvents', events: texts }) !== 'sent') return void current.delete(peer)
+    }
+  }
+  tasks.begin({
+    name: 'compare-past',
+    everyMs: COMPARE_EVERY_MS,
+    step(ended) {
+      for (const peer of peers) compare(peer)
+      ended()
+    },
+  })
+  return {
+    tell(events) {
+      for (const peer of current) send(peer, events)
+    },
+    onFrame(from, frame) {
+      if (frame.type === 'pastKnown')
+        return past().whenRead(() => {
+          current.add(from)
+          send(from, past().missing(frame))
+        })
+      return past().hear(frame.events.flatMap((text) => decodeHistoryEvent(text) ?? []))
+    },
+    onUp(peer, protocol) {
+      if (protocol < protocolOf(LEVELS.events)) return
+      peers.add(peer)
+      compare(peer)
+    },
+    onDown(peer) {
+      peers.delete(peer)
+      current.delete(peer)
+    },
+  }
+}

@@ -1,0 +1,89 @@
+/** Builds the response to `/history`. */
+import type { MemberId } from '../../../platform/base/index.ts'
+import { memberId } from '../../../platform/base/index.ts'
+import { spaceNameOf } from '../../../replication/replica/index.ts'
+import type { EventHistoryQuery, HistoryShard, HistoryEvent, HistorySpace } from '../../../protocol/wire/index.ts'
+import { HOME_GROUP } from '../groups/home-group.ts'
+import type { MemberState } from '../member.ts'
+import { queuesOf } from './queues.ts'
+import type { HistoryView } from './history-view.ts'
+
+/** Events or spaces serialized per chunk. */
+const PIECE = 100
+
+export function historyViewOf(member: MemberState): HistoryView {
+  const { past, clocks, directory, links, self } = member
+  const members = directory.list().map(({ id }) => memberId(id))
+  const isSilent = (id: MemberId): boolean => id !== self && !links.isUp(id, 'control')
+  return {
+    ...past.since(),
+    nowMs: clocks.agreed.clock.wallMs(),
+    servers: members.map((id) => nameIn(member, id)),
+    silent: members.filter(isSilent).map((id) => nameIn(member, id)),
+    spaces: new Map(spacesOf(member)),
+  }
+}
+
+/** Yields the JSON of a `EventHistoryResponse` in chunks that are each cheap to produce. */
+export function* historyOf(
+  member: MemberState,
+  { after, figures, also }: EventHistoryQuery,
+  partsOf: (events: readonly HistoryEvent[]) => readonly HistoryShard[],
+): Generator<string, void, void> {
+  const { past, clocks, settings } = member
+  const { mark, events } = past.since(after)
+  const head = { name: settings.name, nowMs: Math.round(clocks.agreed.clock.wallMs()), mark }
+  yield `${JSON.stringify(head).slice(0, -1)},"spaces":{`
+  yield* pieces(spacesOf(member), ([number, space]) => `"${number}":${JSON.stringify(space)}`)
+  yield '},"events":['
+  yield* pieces(events, (event) => JSON.stringify(event))
+  yield ']'
+  if (figures !== undefined) {
+    yield ','
+    yield* member.figures.tell(figures)
+  }
+  if (also?.has('days') === true) {
+    yield ','
+    yield* member.days.tell()
+  }
+  if (also?.has('queues') === true) {
+    yield ',"queues":['
+    let isFirst = true
+    for (const queue of queuesOf(member)) {
+      yield queue === undefined ? '' : `${isFirst ? '' : ','}${JSON.stringify(queue)}`
+      isFirst &&= queue === undefined
+    }
+    yield ']'
+  }
+  if (also?.has('parts') === true) yield `,"parts":${JSON.stringify(partsOf(past.since().events))}`
+  yield '}\n'
+}
+
+function* pieces<T>(all: readonly T[], write: (one: T) => string): Generator<string, void, void> {
+  for (let from = 0; from < all.length; from += PIECE)
+    yield `${from === 0 ? '' : ','}${all
+      .slice(from, from + PIECE)
+      .map(write)
+      .join()}`
+}
+
+const nameIn = ({ settings, directory, self }: MemberState, id: MemberId): string =>
+  id === self ? settings.name : directory.nameOf(id)
+
+function spacesOf(member: MemberState): readonly (readonly [number, HistorySpace])[] {
+  const home = member.groups.get(HOME_GROUP)
+  const nameOf = (id: MemberId): string => nameIn(member, id)
+  const all: [number, HistorySpace][] = [
+    [HOME_GROUP, { name: 'default', servers: home?.status().config.voters.map(nameOf) ?? [] }],
+  ]
+  for (const space of home?.spaces() ?? [])
+    all.push([
+      space.number,
+      {
+        name: spaceNameOf(space),
+        ...(space.kind && { kind: space.kind }),
+        servers: space.copies.map(({ server }) => nameOf(server)),
+      },
+    ])
+  return all
+}

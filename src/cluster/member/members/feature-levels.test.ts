@@ -1,0 +1,288 @@
+/** Mixed-version clusters. An old server is simulated by peer connections limited to its protocol. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { concatBytes, EMPTY, memberId, protocolOf, type Result, VERSION } from '../../../platform/base/index.ts'
+import { connectClient, createServerConnection, type CallResult } from '../../../client/index.ts'
+import { startServer } from '../../../server/index.ts'
+import { drawsOf, type SimServer } from '../../../lab/index.ts'
+import { type CreateLinks, createLinks } from '../../../replication/transport/index.ts'
+import { decodeConfigEntry } from '../../../raft/index.ts'
+import { decodeDowngradeResponse, encodeDowngradeRequest } from '../../../protocol/etcd/index.ts'
+import { decodePeerFrame } from '../../../protocol/wire/index.ts'
+import { restoreServer, type RunningServer, type ServerOptions } from '../index.ts'
+import type { Identity } from './identity.ts'
+import { createLevels } from './feature-levels.ts'
+import { type ClusterTest, clusterTest as anyStory } from '../scenario.testkit.ts'
+
+/** New clusters start at the newest feature level, so these start as if upgraded. */
+const story: typeof anyStory = (name, options, tell) =>
+  anyStory(name, { ...options, server: { ...options.server, beginsAsOlder: true } }, tell)
+
+/** Peer connections that speak and require only the protocol of feature level 0. */
+const olderLinks: CreateLinks = (world, options, handlers) => {
+  const { links, accept } = createLinks(world, { ...options, lowestProtocol: 2, highestProtocol: 2 }, handlers)
+  return { accept, links: { ...links, requireProtocol: () => undefined } }
+}
+
+/** Restarts the server as an older version. The returned function upgrades it at its next start. */
+async function downgrade(it: ClusterTest, server: SimServer): Promise<() => void> {
+  const upgrade = server.configure?.(() => ({ createLinks: olderLinks }))
+  assert.ok(upgrade !== undefined)
+  await restart(it, server)
+  return upgrade
+}
+
+async function restart(it: ClusterTest, server: SimServer): Promise<void> {
+  await it.leader()
+  server.stop()
+  await it.until(`${server.name} has stopped`, () => !server.up)
+  server.start()
+  await it.leader()
+}
+
+/** Returns 'ok' or the error message. */
+async function need(it: ClusterTest, server: SimServer): Promise<string> {
+  let answer: Result<void> | undefined
+  server.running?.need('spaces', Number.POSITIVE_INFINITY, (result) => (answer = result))
+  await it.until('the need is answered', () => answer !== undefined)
+  return answer?.ok === false ? `${answer.error.code}: ${answer.error.message}` : 'ok'
+}
+
+const levels = (it: ClusterTest): readonly (number | undefined)[] =>
+  it.cluster.servers.map((server) => server.running?.status().level)
+
+story('a feature is rejected until the last server is upgraded, whichever server leads or is asked', {}, async (it) => {
+  const [first, second, third] = it.cluster.servers as [SimServer, SimServer, SimServer]
+  const upgrade = await downgrade(it, third)
+  for (const leader of [first, third]) {
+    const now = await it.leader()
+    if (now !== leader) assert.equal(await it.moveLeader(now, leader), 'ok')
+    await it.until('all know the leader', () => it.cluster.leader() === leader)
+    await it.leader()
+    for (const asked of [first, second]) {
+      assert.equal(
+        await need(it, asked),
+        'unimplemented: not every server of this cluster knows level 1 (spaces) yet: install 0.2.0 or newer on S3 (0.1.0)',
+      )
+    }
+  }
+  assert.deepEqual(levels(it), [0, 0, 0])
+  upgrade()
+  await restart(it, third)
+  await it.leader()
+  assert.equal(await need(it, second), 'ok')
+  assert.equal(await need(it, third), 'ok')
+  await it.until('all have the level', () => levels(it).every((level) => level === 1))
+})
+
+/** The result of `etcdctl downgrade validate`: the cluster version, or the error. */
+async function backTo(it: ClusterTest, server: SimServer, version: string, action = 0): Promise<string> {
+  const { world } = it.simulation.process('operator')
+  const connection = createServerConnection(world, server.address, undefined, 1_000)
+  const asked = { path: '/etcdserverpb.Maintenance/Downgrade', metadata: () => new Map<string, string>() }
+  const deadlineMs = world.clock.monotonicMs() + 5_000
+  const message = encodeDowngradeRequest({ action, version })
+  const ended = await new Promise<CallResult>((done) => connection.call({ ...asked, message, deadlineMs }, done))
+  connection.close()
+  const answer = decodeDowngradeResponse(ended.message ?? EMPTY)
+  return ended.status.code === 0 && answer.ok ? answer.value.version : ended.status.message
+}
+
+story('the etcd cluster version is the oldest member’s, and downgrade to 3.4 is valid at level 0', {}, async (it) => {
+  const [first, , third] = it.cluster.servers as [SimServer, SimServer, SimServer]
+  await it.leader()
+  assert.equal(await backTo(it, first, '3.4'), '3.5.0')
+  assert.equal(await backTo(it, first, '3.4.7', 1), '3.5.0')
+  assert.equal(await backTo(it, first, '3.5'), 'etcdserver: invalid downgrade target version')
+  assert.equal(await backTo(it, first, 'older'), 'etcdserver: wrong downgrade target version format')
+  assert.equal(await backTo(it, first, '', 2), 'etcdserver: no inflight downgrade job')
+  assert.equal(await backTo(it, first, '3.4', 3), 'etcdserver: unknown method')
+  const upgrade = await downgrade(it, third)
+  assert.equal(await backTo(it, first, '3.4'), 'etcdserver: invalid downgrade target version', 'it speaks 3.4 already')
+  upgrade()
+  await restart(it, third)
+  assert.equal(await backTo(it, first, '3.4'), '3.5.0')
+  assert.equal(await need(it, first), 'ok')
+  assert.equal(await backTo(it, first, '3.4'), 'etcdserver: invalid downgrade target version')
+})
+
+story(
+  'a downgraded server is rejected once the feature level has been raised',
+  { problems: /version-mismatch/ },
+  async (it) => {
+    const leader = await it.leader()
+    const [back] = (await it.followers()) as [SimServer]
+    assert.equal(await need(it, leader), 'ok')
+    const upgrade = back.configure?.(() => ({ createLinks: olderLinks }))
+    back.crash()
+    back.start()
+    await it.until('both sides say so', () => it.count('peer-refused', { code: 'version-mismatch' }) >= 2)
+    assert.equal(await it.put(leader, 'without it', 'a'), 'ok')
+    assert.equal(back.running?.status().leader, undefined)
+    upgrade?.()
+    back.crash()
+  },
+)
+
+story('servers send their version only to peers that understand the frame', {}, async (it) => {
+  const [first, second, third] = it.cluster.servers as [SimServer, SimServer, SimServer]
+  const told: string[] = []
+  /** Records the sender and receiver of each version frame. */
+  const listening: CreateLinks = (world, options, handlers) => {
+    const onFrame: typeof handlers.onFrame = (from, lane, bytes) => {
+      const frame = decodePeerFrame(bytes)
+      if (frame.ok && frame.value.type === 'version')
+        told.push(`${from === second.running?.memberId} ${frame.value.version}`)
+      handlers.onFrame(from, lane, bytes)
+    }
+    return createLinks(world, options, { ...handlers, onFrame })
+  }
+  const upgrade = await downgrade(it, third)
+  first.configure?.(() => ({ createLinks: listening }))
+  await restart(it, first)
+  await it.until('the second server has told its version', () => told.length > 0)
+  assert.deepEqual(told, [`true ${VERSION}`])
+  assert.equal(it.count('peer-frame-not-understood'), 0)
+  upgrade()
+  await restart(it, third)
+  await it.until('the third one has as well', () => told.length > 1)
+  assert.deepEqual(told, [`true ${VERSION}`, `false ${VERSION}`])
+})
+
+test('a peer’s version is the last reported one, or else derived from its feature level', () => {
+  const member = memberId(7n)
+  const current = { peerLevels: new Map([[member, 0]]), level: 0 } as unknown as Identity
+  const levels = createLevels({
+    self: memberId(1n),
+    home: () => undefined,
+    requestTimeoutMs: 1,
+    nowMs: () => 0,
+    links: { requireProtocol: () => undefined },
+    identity: { current, change: () => undefined },
+  })
+  assert.equal(levels.versionOf(memberId(8n)), undefined)
+  assert.equal(levels.versionOf(member), '0.1.0')
+  levels.heard(member, protocolOf(9))
+  levels.heardVersion(member, '0.9.0')
+  assert.equal(levels.versionOf(member), '0.9.0')
+  levels.heard(member, protocolOf(4))
+  assert.equal(levels.versionOf(member), '0.2.0')
+})
+
+story('concurrent first uses of features raise the level once', {}, async (it) => {
+  const [first] = it.cluster.servers as [SimServer]
+  await it.leader()
+  const before = first.running?.status().lastIndex ?? 0
+  const answers = await Promise.all(Array.from({ length: 20 }, async () => need(it, first)))
+  assert.deepEqual(new Set(answers), new Set(['ok']))
+  assert.ok((first.running?.status().lastIndex ?? 0) - before < 5, 'one entry raises it')
+})
+
+story('a feature waits a bounded time for members that have not connected yet', {}, async (it) => {
+  const [first, second, third] = it.cluster.servers as [SimServer, SimServer, SimServer]
+  third.crash({ silent: false })
+  await it.until('two are there', () => first.running !== undefined && second.running !== undefined)
+  const began = it.simulation.nowMs
+  assert.match(await need(it, first), /^unimplemented: .*start or remove S3, which has not said what it knows$/)
+  assert.ok(it.simulation.nowMs - began < 7_000, `after ${it.simulation.nowMs - began} ms`)
+  const answer = need(it, second)
+  await it.simulation.sleep(1_000)
+  third.start()
+  assert.equal(await answer, 'ok')
+})
+
+story('a member that is down blocks no feature, even after all others have restarted', {}, async (it) => {
+  const leader = await it.leader()
+  const [absent, other] = (await it.followers()) as [SimServer, SimServer]
+  // Wait until the peers have persisted its feature level.
+  await it.simulation.sleep(1_000)
+  absent.crash({ silent: false })
+  for (const server of [leader, other]) server.crash({ silent: false })
+  for (const server of [leader, other]) server.start()
+  await it.until('they lead again', () => it.cluster.leader() !== undefined)
+  assert.equal(await need(it, other), 'ok')
+  absent.start()
+  await it.until('it has the level', () => absent.running?.status().level === 1)
+})
+
+story('the feature level carries over to a new member, a snapshot, a backup and a restored cluster', {}, async (it) => {
+  const leader = await it.leader()
+  assert.equal(await need(it, leader), 'ok')
+  await it.fill(leader, 300)
+  const fourth = it.cluster.join('S4')
+  await it.until('it votes', () => fourth.running?.status().isLearner === false)
+  assert.ok(it.count('snapshot-begins') > 0, 'it came by snapshot')
+  assert.equal(fourth.running?.status().level, 1)
+
+  const client = connectClient(it.simulation.process('operator').world, { endpoints: [leader.address] })
+  const parts: Uint8Array[] = []
+  for await (const { bytes } of client.maintenance.snapshot()) parts.push(bytes)
+  client.close()
+  const { world } = it.simulation.process('restored')
+  const cluster = [{ name: 'restored', address: 'restored:2379' }]
+  const common = { name: 'restored', dataDirectory: 'data', cluster, clusterToken: 'new', engine: 'memory' } as const
+  await new Promise((done) => world.disk.replace('backup', [concatBytes(parts)], done))
+  const restored = await new Promise<Result<unknown>>((done) =>
+    restoreServer(world, { ...common, file: 'backup' }, done),
+  )
+  assert.ok(restored.ok)
+  const options = { ...common, listen: 'restored:2379', clusterKey: new Uint8Array(32), insecure: true }
+  const started = await new Promise<Result<RunningServer>>((done) => startServer(world, options, () => undefined, done))
+  assert.ok(started.ok)
+  assert.equal(started.value.status().level, 1)
+  await new Promise<void>((done) => started.value.stop(done))
+})
+
+/** Simulates an older version, and reports if its log receives a feature level that it could not read. */
+function older(onLevel: () => void): (options: ServerOptions) => Partial<ServerOptions> {
+  return ({ witness }) => {
+    let before = 0
+    return {
+      createLinks: olderLinks,
+      witness: witness && {
+        ...witness,
+        started(self, start) {
+          const newest = start.configEntries.at(-1)
+          const decoded = newest === undefined ? undefined : decodeConfigEntry(newest.data)
+          before = (decoded?.ok === true ? decoded.value.config : start.snapshot.config).level ?? 0
+          witness.started(self, start)
+        },
+        ready(ready, standing) {
+          if ((standing.config.level ?? 0) > before) onLevel()
+          witness.ready(ready, standing)
+        },
+      },
+    }
+  }
+}
+
+for (const seed of [1, 2, 3, 4, 5, 6]) {
+  const name = `a server that goes back just while the level rises never gets the entry that raises it (seed ${seed})`
+  story(name, { seed, problems: /version-mismatch/ }, async (it) => {
+    const draws = drawsOf(seed, 'levels', 'story')
+    const [back] = (await it.followers()) as [SimServer]
+    const others = it.cluster.servers.filter((server) => server !== back)
+    let got = 0
+    back.crash({ silent: false })
+    const upgrade = back.configure?.(older(() => got++))
+    // The level rises on the server's last report, unless a new leader first learns that it was downgraded.
+    const [crashed, other] = draws.integer(3, 2) === 0 ? others : others.toReversed()
+    const answers: Result<void>[] = []
+    for (const server of others) server.running?.need('spaces', Number.POSITIVE_INFINITY, (told) => answers.push(told))
+    await it.simulation.sleep(draws.fraction(1) * 4)
+    back.start()
+    await it.simulation.sleep(draws.fraction(2) * 4)
+    crashed?.crash({ silent: false })
+    crashed?.start()
+    await it.until('somebody is told', () => answers.length > 0)
+    assert.equal(await it.put(other as SimServer, 'whatever came of it', 'a'), 'ok')
+    const hasRisen = others.some((server) => server.running?.status().level === 1)
+    if (hasRisen) await it.until('it is refused', () => it.count('peer-refused', { code: 'version-mismatch' }) >= 2)
+    assert.equal(got, 0)
+    upgrade?.()
+    back.crash({ silent: false })
+    back.start()
+    await it.leader()
+    assert.equal(await need(it, back), 'ok')
+  })
+}

@@ -1,0 +1,163 @@
+/**
+ * Cluster feature levels: which features a mixed-version cluster may use. platform/base/feature-levels.ts lists them; ARCHITECTURE.md,
+ * "How do members of different versions work together?", explains the rule.
+ */
+import type { Failure, GroupId, GatedFeature, MemberId, Result } from '../../../platform/base/index.ts'
+import {
+  describeLevel,
+  err,
+  failure,
+  MAX_SUPPORTED_LEVEL,
+  levelOf,
+  LEVELS,
+  needsUpgrade,
+  ok,
+  protocolOf,
+  versionAtLevel,
+} from '../../../platform/base/index.ts'
+import type { Links, LinksOptions } from '../../../replication/transport/index.ts'
+import type { IdentityStore } from './identity-store.ts'
+import type { GroupLevels, Membership, Replica } from '../../../replication/replica/index.ts'
+import { encodeMemberChange } from '../../../protocol/wire/index.ts'
+
+export interface Levels {
+  /** The cluster feature level in the locally applied home group state. */
+  readonly current: number
+  /** The highest feature level that every member has reported, at least `current`. */
+  readonly common: number
+  /**
+   * Enables a feature permanently, raising the cluster feature level (a write) if needed. Use the feature only after
+   * `done` succeeds. Errors: `unimplemented`, naming the servers to upgrade, and those of any write.
+   */
+  readonly need: (name: GatedFeature, deadlineMs: number, done: (result: Result<void>) => void) => void
+  /** The `unimplemented` error for a feature above the cluster's level, with the remedy. */
+  lacking(name: GatedFeature): Failure
+  /** Whether any member has reported a level too low for this feature. */
+  isAnyOlder(name: GatedFeature): boolean
+  /** Records a peer's handshake protocol, which implies its feature level. */
+  heard(member: MemberId, protocol: number): void
+  heardVersion(member: MemberId, version: string): void
+  /** A peer's reported version, or the one implied by its feature level. Undefined if it has never connected. */
+  versionOf(member: MemberId): string | undefined
+  readonly ofGroup: (group: GroupId) => GroupLevels
+}
+
+export type LevelsContext = {
+  readonly self: MemberId
+  readonly links: Pick<Links, 'requireProtocol'>
+  readonly identity: Pick<IdentityStore, 'current' | 'change'>
+  readonly home: () => Replica | undefined
+  readonly requestTimeoutMs: number
+  readonly nowMs: () => number
+}
+
+/**
+ * Each feature level has its own protocol number, so the handshake reveals a peer's level. `level` is the last
+ * persisted cluster level.
+ */
+export function protocols(level: number): Pick<LinksOptions, 'lowestProtocol' | 'highestProtocol'> {
+  return { lowestProtocol: protocolOf(level), highestProtocol: protocolOf(MAX_SUPPORTED_LEVEL) }
+}
+
+export function createLevels({ self, links, identity, home, requestTimeoutMs, nowMs }: LevelsContext): Levels {
+  /** The feature level that each peer has reported since this server started. */
+  const heard = new Map<MemberId, number>()
+  const versions = new Map<MemberId, string>()
+  const inForce = new Map<GroupId, number>()
+  /** Callbacks waiting for an in-flight raise, by level. */
+  const raising = new Map<number, (() => void)[]>()
+
+  /** The members that reported a feature level below `level`. */
+  const behind = ({ members }: Membership, level: number): Parameters<typeof needsUpgrade>[1] =>
+    members
+      .filter(({ id }) => id !== self && (heard.get(id) ?? level) < level)
+      .map(({ id, name, leaves }) => ({
+        name: name || id.toString(16),
+        level: heard.get(id),
+        version: versions.get(id),
+        leavesAs: leaves ? id.toString(16) : undefined,
+      }))
+
+  /**
+   * A peer's last reported level, also from before a restart, so that a member that is down does not block every
+   * feature.
+   */
+  const lastReportedLevel = (member: MemberId): number | undefined =>
+    heard.get(member) ?? identity.current.peerLevels.get(member)
+
+  const current = (): number => home()?.status().membership.level ?? identity.current.level
+
+  const levels: Levels = {
+    get current() {
+      return current()
+    },
+    get common() {
+      const others = (home()?.status().membership.members ?? []).filter(({ id }) => id !== self)
+      return Math.max(current(), Math.min(MAX_SUPPORTED_LEVEL, ...others.map(({ id }) => heard.get(id) ?? 0)))
+    },
+    need(name, deadlineMs, done) {
+      const level = LEVELS[name]
+      const replica = home()
+      if (replica === undefined) return done(err(failure('stopping', 'this server is shutting down')))
+      if (replica.status().membership.level >= level) return done(ok())
+      // Fail locally if a member is too old: it may be the leader, which would not understand the proposal.
+      const old = behind(replica.status().membership, level)
+      if (old.length > 0) return done(err(needsUpgrade(level, old)))
+      const others = raising.get(level)
+      // Raft allows one configuration change at a time, so concurrent requests for a level wait for the first.
+      if (others !== undefined) return void others.push(() => levels.need(name, deadlineMs, done))
+      const waiting: (() => void)[] = []
+      raising.set(level, waiting)
+      const request = {
+        ...({ kind: 'member', bytes: encodeMemberChange({ type: 'raise', level }), session: undefined } as const),
+        deadlineMs: Math.min(deadlineMs, nowMs() + requestTimeoutMs),
+      }
+      return replica.propose(request, (result) => {
+        raising.delete(level)
+        if (result.ok) done(ok())
+        // A server of an older version has become leader meanwhile.
+        else if (result.error.code === 'protocol-error')
+          done(err(needsUpgrade(level, behind(replica.status().membership, level))))
+        else done(result)
+        for (const ask of waiting) ask()
+      })
+    },
+    isAnyOlder(name) {
+      const membership = home()?.status().membership
+      return membership !== undefined && behind(membership, LEVELS[name]).length > 0
+    },
+    lacking(name) {
+      const membership = home()?.status().membership
+      const old = membership === undefined ? [] : behind(membership, LEVELS[name])
+      if (old.length > 0) return needsUpgrade(LEVELS[name], old)
+      const text = `the cluster does not use ${describeLevel(LEVELS[name])} before its upgrade is finished: run \`skein upgrade finish\``
+      return failure('unimplemented', text)
+    },
+    heard(member, protocol) {
+      const level = levelOf(protocol)
+      heard.set(member, level)
+      // The peer may have been downgraded to a release that does not report its version.
+      versions.delete(member)
+      if (identity.current.peerLevels.get(member) === level) return
+      // Best effort: a failed save is logged, and the peer must report again after a restart.
+      identity.change({ peerLevels: new Map([...identity.current.peerLevels, [member, level]]) }, () => undefined)
+    },
+    heardVersion: (member, version) => void versions.set(member, version),
+    versionOf(member) {
+      const level = lastReportedLevel(member)
+      return versions.get(member) ?? (level === undefined ? undefined : versionAtLevel(level))
+    },
+    ofGroup: (group) => ({
+      of: lastReportedLevel,
+      hasSaid: (member) => heard.has(member),
+      inForce(level) {
+        inForce.set(group, level)
+        const highest = Math.max(...inForce.values())
+        links.requireProtocol(protocolOf(highest))
+        // Best effort: after a failed save (logged), an older version fails on the WAL instead of the identity file.
+        if (highest !== identity.current.level) identity.change({ level: highest }, () => undefined)
+      },
+    }),
+  }
+  return levels
+}

@@ -1,0 +1,284 @@
+/**
+ * Opens and closes a member: data directory, identity, storage, peer connections and home group. It serves only once
+ * all are open, and a failed step rolls back the earlier ones.
+ */
+import type { Result } from '../../platform/base/index.ts'
+import { err, failure, ok } from '../../platform/base/index.ts'
+import type { Replica, ReplicaOptions } from '../../replication/replica/index.ts'
+import type { Address, World } from '../../platform/world/index.ts'
+import { raiseInitialLevel } from './members/initial-feature-level.ts'
+import { HOME_GROUP, HOME_SPACE } from './groups/home-group.ts'
+import type { BootstrapInfo, Identity } from './members/identity.ts'
+import { openIdentity } from './members/identity.ts'
+import type { JwtSigner } from './users/jwt.ts'
+import { openJwtSigner } from './users/jwt.ts'
+import { leave } from './members/removal.ts'
+import type { HostedReplicas } from './storage/hosted-replicas.ts'
+import { openHostedReplicas } from './storage/hosted-replicas.ts'
+import type { MemberListener } from './member-listener.ts'
+import type { MemberState } from './member.ts'
+import { closeMember, closeHistory, createMember } from './create-member.ts'
+import { memberListMismatch } from './members/directory.ts'
+import type { Settings } from './options.ts'
+import { resolveOptions } from './options.ts'
+import { replicaOptions } from './groups/replica-options.ts'
+import { recordOlderLeader } from './history/older-leader.ts'
+import { BCRYPT_COST, createPasswords } from './users/passwords.ts'
+import type { Storage } from './storage/storage.ts'
+import { openStorage } from './storage/storage.ts'
+import type { ClusterKey } from './storage/cluster-key.ts'
+import { findClusterKey, saveClusterKey, keyMissing } from './storage/cluster-key.ts'
+import type { MemberOptions, ServerEvent, ServerOptions } from './types.ts'
+
+/** Asks a running cluster to add this server, and calls back with its bootstrap information. */
+export type AskToJoin = (
+  question: {
+    readonly endpoints: readonly Address[]
+    readonly address: Address
+    readonly name: string
+    readonly clusterKey: Uint8Array
+  },
+  done: (result: Result<BootstrapInfo>) => void,
+) => void
+
+const CANNOT_JOIN: AskToJoin = (_question, done) =>
+  done(err(failure('unimplemented', 'a server without the client cannot join a cluster')))
+
+export type Opening<Listener extends MemberListener> = {
+  readonly world: World
+  readonly options: ServerOptions
+  readonly onEvent: (event: ServerEvent) => void
+  readonly join?: AskToJoin
+  /** Creates the receiver of the member's events. It may use the member from the next turn on. */
+  readonly listen: (member: MemberState) => Listener
+}
+
+type OpenRequest = Pick<Opening<MemberListener>, 'world' | 'options' | 'onEvent'>
+
+/** A running member with its home group recovered. */
+export type OpenedMember<Listener extends MemberListener> = {
+  readonly member: MemberState
+  readonly home: Replica
+  readonly listener: Listener
+  /** The persisted list of local space replicas. */
+  readonly held: HostedReplicas
+  /** Makes everything durable, and unlocks the data directory. */
+  readonly close: (done: () => void) => void
+}
+
+/** Opens a member. Errors: those of `resolveOptions`, the disk, `join`, and WAL and engine recovery. */
+export function openMember<Listener extends MemberListener>(
+  asked: Opening<Listener>,
+  done: (result: Result<OpenedMember<Listener>>) => void,
+): void {
+  const { world, options } = asked
+  const settled = resolveOptions(options)
+  if (!settled.ok) return done(settled)
+  const jwt = options.jwt === undefined ? ok(undefined) : openJwtSigner(world, options.jwt)
+  if (!jwt.ok) return done(jwt)
+  lockDirectory(asked, (taken) => {
+    if (!taken.ok) return done(taken)
+    const release = taken.value
+    const refuse = (result: Result<never>): void => {
+      release()
+      done(result)
+    }
+    loadClusterKey(asked, settled.value, (key) => {
+      if (!key.ok) return refuse(key)
+      const { key: clusterKey, isNew } = key.value
+      const opening: Settled<Listener> = {
+        ...asked,
+        options: { ...options, clusterKey },
+        isKeyNew: isNew,
+        settings: settled.value,
+        jwt: jwt.value,
+      }
+      beginIdentity(opening, (identity) => {
+        if (!identity.ok) return refuse(identity)
+        openStorage(world, options, opening.settings.engine, (storage) => {
+          if (!storage.ok) return refuse(storage)
+          openHostedReplicas(world, options.dataDirectory, (held) => {
+            if (!held.ok) return storage.value.abandon(() => refuse(held))
+            begin(opening, storage.value, identity.value, (begun) => {
+              if (!begun.ok) return storage.value.abandon(() => refuse(begun))
+              const { member } = begun.value
+              return done(ok({ ...begun.value, held: held.value, close: closing(member, held.value, release) }))
+            })
+          })
+        })
+      })
+    })
+  })
+}
+
+type Settled<Listener extends MemberListener = MemberListener> = Opening<Listener> & {
+  readonly options: MemberOptions
+  /** The cluster key was generated at this start and is not on disk yet. */
+  readonly isKeyNew: boolean
+  readonly settings: Settings
+  readonly jwt: JwtSigner | undefined
+}
+
+function closing(member: MemberState, held: HostedReplicas, release: () => void): (done: () => void) => void {
+  return (done) => {
+    closeMember(member)
+    member.storage.close(() =>
+      // Unlock the data directory only after the last write.
+      member.identity.whenIdle(() =>
+        held.whenIdle(() =>
+          closeHistory(member, () => {
+            release()
+            done()
+          }),
+        ),
+      ),
+    )
+  }
+}
+
+/** Creates and locks the data directory: two servers sharing one would lose acknowledged writes. */
+function lockDirectory({ world, options, onEvent }: OpenRequest, done: (result: Result<() => void>) => void): void {
+  world.disk.makeDirectory(options.dataDirectory, (made) => {
+    if (!made.ok) return done(made)
+    world.disk.lock(options.dataDirectory, (locked) => {
+      if (!locked.ok) return done(locked)
+      const { weakness } = locked.value
+      if (weakness !== undefined) {
+        world.diagnostics.log('warn', 'data-directory-exposed', { message: weakness })
+        onEvent({ type: 'warning', message: weakness })
+      }
+      done(ok(() => locked.value.release()))
+    })
+  })
+}
+
+/** Loads the cluster key and reports any warning about it. */
+function loadClusterKey(
+  { world, options, onEvent }: OpenRequest,
+  { beginning }: Settings,
+  done: (result: Result<ClusterKey>) => void,
+): void {
+  const wanted = { given: options.clusterKey, isAlone: beginning?.members.length === 1 }
+  findClusterKey(world, options.dataDirectory, wanted, (found) => {
+    const warning = found.ok ? found.value.warning : undefined
+    if (warning !== undefined) {
+      world.diagnostics.log('warn', 'other-cluster-key-kept', { message: warning })
+      onEvent({ type: 'warning', message: warning })
+    }
+    done(found)
+  })
+}
+
+function beginIdentity(
+  { world, options, settings, join = CANNOT_JOIN }: Settled,
+  done: (result: Result<Identity>) => void,
+): void {
+  const { name, address, beginning } = settings
+  const begin = (begun: (result: Result<BootstrapInfo>) => void): void => {
+    if (beginning !== undefined) begun(ok(beginning))
+    else join({ endpoints: settings.join, address, name, clusterKey: options.clusterKey }, begun)
+  }
+  const token = beginning === undefined ? undefined : (options.clusterToken ?? '')
+  openIdentity(world, options.dataDirectory, { name, address, token }, begin, done)
+}
+
+type BegunMember<Listener extends MemberListener> = Pick<OpenedMember<Listener>, 'member' | 'home' | 'listener'>
+
+function begin<Listener extends MemberListener>(
+  opening: Settled<Listener>,
+  storage: Storage,
+  identity: Identity,
+  done: (result: Result<BegunMember<Listener>>) => void,
+): void {
+  const { world, options, settings, onEvent, jwt, listen } = opening
+  const hasHomeGroup = storage.log.recovered.some(({ group }) => group === HOME_GROUP)
+  if (identity.founded && !hasHomeGroup) {
+    const lost = `${options.dataDirectory}/log holds nothing of what this server has acknowledged: its files are missing`
+    return done(err(failure('log-damaged', lost)))
+  }
+  const passwords = createPasswords(world, options.bcryptCost ?? BCRYPT_COST.usual)
+  const context = { world, options, settings, storage, onEvent, passwords, jwt, listener: () => listener }
+  const member = createMember(context, identity)
+  const listener = listen(member)
+  const giveUp = (result: Result<never>): void => {
+    closeMember(member)
+    closeHistory(member, () => done(result))
+  }
+  const { groups } = member
+  groups.open(homeGroupOptions(opening, identity), homeGroupEvents(member), (opened) => {
+    if (!opened.ok) return giveUp(opened)
+    const home = opened.value
+    const serve = (saved: Result<void>): void => {
+      if (!saved.ok) return giveUp(saved)
+
+      groups.serve(home)
+      onFirstMembership(member, home)
+      // A single-member cluster elects its leader before it serves.
+      if (home.status().role === 'leader') raiseInitialLevel(member)
+      return done(ok({ member, home, listener }))
+    }
+    keepNewKey(opening, home, (kept) => {
+      if (!kept.ok || identity.founded) return serve(kept)
+      // Persist `founded` before the group takes part in Raft, so that a WAL without it is later detected as data loss.
+      return member.identity.change({ founded: true }, serve)
+    })
+  })
+}
+
+/** Persists a generated key, unless the cluster has other members, which would all reject it. */
+function keepNewKey({ world, options, isKeyNew }: Settled, home: Replica, done: (result: Result<void>) => void): void {
+  if (!isKeyNew) return done(ok())
+  const { members } = home.status().membership
+  if (members.length > 1) return done(err(keyMissing()))
+  return saveClusterKey(world, options.dataDirectory, options.clusterKey, done)
+}
+
+function homeGroupOptions(opening: Settled, identity: Identity): ReplicaOptions {
+  return replicaOptions(opening, {
+    group: HOME_GROUP,
+    space: HOME_SPACE,
+    self: identity.member,
+    incarnation: identity.incarnation,
+    bootstrap: identity.joined ? undefined : identity.bootstrap,
+  })
+}
+
+type GroupEvents = Parameters<MemberState['groups']['open']>[1]
+
+function homeGroupEvents(member: MemberState): GroupEvents {
+  const { world, options, directory, leaderless, publishing, groups, self, listener } = member
+  const isServing = (): boolean => groups.get(HOME_GROUP) !== undefined
+  return {
+    observer: options.witness,
+    onChange({ role, leader, term }) {
+      leaderless.changed(leader)
+      if (leader !== undefined && isServing()) publishing.wake()
+      listener().onLeader()
+      if (role === 'leader') raiseInitialLevel(member)
+      const name = leader === undefined ? undefined : directory.nameOf(leader)
+      world.diagnostics.log('info', 'raft-change', { role, leader: name, term })
+      recordOlderLeader(member, HOME_GROUP, leader, term)
+      member.onEvent({ type: 'leader', leader, name, term })
+    },
+    onSpaces: () => listener().onSpaces(),
+    mayHaveFiles: (server) => listener().mayHaveFiles(server),
+    onMembers(membership) {
+      directory.changed(membership)
+      listener().onMembers()
+      if (membership.removed.has(self)) leave(member, 'removed')
+      else if (isServing()) publishing.wake()
+    },
+  }
+}
+
+function onFirstMembership(member: MemberState, home: Replica): void {
+  const { membership } = home.status()
+  member.directory.changed(membership)
+  const difference = memberListMismatch(member.options.cluster ?? [], membership)
+  if (difference !== undefined) {
+    member.world.diagnostics.log('warn', 'cluster-list-differs', { message: difference })
+    member.onEvent({ type: 'warning', message: difference })
+  }
+  if (membership.removed.has(member.self)) leave(member, 'removed')
+  member.publishing.wake()
+}

@@ -1,0 +1,98 @@
+/**
+ * Persists which space replicas this server hosts, in a small JSON file that is created on first use and replaced
+ * atomically. The WAL records only the group, not which of its successive local replicas wrote the entries.
+ */
+import type { GroupId, MemberId, Result } from '../../../platform/base/index.ts'
+import { err, failure, groupId, memberId, ok, text, utf8 } from '../../../platform/base/index.ts'
+import type { World } from '../../../platform/world/index.ts'
+import type { Saver } from './file-saver.ts'
+import { createSaver } from './file-saver.ts'
+
+export type HostedReplica = {
+  readonly space: GroupId
+  readonly copy: MemberId
+  /** The replica is being deleted. Deletion resumes after a crash. */
+  readonly isLeaving: boolean
+}
+
+export interface HostedReplicas extends Pick<Saver, 'whenIdle'> {
+  readonly list: readonly HostedReplica[]
+  /** Persists the entry for a space's replica. */
+  put(copy: HostedReplica, done: (saved: Result<void>) => void): void
+  remove(space: GroupId, done: (saved: Result<void>) => void): void
+}
+
+const FILE = 'copies.json'
+const FORMAT = 1
+const MAX_FILE_BYTES = 1024 * 1024
+
+/** Opens the file. Failures: those of the disk, identity-damaged, data-newer. */
+export function openHostedReplicas(
+  world: World,
+  directory: string,
+  done: (result: Result<HostedReplicas>) => void,
+): void {
+  const path = `${directory}/${FILE}`
+  world.disk.readWhole(path, MAX_FILE_BYTES, (read) => {
+    if (!read.ok && read.error.code !== 'not-found') return done(read)
+    const parsed = read.ok ? parse(world, read.value, path) : ok([])
+    done(parsed.ok ? ok(createHostedReplicas(world, path, parsed.value)) : parsed)
+  })
+}
+
+function createHostedReplicas(world: World, path: string, first: readonly HostedReplica[]): HostedReplicas {
+  let list = first
+  const saver = createSaver((done) =>
+    world.disk.replace(path, [serialise(world, list)], (saved) => {
+      if (!saved.ok) world.diagnostics.log('error', 'copies-not-saved', { message: saved.error.message })
+      done(saved)
+    }),
+  )
+  const without = (space: GroupId): readonly HostedReplica[] => list.filter((one) => one.space !== space)
+  return {
+    get list() {
+      return list
+    },
+    put(copy, done) {
+      list = [...without(copy.space), copy]
+      saver.request(done)
+    },
+    remove(space, done) {
+      list = without(space)
+      saver.request(done)
+    },
+    whenIdle: saver.whenIdle,
+  }
+}
+
+function serialise(world: World, list: readonly HostedReplica[]): Uint8Array {
+  const copies = list.map(({ space, copy, isLeaving }) => ({ space, copy: copy.toString(16), isLeaving }))
+  const fields = { format: FORMAT, copies }
+  const checksum = world.checksum(utf8(JSON.stringify(fields)))
+  return utf8(`${JSON.stringify({ ...fields, checksum }, undefined, 2)}\n`)
+}
+
+function parse(world: World, bytes: Uint8Array, path: string): Result<readonly HostedReplica[]> {
+  const damaged = (why: string): Result<never> =>
+    err(failure('identity-damaged', `${path} cannot be relied on: ${why}`))
+  let json: unknown
+  try {
+    json = JSON.parse(text(bytes))
+  } catch {
+    return damaged('it is not JSON')
+  }
+  const { checksum, ...fields } = Object(json) as Partial<Record<string, unknown>>
+  const { format, copies } = fields
+  if (typeof format === 'number' && format > FORMAT)
+    return err(failure('data-newer', `${path} has format ${format}; this version knows up to ${FORMAT}`))
+  if (checksum !== world.checksum(utf8(JSON.stringify(fields)))) return damaged('its checksum is wrong')
+  if (!Array.isArray(copies)) return damaged('it has no list of copies')
+  const list: HostedReplica[] = []
+  for (const one of copies as unknown[]) {
+    const { space, copy, isLeaving } = Object(one) as Partial<Record<string, unknown>>
+    const isSound = Number.isSafeInteger(space) && typeof copy === 'string' && /^[1-9a-f][0-9a-f]{0,15}$/.test(copy)
+    if (!isSound || typeof isLeaving !== 'boolean') return damaged('a copy in it is malformed')
+    list.push({ space: groupId(Number(space)), copy: memberId(BigInt(`0x${copy}`)), isLeaving })
+  }
+  return ok(list)
+}

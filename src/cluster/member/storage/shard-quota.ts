@@ -1,0 +1,72 @@
+/**
+ * The quota of one shard. A shard normally splits long before it is full. If it outgrows the split, writes that grow it
+ * are rejected from 90 % of the quota. No alarm is raised: deletes and non-growing writes continue while their history
+ * fits in the remainder.
+ *
+ * Writes are checked before proposal, never at apply time, because sizes differ between replicas.
+ */
+import type { Failure } from '../../../platform/base/index.ts'
+import type { Quota, QuotaHost } from './quota.ts'
+import { quotaOf } from './quota.ts'
+import type { StoredBytes } from './stored-bytes.ts'
+import type { Admitted, WaitingWrites } from './quota-wait-queue.ts'
+import { createWaitingWrites } from './quota-wait-queue.ts'
+
+/** Quota fraction from which growing writes are rejected. */
+const GROWTH_FRACTION = 9 / 10
+
+export type ShardQuotaHost = Pick<QuotaHost, 'sizeBytes' | 'history'> & {
+  readonly own: Pick<StoredBytes, 'measure'>
+  /** Builds the error for a full shard. `sizes` describes its size and quota. */
+  readonly refusal: (sizes: string) => Failure
+}
+
+export function createShardQuota(
+  quotaBytes: number | undefined,
+  { own, history, sizeBytes, refusal }: ShardQuotaHost,
+): Quota {
+  const limitBytes = quotaOf(quotaBytes)
+  const maxBytes = limitBytes * GROWTH_FRACTION
+  /** The last measured size. */
+  let lastBytes = 0
+
+  /** Calls back with whether `costBytes` more fit within `withinBytes`. */
+  const fits = (costBytes: number, withinBytes: number, done: (fits: boolean) => void): void =>
+    own.measure(withinBytes, costBytes, (size) => {
+      lastBytes = size
+      done(size + costBytes < withinBytes)
+    })
+  const refuse = (costBytes: number, done: Admitted): void =>
+    done(refusal(`it has ${lastBytes} bytes, the write may add ${costBytes}, and the quota is ${limitBytes}`))
+  const waitsFor = (withinBytes: number): WaitingWrites | undefined =>
+    history &&
+    createWaitingWrites(history, {
+      ...history,
+      checkFit: (costBytes, done) => fits(costBytes, withinBytes, (isFitting) => done(isFitting ? 'well' : 'full')),
+      refuse,
+    })
+  const growing = waitsFor(maxBytes)
+  const others = waitsFor(limitBytes)
+
+  return {
+    limitBytes,
+    admit(costBytes, done, { grows = () => true } = {}) {
+      // The whole database's size is an upper bound on the shard's.
+      const wholeBytes = sizeBytes() + costBytes
+      if (costBytes === 0) return done(undefined)
+      if (wholeBytes >= limitBytes / 2) history?.look()
+      if (wholeBytes < maxBytes) return done(undefined)
+      const full = (waits: WaitingWrites | undefined): void =>
+        waits === undefined ? refuse(costBytes, done) : waits.add(costBytes, done)
+      return fits(costBytes, maxBytes, (isFitting) => {
+        if (isFitting) done(undefined)
+        else if (grows()) full(growing)
+        else fits(costBytes, limitBytes, (isInRest) => (isInRest ? done(undefined) : full(others)))
+      })
+    },
+    close() {
+      growing?.close()
+      others?.close()
+    },
+  }
+}

@@ -1,0 +1,268 @@
+/**
+ * The local replicas of available spaces. They share the WAL, engine and peer connections; this file dispatches
+ * messages and events to each. `replica-reconciler.ts` opens and closes them.
+ */
+import type { ClusterId, Failure, GroupId, MemberId, Result } from '../../platform/base/index.ts'
+import { err, failure, ok, spaceId } from '../../platform/base/index.ts'
+import type { CrdtReplica, ReplicaLag } from '../../replication/crdt/index.ts'
+import { openCrdtReplica } from '../../replication/crdt/index.ts'
+import type { Replica } from '../../replication/replica/index.ts'
+import { authorizeValues, restoredInterval } from '../../replication/replica/index.ts'
+import type { ReplicaLagView, PeerFrame, SpaceRecord } from '../../protocol/wire/index.ts'
+import type { Directory, Groups, MemberContext, EventHistory, ServerTransport } from '../member/index.ts'
+import { generationIdOf, LIMITS, quotaOf } from '../member/index.ts'
+import type { DeviceTokens } from './offline-tokens.ts'
+import { createDeviceTokens } from './offline-tokens.ts'
+import type { ValueReads } from './available-reads.ts'
+import { createValueReads } from './available-reads.ts'
+import type { RefusalOfValues } from './available-auth.ts'
+
+/** The interface of a local replica of an available space. */
+export type AvailableReplica = Pick<CrdtReplica, 'write' | 'watch' | 'confirm' | 'waitFor' | 'devices'> &
+  ValueReads & {
+    readonly name: string
+    readonly clusterId: ClusterId
+    readonly memberId: MemberId
+    /** An error if this user of `default` may not read or write the space. */
+    readonly refusalOf: RefusalOfValues
+    /**
+     * Bounded staleness: calls back once this replica has all that the others had `ms` ago. Errors: stale, naming the
+     * unreachable servers.
+     */
+    readonly fresh: (ms: number, done: (result: Result<void>) => void) => void
+    /** Returns quota-exceeded if `addedBytes` do not fit. */
+    readonly refusalOfSize: (addedBytes: number) => Failure | undefined
+    readonly deviceTokens: DeviceTokens
+    /**
+     * Whether the catalogue lists a replica on `server`. If not, its writes are replicated, unless its disk was lost.
+     */
+    readonly isAt: (server: MemberId) => boolean
+    /** Measures each replica's lag, the local one first. */
+    readonly distance: (done: (copies: readonly ReplicaLagView[]) => void) => void
+  }
+
+/** The replication state that replica moves depend on. */
+export type ReplicationState = Pick<CrdtReplica, 'hasAllOf' | 'canGo' | 'askAgain'>
+
+export interface AvailableReplicas {
+  /**
+   * Recovers or creates the replica. `beforeStart` runs once it is in the WAL. It exchanges no messages until `start`,
+   * because peers delete data that they believe is stored here.
+   */
+  open(space: SpaceRecord, done: () => void, beforeStart?: (start: () => void) => void): void
+  isOpen(space: GroupId): boolean
+  /** Opens the replica to clients. */
+  serve(space: GroupId): void
+  /**
+   * The local replica, if it serves clients. A joining one is incomplete, and a leaving one must take no more writes.
+   */
+  get(space: GroupId): AvailableReplica | undefined
+  /** The local replica's write count (from all actors) and growth, if it exists. */
+  figuresOf(space: GroupId): { readonly writes: number; readonly grownBytes: number } | undefined
+  /** Each replica's lag as known locally, the local one first. Empty without a local replica. */
+  distances(space: GroupId): readonly ReplicaLagView[]
+  /** The local replica's replication state, if it exists. */
+  comparedWithOthers(space: GroupId): ReplicationState | undefined
+  close(space: GroupId): void
+  /** Refreshes the replicas' peer lists. Call it after each catalogue change. */
+  look(): void
+  onFrame(from: MemberId, frame: Extract<PeerFrame, { type: 'causal' }>): void
+  onUp(peer: MemberId): void
+  onDown(peer: MemberId): void
+  onDrain(peer: MemberId): void
+  /** Calls back once reachable replicas have the local writes, or after a second. */
+  handOver(done: () => void): void
+  closeAll(): void
+}
+
+export type AvailableReplicasContext = Pick<MemberContext, 'world' | 'options' | 'storage'> & {
+  readonly self: MemberId
+  readonly cluster: ClusterId
+  readonly groups: Pick<Groups, 'recovered'>
+  readonly transport: Pick<ServerTransport, 'of'>
+  readonly home: () => Replica | undefined
+  readonly directory: Pick<Directory, 'nameOf'>
+  readonly past: Pick<EventHistory, 'tellOfSpace'>
+  /** The space's local size, or undefined until measured. */
+  readonly sizeOf: (space: GroupId) => number | undefined
+}
+
+type Open = {
+  readonly copy: CrdtReplica
+  readonly api: AvailableReplica
+  readonly stopListening: () => void
+  isServing: boolean
+  /** Whether writes are stalled on the disk. */
+  isStuck: boolean
+}
+
+export function createAvailableReplicas(context: AvailableReplicasContext): AvailableReplicas {
+  const { world, options, storage, self, cluster, groups, transport, home, directory, past, sizeOf } = context
+  const { nameOf } = directory
+  const { log, engine } = storage
+  const quotaBytes = quotaOf(options.quotaBytes)
+  const readsOf = createValueReads(world)
+  const deviceTokens = createDeviceTokens(options.clusterKey)
+  const copies = new Map<GroupId, Open>()
+  /** New replicas that have not started yet: empty, with no known peers. */
+  const beginning = new Set<GroupId>()
+  let isClosed = false
+
+  /** The listed replicas, except those on removed servers, which can linger if there is no replacement. */
+  const listed = (space: GroupId): SpaceRecord['copies'] => {
+    const replica = home()
+    const record = replica?.spaces().find(({ number }) => number === space)
+    return record?.copies.filter(({ server }) => replica?.status().membership.removed.has(server) !== true) ?? []
+  }
+  const peersOf = (space: GroupId): readonly MemberId[] =>
+    listed(space).flatMap(({ server }) => (server === self ? [] : [server]))
+  const close = (space: GroupId): void => {
+    const open = copies.get(space)
+    copies.delete(space)
+    open?.stopListening()
+    open?.copy.close()
+  }
+
+  const distanceOf = ({ server = self, lacks, behindMs, awayMs }: ReplicaLag): ReplicaLagView => ({
+    memberId: server,
+    name: nameOf(server),
+    lacks: lacks ?? 0,
+    behindMs: Math.round(behindMs),
+    awayMs: Math.ceil(awayMs),
+    unknown: lacks === undefined,
+  })
+
+  return {
+    open({ number, name }, done, beforeStart) {
+      const { sendBulk } = transport.of(number)
+      if (beforeStart !== undefined) beginning.add(number)
+      const copyOptions = {
+        group: number,
+        interval: restoredInterval(spaceId(number)),
+        keepEntries: options.tuning?.keepEntries ?? LIMITS.replica.keepEntries,
+      }
+      const environment = {
+        world,
+        log,
+        engine,
+        recovered: groups.recovered(number),
+        ...(beforeStart && { beforeStart }),
+        peers: () => peersOf(number),
+        onStall: (sinceMs: number | undefined) => recordStall(past, number, copies.get(number), sinceMs),
+        send: (to: MemberId, message: Extract<PeerFrame, { type: 'causal' }>['message']) =>
+          sendBulk(to, { type: 'causal', group: number, message }),
+      }
+      openCrdtReplica(copyOptions, environment, (copy) => {
+        beginning.delete(number)
+        if (isClosed) return copy.close()
+        const face: AvailableReplica = {
+          name,
+          clusterId: generationIdOf(cluster, number),
+          memberId: self,
+          refusalOf(caller, access) {
+            const replica = home()
+            if (replica === undefined) return failure('stopping', 'this server is shutting down')
+            return authorizeValues(replica.auth, caller, { name, rights: replica.rightsIn(number) }, access)
+          },
+          write: copy.write,
+          ...readsOf(copy),
+          watch: copy.watch,
+          confirm: copy.confirm,
+          waitFor: copy.waitFor,
+          fresh: (ms, done) =>
+            copy.within(ms, (late) => done(late.length === 0 ? ok() : err(stale(ms, late.map(nameOf))))),
+          // Until the first size scan, use the growth since opening, which is exact for a new replica.
+          refusalOfSize: (added) => overQuota(sizeOf(number) ?? Math.max(0, copy.grownBytes), added, quotaBytes),
+          devices: copy.devices,
+          deviceTokens,
+          isAt: (server) => listed(number).some((one) => one.server === server),
+          distance: (done) => copy.measure((copies) => done(copies.map(distanceOf))),
+        }
+        copies.set(number, { copy, api: face, stopListening: storage.listen(copy), isServing: false, isStuck: false })
+        return done()
+      })
+    },
+    isOpen: (space) => copies.has(space),
+    serve(space) {
+      const open = copies.get(space)
+      if (open === undefined) return
+      open.isServing = true
+      if (!open.isStuck) past.tellOfSpace(space, { type: 'serves' })
+    },
+    get(space) {
+      const open = copies.get(space)
+      const stays = listed(space).findLast(({ server }) => server === self)?.state === 'stays'
+      return open?.isServing === true && stays ? open.api : undefined
+    },
+    figuresOf(space) {
+      const copy = copies.get(space)?.copy
+      if (copy === undefined) return undefined
+      let writes = 0
+      for (const count of copy.vector.values()) writes += count
+      return { writes, grownBytes: copy.grownBytes }
+    },
+    distances: (space) => copies.get(space)?.copy.distances().map(distanceOf) ?? [],
+    comparedWithOthers: (space) => copies.get(space)?.copy ?? (beginning.has(space) ? EMPTY_REPLICA : undefined),
+    close,
+    look() {
+      for (const { copy } of copies.values()) copy.updatePeers()
+    },
+    onFrame(from, { group, message }) {
+      copies.get(group)?.copy.onMessage(from, message)
+      // Answer for a replica that has not started: peers' bounded-staleness reads wait for this, and a full disk may
+      // delay the start.
+      if (beginning.has(group) && message.type === 'what')
+        transport.of(group).sendBulk(from, {
+          type: 'causal',
+          group,
+          message: { type: 'have', number: message.number, vector: new Map() },
+        })
+    },
+    onUp(peer) {
+      for (const { copy } of copies.values()) copy.onUp(peer)
+    },
+    onDown(peer) {
+      for (const { copy } of copies.values()) copy.onDown(peer)
+    },
+    onDrain(peer) {
+      for (const { copy } of copies.values()) copy.onDrain(peer)
+    },
+    handOver(done) {
+      let open = copies.size
+      if (open === 0) return done()
+      for (const { copy } of copies.values())
+        copy.confirm(Number.POSITIVE_INFINITY, () => {
+          open--
+          if (open === 0) done()
+        })
+    },
+    closeAll() {
+      isClosed = true
+      for (const space of Array.from(copies.keys())) close(space)
+    },
+  }
+}
+
+const EMPTY_REPLICA: ReplicationState = { hasAllOf: () => false, canGo: () => true, askAgain() {} }
+
+function recordStall(
+  past: AvailableReplicasContext['past'],
+  space: GroupId,
+  open: Open | undefined,
+  sinceMs: number | undefined,
+): void {
+  if (open === undefined) return
+  open.isStuck = sinceMs !== undefined
+  if (open.isServing) past.tellOfSpace(space, sinceMs === undefined ? { type: 'serves' } : { type: 'stuck', sinceMs })
+}
+
+function overQuota(sizeBytes: number, addedBytes: number, quotaBytes: number): Failure | undefined {
+  if (sizeBytes + addedBytes < quotaBytes) return undefined
+  const text = `the copy at this server has ${sizeBytes} bytes, the write may add ${addedBytes}`
+  return failure('quota-exceeded', `${text}, and the quota of a space is ${quotaBytes}`)
+}
+
+function stale(ms: number, servers: readonly string[]): Failure {
+  const text = `this copy may lack what ${servers.join(' and ')} had ${ms} ms ago, and cannot ask`
+  return failure('stale', text, { servers: servers.join(',') })
+}

@@ -1,0 +1,14 @@
+/** The context shared by the components of the spaces module. */
+import type { Replica } from '../../replication/replica/index.ts'
+import type { MemberState } from '../member/index.ts'
+import type { AvailableReplicas } from './available-replicas.ts'
+import type { ReplicaLocations } from './replica-locations.ts'
+
+export type SpacesContext = {
+  /** Replica locations, as announced by their servers. */
+  readonly served: ReplicaLocations
+  /** The local replicas of available spaces. */
+  readonly available: AvailableReplicas
+  readonly member: MemberState
+  readonly home: Replica
+}

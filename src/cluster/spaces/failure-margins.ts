@@ -1,0 +1,21 @@
+/** The failure margin of every space as this server sees it, also of those that have no replica here. */
+import type { MemberId } from '../../platform/base/index.ts'
+import { failureMargin } from '../../protocol/wire/index.ts'
+import type { SpacesContext } from './context.ts'
+import { isConnected } from './views.ts'
+
+export type SpaceMargin = { readonly space: string; readonly margin: number }
+
+export function spaceMargins({ member, home, served }: SpacesContext): readonly SpaceMargin[] {
+  const of = (space: string, needs: 'quorum' | 'one', servers: readonly MemberId[]): SpaceMargin => {
+    const usable = servers.filter((server) => isConnected(member, server) && !served.isFull(server))
+    return { space, margin: failureMargin(needs, servers.length, usable.length) }
+  }
+  return [
+    of('default', 'quorum', home.status().config.voters),
+    ...home.spaces().map(({ name, kind, copies }) => {
+      const servers = copies.flatMap(({ server, state }) => (state === 'joining' ? [] : [server]))
+      return of(name, kind === 'available' ? 'one' : 'quorum', servers)
+    }),
+  ]
+}

@@ -1,0 +1,73 @@
+/**
+ * Detects local replicas that lag because the disk is full, so that reads and watches can be routed to other servers
+ * instead of returning stale data.
+ */
+import type { GroupId } from '../../platform/base/index.ts'
+import { ok } from '../../platform/base/index.ts'
+import { HOME_GROUP } from '../member/index.ts'
+import type { StepDone } from '../../platform/tasks/index.ts'
+import { UNTIL_WOKEN } from '../../platform/tasks/index.ts'
+import type { SpacesContext } from './context.ts'
+
+/** Replication lag at which a replica counts as far behind. */
+export const FAR_BEHIND_MS = 10_000
+const POLL_MS = 1_000
+
+export interface LaggingReplicas {
+  /** Whether the local replica of the space is far behind. */
+  has(name: string): boolean
+  /** Subscribes to the names of spaces whose local replica falls far behind. */
+  listen(told: (name: string) => void): void
+  close(): void
+}
+
+export function createLaggingReplicas({ member, home, available }: SpacesContext): LaggingReplicas {
+  const { world, storage, groups, self, tasks } = member
+  /** When each replica started lagging. */
+  const sinceMs = new Map<GroupId, number>()
+  const late = new Set<string>()
+  const listeners: ((name: string) => void)[] = []
+
+  const lackedForMs = (group: GroupId, nowMs: number): number => {
+    const replica = groups.get(group)
+    if (replica === undefined)
+      return available.distances(group).find(({ memberId }) => memberId === self)?.behindMs ?? 0
+    // A follower lags while entries from the leader are not yet durable.
+    const { lastIndex, durableIndex, role } = replica.status()
+    if (role === 'leader' || lastIndex <= durableIndex) sinceMs.delete(group)
+    else if (!sinceMs.has(group)) sinceMs.set(group, nowMs)
+    return nowMs - (sinceMs.get(group) ?? nowMs)
+  }
+
+  const look = (ended: StepDone): void => {
+    if (!storage.isFull()) {
+      sinceMs.clear()
+      late.clear()
+      return ended(ok(), UNTIL_WOKEN)
+    }
+    const nowMs = world.clock.monotonicMs()
+    for (const { name, number } of [{ name: 'default', number: HOME_GROUP }, ...home.spaces()]) {
+      const isLate = lackedForMs(number, nowMs) >= FAR_BEHIND_MS
+      if (isLate === late.has(name)) continue
+      if (!isLate) late.delete(name)
+      else {
+        late.add(name)
+        world.diagnostics.log('warn', 'copy-far-behind', { space: name })
+        for (const told of listeners) told(name)
+      }
+    }
+    return ended()
+  }
+  const { wake } = tasks.begin({ name: 'find-late-copies', everyMs: POLL_MS, step: look })
+  const stopListening = storage.listen({
+    onLogFull: wake,
+    onEnginePressure() {},
+    onEngineDurable() {},
+  })
+
+  return {
+    has: (name) => late.has(name),
+    listen: (told) => void listeners.push(told),
+    close: stopListening,
+  }
+}

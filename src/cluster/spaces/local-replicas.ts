@@ -1,0 +1,235 @@
+/**
+ * The serving local replicas of strong spaces and shards: holds their APIs, announces them to peers, and reacts to
+ * leader and configuration changes.
+ */
+import type { ClusterId, GroupId, MemberId } from '../../platform/base/index.ts'
+import { spaceId, term } from '../../platform/base/index.ts'
+import type { Replica } from '../../replication/replica/index.ts'
+import { spaceNameOf } from '../../replication/replica/index.ts'
+import type { ServedReplica, SpaceRecord } from '../../protocol/wire/index.ts'
+import type { Task } from '../../platform/tasks/index.ts'
+import type {
+  ReplicaAddresses,
+  GroupEnvironment,
+  Leaderless,
+  Requests,
+  SpaceApi,
+  ServedSpace,
+} from '../member/index.ts'
+import {
+  createReplicaAddresses,
+  createLeaderless,
+  createSpaceApi,
+  generationIdOf,
+  recordOlderLeader,
+} from '../member/index.ts'
+import { reconfigure } from './reconfigure.ts'
+import type { AssignedReplica } from './group-options.ts'
+import { campaignEarly } from './group-options.ts'
+import type { SpacesContext } from './context.ts'
+import type { SpaceStatsTracker } from './space-stats.ts'
+import { movedTo } from './views.ts'
+import { createEarlyRequests } from './sharding/early-requests.ts'
+import { driveSplits } from './sharding/split-driver.ts'
+import { requestsOfShard } from './sharding/shard-requests.ts'
+
+export interface LocalReplicas {
+  has(space: GroupId): boolean
+  /** The API of the local replica, if it is a voter. */
+  get(space: GroupId): Requests | undefined
+  /** The serving local replicas, as announced to peers. */
+  served(): readonly ServedReplica[]
+  /** The callbacks by which a space's group reports configuration and leader changes. */
+  environmentOf(space: SpaceRecord): GroupEnvironment
+  serve(copy: AssignedReplica, replica: Replica): void
+  /** Wakes each group's reconfiguration and split tasks. Call it after each catalogue change. */
+  look(): void
+  /** Stops serving the replica. */
+  end(space: GroupId): void
+  close(): void
+}
+
+export type LocalReplicasContext = {
+  readonly keeping: SpacesContext
+  readonly figures: Pick<SpaceStatsTracker, 'of'>
+  /** Called when a replica stops serving, so that its streams can be closed. */
+  readonly onEnd: (requests: Requests) => void
+}
+
+/** A serving replica. Only voters receive calls. */
+type Local = {
+  readonly api: SpaceApi & Pick<ServedSpace, 'isJoining'>
+  readonly regrouping: Task
+  /** The split task. Shards only. */
+  readonly giving: Task | undefined
+  isVoter: boolean
+}
+
+/** Group state that is needed before the replica serves, because it may report a leader earlier. */
+type KnownGroup = { readonly leaderless: Leaderless; readonly addresses: ReplicaAddresses }
+
+const NONE: ReadonlySet<MemberId> = new Set()
+
+export function createLocalReplicas({ keeping, figures: kept, onEnd }: LocalReplicasContext): LocalReplicas {
+  const { member, home, available, served } = keeping
+  const { world, groups, settings, identity } = member
+  const locals = new Map<GroupId, Local>()
+  const knownGroups = new Map<GroupId, KnownGroup>()
+  const knownGroup = (group: GroupId): KnownGroup => {
+    const known = knownGroups.get(group) ?? {
+      leaderless: createLeaderless(world, settings.electionTimeoutMs),
+      addresses: createReplicaAddresses({
+        group,
+        spaces: () => home.spaces(),
+        removed: () => groups.get(group)?.status().membership.removed ?? NONE,
+        peers: () => member.directory.peers,
+      }),
+    }
+    knownGroups.set(group, known)
+    return known
+  }
+
+  const followVote = (space: GroupId): void => {
+    const local = locals.get(space)
+    if (local === undefined || local.isVoter === !local.api.isJoining()) return
+    local.isVoter = !local.isVoter
+    served.changed()
+    if (!local.isVoter) onEnd(local.api.requests)
+  }
+
+  const servedOf = ({ number, name }: SpaceRecord): ServedReplica | undefined => {
+    const figures = kept.of(number)
+    if (available.get(number) !== undefined) return { space: number, name, term: term(0), leader: undefined, figures }
+    const local = locals.get(number)
+    if (local?.isVoter !== true) return undefined
+    const status = local.api.requests.status()
+    return { space: number, name, term: term(status.term), leader: status.leader, figures }
+  }
+
+  const end = (space: GroupId): void => {
+    const local = locals.get(space)
+    locals.delete(space)
+    knownGroups.get(space)?.leaderless.close()
+    knownGroups.delete(space)
+    if (local === undefined) return
+    local.regrouping.end()
+    local.giving?.end()
+    local.api.close()
+    served.changed()
+    onEnd(local.api.requests)
+  }
+
+  return {
+    has: (space) => locals.has(space),
+    get(space) {
+      const local = locals.get(space)
+      return local?.isVoter === true ? local.api.requests : undefined
+    },
+    served: () => home.spaces().flatMap((space) => servedOf(space) ?? []),
+    environmentOf({ number, name, part }) {
+      const { addresses, leaderless } = knownGroup(number)
+      return {
+        addresses,
+        observer: member.options.witnessOf?.(number, member.self),
+        onMembers() {
+          followVote(number)
+          locals.get(number)?.regrouping.wake()
+        },
+        onChange({ role, leader, term: newTerm }) {
+          leaderless.changed(leader)
+          locals.get(number)?.api.onLeader()
+          served.changed()
+          locals.get(number)?.regrouping.wake()
+          locals.get(number)?.giving?.wake()
+          // The parent shard's split may be waiting for this child to elect a leader.
+          if (part?.cutFrom !== undefined) locals.get(part.cutFrom.giver)?.giving?.wake()
+          const server = leader === undefined ? undefined : addresses.serverOf(leader)
+          const known = server === undefined ? undefined : member.directory.nameOf(server)
+          recordOlderLeader(member, number, server, newTerm)
+          world.diagnostics.log('info', 'raft-change', { space: name, role, leader: known, term: newTerm })
+        },
+      }
+    },
+    serve({ space, copy }, replica) {
+      const { number, name, founders } = space
+      groups.serve(replica)
+      const { leaderless, addresses } = knownGroup(number)
+      const clusterId: ClusterId = generationIdOf(identity.current.cluster, number)
+      const isJoining = (): boolean => !replica.status().config.voters.includes(copy)
+      const sizeBytes = (): number | undefined => served.figuresOf({ number, name })?.sizeBytes
+      const hasFullFolder = (): boolean => served.hasFullFolder(number)
+      const ofPart = space.part === undefined ? {} : { hasFullFolder }
+      const local = { name, clusterId, space: spaceId(number), replica, leaderless, sizeBytes, ...ofPart }
+      const made = createSpaceApi(
+        member,
+        { ...local, serverOf: addresses.serverOf, copyAt: addresses.copyAt, isJoining },
+        home,
+      )
+      const early = space.part === undefined ? undefined : createEarlyRequests(world, replica)
+      const requests =
+        early === undefined
+          ? made.requests
+          : requestsOfShard(made.requests, {
+              replica,
+              movedTo: (gift) => movedTo(keeping, spaceNameOf(space), gift),
+              early,
+            })
+      const close = (): void => {
+        // Release held requests while the API is still open.
+        early?.close()
+        made.close()
+      }
+      const api = { ...made, requests, isJoining, close }
+      const giving = space.part === undefined ? undefined : startSplitTask(keeping, name, replica)
+      const regrouping = reconfigure({
+        world,
+        tasks: member.tasks,
+        self: copy,
+        electionTimeoutMs: settings.electionTimeoutMs,
+        home,
+        replica,
+        nameOf: member.directory.nameOf,
+        space: () => home.spaces().find((one) => one.number === number),
+      })
+      locals.set(number, { api, regrouping, giving, isVoter: false })
+      followVote(number)
+      if (founders[0] === copy && replica.status().term <= 1)
+        campaignEarly(member, replica, () => groups.get(number) === replica)
+      // The parent shard's split may be waiting for this local child replica.
+      if (space.part?.cutFrom !== undefined) locals.get(space.part.cutFrom.giver)?.giving?.wake()
+    },
+    look() {
+      for (const { regrouping, giving } of locals.values()) {
+        regrouping.wake()
+        giving?.wake()
+      }
+    },
+    end,
+    close() {
+      for (const space of Array.from(locals.keys())) end(space)
+    },
+  }
+}
+
+/** Starts a shard's split task. */
+function startSplitTask(keeping: SpacesContext, name: string, replica: Replica): Task {
+  const { member, home } = keeping
+  return driveSplits({
+    world: member.world,
+    tasks: member.tasks,
+    home,
+    replica,
+    copyOf: member.groups.get,
+    keptMs: member.options.tuning?.givenKeptMs,
+    onCut: (heir) => recordSplit(keeping, name, heir),
+    electionTimeoutMs: member.settings.electionTimeoutMs,
+  })
+}
+
+/** Records a completed split and its reason in the event history. */
+function recordSplit({ member, home }: SpacesContext, from: string, heir: GroupId): void {
+  const record = home.spaces().find(({ number }) => number === heir)
+  const reason = record?.copies[0]?.reason
+  const why = reason === 'size' || reason === 'end' || reason === 'load' ? reason : 'asked'
+  if (record !== undefined) member.past.record({ type: 'cut', part: record.name, from, why })
+}

@@ -1,0 +1,87 @@
+/**
+ * Dispatches a member's events to the spaces module. It tracks peers' replicas from the first connection on; `begin`
+ * adds the components that need the recovered home group.
+ */
+import { LEVELS } from '../../platform/base/index.ts'
+import type { ServedReplica } from '../../protocol/wire/index.ts'
+import { createAvailableReplicas } from './available-replicas.ts'
+import { HOME_GROUP } from '../member/index.ts'
+import type { MemberListener, MemberState } from '../member/index.ts'
+import { createReplicaLocations } from './replica-locations.ts'
+import type { SpaceStatsTracker } from './space-stats.ts'
+import type { SpacesContext } from './context.ts'
+
+/** The components that `begin` adds once the home group is recovered. */
+export type ListenerComponents = Pick<MemberListener, 'onLeader' | 'onSpaces'> & {
+  readonly figures: Pick<SpaceStatsTracker, 'of' | 'sizeOf'>
+  /** The serving local replicas. */
+  readonly served: () => readonly ServedReplica[]
+}
+
+export type BlobLocations = Pick<MemberListener, 'hasFiles' | 'mayHaveFiles'>
+
+export type SpaceListener = MemberListener &
+  Pick<SpacesContext, 'served' | 'available'> & {
+    begin(parts: ListenerComponents): void
+    /** Registers the functions that tell which servers store blobs. */
+    followFiles(files: BlobLocations): void
+  }
+
+export function createSpaceListener(member: MemberState): SpaceListener {
+  const { world, self, settings, storage, identity, directory, transport, groups } = member
+  let parts: ListenerComponents | undefined
+  let isDiskFull = false
+  let files: BlobLocations = { hasFiles: () => false, mayHaveFiles: () => false }
+  const served = createReplicaLocations({
+    world,
+    self,
+    own: {
+      copies: () => parts?.served() ?? [],
+      site: settings.site,
+      isFull: () => isDiskFull,
+      figures: () => parts?.figures.of(HOME_GROUP),
+    },
+    peers: () => directory.peers,
+    isAllowed: () => identity.current.level >= LEVELS.spaces,
+    send: (to, frame) => transport.send(to, frame),
+  })
+  const available = createAvailableReplicas({
+    ...member,
+    cluster: identity.current.cluster,
+    home: () => groups.get(HOME_GROUP),
+    sizeOf: (space) => parts?.figures.sizeOf(space),
+  })
+  const stopListening = storage.listen({
+    onLogFull(isFull) {
+      isDiskFull = isFull
+      served.changed()
+    },
+    onEnginePressure() {},
+    onEngineDurable() {},
+  })
+  return {
+    served,
+    available,
+    begin: (begun) => void (parts = begun),
+    followFiles: (asked) => void (files = asked),
+    onFrame(from, frame) {
+      if (frame.type === 'spaces') served.heard(from, frame)
+      else available.onFrame(from, frame)
+    },
+    onUp: (peer, lane) => (lane === 'bulk' ? available : served).onUp(peer),
+    onDown: (peer, lane) => (lane === 'bulk' ? available : served).onDown(peer),
+    onDrain: (peer) => available.onDrain(peer),
+    onLeader: () => parts?.onLeader(),
+    // The feature level may now allow an announcement that was suppressed before.
+    onMembers: () => served.changed(),
+    onSpaces: () => parts?.onSpaces(),
+    hasFiles: (server) => files.hasFiles(server),
+    mayHaveFiles: (server) => files.mayHaveFiles(server),
+    siteOf: (server) => (served.hasSite(server) ? served.siteOf(server) : undefined),
+    close() {
+      stopListening()
+      served.close()
+      available.closeAll()
+    },
+  }
+}

@@ -1,0 +1,75 @@
+/** Grants and lists user permissions on available and sharded spaces. The catalogue stores them. */
+import type { Done, GroupId, Result } from '../../platform/base/index.ts'
+import { err, failure, ok } from '../../platform/base/index.ts'
+import type { Replica } from '../../replication/replica/index.ts'
+import { spaceNameOf } from '../../replication/replica/index.ts'
+import type { AllowRequest, ClientSession, SpaceUsersRequest, SpaceUserView } from '../../protocol/wire/index.ts'
+import { permissionToNumber, permissionFromNumber } from '../../protocol/wire/index.ts'
+import type { Levels } from '../member/index.ts'
+import type { ChangeCatalogue } from './placement-requests.ts'
+
+export interface SpacePermissionCalls {
+  /**
+   * Grants or revokes a `default` user's permission on an available or sharded space, and returns the user list.
+   * Errors: space-unknown, space-kind, invalid-request, unimplemented, and those of any write.
+   */
+  allow(
+    ask: AllowRequest,
+    session: ClientSession | undefined,
+    deadlineMs: number,
+    done: Done<readonly SpaceUserView[]>,
+  ): void
+  /**
+   * Lists the non-root users with permissions on the space, from local state if `serializable`. Errors: space-unknown,
+   * space-kind, and those of any read.
+   */
+  users(ask: SpaceUsersRequest, deadlineMs: number, done: Done<readonly SpaceUserView[]>): void
+}
+
+export type SpacePermissionsContext = {
+  readonly home: Pick<Replica, 'spaces' | 'rightsIn' | 'linearizable'>
+  readonly levels: Pick<Levels, 'need'>
+  /** Caps a deadline by the server's request timeout. */
+  readonly limit: (deadlineMs: number) => number
+  readonly change: ChangeCatalogue
+}
+
+export function createSpacePermissions({ home, levels, limit, change }: SpacePermissionsContext): SpacePermissionCalls {
+  const find = (name: string): Result<GroupId> => {
+    const space = home.spaces().find((one) => spaceNameOf(one) === name)
+    if (space?.kind === 'available' || space?.part !== undefined) return ok(space.part?.first ?? space.number)
+    if (space === undefined && name !== 'default')
+      return err(failure('space-unknown', `there is no space ${JSON.stringify(name)}`))
+    return err(failure('space-kind', `the space ${name} is strong, and has users and roles of its own`))
+  }
+  const usersOf = (space: GroupId): readonly SpaceUserView[] =>
+    Array.from(home.rightsIn(space), ([name, right]) => ({ name, right: permissionToNumber(right) })).sort((a, b) =>
+      a.name < b.name ? -1 : 1,
+    )
+
+  return {
+    allow({ name, user, right: asked }, session, deadlineMs, done) {
+      const right = permissionFromNumber(asked)
+      if (right === 'unknown') return done(err(failure('invalid-request', `there is no right ${asked}`)))
+      return home.linearizable(limit(deadlineMs), (fresh) => {
+        const space = fresh.ok ? find(name) : fresh
+        if (!space.ok) return done(space)
+        const { value: number } = space
+        return levels.need('rights', deadlineMs, (allowed) => {
+          if (!allowed.ok) return done(allowed)
+          return change({ type: 'allow', number, user, right }, session, deadlineMs, (changed) =>
+            done(changed.ok ? ok(usersOf(number)) : changed),
+          )
+        })
+      })
+    },
+    users({ name, serializable }, deadlineMs, done) {
+      const tell = (): void => {
+        const space = find(name)
+        done(space.ok ? ok(usersOf(space.value)) : space)
+      }
+      if (serializable) return tell()
+      return home.linearizable(limit(deadlineMs), (fresh) => (fresh.ok ? tell() : done(fresh)))
+    },
+  }
+}

@@ -1,0 +1,165 @@
+/** Operator requests on replica placement: change the replication factor, move a replica, drain a server. */
+import type { Done, Failure, MemberId, Result } from '../../platform/base/index.ts'
+import { err, failure, memberId, ok } from '../../platform/base/index.ts'
+import type { Replica } from '../../replication/replica/index.ts'
+import { spaceNameOf } from '../../replication/replica/index.ts'
+import type { ClientSession, SpaceChange, SpaceReplica, SpaceRecord, SpaceView } from '../../protocol/wire/index.ts'
+import { encodeSpaceChange, MAX_REPLICATION_FACTOR } from '../../protocol/wire/index.ts'
+import type { MemberState } from '../member/index.ts'
+import { removeLostReplicas } from './lost-replicas.ts'
+import { randomReplicaId, planRequestedMove } from '../placement/index.ts'
+import { isConnected } from './views.ts'
+import type { PlacementServer } from '../placement/index.ts'
+
+export interface SpaceMoves {
+  /** Sets the replication factor; replicas follow asynchronously. Errors: space-unknown, invalid-request. */
+  resize(
+    ask: { readonly name: string; readonly copies: number },
+    session: ClientSession | undefined,
+    deadlineMs: number,
+    done: Done<SpaceView>,
+  ): void
+  /** Resizes the space only if `record` is still current. Errors: config-change-refused, and those of any write. */
+  resizeFrom(record: SpaceRecord, wanted: number, deadlineMs: number, done: Done<SpaceView>): void
+  /** Starts moving a replica. Errors: space-unknown, invalid-request, member-not-found, config-change-refused. */
+  move(
+    ask: { readonly name: string; readonly from: bigint; readonly to: bigint },
+    session: ClientSession | undefined,
+    deadlineMs: number,
+    done: Done<SpaceView>,
+  ): void
+  /**
+   * Drains a member, or cancels that with `undo`. Returns all spaces, including the object metadata space. `diskLost`
+   * abandons its replicas of available spaces. Errors: member-not-found, and invalid-request if `diskLost` names a
+   * reachable server.
+   */
+  drain(
+    ask: { readonly member: bigint; readonly undo: boolean; readonly diskLost: boolean },
+    session: ClientSession | undefined,
+    deadlineMs: number,
+    done: Done<readonly SpaceView[]>,
+  ): void
+}
+
+/** Commits a catalogue change and returns the updated space. */
+export type ChangeCatalogue = (
+  asked: SpaceChange,
+  session: ClientSession | undefined,
+  deadlineMs: number,
+  done: Done<SpaceView>,
+) => void
+
+/** Retries a placement if a chosen server has concurrently left the cluster. */
+export function retryPlacement<T>(attempt: (done: Done<T>) => void, done: Done<T>): void {
+  attempt((made) => (!made.ok && made.error.code === 'member-not-found' ? attempt(done) : done(made)))
+}
+
+export type SpaceMovesContext = {
+  readonly member: MemberState
+  readonly home: Replica
+  readonly sites: () => readonly PlacementServer[]
+  readonly change: ChangeCatalogue
+  readonly list: (deadlineMs: number, done: Done<readonly SpaceView[]>) => void
+}
+
+export function createSpaceMoves({ member, home, sites, change, list }: SpaceMovesContext): SpaceMoves {
+  const { world, settings, directory, levels } = member
+  const limit = (deadlineMs: number): number =>
+    Math.min(deadlineMs, world.clock.monotonicMs() + settings.requestTimeoutMs)
+
+  /** Plans and commits a space's new replicas from a linearizable read of the catalogue. */
+  const replace = (
+    name: string,
+    session: ClientSession | undefined,
+    deadlineMs: number,
+    done: Done<SpaceView>,
+    plan: (space: SpaceRecord) => Result<Pick<SpaceRecord, 'wanted' | 'copies'>>,
+  ): void =>
+    levels.need('spaces', deadlineMs, (allowed) => {
+      if (!allowed.ok) return done(allowed)
+      const attempt = (callback: typeof done): void =>
+        home.linearizable(limit(deadlineMs), (fresh) => {
+          if (!fresh.ok) return callback(fresh)
+          const space = home.spaces().find((one) => one.name === name)
+          if (space === undefined) return callback(err(shardRequiredError(name, home.spaces()) ?? unplaced(name)))
+          const planned = plan(space)
+          if (!planned.ok) return callback(planned)
+          const { wanted, copies } = planned.value
+          const { number, version } = space
+          return change({ type: 'place', number, version, wanted, copies }, session, deadlineMs, callback)
+        })
+      return retryPlacement(attempt, done)
+    })
+
+  const planMove = ({ wanted, copies, name }: SpaceRecord, from: MemberId, to: MemberId): Result<AskedPlan> => {
+    const [old, next] = [from, to].map((id) => directory.nameOf(id))
+    const site = sites().find(({ server }) => server === to)
+    if (site === undefined) return err(failure('member-not-found', `${next} is no member that can have copies`))
+    if (site.isDrained) return err(failure('invalid-request', `${next} is drained: skein drain ${next} --undo`))
+    if (site.awayMs > 0) return err(failure('invalid-request', `${next} cannot be reached, so no copy can move there`))
+    const isDone = (copy: SpaceReplica): boolean => copy.server === to && copy.state !== 'leaving'
+    if (copies.some(isDone) && copies.every(({ server, state }) => server !== from || state === 'leaving'))
+      return ok({ wanted, copies })
+    const planned = planRequestedMove(copies, from, to, () => randomReplicaId(world))
+    if (planned !== undefined) return ok({ wanted, copies: planned })
+    const why = copies.some(({ server }) => server === to) ? `one on ${next} already` : `none on ${old} that stays`
+    return err(failure('invalid-request', `space ${name} has ${why}: skein space list shows its copies`))
+  }
+
+  return {
+    resize({ name, copies: wanted }, session, deadlineMs, done) {
+      const refusal = validateReplicationFactor(wanted)
+      if (refusal !== undefined) return done(refusal)
+      return replace(name, session, deadlineMs, done, ({ copies }) => ok({ wanted, copies }))
+    },
+    resizeFrom: ({ number, version, copies }, wanted, deadlineMs, done) =>
+      change({ type: 'place', number, version, wanted, copies }, undefined, deadlineMs, done),
+    move: ({ name, from, to }, session, deadlineMs, done) =>
+      replace(name, session, deadlineMs, done, (space) => planMove(space, memberId(from), memberId(to))),
+    drain({ member: id, undo, diskLost }, session, deadlineMs, done) {
+      if (id === 0n) return list(deadlineMs, done)
+      const isMember = home.status().membership.members.some((one) => one.id === id)
+      if (!isMember) return done(err(failure('member-not-found', `there is no member ${id.toString(16)}`)))
+      if (diskLost && (undo || isConnected(member, memberId(id)))) {
+        const why = undo
+          ? 'a server whose disk is lost gets no copies'
+          : `${directory.nameOf(memberId(id))} answers, so its disk is there`
+        return done(err(failure('invalid-request', why)))
+      }
+      // At feature level 0 there are no spaces, and reporting a lost disk must not raise the level.
+      if (diskLost && home.status().membership.level === 0) return list(deadlineMs, done)
+      const drained = (): void => {
+        if (!diskLost) return list(deadlineMs, done)
+        return removeLostReplicas({ home, clock: world.clock }, memberId(id), limit(deadlineMs), (forgotten) =>
+          forgotten.ok ? list(deadlineMs, done) : done(forgotten),
+        )
+      }
+      return levels.need('spaces', deadlineMs, (allowed) => {
+        if (!allowed.ok) return done(allowed)
+        const bytes = encodeSpaceChange({ type: 'drain', server: memberId(id), isDrained: !undo })
+        return home.propose({ kind: 'space', bytes, session, deadlineMs: limit(deadlineMs) }, (result) =>
+          result.ok ? drained() : done(result),
+        )
+      })
+    },
+  }
+}
+
+type AskedPlan = Pick<SpaceRecord, 'wanted' | 'copies'>
+
+/** The error for naming a sharded space where a shard is required. Undefined if `name` is not a sharded space. */
+export function shardRequiredError(name: string, spaces: readonly SpaceRecord[]): Failure | undefined {
+  const part = spaces.find((one) => one.part !== undefined && spaceNameOf(one) === name)
+  if (part === undefined) return undefined
+  return failure('space-kind', `the space ${name} is wide: name one of its parts, such as ${part.name}`)
+}
+
+function unplaced(name: string): ReturnType<typeof failure> {
+  if (name === 'default') return failure('invalid-request', 'the space default is on all members of the cluster')
+  return failure('space-unknown', `there is no space ${JSON.stringify(name)}`)
+}
+
+export function validateReplicationFactor(copies: number): Result<never> | undefined {
+  if (copies >= 1 && copies <= MAX_REPLICATION_FACTOR) return undefined
+  return err(failure('invalid-request', `a space has 1 to ${MAX_REPLICATION_FACTOR} copies, not ${copies}`))
+}

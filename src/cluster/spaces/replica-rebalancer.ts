@@ -1,0 +1,124 @@
+/**
+ * The replica rebalancer. On the home group's leader, it compares actual with desired placement and writes the next
+ * moves to the catalogue. Each space's group carries them out (reconfigure.ts).
+ *
+ * Every server tracks peer downtime and replica age itself, so a new leader can continue. A restart resets these
+ * timers, which only delays moves.
+ */
+import type { MemberId } from '../../platform/base/index.ts'
+import { ok, whenAll } from '../../platform/base/index.ts'
+import type { MemberView } from '../../replication/replica/index.ts'
+import type { SpaceChange } from '../../protocol/wire/index.ts'
+import { encodeSpaceChange } from '../../protocol/wire/index.ts'
+import type { StepDone } from '../../platform/tasks/index.ts'
+import { UNTIL_WOKEN } from '../../platform/tasks/index.ts'
+import { createPeerDowntime } from './peer-downtime.ts'
+import type { SpacesContext } from './context.ts'
+import type { PlacementContext, Plan, PlacementServer } from '../placement/index.ts'
+import { randomReplicaId, planMoves } from '../placement/index.ts'
+
+/** Spaces changed concurrently. Across regions each catalogue change takes about 200 ms. */
+const MAX_CONCURRENT_MOVES = 16
+
+export interface ReplicaRebalancer {
+  /** Plans the next moves. Call it after each catalogue change. */
+  wake(): void
+  /** The members that can host replicas, with their placement attributes. */
+  sites(): readonly PlacementServer[]
+  /**
+   * The number of members that will eventually host replicas. Unlike `sites`, it includes unstarted and joining ones.
+   */
+  expected(): number
+}
+
+const placing = ({ space: { number, version, wanted }, copies }: Plan): SpaceChange => ({
+  type: 'place',
+  number,
+  version,
+  wanted,
+  copies,
+})
+
+export function createReplicaRebalancer({ member, home, served }: SpacesContext): ReplicaRebalancer {
+  const { world, self, settings, links, tasks } = member
+  const { electionTimeoutMs, replaceAfterMs } = settings
+  const nowMs = (): number => world.clock.monotonicMs()
+  const isUp = (id: MemberId): boolean => id === self || links.isUp(id, 'control')
+  const absences = createPeerDowntime(nowMs, isUp, electionTimeoutMs)
+  const listedMs = new Map<MemberId, number>()
+
+  const sites = (): readonly PlacementServer[] => {
+    const { members } = home.status().membership
+    const replaced = new Set(members.map(({ replaces }) => replaces))
+    const voters = members.filter(({ role }) => role === 'voter')
+    const drained = home.drained()
+    const holders = new Set(home.spaces().flatMap(({ copies }) => copies.map(({ server }) => server)))
+    // Exclude members that have never started, and may never. Joining members have no catalogue yet.
+    const hasStarted = ({ id, instance }: MemberView): boolean =>
+      isUp(id) || instance !== undefined || absences.knows(id) || holders.has(id)
+    // A sole voter keeps its vote until its replicas have moved, so its joining replacement must be a valid target.
+    const isSuccessor = ({ role, replaces }: MemberView): boolean =>
+      role === 'joining' && replaces !== undefined && voters.every(({ id }) => id === replaces)
+    return members
+      .filter((one) => (one.role === 'voter' || one.role === 'learner' || isSuccessor(one)) && hasStarted(one))
+      .map(({ id, leaves }) => ({
+        server: id,
+        awayMs: absences.awayMs(id),
+        isDrained: drained.has(id) || replaced.has(id) || leaves,
+        isFull: served.isFull(id),
+        zone: served.siteOf(id).zone,
+        machine: served.siteOf(id).machine,
+      }))
+  }
+
+  const expected = (): number => {
+    const { members } = home.status().membership
+    const replaced = new Set(members.map(({ replaces }) => replaces))
+    const drained = home.drained()
+    return members.filter(({ id, role }) => role !== 'leaving' && !replaced.has(id) && !drained.has(id)).length
+  }
+
+  const measure = (): void => {
+    const now = nowMs()
+    absences.look(sites().map(({ server }) => server))
+    const listed = new Set(home.spaces().flatMap(({ copies }) => copies.map(({ id }) => id)))
+    for (const id of listed) if (!listedMs.has(id)) listedMs.set(id, now)
+    for (const id of listedMs.keys()) if (!listed.has(id)) listedMs.delete(id)
+  }
+
+  const step = (ended: StepDone): void => {
+    if (home.spaces().length === 0) return ended(ok(), UNTIL_WOKEN)
+    measure()
+    if (home.status().role !== 'leader') return ended()
+    const context: PlacementContext = {
+      sites: sites(),
+      spaces: home.spaces(),
+      replaceAfterMs,
+      ageMs: (copy) => nowMs() - (listedMs.get(copy) ?? nowMs()),
+      isLed: (space) => space.kind === 'available' || served.leaderOf(space) !== undefined,
+      drawId: () => randomReplicaId(world),
+    }
+    const plans = planMoves(context, MAX_CONCURRENT_MOVES)
+    if (plans.length > 0) return write(plans.map(placing), ended)
+    const members = new Set(home.status().membership.members.map(({ id }) => id))
+    const gone = Array.from(home.drained()).find((id) => !members.has(id))
+    return gone === undefined ? ended() : write([{ type: 'drain', server: gone, isDrained: false }], ended)
+  }
+
+  const write = (changes: readonly SpaceChange[], ended: StepDone): void => {
+    const deadlineMs = nowMs() + 2 * electionTimeoutMs
+    const written = whenAll(changes.length, (result) => ended(result, 0))
+    for (const change of changes) {
+      const request = { kind: 'space', bytes: encodeSpaceChange(change), session: undefined, deadlineMs } as const
+      home.propose(request, written)
+    }
+  }
+
+  const moving = tasks.begin({
+    name: 'move-copies',
+    everyMs: electionTimeoutMs,
+    backoff: { firstMs: electionTimeoutMs, longestMs: electionTimeoutMs },
+    step,
+  })
+  return { wake: moving.wake, sites, expected }
+}

@@ -1,0 +1,255 @@
+/**
+ * Reconciles the local replicas with the catalogue: creates those listed for this server and deletes the rest.
+ *
+ * Existing replicas open at once, so spaces work while the home group has no quorum. Creation and deletion wait for a
+ * linearizable read of the catalogue: a stale one could list a deleted replica, which must never vote again, or omit
+ * one that holds acknowledged writes.
+ *
+ * An unlisted replica of an available space may have unreplicated writes. It stays open, without serving clients, until
+ * its peers have them.
+ */
+import type { GroupId, Result } from '../../platform/base/index.ts'
+import { spaceId } from '../../platform/base/index.ts'
+import type { Replica } from '../../replication/replica/index.ts'
+import type { ServedReplica, SpaceRecord } from '../../protocol/wire/index.ts'
+import type { Timer } from '../../platform/world/index.ts'
+import { isHandedOver } from './available-moves.ts'
+import type { HostedReplicas, HostedReplica, Requests } from '../member/index.ts'
+import type { SpacesContext } from './context.ts'
+import type { LocalReplicas, LocalReplicasContext } from './local-replicas.ts'
+import { createLocalReplicas } from './local-replicas.ts'
+import type { AssignedReplica } from './group-options.ts'
+import { spaceGroupOptions } from './group-options.ts'
+
+/** Retry delay after failing to confirm the catalogue or open a replica. */
+const RETRY_MS = 500
+
+export interface ReplicaReconciler {
+  /** Reconciles with the catalogue. Call it at startup and after each catalogue change. */
+  look(): void
+  /** The API of the local replica, if it is serving. */
+  get(space: GroupId): Requests | undefined
+  /** The serving local replicas, as announced to peers. */
+  served(): readonly ServedReplica[]
+  close(): void
+}
+
+export type ReconcilerContext = LocalReplicasContext & { readonly held: HostedReplicas }
+
+type ReconcilerState = ReconcilerContext & {
+  readonly locals: LocalReplicas
+  /** Replicas being opened or deleted. */
+  readonly busy: Set<GroupId>
+  isConfirming: boolean
+  isClosed: boolean
+  retry: Timer | undefined
+}
+
+export function createReplicaReconciler(context: ReconcilerContext): ReplicaReconciler {
+  const locals = createLocalReplicas(context)
+  const reconciler: ReconcilerState = {
+    ...context,
+    locals,
+    busy: new Set(),
+    isConfirming: false,
+    isClosed: false,
+    retry: undefined,
+  }
+  return {
+    look: () => reconcile(reconciler),
+    get: locals.get,
+    served: locals.served,
+    close() {
+      reconciler.isClosed = true
+      reconciler.retry?.cancel()
+      locals.close()
+    },
+  }
+}
+
+/** The replicas that the catalogue assigns to this server. */
+function wantedHere({ home, member }: SpacesContext): ReadonlyMap<GroupId, AssignedReplica> {
+  const wanted = new Map<GroupId, AssignedReplica>()
+  for (const space of home.spaces()) {
+    const copy = space.copies.findLast(({ server }) => server === member.self)?.id
+    if (copy !== undefined) wanted.set(space.number, { space, copy })
+  }
+  return wanted
+}
+
+/** Whether the space has no local replica that is open, opening or being deleted. */
+function isFree({ busy, locals, keeping }: ReconcilerState, space: GroupId): boolean {
+  return !busy.has(space) && !locals.has(space) && !keeping.available.isOpen(space)
+}
+
+/** Whether this server has no replica of the space, open or on disk. */
+function isNew(reconciler: ReconcilerState, space: GroupId): boolean {
+  return isFree(reconciler, space) && !reconciler.held.list.some((one) => one.space === space)
+}
+
+function reconcile(reconciler: ReconcilerState): void {
+  if (reconciler.isClosed) return
+  const { keeping, held, busy, locals } = reconciler
+  const wanted = wantedHere(keeping)
+  let isDifferent = false
+  for (const { space, copy, isLeaving } of held.list) {
+    const now = wanted.get(space)
+    if (isLeaving || now?.copy !== copy) isDifferent ||= !busy.has(space)
+    else if (isFree(reconciler, space)) reopen(reconciler, now)
+  }
+  for (const space of wanted.keys()) isDifferent ||= isNew(reconciler, space)
+  if (isDifferent) confirm(reconciler)
+  locals.look()
+  keeping.available.look()
+}
+
+function reconcileLater(reconciler: ReconcilerState): void {
+  reconciler.retry ??= reconciler.keeping.member.world.clock.setTimer(RETRY_MS, () => {
+    reconciler.retry = undefined
+    reconcile(reconciler)
+  })
+}
+
+function confirm(reconciler: ReconcilerState): void {
+  if (reconciler.isConfirming) return
+  const { home, member } = reconciler.keeping
+  reconciler.isConfirming = true
+  home.linearizable(member.world.clock.monotonicMs() + member.settings.requestTimeoutMs, ({ ok }) => {
+    reconciler.isConfirming = false
+    if (reconciler.isClosed) return
+    if (ok) applyCatalogue(reconciler)
+    else reconcileLater(reconciler)
+  })
+}
+
+/** Creates and deletes replicas. Must run in the turn of the linearizable read, before the catalogue can change. */
+function applyCatalogue(reconciler: ReconcilerState): void {
+  const { keeping, held, busy } = reconciler
+  const wanted = wantedHere(keeping)
+  for (const one of held.list) {
+    const now = wanted.get(one.space)
+    if (busy.has(one.space) || (!one.isLeaving && now?.copy === one.copy)) continue
+    const space = one.isLeaving ? undefined : keeping.home.spaces().find(({ number }) => number === one.space)
+    if (space?.kind !== 'available') deleteReplica(reconciler, one)
+    else if (now === undefined) handOver(reconciler, one, space)
+    else adopt(reconciler, now)
+  }
+  for (const one of wanted.values()) if (isNew(reconciler, one.space.number)) begin(reconciler, one)
+}
+
+/** Reopens a replica created by an earlier incarnation. */
+function reopen(reconciler: ReconcilerState, one: AssignedReplica): void {
+  const { groups, world } = reconciler.keeping.member
+  const { number, name } = one.space
+  reconciler.busy.add(number)
+  if (groups.has(number)) return open(reconciler, one)
+  // The space stays in `busy`, so the replica is never recreated empty, which would lose acknowledged writes.
+  const message = `the log holds nothing of this server's copy of space ${name}: its files are missing`
+  return world.diagnostics.log('error', 'copy-lost', { space: name, message })
+}
+
+/** Deletes an unlisted replica of an available space once its writes are replicated. */
+function handOver(reconciler: ReconcilerState, one: HostedReplica, space: SpaceRecord): void {
+  const { available } = reconciler.keeping
+  const copy = available.comparedWithOthers(one.space)
+  if (copy !== undefined) return isHandedOver(space, copy) ? deleteReplica(reconciler, one) : reconcileLater(reconciler)
+  reconciler.busy.add(one.space)
+  return available.open(space, () => done(reconciler, one.space))
+}
+
+/** Adopts the local data of an available space under a new replica id. */
+function adopt(reconciler: ReconcilerState, one: AssignedReplica): void {
+  const { available } = reconciler.keeping
+  const { number } = one.space
+  reconciler.busy.add(number)
+  const keep = (): void => persistReplica(reconciler, one, () => serveAvailable(reconciler, one))
+  if (available.isOpen(number)) keep()
+  else available.open(one.space, keep)
+}
+
+function begin(reconciler: ReconcilerState, one: AssignedReplica): void {
+  const { groups } = reconciler.keeping.member
+  const { number } = one.space
+  reconciler.busy.add(number)
+  const start = (): void => open(reconciler, one, (begin) => persistReplica(reconciler, one, begin))
+  // Erase leftovers of a creation or deletion that a crash interrupted.
+  if (groups.has(number)) groups.erase(number, spaceId(number), start)
+  else start()
+}
+
+/**
+ * Records the replica on disk before it takes part in replication. Otherwise a crash would recreate it empty, losing
+ * votes, acknowledged writes or data that peers have deleted. Retries on a full disk, as the group is already in the
+ * WAL and cannot be created twice.
+ */
+function persistReplica(reconciler: ReconcilerState, one: AssignedReplica, then: () => void): void {
+  const { groups, world } = reconciler.keeping.member
+  reconciler.held.put({ space: one.space.number, copy: one.copy, isLeaving: false }, (saved) => {
+    if (reconciler.isClosed) return groups.close(one.space.number)
+    if (saved.ok) return then()
+    world.clock.setTimer(RETRY_MS, () => {
+      if (!reconciler.isClosed) persistReplica(reconciler, one, then)
+    })
+  })
+}
+
+/** Opens a replica. A new one stays passive until `beforeStart` calls `start`. */
+function open(reconciler: ReconcilerState, one: AssignedReplica, beforeStart?: (start: () => void) => void): void {
+  if (reconciler.isClosed) return
+  const { member, home, available } = reconciler.keeping
+  const { number, name, kind } = one.space
+  if (kind === 'available') return available.open(one.space, () => serveAvailable(reconciler, one), beforeStart)
+  const environment = Object.assign(reconciler.locals.environmentOf(one.space), beforeStart && { beforeStart })
+  member.groups.open(spaceGroupOptions(member, home, one), environment, (result: Result<Replica>) => {
+    if (reconciler.isClosed) return member.groups.close(number)
+    if (result.ok) return serve(reconciler, one, () => reconciler.locals.serve(one, result.value))
+    const { code, message } = result.error
+    member.world.diagnostics.log('error', 'copy-not-opened', { space: name, code, message })
+    return giveUp(reconciler, number)
+  })
+}
+
+function serveAvailable(reconciler: ReconcilerState, one: AssignedReplica): void {
+  const { available, served } = reconciler.keeping
+  serve(reconciler, one, () => {
+    available.serve(one.space.number)
+    served.changed()
+  })
+}
+
+function serve(reconciler: ReconcilerState, { space, copy }: AssignedReplica, begin: () => void): void {
+  reconciler.busy.delete(space.number)
+  begin()
+  reconciler.keeping.member.world.diagnostics.log('info', 'copy-serves', { space: space.name, copy })
+  reconcile(reconciler)
+}
+
+/** Closes and deletes a replica. */
+function deleteReplica(reconciler: ReconcilerState, one: HostedReplica): void {
+  const { keeping, held, busy, locals } = reconciler
+  const { groups, world, past } = keeping.member
+  const { space } = one
+  busy.add(space)
+  if (keeping.available.isOpen(space)) {
+    keeping.available.close(space)
+    past.tellOfSpace(space, { type: 'leaves' })
+    keeping.served.changed()
+  }
+  locals.end(space)
+  groups.close(space)
+  world.diagnostics.log('info', 'copy-leaves', { space, copy: one.copy })
+  held.put({ ...one, isLeaving: true }, (saved) => {
+    if (!saved.ok || reconciler.isClosed) return giveUp(reconciler, space)
+    return groups.erase(space, spaceId(space), () => held.remove(space, () => done(reconciler, space)))
+  })
+}
+
+function giveUp(reconciler: ReconcilerState, space: GroupId): void {
+  reconciler.busy.delete(space)
+  if (!reconciler.isClosed) reconcileLater(reconciler)
+}
+
+function done(reconciler: ReconcilerState, space: GroupId): void {
+  reconciler.busy.delete(space)
+  reconcile(reconciler)
+}

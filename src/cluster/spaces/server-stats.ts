@@ -1,0 +1,60 @@
+/**
+ * Aggregates the local replicas' metrics for the metrics history. Each call visits only a few replicas, so many spaces
+ * make the result older, not costlier.
+ */
+import type { GroupId, HistogramReader } from '../../platform/base/index.ts'
+import { HOME_GROUP } from '../member/index.ts'
+import type { SpacesContext } from './context.ts'
+
+const MAX_REPLICAS_PER_CALL = 10
+
+/** Aggregates over one pass through all replicas. */
+type Round = { watches: number; queueWaitMs: number; behindMs: number }
+
+export type ServerStats = Readonly<Round> & {
+  /** Bytes sent to peers since startup. */
+  readonly peerBytes: number
+  readonly dataBytes: number
+  /** WAL write and fsync latency per batch. */
+  readonly syncSeconds: HistogramReader
+}
+
+export function createServerStats({
+  member,
+  home,
+  available,
+}: Pick<SpacesContext, 'member' | 'home' | 'available'>): () => ServerStats {
+  const { groups, links, storage } = member
+  let known: Round = { watches: 0, queueWaitMs: 0, behindMs: 0 }
+  let round: Round = { ...known }
+  let left: GroupId[] = []
+
+  const look = (group: GroupId): void => {
+    for (const { behindMs } of available.distances(group)) round.behindMs = Math.max(round.behindMs, behindMs)
+    const replica = groups.get(group)
+    if (replica === undefined) return
+    const { watches, queues } = replica.stats()
+    round.watches += watches.watchers
+    // Only the leader reports queues, to avoid duplicates.
+    if (replica.status().role !== 'leader') return
+    const { nowMs, figures } = queues()
+    for (const { waitsSinceMs = nowMs } of figures)
+      round.queueWaitMs = Math.max(round.queueWaitMs, nowMs - waitsSinceMs)
+  }
+
+  return () => {
+    if (left.length === 0) left = [HOME_GROUP, ...home.spaces().map(({ number }) => number)]
+    for (const group of left.splice(0, MAX_REPLICAS_PER_CALL)) look(group)
+    if (left.length === 0) {
+      known = round
+      round = { watches: 0, queueWaitMs: 0, behindMs: 0 }
+    }
+    const { inUseBytes, overlayBytes } = storage.engine.stats()
+    return {
+      ...known,
+      peerBytes: links.stats().reduce((sum, { sentBytes }) => sum + sentBytes, 0),
+      dataBytes: inUseBytes + overlayBytes,
+      syncSeconds: storage.log.stats().syncSeconds,
+    }
+  }
+}

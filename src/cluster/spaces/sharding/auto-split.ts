@@ -1,0 +1,165 @@
+/**
+ * Automatically splits large or hot shards. The shard's leader picks the split key and makes an ordinary split request.
+ *
+ * A shard is checked after it grows and after each split. One that has stopped growing, e.g. because new keys go to its
+ * child, is split only if far over the limit.
+ */
+import type { GroupId } from '../../../platform/base/index.ts'
+import { jitteredBackoffMs } from '../../../platform/base/index.ts'
+import type { Replica } from '../../../replication/replica/index.ts'
+import {
+  bytesOf,
+  chooseSplitPoint,
+  isOpenShard,
+  MAX_CONCURRENT_SPLITS,
+  splittingShards,
+  spaceNameOf,
+} from '../../../replication/replica/index.ts'
+import { quotaOf } from '../../member/index.ts'
+import { ALARM_TYPE } from '../../../protocol/etcd/index.ts'
+import type { SplitReason, SpaceRecord } from '../../../protocol/wire/index.ts'
+import type { StepDone } from '../../../platform/tasks/index.ts'
+import type { SpacesContext } from '../context.ts'
+import type { ShardSplits } from './split-requests.ts'
+import { createHotShards } from './hot-shards.ts'
+
+/** Cap on the split size: larger shards take too long to move. */
+const MAX_SHARD_BYTES = 1024 ** 3
+/** A shard is rechecked after this fraction of the size limit was written. */
+const STEP = 1 / 8
+/** A shard that is not growing is split only if it exceeds the limit by this factor. */
+const IDLE_FACTOR = 5 / 4
+/** Backoff after a split fails to start. An aborted split waits the maximum. */
+const PAUSES = { firstMs: 10_000, longestMs: 600_000 } as const
+
+type SplitState = {
+  /** The shard's `addedBytes` at the last check, if any. */
+  lookedAt: number | undefined
+  /** The shard's key range at the last check. A split replaces this object. */
+  bounds: Replica['bounds']
+  /** Consecutive splits that failed to start. */
+  failures: number
+  untilMs: number
+  /** The child shard of the last aborted split. */
+  dropped: number
+}
+
+type ShardSize = { readonly sizeBytes: number; readonly limitBytes: number }
+
+const INITIAL_STATE: SplitState = { lookedAt: undefined, bounds: undefined, failures: 0, untilMs: 0, dropped: 0 }
+
+/** Starts the periodic split task. */
+export function startAutoSplit(keeping: SpacesContext, cuts: Pick<ShardSplits, 'cut'>): void {
+  const { member, home, served } = keeping
+  const busy = createHotShards(keeping)
+  const { world, options, settings, groups, tasks } = member
+  const limitBytes = options.tuning?.cutBytes ?? Math.min(quotaOf(options.quotaBytes) / 2, MAX_SHARD_BYTES)
+  const nowMs = (): number => world.clock.monotonicMs()
+  const known = new Map<GroupId, SplitState>()
+  const full = new Set<GroupId>()
+
+  const setFull = (part: SpaceRecord, isFull: boolean): void => {
+    if (full.has(part.number) === isFull) return
+    if (isFull) {
+      full.add(part.number)
+      const message = 'nearly everything is in one folder, which stays in one part: divide it into several folders'
+      world.diagnostics.log('warn', 'folder-full', { part: part.name, message })
+    } else full.delete(part.number)
+    served.setFullFolders(Array.from(full))
+  }
+
+  /** The shard's split state, or undefined while it is backing off. */
+  const dueOf = ({ number }: SpaceRecord, replica: Replica): SplitState | undefined => {
+    const one = known.get(number) ?? { ...INITIAL_STATE }
+    known.set(number, one)
+    const { highest, running, gifts } = replica.cuts
+    if (running === undefined && highest > one.dropped && gifts.every(({ heir: child }) => child !== highest)) {
+      one.dropped = highest
+      one.untilMs = nowMs() + PAUSES.longestMs
+      // Force a recheck: a full shard cannot grow enough to trigger one.
+      one.lookedAt = undefined
+    }
+    return nowMs() >= one.untilMs ? one : undefined
+  }
+  const hasChanged = (one: SplitState, replica: Replica): boolean =>
+    one.lookedAt === undefined || one.bounds !== replica.bounds || hasGrown(one, replica)
+  const hasGrown = ({ lookedAt }: SplitState, { store }: Replica): boolean =>
+    lookedAt !== undefined && store.addedBytes - lookedAt >= limitBytes * STEP
+
+  /** Samples a shard's keys, and requests a split if it is large. */
+  const checkSize = (part: SpaceRecord, replica: Replica, one: SplitState, ended: StepDone): void => {
+    const { store, bounds } = replica
+    if (bounds === undefined) return ended()
+    // Right after a split it is unknown whether the remainder still grows.
+    const isGrowing = one.bounds === bounds && hasGrown(one, replica)
+    const sample = store.sample(bounds, () => world.random.fraction())
+    const sizeBytes = Math.round(bytesOf(sample))
+    const choice = sizeBytes >= limitBytes ? chooseSplitPoint(sample, isGrowing) : undefined
+    // Hysteresis: the size is an estimate, and a borderline shard must not be reported repeatedly.
+    const isStillFull = choice === undefined && full.has(part.number) && sizeBytes > limitBytes / IDLE_FACTOR
+    setFull(part, isStillFull || choice?.why === 'folder-full')
+    const isIdle = !isGrowing && sizeBytes < limitBytes * IDLE_FACTOR
+    one.bounds = bounds
+    if (choice?.at === undefined || isIdle) {
+      one.lookedAt = store.addedBytes
+      return ended()
+    }
+    return requestSplit(part, replica, one, { at: choice.at, why: choice.why, sizes: { sizeBytes, limitBytes } }, ended)
+  }
+
+  const requestSplit = (
+    part: SpaceRecord,
+    { store: { addedBytes } }: Replica,
+    one: SplitState,
+    { at, why, sizes }: { readonly at: Uint8Array; readonly why: SplitReason; readonly sizes?: ShardSize },
+    ended: StepDone,
+  ): void => {
+    world.diagnostics.log('info', 'part-grown', { part: part.name, ...sizes, why })
+    cuts.cut({ name: spaceNameOf(part), at, why }, undefined, nowMs() + settings.requestTimeoutMs, (result) => {
+      if (result.ok) {
+        one.lookedAt = addedBytes
+        one.failures = 0
+        return ended()
+      }
+      const { code, message } = result.error
+      world.diagnostics.log('info', 'part-not-cut', { part: part.name, code, message })
+      one.untilMs = nowMs() + jitteredBackoffMs(PAUSES, one.failures++, world.random.fraction())
+      return ended(result)
+    })
+  }
+
+  const look = (ended: StepDone): void => {
+    const spaces = home.spaces()
+    const led = new Set<GroupId>()
+    const inCuts = splittingShards(spaces)
+    const hasRoom = inCuts.size < 2 * MAX_CONCURRENT_SPLITS
+    let next = hasRoom ? undefined : ended
+    for (const part of spaces) {
+      const replica = isOpenShard(part) ? groups.get(part.number) : undefined
+      if (replica?.status().role !== 'leader') continue
+      led.add(part.number)
+      // Write rates and history still include the split-off keys, so reset the hot-shard timer.
+      if (inCuts.has(part.number)) busy.forget(part.number)
+      if (next !== undefined || inCuts.has(part.number) || part.copies.some(({ state }) => state !== 'stays')) continue
+      // Under a CORRUPT alarm the split would not start, and would block replica moves for ten minutes. NOSPACE must
+      // not prevent a split.
+      if (replica.alarms().some(({ alarm }) => alarm === ALARM_TYPE.corrupt)) continue
+      const due = dueOf(part, replica)
+      if (due === undefined) continue
+      const at = hasChanged(due, replica) ? undefined : busy.splitKeyOf(part, replica)
+      // Check one shard per turn, to bound the delay for clients.
+      if (at !== undefined) next = () => requestSplit(part, replica, due, { at, why: 'load' }, ended)
+      else if (hasChanged(due, replica)) next = () => checkSize(part, replica, due, ended)
+    }
+    for (const number of known.keys()) {
+      if (led.has(number)) continue
+      known.delete(number)
+      busy.forget(number)
+    }
+    for (const part of spaces) if (!led.has(part.number)) setFull(part, false)
+    return next === undefined ? ended() : next()
+  }
+  // No task-level backoff: each shard has its own.
+  const everyMs = settings.electionTimeoutMs
+  tasks.begin({ name: 'cut-parts', everyMs, backoff: { firstMs: everyMs, longestMs: everyMs }, step: look })
+}

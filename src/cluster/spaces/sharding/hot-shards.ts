@@ -1,0 +1,66 @@
+/**
+ * Finds hot shards worth splitting. Writes cost the leader most, so a split helps only if another server would end up
+ * with less load than this one has.
+ */
+import type { GroupId, MemberId } from '../../../platform/base/index.ts'
+import type { Replica } from '../../../replication/replica/index.ts'
+import { chooseLoadSplitPoint } from '../../../replication/replica/index.ts'
+import type { SpaceRecord } from '../../../protocol/wire/index.ts'
+import type { SpacesContext } from '../context.ts'
+import { isConnected } from '../views.ts'
+
+/** Write rate above which a shard is split. */
+const WRITES_PER_SECOND = 1_000
+/** How long a shard must stay hot. Rates are one-minute averages, so this also lets an earlier split take effect. */
+const BUSY_MS = 90_000
+const SAMPLED_WRITES = 300
+
+export interface HotShards {
+  /** The split key, if the shard should split now. Call it regularly for each shard that this server leads. */
+  splitKeyOf(part: SpaceRecord, replica: Pick<Replica, 'store'>): Uint8Array | undefined
+  /** Resets a shard's state. Call it after losing leadership and during a split. */
+  forget(part: GroupId): void
+}
+
+type FigureSource = Pick<SpacesContext['served'], 'figuresOf' | 'leaderOf'>
+
+export function createHotShards({ member, home, served }: SpacesContext): HotShards {
+  const { world, self, options } = member
+  const maxWrites = 60 * (options.tuning?.cutWritesPerSecond ?? WRITES_PER_SECOND)
+  const nowMs = (): number => world.clock.monotonicMs()
+  const busySinceMs = new Map<GroupId, number>()
+
+  const others = (): readonly MemberId[] =>
+    member.directory.peers.filter((id) => isConnected(member, id) && !home.drained().has(id) && !served.isFull(id))
+
+  return {
+    splitKeyOf(part, { store }) {
+      const writes = served.figuresOf(part)?.writesPerMinute ?? 0
+      const sinceMs = busySinceMs.get(part.number) ?? nowMs()
+      if (writes <= maxWrites) busySinceMs.delete(part.number)
+      else busySinceMs.set(part.number, sinceMs)
+      if (writes <= maxWrites || nowMs() - sinceMs < BUSY_MS) return undefined
+      // Restart the timer: sampling costs hundreds of reads, and the shard may be unsplittable.
+      busySinceMs.set(part.number, nowMs())
+      if (!canHelp(served, home.spaces(), { self, others: others(), writes })) return undefined
+      const after = Math.max(store.compactedRevision, store.revision - writes, 1)
+      return chooseLoadSplitPoint(store.sampleWrites(after, SAMPLED_WRITES, () => world.random.fraction()))
+    },
+    forget: (part) => void busySinceMs.delete(part),
+  }
+}
+
+/** Whether some server, given half of the shard's writes, would still have less load than this one has now. */
+function canHelp(
+  served: FigureSource,
+  spaces: readonly SpaceRecord[],
+  { self, others, writes }: { readonly self: MemberId; readonly others: readonly MemberId[]; readonly writes: number },
+): boolean {
+  const led = new Map<MemberId, number>()
+  for (const space of spaces) {
+    const leader = served.leaderOf(space)
+    const more = served.figuresOf(space)?.writesPerMinute ?? 0
+    if (leader !== undefined) led.set(leader, (led.get(leader) ?? 0) + more)
+  }
+  return others.some((id) => (led.get(id) ?? 0) + writes / 2 < (led.get(self) ?? 0))
+}

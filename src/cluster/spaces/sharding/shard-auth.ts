@@ -1,0 +1,65 @@
+/**
+ * Authorization for sharded spaces. As in an available space, the catalogue grants permissions to users of `default`.
+ * Shard boundaries can reveal keys, so only permitted users see them.
+ */
+import type { Failure, GroupId } from '../../../platform/base/index.ts'
+import { EMPTY, failure } from '../../../platform/base/index.ts'
+import type { Replica } from '../../../replication/replica/index.ts'
+import { authorizeValues, spaceNameOf } from '../../../replication/replica/index.ts'
+import type { Credentials, Users } from '../../member/index.ts'
+import type { SpaceRecord, SpaceView } from '../../../protocol/wire/index.ts'
+import type { RefusalOfValues } from '../available-auth.ts'
+import { createValueUsers } from '../available-auth.ts'
+
+/** What a shard's services need besides its replica. */
+export type ShardAuth = { readonly space: string; readonly refusalOf: RefusalOfValues }
+
+type Home = Pick<Replica, 'spaces' | 'auth' | 'rightsIn'>
+
+/** Returns undefined if the record is not a shard. */
+export function shardAuthOf(home: Home, record: SpaceRecord | undefined): ShardAuth | undefined {
+  if (record?.part === undefined) return undefined
+  const name = spaceNameOf(record)
+  return { space: name, refusalOf: refusalIn(home, name, record.part.first) }
+}
+
+/** `first` is the number of the space's first shard, under which the catalogue stores permissions. */
+function refusalIn(home: Home, name: string, first: GroupId): RefusalOfValues {
+  return (caller, access) => {
+    const refusal = authorizeValues(home.auth, caller, { name, rights: home.rightsIn(first) }, access)
+    if (refusal?.code !== 'permission-denied' || home.spaces().some(({ part }) => part?.first === first)) return refusal
+    // Permissions are deleted with the space. `space-unknown` makes the client look for a recreated one.
+    return failure('space-unknown', `the space ${name} was deleted`)
+  }
+}
+
+export interface ShardMapAccess {
+  /** An error if the caller may not list the shards of this space. */
+  refusal(parts: readonly SpaceRecord[], by: Credentials): Failure | undefined
+  /** Redacts the shard boundaries of spaces that the caller may not use. */
+  withoutSecrets(views: readonly SpaceView[], by: Credentials): readonly SpaceView[]
+}
+
+export function createShardMapAccess(
+  home: Pick<Replica, 'spaces' | 'auth' | 'rightsIn' | 'status'>,
+  users: Pick<Users, 'callerOf' | 'refusalOfLogin'>,
+): ShardMapAccess {
+  const isCutOff = (): boolean => home.status().leader === undefined
+  const refusal: ShardMapAccess['refusal'] = ([first], by) => {
+    const part = shardAuthOf(home, first)
+    return part && createValueUsers({ users, refusalOf: part.refusalOf, isCutOff }).refusal('any', by)
+  }
+  return {
+    refusal,
+    withoutSecrets(views, by) {
+      const names = new Set(views.map(({ partOf }) => partOf).filter((name) => name !== ''))
+      const secret = new Set(
+        Array.from(names).filter((name) => {
+          const parts = home.spaces().filter((one) => one.part !== undefined && spaceNameOf(one) === name)
+          return refusal(parts, by) !== undefined
+        }),
+      )
+      return views.map((view) => (secret.has(view.partOf) ? { ...view, partStart: EMPTY, partEnd: EMPTY } : view))
+    },
+  }
+}

@@ -1,0 +1,22 @@
+/** Builds the shard section of `/history`: each shard's size, write rate and origin. */
+import type { HistoryShard, HistoryEvent } from '../../../protocol/wire/index.ts'
+import { spaceNameOf } from '../../../replication/replica/index.ts'
+import type { SpacesContext } from '../context.ts'
+
+export function shardHistoryOf(
+  { home, served }: SpacesContext,
+  events: readonly HistoryEvent[],
+): readonly HistoryShard[] {
+  const spaces = home.spaces()
+  const cuts = new Map(events.flatMap((event) => (event.type === 'cut' ? [[event.part, event] as const] : [])))
+  return spaces.flatMap((space): readonly HistoryShard[] => {
+    const { name, part } = space
+    if (part === undefined) return []
+    const figures = served.figuresOf(space)
+    const told = cuts.get(name)
+    // Events expire, but the catalogue always knows the parent shard.
+    const parent = spaces.find(({ number }) => number === part.cutFrom?.giver)?.name
+    const cut = told === undefined ? parent && { from: parent } : { from: told.from, why: told.why, atMs: told.atMs }
+    return [{ space: spaceNameOf(space), part: name, ...figures, ...(cut && { cut }) }]
+  })
+}

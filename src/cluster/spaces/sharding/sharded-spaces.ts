@@ -1,0 +1,158 @@
+/** Creates sharded spaces and lists their shards. Each shard is a Raft group, like a strong space. */
+import type { Done, Failure, MemberId, Result } from '../../../platform/base/index.ts'
+import { compareBytes, err, failure, firstVersionWith, LEVELS, ok, text } from '../../../platform/base/index.ts'
+import type { Replica } from '../../../replication/replica/index.ts'
+import { isOpenShard, spaceNameOf } from '../../../replication/replica/index.ts'
+import type { Credentials, Levels } from '../../member/index.ts'
+import type {
+  ClientSession,
+  CreateShardedRequest,
+  NewShard,
+  ShardsRequest,
+  SpaceReplica,
+  SpaceRecord,
+  SpaceView,
+} from '../../../protocol/wire/index.ts'
+import {
+  boundsBetween,
+  partitionKeyOf,
+  isValidSplitKey,
+  MAX_SPLIT_KEY_BYTES,
+  MAX_INITIAL_SHARDS,
+} from '../../../protocol/wire/index.ts'
+import type { World } from '../../../platform/world/index.ts'
+import type { ChangeCatalogue } from '../placement-requests.ts'
+import { retryPlacement } from '../placement-requests.ts'
+import type { PlacementServer } from '../../placement/index.ts'
+import { placeNew } from '../../placement/index.ts'
+import { notShardedError } from './split-requests.ts'
+import type { ShardMapAccess } from './shard-auth.ts'
+
+export interface ShardedSpaces {
+  /**
+   * Creates a sharded space, pre-split at the given keys, and returns its shards. Errors: space-exists,
+   * too-many-spaces, invalid-request, unimplemented, and those of any write.
+   */
+  createWide(
+    ask: CreateShardedRequest,
+    session: ClientSession | undefined,
+    deadlineMs: number,
+    done: Done<readonly SpaceView[]>,
+  ): void
+  /**
+   * Lists a space's shards in key order. A `fresh` request falls back to the local catalogue if no leader is reachable,
+   * as shards work without the home group. Errors: space-unknown, space-kind, permission-denied, and those of a read.
+   */
+  parts(ask: ShardsRequest, by: Credentials, deadlineMs: number, done: Done<readonly SpaceView[]>): void
+}
+
+export type ShardedSpacesContext = {
+  readonly home: Pick<Replica, 'spaces' | 'linearizable'>
+  readonly clock: Pick<World['clock'], 'monotonicMs'>
+  readonly readers: Pick<ShardMapAccess, 'refusal'>
+  readonly levels: Pick<Levels, 'need'>
+  /** Caps a deadline by the server's request timeout. */
+  readonly limit: (deadlineMs: number) => number
+  readonly change: ChangeCatalogue
+  readonly sites: () => readonly PlacementServer[]
+  readonly drawCopyId: () => MemberId
+  readonly viewOf: (record: SpaceRecord) => SpaceView
+  /** Validates a new space's name and replication factor. */
+  readonly refuseNew: (name: string, copies: number) => Result<never> | undefined
+}
+
+/** Maximum wait for a linearizable read if a shard map is already known locally. */
+const FRESH_MS = 1_000
+
+export function createShardedSpaces(context: ShardedSpacesContext): ShardedSpaces {
+  const { home, levels, limit, change, viewOf, readers, clock } = context
+
+  const recordsOf = (name: string): readonly SpaceRecord[] =>
+    home.spaces().filter((one) => isOpenShard(one) && spaceNameOf(one) === name)
+  const viewsOf = (parts: readonly SpaceRecord[]): readonly SpaceView[] =>
+    parts.map(viewOf).sort((a, b) => compareBytes(a.partStart, b.partStart))
+  const known = (name: string, by: Credentials): Result<readonly SpaceView[]> => {
+    const parts = recordsOf(name)
+    if (parts.length > 0) {
+      const refusal = readers.refusal(parts, by)
+      return refusal === undefined ? ok(viewsOf(parts)) : err(refusal)
+    }
+    return err(notShardedError(name, home.spaces()))
+  }
+
+  return {
+    createWide({ name, copies, cuts }, session, deadlineMs, done) {
+      const refusal = context.refuseNew(name, copies) ?? validateSplitKeys(cuts)
+      if (refusal !== undefined) return done(refusal)
+      return levels.need('wide', deadlineMs, (allowed) => {
+        if (!allowed.ok) return done(allowed)
+        const attempt = (told: typeof done): void =>
+          home.linearizable(limit(deadlineMs), (fresh) => {
+            if (!fresh.ok) return told(fresh)
+            const parts = place(context, copies, cuts)
+            if (!parts.ok) return told(parts)
+            return change({ type: 'createWide', name, parts: parts.value }, session, deadlineMs, (made) =>
+              told(made.ok ? ok(viewsOf(recordsOf(name))) : made),
+            )
+          })
+        return retryPlacement(attempt, done)
+      })
+    },
+    parts({ name, fresh }, by, deadlineMs, done) {
+      const found = known(name, by)
+      if (found.ok && !fresh) return done(found)
+      // The space or permission may be too new for the local catalogue, so a miss waits the full deadline.
+      const untilMs = found.ok ? Math.min(limit(deadlineMs), clock.monotonicMs() + FRESH_MS) : limit(deadlineMs)
+      return home.linearizable(untilMs, (confirmed) => done(confirmed.ok || found.ok ? known(name, by) : confirmed))
+    },
+  }
+}
+
+export function shardedSpaceError(name: string): Failure {
+  const way = `client.space(${JSON.stringify(name)}, { kind: 'wide' })`
+  return failure(
+    'space-kind',
+    `the space ${name} is wide, which this call does not know; ${firstVersionWith(LEVELS.wide)} and newer use it as ${way}, and their skein backup saves it`,
+  )
+}
+
+/** Places the new shards, counting those already placed so that they spread evenly. */
+function place(
+  { home, sites, drawCopyId }: ShardedSpacesContext,
+  wanted: number,
+  cuts: readonly Uint8Array[],
+): Result<readonly NewShard[]> {
+  const parts: NewShard[] = []
+  for (const bounds of boundsBetween(cuts)) {
+    const copies = placeNew(wanted, sites(), [...home.spaces(), ...parts]).map((server): SpaceReplica => ({
+      id: drawCopyId(),
+      server,
+      state: 'stays',
+      reason: 'created',
+    }))
+    if (copies.length === 0) return err(failure('config-change-refused', NO_SERVER))
+    parts.push({ ...bounds, wanted, copies })
+  }
+  return ok(parts)
+}
+
+export const NO_SERVER =
+  'no server can take a copy: each is drained or about to leave (skein drain NAME --undo lets a server take copies again)'
+
+function validateSplitKeys(cuts: readonly Uint8Array[]): Result<never> | undefined {
+  const refuse = (message: string): Result<never> => err(failure('invalid-request', message))
+  if (cuts.length >= MAX_INITIAL_SHARDS)
+    return refuse(`a wide space begins with at most ${MAX_INITIAL_SHARDS} parts, not ${cuts.length + 1}`)
+  for (const [at, cut] of cuts.entries()) {
+    const named = JSON.stringify(text(cut))
+    if (cut.length === 0) return refuse('a part cannot begin at an empty key')
+    if (cut.length > MAX_SPLIT_KEY_BYTES) return refuse(`a part cannot begin at a key of ${cut.length} bytes`)
+    if (!isValidSplitKey(cut))
+      return refuse(
+        `${named} is inside the folder ${JSON.stringify(text(partitionKeyOf(cut)))}, which must stay in one part`,
+      )
+    const before = cuts[at - 1]
+    if (before !== undefined && compareBytes(before, cut) >= 0) return refuse(`${named} is not in the order of keys`)
+  }
+  return undefined
+}

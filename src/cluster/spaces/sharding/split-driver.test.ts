@@ -1,0 +1,109 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { Result } from '../../../platform/base/index.ts'
+import { EMPTY, err, failure, groupId, memberId, utf8 } from '../../../platform/base/index.ts'
+import { createSimulation } from '../../../lab/index.ts'
+import type { Replica } from '../../../replication/replica/index.ts'
+import type { Handoff, SpaceRecord } from '../../../protocol/wire/index.ts'
+import { createTasks } from '../../../platform/tasks/index.ts'
+import { driveSplits } from './split-driver.ts'
+
+const [GIVER, HEIR] = [groupId(2), groupId(3)]
+const NEXT = memberId(7n)
+const PART = { first: GIVER, start: utf8('m/'), end: EMPTY, cutFrom: { giver: GIVER, isOpen: false } }
+
+/** Runs a split on a server without a replica of the child shard. `spaces` is its catalogue. */
+function letsLead(spaces: readonly SpaceRecord[]): void {
+  const simulation = createSimulation({ seed: 1 })
+  const { world } = simulation.process('S1')
+  let gifts: readonly Handoff[] = []
+  const asked: unknown[] = []
+  const replica = {
+    group: GIVER,
+    bounds: { start: EMPTY, end: EMPTY },
+    get cuts() {
+      return { highest: gifts.length === 0 ? 0 : HEIR, gifts }
+    },
+    status: () => ({ role: 'leader' }),
+    whenWhole: (callback: () => void) => callback(),
+    successor: () => NEXT,
+    transferLeadership: (to: unknown) => void asked.push(to),
+  }
+  const parent = driveSplits({
+    world,
+    tasks: createTasks(world),
+    electionTimeoutMs: 1_000,
+    keptMs: undefined,
+    home: {
+      spaces: () => spaces,
+      propose: () => assert.fail('the catalogue changes only at the end of a cut'),
+    },
+    replica: replica as unknown as Replica,
+    onCut: () => undefined,
+    copyOf: () => undefined,
+  })
+  parent.wake()
+  simulation.run({ untilMs: 20_000 })
+  assert.deepEqual(asked, [], 'the part still has the keys')
+  gifts = [{ heir: HEIR, start: PART.start, end: EMPTY, revision: 5, phase: 'closed' }]
+  parent.wake()
+  simulation.run({ untilMs: 32_000 })
+  assert.equal(asked[0], NEXT)
+  parent.end()
+}
+
+test('a leader without a child replica transfers leadership once the keys are released', () => {
+  letsLead([{ number: HEIR, name: 'users.3', part: PART } as unknown as SpaceRecord])
+})
+
+test('the leader also transfers if its catalogue does not list the child yet', () => {
+  letsLead([])
+})
+
+test('a split backs off while the child shard has no leader', () => {
+  const simulation = createSimulation({ seed: 1 })
+  const { world } = simulation.process('S1')
+  const gift: Handoff = { heir: HEIR, start: PART.start, end: EMPTY, revision: 5, phase: 'closed' }
+  let [reads, taken] = [0, 0]
+  let leader: unknown
+  const changes = (): unknown => {
+    reads++
+    return { pairs: [], next: { main: 6, sub: 0 } }
+  }
+  const replica = {
+    group: GIVER,
+    bounds: { start: EMPTY, end: EMPTY },
+    cuts: { highest: HEIR, gifts: [gift] },
+    store: { handover: { changes } },
+    status: () => ({ role: 'leader' }),
+    whenWhole: (callback: () => void) => callback(),
+  }
+  const child = {
+    cuts: { highest: 0, gifts: [], receiving: { type: 'change', main: 1, sub: 0 } },
+    status: () => ({ leader }),
+    propose: (_request: unknown, done: (result: Result<unknown>) => void) =>
+      world.endOfTurn(() => {
+        if (leader === undefined) return done(err(failure('no-leader', 'nobody leads')))
+        taken++
+        return undefined
+      }),
+  }
+  const parent = driveSplits({
+    world,
+    tasks: createTasks(world),
+    electionTimeoutMs: 1_000,
+    keptMs: undefined,
+    home: { spaces: () => [], propose: () => assert.fail('the catalogue changes only at the end of a cut') },
+    replica: replica as unknown as Replica,
+    onCut: () => undefined,
+    copyOf: () => child as unknown as Replica,
+  })
+  parent.wake()
+  simulation.run({ untilMs: 9_900 })
+  assert.ok(reads >= 10 && reads <= 20, `${reads} times in ten seconds`)
+  leader = NEXT
+  parent.wake()
+  simulation.run({ untilMs: 9_950 })
+  assert.equal(taken, 2, 'the changes, and the entry that opens the new part')
+  parent.end()
+})

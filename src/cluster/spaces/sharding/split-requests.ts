@@ -1,0 +1,80 @@
+/** Handles shard split requests. The shard's leader carries out the split (split-driver.ts). */
+import type { MemberId } from '../../../platform/base/index.ts'
+import { compareBytes, err, failure } from '../../../platform/base/index.ts'
+import type { Replica } from '../../../replication/replica/index.ts'
+import { isOpenShard, spaceNameOf } from '../../../replication/replica/index.ts'
+import type { Levels } from '../../member/index.ts'
+import type {
+  ClientSession,
+  SplitReason,
+  SplitSpaceRequest,
+  SpaceReplica,
+  SpaceRecord,
+} from '../../../protocol/wire/index.ts'
+import { MAX_SPLIT_KEY_BYTES } from '../../../protocol/wire/index.ts'
+import type { ChangeCatalogue } from '../placement-requests.ts'
+import { retryPlacement } from '../placement-requests.ts'
+
+export interface ShardSplits {
+  /**
+   * Starts splitting the shard that contains `at`, and returns the child shard, which gets the keys from there on.
+   * `why` is omitted for manual splits. Errors: space-unknown, space-kind, invalid-request, config-change-refused,
+   * too-many-spaces, unimplemented, and those of any write.
+   */
+  cut(
+    ask: SplitSpaceRequest & { readonly why?: SplitReason },
+    session: ClientSession | undefined,
+    deadlineMs: number,
+    done: Parameters<ChangeCatalogue>[3],
+  ): void
+}
+
+export type ShardSplitsContext = {
+  readonly home: Pick<Replica, 'spaces' | 'linearizable'>
+  readonly levels: Pick<Levels, 'need'>
+  readonly limit: (deadlineMs: number) => number
+  readonly change: ChangeCatalogue
+  readonly drawCopyId: () => MemberId
+}
+
+export function createShardSplits({ home, levels, limit, change, drawCopyId }: ShardSplitsContext): ShardSplits {
+  return {
+    cut({ name, at, why }, session, deadlineMs, done) {
+      if (at.length === 0 || at.length > MAX_SPLIT_KEY_BYTES)
+        return done(err(failure('invalid-request', `a part cannot begin at a key of ${at.length} bytes`)))
+      return levels.need('cuts', deadlineMs, (allowed) => {
+        if (!allowed.ok) return done(allowed)
+        const attempt = (told: typeof done): void =>
+          home.linearizable(limit(deadlineMs), (fresh) => {
+            if (!fresh.ok) return told(fresh)
+            const parent = shardContaining(home.spaces(), name, at)
+            if (parent === undefined) return told(err(notShardedError(name, home.spaces())))
+            const { number, version, wanted } = parent
+            const copies = parent.copies.map(({ server }): SpaceReplica => ({
+              id: drawCopyId(),
+              server,
+              state: 'stays',
+              reason: why ?? 'created',
+            }))
+            return change({ type: 'cut', number, version, at, wanted, copies }, session, deadlineMs, told)
+          })
+        return retryPlacement(attempt, done)
+      })
+    },
+  }
+}
+
+/** The shard that contains the key. */
+function shardContaining(spaces: readonly SpaceRecord[], name: string, key: Uint8Array): SpaceRecord | undefined {
+  const startOf = ({ part }: SpaceRecord): Uint8Array => part?.start ?? key
+  return spaces
+    .filter((one) => isOpenShard(one) && spaceNameOf(one) === name && compareBytes(startOf(one), key) <= 0)
+    .sort((a, b) => compareBytes(startOf(b), startOf(a)))[0]
+}
+
+/** The error for a name that is not a sharded space. */
+export function notShardedError(name: string, spaces: readonly SpaceRecord[]): ReturnType<typeof failure> {
+  const isOther = name === 'default' || spaces.some((one) => one.name === name)
+  if (isOther) return failure('space-kind', `the space ${name} is not wide`)
+  return failure('space-unknown', `there is no space ${JSON.stringify(name)}`)
+}

@@ -1,0 +1,154 @@
+/**
+ * Size and write rate of each space, for `skein space list`. The leader measures and broadcasts them; in an available
+ * space every replica does.
+ *
+ * A space is scanned once, then tracked by bytes written, and rescanned after compaction. Scans are throttled and run
+ * one at a time.
+ */
+import type { GroupId } from '../../platform/base/index.ts'
+import { ok, spaceId } from '../../platform/base/index.ts'
+import type { SpaceStats } from '../../protocol/wire/index.ts'
+import type { StepDone } from '../../platform/tasks/index.ts'
+import { countStored, HOME_GROUP } from '../member/index.ts'
+import type { SpacesContext } from './context.ts'
+
+/** Sampling interval. */
+const POLL_MS = 5_000
+/** Window for the write rate. */
+const WINDOW_MS = 60_000
+/** Pause before a rescan, as a multiple of the last scan's duration (at least one sampling interval). */
+const RESCAN_PAUSE_FACTOR = 50
+/** Smaller relative changes are not broadcast, as each costs a frame to every member. */
+const MIN_CHANGE_FRACTION = 0.05
+/** A peer's version vector can make the count of writes jump by more than can be encoded. */
+const MAX_WRITES_PER_MINUTE = 2 ** 48
+
+/** One sample of a replica's counters. */
+type Reading = {
+  /** Writes so far. */
+  readonly writes: number
+  /** Bytes added since the replica opened, net of removals in an available space. */
+  readonly addedBytes: number
+  /** Changes whenever an unknown amount of data was removed, which requires a rescan. */
+  readonly era: number
+}
+
+type Measurement = {
+  readonly samples: { readonly atMs: number; readonly writes: number }[]
+  counted: (Reading & { readonly sizeBytes: number; readonly againMs: number }) | undefined
+  figures: SpaceStats | undefined
+}
+
+export interface SpaceStatsTracker {
+  /** Undefined if another server measures the space, or it is not scanned yet. */
+  of(space: GroupId): SpaceStats | undefined
+  /**
+   * The last scanned size plus writes since. Undefined if another server measures the space, or it is not scanned yet.
+   */
+  sizeOf(space: GroupId): number | undefined
+  close(): void
+}
+
+export function createSpaceStatsTracker({ member, home, available, served }: SpacesContext): SpaceStatsTracker {
+  const { world, groups, storage, tasks } = member
+  const measured = new Map<GroupId, Measurement>()
+  let stopCounting: (() => void) | undefined
+
+  const read = (space: GroupId): Reading | undefined => {
+    const copy = available.figuresOf(space)
+    if (copy !== undefined) return { writes: copy.writes, addedBytes: copy.grownBytes, era: copy.writes }
+    const replica = groups.get(space)
+    // While a child shard receives its keys, its revisions are not client writes.
+    if (replica?.status().role !== 'leader' || replica.cuts.receiving !== undefined) return undefined
+    const { revision, addedBytes, handover } = replica.store
+    // Split-off keys are removed after the compacted versions, so their removal is an era of its own.
+    const isRemoving = handover.hasDiscarded() ? 1 / 2 : 0
+    return { writes: revision, addedBytes, era: replica.store.oldVersionsRemovedTo() + isRemoving }
+  }
+
+  /** Adds a sample and recomputes size and write rate. Returns whether the change is worth broadcasting. */
+  const measure = (one: Measurement, { writes, addedBytes }: Reading, nowMs: number): boolean => {
+    const { samples, counted, figures: before } = one
+    // A lower write count means that a new replica has replaced the old one.
+    if (writes < (samples.at(-1)?.writes ?? 0)) samples.length = 0
+    samples.push({ atMs: nowMs, writes })
+    while (samples.length > 2 && nowMs - (samples[1]?.atMs ?? nowMs) >= WINDOW_MS) samples.shift()
+    const [first = { atMs: nowMs, writes }] = samples
+    const forMs = nowMs - first.atMs
+    if (counted === undefined) return false
+    const sizeBytes = sizeNow(counted, addedBytes)
+    const rate = forMs === 0 ? 0 : Math.round(((writes - first.writes) * 60_000) / forMs)
+    const writesPerMinute = Math.min(rate, MAX_WRITES_PER_MINUTE)
+    const isNotable =
+      before === undefined || differ(before.sizeBytes, sizeBytes) || differ(before.writesPerMinute, writesPerMinute)
+    if (isNotable) one.figures = { sizeBytes, writesPerMinute }
+    return isNotable
+  }
+
+  /** Scans the next space that is due. */
+  const countNext = (ended: StepDone): void => {
+    const nowMs = world.clock.monotonicMs()
+    for (const [space, one] of measured) {
+      const reading = read(space)
+      const { counted } = one
+      if (reading === undefined || (counted !== undefined && (counted.era === reading.era || nowMs < counted.againMs)))
+        continue
+      stopCounting = countStored(world, storage.engine, spaceId(space), (sizeBytes) => {
+        stopCounting = undefined
+        const endMs = world.clock.monotonicMs()
+        // Writes during the scan are only partly counted. The next scan corrects that.
+        const { addedBytes } = read(space) ?? reading
+        one.counted = {
+          ...reading,
+          addedBytes,
+          sizeBytes,
+          againMs: endMs + Math.max(POLL_MS, (endMs - nowMs) * RESCAN_PAUSE_FACTOR),
+        }
+        if (measure(one, { ...reading, addedBytes }, endMs)) served.changed()
+        ended(ok(), 0)
+      })
+      return
+    }
+    ended()
+  }
+
+  const look = (ended: StepDone): void => {
+    // With only `default`, the database size is reported and no scan is needed.
+    if (home.spaces().length === 0) return ended()
+    const nowMs = world.clock.monotonicMs()
+    let isNotable = false
+    const spaces = [HOME_GROUP, ...home.spaces().map(({ number }) => number)]
+    for (const space of measured.keys()) if (!spaces.includes(space)) measured.delete(space)
+    for (const space of spaces) {
+      const reading = read(space)
+      if (reading === undefined) {
+        measured.delete(space)
+        continue
+      }
+      const one = measured.get(space) ?? { samples: [], counted: undefined, figures: undefined }
+      measured.set(space, one)
+      isNotable = measure(one, reading, nowMs) || isNotable
+    }
+    if (isNotable) served.changed()
+    return ended()
+  }
+  tasks.begin({ name: 'measure-spaces', everyMs: POLL_MS, step: look })
+  tasks.begin({ name: 'count-spaces', everyMs: POLL_MS, step: countNext })
+
+  return {
+    of: (space) => measured.get(space)?.figures,
+    sizeOf(space) {
+      const counted = measured.get(space)?.counted
+      const reading = counted && read(space)
+      return counted && reading && sizeNow(counted, reading.addedBytes)
+    },
+    close: () => stopCounting?.(),
+  }
+}
+
+/** The scanned size plus writes since. May overestimate if data was removed. */
+const sizeNow = (counted: { readonly sizeBytes: number; readonly addedBytes: number }, addedBytes: number): number =>
+  Math.max(0, counted.sizeBytes + addedBytes - counted.addedBytes)
+
+const differ = (before: number, now: number): boolean =>
+  Math.abs(now - before) > MIN_CHANGE_FRACTION * before || (now === 0) !== (before === 0)

@@ -1,0 +1,53 @@
+/** Writes EDN values as JSON, rejecting any that would become indistinguishable. */
+import { type Edn, printEdn } from './edn.ts'
+import { HistoryParseError } from './parse-error.ts'
+
+/** Keywords become strings with a leading colon. The returned function throws `HistoryParseError` for inexpressible values. */
+export function createJsonWriter(): (value: Edn, line: number) => string {
+  /** For each string that starts with a colon, whether it was a keyword. */
+  const colons = new Map<string, boolean>()
+  const text = (said: string, isKeyword: boolean, line: number): string => {
+    if (said.startsWith(':')) {
+      const before = colons.get(said) ?? isKeyword
+      if (before !== isKeyword)
+        throw new HistoryParseError(line, `${said} is a keyword and a text here, which JSON cannot tell apart`)
+      colons.set(said, isKeyword)
+    }
+    return JSON.stringify(said)
+  }
+  const write = (value: Edn, line: number): string => {
+    switch (value.kind) {
+      case 'nil':
+        return 'null'
+      case 'boolean':
+        return String(value.value)
+      case 'number':
+        if (String(Number(value.text)) === value.text && Math.abs(Number(value.text)) <= Number.MAX_SAFE_INTEGER)
+          return value.text
+        throw new HistoryParseError(line, `JSON does not keep the number ${value.text} as it is`)
+      case 'string':
+        return text(value.text, false, line)
+      case 'keyword':
+        return text(`:${value.text}`, true, line)
+      case 'vector':
+      case 'list':
+        return `[${value.items.map((item) => write(item, line)).join()}]`
+      case 'map':
+        return `{${value.entries.map(([name, one]) => `${nameOf(name, line)}:${write(one, line)}`).join()}}`
+      case 'symbol':
+      case 'character':
+      case 'set':
+      case 'tagged':
+        throw new HistoryParseError(line, `JSON cannot express ${printEdn(value)}`)
+      default:
+        return value satisfies never
+    }
+  }
+  return write
+}
+
+/** Object keys are read back as keywords, so only keywords may be written as keys. */
+function nameOf(name: Edn, line: number): string {
+  if (name.kind === 'keyword') return JSON.stringify(name.text)
+  throw new HistoryParseError(line, `JSON has no map with the key ${printEdn(name)}`)
+}

@@ -1,0 +1,94 @@
+/**
+ * Turns recorded operations into model calls per object. Failed ones are dropped; indeterminate ones stay open forever.
+ */
+import { type Dialect, isMismatch } from './dialects.ts'
+import { printEdn } from './edn.ts'
+import type { RegisterAnswer, RegisterCall, TextAnswer, TextCall } from './model.ts'
+import { argumentsOf, type Recorded } from './operations.ts'
+import type { Timed } from './search.ts'
+import { HistoryParseError } from './parse-error.ts'
+
+/** An operation with its lines in the file. */
+export type LocatedOperation<Call, Answer> = Timed<Call, Answer> & Pick<Recorded, 'process' | 'line' | 'endLine'>
+/** Each object's operations in order of completion, by printed key (empty if there is none). */
+export type Objects<Call, Answer> = ReadonlyMap<string, readonly LocatedOperation<Call, Answer>[]>
+
+/** Returns undefined if the operation constrains nothing. Throws `HistoryParseError`. */
+type Read<Call, Answer> = (
+  recorded: Recorded,
+) => { readonly call: Call; readonly answer: Answer | undefined } | undefined
+
+/** Throws Unreadable. */
+export function registersOf(recorded: Iterable<Recorded>, dialect: Dialect): Objects<RegisterCall, RegisterAnswer> {
+  return collect(recorded, (one) => registerOperation(one, dialect))
+}
+
+/** Throws Unreadable. */
+export function textsOf(recorded: Iterable<Recorded>): Objects<TextCall, TextAnswer> {
+  return collect(recorded, textOperation)
+}
+
+function collect<Call, Answer>(recorded: Iterable<Recorded>, read: Read<Call, Answer>): Objects<Call, Answer> {
+  const objects = new Map<string, LocatedOperation<Call, Answer>[]>()
+  for (const one of recorded) {
+    const found = read(one)
+    if (found === undefined) continue
+    const { call, answer } = found
+    const { process, invoked, line, endLine } = one
+    const completed = answer === undefined ? Number.POSITIVE_INFINITY : one.completed
+    const key = one.key === undefined ? '' : printEdn(one.key)
+    const list = objects.get(key)
+    // No extra fields: a history may have a million operations.
+    const placed = { call, answer, invoked, completed, process, line, endLine }
+    if (list === undefined) objects.set(key, [placed])
+    else list.push(placed)
+  }
+  return objects
+}
+
+const READ: RegisterCall = { type: 'read' }
+const DELETE: RegisterCall = { type: 'delete' }
+const WRITTEN: RegisterAnswer = { type: 'write' }
+
+function registerOperation(one: Recorded, dialect: Dialect): ReturnType<Read<RegisterCall, RegisterAnswer>> {
+  const { f, response: said, end, line } = one
+  switch (f) {
+    case 'read':
+      if (end !== 'ok' || (said.kind === 'nil' && dialect.readOfNil === 'unknown')) return undefined
+      return { call: READ, answer: { type: 'read', value: printEdn(said) } }
+    case 'write':
+      if (end === 'fail') return undefined
+      return { call: { type: 'write', value: printEdn(argumentsOf(one)) }, answer: end === 'ok' ? WRITTEN : undefined }
+    case 'cas': {
+      // A boolean response says whether the swap happened. Any other response echoes the request.
+      const asked = said.kind === 'boolean' ? one.request : argumentsOf(one)
+      const [expected, value, ...more] = asked.kind === 'vector' || asked.kind === 'list' ? asked.items : []
+      if (expected === undefined || value === undefined || more.length > 0)
+        throw new HistoryParseError(line, 'a :cas asks for [EXPECTED NEW]')
+      const call: RegisterCall = { type: 'cas', expected: printEdn(expected), value: printEdn(value) }
+      if (end === 'info') return { call, answer: undefined }
+      if (isMismatch(end, said, asked, dialect)) return { call, answer: { type: 'cas', swapped: false } }
+      return end === 'ok' ? { call, answer: { type: 'cas', swapped: true } } : undefined
+    }
+    case 'delete':
+      if (end === 'fail') return undefined
+      if (end === 'info') return { call: DELETE, answer: undefined }
+      return { call: DELETE, answer: { type: 'delete', deleted: said.kind === 'boolean' ? said.value : undefined } }
+    default:
+      throw new HistoryParseError(line, `:${f} is not one of :read, :write, :cas, :delete`)
+  }
+}
+
+function textOperation(one: Recorded): ReturnType<Read<TextCall, TextAnswer>> {
+  const { f, response: said, end, line, endLine } = one
+  if (f === 'get') {
+    if (end !== 'ok') return undefined
+    if (said.kind !== 'string') throw new HistoryParseError(endLine, 'a :get answers a string')
+    return { call: { type: 'get' }, answer: { value: said.text } }
+  }
+  if (f !== 'put' && f !== 'append') throw new HistoryParseError(line, `:${f} is not one of :get, :put, :append`)
+  const asked = argumentsOf(one)
+  if (asked.kind !== 'string') throw new HistoryParseError(line, `a :${f} asks for a string`)
+  if (end === 'fail') return undefined
+  return { call: { type: f, value: asked.text }, answer: end === 'ok' ? {} : undefined }
+}

@@ -1,0 +1,106 @@
+/**
+ * Validates that each response matches its invocation. If a recorder mixes up operations the verdict is meaningless, so
+ * such a history is rejected with the line number.
+ */
+import { type Edn, nameOf, printEdn } from './edn.ts'
+import type { Event } from './events.ts'
+import { HistoryParseError } from './parse-error.ts'
+
+export const MODELS = [
+  'register',
+  'cas-register',
+  'kv',
+  'append',
+  'rw-register',
+  'lock',
+  'election',
+  'lease',
+  'watch',
+] as const
+export type ModelName = (typeof MODELS)[number]
+
+/** Throws `HistoryParseError` if a completion does not match its invocation. */
+type Check = (begun: Event, end: Event) => void
+
+/** Per model, the operations whose responses echo or confirm the request, with their validators. */
+const CHECKS: { readonly [Name in ModelName]: Readonly<Record<string, Check>> } = {
+  register: { write: echoesRequest, delete: isBooleanResponse },
+  'cas-register': { write: echoesRequest, cas: echoesOrBoolean, delete: isBooleanResponse },
+  kv: { put: echoesRequest, append: echoesRequest },
+  append: { txn: echoesSteps },
+  'rw-register': { txn: echoesSteps },
+  lock: { write: echoesRequest, release: confirms },
+  election: { resign: confirms },
+  // Grants and watches are not validated: they return a new lease id or revision.
+  lease: { renew: confirms, revoke: confirms },
+  watch: {},
+}
+
+/** Throws `HistoryParseError` on a mismatch. Only for `ok` completions, since an error may be any value. */
+export function validateResponse(model: ModelName, begun: Event, end: Event): void {
+  const checks = CHECKS[model]
+  // Recorders name transactions differently, and transactional models have no other operation.
+  const f = 'txn' in checks ? 'txn' : end.f
+  if (Object.hasOwn(checks, f)) checks[f]?.(begun, end)
+}
+
+/** The response must echo the request, though many recorders give the value on only one of the two events. */
+function echoesRequest(begun: Event, end: Event): void {
+  if (begun.value.kind === 'nil' || end.value.kind === 'nil') return
+  const [asked, said] = [printEdn(begun.value), printEdn(end.value)]
+  if (asked === said) return
+  const { process, f, line } = end
+  throw new HistoryParseError(
+    line,
+    `process ${process} ends :${f} of ${said}, but on line ${begun.line} it invoked that of ${asked}`,
+  )
+}
+
+function echoesOrBoolean(begun: Event, end: Event): void {
+  if (end.value.kind !== 'boolean') echoesRequest(begun, end)
+}
+
+function isBooleanResponse(begun: Event, end: Event): void {
+  const { kind } = end.value
+  if (kind === 'nil' || kind === 'boolean' || printEdn(end.value) === printEdn(begun.value)) return
+  throw new HistoryParseError(end.line, `a :${end.f} answers true, false or nothing, not ${printEdn(end.value)}`)
+}
+
+/** An `ok` response must not be false or 0, which mean no effect. Other values, such as a TTL, are accepted. */
+function confirms(begun: Event, end: Event): void {
+  const said = printEdn(end.value)
+  if ((said !== 'false' && said !== '0') || said === printEdn(begun.value)) return
+  const { process, f, line } = end
+  throw new HistoryParseError(line, `process ${process} ends :${f} as ok with ${said}: what had no effect ends as fail`)
+}
+
+/** A completion must repeat the transaction's steps. Only read values may differ. */
+function echoesSteps(begun: Event, end: Event): void {
+  if (!('items' in begun.value) || !('items' in end.value)) return
+  const { items: asked } = begun.value
+  const { items: said } = end.value
+  // Some recorders log an empty list at invocation, and the steps only at completion.
+  if (asked.length === 0) return
+  const refuse = (what: string): never => {
+    throw new HistoryParseError(end.line, `process ${end.process} ends ${what}`)
+  }
+  if (asked.length !== said.length)
+    refuse(`a transaction of ${said.length} operations, but on line ${begun.line} it asked for ${asked.length}`)
+  for (const [i, step] of said.entries()) {
+    const before = asked[i]
+    if (before !== undefined && !isSameStep(before, step))
+      refuse(`a transaction with ${printEdn(step)}, but on line ${begun.line} it asked for ${printEdn(before)} there`)
+  }
+}
+
+function isSameStep(asked: Edn, said: Edn): boolean {
+  const [f, key, value] = partsOf(asked)
+  const [saidF, saidKey, saidValue] = partsOf(said)
+  return f === saidF && key === saidKey && (f === 'r' || value === saidValue)
+}
+
+/** A step's operation name, key and value, as strings. */
+function partsOf(step: Edn): readonly (string | undefined)[] {
+  const [f, ...rest] = 'items' in step ? step.items : []
+  return [nameOf(f), ...rest.map(printEdn)]
+}

@@ -1,0 +1,101 @@
+/** Requests membership changes and records the acknowledged ones, for comparison with the final member list. */
+import { type MemberId, memberId, SkeinError } from '../../platform/base/index.ts'
+import type { Client } from '../../client/index.ts'
+import type { ClusterAdmin } from './cluster-admin.ts'
+import type { NewcomerChange } from './fault.ts'
+import type { FaultEnvironment } from './environment.ts'
+
+export type MembershipRequests = {
+  readonly admin: ClusterAdmin
+  readonly cluster: Pick<FaultEnvironment['cluster'], 'endpoints'>
+  /** Machines on which no server has run yet. */
+  readonly free: string[]
+  /** Members whose removal the cluster has confirmed. */
+  readonly removedIds: Set<bigint>
+  /** The new addresses of members that were given another one before they started. */
+  readonly newUrls: Map<bigint, string>
+}
+
+export type HowAdded = { readonly isLearner?: boolean; readonly replaces?: MemberId }
+/** A member that was added, and the machine on which its server will start. */
+export type Newcomer = { readonly id: bigint; readonly name: string }
+
+export function addressOf(name: string): string {
+  return `${name}:2379`
+}
+
+function urlOf(name: string): string {
+  return `http://${addressOf(name)}`
+}
+
+export async function ask<T>(
+  { admin, cluster }: MembershipRequests,
+  call: (asked: Client) => Promise<T>,
+  endpoints: readonly string[] = cluster.endpoints ?? [],
+): Promise<T | 'refused' | 'unknown'> {
+  const answer = await admin.ask(endpoints, call)
+  if (!(answer instanceof SkeinError)) return answer
+  return answer.code === 'outcome-unknown' ? 'unknown' : 'refused'
+}
+
+/** Adds a member whose server will start later, and returns its id. */
+export async function announce(
+  orders: MembershipRequests,
+  name: string,
+  how: HowAdded,
+): Promise<bigint | 'refused' | 'unknown'> {
+  const answer = await ask(orders, async (asked) => asked.memberAdd({ peerUrls: [urlOf(name)], ...how }))
+  // After an unknown outcome a member may have this address, so reuse it only after a rejection.
+  if (answer === 'refused') orders.free.unshift(name)
+  return typeof answer === 'string' ? answer : (answer.member?.id ?? 'unknown')
+}
+
+/** Resolves with the member as the cluster has it after the change, or undefined if the outcome is unknown. */
+export async function changeNewcomer(
+  orders: MembershipRequests,
+  newcomer: Newcomer,
+  what: NewcomerChange,
+): Promise<Newcomer | undefined> {
+  const { free, removedIds, newUrls } = orders
+  const { id, name } = newcomer
+  if (what === 'promote') {
+    await ask(orders, async (asked) => asked.memberPromote(id))
+    return newcomer
+  }
+  if (what === 'remove') {
+    const answer = await ask(orders, async (asked) => asked.memberRemove(id))
+    if (answer === 'refused') return newcomer
+    if (answer === 'unknown') return undefined
+    removedIds.add(id)
+    const again = await announce(orders, name, {})
+    return typeof again === 'string' ? undefined : { id: again, name }
+  }
+  const other = free.shift()
+  if (other === undefined) return newcomer
+  if (what === 'replace') {
+    const successor = await announce(orders, other, { replaces: memberId(id) })
+    // After an unknown outcome the other machine may be the designated replacement, and this one cannot join.
+    if (typeof successor === 'string') return successor === 'refused' ? newcomer : undefined
+    return { id: successor, name: other }
+  }
+  const answer = await ask(orders, async (asked) => asked.memberUpdate({ id, peerUrls: [urlOf(other)] }))
+  if (answer === 'refused') free.unshift(other)
+  if (typeof answer === 'string') return answer === 'refused' ? newcomer : undefined
+  newUrls.set(id, urlOf(other))
+  return { id, name: other }
+}
+
+/** Returns where the list of members differs from what the cluster has confirmed. */
+export async function differences(orders: MembershipRequests): Promise<readonly string[]> {
+  const { removedIds, newUrls } = orders
+  if (removedIds.size + newUrls.size === 0) return []
+  const answer = await ask(orders, async (asked) => asked.memberList())
+  const problems: string[] = []
+  for (const { id, peerUrls } of typeof answer === 'string' ? [] : answer.members) {
+    const [name, url] = [id.toString(16), newUrls.get(id)]
+    if (removedIds.has(id)) problems.push(`members: ${name} was removed, and is there again`)
+    if (url !== undefined && !peerUrls.includes(url))
+      problems.push(`members: ${name} was to be at ${url}, and is at ${peerUrls.join()}`)
+  }
+  return problems
+}

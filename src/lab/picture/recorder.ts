@@ -1,0 +1,169 @@
+/** Records a simulation run and builds the viewer's data from it. */
+import type { Incident } from '../../ops/health/index.ts'
+import type { Operation } from '../checkers/index.ts'
+import type { ObservedFault, RunObserver } from '../sim/run-observer.ts'
+import type { Reproducer } from '../reproducer.ts'
+import type { ScenarioRun } from '../scenario.ts'
+import type { Picture } from './picture.ts'
+import { createServerStates, type ServerStates } from './raft-states.ts'
+import { createWiretap, type Wiretap } from './wiretap.ts'
+import { TOPICS } from './labels.ts'
+
+export interface Film {
+  readonly onlooker: RunObserver
+  /** Builds the viewer's data. Call it after the run. */
+  develop(recorded: Pick<Reproducer, 'build' | 'scenario' | 'given'>, run: ScenarioRun): Picture
+}
+
+const ROLES = ['follower', 'preCandidate', 'candidate', 'leader', 'down'] as const
+
+type Effect = {
+  readonly fault: ObservedFault
+  readonly fromMs: number
+  toMs: number | undefined
+  readonly on: readonly string[]
+}
+
+export function createFilm(): Film {
+  let nowMs = (): number => 0
+  const now = (): number => nowMs()
+  const wiretap = createWiretap(now)
+  const servers = createServerStates(now)
+  const names = new Set<string>()
+  const effects: Effect[] = []
+  const seenAt = new Map<string, number>()
+  const told: Incident[] = []
+  return {
+    onlooker: {
+      begins: (clock) => void (nowMs = clock),
+      lives(process, world) {
+        names.add(process)
+        return wiretap.listenIn(process, world)
+      },
+      dies: (process) => {
+        if (servers.states.has(process)) servers.down(process)
+      },
+      observer: (server) => servers.observer(server),
+      fault(fault, on) {
+        const effect: Effect = { fault, fromMs: now(), toMs: undefined, on }
+        effects.push(effect)
+        return () => void (effect.toMs ??= now())
+      },
+      problem(problem) {
+        if (!seenAt.has(problem)) seenAt.set(problem, now())
+      },
+      told: (sentences) => void told.push(...sentences),
+    },
+    develop: (recorded, run) => develop(recorded, run, { wiretap, servers, names, effects, seenAt, told }),
+  }
+}
+
+type Taken = {
+  readonly wiretap: Wiretap
+  readonly servers: ServerStates
+  readonly names: ReadonlySet<string>
+  readonly effects: readonly Effect[]
+  readonly seenAt: ReadonlyMap<string, number>
+  readonly told: readonly Incident[]
+}
+
+function develop(
+  { build, scenario, given }: Pick<Reproducer, 'build' | 'scenario' | 'given'>,
+  run: ScenarioRun,
+  { wiretap, servers, names, effects, seenAt, told }: Taken,
+): Picture {
+  const texts = new Map<string, number>()
+  const text = (words: string): number => {
+    const known = texts.get(words) ?? texts.size
+    texts.set(words, known)
+    return known
+  }
+  const serverNames = [...names].filter((name) => servers.states.has(name))
+  const lanes = [...serverNames, ...[...names].filter((name) => !servers.states.has(name))]
+  const laneOf = new Map(lanes.map((name, i) => [name, i]))
+  const lane = (name: string): number => laneOf.get(name) ?? 0
+  const { messages } = wiretap
+  const { history = [], evidence = [] } = run
+  const placeOf = new Map(history.map((operation, i) => [operation, i]))
+
+  return {
+    scenario,
+    seed: given.seed,
+    build,
+    traceHash: run.traceHash,
+    endMs: rounded(run.simulatedMs),
+    mendedMs: given.workload.durationMs,
+    problems: run.problems.map((problem) => {
+      const atMs = seenAt.get(problem)
+      const shown = evidence.find((one) => one.problem === problem)?.witness ?? []
+      const operations = shown.flatMap((operation) => placeOf.get(operation) ?? [])
+      return { text: problem, ...(atMs !== undefined && { atMs: rounded(atMs) }), operations }
+    }),
+    lanes,
+    servers: serverNames.length,
+    messages: {
+      from: messages.map(({ from }) => lane(from)),
+      to: messages.map(({ to }) => lane(to)),
+      sentMs: messages.map(({ sentMs }) => rounded(sentMs)),
+      arrivedMs: messages.map(({ arrivedMs }) => (arrivedMs === undefined ? -1 : rounded(arrivedMs))),
+      topic: messages.map(({ topic }) => TOPICS.indexOf(topic)),
+      text: messages.map((message) => text(message.text)),
+    },
+    topics: TOPICS,
+    states: serverNames.map((name) => {
+      const states = servers.states.get(name) ?? []
+      const column = (field: 'term' | 'commit' | 'applied' | 'durable' | 'last'): number[] =>
+        states.map((state) => state[field])
+      return {
+        atMs: states.map(({ atMs }) => rounded(atMs)),
+        role: states.map(({ role }) => ROLES.indexOf(role)),
+        term: column('term'),
+        commit: column('commit'),
+        applied: column('applied'),
+        durable: column('durable'),
+        last: column('last'),
+        runs: states.map(({ runs }) => text(runs)),
+      }
+    }),
+    roles: ROLES,
+    entries: Object.fromEntries([...servers.entries].map(([place, words]) => [place, text(words)])),
+    faults: effects.map(({ fault, fromMs, toMs, on }) => ({
+      kind: fault.kind,
+      text: wordsOfFault(fault),
+      lanes: on.map(lane),
+      fromMs: rounded(fromMs),
+      toMs: rounded(toMs ?? fromMs),
+    })),
+    told: told.toReversed().map(({ atMs, text: words }) => ({ atMs: Math.max(0, rounded(atMs)), text: words })),
+    operations: history.map((operation) => ({
+      lane: lane(operation.client),
+      text: wordsOfOperation(operation),
+      outcome: operation.outcome.type,
+      fromMs: rounded(operation.invokedMs ?? 0),
+      toMs: operation.completedMs === undefined ? -1 : rounded(operation.completedMs),
+    })),
+    // `texts` comes last, because the fields above add texts to it.
+    texts: [...texts.keys()],
+  }
+}
+
+/** Rounds to a microsecond. */
+const rounded = (ms: number): number => Math.round(ms * 1_000) / 1_000
+
+function wordsOfFault({ kind, params }: ObservedFault): string {
+  const said = Object.entries(params).map(([name, value]: [string, unknown]) => `${name} ${JSON.stringify(value)}`)
+  return `${kind}: ${said.join(', ')}`
+}
+
+function wordsOfOperation({ key, call, outcome }: Operation): string {
+  const asked =
+    call.type === 'get' || call.type === 'delete'
+      ? `${call.type} ${key}`
+      : call.type === 'put'
+        ? `put ${key} = ${call.value}`
+        : `change ${key} from ${call.expected ?? 'nothing'} to ${call.value}`
+  if (outcome.type === 'unknown') return `${asked}: unknown whether it took effect`
+  const { value, changed, revision } = outcome.answer
+  const found = call.type === 'get' ? (value ?? 'nothing') : changed === false ? 'no' : 'done'
+  return `${asked} → ${found}, revision ${revision}`
+}

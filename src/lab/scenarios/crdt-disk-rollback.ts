@@ -1,0 +1,116 @@
+/**
+ * Repeatedly rolls one server of a healed cluster back to the same disk image. Its incarnations start from identical
+ * state, like cloned VMs, yet their dots must never collide, and replicas must converge afterwards.
+ *
+ * Raft cannot tolerate a disk rollback, so the server must lead no group, and is rolled back only if the strong spaces
+ * have been idle since the image.
+ */
+import { SkeinError } from '../../platform/base/index.ts'
+import type { SimServer } from '../cluster.ts'
+import type { Effect } from '../checkers/index.ts'
+import type { Draws } from '../sim/keyed-random.ts'
+import { drawsOf } from '../sim/keyed-random.ts'
+import type { Route, Value } from './crdt-history.ts'
+import { PRESENT } from './crdt-history.ts'
+import type { PartitionContext } from './crdt-partitions.ts'
+import { awaitConvergence, awaitNoMoves } from './crdt-partitions.ts'
+
+const TIMES = 3
+/** Time limit for a restarted server to accept writes. */
+const SERVES_MS = 10_000
+const POLL_MS = 50
+/** Maximum delay before a rollback, so that peers have received some of the writes. */
+const MAX_UPTIME_MS = 400
+const ITEMS = 8
+
+export type RollbackResult = {
+  readonly problems: readonly string[]
+  /** Number of rollbacks performed. */
+  readonly setBack: number
+}
+
+/** `strong` names a strong space that may have a replica on the server. */
+export async function checkDiskRollbacks(cuts: PartitionContext, strong: string): Promise<RollbackResult> {
+  const { stage, client } = cuts
+  const draws = drawsOf(stage.seed, 'images', 'all')
+  // There may be no leader yet right after a partition.
+  const problems = [...(await awaitNoMoves(cuts))]
+  const server = problems.length === 0 ? await chooseServer(cuts, draws) : undefined
+  if (server === undefined) return { problems, setBack: 0 }
+  /** Fingerprint of the server's Raft state: terms and indexes of the home group and the strong space. */
+  const raftState = async (): Promise<string | undefined> => {
+    const { term, lastIndex } = server.running?.status() ?? {}
+    const told = await client
+      .space(strong)
+      .status(server.address)
+      .catch(() => undefined)
+    return told && [term, lastIndex, told.raftTerm, told.raftIndex].join()
+  }
+  const before = await raftState()
+  if (before === undefined) return { problems, setBack: 0 }
+  const restore = server.process.disk.image()
+  let setBack = 0
+  while (setBack < TIMES && problems.length === 0) {
+    const item = setBack * ITEMS
+    problems.push(...(await use(cuts, server, `image-${setBack}`, (one) => draws.fraction(item + one))))
+    await stage.simulation.sleep(draws.fraction(item + ITEMS - 1) * MAX_UPTIME_MS)
+    // Try twice: the first call after a crash may hit a broken connection.
+    if ((await raftState()) !== before && (await raftState()) !== before) break
+    server.crash({ keepWrites: false, silent: draws.fraction(item + ITEMS - 2) < 0.5 })
+    restore()
+    server.start()
+    setBack++
+  }
+  if (problems.length === 0) problems.push(...(await use(cuts, server, 'image-last', () => 0)))
+  if (problems.length === 0) problems.push(...(await awaitNoMoves(cuts)))
+  if (problems.length === 0)
+    problems.push(...(await awaitConvergence(cuts, `${server.name} was set back to an old image`)))
+  return { problems, setBack }
+}
+
+/** Draws a server that has a replica of an available space and leads no Raft group. */
+async function chooseServer(
+  { stage, ledger, spaces, client }: PartitionContext,
+  draws: Draws,
+): Promise<SimServer | undefined> {
+  const leaders = new Set((await client.spaces.list()).map(({ leader }) => leader))
+  const able = stage.cluster.servers.filter(
+    (server) =>
+      server.running !== undefined &&
+      !leaders.has(server.running.memberId) &&
+      spaces.some((space) => ledger.replicaAt(server, space) !== undefined),
+  )
+  return able[draws.integer(TIMES * ITEMS, Math.max(1, able.length))]
+}
+
+/** Writes a counter, a register and a set in each space through the server, retrying until it serves. */
+async function use(
+  { stage: { simulation }, ledger, spaces }: PartitionContext,
+  server: SimServer,
+  name: string,
+  fraction: (item: number) => number,
+): Promise<readonly string[]> {
+  const line: Route = { process: `beside-${server.name}`, server }
+  const endMs = simulation.nowMs + SERVES_MS
+  const problems: string[] = []
+  const write = async (value: Value, effect: Effect): Promise<void> => {
+    for (;;) {
+      try {
+        return await ledger.write(line, value, effect)
+      } catch (error) {
+        if (!(error instanceof SkeinError)) throw error
+        if (simulation.nowMs > endMs)
+          return void problems.push(`writable: ${server.name} takes no write in ${value.space}: ${error.message}`)
+        await simulation.sleep(POLL_MS)
+      }
+    }
+  }
+  for (const space of spaces) {
+    // A server without a replica forwards the write.
+    await write({ space, type: 'counter', name: 'visits' }, { type: 'add', amount: 1 + Math.floor(fraction(0) * 9) })
+    await write({ space, type: 'register', name: 'image' }, { type: 'put', value: `${name} ${space}` })
+    const element = { space, type: 'set', name: 'contested', element: 'a' } as const
+    await write(element, fraction(1) < 0.5 ? { type: 'put', value: PRESENT } : { type: 'remove' })
+  }
+  return problems
+}

@@ -1,0 +1,147 @@
+/**
+ * Scripted replica moves of an available space, in a healed cluster under continuous writes. Checks that:
+ *
+ * - a departing replica is deleted only after others have all its writes;
+ * - a new replica serves only once it has all previously converged data (`incomplete`);
+ * - a new replica catches up in bounded time (`catches-up`).
+ */
+import { drawsOf } from '../sim/keyed-random.ts'
+import type { PartitionContext } from './crdt-partitions.ts'
+import { awaitConvergence, awaitNoMoves } from './crdt-partitions.ts'
+import type { Pair, Trial } from './crdt-move-helpers.ts'
+import {
+  awaitReplicas,
+  partition,
+  letOthersLead,
+  POLL_MS,
+  readContinuously,
+  slow,
+  writeContinuously,
+  writeKnown,
+} from './crdt-move-helpers.ts'
+import type { SimServer } from '../cluster.ts'
+
+/** Duration of the partition between replicas. */
+const APART_MS = 1_200
+/** Time for servers to detect unreachable peers. */
+const FAILURE_DETECTION_MS = 4_500
+/** Number of replicas added at once. */
+const NEW_REPLICAS = 2
+/** More data than fits in one anti-entropy message. */
+const BALLAST = { count: 40, bytes: 40_000 } as const
+
+/** Runs the scripted moves and returns the problems found. */
+export async function checkReplicaMoves(cuts: PartitionContext): Promise<readonly string[]> {
+  const [space = ''] = cuts.spaces
+  const ballast = cuts.client.space(space, { kind: 'available' })
+  for (let i = 0; i < BALLAST.count; i++) await ballast.register(`ballast-${i}`).put('x'.repeat(BALLAST.bytes))
+  for (const [number, move] of [moveOne, shrinkToOne, addSeveral].entries()) {
+    const problems = [...(await awaitNoMoves(cuts)), ...(await awaitConvergence(cuts, `the end of ${number} moves`))]
+    const servers = cuts.stage.cluster.servers.filter(({ removed, running }) => !removed && running !== undefined)
+    const draws = drawsOf(cuts.stage.seed, 'move', String(number))
+    if (problems.length === 0) problems.push(...(await move({ ...cuts, space, draws, servers })))
+    if (problems.length > 0) return problems
+  }
+  return [...(await awaitNoMoves(cuts)), ...(await awaitConvergence(cuts, 'the end of all moves'))]
+}
+
+/**
+ * Moves a replica to a server that at first reaches no existing replica. The old replica stays isolated, accepting
+ * writes that only it has, until the new one has caught up.
+ */
+async function moveOne(trial: Trial): Promise<readonly string[]> {
+  const { stage, client, space, draws, servers } = trial
+  const { simulation, cluster } = stage
+  const having = await letOthersLead(trial)
+  const from = having[draws.integer(0, having.length)]
+  const to = servers.find((server) => !having.includes(server) && server !== cluster.leader())
+  const [old, member] = [from?.running?.memberId, to?.running?.memberId]
+  // Some clusters are too small for a move.
+  if (from === undefined || to === undefined || old === undefined || member === undefined || having.length < 2)
+    return []
+  const problems = await writeKnown(trial, from)
+  if (problems.length > 0) return problems
+
+  const endWrites = writeContinuously(trial, 'come')
+  const endLooks = readContinuously(trial, to)
+  const hurry = slow(trial, to)
+  const others = servers.filter((server) => server !== from)
+  const comeBack = partition(
+    trial,
+    others.map((other): Pair => [from, other]),
+  )
+  const heal = partition(
+    trial,
+    having.map((server): Pair => [server, to]),
+  )
+  await simulation.sleep(POLL_MS)
+  await client.spaces.move(space, old, member)
+  await simulation.sleep(APART_MS)
+  heal()
+  const why = await awaitReplicas(trial, ({ copies }) =>
+    copies.some((copy) => copy.memberId === member && copy.state === undefined),
+  )
+  comeBack()
+  await Promise.all([endWrites(), endLooks()])
+  hurry()
+  return why === undefined ? [] : [`catches-up: ${to.name} is to have a copy, and ${why}`]
+}
+
+/**
+ * Shrinks to one replica while the departing ones reach each other but not the survivor. None may be deleted before the
+ * survivor has its last writes.
+ */
+async function shrinkToOne(trial: Trial): Promise<readonly string[]> {
+  const { stage, client, space } = trial
+  const having = await letOthersLead(trial)
+  if (having.length < 3) return []
+  const endWrites = writeContinuously(trial, 'go')
+  const heals = new Map(pairsOf(having).map((pair) => [pair, partition(trial, [pair])]))
+  await stage.simulation.sleep(POLL_MS)
+  await client.spaces.resize(space, 1)
+  let staying: readonly string[] = []
+  await awaitReplicas(trial, ({ copies }) => {
+    staying = copies.flatMap(({ name, state }) => (state === undefined ? [name] : []))
+    return staying.length === 1
+  })
+  for (const [pair, heal] of heals) if (pair.every(({ name }) => !staying.includes(name))) heal()
+  await stage.simulation.sleep(FAILURE_DETECTION_MS)
+  for (const heal of heals.values()) heal()
+  const why = await awaitReplicas(trial, ({ copies }) => copies.length === 1)
+  await endWrites()
+  if (why !== undefined) return [`goes: one copy is to stay, and ${why}`]
+  // The surviving replica must now have every write of the deleted ones.
+  return awaitConvergence(trial, 'the end of all copies but one')
+}
+
+const pairsOf = (servers: readonly SimServer[]): readonly Pair[] =>
+  servers.flatMap((one, place) => servers.slice(place + 1).map((other): Pair => [one, other]))
+
+/**
+ * Adds several replicas while the only populated one is partitioned away. The new ones reach each other, and must not
+ * conclude that the space is empty.
+ */
+async function addSeveral(trial: Trial): Promise<readonly string[]> {
+  const { stage, client, space, servers } = trial
+  const having = await letOthersLead(trial)
+  const [from] = having
+  const others = servers.filter((server) => server !== from)
+  if (from === undefined || having.length > 1 || others.length < NEW_REPLICAS) return []
+  const problems = await writeKnown(trial, from)
+  if (problems.length > 0) return problems
+  const comeBack = partition(
+    trial,
+    others.map((other): Pair => [from, other]),
+  )
+  const looks = others.map((server) => readContinuously(trial, server))
+  await stage.simulation.sleep(POLL_MS)
+  await client.spaces.resize(space, 1 + NEW_REPLICAS)
+  await stage.simulation.sleep(FAILURE_DETECTION_MS)
+  comeBack()
+  const why = await awaitReplicas(
+    trial,
+    ({ copies }) => copies.length > NEW_REPLICAS && copies.every(({ state }) => state === undefined),
+  )
+  await Promise.all(looks.map(async (end) => end()))
+  return why === undefined ? [] : [`catches-up: ${NEW_REPLICAS} servers are to have copies, and ${why}`]
+}

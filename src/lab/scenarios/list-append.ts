@@ -1,0 +1,76 @@
+/**
+ * List-append workload: multi-key transactions append to lists and read them. The reads reveal the order of appends,
+ * and the checker looks for dependency cycles, which isolation anomalies are. Source: Alvaro and Kingsbury, Elle (VLDB
+ * 2020).
+ */
+import { codecs } from '../../client/index.ts'
+import { createRecord, checkRecord, type Record } from './history-recorder.ts'
+import type { ScenarioTemplate, OperationContext } from './scenario-template.ts'
+
+/** How many lists are in use at a time. */
+const KEYS = 3
+/** Transactions per client before switching to new keys, to keep lists short. */
+const EACH = 12
+const MAX_STEPS = 4
+const MAX_CLIENTS = 1_000
+
+type AppendStep = readonly ['append', string, number] | readonly ['r', string, readonly number[] | null]
+
+export const APPEND: ScenarioTemplate<Record> = {
+  name: 'append',
+  summary: 'transactions that append to lists and read them, across keys: strictly serializable, without a cycle',
+  begin: createRecord,
+  act: (turn, record) =>
+    record.run({ process: turn.id, f: 'txn', value: stepsOf(turn) }, async () => commit(turn, stepsOf(turn))),
+  settle: async (client) => void (await client.put('append/last', '0')),
+  lines: ({ lines }) => lines,
+  check: (record) => checkRecord('serializable', record, 'append', { strict: true }),
+}
+
+/**
+ * Returns a list element unique within the run. An id's two numbers are encoded separately, or `client2-17` and
+ * `client21-7` would collide.
+ */
+export function elementOf(id: string, step: number): number {
+  const [client = 0, number = 0] = (id.match(/\d+/g) ?? []).map(Number)
+  return (number * MAX_CLIENTS + client) * MAX_STEPS + step
+}
+
+function stepsOf({ id, number, integer, fraction }: OperationContext): readonly AppendStep[] {
+  const round = Math.floor(number / EACH)
+  return Array.from({ length: 1 + integer(0, MAX_STEPS) }, (_, i) => {
+    const key = `append/${round}/${integer(1 + i, KEYS)}`
+    return fraction(10 + i) < 0.5 ? ['r', key, null] : ['append', key, elementOf(id, i)]
+  })
+}
+
+/** Optimistic transaction: reads the lists and commits only if they are unchanged. Returns undefined on conflict. */
+async function commit(
+  { client }: OperationContext,
+  steps: readonly AppendStep[],
+): Promise<readonly AppendStep[] | undefined> {
+  const lists = client.with({ codec: codecs.json<readonly number[]>() })
+  const keys = [...new Set(steps.map(([, key]) => key))]
+  const entries = await Promise.all(keys.map((key) => lists.get(key)))
+  const now = new Map(keys.map((key, i) => [key, entries[i]?.value ?? []]))
+  const written = new Set<string>()
+  const done = steps.map((step): AppendStep => {
+    const [type, key, value] = step
+    const list = now.get(key) ?? []
+    if (type === 'r') return ['r', key, list]
+    now.set(key, [...list, value])
+    written.add(key)
+    return step
+  })
+  const unchanged = entries.map((entry, i) => {
+    const is = lists.when(keys[i] as string)
+    return entry === undefined ? is.missing() : is.unchangedSince(entry)
+  })
+  const puts = [...written].map((key) => lists.op.put(key, now.get(key) ?? []))
+  const { succeeded } = await client
+    .txn()
+    .if(...unchanged)
+    .do(...puts)
+    .commit()
+  return succeeded ? done : undefined
+}

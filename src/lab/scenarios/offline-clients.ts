@@ -1,0 +1,236 @@
+/**
+ * Offline sync scenario: clients use an available space over HTTP, going offline and restarting from local storage,
+ * while servers fail. In the end all outboxes are empty, counters are exact, a value is gone only if a write that
+ * observed it overwrote it, and clients match the servers. `offline-client-model.ts` models what disk losses excuse.
+ */
+import { EMPTY, fromBase64, SkeinError, text, toBase64, utf8 } from '../../platform/base/index.ts'
+import type { AvailableSpace, Client } from '../../client/index.ts'
+import type { Device, Store } from '../../client/offline/index.ts'
+import { createHttpRemote, createMemoryStore, keyOf, openDevice } from '../../client/offline/index.ts'
+import { drawTopology } from '../topologies.ts'
+import type { Stage } from '../run-case.ts'
+import type { Scenario } from '../scenario.ts'
+import { askSimulated } from './offline-client-transport.ts'
+import type { DeviceWrites } from './offline-client-model.ts'
+import { createDeviceWrites, disksOf } from './offline-client-model.ts'
+import { deadlineAfter } from './deadline.ts'
+import type { ScenarioTemplate, OperationContext } from './scenario-template.ts'
+import { scenarioFrom } from './scenario-template.ts'
+import { createSpaceWithRetries } from './space-plan.ts'
+
+const SPACE = 'notes'
+const NAMES = ['a/0', 'a/1', 'a/2'] as const
+const YEAR_SECONDS = 31_536_000
+/** Never replace a down replica: it may hold writes that no other has. */
+const NEVER_MS = 1e12
+const WAIT_LIMIT_MS = 120_000
+const POLL_MS = 250
+
+type Person = {
+  readonly store: Store
+  device: Device
+  /** Index of the server that the client reaches; undefined while offline. */
+  at: number | undefined
+}
+
+type State = {
+  readonly stage: Stage
+  readonly people: Map<string, Person>
+  readonly writes: DeviceWrites
+  readonly problems: string[]
+  /** The application backend's client, which issues tokens to offline clients. */
+  client: Client | undefined
+  /** Server addresses available to offline clients. */
+  endpoints: readonly string[]
+  added: number
+  written: number
+  tunnels: number
+}
+
+const personOf = ({ id }: Pick<OperationContext, 'id'>): string => id.slice(0, id.lastIndexOf('-'))
+const spaceOf = (client: Client): AvailableSpace => client.space(SPACE, { kind: 'available' })
+const textsIn = (device: Device, name: string): readonly string[] =>
+  device.shown(keyOf('REGISTER', name)).values.map(({ value }) => textOf(value))
+const textOf = (value: string): string => text(fromBase64(value) ?? EMPTY)
+
+function open(state: State, turn: OperationContext, store: Store, person: () => Person | undefined): Device {
+  const { stage } = state
+  const { world } = stage.simulation.process(personOf(turn))
+  const remote = createHttpRemote({
+    url: `/skein/${SPACE}`,
+    person: personOf(turn),
+    ask: askSimulated(world, () => {
+      const at = person()?.at
+      return at === undefined ? undefined : state.endpoints[at % state.endpoints.length]
+    }),
+    token(_isRefused, done) {
+      const { client } = state
+      if (client === undefined) return done(undefined)
+      spaceOf(client)
+        .deviceToken({ person: personOf(turn), write: ['a/'], ttlSeconds: YEAR_SECONDS })
+        .then(done, () => done(undefined))
+      return undefined
+    },
+  })
+  let opened: Device | undefined
+  const { clock, random } = world
+  const heard = state.writes.listen(personOf(turn), remote)
+  openDevice(
+    { clock, random, store, remote: heard },
+    { person: personOf(turn), keep: ['a/'], changed() {} },
+    (device) => {
+      if (typeof device !== 'string') opened = device
+    },
+  )
+  // The in-memory store calls back synchronously.
+  return opened as Device
+}
+
+function begin(state: State, turn: OperationContext): Person {
+  const store = createMemoryStore()
+  const person: Person = { store, at: 0, device: open(state, turn, store, () => state.people.get(personOf(turn))) }
+  state.people.set(personOf(turn), person)
+  return person
+}
+
+async function act(turn: OperationContext, state: State): Promise<void> {
+  state.client = turn.client
+  state.writes.look()
+  const person = state.people.get(personOf(turn)) ?? begin(state, turn)
+  const which = turn.fraction(0)
+  const name = NAMES[turn.integer(1, NAMES.length)] ?? NAMES[0]
+  if (which < 0.1) {
+    person.at = turn.fraction(2) < 0.4 ? undefined : turn.integer(3, state.stage.cluster.endpoints.length)
+    if (person.at === undefined) state.tunnels++
+    return person.device.connect()
+  }
+  if (which < 0.15) {
+    person.device.close(() => undefined)
+    person.device = open(state, turn, person.store, () => person)
+    return undefined
+  }
+  write(turn, state, { person, name, which })
+  return undefined
+}
+
+function write(
+  turn: OperationContext,
+  state: State,
+  { person: { device }, name, which }: { readonly person: Person; readonly name: string; readonly which: number },
+): void {
+  const { clock } = state.stage.simulation.process(personOf(turn)).world
+  const kind = which < 0.45 ? 'add' : which < 0.55 ? 'remove' : 'put'
+  const cell = keyOf(kind === 'add' ? 'COUNTER' : 'REGISTER', name)
+  const [value, wallMs] = [toBase64(utf8(turn.id)), Math.max(0, Math.floor(clock.wallMs()))]
+  // Unique amounts, so that a wrong sum identifies the lost or duplicated increment.
+  const amount = BigInt(kind === 'add' ? ++state.added : 0)
+  const what = { add: String(amount), remove: String(wallMs), put: value }[kind]
+  state.writes.add({ kind, name, what, person: personOf(turn), seen: device.shown(cell).values })
+  device.write({ cell, kind, amount, ...(kind === 'put' && { value }) }, () => undefined)
+  if (kind !== 'put') return
+  state.written++
+  if (textsIn(device, name).join() !== turn.id) state.problems.push(`shown: ${turn.id} is not what its device shows`)
+}
+
+const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
+  name: 'devices',
+  summary:
+    'devices write in and out of tunnels: nothing is lost, nothing counts twice, and all show the same afterwards',
+  server: { replaceAfterMs: NEVER_MS },
+  begin: (stage) => ({
+    stage,
+    people: new Map(),
+    writes: createDeviceWrites(disksOf(stage.cluster, SPACE)),
+    problems: [],
+    client: undefined,
+    endpoints: stage.cluster.endpoints,
+    added: 0,
+    written: 0,
+    tunnels: 0,
+  }),
+  async prepare(client, _state, sleep) {
+    await createSpaceWithRetries(client, SPACE, { kind: 'available', copies: 3 }, sleep)
+  },
+  act,
+  async settle(client, state, sleep, servers) {
+    // Servers that are not running by now were removed or are permanently down.
+    state.endpoints = servers.flatMap(({ address, running }) => (running === undefined ? [] : [address]))
+    state.client = client
+    const people = Array.from(state.people.values())
+    for (const person of people) {
+      person.at ??= 0
+      person.device.connect()
+    }
+    const isLate = deadlineAfter(WAIT_LIMIT_MS, sleep)
+    let found = await differences(client, state)
+    while (found.length > 0 && !isLate()) {
+      await sleep(POLL_MS)
+      found = await differences(client, state)
+    }
+    state.problems.push(...found)
+    for (const { device } of people) device.close(() => undefined)
+  },
+  check: ({ problems }) => problems,
+  tally: ({ added, written, tunnels, writes }) => ({
+    added,
+    written,
+    tunnels,
+    lost: writes.lost,
+    resent: writes.resent,
+  }),
+}
+
+/** Lists the current differences between servers, offline clients and the expected state. */
+async function differences(client: Client, state: State): Promise<readonly string[]> {
+  const space = spaceOf(client)
+  const found = Array.from(state.people).flatMap(([person, { device }]) => troubleOf(person, device))
+  state.writes.look()
+  for (const name of NAMES) {
+    const values = await fresh(async () => space.register(name).all({ atMostStaleMs: 0 }))
+    const sum = await fresh(async () => space.counter(name).get({ atMostStaleMs: 0 }))
+    if (values === undefined || sum === undefined) return ['alive: not all copies answer']
+    const amounts = state.writes.amountsIn(name)
+    const wantedSum = amounts.reduce((all, amount) => all + amount, 0n)
+    if (BigInt(sum) !== wantedSum)
+      found.push(`sum: ${name} has ${sum} instead of ${wantedSum}, which is the sum of ${amounts.join(', ')}`)
+    const has = values.toSorted().join()
+    const mistake = state.writes.checkRegister(
+      name,
+      values.map((value) => toBase64(utf8(value))),
+    )
+    if (mistake !== undefined) found.push(`replaced: ${name} ${mistake}`)
+    for (const [person, { device }] of state.people) {
+      const shown = textsIn(device, name).toSorted().join()
+      if (shown !== has) found.push(`shown: ${person} shows ${shown} in ${name}, where the servers have ${has}`)
+      const counted = device.shown(keyOf('COUNTER', name)).sum
+      if (counted !== BigInt(sum))
+        found.push(`shown: ${person} shows ${counted} in ${name}, where the servers have ${sum}`)
+    }
+  }
+  return found
+}
+
+function troubleOf(person: string, { unsent, trouble = 'connected', state }: Device): readonly string[] {
+  const refused = Array.from(state.refused.values(), ({ why }) => `refused: ${person}: ${why}`)
+  return unsent === 0 ? refused : [`unsent: ${person} has ${unsent} writes: ${trouble}`, ...refused]
+}
+
+async function fresh<T>(read: () => Promise<T>): Promise<T | undefined> {
+  try {
+    return await read()
+  } catch (error) {
+    if (error instanceof SkeinError) return undefined
+    throw error
+  }
+}
+
+const drawn = scenarioFrom(TEMPLATE)
+
+export const DEVICES: Scenario = {
+  ...drawn,
+  draw(seed, changes) {
+    const planet = drawTopology(seed)
+    // Skip Mars: creating a space needs every server's feature level, which would take minutes.
+    return drawn.draw(seed, { planet: planet === 'mars' ? 'lan' : planet, ...changes })
+  },
+}

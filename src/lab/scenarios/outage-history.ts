@@ -1,0 +1,198 @@
+/**
+ * Checks the servers' outage history against what clients saw. Each server has one client per space writing
+ * continuously; a space is in an outage while none of them succeeds.
+ */
+import { SkeinError } from '../../platform/base/index.ts'
+import { httpGetText, type Client, connectClient } from '../../client/index.ts'
+import { mergeHistories, incidentReportOf } from '../../ops/health/index.ts'
+import { type Interval, judgeOutages } from '../checkers/index.ts'
+import { EVENT_HISTORY_PATH, type EventHistoryResponse } from '../../protocol/wire/index.ts'
+import type { SimServer } from '../cluster.ts'
+import type { Fault, FaultKind } from '../faults/fault.ts'
+import { TOPOLOGIES } from '../topologies.ts'
+import { runCase, type Stage } from '../run-case.ts'
+import { drawCase, type Scenario } from '../scenario.ts'
+import { EPOCH_MS } from '../sim/clock.ts'
+import { drawsOf } from '../sim/keyed-random.ts'
+
+/** No single-server clusters: with a full disk, no peer would record its outage. */
+const SIZES = [3, 5, 3] as const
+/** `orders` is a strong space with its own Raft group; `carts` is an available space, without a leader. */
+const SPACES = ['default', 'orders', 'carts'] as const
+const AVAILABLE = 'carts'
+const DURATION_MS = 12_000
+const AFTER_HEAL_MS = 3_000
+const PAUSE_MS = 50
+const CALL_MS = 1_000
+const ASK_MS = 5_000
+const MAX_BYTES = 16 * 1024 * 1024
+const MIN_OUTAGE_MS = 1_000
+const MARGIN_MS = 300
+
+/**
+ * Excluded faults: clock leaps and freezes corrupt all timestamps, and client-side network faults look like outages but
+ * are not.
+ */
+const NEVER: ReadonlySet<FaultKind> = new Set<FaultKind>([
+  ...(['clock-leap', 'clock-drift', 'clock-freeze', 'unaware-leader', 'rivals'] as const),
+  // With few servers left, a wrong wall clock can become the median.
+  ...(['wall-jump', 'wall-offset', 'wall-strobe'] as const),
+  ...(['cut-client', 'slow-reader'] as const),
+])
+
+/** Faults under which servers keep their estimates of each other's clocks. */
+const WITH_CLOCKS: ReadonlySet<FaultKind> = new Set<FaultKind>([
+  ...(['isolate', 'cut-pair', 'ring', 'bridge', 'reset-connections', 'broken-frames'] as const),
+  ...(['lost-messages', 'late-messages', 'repeated-messages', 'slow-links', 'slow-disk', 'stalled-disk'] as const),
+])
+/** In one of this many seeds, one wall clock is off by a second to a year, and is outvoted by the others. */
+const CLOCK_CASES = 4
+const YEAR_MS = 365 * 86_400_000
+const CLOCK_SET_MS = 1_500
+
+/**
+ * Skews one server's wall clock after it has heard from its peers, and drops faults that would erase clock estimates.
+ */
+function withWrongClock(seed: number, plan: readonly Fault[]): readonly Fault[] {
+  const draws = drawsOf(seed, 'past', 'clock')
+  const byMs = Math.round(1_000 * (YEAR_MS / 1_000) ** draws.fraction(1)) * (draws.fraction(2) < 0.5 ? -1 : 1)
+  const clock: Fault = { kind: 'wall-jump', atMs: CLOCK_SET_MS, params: { target: draws.integer(3, 3), byMs } }
+  return [clock, ...plan.filter(({ kind }) => WITH_CLOCKS.has(kind))]
+}
+
+/** Time for a server to relearn the event history from its peers after a power loss. */
+const RESYNC_MS = 2_000
+
+/**
+ * Allows only one power loss at a time, because the event history is replicated but never fsynced. Other crashes become
+ * process kills.
+ */
+function limitPowerLosses(plan: readonly Fault[], servers: number): readonly Fault[] {
+  let wholeMs = 0
+  return plan.map((fault) => {
+    if (fault.kind !== 'crash' && fault.kind !== 'crash-in-recovery') return fault
+    const { params, atMs, untilMs } = fault
+    const isAlone = servers > 1 && atMs >= wholeMs && !('targets' in params && params.targets.length > 1)
+    const keepWrites = params.keepWrites || !isAlone
+    if (!keepWrites) wholeMs = (untilMs ?? atMs) + RESYNC_MS
+    return { ...fault, params: { ...params, keepWrites } } as Fault
+  })
+}
+
+export const OUTAGE_HISTORY: Scenario = {
+  name: 'past',
+  summary: 'servers tell when nothing could be written: each outage that clients saw, and no other',
+  draw(seed, changes) {
+    const workload = { servers: SIZES[seed % SIZES.length] as number, clients: 1, durationMs: DURATION_MS, ...changes }
+    const drawn = drawCase(seed, workload, NEVER)
+    const hasWrongClock = seed % CLOCK_CASES === 0 && drawn.workload.servers >= 3
+    const plan = hasWrongClock ? withWrongClock(seed, drawn.plan) : limitPowerLosses(drawn.plan, drawn.workload.servers)
+    return { ...drawn, plan }
+  },
+  async run(given, doors) {
+    const { electionTimeoutMs } = TOPOLOGIES[given.workload.planet ?? 'lan']
+    return runCase(given, doors, { electionTimeoutMs }, (stage) => {
+      const tried = [...stage.cluster.servers]
+      const seen = SPACES.map((space): WitnessNotes => ({ space, tried, acknowledgedMs: [], unseenMs: [] }))
+      let told: ReadonlyMap<string, readonly Interval[]> = new Map()
+      return {
+        clients: Object.fromEntries(
+          tried.flatMap((server) =>
+            seen.map((notes) => [`witness-${server.name}-${notes.space}`, async () => write(stage, server, notes)]),
+          ),
+        ),
+        mendedMs: AFTER_HEAL_MS,
+        async settle(members) {
+          told = await outagesAccordingTo(stage, members)
+        },
+        judge() {
+          const limits = { leastMs: MIN_OUTAGE_MS, marginMs: MARGIN_MS, toleranceMs: 1_000 + electionTimeoutMs }
+          const problems = seen.flatMap(({ space, acknowledgedMs, unseenMs }) =>
+            judgeOutages({ acknowledgedMs, unseenMs, told: told.get(space) ?? [], ...limits }).map(
+              (problem) => `${problem} (${space})`,
+            ),
+          )
+          const answered = seen.reduce((sum, { acknowledgedMs }) => sum + acknowledgedMs.length, 0)
+          return { answered, problems, tally: { outages: told.get('default')?.length ?? 0 } }
+        },
+      }
+    })
+  },
+}
+
+type WitnessNotes = {
+  readonly space: string
+  /** The servers that clients call; excludes those that join later. */
+  readonly tried: readonly SimServer[]
+  readonly acknowledgedMs: number[]
+  readonly unseenMs: number[]
+}
+
+/** Writes to one server continuously. Records acknowledgement times, and times at which no server was running. */
+async function write(
+  stage: Stage,
+  server: SimServer,
+  { space, tried, acknowledgedMs, unseenMs }: WitnessNotes,
+): Promise<void> {
+  const { simulation } = stage
+  const name = `witness-${server.name}-${space}`
+  const { world } = simulation.process(name)
+  const whole = connectClient(world, { endpoints: [server.address], timeoutMs: CALL_MS })
+  if (space !== 'default') await make(stage, whole, space)
+  const put = writerOf(whole, space)
+  for (let number = 1; stage.running; number++) {
+    await simulation.sleep(PAUSE_MS)
+    if (!stage.does(name, number)) continue
+    try {
+      await put(name, String(number))
+      acknowledgedMs.push(simulation.nowMs)
+    } catch (error) {
+      if (!(error instanceof SkeinError)) throw error
+      if (!tried.some(({ process, removed }) => process.running && !process.paused && !removed))
+        unseenMs.push(simulation.nowMs)
+    }
+  }
+  whole.close()
+}
+
+function writerOf(client: Client, space: string): (name: string, value: string) => Promise<unknown> {
+  if (space === AVAILABLE) {
+    const values = client.space(space, { kind: 'available' })
+    return async (name, value) => values.register(name).put(value)
+  }
+  const strong = space === 'default' ? client : client.space(space)
+  return async (name, value) => strong.put(name, value)
+}
+
+/** Creates the space; all clients race to do so. */
+async function make(stage: Stage, client: Client, space: string): Promise<void> {
+  for (let isThere = false; stage.running && !isThere;) {
+    isThere = await client.spaces.create(space, { kind: space === AVAILABLE ? 'available' : 'strong' }).then(
+      () => true,
+      (error: unknown) => error instanceof SkeinError && error.code === 'space-exists',
+    )
+    await stage.simulation.sleep(PAUSE_MS)
+  }
+}
+
+/** Merges all servers' event histories and returns each space's outages, in simulated time. */
+async function outagesAccordingTo(
+  { simulation, problems }: Stage,
+  members: readonly SimServer[],
+): Promise<ReadonlyMap<string, readonly Interval[]>> {
+  const { world } = simulation.process('reader')
+  const answers = members.map(async ({ name, address }) => {
+    const text = await httpGetText(world, { address, path: EVENT_HISTORY_PATH, timeoutMs: ASK_MS, maxBytes: MAX_BYTES })
+    return [name, text === undefined ? undefined : (JSON.parse(text) as EventHistoryResponse)] as const
+  })
+  const told = new Map(await Promise.all(answers))
+  for (const [name, answer] of told)
+    if (answer === undefined) problems.push(`silent: ${name} tells nothing of its past`)
+  const past = mergeHistories(told, simulation.nowMs)
+  const gaps = incidentReportOf(past).outages.flatMap((outage) => outage.gaps)
+  const inSpace = (name: string): readonly Interval[] =>
+    gaps
+      .filter(({ spaces }) => spaces.some((number) => past.spaces.get(number)?.name === name))
+      .map(({ fromMs, toMs = past.toMs }) => ({ fromMs: fromMs - EPOCH_MS, toMs: toMs - EPOCH_MS }))
+  return new Map(SPACES.map((name) => [name, inSpace(name)]))
+}

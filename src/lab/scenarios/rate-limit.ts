@@ -1,0 +1,74 @@
+/**
+ * Rate limiter workload with one window that outlasts the run: exactly the limit must be admitted. Half the calls write
+ * a key in the same transaction, which must exist if and only if the call was admitted.
+ */
+import type { Client, RateLimiter, View } from '../../client/index.ts'
+import { codecs } from '../../client/index.ts'
+import { isUnknownOutcome, type ScenarioTemplate } from './scenario-template.ts'
+
+/**
+ * `allowed` counts admitted calls, `maybe` those in flight or unknown. `refusedAt` is their lowest sum at a rejection.
+ */
+type State = {
+  allowed: number
+  maybe: number
+  refusedAt: number | undefined
+  /** Whether each call with a key was admitted; unanswered calls are omitted. */
+  readonly answers: Map<string, boolean>
+  readonly problems: string[]
+}
+
+const LIMIT = 60
+const WINDOW_MS = 1e11
+
+const limiterOf = (client: Client): RateLimiter =>
+  client.rateLimiter('limit', { limit: LIMIT, windowMs: WINDOW_MS, kind: 'fixed' })
+
+const effectsOf = (client: Client): View<string> => client.with({ codec: codecs.text, prefix: 'effects/' })
+
+export const RATE_LIMIT: ScenarioTemplate<State> = {
+  name: 'limit',
+  summary: 'many ask for calls under a rate limit: as many are let through as it allows',
+  begin: () => ({ allowed: 0, maybe: 0, refusedAt: undefined, answers: new Map(), problems: [] }),
+  async act({ client, id, number }, state) {
+    // Count the call as possibly admitted from its start: the server may order it before calls that complete earlier.
+    state.maybe++
+    try {
+      const hasKey = number % 2 === 0
+      const limiter = limiterOf(client)
+      const { allowed } = await (hasKey
+        ? limiter.takeWith('all', [effectsOf(client).op.put(id, '')])
+        : limiter.take('all'))
+      if (hasKey) state.answers.set(id, allowed)
+      state.maybe--
+      if (allowed) state.allowed++
+      else state.refusedAt = Math.min(state.refusedAt ?? LIMIT, state.allowed + state.maybe)
+    } catch (error) {
+      if (!isUnknownOutcome(error)) state.maybe--
+      throw error
+    }
+  },
+  async settle(client, state) {
+    const effects = new Set((await effectsOf(client).scan().all()).map(({ key }) => key))
+    for (const [id, allowed] of state.answers)
+      if (effects.has(id) !== allowed)
+        state.problems.push(
+          `limit-effect: call ${id} was ${allowed ? 'let through, and its key is missing' : 'refused, and its key exists'}`,
+        )
+    for (;;) {
+      const { allowed } = await limiterOf(client).take('all')
+      if (!allowed) return
+      state.allowed++
+    }
+  },
+  check: ({ allowed, maybe, refusedAt, problems }) => [
+    ...problems,
+    ...(allowed > LIMIT ? [`limit-over: ${allowed} calls were let through, and ${LIMIT} are allowed`] : []),
+    ...(allowed + maybe < LIMIT
+      ? [`limit-under: only ${allowed} calls were let through, and ${maybe} may have been`]
+      : []),
+    ...(refusedAt !== undefined && refusedAt < LIMIT
+      ? [`limit-early: a call was refused when at most ${refusedAt} had been let through`]
+      : []),
+  ],
+}

@@ -1,0 +1,68 @@
+/** Checks that after healing, servers repair all under-replicated blobs and garbage-collect unreferenced ones. */
+import { equalBytes } from '../../platform/base/index.ts'
+import type { Client, FilesCheck } from '../../client/index.ts'
+import type { SimServer } from '../cluster.ts'
+import { deadlineAfter } from './deadline.ts'
+
+const POLL_MS = 1_000
+/** Time limit for repair. A failed fetch is retried after 30 s, and records of aborted uploads stay for a minute. */
+const MAX_DURATION_MS = 200_000
+const REPLICATION_FACTOR = 3
+/** Waiting for garbage collection doubles a run's length, so only one in this many runs does. */
+const RUNS = 8
+
+export type RepairContext = { readonly seed: number; readonly sleep: (ms: number) => Promise<void> }
+
+/** Waits for repair, and returns the problems that remain on timeout. */
+export async function checkBlobRepair(
+  client: Client,
+  servers: readonly SimServer[],
+  { seed, sleep }: RepairContext,
+): Promise<readonly string[]> {
+  const isPatient = seed % RUNS === 0
+  const isLate = deadlineAfter(MAX_DURATION_MS, sleep)
+  for (;;) {
+    const found = [
+      ...underReplicated(await client.buckets.check(), servers),
+      ...differing(servers, isPatient ? await expectedReplicas(client, servers) : undefined),
+    ]
+    if (found.length === 0 || isLate()) return found
+    await sleep(POLL_MS)
+  }
+}
+
+function underReplicated({ files, servers }: FilesCheck, all: readonly SimServer[]): readonly string[] {
+  // With two lost disks, a blob may have lost all its replicas.
+  const mayLose = all.filter(({ process }) => process.disk.losses > 0).length > 1
+  const lost = mayLose ? files.filter(({ lostBytes }) => lostBytes === 0) : files
+  const late = servers.filter((one) => one.isAway || one.late + one.unchecked > 0)
+  return [
+    ...lost.map(({ key, lostBytes }) => `copies: ${key} cannot be read whole, and ${lostBytes} bytes of it are lost`),
+    ...(mayLose ? [] : late.map((one) => `copies: the server ${one.memberId.toString(16)} lacks ${one.late} parts`)),
+  ]
+}
+
+/** Expected replicas per chunk. A server may still be drained if the response to its undo request was lost. */
+async function expectedReplicas(client: Client, servers: readonly SimServer[]): Promise<number> {
+  const { drained } = await client.spaces.drain()
+  const isDrained = ({ running }: SimServer): boolean => drained.some(({ memberId }) => memberId === running?.memberId)
+  return Math.min(REPLICATION_FACTOR, servers.filter((server) => !isDrained(server)).length)
+}
+
+/** Reports chunks whose replicas differ, or whose replica count is not `wanted` (if given). */
+function differing(servers: readonly SimServer[], wanted: number | undefined): readonly string[] {
+  const copies = new Map<string, Uint8Array[]>()
+  for (const { process } of servers)
+    for (const { path } of process.disk.files()) {
+      const name = /\/files\/.*\/([0-9a-f]{32}-\d+)$/.exec(path)?.[1]
+      const bytes = name === undefined ? undefined : process.disk.peek(path)
+      if (name !== undefined && bytes !== undefined) copies.set(name, [...(copies.get(name) ?? []), bytes])
+    }
+  return Array.from(copies).flatMap(([name, [first, ...others]]) => {
+    if (wanted !== undefined && others.length + 1 !== wanted)
+      return [`copies: the chunk ${name} is on ${others.length + 1} disks instead of ${wanted}`]
+    return others.every((bytes) => first !== undefined && equalBytes(first, bytes))
+      ? []
+      : [`copies: the chunk ${name} differs between servers`]
+  })
+}

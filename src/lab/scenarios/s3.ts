@@ -1,0 +1,196 @@
+/**
+ * S3 scenario: clients use objects through any server while servers fail. The objects are:
+ *
+ * - registers, with reads, puts, deletes and conditional writes, no retries; linearizable (`s3-register.ts`);
+ * - locks, created conditionally with SDK-style retries; exactly one client wins;
+ * - single-writer objects; after an acknowledged write, no earlier one reappears;
+ * - immutable objects, which always survive the loss of any one server (`s3-durability.ts`).
+ *
+ * In the end all blobs are fully replicated (`s3-repair.ts`). Some runs also toggle versioning, and check version
+ * durability (`s3-versions.ts`), version histories (`s3-version-history.ts`) and expiration (`s3-lifecycle.ts`).
+ */
+import { text, utf8 } from '../../platform/base/index.ts'
+import type { Stage } from '../run-case.ts'
+import type { Fault } from '../faults/fault.ts'
+import type { Scenario, Workload } from '../scenario.ts'
+import { drawsOf } from '../sim/keyed-random.ts'
+import { type Requester, type S3Context, sendOnce, sendWithRetries, BUCKET, nameOf } from './s3-retries.ts'
+import { openBucket, type SimS3Response, type SimS3Request } from './s3-client.ts'
+import { watchClocks } from './s3-clock-accuracy.ts'
+import { checkBlobRepair } from './s3-repair.ts'
+import { createLifecycleCheck, DAY_MS, type LifecycleCheck } from './s3-lifecycle.ts'
+import { EPOCH_MS } from '../sim/clock.ts'
+import { createDurabilityCheck, type DurabilityCheck } from './s3-durability.ts'
+import { createVersionHistoryCheck, type VersionHistoryCheck } from './s3-version-history.ts'
+import { createRegisters, type FileRegisters } from './s3-register.ts'
+import { createVersions, type KeptVersions, setVersioning } from './s3-versions.ts'
+import { checkRecord } from './history-recorder.ts'
+import type { ScenarioTemplate, OperationContext } from './scenario-template.ts'
+import { scenarioFrom } from './scenario-template.ts'
+import { drawWithSpaces } from './space-plan.ts'
+
+/** Clients within the same time window race for the same lock object. */
+const RACE_MS = 700
+/** Runs out of five that use bucket versioning. */
+const KEEPING = 3
+
+type Race = { readonly winners: string[]; readonly racers: Set<string>; losers: number }
+
+type State = S3Context & {
+  readonly stage: Stage
+  readonly registers: FileRegisters
+  readonly races: Map<string, Race>
+  /** Each client's last acknowledged write. */
+  readonly newest: Map<string, string | undefined>
+  readonly kept: DurabilityCheck
+  readonly versions: KeptVersions
+  readonly past: VersionHistoryCheck
+  readonly ended: LifecycleCheck
+  readonly problems: string[]
+}
+
+const usesVersioning = ({ seed }: Pick<Stage, 'seed'>): boolean => seed % 5 < KEEPING
+
+/** Sends a request with retries, and records any version it creates. */
+const surely = async (state: State, asker: Requester, request: SimS3Request): Promise<SimS3Response> =>
+  state.versions.send(request, async (one) => sendWithRetries(state, asker, one))
+
+async function race(state: State, turn: OperationContext): Promise<void> {
+  const path = `lock/${Math.floor(turn.passedMs() / RACE_MS)}`
+  const own: Race = state.races.get(path) ?? { winners: [], racers: new Set(), losers: 0 }
+  state.races.set(path, own)
+  if (own.racers.has(nameOf(turn))) return
+  own.racers.add(nameOf(turn))
+  const body = utf8(turn.id)
+  const { status } = await surely(state, turn, { method: 'PUT', path, body, fields: { 'if-none-match': '*' } })
+  if (status === 200) own.winners.push(turn.id)
+  else if (status === 412) own.losers++
+}
+
+async function replaceOwn(state: State, turn: OperationContext): Promise<void> {
+  const { newest, problems } = state
+  const name = nameOf(turn)
+  const path = `own/${name}`
+  const isDeletion = turn.fraction(2) < 0.2
+  const asked: SimS3Request = isDeletion ? { method: 'DELETE', path } : { method: 'PUT', path, body: utf8(turn.id) }
+  const { status } = await surely(state, turn, asked)
+  if (status >= 300) return
+  newest.set(name, isDeletion ? undefined : turn.id)
+  await turn.sleep(turn.fraction(3) ** 3 * 3_000)
+  const found = await surely(state, turn, { method: 'GET', path })
+  const value = found.status === 200 ? text(found.body) : found.status === 404 ? undefined : newest.get(name)
+  if (value !== newest.get(name))
+    problems.push(`newest: ${path} was ${value ?? 'gone'} after the answer to ${newest.get(name) ?? 'its deletion'}`)
+}
+
+/** Performs a random versioning or lifecycle operation. */
+async function useVersions(state: State, turn: OperationContext): Promise<void> {
+  const { versions, past, ended } = state
+  const which = turn.fraction(1)
+  const ask = async (request: SimS3Request): Promise<SimS3Response> => sendWithRetries(state, turn, request)
+  if (which < 0.12) return void (await sendOnce(state, turn, 0, setVersioning(turn.fraction(2) < 0.6)))
+  if (which < 0.25) return ended.access(turn, ask)
+  return which < 0.4 ? versions.look(turn.fraction(2), ask) : past.access(turn, ask)
+}
+
+async function keep(state: State, turn: OperationContext): Promise<void> {
+  const { path, body } = state.kept.draft(turn.id)
+  const { status } = await surely(state, turn, { method: 'PUT', path, body })
+  if (status === 200) state.kept.answered(turn.id)
+}
+
+function checkRaces(races: State['races']): readonly string[] {
+  return Array.from(races).flatMap(([path, { winners, racers, losers }]) => {
+    if (winners.length > 1) return [`lock: ${winners.join(' and ')} have both created ${path}`]
+    return losers > 0 && losers === racers.size ? [`lock: none of ${losers} clients has created ${path}`] : []
+  })
+}
+
+const timed = (time: ReturnType<typeof watchClocks>): Pick<State, 'past' | 'ended'> => ({
+  past: createVersionHistoryCheck(time),
+  ended: createLifecycleCheck(time),
+})
+
+const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
+  name: 'files',
+  summary: 'clients keep files through S3’s API: reads are linearizable, one creator wins, and nothing old comes back',
+  server: { tuning: { files: { dayMs: DAY_MS } } },
+  begin: (stage) => ({
+    stage,
+    registers: createRegisters(),
+    races: new Map(),
+    newest: new Map(),
+    kept: createDurabilityCheck(stage),
+    versions: createVersions(),
+    problems: [],
+    signer: { id: '', secret: '' },
+    ...timed(watchClocks(stage)),
+  }),
+  async prepare(client, state, sleep) {
+    state.signer = await openBucket(client, BUCKET, sleep)
+    if (usesVersioning(state.stage))
+      await state.ended.prepare(async (rule) =>
+        sendWithRetries(state, { id: 'prepare-1', integer: () => 0, sleep }, rule),
+      )
+  },
+  async act(turn, state) {
+    const which = turn.fraction(0)
+    if (which < 0.15) return race(state, turn)
+    if (which < 0.35) return replaceOwn(state, turn)
+    if (which < 0.4) return keep(state, turn)
+    if (which < 0.7 && usesVersioning(state.stage)) return useVersions(state, turn)
+    return state.registers.access(turn, async (request) =>
+      state.versions.send(request, async (one) => sendOnce(state, turn, 0, one)),
+    )
+  },
+  async settle(client, state, sleep, servers) {
+    const { stage, kept, past, ended, versions, problems } = state
+    problems.push(...(await checkBlobRepair(client, servers, { seed: stage.seed, sleep })))
+    kept.stop()
+    if (!usesVersioning(stage)) return
+    const ask = async (one: SimS3Request): Promise<SimS3Response> =>
+      sendWithRetries(state, { id: 'settle-1', integer: () => 0, sleep }, one)
+    const { simulation } = stage
+    const asker = simulation.process('settle')
+    // Reset all wall clocks, because servers reject S3 requests with too much clock skew.
+    for (const { clock } of [asker, ...servers.map(({ process }) => process)])
+      clock.jumpWall(EPOCH_MS + simulation.nowMs - clock.wallMs(simulation.nowMs))
+    await past.compareAll(ask)
+    await ended.settle({ servers, asker, sleep, ask, versions })
+    await past.compareAll(ask)
+  },
+  lines: ({ registers }) => registers.record.lines,
+  check: ({ registers, races, kept, versions, past, ended, problems }) => [
+    ...problems,
+    ...versions.problems,
+    ...past.problems,
+    ...ended.problems,
+    ...kept.problems,
+    ...registers.problems,
+    ...checkRaces(races),
+    ...checkRecord('linearizable', registers.record, 'cas-register'),
+  ],
+  tally: ({ races, kept, versions }) => ({ races: races.size, kept: kept.count, versions: versions.count }),
+}
+
+const drawn = scenarioFrom(TEMPLATE)
+
+/** A wall clock jump of days, possibly on the object metadata's leader. Lifecycle rules must ignore it. */
+function wrongClock(seed: number, { servers, durationMs }: Workload): Fault {
+  const draws = drawsOf(seed, 'files', 'clock')
+  const byMs = Math.round((1 + draws.fraction(0) * 2) * DAY_MS)
+  return {
+    kind: 'wall-jump',
+    atMs: Math.round(draws.fraction(1) * durationMs),
+    params: { target: draws.integer(2, servers), byMs },
+  }
+}
+
+export const FILES: Scenario = {
+  ...drawn,
+  draw(seed, changes) {
+    const given = drawWithSpaces(drawn, seed, changes ?? {})
+    if (!usesVersioning(given)) return given
+    return { ...given, plan: [...given.plan, wrongClock(seed, given.workload)].sort((a, b) => a.atMs - b.atMs) }
+  },
+}

@@ -1,0 +1,179 @@
+/**
+ * Template for simple scenarios, which supply one client operation and a checker. It provides the cluster and topology,
+ * clients that keep going through faults, and a final availability check after healing.
+ */
+import { SkeinError } from '../../platform/base/index.ts'
+import { type Client, connectClient } from '../../client/index.ts'
+import type { ServerOptions } from '../../cluster/member/index.ts'
+import { type Draws, drawsOf } from '../sim/keyed-random.ts'
+import type { SimServer } from '../cluster.ts'
+import { drawTopology, TOPOLOGIES } from '../topologies.ts'
+import { runCase, several, type Stage } from '../run-case.ts'
+import { drawCase, type Scenario } from '../scenario.ts'
+
+/** Context of one client operation. */
+export type OperationContext = {
+  readonly client: Client
+  /** Operation id, unique in a run, such as `client2-17`. */
+  readonly id: string
+  /** Sequence number of the client's operation, from 1. */
+  readonly number: number
+  /** A random number in [0, 1), determined by the seed, the operation and `item` (at most 30). */
+  readonly fraction: (item: number) => number
+  /** A random integer in [0, below). */
+  readonly integer: (item: number, below: number) => number
+  /** Sleeps in simulated time. */
+  readonly sleep: (ms: number) => Promise<void>
+  /** The client machine's wall clock. */
+  readonly wallMs: () => number
+  /** True elapsed simulated time, which no machine can observe. */
+  readonly passedMs: () => number
+  /** Offset of the median server wall clock from simulated time. It changes if most clocks leap. */
+  readonly aheadMs: () => number
+}
+
+/** A scenario template. `Given` is the argument list of `begin`. */
+export type ScenarioTemplate<State, Given extends readonly unknown[] = readonly []> = {
+  readonly name: string
+  readonly summary: string
+  /** Options for all servers, optionally per seed. */
+  readonly server?: Partial<ServerOptions> | ((seed: number) => Partial<ServerOptions>)
+  /** Creates the run's state, shared by operations and the checker. */
+  begin(...given: Given): State
+  /** Runs once, before the first operation. */
+  prepare?(client: Client, state: State, sleep: (ms: number) => Promise<void>): Promise<void>
+  /** Performs one operation. On failure it records the possible outcomes and rethrows the client's error. */
+  act(turn: OperationContext, state: State): Promise<void>
+  /** Runs after all faults have healed; calls must succeed. All `servers` are up, and must be left up. */
+  settle(
+    client: Client,
+    state: State,
+    sleep: (ms: number) => Promise<void>,
+    servers: readonly SimServer[],
+  ): Promise<void>
+  /** Returns the problems found, each prefixed with a check name, as in `sum: …`. */
+  check(state: State): readonly string[]
+  /** Counters with which tests verify that a run exercised something. */
+  tally?(state: State): Readonly<Record<string, number>>
+  /** Returns the client history in the `skein` line format, if recorded. */
+  lines?(state: State): readonly string[]
+}
+
+const SIZES = [3, 3, 5, 3] as const
+const CLIENTS = 4
+const DURATION_MS = 8_000
+const MAX_PAUSE_MS = 150
+const AFTER_HEAL_MS = 2_000
+const TIMEOUT_MS = 3_000
+const SETTLE_MS = 30_000
+const ITEMS = 32
+const POLL_INTERVAL_MS = 20
+/** Maximum problems to report, since one bug often shows many times. */
+const SHOWN_PROBLEMS = 5
+
+export function scenarioFrom<State>(sketch: ScenarioTemplate<State, readonly [stage: Stage]>): Scenario {
+  const { name, summary } = sketch
+  return {
+    name,
+    summary,
+    draw(seed, changes) {
+      const servers = SIZES[seed % SIZES.length] as number
+      const planet = drawTopology(seed)
+      return drawCase(seed, { servers, clients: CLIENTS, durationMs: DURATION_MS, planet, ...changes })
+    },
+    run: async (given, doors) => {
+      const { electionTimeoutMs } = TOPOLOGIES[given.workload.planet ?? 'lan']
+      const own = typeof sketch.server === 'function' ? sketch.server(given.seed) : sketch.server
+      return runCase(given, doors, { electionTimeoutMs, ...own }, (stage) => {
+        const state = sketch.begin(stage)
+        let answered = 0
+        const sleep = async (ms: number): Promise<void> => stage.simulation.sleep(ms)
+        const prepared = once(stage, (client) => sketch.prepare?.(client, state, sleep) ?? Promise.resolve())
+        return {
+          clients: several(given.workload.clients, 'client', async (own, i) => {
+            await prepared()
+            const draws = drawsOf(given.seed, name, String(i))
+            const count = await work(stage, own, draws, (turn) => sketch.act(turn, state))
+            answered += count
+          }),
+          mendedMs: AFTER_HEAL_MS,
+          settle: async (servers) => settle(stage, (client) => sketch.settle(client, state, sleep, servers)),
+          judge() {
+            const lines = sketch.lines?.(state)
+            const problems = sketch.check(state).slice(0, SHOWN_PROBLEMS)
+            return { answered, problems, tally: sketch.tally?.(state) ?? {}, ...(lines && { lines }) }
+          },
+        }
+      })
+    },
+  }
+}
+
+/** Memoizes `prepare`: the first client starts it, and all await it. */
+function once(stage: Stage, prepare: (client: Client) => Promise<void>): () => Promise<void> {
+  let prepared: Promise<void> | undefined
+  const begin = async (): Promise<void> => {
+    const { simulation, cluster } = stage
+    while (cluster.leader() === undefined && stage.running) await simulation.sleep(POLL_INTERVAL_MS)
+    await settle(stage, prepare)
+  }
+  return () => (prepared ??= begin())
+}
+
+function medianClock(servers: readonly SimServer[]): number {
+  const clocks = servers.map(({ process }) => process.world.clock.wallMs()).toSorted((a, b) => a - b)
+  return clocks[Math.floor(clocks.length / 2)] ?? 0
+}
+
+/** Runs one client until the run stops, and returns its number of successful operations. */
+async function work(
+  stage: Stage,
+  name: string,
+  draws: Draws,
+  act: (turn: OperationContext) => Promise<void>,
+): Promise<number> {
+  const { simulation, cluster } = stage
+  const { world } = simulation.process(name)
+  const client = connectClient(world, { ...cluster.access, endpoints: cluster.endpoints, timeoutMs: TIMEOUT_MS })
+  let answered = 0
+  for (let number = 1; stage.running; number++) {
+    const fraction = (item: number): number => draws.fraction(number * ITEMS + item)
+    await simulation.sleep(fraction(ITEMS - 1) * MAX_PAUSE_MS)
+    if (!stage.does(name, number)) continue
+    try {
+      await act({
+        client,
+        id: `${name}-${number}`,
+        number,
+        fraction,
+        integer: (item, below) => Math.floor(fraction(item) * below),
+        sleep: (ms) => simulation.sleep(ms),
+        wallMs: () => world.clock.wallMs(),
+        passedMs: () => simulation.nowMs,
+        aheadMs: () => medianClock(cluster.servers) - simulation.nowMs,
+      })
+      answered++
+    } catch (error) {
+      if (!(error instanceof SkeinError)) throw error
+    }
+  }
+  client.close()
+  return answered
+}
+
+async function settle({ simulation, cluster, problems }: Stage, act: (client: Client) => Promise<void>): Promise<void> {
+  const { world } = simulation.process('settle')
+  const client = connectClient(world, { ...cluster.access, endpoints: cluster.endpoints, timeoutMs: SETTLE_MS })
+  try {
+    await act(client)
+  } catch (error) {
+    if (!(error instanceof SkeinError)) throw error
+    problems.push(`alive: no answer though nothing is broken: ${error.code}: ${error.message}`)
+  }
+  client.close()
+}
+
+/** Whether the error leaves the outcome unknown: the operation may have taken effect, or may yet. */
+export function isUnknownOutcome(error: unknown): boolean {
+  return error instanceof SkeinError && (error.code === 'outcome-unknown' || error.code === 'timed-out')
+}

@@ -1,0 +1,119 @@
+/**
+ * Workload in which one client repeatedly creates, uses, moves and deletes a space. Each generation must start empty
+ * and keep its acknowledged writes. A lagging server may answer for the previous generation; its cluster id reveals
+ * that, and the response is ignored.
+ */
+import { SkeinError, text, utf8 } from '../../platform/base/index.ts'
+import type { Client } from '../../client/index.ts'
+import { isUnknownOutcome } from './scenario-template.ts'
+import type { OperationContext } from './scenario-template.ts'
+
+const KEY = 'value'
+const MAX_REPLICAS = 4
+
+export interface SpaceGenerations {
+  /** Randomly creates, writes, reads, moves, resizes or deletes the space. Client errors are rethrown. */
+  act(turn: OperationContext): Promise<void>
+  /** Final read after healing. */
+  settle(client: Client): Promise<void>
+  readonly problems: readonly string[]
+}
+
+export function createSpaceGenerations(name: string): SpaceGenerations {
+  const problems: string[] = []
+  /** Writes with an unknown outcome. They may take effect at any time, even in a later generation. */
+  const open = new Set<string>()
+  /** Whether a deletion had an unknown outcome, and so may still hit a later generation. */
+  let mayVanish = false
+  let stage: 'absent' | 'present' | 'ending' = 'absent'
+  let acknowledged: string | undefined
+  /** Cluster id of the space's current generation. */
+  let generation: bigint | undefined
+
+  const create = async (client: Client, copies: number): Promise<void> => {
+    // An earlier attempt with an unknown outcome may have created it.
+    const made = await client.spaces.create(name, { copies }).catch(except('space-exists'))
+    const known = made ?? (await client.spaces.list()).find((space) => space.name === name)
+    stage = 'present'
+    acknowledged = undefined
+    generation = known?.clusterId
+  }
+
+  const remove = async (client: Client): Promise<void> => {
+    stage = 'ending'
+    try {
+      await client.spaces.delete(name).catch(except('space-unknown'))
+    } catch (error) {
+      if (isUnknownOutcome(error)) mayVanish = true
+      throw error
+    }
+    stage = 'absent'
+  }
+
+  const put = async (client: Client, value: string): Promise<void> => {
+    try {
+      const { header } = await client.space(name).put(KEY, value)
+      if (header?.clusterId === generation) acknowledged = value
+    } catch (error) {
+      if (isUnknownOutcome(error)) open.add(value)
+      throw told(error)
+    }
+  }
+
+  const get = async (client: Client, isMended = false): Promise<void> => {
+    const { header, kvs } = await client
+      .space(name)
+      .range({ key: utf8(KEY) })
+      .catch((error: unknown) => {
+        throw told(error)
+      })
+    const isEarlier = header?.clusterId !== generation
+    if (isEarlier && isMended) problems.push(`space-content: ${name} is answered for by a life that was deleted`)
+    if (isEarlier) return
+    const [found] = kvs
+    const value = found && text(found.value)
+    if (value === acknowledged || (value !== undefined && open.has(value))) return
+    problems.push(`space-content: ${name} has ${value ?? 'nothing'}, and ${acknowledged ?? 'nothing'} was acknowledged`)
+  }
+
+  /** Moves a replica to a server without one, if there is any. */
+  const move = async (client: Client, integer: OperationContext['integer']): Promise<void> => {
+    const [home, ...spaces] = await client.spaces.list()
+    const copies = spaces.find((space) => space.name === name)?.copies ?? []
+    const others = home?.copies.filter(({ memberId }) => copies.every((copy) => copy.memberId !== memberId)) ?? []
+    const [from, to] = [copies[integer(2, copies.length)], others[integer(3, others.length)]]
+    if (from !== undefined && to !== undefined) await client.spaces.move(name, from.memberId, to.memberId)
+  }
+
+  const told = (error: unknown): unknown => {
+    if (!(error instanceof SkeinError) || error.code !== 'space-unknown') return error
+    if (mayVanish) stage = 'absent'
+    else problems.push(`space-lost: ${name} was made, and is not there: ${error.message}`)
+    return error
+  }
+
+  return {
+    problems,
+    async act({ client, id, fraction, integer }) {
+      if (stage === 'absent') return create(client, 1 + integer(0, MAX_REPLICAS))
+      if (stage === 'ending' || fraction(1) < 0.15) return remove(client)
+      if (fraction(1) < 0.25) return move(client, integer)
+      if (fraction(1) < 0.35) return void (await client.spaces.resize(name, 1 + integer(0, MAX_REPLICAS)))
+      return fraction(2) < 0.5 ? put(client, id) : get(client)
+    },
+    async settle(client) {
+      if (stage !== 'present') return
+      await get(client, true).catch((error: unknown) => {
+        if (stage === 'present') throw error
+      })
+    },
+  }
+}
+
+/** Returns a catch handler that ignores errors with this code. */
+function except(code: string): (error: unknown) => undefined {
+  return (error) => {
+    if (error instanceof SkeinError && error.code === code) return undefined
+    throw error
+  }
+}

@@ -1,0 +1,129 @@
+/** Waits until every space is at its replication factor and rebalancing has stopped; reports problems on timeout. */
+import { SkeinError } from '../../platform/base/index.ts'
+import type { Client, SpaceInfo } from '../../client/index.ts'
+import { deadlineAfter } from './deadline.ts'
+
+/** Time limit for re-replication and pending moves after faults. */
+const REPAIR_TIMEOUT_MS = 60_000
+/**
+ * How long placement must stay unchanged. Servers check each other at least this often, so any further move would have
+ * started.
+ */
+const STABLE_MS = 2_500
+const POLL_MS = 250
+/** Time limit for space size metrics, which servers update every five seconds. */
+const MEASURED_MS = 20_000
+
+/** `dead` names a server that stays down, whose replicas must be re-created elsewhere. */
+export async function awaitStablePlacement(
+  client: Client,
+  sleep: (ms: number) => Promise<void>,
+  dead?: string,
+): Promise<readonly string[]> {
+  let before = ''
+  let restedMs = 0
+  const isLate = deadlineAfter(REPAIR_TIMEOUT_MS, sleep)
+  for (;;) {
+    const found = await look(client, dead !== undefined)
+    if (found === undefined) {
+      if (isLate()) return [`leader: the home group has none ${REPAIR_TIMEOUT_MS} ms after the death of ${dead}`]
+      await sleep(POLL_MS)
+      continue
+    }
+    const [home, ...spaces] = found.spaces
+    // A member that never started has no name and cannot hold replicas.
+    const started = home?.copies.filter(({ name }) => name !== '') ?? []
+    const { members } = found
+    const replaced = new Set(members.map(({ replaces }) => replaces))
+    // A server being replaced gets no new replicas, but may have to keep one.
+    const able = started.filter(({ memberId }) => !replaced.has(memberId)).map(({ name }) => name)
+    const wrong = spaces.filter(
+      (space) => hasQuorum(space, dead) && !isFullyReplicated(space, started.length, able, dead),
+    )
+    const now = JSON.stringify(spaces.map(({ name, copies }) => [name, copies.map((copy) => copy.name)]))
+    restedMs = wrong.length === 0 && now === before ? restedMs + POLL_MS : 0
+    before = now
+    if (restedMs >= STABLE_MS) return []
+    if (isLate())
+      return wrong.length === 0
+        ? [
+            `copies: they still move ${REPAIR_TIMEOUT_MS} ms after the end of all faults, though every space has its own`,
+          ]
+        : wrong.map((space) => complaint(space, dead))
+    await sleep(POLL_MS)
+  }
+}
+
+type SpacesNow = {
+  readonly spaces: readonly SpaceInfo[]
+  readonly members: Awaited<ReturnType<Client['memberList']>>['members']
+}
+
+/**
+ * Undoes all drains and returns the spaces and members. Undefined if the home group's leader died and has no successor
+ * yet.
+ */
+async function look(client: Client, hasDied: boolean): Promise<SpacesNow | undefined> {
+  try {
+    const { spaces, drained } = await client.spaces.drain()
+    // A rejected removal, or a drain whose response was lost, leaves a server drained.
+    for (const { memberId } of drained) await allow(client, memberId)
+    return { spaces, members: (await client.memberList()).members }
+  } catch (error) {
+    if (hasDied && codeOf(error) === 'no-leader') return undefined
+    throw error
+  }
+}
+
+async function allow(client: Client, member: bigint): Promise<void> {
+  try {
+    await client.spaces.drain(member, { undo: true })
+  } catch (error) {
+    // The member has left in the meantime.
+    if (codeOf(error) !== 'member-not-found') throw error
+  }
+}
+
+const codeOf = (error: unknown): string | undefined => (error instanceof SkeinError ? error.code : undefined)
+
+/** Waits until the server reports a size for every space that has a leader. */
+export async function awaitSizeMetrics(
+  client: Client,
+  sleep: (ms: number) => Promise<void>,
+): Promise<readonly string[]> {
+  const isLate = deadlineAfter(MEASURED_MS, sleep)
+  for (;;) {
+    const silent = (await client.spaces.list()).filter(
+      ({ leader, sizeBytes }) => leader !== undefined && sizeBytes === undefined,
+    )
+    if (silent.length === 0) return []
+    if (isLate()) return silent.map(({ name }) => `figures: nobody says how large the space ${name} is`)
+    await sleep(POLL_MS)
+  }
+}
+
+/** A space without a quorum cannot be repaired until its servers return. */
+function hasQuorum({ copies }: SpaceInfo, dead: string | undefined): boolean {
+  const voters = copies.filter(({ state }) => state !== 'joining')
+  return voters.filter(({ name }) => name !== dead).length > voters.length / 2
+}
+
+/** `started`: number of servers that have ever run. `able`: names of those eligible for replicas. */
+function isFullyReplicated(
+  { wanted, copies }: SpaceInfo,
+  started: number,
+  able: readonly string[],
+  dead: string | undefined,
+): boolean {
+  const living = able.filter((name) => name !== dead).length
+  const there = copies.filter(({ name }) => name !== dead).length
+  const isSettled = copies.every(({ state }) => state === undefined)
+  const isComplete = copies.length >= Math.min(wanted, able.length) && copies.length <= Math.min(wanted, started)
+  return isSettled && isComplete && there >= Math.min(wanted, living)
+}
+
+function complaint({ name, wanted, copies }: SpaceInfo, dead: string | undefined): string {
+  const there = copies.map((copy) => `${copy.name} ${copy.state ?? ''} ${copy.reason ?? ''}`.trim()).join(', ')
+  const since = dead === undefined ? 'the end of all faults' : `the death of ${dead}`
+  return `copies: ${REPAIR_TIMEOUT_MS} ms after ${since} space ${name}, which wants ${wanted}, has ${there}`
+}

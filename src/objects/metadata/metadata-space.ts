@@ -1,0 +1,99 @@
+/**
+ * A server's client for the object metadata space. Watches and lease keep-alives reuse the client's streams, which fail
+ * over to another server.
+ */
+import { failure } from '../../platform/base/index.ts'
+import type { LeaseStream, StreamServers } from '../../client/index.ts'
+import { createLeaseStream, createWatchStreams } from '../../client/index.ts'
+import type { InnerCalls, CallContext } from '../../api/etcd/index.ts'
+import type { Metadata } from '../../protocol/http/index.ts'
+import { decodeLeaseGrantResponse, encodeLeaseGrantRequest } from '../../protocol/etcd/index.ts'
+import { OBJECT_METADATA_SPACE, SPACE_METADATA } from '../../protocol/wire/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import type { PrefixWatcher, PrefixWatchContext } from './prefix-watch.ts'
+import { watchPrefix } from './prefix-watch.ts'
+import type { MetadataStore } from './store.ts'
+import { prefixRange } from './transactions.ts'
+
+export type MetadataSpace = Pick<MetadataStore, 'read' | 'commit'> & {
+  /** Whether this server knows that the space exists. */
+  readonly exists: () => boolean
+  /** Reads a prefix. `header` holds the revision of the read. The response is undefined on failure. */
+  readonly range: PrefixWatchContext['read']
+  /** Lists a prefix, then watches it. Returns a function that cancels the watch. */
+  readonly follow: (follower: PrefixWatcher) => () => void
+  /** Calls back with the id of a new lease, or undefined on failure. */
+  readonly grantLease: (seconds: number, untilMs: number, done: (id: bigint | undefined) => void) => void
+  /** The lease keep-alive stream. */
+  readonly leases: Pick<LeaseStream, 'add' | 'remove'>
+  readonly close: () => void
+}
+
+export type MetadataSpaceContext = Pick<PrefixWatchContext, 'tasks' | 'exists'> & {
+  readonly world: World
+  readonly store: MetadataStore
+  readonly calls: InnerCalls
+  readonly token: () => string
+}
+
+export function createMetadataSpace(context: MetadataSpaceContext): MetadataSpace {
+  const { world, tasks, store, calls, token, exists } = context
+  const metadata = (): Metadata =>
+    new Map([
+      [SPACE_METADATA, OBJECT_METADATA_SPACE],
+      ['token', token()],
+    ])
+  const outer = (deadlineMs: number): CallContext => ({
+    metadata: metadata(),
+    commonName: undefined,
+    deadlineMs,
+    cancelled: false,
+  })
+  const streams = streamsOver(world, calls, metadata)
+  const watches = createWatchStreams(streams)
+  const leases = createLeaseStream(streams)
+  const range: MetadataSpace['range'] = (prefix, untilMs, done, limit) =>
+    calls.range(outer(untilMs), prefixRange(prefix, limit), done, () => done(undefined))
+  return {
+    exists,
+    read: store.read,
+    commit: store.commit,
+    range,
+    follow: (follower) => watchPrefix({ world, tasks, watches, exists, read: range }, follower),
+    grantLease: (seconds, untilMs, done) =>
+      calls.ask(
+        outer(untilMs),
+        '/etcdserverpb.Lease/LeaseGrant',
+        encodeLeaseGrantRequest({ id: 0n, ttl: BigInt(seconds) }),
+        { decode: decodeLeaseGrantResponse, done: ({ id }) => done(id), fail: () => done(undefined) },
+      ),
+    leases,
+    close() {
+      watches.close()
+      leases.close(failure('stopping', 'this server is shutting down'))
+    },
+  }
+}
+
+/** Opens streams through this server's own services, which route them to a replica of the space. */
+const streamsOver = (world: World, calls: InnerCalls, metadata: () => Metadata): StreamServers => ({
+  world,
+  connections: [
+    {
+      address: 'this server',
+      stream({ path, metadata: own }, opened, { onMessage, onEnd }) {
+        const outer = { metadata: own, commonName: undefined, deadlineMs: Number.POSITIVE_INFINITY, cancelled: false }
+        const { send, cancel } = calls.stream(outer, path, {
+          onMessage,
+          onEnd: (status) => onEnd({ status, outcome: 'answered', message: undefined }),
+        })
+        opened({ send: (message) => (send(message), true), halfClose() {}, pause() {}, resume() {}, cancel })
+        return cancel
+      },
+    },
+  ],
+  choose: () => 0,
+  // `hasleader` makes a leaderless replica close the stream instead of silently going stale.
+  authorize: (done) => done(new Map([...metadata(), ['hasleader', 'true']])),
+  renew: () => false,
+})

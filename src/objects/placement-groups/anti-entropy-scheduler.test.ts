@@ -1,0 +1,184 @@
+/** Tests anti-entropy scheduling, orphan removal and the scrub cycle. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { EMPTY, err, failure, type FailureCode, memberId, ok } from '../../platform/base/index.ts'
+import { type BlobName, type ChunkName, type ChunkStore, PLACEMENT_GROUPS } from '../../storage/blobs/index.ts'
+import { blobKey, encodeBlobRecord, encodeLostBlob, lostKey, placementGroupKey } from '../metadata/index.ts'
+import { createTasks } from '../../platform/tasks/index.ts'
+import { type SchedulerContext, createAntiEntropyScheduler } from './anti-entropy-scheduler.ts'
+import { createDeletions } from './deletions.ts'
+import { copyOn, memoryFiles } from './fake-space.testkit.ts'
+import { encodePlacementGroup } from './records.ts'
+import { scrub } from './scrubber.ts'
+
+const DAY_MS = 86_400_000
+const SELF = memberId(1n)
+const blobOf = (letter: string, shard = 0): BlobName => ({ shard, id: letter.repeat(32) })
+
+/** Placement groups 0 to 39 are on this server, and 40 is not. Chunks are ten bytes. */
+function begin() {
+  const { around, files } = memoryFiles()
+  for (let shard = 0; shard <= 40; shard++)
+    around.plant(placementGroupKey(shard), encodePlacementGroup({ copies: [copyOn(shard < 40 ? 1 : 3), copyOn(2)] }))
+  const stage = {
+    here: [] as ChunkName[],
+    /** Injected faults: the peers' error code, and the local disk call that fails. */
+    others: undefined as FailureCode | undefined,
+    fails: '',
+    deleted: 0,
+    listed: [] as string[],
+    told: [] as string[],
+  }
+  const unless = <T>(call: string, value: T) => (stage.fails === call ? err(failure('disk-failed', call)) : ok(value))
+  const chunks: Partial<ChunkStore> = {
+    chunkBytes: 10,
+    hasRoom: () => true,
+    stateOf: ({ id }) => (id.startsWith('c') ? 'coming' : undefined),
+    list(shard, done) {
+      stage.listed.push(`${shard} at ${around.nowMs / 1_000}`)
+      done(
+        unless(
+          'list',
+          stage.here.filter(({ blob }) => blob.shard === shard),
+        ),
+      )
+    },
+    remove({ id }, count, done) {
+      if (stage.fails !== 'remove')
+        stage.here = stage.here.filter(({ blob, number }) => blob.id !== id || number >= count)
+      done(unless('remove', undefined))
+    },
+    read: () => ({ next: (done) => done(err(failure('not-found', 'no chunk'))), close() {} }),
+    restore: (chunk) => ({
+      waitingBytes: 0,
+      write: () => true,
+      finish: (done) => (stage.here.push(chunk), done()),
+      drop() {},
+    }),
+  }
+  const comparisons = createAntiEntropyScheduler({
+    world: around.world,
+    self: SELF,
+    files,
+    chunks: chunks as ChunkStore,
+    inLine: (work, done) => work(done),
+    readAnywhere: () => ({
+      next: (done) => done(stage.others === undefined ? ok(EMPTY) : err(failure(stage.others, 'others'))),
+      close() {},
+    }),
+    all: () => [0],
+    deletions: () => stage.deleted,
+    onBegin() {},
+    onCompared: (_shard, { blobs, bytes, late, lost, mended }) =>
+      stage.told.push([blobs, bytes, late, lost, mended].join(' ')),
+  } satisfies SchedulerContext)
+  const record = (blob: BlobName, sizeBytes: number): void =>
+    around.plant(blobKey(blob), encodeBlobRecord({ sizeBytes }))
+  return { around, files, stage, chunks: chunks as ChunkStore, comparisons, record }
+}
+
+test('anti-entropy reruns 30 seconds after a problem, rarely for lost blobs, and daily', () => {
+  for (const [trouble, seconds, told] of [
+    [{}, [0], '1 15 0 0 1'],
+    [{ fails: 'list' }, [0, 30, 60], undefined],
+    [{ fails: 'remove' }, [0, 30, 60], undefined],
+    [{ others: 'connection-lost' }, [0, 30, 60], '1 15 1 0 0'],
+    [{ others: 'not-found' }, [0, 30, 630], '1 15 0 1 0'],
+    [{ deletes: true }, [0, 30], '1 15 0 0 1'],
+  ] as const) {
+    const { around, stage, comparisons, record } = begin()
+    record(blobOf('a'), 15)
+    record(blobOf('b'), 0)
+    stage.here.push({ blob: blobOf('f'), number: 0 })
+    Object.assign(stage, trouble)
+    around.onRequest = () => void (stage.deleted += Number('deletes' in trouble))
+    for (let i = 0; i < 2; i++) comparisons.begin(0)
+    around.pass(700_000)
+    assert.deepEqual([stage.listed.slice(0, 3), stage.told[0]], [seconds.map((at) => `0 at ${at}`), told])
+    comparisons.close()
+    comparisons.begin(0)
+    const { length } = stage.listed
+    around.pass(DAY_MS)
+    assert.equal(stage.listed.length, length)
+  }
+  const { around, stage, comparisons } = begin()
+  comparisons.beginLater(1)
+  around.pass(10_000)
+  comparisons.beginLater(1)
+  around.pass(2 * DAY_MS)
+  assert.deepEqual(stage.listed, ['1 at 30', '0 at 86400', '0 at 172800'])
+})
+
+test('dozens of groups are checked concurrently, and one that falls due meanwhile is checked again', () => {
+  const { around, stage, comparisons } = begin()
+  const begun: number[] = []
+  around.onRequest = () => {
+    if (begun.push(stage.listed.length) === 1) comparisons.begin(0)
+  }
+  for (let shard = 0; shard < 40; shard++) comparisons.begin(shard)
+  around.settle()
+  assert.deepEqual([begun[0], stage.told.length, stage.listed.at(-1)], [32, 41, '0 at 0'])
+})
+
+test('a former replica keeps only lost blobs, and uploads in progress that have a record', () => {
+  const { around, stage, comparisons, record } = begin()
+  const [plain, lost, coming, unnamed] = ['a', 'b', 'c', 'cd'].map((name) => ({ shard: 40, id: name.padEnd(32, '0') }))
+  assert.ok(plain && lost && coming && unnamed)
+  for (const blob of [plain, lost, coming]) record(blob, 30)
+  around.plant(lostKey(lost), encodeLostBlob({ lostBytes: 1, wholeOn: [] }))
+  stage.here = [plain, lost, coming, unnamed].flatMap((blob) => [0, 2, 1].map((number) => ({ blob, number })))
+  comparisons.begin(40)
+  around.settle()
+  assert.deepEqual([[...new Set(stage.here.map(({ blob }) => blob))], stage.told], [[lost, coming], ['0 0 0 0 0']])
+})
+
+test('a failed chunk removal is reported, and only recent deletions are remembered', () => {
+  for (const fails of ['list', 'remove', '']) {
+    const { stage, chunks } = begin()
+    const deletions = createDeletions(chunks)
+    stage.here = [2, 0].map((number) => ({ blob: blobOf('a', 5), number }))
+    stage.fails = fails
+    deletions.note(blobOf('a', 5))
+    const failed: number[] = []
+    for (let i = 0; i < 2; i++) deletions.flush((shard) => failed.push(shard))
+    assert.deepEqual([failed, stage.here.length], fails === '' ? [[], 0] : [[5], 2])
+    if (fails !== '') continue
+    for (let i = 0; i < 20_000; i++) deletions.note({ shard: 1, id: `${i}` })
+    assert.deepEqual(
+      [blobOf('a', 5), { shard: 1, id: '0' }].map((blob) => deletions.has(blob)),
+      [false, true],
+    )
+    assert.deepEqual(
+      [5, 1, 2].map((shard) => deletions.countOf(shard)),
+      [1, 20_000, 0],
+    )
+  }
+})
+
+test('the scrubber reads each committed local blob once a month, even if a response is lost', () => {
+  const { around, files, record } = begin()
+  for (let shard = 41; shard < PLACEMENT_GROUPS; shard++)
+    around.plant(placementGroupKey(shard), encodePlacementGroup({ copies: [copyOn(1)] }))
+  const blobs = [
+    blobOf('a', 128),
+    blobOf('b', 128),
+    blobOf('a', PLACEMENT_GROUPS - 1),
+    blobOf('a', 0),
+    blobOf('a', 127),
+  ]
+  for (const blob of [...blobs, blobOf('a', 40)]) record(blob, 1)
+  record(blobOf('c', 0), 0)
+  let questions = 0
+  around.onRequest = () => (questions++ === 0 ? 'lost before' : 'answered')
+  const checked: BlobName[] = []
+  const { world } = around
+  scrub({
+    world,
+    self: SELF,
+    files,
+    tasks: createTasks(world),
+    check: ({ blob }, done) => (checked.push(blob), done()),
+  })
+  around.pass(30 * DAY_MS + 60_000)
+  assert.deepEqual(checked, blobs)
+})

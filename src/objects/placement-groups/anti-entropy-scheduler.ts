@@ -1,0 +1,106 @@
+/**
+ * Schedules anti-entropy passes. Many placement groups are checked at once, because that mostly waits on metadata
+ * reads. Only a few are repaired at once, to limit network and disk load.
+ */
+import type { ChunkStore } from '../../storage/blobs/index.ts'
+import { createSemaphore } from '../../storage/blobs/index.ts'
+import type { AntiEntropyResult, AntiEntropyContext } from './anti-entropy.ts'
+import { reconcileGroup } from './anti-entropy.ts'
+import { MAX_CONCURRENT_FETCHES } from './fetch-chunks.ts'
+import { batchReads } from '../metadata/index.ts'
+
+const MAX_CONCURRENT = 32
+const DAY_MS = 86_400_000
+/** The retry delay for a placement group with incomplete blobs. */
+const RETRY_MS = 30_000
+/** The retry delay for lost blobs: the operator may bring an old disk back. */
+const LOST_RETRY_MS = 600_000
+
+export interface AntiEntropyScheduler {
+  /** Schedules an anti-entropy pass for the placement group now. */
+  begin(shard: number): void
+  /** Schedules an anti-entropy pass for the placement group in 30 seconds. */
+  beginLater(shard: number): void
+  close(): void
+}
+
+export type SchedulerContext = AntiEntropyContext & {
+  readonly chunks: ChunkStore
+  /** Returns all placement groups, for the daily pass. */
+  readonly all: () => readonly number[]
+  /** Counts blob deletions in the placement group. A fetch that races a deletion leaves an orphan. */
+  readonly deletions: (shard: number) => number
+  readonly onBegin: (shard: number) => void
+  readonly onCompared: (shard: number, compared: AntiEntropyResult) => void
+}
+
+export function createAntiEntropyScheduler(given: SchedulerContext): AntiEntropyScheduler {
+  const { world, files, chunks, all, deletions, onBegin, onCompared } = given
+  const context = {
+    ...given,
+    files: { ...files, read: batchReads(world, files.read) },
+    inTurn: createSemaphore(MAX_CONCURRENT_FETCHES),
+  }
+  /** Placement groups due for anti-entropy, in FIFO order. */
+  const due = new Set<number>()
+  const comparing = new Set<number>()
+  /** Lost blobs per placement group, as of its last pass. */
+  const lost = new Map<number, number>()
+  /** The next scheduled pass of each placement group, on the monotonic clock. */
+  const planned = new Map<number, number>()
+  let isClosed = false
+
+  const begin = (shard: number): void => {
+    due.add(shard)
+    world.endOfTurn(next)
+  }
+  /** Schedules a pass after `delayMs`, unless an earlier one is pending. Otherwise retries would multiply. */
+  const later = (shard: number, delayMs: number): void => {
+    const atMs = world.clock.monotonicMs() + delayMs
+    if ((planned.get(shard) ?? Number.POSITIVE_INFINITY) <= atMs) return
+    planned.set(shard, atMs)
+    world.clock.setTimer(delayMs, () => {
+      if (planned.get(shard) !== atMs) return
+      planned.delete(shard)
+      if (!isClosed) begin(shard)
+    })
+  }
+
+  const next = (): void => {
+    for (const shard of due) {
+      if (isClosed || comparing.size === MAX_CONCURRENT) return
+      if (comparing.has(shard)) continue
+      due.delete(shard)
+      comparing.add(shard)
+      compare(shard)
+    }
+  }
+
+  const compare = (shard: number): void => {
+    const deleted = deletions(shard)
+    onBegin(shard)
+    reconcileGroup(context, chunks, shard, (result) => {
+      comparing.delete(shard)
+      if (isClosed) return
+      world.endOfTurn(next)
+      if (!result.ok) return later(shard, RETRY_MS)
+      const compared = result.value
+      const lostBefore = lost.get(shard) ?? 0
+      lost.set(shard, compared.lost)
+      onCompared(shard, compared)
+      if (compared.late > 0) later(shard, RETRY_MS)
+      // Recheck a new loss soon: disk errors can be transient.
+      else if (compared.lost > 0) later(shard, compared.lost > lostBefore ? RETRY_MS : LOST_RETRY_MS)
+      else if (compared.mended > 0 && deletions(shard) !== deleted) later(shard, RETRY_MS)
+    })
+  }
+
+  const daily = (): void =>
+    void world.clock.setTimer(DAY_MS, () => {
+      for (const shard of all()) begin(shard)
+      daily()
+    })
+  daily()
+
+  return { begin, beginLater: (shard) => later(shard, RETRY_MS), close: () => void (isClosed = true) }
+}

@@ -1,0 +1,130 @@
+/**
+ * Anti-entropy for one placement group: deletes local chunks that have no record, and fetches missing ones.
+ *
+ * A record is written before its blob's chunks, and is never recreated. So a chunk is safe to delete if a linearizable
+ * read that started after it was listed finds no record. No clock is involved.
+ */
+import type { Done } from '../../platform/base/index.ts'
+import { ok } from '../../platform/base/index.ts'
+import type { ChunkName, ChunkStore, BlobName, Semaphore } from '../../storage/blobs/index.ts'
+import type { MissingChunk } from './fetch-chunks.ts'
+import { missingOf } from './fetch-chunks.ts'
+import type { BlobState, BlobInfo } from './lost-blobs.ts'
+import type { RepairContext } from './repair.ts'
+import { repairBlob } from './repair.ts'
+import { verifyBlob } from './scrubber.ts'
+import type { GroupScanContext, ReadPages, GroupBlobs } from './group-scan.ts'
+import type { PlacementGroupRecord } from './records.ts'
+import { readGroup } from './group-scan.ts'
+import type { World } from '../../platform/world/index.ts'
+
+export type AntiEntropyContext = RepairContext & GroupScanContext & { readonly world: World }
+/** Limits how many placement groups are repaired concurrently. */
+type RepairLimit = { readonly inTurn: Semaphore }
+
+/** The result of an anti-entropy pass over one placement group. */
+export type AntiEntropyResult = {
+  /** The replica set at the time of the pass. */
+  readonly copies: PlacementGroupRecord['copies']
+  /** The number and total size of the blobs that belong on this disk. */
+  readonly blobs: number
+  readonly bytes: number
+  /** The revisions at which the blobs were counted. */
+  readonly pages: ReadPages
+  /** Blobs that are still incomplete on this server. */
+  readonly late: number
+  /** Blobs with bytes that no server has. */
+  readonly lost: number
+  /** Blobs repaired in this pass. */
+  readonly mended: number
+}
+
+export const EMPTY_GROUP: Omit<AntiEntropyResult, 'copies'> = {
+  blobs: 0,
+  bytes: 0,
+  pages: [],
+  late: 0,
+  lost: 0,
+  mended: 0,
+}
+
+export function reconcileGroup(
+  context: AntiEntropyContext & RepairLimit,
+  chunks: ChunkStore,
+  shard: number,
+  done: Done<AntiEntropyResult>,
+): void {
+  chunks.list(shard, (listed) => {
+    if (!listed.ok) return done(listed)
+    return readGroup(context, shard, (read) => {
+      if (!read.ok) return done(read)
+      const { blobs, isHere, pages } = read.value
+      // A former replica keeps blobs that are marked lost, until the current replicas have recovered them.
+      const isWanted = (note: BlobInfo | undefined): boolean =>
+        note !== undefined && (isHere || note.lost !== undefined)
+      // Spare uploads that began before this server left the placement group, so that clients need not resend them.
+      const isComing = (blob: BlobName): boolean => blobs.has(blob.id) && chunks.stateOf(blob) === 'coming'
+      const surplus = listed.value.filter(({ blob }) => !isWanted(blobs.get(blob.id)) && !isComing(blob))
+      return removeAll(chunks, surplus, (removed) => {
+        if (!removed.ok) return done(removed)
+        const { copies } = read.value.shard
+        if (!isHere) return done(ok({ copies, ...EMPTY_GROUP }))
+        return repairAll(context, chunks, { shard, read: read.value, listed: listed.value }, (mended) => {
+          // A record of size 0 is a blob still being written.
+          const sizes = Array.from(blobs.values(), ({ sizeBytes }) => sizeBytes).filter((sizeBytes) => sizeBytes > 0)
+          const bytes = sizes.reduce((sum, sizeBytes) => sum + sizeBytes, 0)
+          done(ok({ copies, blobs: sizes.length, bytes, pages, ...mended }))
+        })
+      })
+    })
+  })
+}
+
+type GroupInventory = { readonly shard: number; readonly read: GroupBlobs; readonly listed: readonly ChunkName[] }
+
+/** Repairs the placement group's incomplete blobs sequentially, within the concurrency limit. */
+function repairAll(
+  context: AntiEntropyContext & RepairLimit,
+  chunks: ChunkStore,
+  { shard, read, listed }: GroupInventory,
+  done: (mended: Pick<AntiEntropyResult, 'late' | 'lost' | 'mended'>) => void,
+): void {
+  const here = new Map<string, Set<number>>()
+  for (const { blob, number } of listed) here.set(blob.id, (here.get(blob.id) ?? new Set()).add(number))
+  const incomplete = Array.from(read.blobs, ([id, note]): { asked: BlobState; missing: readonly MissingChunk[] } => {
+    const blob = { shard, id }
+    const missing = missingOf({ blob, sizeBytes: note.sizeBytes }, chunks, here.get(id))
+    return { asked: { blob, note, shard: read.shard }, missing }
+  }).filter(({ asked, missing }) => missing.length > 0 || asked.note.lost !== undefined)
+  // On a full disk, fetching would fail repeatedly. Lost blobs are still checked: they may be intact here.
+  const possible = chunks.hasRoom() ? incomplete : incomplete.filter(({ asked }) => asked.note.lost !== undefined)
+  const counts = { whole: 0, late: incomplete.length - possible.length, lost: 0 }
+  const report = (): void => done({ late: counts.late, lost: counts.lost, mended: counts.whole })
+  const repairFrom = (at: number, ended: () => void): void => {
+    const one = possible[at]
+    if (one === undefined) return ended()
+    const go = (missing: readonly MissingChunk[]): void =>
+      repairBlob(context, chunks, { asked: one.asked, missing }, (outcome) => {
+        counts[outcome]++
+        repairFrom(at + 1, ended)
+      })
+    // For a lost blob, verify the local chunks too: one that exists may be corrupt.
+    if (one.asked.note.lost === undefined) return go(one.missing)
+    return verifyBlob(context.world, chunks, { blob: one.asked.blob, sizeBytes: one.asked.note.sizeBytes }, go)
+  }
+  if (possible.length === 0) return report()
+  return context.inTurn<void>((ended) => repairFrom(0, () => ended(ok())), report)
+}
+
+function removeAll(chunks: ChunkStore, surplus: readonly ChunkName[], done: Done<void>): void {
+  const blobs = new Map<string, ChunkName>()
+  for (const chunk of surplus)
+    if (chunk.number >= (blobs.get(chunk.blob.id)?.number ?? 0)) blobs.set(chunk.blob.id, chunk)
+  const left = Array.from(blobs.values())
+  const next = (): void => {
+    const chunk = left.pop()
+    if (chunk === undefined) return done(ok())
+    return chunks.remove(chunk.blob, chunk.number + 1, (removed) => (removed.ok ? next() : done(removed)))
+  }
+  next()
+}

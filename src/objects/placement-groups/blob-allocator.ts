@@ -1,0 +1,145 @@
+/**
+ * Allocates blob ids, and writes each blob's record before its first byte. Records are reserved in batches ahead of
+ * demand, which saves each upload a transaction. The pool grows with the upload rate, and is empty when idle.
+ */
+import { toHex } from '../../platform/base/index.ts'
+import type { BlobName } from '../../storage/blobs/index.ts'
+import type { RequestOp } from '../../protocol/etcd/index.ts'
+import type { Timer, World } from '../../platform/world/index.ts'
+import type { GroupChooser } from './group-chooser.ts'
+import type { MetadataSpace, BlobLeases, LeaseRef } from '../metadata/index.ts'
+import { deleteOp, encodeBlobRecord, isFirstVersion, blobKey, putOp } from '../metadata/index.ts'
+
+const ID_BYTES = 16
+const TIMEOUT_MS = 15_000
+/** Reserved blob ids that stay unused this long are released. */
+const IDLE_MS = 10_000
+/** The maximum size of the pool of reserved blob ids. */
+const MAX_READY = 16
+/** A transaction has at most 128 operations. */
+const MAX_BATCH = 64
+
+/** A reserved blob, whose record lives as long as the lease. The taker must release the lease. */
+export type ReservedBlob = { readonly blob: BlobName; readonly lease: LeaseRef }
+
+export interface BlobAllocator {
+  /** Calls back with a reserved blob, or undefined if no record can be written now. */
+  take(done: NameCallback): void
+  /** Deletes the records of uncommitted blobs, retrying until it succeeds: their shared lease may live on for long. */
+  giveUp(blobs: readonly BlobName[]): void
+}
+
+type NameCallback = (named: ReservedBlob | undefined) => void
+
+export type BlobAllocatorContext = {
+  readonly world: Pick<World, 'clock' | 'random' | 'endOfTurn'>
+  readonly files: Pick<MetadataSpace, 'commit'>
+  readonly leases: BlobLeases
+  readonly choice: Pick<GroupChooser, 'choose' | 'isGood'>
+}
+
+/**
+ * Deletes a blob's record if it is uncommitted (version 1). A nested txn, so that one missing record does not fail the
+ * batch.
+ */
+function deleteUncommittedOp(blob: BlobName): RequestOp {
+  const key = blobKey(blob)
+  return { type: 'txn', txn: { compare: [isFirstVersion(key)], success: [deleteOp(key)], failure: [] } }
+}
+
+export function createBlobAllocator({ world, files, leases, choice }: BlobAllocatorContext): BlobAllocator {
+  const { clock, random } = world
+  let ready: readonly ReservedBlob[] = []
+  let waiting: readonly NameCallback[] = []
+  let isReserving = false
+  /** Blob ids taken since the idle timer was set. */
+  let taken = 0
+  let idle: Timer | undefined
+  const untilMs = (): number => clock.monotonicMs() + TIMEOUT_MS
+
+  const forget = (names: readonly ReservedBlob[]): void => {
+    if (names.length === 0) return
+    for (const { lease } of names) lease.release()
+    giveUp(names.map(({ blob }) => blob))
+  }
+
+  const giveUp = (blobs: readonly BlobName[]): void =>
+    files.commit(
+      { compare: [], success: blobs.map(deleteUncommittedOp), failure: [] },
+      { untilMs: untilMs() },
+      (result) => {
+        if (!result.ok) clock.setTimer(TIMEOUT_MS, () => giveUp(blobs))
+      },
+    )
+
+  const watchIdle = (): void => {
+    idle ??= clock.setTimer(IDLE_MS, () => {
+      idle = undefined
+      const surplus = ready.slice(taken)
+      ready = ready.slice(0, taken)
+      taken = 0
+      forget(surplus)
+      if (ready.length > 0) watchIdle()
+    })
+  }
+
+  /** Hands reserved blobs to waiters, in FIFO order. */
+  const serve = (names: readonly ReservedBlob[]): void => {
+    const served = waiting.slice(0, names.length)
+    waiting = waiting.slice(names.length)
+    ready = [...ready, ...names.slice(served.length)]
+    for (const [at, done] of served.entries()) done(names[at])
+  }
+
+  /** Reserves a blob for each waiting upload, plus some ahead if uploads are frequent. */
+  const reserve = (): void => {
+    const ahead = Math.min(taken - 1, MAX_READY)
+    if (isReserving || (waiting.length === 0 && ready.length * 2 >= ahead)) return
+    isReserving = true
+    const count = Math.min(MAX_BATCH, waiting.length + Math.max(0, ahead - ready.length))
+    const asked = waiting.length
+    const fail = (): void => {
+      isReserving = false
+      const failed = waiting.slice(0, asked)
+      waiting = waiting.slice(asked)
+      for (const done of failed) done(undefined)
+      if (waiting.length > 0) reserve()
+    }
+    leases.take(untilMs(), (lease) => {
+      if (lease === undefined) return fail()
+      const shards = Array.from({ length: count }, choice.choose).filter((shard) => shard !== undefined)
+      const names = shards.map((shard) => ({
+        blob: { shard, id: toHex(random.bytes(ID_BYTES)) },
+        lease: lease.share(),
+      }))
+      lease.release()
+      if (names.length === 0) return fail()
+      const success = names.map(({ blob }) => putOp(blobKey(blob), encodeBlobRecord({ sizeBytes: 0 }), lease.id))
+      return files.commit({ compare: [], success, failure: [] }, { untilMs: untilMs() }, (result) => {
+        if (!result.ok) {
+          // The commit may have succeeded although its response was lost.
+          forget(names)
+          return fail()
+        }
+        isReserving = false
+        serve(names)
+        return reserve()
+      })
+    })
+  }
+
+  return {
+    giveUp,
+    take(done) {
+      taken++
+      watchIdle()
+      const at = ready.findIndex(({ blob, lease }) => lease.isFresh() && choice.isGood(blob.shard))
+      const named = ready[at]
+      forget(ready.slice(0, named === undefined ? ready.length : at))
+      ready = named === undefined ? [] : ready.slice(at + 1)
+      if (named === undefined) waiting = [...waiting, done]
+      else world.endOfTurn(() => done(named))
+      reserve()
+    },
+  }
+}

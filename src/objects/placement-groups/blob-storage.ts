@@ -1,0 +1,176 @@
+/** Wires up blob storage on one server. It stays idle until the object metadata space exists. */
+import type { GatedFeature, MemberId, Result } from '../../platform/base/index.ts'
+import { err, failure, ok } from '../../platform/base/index.ts'
+import type { ChunkStore, BlobName, Blobs } from '../../storage/blobs/index.ts'
+import type { AddressedServer } from '../../cluster/placement/index.ts'
+import type { BlobStatsResponse } from '../../protocol/wire/index.ts'
+import type { Tasks } from '../../platform/tasks/index.ts'
+import { UNTIL_WOKEN } from '../../platform/tasks/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import type { BlobMetrics } from './metrics.ts'
+import { collectMetrics } from './metrics.ts'
+import { collectGarbage } from './garbage-collector.ts'
+import { observeWrites } from './observe-writes.ts'
+import { expirePins } from './pin-expiry.ts'
+import { createInspection, listTallies } from './health.ts'
+import type { Reconciler } from './reconciler.ts'
+import { createReconciler } from './reconciler.ts'
+import type { RebalancerContext } from './rebalancer.ts'
+import { rebalanceGroups } from './rebalancer.ts'
+import { createClosableClock } from './closable-clock.ts'
+import { readReplicas } from './blob-reader.ts'
+import { createBlobs } from './blobs.ts'
+import type { PeersContext } from './peer-client.ts'
+import { createPeers } from './peer-client.ts'
+import type { ChunkServices } from './peer-handlers.ts'
+import { chunkServices } from './peer-handlers.ts'
+import { createCapacityTracker } from './capacity.ts'
+import { createPlacementMap } from './placement-map.ts'
+import type { GroupScanContext } from './group-scan.ts'
+import { repairSources } from './read-sources.ts'
+import type { InspectBlobs, MetadataSpaceContext, PrefixWatcher } from '../metadata/index.ts'
+import { BLOB_RECORDS, createMetadataSpace, createBlobLeases } from '../metadata/index.ts'
+
+/** How often a server checks whether the object metadata space has been created. */
+const POLL_MS = 5_000
+const UNREACHED = err(failure('no-leader', 'object metadata (.files) could not be read'))
+const TIMEOUT_MS = 10_000
+
+export type BlobStorageContext = MetadataSpaceContext &
+  Pick<PeersContext, 'lineTo'> &
+  Pick<GroupScanContext, 'pageRecords'> &
+  Pick<RebalancerContext, 'leads' | 'plan'> & {
+    readonly world: World
+    readonly tasks: Tasks
+    readonly self: MemberId
+    readonly places: () => readonly AddressedServer[]
+    /** The expected number of blob servers, including those not started yet. */
+    readonly expected: () => number
+    readonly isServer: (token: string | undefined) => boolean
+    readonly need: (what: GatedFeature, deadlineMs: number, done: (result: Result<void>) => void) => void
+    /** Other watchers of the object metadata space to start on this server. */
+    readonly followers: readonly PrefixWatcher[]
+    /** The duration of one full scrub cycle. */
+    readonly scrubMs?: number
+    /** Returns the local disk's free space for blobs. */
+    readonly roomBytes: () => number
+    /** Opens the local chunk store for one generation of the object metadata space. */
+    readonly openChunks: (life: string) => ChunkStore
+  }
+
+export type BlobStorage = {
+  readonly blobs: Blobs
+  readonly services: ChunkServices
+  readonly inspect: InspectBlobs
+  readonly metrics: () => BlobMetrics
+  /** Whether the cached placement map has a replica on the server. */
+  readonly hasFiles: (server: MemberId) => boolean
+  /** Whether the server may have a replica. True until a fresh read finds none. */
+  readonly mayHaveFiles: (server: MemberId) => boolean
+  /** Starts reconciling the local disk now, if the object metadata space exists. */
+  readonly look: () => void
+  readonly close: () => void
+}
+
+export function createBlobStorage(given: BlobStorageContext): BlobStorage {
+  const own = createClosableClock(given.world.clock)
+  const context = { ...given, world: { ...given.world, clock: own.clock } }
+  const { world, tasks, self, places, leads, plan, openChunks, roomBytes, store, followers } = context
+  const files = createMetadataSpace(context)
+  const peers = createPeers(context)
+  let chunks: ChunkStore | undefined
+  let reconciler: Reconciler | undefined
+  let waiting: ((chunks: ChunkStore | undefined) => void)[] = []
+  let isClosed = false
+  const ends: (() => void)[] = []
+
+  const map = createPlacementMap({
+    ...context,
+    files,
+    onChange: (shard, before) => reconciler?.onShard(shard, before),
+    onNew: ({ number }) => reconciler?.begin(number),
+    onLoad: () => reconciler?.compareAll(),
+  })
+  const readAnywhere =
+    (here: ChunkStore): Blobs['read'] =>
+    (blob, from, to) =>
+      readReplicas(
+        blob,
+        from,
+        to,
+        repairSources({ world, self, places, peers, map }, here, blob, from / here.chunkBytes),
+      )
+
+  const ownTallies = (): BlobStatsResponse => listTallies(reconciler?.tallies, roomBytes())
+  const survey = { self, places, ownTallies, askTallies: peers.tallies }
+  const capacity = createCapacityTracker({ ...survey, world, map })
+  const onDamage = (blob: BlobName): void => reconciler?.check(blob)
+  const onMissing = (blob: BlobName): void => reconciler?.miss(blob)
+
+  /**
+   * Each generation of the space has its own directory, so that another generation's blobs are not deleted as orphans.
+   */
+  const open = (done: (chunks: ChunkStore | undefined) => void): void => {
+    if (chunks !== undefined || isClosed) return done(chunks)
+    waiting.push(done)
+    if (waiting.length > 1) return undefined
+    return store.life(world.clock.monotonicMs() + TIMEOUT_MS, (life) => {
+      if (life.ok && !isClosed) {
+        chunks = observeWrites(openChunks(life.value.toString(16)), (blob) => reconciler?.onWritten(blob))
+        reconciler = createReconciler({ ...context, files, readAnywhere: readAnywhere(chunks), map, chunks })
+        const working = [
+          collectGarbage({ ...context, files }),
+          expirePins({ world, tasks, files, leads, leastRoomBytes: capacity.minFreeBytes }),
+          rebalanceGroups({ world, tasks, map, leads, plan, rooms: capacity }),
+        ]
+        ends.push(reconciler.close, ...working.map(({ end }) => end))
+        map.start()
+        // The initial listing is limited to one record, because each anti-entropy pass reads its own.
+        const { onBlob, compareAll } = reconciler
+        ends.push(files.follow({ prefix: BLOB_RECORDS, limit: 1, onRead: compareAll, onChange: onBlob }))
+        ends.push(...followers.map(files.follow))
+      }
+      const waiters = waiting
+      waiting = []
+      for (const waiter of waiters) waiter(chunks)
+    })
+  }
+
+  /** Poll, because the space may be created later or not be known to this server yet. */
+  const opening = tasks.begin({
+    name: 'open-files',
+    everyMs: POLL_MS,
+    step(ended) {
+      if (!files.exists()) return ended()
+      return open((opened) => ended(opened === undefined ? UNREACHED : ok(), UNTIL_WOKEN))
+    },
+  })
+
+  return {
+    blobs: createBlobs({
+      world,
+      self,
+      files,
+      map,
+      leases: createBlobLeases(world, files),
+      peers,
+      places,
+      open,
+      onDamage,
+    }),
+    services: chunkServices({ ...context, open, ownTallies, onDamage, onMissing }),
+    inspect: createInspection({ ...survey, world, files, expected: context.expected }),
+    metrics: () => collectMetrics(map, reconciler, context),
+    hasFiles: map.isOn,
+    mayHaveFiles: map.mayBeOn,
+    look: opening.wake,
+    close() {
+      isClosed = true
+      opening.end()
+      map.close()
+      files.close()
+      for (const end of ends) end()
+      own.close()
+    },
+  }
+}

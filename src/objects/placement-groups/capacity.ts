@@ -1,0 +1,81 @@
+/** Tracks each server's free space and each placement group's size for the rebalancer, polling on demand. */
+import type { GroupId, MemberId } from '../../platform/base/index.ts'
+import { groupId } from '../../platform/base/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import type { PlacementMap } from './placement-map.ts'
+import type { Survey, SurveyContext } from './poll-servers.ts'
+import { pollAll } from './poll-servers.ts'
+import type { Capacity } from '../../cluster/placement/index.ts'
+
+/** How long poll results are cached. */
+const FRESH_MS = 2_000
+/** The poll timeout. A server that misses it keeps its previous value. */
+const TIMEOUT_MS = 1_000
+
+export type CapacityTracker = {
+  /** Polls all servers, unless the cached results are fresh. */
+  readonly ask: (done: (room: Capacity) => void) => void
+  /** Calls back with the free space of the fullest server. */
+  readonly minFreeBytes: (done: (bytes: number) => void) => void
+}
+
+export type CapacityContext = SurveyContext & {
+  readonly world: Pick<World, 'clock'>
+  readonly map: Pick<PlacementMap, 'all' | 'get'>
+}
+
+const UNLIMITED = Number.POSITIVE_INFINITY
+
+/** A replica that was joining a server when its free space was polled. */
+type JoiningReplica = { readonly shard: number; readonly server: MemberId }
+
+export function createCapacityTracker(context: CapacityContext): CapacityTracker {
+  const { world, map } = context
+  /** The last reported free space of each server, kept through short outages. */
+  const rooms = new Map<MemberId, number>()
+  const sizes = new Map<GroupId, number>()
+  let askedMs = Number.NEGATIVE_INFINITY
+  let coming: readonly JoiningReplica[] = []
+
+  const sizeOf = (shard: GroupId): number => sizes.get(shard) ?? 0
+  const isJoining = ({ shard, server }: JoiningReplica): boolean =>
+    map.get(shard)?.copies.some((copy) => copy.server === server && copy.state === 'joining') === true
+
+  const room = (): Capacity => {
+    const left = new Map(rooms)
+    // Subtract replicas that finished joining since the poll. The planner accounts for those still joining.
+    for (const one of coming)
+      if (!isJoining(one)) left.set(one.server, (left.get(one.server) ?? UNLIMITED) - sizeOf(groupId(one.shard)))
+    return { sizeOf, of: (server) => left.get(server) ?? UNLIMITED }
+  }
+
+  const record = (answers: Survey): void => {
+    const heard = new Map<GroupId, number>()
+    for (const [server, { roomAndOne, shards }] of answers) {
+      rooms.set(server, roomAndOne === 0 ? UNLIMITED : roomAndOne - 1)
+      for (const { shard, bytes } of shards) heard.set(groupId(shard), Math.max(bytes, heard.get(groupId(shard)) ?? 0))
+    }
+    for (const [shard, bytes] of heard) sizes.set(shard, bytes)
+  }
+
+  const ask: CapacityTracker['ask'] = (done) => {
+    const nowMs = world.clock.monotonicMs()
+    if (nowMs < askedMs + FRESH_MS) return done(room())
+    const joining = map
+      .all()
+      .flatMap(({ number, copies }) =>
+        copies.flatMap(({ server, state }) => (state === 'joining' ? [{ shard: number, server }] : [])),
+      )
+    return pollAll(context, nowMs + TIMEOUT_MS, (answers) => {
+      record(answers)
+      askedMs = nowMs
+      coming = joining
+      done(room())
+    })
+  }
+
+  return {
+    ask,
+    minFreeBytes: (done) => ask(({ of }) => done(Math.min(...context.places().map(({ server }) => of(server))))),
+  }
+}

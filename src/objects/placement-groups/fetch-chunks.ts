@@ -1,0 +1,93 @@
+/** Fetches missing or corrupt chunks from other servers. */
+import type { Result } from '../../platform/base/index.ts'
+import { ok } from '../../platform/base/index.ts'
+import type { ChunkName, ChunkStore, BlobName, BlobReader, BlobWriter, Semaphore } from '../../storage/blobs/index.ts'
+import { isDataLoss } from './blob-reader.ts'
+
+export type SizedBlob = { readonly blob: BlobName; readonly sizeBytes: number }
+/** A chunk and its byte range within the blob. */
+export type MissingChunk = { readonly chunk: ChunkName; readonly from: number; readonly to: number }
+
+/** Chunks that could not be fetched: `lost` ones are intact on no server, `late` ones may be available later. */
+export type Unfetched = { readonly lost: readonly MissingChunk[]; readonly late: readonly MissingChunk[] }
+
+export type FetchingContext = {
+  /** Reads a blob from all servers that may have it. */
+  readonly readAnywhere: (blob: BlobName, from: number, to: number) => BlobReader
+  /** Limits concurrent chunk fetches across all callers. */
+  readonly inLine: Semaphore
+}
+
+/**
+ * Concurrent chunk fetches. One alone would be latency-bound. More would cost up to 1 MB each, and compete with
+ * clients.
+ */
+export const MAX_CONCURRENT_FETCHES = 4
+
+/** Returns a blob's chunks that are not in `numbers`. A blob still being written has size 0, and so no chunks. */
+export function missingOf(
+  { blob, sizeBytes }: SizedBlob,
+  { chunkBytes }: Pick<ChunkStore, 'chunkBytes'>,
+  numbers: ReadonlySet<number> | undefined,
+): readonly MissingChunk[] {
+  const missing: MissingChunk[] = []
+  for (let number = 0; number * chunkBytes < sizeBytes; number++) {
+    if (numbers?.has(number) === true) continue
+    const from = number * chunkBytes
+    missing.push({ chunk: { blob, number }, from, to: Math.min(sizeBytes, from + chunkBytes) })
+  }
+  return missing
+}
+
+/** Fetches the chunks, with concurrency limited by `inLine`. */
+export function fetchAll(
+  context: FetchingContext,
+  chunks: ChunkStore,
+  missing: readonly MissingChunk[],
+  done: (unfetched: Unfetched) => void,
+): void {
+  const outcomes = new Map<MissingChunk, FetchOutcome>()
+  const having = (outcome: FetchOutcome): readonly MissingChunk[] =>
+    missing.filter((one) => outcomes.get(one) === outcome)
+  const end = (): void => done({ lost: having('lost'), late: having('late') })
+  if (missing.length === 0) return end()
+  for (const one of missing)
+    context.inLine<FetchOutcome>(
+      (ended) => fetchChunk(context, chunks, one, (outcome) => ended(ok(outcome))),
+      (result) => {
+        outcomes.set(one, result.ok ? result.value : 'late')
+        if (outcomes.size === missing.length) end()
+      },
+    )
+  return undefined
+}
+
+type FetchOutcome = 'here' | 'lost' | 'late'
+
+function fetchChunk(
+  { readAnywhere }: FetchingContext,
+  chunks: ChunkStore,
+  { chunk, from, to }: MissingChunk,
+  done: (outcome: FetchOutcome) => void,
+): void {
+  const reading = readAnywhere(chunk.blob, from, to)
+  /** The writer is opened only after the first successful read. */
+  let writer: BlobWriter | undefined
+  const take = (read: Result<Uint8Array>): void => {
+    if (!read.ok) {
+      writer?.drop()
+      return done(isDataLoss(read.error) ? 'lost' : 'late')
+    }
+    writer ??= chunks.restore(chunk, {
+      onRoom: readNext,
+      onFailure() {
+        reading.close()
+        done('late')
+      },
+    })
+    if (read.value.length === 0) return writer.finish(() => done('here'))
+    return writer.write(read.value) ? readNext() : undefined
+  }
+  const readNext = (): void => reading.next(take)
+  readNext()
+}

@@ -1,0 +1,72 @@
+/** Tests blob garbage collection with slow writes and backup pins. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { fromLatin1, latin1, ok } from '../../platform/base/index.ts'
+import { createSimulation } from '../../lab/index.ts'
+import type { KeyValue } from '../../protocol/etcd/index.ts'
+import { createTasks } from '../../platform/tasks/index.ts'
+import { collectGarbage, FREE_AFTER_MS } from './garbage-collector.ts'
+import type { GarbageContext } from './garbage-collector.ts'
+import { encodeBlobList, GARBAGE } from '../metadata/index.ts'
+
+test('a thousand deleted objects are freed within seconds after the grace period', () => {
+  const simulation = createSimulation({ seed: 1 })
+  const { world } = simulation.process('a')
+  const entries = new Map<string, KeyValue>()
+  for (let at = 0; at < 1000; at++) {
+    const id = String(at).padStart(32, '0')
+    const value = encodeBlobList({ blobs: [{ shard: 1, id, sizeBytes: 100_000 }] })
+    const key = `${GARBAGE}${id}`
+    entries.set(key, { key: fromLatin1(key), value, createRevision: 1, modRevision: 1, version: 1, lease: 0n })
+  }
+  const files: Pick<GarbageContext['files'], 'read' | 'commit'> = {
+    read(ranges, _untilMs, done) {
+      const [asked] = ranges
+      const from = asked === undefined ? '' : latin1(asked.key)
+      const kvs = Array.from(entries.values()).filter((entry) => latin1(entry.key) >= from)
+      done(ok([{ kvs: kvs.slice(0, asked?.limit), more: false, count: 0 }]))
+    },
+    commit({ success }, _patience, done) {
+      // Cross-region write latency.
+      world.clock.setTimer(170, () => {
+        for (const one of success) if (one.type === 'deleteRange') entries.delete(latin1(one.deleteRange.key))
+        done(ok({ succeeded: true, responses: [] }))
+      })
+    },
+  }
+  const tasks = createTasks(world)
+  collectGarbage({ world, tasks, files: files as GarbageContext['files'], leads: () => true }).wake()
+  simulation.run({ untilMs: simulation.nowMs + FREE_AFTER_MS - 1_000 })
+  assert.equal(entries.size, 1000)
+  simulation.run({ untilMs: simulation.nowMs + 66_000 })
+  tasks.close()
+  assert.equal(entries.size, 0)
+})
+
+test('blobs deleted after a pin was created stay until it is released', () => {
+  const simulation = createSimulation({ seed: 1 })
+  const { world } = simulation.process('a')
+  const stored = (name: string, revision: number): KeyValue => {
+    const value = encodeBlobList({ blobs: [{ shard: 1, id: name, sizeBytes: 1 }] })
+    return { key: fromLatin1(name), value, createRevision: revision, modRevision: revision, version: 1, lease: 0n }
+  }
+  const garbage = [stored(`${GARBAGE}before`, 5), stored(`${GARBAGE}after`, 9)]
+  let holds = [stored('h/backup', 7)]
+  const freed: string[] = []
+  const files: Pick<GarbageContext['files'], 'read' | 'commit'> = {
+    read: (ranges, _untilMs, done) =>
+      done(ok(ranges.map((_, at) => ({ kvs: at === 0 ? garbage : holds, more: false, count: 0 })))),
+    commit({ success }, _patience, done) {
+      for (const one of success) if (one.type === 'deleteRange') freed.push(latin1(one.deleteRange.key))
+      done(ok({ succeeded: true, responses: [] }))
+    },
+  }
+  const tasks = createTasks(world)
+  collectGarbage({ world, tasks, files: files as GarbageContext['files'], leads: () => true }).wake()
+  simulation.run({ untilMs: simulation.nowMs + 3 * FREE_AFTER_MS })
+  assert.deepEqual([freed.includes(`${GARBAGE}before`), freed.includes(`${GARBAGE}after`)], [true, false])
+  holds = []
+  simulation.run({ untilMs: simulation.nowMs + 61_000 })
+  tasks.close()
+  assert.ok(freed.includes(`${GARBAGE}after`))
+})

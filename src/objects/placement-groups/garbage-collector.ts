@@ -1,0 +1,96 @@
+/**
+ * Garbage-collects the blobs of deleted objects, on the leader of the object metadata space. After a grace period for
+ * reads in progress it deletes the records, and each server's watch then removes the chunks. Garbage listed after a
+ * backup pin was created is kept.
+ */
+import { fromLatin1, latin1, whenAll } from '../../platform/base/index.ts'
+import type { BlobName } from '../../storage/blobs/index.ts'
+import type { KeyValue, RangeRequest } from '../../protocol/etcd/index.ts'
+import type { StepDone, Task, Tasks } from '../../platform/tasks/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import type { MetadataSpace } from '../metadata/index.ts'
+import {
+  latin1PrefixEnd,
+  decodeBlobList,
+  deleteOp,
+  GARBAGE,
+  PINS,
+  lostKey,
+  blobKey,
+  range,
+  prefixRange,
+} from '../metadata/index.ts'
+import type { GroupScanContext } from './group-scan.ts'
+
+const POLL_MS = 60_000
+/** The grace period in which reads of a deleted or overwritten object can finish. */
+export const FREE_AFTER_MS = 600_000
+const PAGE = 100
+/** Blobs per transaction: each has two keys, and the limit is 128 operations. */
+const BLOBS_PER_TXN = 50
+const TIMEOUT_MS = 15_000
+
+export type GarbageContext = Pick<GroupScanContext, 'pageRecords'> & {
+  readonly world: Pick<World, 'clock'>
+  readonly tasks: Tasks
+  readonly files: MetadataSpace
+  /** Whether this server leads the object metadata space. */
+  readonly leads: () => boolean
+}
+
+export function collectGarbage(context: GarbageContext): Task {
+  const { world, tasks, files, leads, pageRecords = PAGE } = context
+  const { clock } = world
+  /** When each garbage entry was first seen, on the local monotonic clock: other clocks may be wrong. */
+  const seenMs = new Map<string, number>()
+  const untilMs = (): number => clock.monotonicMs() + TIMEOUT_MS
+  const pageFrom = (from: string): RangeRequest =>
+    range(fromLatin1(from), fromLatin1(latin1PrefixEnd(GARBAGE)), pageRecords)
+
+  const scan = (from: string, seen: Set<string>, ended: StepDone): void =>
+    // Garbage and pins are read at one revision, so a later pin cannot cover these entries.
+    files.read([pageFrom(from), prefixRange(PINS)], untilMs(), (answers) => {
+      if (!answers.ok) return ended(answers)
+      const [listed, pins] = answers.value
+      const entries = listed?.kvs ?? []
+      const pinnedFrom = Math.min(...(pins?.kvs ?? []).map(({ createRevision }) => createRevision))
+      const old: KeyValue[] = []
+      for (const entry of entries) {
+        const name = latin1(entry.key)
+        const firstMs = seenMs.get(name) ?? clock.monotonicMs()
+        seenMs.set(name, firstMs)
+        seen.add(name)
+        if (clock.monotonicMs() - firstMs >= FREE_AFTER_MS && entry.modRevision < pinnedFrom) old.push(entry)
+      }
+      // Free all entries concurrently, because cross-region writes are slow.
+      const freed = whenAll(old.length, (result) => {
+        const last = entries.at(-1)
+        if (!result.ok) return ended(result)
+        if (last !== undefined && entries.length === pageRecords) return scan(`${latin1(last.key)}\0`, seen, ended)
+        for (const name of seenMs.keys()) if (!seen.has(name)) seenMs.delete(name)
+        return ended()
+      })
+      for (const entry of old) {
+        const list = decodeBlobList(entry.value)
+        free(entry, list.ok ? list.value.blobs : [], freed)
+      }
+    })
+
+  /** Deletes the blob records in batches, and the garbage entry with the last batch. */
+  const free = (entry: KeyValue, blobs: readonly BlobName[], done: StepDone): void => {
+    const isLast = blobs.length <= BLOBS_PER_TXN
+    const records = blobs.slice(0, BLOBS_PER_TXN).flatMap((blob) => [blobKey(blob), lostKey(blob)])
+    const success = [...records, ...(isLast ? [entry.key] : [])].map(deleteOp)
+    files.commit({ compare: [], success, failure: [] }, { untilMs: untilMs() }, (freed) => {
+      if (freed.ok && !isLast) free(entry, blobs.slice(BLOBS_PER_TXN), done)
+      else done(freed)
+    })
+  }
+
+  const step = (ended: StepDone): void => {
+    if (leads()) return scan(GARBAGE, new Set(), ended)
+    seenMs.clear()
+    return ended()
+  }
+  return tasks.begin({ name: 'free-deleted-files', everyMs: POLL_MS, step })
+}

@@ -1,0 +1,84 @@
+/** Chooses placement groups for new blobs, preferring those whose servers are all reachable and have free space. */
+import type { MemberId } from '../../platform/base/index.ts'
+import { PLACEMENT_GROUPS } from '../../storage/blobs/index.ts'
+import type { AddressedServer } from '../../cluster/placement/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import type { PlacementGroup } from './records.ts'
+import { isDurable } from './records.ts'
+import type { PlacementMap } from './placement-map.ts'
+
+/** How many random placement groups are sampled to find a fully reachable one. */
+const TRIES = 16
+/**
+ * How long a server counts as full after rejecting a blob. Servers do not announce reaching the disk reserve, so they
+ * are retried.
+ */
+const FULL_MS = 60_000
+
+export type GroupChooserContext = {
+  readonly world: Pick<World, 'clock' | 'random'>
+  readonly self: MemberId
+  readonly map: Pick<PlacementMap, 'get'>
+  readonly places: () => readonly AddressedServer[]
+}
+
+export interface GroupChooser {
+  /** Returns a placement group that can take a blob now, or undefined. */
+  choose(): number | undefined
+  /** Whether a previously chosen placement group is still as good as a fresh choice. */
+  isGood(shard: number): boolean
+  /** Records that a server rejected a blob with `disk-full`. */
+  onFull(server: MemberId): void
+}
+
+/** Returns the servers that are reachable and not full. */
+export function writableServers({ self, places }: Pick<GroupChooserContext, 'self' | 'places'>): ReadonlySet<MemberId> {
+  const isReached = ({ server, address, awayMs, isFull }: AddressedServer): boolean =>
+    awayMs === 0 && !isFull && (address !== undefined || server === self)
+  return new Set(places().flatMap((place) => (isReached(place) ? [place.server] : [])))
+}
+
+/** Counts the group's replicas that are not on these servers. Infinity if the rest cannot make a blob durable. */
+function missingOn(shard: PlacementGroup | undefined, servers: ReadonlySet<MemberId>): number {
+  if (shard === undefined) return Number.POSITIVE_INFINITY
+  const able = shard.copies.flatMap(({ id, server }) => (servers.has(server) ? [id] : []))
+  return isDurable(shard, able, () => able) ? shard.copies.length - able.length : Number.POSITIVE_INFINITY
+}
+
+/** `missing` is infinity if no sampled placement group can make a blob durable. */
+type Choice = { readonly shard: number; readonly missing: number; readonly servers: ReadonlySet<MemberId> }
+
+export function createGroupChooser(context: GroupChooserContext): GroupChooser {
+  const { world, map } = context
+  /** Until when each server counts as full. */
+  const fullUntilMs = new Map<MemberId, number>()
+
+  const chooseFrom = (servers: ReadonlySet<MemberId>): Choice => {
+    let best: Choice = { shard: 0, missing: Number.POSITIVE_INFINITY, servers }
+    for (let i = 0; i < TRIES && best.missing > 0; i++) {
+      const shard = Math.floor(world.random.fraction() * PLACEMENT_GROUPS)
+      const missing = missingOn(map.get(shard), servers)
+      if (missing < best.missing) best = { shard, missing, servers }
+    }
+    return best
+  }
+  const find = (): Choice => {
+    const reached = writableServers(context)
+    const nowMs = world.clock.monotonicMs()
+    const roomy = chooseFrom(new Set(Array.from(reached).filter((server) => (fullUntilMs.get(server) ?? 0) <= nowMs)))
+    // If too few servers have free space, use full ones too, so that the client gets `disk-full`.
+    return Number.isFinite(roomy.missing) ? roomy : chooseFrom(reached)
+  }
+
+  return {
+    choose() {
+      const { shard, missing } = find()
+      return Number.isFinite(missing) ? shard : undefined
+    },
+    isGood(shard) {
+      const { missing, servers } = find()
+      return missingOn(map.get(shard), servers) <= missing
+    },
+    onFull: (server) => void fullUntilMs.set(server, world.clock.monotonicMs() + FULL_MS),
+  }
+}

@@ -1,0 +1,58 @@
+/** Aggregates this server's blob metrics. */
+import type { MemberId } from '../../platform/base/index.ts'
+import { DEFAULT_REPLICAS } from '../../platform/base/index.ts'
+import type { AddressedServer } from '../../cluster/placement/index.ts'
+import { failureMargin } from '../../protocol/wire/index.ts'
+import type { Damage, Reconciler } from './reconciler.ts'
+import type { PlacementGroupRecord } from './records.ts'
+import { completeReplicas } from './records.ts'
+import type { PlacementMap } from './placement-map.ts'
+import type { GroupStats } from './group-stats.ts'
+
+/**
+ * `thin` counts under-replicated local blobs. `uncheckedShards` counts local placement groups without an anti-entropy
+ * pass yet.
+ */
+export type BlobMetrics = {
+  readonly stored: GroupStats & { readonly thin: number; readonly uncheckedShards: number }
+  readonly damage: Damage
+  /** The placement group with the lowest failure margin. Undefined before the first large object. */
+  readonly weakest: { readonly number: number; readonly margin: number } | undefined
+}
+
+export type BlobMetricsContext = {
+  readonly self: MemberId
+  readonly places: () => readonly AddressedServer[]
+  /** The expected number of blob servers, including those not started yet. */
+  readonly expected: () => number
+}
+
+export function collectMetrics(
+  map: Pick<PlacementMap, 'all'>,
+  keeper: Pick<Reconciler, 'tallies' | 'damage'> | undefined,
+  { self, places, expected }: BlobMetricsContext,
+): BlobMetrics {
+  const stored = { blobs: 0, bytes: 0, late: 0, lost: 0, thin: 0, uncheckedShards: 0 }
+  const reached = new Set(places().flatMap(({ server, awayMs }) => (awayMs === 0 ? [server] : [])))
+  const possible = Math.min(DEFAULT_REPLICAS, expected())
+  let weakest: BlobMetrics['weakest']
+  for (const shard of map.all()) {
+    const replicas = completeReplicas(shard)
+    const margin = failureMargin('one', replicas.length, replicas.filter(({ server }) => reached.has(server)).length)
+    if (weakest === undefined || margin < weakest.margin) weakest = { number: shard.number, margin }
+    const tally = keeper?.tallies.get(shard.number)
+    if (tally === undefined) {
+      if (shard.copies.some(({ server }) => server === self)) stored.uncheckedShards++
+      continue
+    }
+    stored.blobs += tally.blobs
+    stored.bytes += tally.bytes
+    stored.late += tally.late
+    stored.lost += tally.lost
+    if (reachableReplicas(shard, reached) < possible) stored.thin += tally.blobs
+  }
+  return { stored, weakest, damage: keeper?.damage ?? { found: 0, mended: 0 } }
+}
+
+const reachableReplicas = ({ copies }: PlacementGroupRecord, reached: ReadonlySet<MemberId>): number =>
+  copies.filter(({ state, server }) => state === 'stays' && reached.has(server)).length

@@ -1,0 +1,146 @@
+/** The server side of blob transfers: handles chunk reads and writes from peers. */
+import type { Failure, Result } from '../../platform/base/index.ts'
+import { EMPTY, err, failure } from '../../platform/base/index.ts'
+import type { ChunkStore, BlobName, BlobWriter } from '../../storage/blobs/index.ts'
+import { PLACEMENT_GROUPS } from '../../storage/blobs/index.ts'
+import { toStatus } from '../../api/etcd/index.ts'
+import { GRPC_STATUS } from '../../protocol/http/index.ts'
+import type { StreamHandler, UnaryHandler } from '../../api/listener/index.ts'
+import type { BlobRange, BlobStatsResponse } from '../../protocol/wire/index.ts'
+import { BLOB_PATHS, decodeBlobRange, encodeBlobStatsResponse } from '../../protocol/wire/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import { isDataLoss } from './blob-reader.ts'
+
+export type ChunkServices = {
+  readonly unary: ReadonlyMap<string, UnaryHandler>
+  readonly streaming: ReadonlyMap<string, StreamHandler>
+}
+
+export type ServingContext = {
+  readonly world: World
+  /** Whether the token belongs to a server of this cluster. */
+  readonly isServer: (token: string | undefined) => boolean
+  /** Calls back with the local chunk store, or undefined if it cannot be opened now. */
+  readonly open: (done: (chunks: ChunkStore | undefined) => void) => void
+  /** Returns this server's statistics per placement group. */
+  readonly ownTallies: () => BlobStatsResponse
+  /** Called when a peer's read finds the local replica corrupt. */
+  readonly onDamage: (blob: BlobName) => void
+  /** Called when a peer's read finds a chunk missing locally. */
+  readonly onMissing: (blob: BlobName) => void
+}
+
+const NOT_A_PEER = failure('permission-denied', 'only servers of this cluster may ask for parts of files')
+/** The final response, sent once the blob is on disk. Earlier, empty messages are acks. */
+const DONE: Readonly<Uint8Array> = Uint8Array.of(1)
+const CLOSED = failure('no-leader', 'this server does not know yet which files it has')
+
+/** Validates the blob name strictly, because it becomes a file path. */
+function rangeIn(message: Uint8Array): Result<BlobRange> {
+  const range = decodeBlobRange(message)
+  if (!range.ok || (range.value.shard < PLACEMENT_GROUPS && /^[0-9a-f]{32}$/.test(range.value.id))) return range
+  return err(failure('invalid-request', 'there is no part with such a name'))
+}
+
+export function chunkServices({ world, isServer, open, ownTallies, ...found }: ServingContext): ChunkServices {
+  const read: UnaryHandler = (message, call) => {
+    if (!isServer(call.metadata.get('token'))) return call.fail(toStatus(NOT_A_PEER))
+    const asked = rangeIn(message)
+    if (!asked.ok) return call.fail(toStatus(asked.error))
+    return open((chunks) => {
+      if (chunks === undefined) return call.fail(toStatus(CLOSED))
+      const { shard, id, from, to } = asked.value
+      const reading = chunks.read(asked.value, from, to)
+      return reading.next((read) => {
+        reading.close()
+        if (read.ok) return call.respond([read.value])
+        // Trigger repair now: the peer just fails over, and the next scrub may be a month away.
+        if (read.error.code === 'not-found') found.onMissing({ shard, id })
+        else if (isDataLoss(read.error)) found.onDamage({ shard, id })
+        return call.fail(toStatus(read.error))
+      })
+    })
+  }
+
+  const tallies: UnaryHandler = (_message, call) => {
+    if (isServer(call.metadata.get('token'))) call.respond([encodeBlobStatsResponse(ownTallies())])
+    else call.fail(toStatus(NOT_A_PEER))
+  }
+
+  const write: StreamHandler = (call) => {
+    let writer: BlobWriter | undefined
+    let isOver = false
+    let isWhole = false
+    /** Data received before the chunk store was open. */
+    let early: Uint8Array[] = []
+    let isNamed = false
+    /** The number of unacknowledged messages. */
+    let unacked = 0
+    const fail = (why: Failure): void => {
+      if (isOver) return
+      isOver = true
+      call.finish(toStatus(why))
+    }
+    const isAllowed = isServer(call.metadata.get('token'))
+    if (!isAllowed) world.endOfTurn(() => fail(NOT_A_PEER))
+    /** Acknowledges each message, as flow control that paces the sender to the disk. */
+    const acknowledge = (): void => {
+      // `send` is a no-op once the call has finished.
+      for (; unacked > 0; unacked--) call.send(EMPTY)
+    }
+    const take = (to: BlobWriter, bytes: Uint8Array): void => {
+      unacked++
+      if (to.write(bytes)) acknowledge()
+    }
+    const finish = (): void =>
+      writer?.finish(() => {
+        if (isOver) return
+        isOver = true
+        call.send(DONE)
+        call.finish({ code: GRPC_STATUS.ok, message: '' })
+      })
+    const begin = (message: Uint8Array): void => {
+      const name = rangeIn(message)
+      if (!name.ok) return fail(name.error)
+      return open((chunks) => {
+        if (isOver) return undefined
+        if (chunks === undefined) return fail(CLOSED)
+        const { shard, id } = name.value
+        writer = chunks.begin({ shard, id }, { onRoom: acknowledge, onFailure: fail })
+        const first = early
+        early = []
+        for (const bytes of first) take(writer, bytes)
+        return isWhole ? finish() : undefined
+      })
+    }
+    return {
+      onMessage(message) {
+        if (isOver || !isAllowed) return undefined
+        if (!isNamed) {
+          isNamed = true
+          return begin(message)
+        }
+        if (writer === undefined) early.push(message)
+        else take(writer, message)
+        return undefined
+      },
+      onHalfClose() {
+        isWhole = true
+        if (!isOver) finish()
+      },
+      onWritable() {},
+      onCancel() {
+        isOver = true
+        writer?.drop()
+      },
+    }
+  }
+
+  return {
+    unary: new Map([
+      [BLOB_PATHS.read, read],
+      [BLOB_PATHS.tallies, tallies],
+    ]),
+    streaming: new Map([[BLOB_PATHS.write, write]]),
+  }
+}

@@ -1,0 +1,66 @@
+/**
+ * Expires stale backup pins, on the leader of the object metadata space. A pin blocks garbage collection of everything
+ * deleted after its creation (`s3/backup-restore/pins.ts`).
+ */
+import { fromLatin1, latin1, ok, whenAll } from '../../platform/base/index.ts'
+import { deleteOp, PINS, unchanged, prefixRange } from '../metadata/index.ts'
+import type { StepDone, Task } from '../../platform/tasks/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import type { GarbageContext } from './garbage-collector.ts'
+
+const POLL_MS = 30_000
+const TIMEOUT_MS = 15_000
+/** A pin expires after this long without renewal. Live pins are renewed several times a minute. */
+const ABANDONED_MS = 180_000
+/**
+ * All pins are dropped if a server has less free space than this: uploads matter more than a backup, which can restart.
+ */
+const MIN_FREE_BYTES = 1_073_741_824
+
+export type PinExpiryContext = Omit<GarbageContext, 'world'> & {
+  readonly world: Pick<World, 'clock' | 'diagnostics'>
+  /** Calls back with the free space of the fullest server. */
+  readonly leastRoomBytes: (done: (bytes: number) => void) => void
+}
+
+/** A pin's mod revision, and when this server first saw that revision. */
+type SeenPin = { readonly modRevision: number; readonly sinceMs: number }
+
+export function expirePins({ world, tasks, files, leads, leastRoomBytes }: PinExpiryContext): Task {
+  const { clock, diagnostics } = world
+  let seen: ReadonlyMap<string, SeenPin> = new Map()
+
+  const step = (ended: StepDone): void => {
+    if (!leads()) {
+      seen = new Map()
+      return ended()
+    }
+    const untilMs = clock.monotonicMs() + TIMEOUT_MS
+    return files.read([prefixRange(PINS)], untilMs, (answers) => {
+      if (!answers.ok) return ended(answers)
+      const nowMs = clock.monotonicMs()
+      seen = new Map(
+        (answers.value[0]?.kvs ?? []).map(({ key, modRevision }) => {
+          const before = seen.get(latin1(key))
+          return [latin1(key), before?.modRevision === modRevision ? before : { modRevision, sinceMs: nowMs }]
+        }),
+      )
+      if (seen.size === 0) return ended()
+      return leastRoomBytes((roomBytes) => {
+        const isFull = roomBytes < MIN_FREE_BYTES
+        const over = Array.from(seen).filter(([, { sinceMs }]) => isFull || nowMs - sinceMs >= ABANDONED_MS)
+        if (isFull) diagnostics.log('warn', 'backup-ended-for-room', { roomBytes })
+        const done = whenAll(over.length, ended)
+        for (const [name, { modRevision }] of over) {
+          const key = fromLatin1(name)
+          // The pin may have been renewed concurrently.
+          const compare = isFull ? [] : [unchanged(key, modRevision)]
+          files.commit({ compare, success: [deleteOp(key)], failure: [] }, { untilMs }, (deleted) =>
+            done(deleted.ok ? ok() : deleted),
+          )
+        }
+      })
+    })
+  }
+  return tasks.begin({ name: 'end-holds', everyMs: POLL_MS, step })
+}

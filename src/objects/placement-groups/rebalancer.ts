@@ -1,0 +1,88 @@
+/**
+ * Rebalances placement groups with the planner for spaces, on the leader of the object metadata space. Moves are
+ * planned in bulk, because a server may be in all 256 groups, and each round replans from the current state.
+ */
+import type { MemberId } from '../../platform/base/index.ts'
+import { groupId, ok, whenAll, DEFAULT_REPLICAS } from '../../platform/base/index.ts'
+import type { SpaceRecord } from '../../protocol/wire/index.ts'
+import type { StepDone, Task, Tasks } from '../../platform/tasks/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import type { CapacityTracker } from './capacity.ts'
+import type { PlacementMap } from './placement-map.ts'
+import { type PlacementGroup, unchecked } from './records.ts'
+import type { Plan, Capacity } from '../../cluster/placement/index.ts'
+
+const POLL_MS = 2_000
+/** The poll interval while replicas are moving, so that the next moves start promptly. */
+const MOVING_MS = 200
+/** How often free space is polled when nothing is moving. Replicas are moved off full disks. */
+const CAPACITY_POLL_MS = 30_000
+/** The delay after a change, enough for the watch to deliver it before the next round. */
+const WATCH_DELAY_MS = 50
+
+export type RebalancerContext = {
+  readonly world: Pick<World, 'clock'>
+  readonly tasks: Tasks
+  readonly map: Pick<PlacementMap, 'all' | 'get' | 'change'>
+  readonly leads: () => boolean
+  readonly rooms: Pick<CapacityTracker, 'ask'>
+  /** Plans the next replica changes. `ageMs` returns how long a replica has been in its replica set. */
+  readonly plan: (spaces: readonly SpaceRecord[], ageMs: (copy: MemberId) => number, room?: Capacity) => readonly Plan[]
+}
+
+export function rebalanceGroups({ world, tasks, map, leads, rooms, plan }: RebalancerContext): Task {
+  const { clock } = world
+  const listedMs = new Map<MemberId, number>()
+  let noted: readonly PlacementGroup[] = []
+  let askedMs = Number.NEGATIVE_INFINITY
+
+  const planned = (room?: Capacity): readonly Plan[] => {
+    const now = clock.monotonicMs()
+    const spaces = map.all().map(({ number, revision, copies }) => ({
+      number: groupId(number),
+      name: '',
+      wanted: DEFAULT_REPLICAS,
+      version: revision,
+      copies,
+      founders: [],
+    }))
+    return plan(spaces, (copy) => now - (listedMs.get(copy) ?? now), room)
+  }
+
+  const noteListed = (shards: readonly PlacementGroup[], now: number): void => {
+    // Fast path: every server runs this every two seconds, and the records rarely change.
+    if (shards.length === noted.length && shards.every((shard, at) => shard === noted[at])) return
+    noted = shards
+    const listed = new Set<MemberId>()
+    for (const { copies } of shards) for (const { id } of copies) listed.add(id)
+    for (const id of listed) if (!listedMs.has(id)) listedMs.set(id, now)
+    for (const id of listedMs.keys()) if (!listed.has(id)) listedMs.delete(id)
+  }
+
+  const step = (ended: StepDone): void => {
+    const shards = map.all()
+    const now = clock.monotonicMs()
+    noteListed(shards, now)
+    if (!leads()) return ended()
+    const isMoving = shards.some(({ copies }) => copies.some(({ state }) => state === 'joining'))
+    if (!isMoving && planned().length === 0 && now < askedMs + CAPACITY_POLL_MS) return ended()
+    askedMs = now
+    return rooms.ask((room) => applyPlans(planned(room), isMoving, ended))
+  }
+
+  const applyPlans = (plans: readonly Plan[], isMoving: boolean, ended: StepDone): void => {
+    if (plans.length === 0) return ended(ok(), isMoving ? MOVING_MS : POLL_MS)
+    const done = whenAll(plans.length, (result) => ended(result, WATCH_DELAY_MS))
+    for (const { space, copies } of plans) {
+      const shard = map.get(space.number)
+      // A new replica set invalidates earlier completeness checks.
+      if (shard === undefined) done()
+      else map.change(shard, copies.map(unchecked), done)
+    }
+    return undefined
+  }
+
+  const moving = tasks.begin({ name: 'move-files', everyMs: POLL_MS, step })
+  moving.wake()
+  return moving
+}

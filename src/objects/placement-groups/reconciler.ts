@@ -1,0 +1,211 @@
+/**
+ * Reconciles the local chunks with the blob records. It runs anti-entropy at startup, on replica set changes, after a
+ * watch gap and daily, and applies watch events in between.
+ *
+ * A joining replica becomes `stays` after a pass that finds nothing missing. A leaving one is removed once enough
+ * remaining replicas have passed again. Blobs lost on all servers do not block either step.
+ */
+import { latin1 } from '../../platform/base/index.ts'
+import type { ChunkStore, BlobName } from '../../storage/blobs/index.ts'
+import { createSemaphore } from '../../storage/blobs/index.ts'
+import type { Tasks } from '../../platform/tasks/index.ts'
+import type { Timer } from '../../platform/world/index.ts'
+import type { AntiEntropyContext } from './anti-entropy.ts'
+import { EMPTY_GROUP } from './anti-entropy.ts'
+import { createAntiEntropyScheduler } from './anti-entropy-scheduler.ts'
+import { createDeletions } from './deletions.ts'
+import type { SizedBlob } from './fetch-chunks.ts'
+import { fetchAll, MAX_CONCURRENT_FETCHES, missingOf } from './fetch-chunks.ts'
+import type { BlobState } from './lost-blobs.ts'
+import { repairBlob } from './repair.ts'
+import type { PlacementGroup, PlacementGroupRecord } from './records.ts'
+import { needsAntiEntropy, fingerprintOf, afterVerified } from './records.ts'
+import { verifyBlob, scrub } from './scrubber.ts'
+import type { PlacementMap } from './placement-map.ts'
+import { readBlobState } from './group-scan.ts'
+import type { GroupStatsTable } from './group-stats.ts'
+import { createGroupStats } from './group-stats.ts'
+import type { WatchChange } from '../metadata/index.ts'
+import { decodeBlobRecord, BLOB_RECORDS } from '../metadata/index.ts'
+
+/** Watch events are batched for this long, which lets a slightly slow upload arrive without a fetch. */
+const COLLECT_MS = 5_000
+
+/** Counts of corrupt chunks found and repaired. */
+export type Damage = { readonly found: number; readonly mended: number }
+
+export interface Reconciler {
+  readonly tallies: Pick<GroupStatsTable, 'get'>
+  readonly damage: Damage
+  /** Handles a watch event for a blob record. */
+  onBlob(change: WatchChange): void
+  /** Called when a blob or one of its chunks has been written locally. */
+  onWritten(blob: BlobName): void
+  /** Called for a newly created placement group. */
+  begin(shard: number): void
+  /** Called when a placement group's replica set changes. */
+  onShard(shard: PlacementGroup, before: PlacementGroupRecord): void
+  /** Runs anti-entropy on all placement groups, because watch events may have been missed. */
+  compareAll(): void
+  /** Verifies a local blob that is suspected to be corrupt, and repairs its bad chunks. */
+  check(blob: BlobName): void
+  /** Schedules anti-entropy after a peer failed to find this blob here. */
+  miss(blob: BlobName): void
+  close(): void
+}
+
+export type ReconcilerContext = Omit<AntiEntropyContext, 'inLine'> & {
+  readonly tasks: Tasks
+  readonly map: PlacementMap
+  readonly chunks: ChunkStore
+  readonly scrubMs?: number
+}
+
+export function createReconciler(given: ReconcilerContext): Reconciler {
+  const context = { ...given, inLine: createSemaphore(MAX_CONCURRENT_FETCHES) }
+  const { world, self, map, chunks } = context
+  const tallies = createGroupStats()
+  const damage = { found: 0, mended: 0 }
+  let written = new Map<string, SizedBlob>()
+  const deletions = createDeletions(chunks)
+  /** Placement groups for which a blob event arrived before the group's own record. */
+  const early = new Set<number>()
+  /** Blobs being verified. */
+  const checking = new Set<string>()
+  /** For each placement group, the replica set under which the local replica was last found complete. */
+  const whole = new Map<number, string>()
+  let isClosed = false
+  let collecting: Timer | undefined
+
+  const isHere = (shard: PlacementGroupRecord | undefined): boolean =>
+    shard?.copies.some(({ server }) => server === self) === true
+
+  /** Reports the local replica as complete, if a move is waiting for that. Returns false if it is not known to be. */
+  const reportComplete = (number: number): boolean => {
+    const shard = map.get(number)
+    if (shard === undefined || !isHere(shard) || whole.get(number) !== fingerprintOf(shard)) return false
+    const copies = afterVerified(shard, self)
+    if (copies !== undefined)
+      map.change(shard, copies, (answered) => {
+        if (!answered.ok) antiEntropy.beginLater(number)
+      })
+    return true
+  }
+
+  const antiEntropy = createAntiEntropyScheduler({
+    ...context,
+    all: () => map.all().map(({ number }) => number),
+    deletions: deletions.countOf,
+    onBegin: tallies.begin,
+    onCompared(number, compared) {
+      // If this server became a replica during the pass, the pass checked nothing.
+      tallies.set(number, isHere(compared) && isHere(map.get(number)) ? compared : undefined)
+      whole.delete(number)
+      if (compared.late > 0) return
+      whole.set(number, fingerprintOf(compared))
+      reportComplete(number)
+    },
+  })
+  const compare = antiEntropy.begin
+
+  const collect = (): void => {
+    collecting ??= world.clock.setTimer(COLLECT_MS, () => {
+      collecting = undefined
+      const late = Array.from(written.values())
+      written = new Map()
+      for (const one of late) if (chunks.stateOf(one.blob) === 'coming') written.set(one.blob.id, one)
+      if (written.size > 0) collect()
+      const missing = late.flatMap((one) =>
+        chunks.stateOf(one.blob) === undefined ? missingOf(one, chunks, undefined) : [],
+      )
+      const shards = new Map(missing.map(({ chunk }) => [chunk.blob.shard, deletions.countOf(chunk.blob.shard)]))
+      fetchAll(context, chunks, missing, (unfetched) => {
+        const left = new Set([...unfetched.late, ...unfetched.lost].map(({ chunk }) => chunk.blob.shard))
+        for (const [shard, deleted] of shards)
+          if (left.has(shard) || deletions.countOf(shard) !== deleted) compare(shard)
+      })
+      deletions.flush(compare)
+    })
+  }
+
+  const repair = (asked: BlobState, done: () => void): void => {
+    const { blob, note } = asked
+    if (checking.has(blob.id) || isClosed) return done()
+    checking.add(blob.id)
+    return verifyBlob(world, chunks, { blob, sizeBytes: note.sizeBytes }, (missing, damaged) => {
+      if (missing.length === 0) {
+        checking.delete(blob.id)
+        return done()
+      }
+      return repairBlob(context, chunks, { asked, missing }, (outcome) => {
+        checking.delete(blob.id)
+        // Do not count corruption that cannot be repaired yet: it will be found again.
+        if (outcome !== 'late') damage.found += damaged
+        if (outcome === 'whole') damage.mended += damaged
+        if (damaged > 0) world.diagnostics.log('warn', 'files-damaged', { part: blob.id, chunks: damaged, outcome })
+        compare(blob.shard)
+        done()
+      })
+    })
+  }
+
+  const checks = scrub({ ...context, check: repair })
+
+  return {
+    tallies,
+    damage,
+    onBlob({ stored, isDeleted, before }) {
+      const [, name = '', id = ''] =
+        /^([0-9a-f]{2})\/([0-9a-f]{32})$/.exec(latin1(stored.key).slice(BLOB_RECORDS.length)) ?? []
+      const blob = { shard: Number.parseInt(name, 16), id }
+      if (id !== '' && map.get(blob.shard) === undefined) early.add(blob.shard)
+      if (id === '' || !isHere(map.get(blob.shard))) return
+      tallies.change(blob.shard, { id, revision: stored.modRevision, before, after: isDeleted ? undefined : stored })
+      if (isDeleted) {
+        written.delete(id)
+        deletions.note(blob)
+        return collect()
+      }
+      const record = decodeBlobRecord(stored.value)
+      if (!record.ok || record.value.sizeBytes === 0) return
+      written.set(id, { blob, sizeBytes: record.value.sizeBytes })
+      return collect()
+    },
+    onWritten(blob) {
+      // The blob may have been deleted, or its placement group moved away, during the write. That leaves an orphan.
+      const now = map.get(blob.shard)
+      if (deletions.has(blob)) compare(blob.shard)
+      // Delay the cleanup: the sender may still copy the blob from here to its new placement group.
+      else if (now !== undefined && !isHere(now)) antiEntropy.beginLater(blob.shard)
+    },
+    begin(shard) {
+      if (early.has(shard)) compare(shard)
+      else if (isHere(map.get(shard))) tallies.set(shard, EMPTY_GROUP)
+    },
+    onShard(shard, before) {
+      // Skip anti-entropy if the change needs nothing from this server, or its replica is already known complete.
+      if (needsAntiEntropy(shard, before, self) && !reportComplete(shard.number)) compare(shard.number)
+    },
+    compareAll() {
+      for (const { number } of map.all()) compare(number)
+    },
+    check: (blob) =>
+      readBlobState(context, blob, (asked) => {
+        // Skip blobs marked lost: peers that ask each other for one would keep rediscovering its corruption.
+        if (asked !== undefined && asked.note.lost === undefined) repair(asked, () => {})
+      }),
+    miss(blob) {
+      // Anti-entropy asks peers for lost blobs. If that triggered their anti-entropy, the servers would loop forever.
+      const isLost = (tallies.get(blob.shard)?.lost ?? 0) > 0
+      // Blobs are often read while the slowest replica is still being written.
+      if (isLost || chunks.stateOf(blob) === 'coming') return
+      // The blob may just have been deleted. The delayed pass is debounced, so repeated misses add no work.
+      if (isHere(map.get(blob.shard))) antiEntropy.beginLater(blob.shard)
+    },
+    close() {
+      isClosed = true
+      checks.end()
+      antiEntropy.close()
+    },
+  }
+}

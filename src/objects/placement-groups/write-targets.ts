@@ -1,0 +1,41 @@
+/** Resolves the replicas that a new blob is written to. */
+import type { MemberId } from '../../platform/base/index.ts'
+import type { ChunkStore } from '../../storage/blobs/index.ts'
+import type { AddressedServer } from '../../cluster/placement/index.ts'
+import type { Target } from './blob-upload.ts'
+import type { Peers } from './peer-client.ts'
+import type { PlacementGroupRecord } from './records.ts'
+import { writableReplicas } from './records.ts'
+import type { GroupChooser } from './group-chooser.ts'
+
+export type TargetsContext = {
+  readonly self: MemberId
+  readonly places: () => readonly AddressedServer[]
+  readonly peers: Pick<Peers, 'write'>
+}
+
+/** Returns the placement group's reachable replicas. `own` is the local chunk store, if it is open. */
+export function targetsOf(
+  { self, places, peers }: TargetsContext,
+  { onFull }: Pick<GroupChooser, 'onFull'>,
+  shard: PlacementGroupRecord,
+  own: Pick<ChunkStore, 'begin'> | undefined,
+): readonly Target[] {
+  const noting =
+    (server: MemberId, begin: Target['begin']): Target['begin'] =>
+    (blob, heard) =>
+      begin(blob, {
+        ...heard,
+        onFailure(why) {
+          if (why.code === 'disk-full') onFull(server)
+          heard.onFailure(why)
+        },
+      })
+  return writableReplicas(shard).flatMap(({ id, server }): Target[] => {
+    if (server === self) return own === undefined ? [] : [{ id, begin: noting(self, own.begin) }]
+    const place = places().find((one) => one.server === server)
+    if (place?.address === undefined || place.awayMs > 0) return []
+    const { address } = place
+    return [{ id, begin: noting(server, (blob, heard) => peers.write(address, blob, heard)) }]
+  })
+}

@@ -1,0 +1,226 @@
+/** The `skein.v1.Files` RPCs that manage buckets, access keys and grants. They need no access key. */
+import { sha256 } from '@noble/hashes/sha2.js'
+import type { Done, Result } from '../../platform/base/index.ts'
+import { err, failure, ok, utf8 } from '../../platform/base/index.ts'
+import { toStatus } from '../../api/etcd/index.ts'
+import type { Call, UnaryHandler } from '../../api/listener/index.ts'
+import type { FilesEntry, FilesRequest } from '../../protocol/wire/index.ts'
+import {
+  decodeFilesRequest,
+  encodeFilesResponse,
+  FILES_PATHS,
+  NO_COUNTS,
+  permissionToNumber,
+  permissionFromNumber,
+} from '../../protocol/wire/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import type { S3Users } from './authorization.ts'
+import type { KeyOwner } from './access-keys.ts'
+import { accessKeyId, addKey, ID_RANDOM_BYTES, listKeys, ownerOf, revokeKey } from './access-keys.ts'
+import type { Bucket } from './buckets.ts'
+import { makeBucket, readBuckets, removeBucket } from './buckets.ts'
+import { addGrant, readableBy, readGrants, removeGrant } from './grants.ts'
+import type { S3Error } from './errors.ts'
+import { countsIn, countsRange } from './lifecycle/bucket-usage.ts'
+import type { Store } from './store.ts'
+
+const TIMEOUT_MS = 10_000
+
+export type HandlersContext = {
+  readonly world: World
+  readonly store: Store
+  /** Creates the object metadata space if it does not exist. */
+  readonly prepare: (untilMs: number, done: (result: Result<void>) => void) => void
+  readonly secretOf: (id: string) => string
+  readonly users: S3Users
+}
+
+type FilesCall = FilesRequest & {
+  readonly untilMs: number
+  readonly call: Call
+  /** Undefined if auth is disabled. */
+  readonly caller: ReturnType<S3Users['callerOf']>
+}
+type AdminOperation = (context: HandlersContext, asked: FilesCall, done: Done<readonly FilesEntry[]>) => void
+
+export function adminHandlers(context: HandlersContext): ReadonlyMap<string, UnaryHandler> {
+  const { world, users } = context
+  const handler =
+    (run: AdminOperation, createsSpace: boolean): UnaryHandler =>
+    (message, call) => {
+      const request = decodeFilesRequest(message)
+      if (!request.ok) return call.fail(toStatus(request.error))
+      const untilMs = Math.min(call.deadlineMs, world.clock.monotonicMs() + TIMEOUT_MS)
+      const answer: Done<readonly FilesEntry[]> = (result) => {
+        if (result.ok) call.respond([encodeFilesResponse({ entries: result.value })])
+        else call.fail(toStatus(result.error))
+      }
+      const req = (): void => run(context, { ...request.value, untilMs, call, caller: users.callerOf(call) }, answer)
+      if (!createsSpace) return req()
+      return context.prepare(untilMs, (ready) => (ready.ok ? req() : call.fail(toStatus(ready.error))))
+    }
+  return new Map([
+    [FILES_PATHS.createBucket, handler(createBucket, true)],
+    [FILES_PATHS.deleteBucket, handler(deleteBucket, false)],
+    [FILES_PATHS.listBuckets, handler(listBuckets, false)],
+    [FILES_PATHS.createKey, handler(createKey, true)],
+    [FILES_PATHS.deleteKey, handler(deleteKey, false)],
+    [FILES_PATHS.listKeys, handler(listAllKeys, false)],
+    [FILES_PATHS.allow, handler(allow, false)],
+    [FILES_PATHS.listUsers, handler(listUsers, false)],
+  ])
+}
+
+const ENTRY: FilesEntry = { name: '', createdMs: 0, secret: '', user: '', right: 0, ...NO_COUNTS }
+
+const createBucket: AdminOperation = ({ world: { clock }, store }, { name, untilMs }, done) =>
+  makeBucket({ clock, store }, { bucket: name, untilMs }, emptyResult(done))
+
+const deleteBucket: AdminOperation = ({ store }, { name, untilMs }, done) =>
+  removeBucket({ store }, { bucket: name, untilMs }, emptyResult(done))
+
+const listBuckets: AdminOperation = ({ store, users }, { untilMs, caller }, done) => {
+  const respond = (buckets: Result<readonly Bucket[], S3Error>): void => {
+    // Before the first bucket or access key, the object metadata space may not exist.
+    if (!buckets.ok || buckets.value.length === 0) return done(listed(buckets, () => []))
+    return store.read([countsRange], untilMs, (answers) => {
+      if (!answers.ok) return done(err(failureOf(answers.error)))
+      const counts = countsIn(answers.value[0]?.kvs ?? [])
+      return done(
+        listed(buckets, ({ name, createdMs }) => {
+          const own = counts.get(name)
+          // Ignore counts that predate the bucket: older servers leave them behind when they delete one of the same
+          // name.
+          return [{ ...ENTRY, ...(own !== undefined && own.countedMs >= createdMs && own), name, createdMs }]
+        }),
+      )
+    })
+  }
+  readBuckets(store, { untilMs }, (buckets) => {
+    if (!buckets.ok || caller === undefined || caller.isRoot) return respond(buckets)
+    const user = users.numberOf(caller.name)
+    // A user without a number has never had a grant.
+    if (user === undefined) return respond(ok([]))
+    return readableBy(store, { user, buckets: buckets.value, untilMs }, respond)
+  })
+}
+
+const createKey: AdminOperation = (context, asked, done) =>
+  findOwner(context, asked, (owner) => {
+    if (!owner.ok) return done(owner)
+    const { world, store } = context
+    const id = accessKeyId(owner.value, randomFor(world, asked.call))
+    return addKey({ clock: world.clock, store }, id, asked.untilMs, (key) => {
+      if (!key.ok) return done(err(failureOf(key.error)))
+      const user = userNamed(context.users, id) ?? ''
+      return done(ok([{ ...ENTRY, name: id, createdMs: key.value.createdMs, secret: context.secretOf(id), user }]))
+    })
+  })
+
+/** Determines the owner of a new access key. */
+function findOwner(
+  { users }: HandlersContext,
+  { user: asked, caller, untilMs }: FilesCall,
+  done: Done<KeyOwner>,
+): void {
+  if (caller === undefined) {
+    // While auth is disabled, anyone could request a key in another user's name.
+    const early = failure('invalid-request', 'users can have access keys only after skein auth enable')
+    return done(asked === '' ? ok('open') : err(early))
+  }
+  const user = asked || caller.name
+  if (user !== caller.name && !caller.isRoot)
+    return done(err(failure('permission-denied', `the user ${caller.name} may not make access keys for others`)))
+  return user === 'root' ? done(ok('root')) : users.number(user, untilMs, done)
+}
+
+/** Returns the name of an access key's owner: empty for root, undefined if the user was deleted. */
+function userNamed(users: S3Users, id: string): string | undefined {
+  const owner = ownerOf(id)
+  return typeof owner === 'number' ? users.nameOf(owner) : ''
+}
+
+const deleteKey: AdminOperation = ({ store, users }, { name: id, caller, untilMs }, done) => {
+  const isAllowed = caller === undefined || caller.isRoot || userNamed(users, id) === caller.name
+  if (isAllowed) revokeKey({ store }, id, untilMs, emptyResult(done))
+  else done(err(failure('permission-denied', `the user ${caller.name} may not revoke this access key`)))
+}
+
+/** Omits the access keys of deleted users, which no longer work. */
+const listAllKeys: AdminOperation = ({ store, users }, { caller, untilMs }, done) =>
+  listKeys({ store }, untilMs, (keys) =>
+    done(
+      listed(keys, ({ id, createdMs }) => {
+        const user = userNamed(users, id)
+        const isShown = caller === undefined || caller.isRoot || user === caller.name
+        return user === undefined || !isShown ? [] : [{ ...ENTRY, name: id, createdMs, user }]
+      }),
+    ),
+  )
+
+const allow: AdminOperation = (
+  { world: { clock }, store, users },
+  { name: bucket, user: name, right, untilMs },
+  done,
+) => {
+  const grant = permissionFromNumber(right)
+  if (grant === 'unknown' || grant === 'write')
+    return done(err(failure('invalid-request', 'the right to a bucket is read or readwrite')))
+  if (grant === undefined) {
+    const user = users.numberOf(name)
+    const missing = failure('invalid-request', `the user ${JSON.stringify(name)} has no right to the bucket ${bucket}`)
+    if (user === undefined) return done(err(missing))
+    return removeGrant(store, { bucket, user }, untilMs, (removed) => {
+      if (!removed.ok) done(err(failureOf(removed.error)))
+      else done(removed.value ? ok([]) : err(missing))
+    })
+  }
+  return users.number(name, untilMs, (user) => {
+    if (user.ok) addGrant({ clock, store }, { bucket, user: user.value, grant }, untilMs, emptyResult(done))
+    else done(user)
+  })
+}
+
+const listUsers: AdminOperation = ({ store, users }, { name: bucket, untilMs }, done) =>
+  readGrants(store, bucket, untilMs, (grants) => {
+    if (!grants.ok) return done(err(failureOf(grants.error)))
+    const entries = Array.from(grants.value).flatMap(([number, grant]) => {
+      const name = users.nameOf(number)
+      return name === undefined ? [] : [{ ...ENTRY, name, right: permissionToNumber(grant) }]
+    })
+    return done(ok(entries.sort((a, b) => (a.name < b.name ? -1 : 1))))
+  })
+
+const emptyResult =
+  (done: Done<readonly FilesEntry[]>) =>
+  (result: Result<void, S3Error>): void =>
+    done(result.ok ? ok([]) : err(failureOf(result.error)))
+
+/** Treats a missing object metadata space (no bucket or access key created yet) as an empty list. */
+function listed<T>(
+  result: Result<readonly T[], S3Error>,
+  entriesOf: (one: T) => readonly FilesEntry[],
+): Result<readonly FilesEntry[]> {
+  if (result.ok) return ok(result.value.flatMap(entriesOf))
+  return result.error.code === 'InvalidAccessKeyId' ? ok([]) : err(failureOf(result.error))
+}
+
+/**
+ * Returns the random part of a new access key. Clients before 0.5.0 resend the call under the same session and number,
+ * and get the same key instead of a second one.
+ */
+function randomFor({ random }: World, { metadata }: Call): Uint8Array {
+  const session = metadata.get('skein-session')
+  if (session === undefined) return random.bytes(ID_RANDOM_BYTES)
+  return sha256(utf8(`${session} ${metadata.get('skein-seq')}`)).subarray(0, ID_RANDOM_BYTES)
+}
+
+/** Converts an S3 error to a Skein failure, for gRPC callers. */
+export function failureOf({ code, message, mayHaveEffect }: S3Error): ReturnType<typeof failure> {
+  // Any other code would tell the client that nothing happened, and it would retry on another server.
+  if (mayHaveEffect === true) return failure('outcome-unknown', message)
+  if (code === 'ServiceUnavailable') return failure('no-leader', message)
+  if (code === 'SlowDown') return failure('too-many-requests', message)
+  if (code === 'InsufficientStorage') return failure('quota-exceeded', message)
+  return failure('invalid-request', message)
+}

@@ -1,0 +1,73 @@
+/**
+ * Authorizes access keys against this server's view of the users. Per-bucket permissions are checked inside metadata
+ * transactions (`guard.ts`).
+ */
+import type { Result } from '../../platform/base/index.ts'
+import { ok } from '../../platform/base/index.ts'
+import type { Call } from '../../api/listener/index.ts'
+import { ownerOf } from './access-keys.ts'
+import type { S3Error } from './errors.ts'
+import { s3Error } from './errors.ts'
+import type { Store } from './store.ts'
+
+/** The cluster's users. Records refer to them by number, because a name can be reused. */
+export type S3Users = {
+  /**
+   * Waits until this server has applied all user changes made before it started. Until then it may accept a deleted
+   * user, or believe that auth is disabled.
+   */
+  readonly learn: (untilMs: number, done: (known: Result<void>) => void) => void
+  /** Whether auth is enabled. */
+  readonly isAuthEnabled: () => boolean
+  /** Returns the authenticated caller, or undefined if auth is disabled. */
+  readonly callerOf: (call: Call) => { readonly name: string; readonly isRoot: boolean } | undefined
+  /** `root` has all permissions, `gone` was deleted, and `later` is not yet known to this server. */
+  readonly statusOf: (number: number) => 'root' | 'user' | 'gone' | 'later'
+  readonly nameOf: (number: number) => string | undefined
+  readonly numberOf: (name: string) => number | undefined
+  /** Calls back with the user's number, assigning one if needed. */
+  readonly number: (name: string, deadlineMs: number, done: (result: Result<number>) => void) => void
+}
+
+/** Returns the user whose bucket permissions apply, or undefined if the access key is unrestricted. */
+export function userOf(users: S3Users, accessKey: string): Result<number | undefined, S3Error> {
+  const owner = ownerOf(accessKey)
+  if (owner === 'root') return ok(undefined)
+  if (owner === 'open') return users.isAuthEnabled() ? KEY_PREDATES_AUTH : ok(undefined)
+  const status = users.statusOf(owner)
+  if (status === 'gone') return USER_DELETED
+  if (status === 'later') return USER_NOT_YET_KNOWN
+  return ok(status === 'root' || !users.isAuthEnabled() ? undefined : owner)
+}
+
+const KEY_PREDATES_AUTH = s3Error(
+  'AccessDenied',
+  'This access key was made before the cluster had users: root can make another.',
+)
+const USER_DELETED = s3Error('InvalidAccessKeyId', 'The user of this access key was deleted.')
+const USER_NOT_YET_KNOWN = s3Error(
+  'ServiceUnavailable',
+  'This server has not heard of the user of this access key yet: try again.',
+)
+const USERS_STALE = s3Error('ServiceUnavailable', 'This server has not heard of the newest users yet: try again.')
+const CHANGED = s3Error('ServiceUnavailable', 'The rights of this access key have changed just now: try again.')
+
+/** Wraps the store for one request, to reauthorize the user on every read and write: an upload may take hours. */
+export function authorizedStore(store: Store, users: S3Users, accessKey: string, user: number | undefined): Store {
+  const rejection = (): Result<never, S3Error> | undefined => {
+    const now = userOf(users, accessKey)
+    if (!now.ok) return now
+    return now.value === user ? undefined : CHANGED
+  }
+  const authorize = (untilMs: number, refuse: (why: Result<never, S3Error>) => void, run: () => void): void =>
+    users.learn(untilMs, (known) => {
+      const refused = known.ok ? rejection() : USERS_STALE
+      if (refused === undefined) run()
+      else refuse(refused)
+    })
+  return {
+    revision: store.revision,
+    read: (ranges, untilMs, done) => authorize(untilMs, done, () => store.read(ranges, untilMs, done)),
+    commit: (request, patience, done) => authorize(patience.untilMs, done, () => store.commit(request, patience, done)),
+  }
+}

@@ -1,0 +1,119 @@
+/** The unary RPCs behind `skein backup --files` and `skein restore`. */
+import type { Done, Failure, Result } from '../../../platform/base/index.ts'
+import { EMPTY, failure, latin1, writeU32 } from '../../../platform/base/index.ts'
+import { PLACEMENT_GROUPS } from '../../../storage/blobs/index.ts'
+import { toStatus } from '../../../api/etcd/index.ts'
+import type { Call, UnaryHandler } from '../../../api/listener/index.ts'
+import type { RestoreResponse } from '../../../protocol/wire/index.ts'
+import {
+  decodePinRequest,
+  decodeBlobRange,
+  decodeRestoreBucketRequest,
+  decodeRestoreObjectRequest,
+  decodeRestoreKeyRequest,
+  encodePinResponse,
+  encodeRestoreResponse,
+  OBJECT_BACKUP_PATHS,
+} from '../../../protocol/wire/index.ts'
+import type { BackupRpcContext } from './context.ts'
+import { restoreViewOf, dryRunRestore } from './restoring-bucket.ts'
+import { changePin, isRandomId } from './pins.ts'
+import { recordBackup } from './last-backup.ts'
+import { restoreBucket, restoreKey } from './restore-bucket.ts'
+import { expirationFinder } from './restored-expiration.ts'
+import { restoreObject } from './restore-object.ts'
+import type { RestoreOutcome } from './restore-version.ts'
+
+const TIMEOUT_MS = 10_000
+
+export function backupHandlers(context: BackupRpcContext): ReadonlyMap<string, UnaryHandler> {
+  const { world, store, blobs, lacksHolds } = context
+  const untilOf = ({ deadlineMs }: Pick<Call, 'deadlineMs'>): number =>
+    Math.min(deadlineMs, world.clock.monotonicMs() + TIMEOUT_MS)
+
+  const hold: UnaryHandler = (message, call) => {
+    const request = decodePinRequest(message)
+    const problem = request.ok ? lacksHolds() : request.error
+    if (!request.ok || problem !== undefined) return call.fail(toStatus(problem as Failure))
+    return changePin(store, request.value, untilOf(call), (changed) =>
+      changed.ok ? call.respond([encodePinResponse(changed.value)]) : call.fail(toStatus(changed.error)),
+    )
+  }
+
+  const readBlob: UnaryHandler = (message, call) => {
+    const range = decodeBlobRange(message)
+    if (!range.ok) return call.fail(toStatus(range.error))
+    const { shard, id, from, to } = range.value
+    if (shard >= PLACEMENT_GROUPS || !isRandomId(id)) return call.fail(toStatus(NO_SUCH_BLOB))
+    const reading = blobs.read({ shard, id }, from, to)
+    return reading.next((read) => {
+      reading.close()
+      if (!read.ok) return call.fail(toStatus(read.error))
+      const check = new Uint8Array(4)
+      writeU32(check, 0, world.checksum(read.value))
+      return call.respond([check, read.value])
+    })
+  }
+
+  const findExpiration = expirationFinder(context)
+  const restore: UnaryHandler = (message, call) => {
+    const request = decodeRestoreObjectRequest(message)
+    if (!request.ok) return call.fail(toStatus(request.error))
+    const file = { ...request.value, key: latin1(request.value.key) }
+    const untilMs = untilOf(call)
+    const end: Done<RestoreOutcome> = (restored) => {
+      if (!restored.ok) return call.fail(toStatus(restored.error))
+      const [isNew, isLeftOut] = [restored.value === 'new', restored.value === 'left-out']
+      const response = { isNew, isLeftOut, missingUsers: [] }
+      if (!isNew || file.asks) return call.respond([encodeRestoreResponse(response)])
+      return findExpiration(file, untilMs, (found) =>
+        found.ok
+          ? call.respond([encodeRestoreResponse({ ...response, ...found.value })])
+          : call.fail(toStatus(found.error)),
+      )
+    }
+    // A dry run for a noncurrent version needs the object's full state, so it takes the normal path.
+    if (file.asks && !file.isOld) return dryRunRestore(store, file, untilMs, end)
+    return restoreViewOf(store, file.bucket, untilMs, (inside) =>
+      inside.ok ? restoreObject({ ...context, store: inside.value }, file, untilMs, end) : end(inside),
+    )
+  }
+
+  /** Wraps a handler to create the object metadata space first, which a new cluster lacks. */
+  const withSpace =
+    <T>(
+      decode: (message: Uint8Array) => Result<T>,
+      run: (context: BackupRpcContext, request: T, untilMs: number, done: Done<RestoreResponse>) => void,
+    ): UnaryHandler =>
+    (message, call) => {
+      const request = decode(message)
+      if (!request.ok) return call.fail(toStatus(request.error))
+      const untilMs = untilOf(call)
+      return context.prepare(untilMs, (ready) => {
+        if (!ready.ok) return call.fail(toStatus(ready.error))
+        return run(context, request.value, untilMs, (restored) =>
+          restored.ok ? call.respond([encodeRestoreResponse(restored.value)]) : call.fail(toStatus(restored.error)),
+        )
+      })
+    }
+
+  const note: UnaryHandler = (_message, call) => {
+    const untilMs = untilOf(call)
+    const end = (noted: Result<void>): void => (noted.ok ? call.respond([EMPTY]) : call.fail(toStatus(noted.error)))
+    const problem = lacksHolds()
+    if (problem !== undefined) return call.fail(toStatus(problem))
+    // A cluster without buckets has no object metadata space yet.
+    return context.prepare(untilMs, (ready) => (ready.ok ? recordBackup(world, store, untilMs, end) : end(ready)))
+  }
+
+  return new Map([
+    [OBJECT_BACKUP_PATHS.hold, hold],
+    [OBJECT_BACKUP_PATHS.readBlob, readBlob],
+    [OBJECT_BACKUP_PATHS.restoreFile, restore],
+    [OBJECT_BACKUP_PATHS.restoreBucket, withSpace(decodeRestoreBucketRequest, restoreBucket)],
+    [OBJECT_BACKUP_PATHS.restoreKey, withSpace(decodeRestoreKeyRequest, restoreKey)],
+    [OBJECT_BACKUP_PATHS.noteBackup, note],
+  ])
+}
+
+const NO_SUCH_BLOB = failure('invalid-request', 'there is no part with such a name')

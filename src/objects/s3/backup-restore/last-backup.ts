@@ -1,0 +1,54 @@
+/**
+ * The time of the last full backup. `skein backup --files` records it in the object metadata space, and every server
+ * polls it, even one without a replica of that space.
+ */
+import type { Result } from '../../../platform/base/index.ts'
+import { err, ok } from '../../../platform/base/index.ts'
+import { decodeCreation, encodeCreation, LAST_BACKUP_KEY, putOp, range } from '../../metadata/index.ts'
+import type { MetadataStore } from '../../metadata/index.ts'
+import type { StepDone, Tasks } from '../../../platform/tasks/index.ts'
+import type { World } from '../../../platform/world/index.ts'
+import { failureOf } from '../admin-handlers.ts'
+import type { Store } from '../store.ts'
+
+const POLL_MS = 60_000
+/** Poll soon after startup: without the value, an alert would resolve and fire again a minute later. */
+const FIRST_POLL_MS = 5_000
+const TIMEOUT_MS = 15_000
+
+type Clock = Pick<World, 'clock'>
+
+/** Records a backup at cluster time, because the backup host's clock may be wrong. */
+export function recordBackup(
+  { clock }: Clock,
+  store: Store,
+  untilMs: number,
+  done: (noted: Result<void>) => void,
+): void {
+  const success = [putOp(LAST_BACKUP_KEY, encodeCreation({ createdMs: Math.floor(clock.wallMs()) }))]
+  store.commit({ compare: [], success, failure: [] }, { untilMs }, (noted) =>
+    done(noted.ok ? ok() : err(failureOf(noted.error))),
+  )
+}
+
+/** Returns a getter for the time of the last backup, in Unix milliseconds, or undefined if there was none. */
+export function readLastBackup(
+  { clock }: Clock,
+  tasks: Tasks,
+  store: Pick<MetadataStore, 'read'>,
+  exists: () => boolean,
+): () => number | undefined {
+  let lastMs: number | undefined
+  const step = (ended: StepDone): void => {
+    if (!exists()) return ended()
+    return store.read([range(LAST_BACKUP_KEY)], clock.monotonicMs() + TIMEOUT_MS, (answers) => {
+      if (!answers.ok) return ended(answers)
+      const [found] = answers.value[0]?.kvs ?? []
+      const record = found && decodeCreation(found.value)
+      lastMs = record?.ok === true ? record.value.createdMs : undefined
+      return ended(ok(), POLL_MS)
+    })
+  }
+  tasks.begin({ name: 'read-last-backup', everyMs: FIRST_POLL_MS, step })
+  return () => lastMs
+}

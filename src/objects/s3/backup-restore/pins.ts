@@ -1,0 +1,48 @@
+/**
+ * Backup pins keep the blobs of deleted or overwritten objects from garbage collection while a backup reads them. The
+ * backup renews its pin, and stale pins are expired (`shards/holds.ts`). So a crashed backup pins nothing for long, and
+ * a paused one learns that it lost its pin.
+ */
+import type { Done, Failure } from '../../../platform/base/index.ts'
+import { EMPTY, err, failure, ok } from '../../../platform/base/index.ts'
+import { deleteOp, exists, pinKey, putOp, range, rangesOf, rangeOp, unchanged } from '../../metadata/index.ts'
+import type { PinResponse } from '../../../protocol/wire/index.ts'
+import { failureOf } from '../admin-handlers.ts'
+import type { Store } from '../store.ts'
+
+const NONE: PinResponse = { revision: 0 }
+
+/** Whether this is a valid caller-generated id for a pin or restored object: 32 hex digits. */
+export const isRandomId = (name: string): boolean => /^[0-9a-f]{32}$/.test(name)
+
+export function changePin(
+  store: Store,
+  { id, act }: { readonly id: string; readonly act: string },
+  untilMs: number,
+  done: Done<PinResponse>,
+): void {
+  const key = pinKey(id)
+  if (!isRandomId(id)) return done(err(failure('invalid-request', 'the id of a hold has 32 hex digits')))
+  if (act === 'begin') {
+    // Idempotent: a retry finds the pin created by the first attempt.
+    const request = { compare: [unchanged(key, 0)], success: [putOp(key, EMPTY)], failure: [rangeOp(range(key))] }
+    return store.commit(request, { untilMs, frees: true }, (made) => {
+      if (made.ok) {
+        const [found] = rangesOf(made.value).flatMap(({ kvs }) => kvs)
+        return done(ok({ revision: found?.createRevision ?? made.value.header?.revision ?? 0 }))
+      }
+      // The object metadata space does not exist yet.
+      return done(made.error.code === 'InvalidAccessKeyId' ? ok(NONE) : err(failureOf(made.error)))
+    })
+  }
+  const isEnd = act === 'end'
+  if (!isEnd && act !== 'renew') return done(err(failure('invalid-request', 'a hold can begin, be renewed, or end')))
+  const success = [isEnd ? deleteOp(key) : putOp(key, EMPTY)]
+  return store.commit({ compare: [exists(key)], success, failure: [] }, { untilMs, frees: true }, (changed) => {
+    if (!changed.ok) return done(err(failureOf(changed.error)))
+    const { succeeded, header } = changed.value
+    return done(ok(succeeded ? { revision: header?.revision ?? 0 } : NONE))
+  })
+}
+
+export const PIN_EXPIRED: Failure = failure('lease-lost', 'the hold has ended, so the content may be gone: begin again')

@@ -1,0 +1,90 @@
+/**
+ * Receives a restored object's content as one blob. The blob is listed as garbage at once, and the restore's pin
+ * protects it until the object references it (`restore-object.ts`).
+ */
+import type { Failure } from '../../../platform/base/index.ts'
+import { EMPTY, failure, fromLatin1 } from '../../../platform/base/index.ts'
+import { encodeBlobList, exists, pinKey, putOp } from '../../metadata/index.ts'
+import type { BlobUpload, WrittenBlob } from '../../../storage/blobs/index.ts'
+import { toStatus } from '../../../api/etcd/index.ts'
+import { GRPC_STATUS } from '../../../protocol/http/index.ts'
+import type { StreamHandler } from '../../../api/listener/index.ts'
+import type { ObjectBlob } from '../../../protocol/wire/index.ts'
+import { decodeObjectBlob } from '../../../protocol/wire/index.ts'
+import { failureOf } from '../admin-handlers.ts'
+import { commitBlobOps } from '../write-unversioned.ts'
+import type { BackupRpcContext } from './context.ts'
+import { PIN_EXPIRED, isRandomId } from './pins.ts'
+import { writtenPrefix } from './restore-object.ts'
+
+const TIMEOUT_MS = 15_000
+
+export const restoreBlobHandler =
+  ({ world, store, blobs }: Pick<BackupRpcContext, 'world' | 'store' | 'blobs'>): StreamHandler =>
+  (call) => {
+    let name: ObjectBlob | undefined
+    let upload: BlobUpload | undefined
+    let isOver = false
+    /** The number of unacknowledged messages. */
+    let unacked = 0
+    const fail = (why: Failure): void => {
+      if (isOver) return
+      isOver = true
+      upload?.drop()
+      call.finish(toStatus(why))
+    }
+    const acknowledge = (): void => {
+      for (; unacked > 0; unacked--) call.send(EMPTY)
+    }
+    const begin = (message: Uint8Array): void => {
+      const asked = decodeObjectBlob(message)
+      if (!asked.ok) return fail(asked.error)
+      if (!isRandomId(asked.value.hold) || !isRandomId(asked.value.file)) return fail(UNNAMED)
+      name = asked.value
+      upload = blobs.begin({ onRoom: acknowledge, onFailure: fail })
+      return undefined
+    }
+    /** Commits the blob. If its placement group moved during the write, re-replicates it and retries. */
+    const keep = (blob: WrittenBlob, under: ObjectBlob): void => {
+      const kept = commitBlobOps(blob)
+      const listed = putOp(fromLatin1(writtenPrefix(under) + blob.id), encodeBlobList({ blobs: [blob] }))
+      const request = {
+        compare: [exists(pinKey(under.hold)), ...kept.compare],
+        success: [...kept.success, listed],
+        failure: [],
+      }
+      store.commit(request, { untilMs: world.clock.monotonicMs() + TIMEOUT_MS }, (result) => {
+        if (!result.ok) {
+          blobs.giveUp(blob)
+          return fail(failureOf(result.error))
+        }
+        if (!result.value.succeeded)
+          return blobs.secure(blob, (again) => (again === undefined ? fail(PIN_EXPIRED) : keep(again, under)))
+        if (isOver) return undefined
+        isOver = true
+        call.send(encodeBlobList({ blobs: [blob] }))
+        return call.finish({ code: GRPC_STATUS.ok, message: '' })
+      })
+    }
+    return {
+      onMessage(message) {
+        if (isOver) return undefined
+        if (upload === undefined) return begin(message)
+        unacked++
+        return upload.write(message) ? acknowledge() : undefined
+      },
+      onHalfClose() {
+        const under = name
+        if (isOver) return undefined
+        if (upload === undefined || under === undefined) return fail(UNNAMED)
+        return upload.finish((blob) => keep(blob, under))
+      },
+      onWritable() {},
+      onCancel() {
+        isOver = true
+        upload?.drop()
+      },
+    }
+  }
+
+const UNNAMED = failure('invalid-request', 'the first message must name a hold and a file')

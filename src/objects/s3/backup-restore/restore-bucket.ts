@@ -1,0 +1,115 @@
+/** Restores buckets, with their grants and lifecycle rules, and access keys. */
+import type { Done } from '../../../platform/base/index.ts'
+import { EMPTY, equalBytes, err, failure, ok } from '../../../platform/base/index.ts'
+import {
+  accessKeyKey,
+  bucketIsMissing,
+  bucketKey,
+  restoringBucketRange,
+  restoringKey,
+  decodeBucket,
+  decodeCreation,
+  deleteOp,
+  VERSIONING,
+  versionedBucketKey,
+  putOp,
+  range,
+  unchanged,
+} from '../../metadata/index.ts'
+import type { RestoreBucketRequest, RestoreKeyRequest, RestoreResponse } from '../../../protocol/wire/index.ts'
+import { isKeyId, ownerOf } from '../access-keys.ts'
+import { isBucketName } from '../request.ts'
+import type { Grant } from '../grants.ts'
+import { grantOps } from '../grants.ts'
+import { failureOf } from '../admin-handlers.ts'
+import { rulesKey } from '../lifecycle/keys.ts'
+import { openBucket } from './restoring-bucket.ts'
+import type { BackupRpcContext } from './context.ts'
+
+type RestoringContext = Pick<BackupRpcContext, 'world' | 'store' | 'users' | 'needVersions' | 'dayMs'>
+
+/** A transaction has at most 128 operations, and a grant takes two. */
+const GRANTS_PER_TXN = 60
+
+/**
+ * Restores a bucket, hidden until its objects are restored. Grants are mapped by user name, because user numbers differ
+ * between clusters. An existing bucket keeps its own grants and lifecycle rules: the backup's rules could expire
+ * objects written since.
+ */
+export function restoreBucket(
+  { world, store, users, needVersions, dayMs }: RestoringContext,
+  { bucket, record, readers, writers, opens, rules = EMPTY }: RestoreBucketRequest,
+  untilMs: number,
+  done: Done<RestoreResponse>,
+): void {
+  if (opens) return openBucket(store, bucket, { nowMs: world.clock.wallMs(), dayMs }, untilMs, done)
+  const made = decodeBucket(record)
+  if (!made.ok) return done(made)
+  if (!isBucketName(bucket)) return done(err(failure('invalid-request', 'no bucket has such a name')))
+  const missingUsers: string[] = []
+  const names: (readonly [string, Grant])[] = [
+    ...readers.map((name) => [name, 'read'] as const),
+    ...writers.map((name) => [name, 'readwrite'] as const),
+  ]
+  const grants: { readonly user: number; readonly grant: Grant }[] = []
+  let wasClosed = false
+  let hadSameRules = false
+  const isKept = made.value.versions !== VERSIONING.never
+  const key = isKept ? versionedBucketKey(bucket) : bucketKey(bucket)
+  /** Write the bucket record last, so that an interrupted restore never leaves a bucket with partial grants. */
+  const write = (): void => {
+    const some = grants.splice(0, GRANTS_PER_TXN)
+    const isLast = grants.length === 0
+    const success = some.flatMap((right) => grantOps({ bucket, ...right }, world.clock))
+    if (isLast)
+      success.push(
+        putOp(restoringKey(key), record),
+        rules.length > 0 ? putOp(rulesKey(bucket), rules) : deleteOp(rulesKey(bucket)),
+      )
+    store.commit({ compare: [bucketIsMissing(bucket)], success, failure: [] }, { untilMs }, (result) => {
+      if (!result.ok) return done(err(failureOf(result.error)))
+      const isNew = result.value.succeeded
+      return isNew && !isLast
+        ? write()
+        : done(ok({ isNew, missingUsers, wasClosed, hasSameRules: isNew || hadSameRules }))
+    })
+  }
+  const findNext = (): void => {
+    const next = names.shift()
+    if (next === undefined) return write()
+    const [name, grant] = next
+    return users.number(name, untilMs, (user) => {
+      if (user.ok) grants.push({ user: user.value, grant })
+      else if (user.error.code === 'invalid-request') missingUsers.push(name)
+      else return done(user)
+      return findNext()
+    })
+  }
+  return store.read([restoringBucketRange(bucket), range(rulesKey(bucket))], untilMs, (answers) => {
+    if (!answers.ok) return done(err(failureOf(answers.error)))
+    wasClosed = answers.value[0]?.kvs.length !== 0
+    hadSameRules = equalBytes(answers.value[1]?.kvs[0]?.value ?? EMPTY, rules)
+    if (!isKept) return findNext()
+    // Older servers would not see a versioned bucket, so require the feature level first.
+    return needVersions(untilMs, (known) => (known.ok ? findNext() : done(known)))
+  })
+}
+
+/** Restores an access key, unless the user number in its id belongs to a different user in this cluster. */
+export function restoreKey(
+  { store, users }: RestoringContext,
+  { id, record, user }: RestoreKeyRequest,
+  untilMs: number,
+  done: Done<RestoreResponse>,
+): void {
+  const made = decodeCreation(record)
+  if (!made.ok) return done(made)
+  if (!isKeyId(id)) return done(err(failure('invalid-request', 'no access key has such an id')))
+  const owner = ownerOf(id)
+  if (typeof owner === 'number' && users.nameOf(owner) !== user) return done(ok({ isNew: false, missingUsers: [user] }))
+  const key = accessKeyKey(id)
+  const request = { compare: [unchanged(key, 0)], success: [putOp(key, record)], failure: [] }
+  return store.commit(request, { untilMs }, (result) =>
+    done(result.ok ? ok({ isNew: result.value.succeeded, missingUsers: [] }) : err(failureOf(result.error))),
+  )
+}

@@ -1,0 +1,97 @@
+/**
+ * Restores an object with its original head: date, ETag and headers. Its blobs were uploaded earlier as pinned garbage,
+ * so an interrupted restore leaks nothing.
+ */
+import type { Done } from '../../../platform/base/index.ts'
+import { equalBytes, err, failure, ok } from '../../../platform/base/index.ts'
+import {
+  bucketExists,
+  bucketRange,
+  decodeObjectHead,
+  decodeBlobList,
+  deletePrefixOp,
+  encodeObjectHead,
+  exists,
+  GARBAGE,
+  headKey,
+  pinKey,
+  parseVersioning,
+  listKey,
+  neverVersioned,
+  NO_VERSION,
+  range,
+  rangesOf,
+  rangeOp,
+  unchanged,
+} from '../../metadata/index.ts'
+import type { ObjectBlob, RestoreObjectRequest } from '../../../protocol/wire/index.ts'
+import { objectRanges, parseObjectState } from '../guard.ts'
+import { failureOf } from '../admin-handlers.ts'
+import { operationsOf } from '../write-unversioned.ts'
+import type { BackupRpcContext } from './context.ts'
+import { PIN_EXPIRED, isRandomId } from './pins.ts'
+import type { RestoreOutcome } from './restore-version.ts'
+import { restoreVersion } from './restore-version.ts'
+
+/** The garbage prefix that lists the blobs uploaded for a restored object. */
+export const writtenPrefix = ({ hold, file }: ObjectBlob): string => `${GARBAGE}${hold}/${file}/`
+
+type RestoredObject = Omit<RestoreObjectRequest, 'key'> & { readonly key: string }
+
+export function restoreObject(
+  { world, store }: Pick<BackupRpcContext, 'world' | 'store'>,
+  file: RestoredObject,
+  untilMs: number,
+  done: Done<RestoreOutcome>,
+): void {
+  const { bucket, key, hold, replaces } = file
+  const head = decodeObjectHead(file.head)
+  const list = file.blobs.length === 0 ? undefined : decodeBlobList(file.blobs)
+  if (!head.ok) return done(head)
+  if (list?.ok === false) return done(list)
+  if (!isRandomId(hold) || !isRandomId(file.file)) return done(err(failure('invalid-request', 'no hold was named')))
+  const content = list === undefined ? { bytes: file.content } : list.value
+  /** An unversioned bucket uses other content keys, so drop the version fields from the head. */
+  const plain = { ...head.value, ...NO_VERSION }
+  const version = { ...file, head: head.value, content, writtenUnder: writtenPrefix(file) }
+  const attempt = (seen: Parameters<typeof operationsOf>[1], conditions: readonly [number, number]): void => {
+    const operations = operationsOf({ ask: { bucket, key }, head: plain, content }, seen)
+    const request = {
+      compare: [
+        bucketExists(bucket),
+        neverVersioned(bucket),
+        exists(pinKey(hold)),
+        unchanged(headKey(bucket, key), conditions[0]),
+        unchanged(listKey(bucket, key), conditions[1]),
+      ],
+      success: [...operations, deletePrefixOp(writtenPrefix(file))],
+      failure: [bucketRange(bucket), range(pinKey(hold)), ...objectRanges({ bucket, key })].map(rangeOp),
+    }
+    store.commit(request, { untilMs }, (result) => {
+      if (!result.ok) return done(err(failureOf(result.error)))
+      if (result.value.succeeded) return done(ok('new'))
+      const [buckets, holds, ...object] = rangesOf(result.value)
+      if (parseVersioning(buckets) !== undefined) return restoreVersion(world, store, version, untilMs, done)
+      if (buckets?.kvs.length !== 1) return done(err(failure('not-found', `there is no bucket ${bucket}`)))
+      if (holds?.kvs.length !== 1) return done(err(PIN_EXPIRED))
+      const now = parseObjectState(object)
+      if (!now.ok) return done(err(failureOf(now.error)))
+      const there = object[0]?.kvs[0]
+      const pinRevision = holds.kvs[0]?.createRevision ?? 0
+      // Already restored by an attempt whose response was lost. An object older than the pin does not count: it may
+      // have lost its content.
+      if (there !== undefined && there.modRevision > pinRevision && equalBytes(there.value, encodeObjectHead(plain)))
+        return done(ok('new'))
+      if (there !== undefined && !replaces) return done(ok('kept'))
+      return attempt(now.value.blobs, [now.value.modRevision, now.value.listRevision])
+    })
+  }
+  // An unversioned bucket takes only the current version of each object.
+  if (!file.isOld && !head.value.isMarker) return attempt([], [0, 0])
+  return store.read([bucketRange(bucket)], untilMs, (answers) => {
+    if (!answers.ok) return done(err(failureOf(answers.error)))
+    return parseVersioning(answers.value[0]) === undefined
+      ? done(ok(file.isOld ? 'left-out' : 'kept'))
+      : restoreVersion(world, store, version, untilMs, done)
+  })
+}

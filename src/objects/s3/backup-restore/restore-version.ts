@@ -1,0 +1,166 @@
+/**
+ * Restores a version into a versioned bucket, under its original id. If the object has other versions by now, a deleted
+ * or replaced one is added as the newest, so that none is lost.
+ */
+import type { Done, Result } from '../../../platform/base/index.ts'
+import { err, failure, fromLatin1, ok, toHex } from '../../../platform/base/index.ts'
+import type { ObjectHead, StoredBlob } from '../../metadata/index.ts'
+import {
+  bucketRange,
+  contentKeys,
+  deletePrefixOp,
+  exists,
+  FIRST_VERSION_ID,
+  pinKey,
+  isNullVersion,
+  parseVersioning,
+  range,
+  rangesOf,
+  rangeOp,
+  unchanged,
+  versionKey,
+} from '../../metadata/index.ts'
+import type { Compare, RangeRequest, RangeResponse, RequestOp } from '../../../protocol/etcd/index.ts'
+import type { World } from '../../../platform/world/index.ts'
+import { blobListOf, headOf } from '../guard.ts'
+import { failureOf } from '../admin-handlers.ts'
+import type { S3Error } from '../errors.ts'
+import type { Store } from '../store.ts'
+import type { VersionState, ObjectName } from '../versioning/state.ts'
+import { stateUnchanged, STATE_RANGES, stateIn, stateRanges } from '../versioning/state.ts'
+import { addVersionOps, putCurrentOps, putNoncurrentOps } from '../versioning/version-ops.ts'
+import type { ObjectContent } from '../write-unversioned.ts'
+import { PIN_EXPIRED } from './pins.ts'
+
+export type RestoredVersion = ObjectName & {
+  /** The id of this object within the restore. */
+  readonly file: string
+  readonly hold: string
+  readonly head: ObjectHead
+  readonly content: ObjectContent
+  readonly isOld: boolean
+  readonly replaces: boolean
+  /** Dry run: report the outcome before the content is uploaded. */
+  readonly asks: boolean
+  /** The garbage prefix that lists the uploaded blobs until the version references them. */
+  readonly writtenUnder: string
+}
+
+/** `kept`: the existing version stays. `left-out`: a noncurrent version does not fit into the object's history. */
+export type RestoreOutcome = 'new' | 'kept' | 'left-out'
+
+const RANDOM_BYTES = 8
+const idOf = ({ version }: ObjectHead): string => version || FIRST_VERSION_ID
+
+export function restoreVersion(
+  { random }: Pick<World, 'random'>,
+  store: Store,
+  file: RestoredVersion,
+  untilMs: number,
+  done: Done<RestoreOutcome>,
+): void {
+  const ranges = rangesFor(file)
+  const act = (answers: readonly RangeResponse[]): void => {
+    const pinRevision = answers[1]?.kvs[0]?.createRevision
+    if (answers[0]?.kvs.length === 0) return done(err(failure('not-found', `there is no bucket ${file.bucket}`)))
+    if (pinRevision === undefined) return done(err(PIN_EXPIRED))
+    const seen = seenIn(file, answers)
+    if (!seen.ok) return done(err(failureOf(seen.error)))
+    const { state, still, modRevision } = seen.value
+    // Already restored by an attempt whose response was lost.
+    if (modRevision > pinRevision || state.current?.invocation === file.file) return done(ok('new'))
+    const success = plan(file, seen.value, toHex(random.bytes(RANDOM_BYTES)))
+    if (typeof success === 'string') return done(ok(success))
+    if (file.asks) return done(ok('new'))
+    const request = {
+      compare: [exists(pinKey(file.hold)), ...stateUnchanged(file, state), ...still],
+      success: [...success, deletePrefixOp(file.writtenUnder)],
+      failure: ranges.map(rangeOp),
+    }
+    return store.commit(request, { untilMs }, (result) => {
+      if (!result.ok) return done(err(failureOf(result.error)))
+      return result.value.succeeded ? done(ok('new')) : act(rangesOf(result.value))
+    })
+  }
+  store.read(ranges, untilMs, (answers) => (answers.ok ? act(answers.value) : done(err(failureOf(answers.error)))))
+}
+
+const listOf = ({ bucket, key, head }: RestoredVersion): Uint8Array =>
+  fromLatin1(contentKeys(`${bucket}/${key}`, head).list)
+
+const rangesFor = (file: RestoredVersion): readonly RangeRequest[] => [
+  bucketRange(file.bucket),
+  range(pinKey(file.hold)),
+  ...stateRanges(file),
+  range(versionKey(file.bucket, file.key, idOf(file.head))),
+  range(listOf(file)),
+]
+
+/**
+ * The stored state of the version being restored. `modRevision` is 0 if it is absent. Ids alone do not identify it: all
+ * versions that predate versioning share one.
+ */
+type SeenVersion = {
+  readonly state: VersionState
+  readonly modRevision: number
+  readonly isCurrent: boolean
+  /** Whether a noncurrent version already has this id. */
+  readonly isTaken: boolean
+  readonly blobs: readonly StoredBlob[]
+  readonly still: readonly Compare[]
+}
+
+function seenIn(file: RestoredVersion, [bucket, , ...rest]: readonly RangeResponse[]): Result<SeenVersion, S3Error> {
+  const keeping = parseVersioning(bucket)
+  const state = stateIn(keeping ?? NEVER, rest)
+  if (!state.ok) return state
+  const [old, list] = rest.slice(STATE_RANGES)
+  const blobs = blobListOf(list)
+  if (!blobs.ok) return blobs
+  const { current, revisions } = state.value
+  const isCurrent = current !== undefined && isSame(current, file.head)
+  const stored = old?.kvs[0]
+  const there = stored === undefined ? undefined : headOf(stored)
+  if (there?.ok === false) return there
+  const oldRevision = stored?.modRevision ?? 0
+  const sameRevision = there !== undefined && isSame(there.value, file.head) ? oldRevision : 0
+  return ok({
+    state: state.value,
+    modRevision: isCurrent ? Math.max(revisions[0] ?? 0, revisions[1] ?? 0) : sameRevision,
+    isCurrent,
+    isTaken: oldRevision > 0,
+    blobs: blobs.value.blobs,
+    still: [
+      unchanged(versionKey(file.bucket, file.key, idOf(file.head)), oldRevision),
+      unchanged(listOf(file), list?.kvs[0]?.modRevision ?? 0),
+    ],
+  })
+}
+
+const isSame = (one: ObjectHead, other: ObjectHead): boolean =>
+  idOf(one) === idOf(other) && one.etag === other.etag && one.modifiedMs === other.modifiedMs
+
+const NEVER = { isOn: false, revision: 0, createdMs: 0 } as const
+
+/** Returns the operations to commit, or the outcome if there is nothing to write. */
+function plan(file: RestoredVersion, seen: SeenVersion, random: string): readonly RequestOp[] | RestoreOutcome {
+  const { isOld, replaces } = file
+  const head = isOld ? file.head : { ...file.head, replacedMs: 0 }
+  const { current, oldNull } = seen.state
+  const content = head.isMarker ? undefined : file.content
+  const isThere = seen.modRevision > 0
+  // The version exists, but its content may be lost: rewrite it if `replaces` is set.
+  if (isThere && isOld === !seen.isCurrent) {
+    if (!replaces || content === undefined) return 'kept'
+    return (isOld ? putNoncurrentOps : putCurrentOps)(file, head, content, seen.blobs)
+  }
+  if (current === undefined) return putCurrentOps(file, { ...head, replacedMs: 0 }, content, seen.blobs)
+  if (isOld) {
+    if (isThere) return 'kept'
+    const hasNull = oldNull !== '' || isNullVersion(current)
+    const fits = !seen.isTaken && idOf(head) > idOf(current) && !(hasNull && isNullVersion(head))
+    return fits ? putNoncurrentOps(file, { ...head, version: idOf(head) }, content, seen.blobs) : 'left-out'
+  }
+  if (content === undefined || !(current.isMarker || replaces)) return 'kept'
+  return addVersionOps(file, seen.state, { ...head, content, invocation: file.file }, random).operations
+}

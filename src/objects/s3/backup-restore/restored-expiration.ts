@@ -1,0 +1,96 @@
+/**
+ * Computes when lifecycle rules will expire a restored version. It keeps its original date, so a rule that expired it
+ * before does so again at the next midnight.
+ */
+import type { Done } from '../../../platform/base/index.ts'
+import { err, fromLatin1, ok } from '../../../platform/base/index.ts'
+import type { ObjectHead } from '../../metadata/index.ts'
+import {
+  decodeObjectHead,
+  FIRST_VERSION_ID,
+  headKey,
+  range,
+  versionKey,
+  objectVersionsPrefix,
+} from '../../metadata/index.ts'
+import type { KeyValue } from '../../../protocol/etcd/index.ts'
+import type { RestoreResponse } from '../../../protocol/wire/index.ts'
+import { failureOf } from '../admin-handlers.ts'
+import { rulesKey } from '../lifecycle/keys.ts'
+import type { Expiry, LifecycleRule } from '../lifecycle/rules.ts'
+import { expiryMs, expiryOf, hasNoncurrentExpired, storedRules } from '../lifecycle/rules.ts'
+import type { BackupRpcContext } from './context.ts'
+
+type Version = { readonly bucket: string; readonly key: string; readonly head: Uint8Array; readonly isOld: boolean }
+type Expiration = Pick<RestoreResponse, 'expiresMs' | 'ruleId'>
+
+/** A rule retains at most 100 noncurrent versions. The rest leaves room for delete markers among them. */
+const MAX_NEWER_VERSIONS = 300
+
+const headsIn = (stored: readonly Pick<KeyValue, 'value'>[] = []): readonly ObjectHead[] =>
+  stored.flatMap(({ value }) => {
+    const head = decodeObjectHead(value)
+    return head.ok && !head.value.isMarker ? [head.value] : []
+  })
+
+export function expirationFinder({
+  world: { clock },
+  store,
+  dayMs,
+}: Pick<BackupRpcContext, 'world' | 'store' | 'dayMs'>): (
+  version: Version,
+  untilMs: number,
+  done: Done<Expiration>,
+) => void {
+  // A restore goes bucket by bucket, so one entry saves parsing the rules for each object.
+  let cached = { id: '', rules: [] as readonly LifecycleRule[] }
+  const rulesIn = (bucket: string, { modRevision, value }: KeyValue): readonly LifecycleRule[] => {
+    const id = `${bucket}/${modRevision}`
+    if (cached.id !== id) cached = { id, rules: storedRules(value) }
+    return cached.rules
+  }
+  const expirationAt = (end: Expiry | undefined): Expiration =>
+    end === undefined
+      ? {}
+      : {
+          expiresMs: Math.min(Math.max(end.atMs, expiryMs(clock.wallMs(), 0, dayMs)), Number.MAX_SAFE_INTEGER),
+          ruleId: end.rule.id,
+        }
+
+  return ({ bucket, key, head: saved, isOld }, untilMs, done) => {
+    const [head] = headsIn([{ value: saved }])
+    if (head === undefined) return done(ok({}))
+    return store.read([range(rulesKey(bucket)), range(headKey(bucket, key))], untilMs, (answers) => {
+      if (!answers.ok) return done(err(failureOf(answers.error)))
+      const stored = answers.value[0]?.kvs[0]
+      if (stored === undefined) return done(ok({}))
+      const rules = rulesIn(bucket, stored)
+      const [current] = headsIn(answers.value[1]?.kvs)
+      if (!isOld || (current?.etag === head.etag && current.modifiedMs === head.modifiedMs))
+        return done(ok(expirationAt(expiryOf(rules, key, current ?? head, dayMs))))
+      const finish = (newer: number): void => done(ok(expirationAt(noncurrentEnd(rules, { key, head, newer }, dayMs))))
+      if (rules.every(({ newerNoncurrentVersions: mostOld }) => mostOld === 0)) return finish(0)
+      const newerVersions = {
+        ...range(fromLatin1(objectVersionsPrefix(bucket, key))),
+        rangeEnd: versionKey(bucket, key, head.version || FIRST_VERSION_ID),
+        limit: MAX_NEWER_VERSIONS,
+      }
+      return store.read([newerVersions], untilMs, (read) => {
+        if (!read.ok) return done(err(failureOf(read.error)))
+        const [found] = read.value
+        return finish(found?.more === true ? MAX_NEWER_VERSIONS : headsIn(found?.kvs).length)
+      })
+    })
+  }
+}
+
+function noncurrentEnd(
+  rules: readonly LifecycleRule[],
+  version: Parameters<typeof hasNoncurrentExpired>[1],
+  dayMs: number,
+): Expiry | undefined {
+  return rules
+    .filter((rule) => hasNoncurrentExpired([rule], version, { nowMs: Number.POSITIVE_INFINITY, dayMs }))
+    .map((rule) => ({ rule, atMs: expiryMs(version.head.replacedMs, rule.noncurrentDays ?? 0, dayMs) }))
+    .toSorted((a, b) => a.atMs - b.atMs)[0]
+}

@@ -1,0 +1,113 @@
+/**
+ * Hides a bucket during a restore by storing its record under another key. Otherwise clients would take objects not yet
+ * restored for deleted ones. One transaction opens the bucket when the restore completes.
+ */
+import type { Done, Result } from '../../../platform/base/index.ts'
+import { err, ok } from '../../../platform/base/index.ts'
+import {
+  bucketIsMissing,
+  bucketKey,
+  restoringBucketRange,
+  restoringKey,
+  deleteOp,
+  headKey,
+  parseVersioning,
+  versionedBucketKey,
+  putOp,
+  range,
+  unchanged,
+} from '../../metadata/index.ts'
+import type { RequestOp } from '../../../protocol/etcd/index.ts'
+import type { RestoreResponse } from '../../../protocol/wire/index.ts'
+import type { S3Request } from '../request.ts'
+import { failureOf } from '../admin-handlers.ts'
+import type { S3Error } from '../errors.ts'
+import { s3Error } from '../errors.ts'
+import { recordRunDayOp } from '../lifecycle/daily-task.ts'
+import type { LifecycleTime } from '../lifecycle/rules.ts'
+import type { Store } from '../store.ts'
+import type { RestoreOutcome } from './restore-version.ts'
+
+/** Makes a restored bucket visible. Calls back with `isNew: false` if it was not under restore. */
+export function openBucket(
+  store: Store,
+  bucket: string,
+  now: LifecycleTime,
+  untilMs: number,
+  done: Done<RestoreResponse>,
+): void {
+  store.read([restoringBucketRange(bucket)], untilMs, (answers) => {
+    if (!answers.ok) return done(err(failureOf(answers.error)))
+    const [found] = answers.value
+    const [closed] = found?.kvs ?? []
+    if (closed === undefined) return done(ok({ isNew: false, missingUsers: [] }))
+    const key = parseVersioning(found) === undefined ? bucketKey(bucket) : versionedBucketKey(bucket)
+    const request = {
+      compare: [unchanged(closed.key, closed.modRevision), bucketIsMissing(bucket)],
+      // Restored objects keep their dates. Lifecycle rules first run at the next midnight, so the operator can change them.
+      success: [putOp(key, closed.value), deleteOp(closed.key), recordRunDayOp(bucket, now)],
+      failure: [],
+    }
+    return store.commit(request, { untilMs }, (opened) =>
+      done(opened.ok ? ok({ isNew: opened.value.succeeded, missingUsers: [] }) : err(failureOf(opened.error))),
+    )
+  })
+}
+
+/** Calls back with a view of the store in which a bucket under restore is visible. */
+export function restoreViewOf(store: Store, bucket: string, untilMs: number, done: Done<Store>): void {
+  store.read([restoringBucketRange(bucket)], untilMs, (answers) => {
+    if (!answers.ok) return done(err(failureOf(answers.error)))
+    return done(ok(answers.value[0]?.kvs.length === 0 ? store : restoringStore(store)))
+  })
+}
+
+const BUCKET = 0x62
+type Keyed = { readonly key: Uint8Array; readonly rangeEnd: Uint8Array }
+const redirect = <T extends Keyed>(one: T): T =>
+  one.key[0] === BUCKET
+    ? {
+        ...one,
+        key: restoringKey(one.key),
+        rangeEnd: one.rangeEnd.length === 0 ? one.rangeEnd : restoringKey(one.rangeEnd),
+      }
+    : one
+
+/** Redirects reads and compares of bucket records to the under-restore keys. Object restores never write them. */
+function restoringStore(store: Store): Store {
+  const reading = (one: RequestOp): RequestOp => (one.type === 'range' ? { ...one, range: redirect(one.range) } : one)
+  return {
+    revision: store.revision,
+    read: (ranges, untilMs, done) => store.read(ranges.map(redirect), untilMs, done),
+    commit: ({ compare, success, failure }, patience, done) =>
+      store.commit({ compare: compare.map(redirect), success, failure: failure.map(reading) }, patience, done),
+  }
+}
+
+/** Dry run for restoring a current version, so that content is not uploaded needlessly. */
+export function dryRunRestore(
+  store: Store,
+  { bucket, key }: { readonly bucket: string; readonly key: string },
+  untilMs: number,
+  done: Done<RestoreOutcome>,
+): void {
+  store.read([range(headKey(bucket, key))], untilMs, (answers) =>
+    done(answers.ok ? ok(answers.value[0]?.kvs.length === 0 ? 'new' : 'kept') : err(failureOf(answers.error))),
+  )
+}
+
+/** Calls back with an error to replace `NoSuchBucket` if the bucket is under restore. */
+export function restoringError(
+  store: Store,
+  { bucket, untilMs }: Pick<S3Request, 'bucket' | 'untilMs'>,
+  done: (why: Result<never, S3Error> | undefined) => void,
+): void {
+  store.read([restoringBucketRange(bucket)], untilMs, (answers) =>
+    done(answers.ok && answers.value[0]?.kvs.length === 1 ? CLOSED : undefined),
+  )
+}
+
+const CLOSED = s3Error(
+  'ServiceUnavailable',
+  'The bucket is being restored from a backup, and can be used once it has all its files. If the restore was interrupted, it goes on when it is repeated; skein bucket open opens the bucket as it is.',
+)

@@ -1,0 +1,126 @@
+/**
+ * Decodes a request body as it streams in, and verifies its length, digests and signatures. The content is valid only
+ * if `end` succeeds.
+ */
+import type { Result } from '../../platform/base/index.ts'
+import { equalBytes, fromBase64, ok, toBase64, toHex } from '../../platform/base/index.ts'
+import type { Hasher } from '../../platform/world/index.ts'
+import type { S3Request } from './request.ts'
+import type { ChecksumName } from './checksum-headers.ts'
+import { CHECKSUMS, CHECKSUM_PREFIX, trailersIn } from './checksum-headers.ts'
+import type { BodyDecoder } from './aws-chunked.ts'
+import { checkFraming, isAwsChunked, createChunkedDecoder } from './aws-chunked.ts'
+import type { Digests } from './digests.ts'
+import type { S3Error } from './errors.ts'
+import { s3Error } from './errors.ts'
+import type { Signature } from './sigv4.ts'
+import { UNSIGNED } from './sigv4.ts'
+import type { StoredHeader } from '../metadata/index.ts'
+
+const HASH = /^[0-9a-f]{64}$/i
+
+export type ContentSummary = {
+  readonly sizeBytes: number
+  readonly etag: string
+  /** The checksums to store with the object: those the client sent, and the one its multipart upload requires. */
+  readonly checksums: readonly StoredHeader[]
+}
+
+export type SignedBy = { readonly signature: Signature; readonly secret: string }
+
+export type BodyVerifier = {
+  push(bytes: Uint8Array): Result<void, S3Error>
+  end(): Result<ContentSummary, S3Error>
+}
+
+/** Strips the checksum headers, for requests in which they do not describe the body. */
+export function withoutChecksums({ fields }: Pick<S3Request, 'fields'>): Pick<S3Request, 'fields'> {
+  return { fields: new Map(Array.from(fields).filter(([name]) => !name.startsWith(CHECKSUM_PREFIX))) }
+}
+
+/** Rejects an invalid or unsupported `x-amz-content-sha256`. */
+export function checkPayload({ payload }: Pick<Signature, 'payload'>): Result<void, S3Error> {
+  if (isAwsChunked(payload)) return checkFraming(payload)
+  if (payload === UNSIGNED || HASH.test(payload)) return ok()
+  return s3Error('InvalidArgument', `x-amz-content-sha256 must be a SHA-256 in hex, or ${UNSIGNED}.`)
+}
+
+/** `needed` is a checksum to compute even if the client sends none. `onContent` receives the decoded body. */
+export type VerifierOptions = {
+  readonly needed: ChecksumName | undefined
+  readonly onContent: (bytes: Uint8Array) => void
+}
+
+export function createBodyVerifier(
+  { fields }: Pick<S3Request, 'fields'>,
+  { signature, secret }: SignedBy,
+  digests: Digests,
+  { needed, onContent }: VerifierOptions,
+): BodyVerifier {
+  const { payload } = signature
+  const announced = trailersIn({ fields })
+  const md5 = digests.md5()
+  const payloadHash = HASH.test(payload) ? digests.sha256() : undefined
+  const checksums = CHECKSUMS.filter(
+    (name) => name === needed || fields.has(CHECKSUM_PREFIX + name) || announced.includes(CHECKSUM_PREFIX + name),
+  ).map((name) => ({ name: CHECKSUM_PREFIX + name, hasher: digests[name]() }))
+  const hashers = [md5, ...(payloadHash === undefined ? [] : [payloadHash]), ...checksums.map(({ hasher }) => hasher)]
+  let sizeBytes = 0
+  const take = (bytes: Uint8Array): void => {
+    sizeBytes += bytes.length
+    for (const hasher of hashers) hasher.update(bytes)
+    onContent(bytes)
+  }
+  const framing = isAwsChunked(payload)
+    ? createChunkedDecoder(signature, secret, digests.sha256, take)
+    : withoutFraming(take)
+  return {
+    push: (bytes) => framing.push(bytes),
+    end() {
+      const trailers = framing.end()
+      if (!trailers.ok) return trailers
+      const length = fields.get('x-amz-decoded-content-length')
+      if (isAwsChunked(payload) && length !== undefined && Number(length) !== sizeBytes)
+        return s3Error('IncompleteBody', `The body has ${sizeBytes} bytes instead of ${length}.`)
+      if (payloadHash !== undefined && toHex(payloadHash.digest()) !== payload.toLowerCase())
+        return s3Error('XAmzContentSHA256Mismatch', 'The body has another SHA-256 than x-amz-content-sha256 says.')
+      const etag = compareMd5(md5, fields.get('content-md5'))
+      if (!etag.ok) return etag
+      const known: StoredHeader[] = []
+      for (const { name, hasher } of checksums) {
+        const value = toBase64(hasher.digest())
+        const stated = fields.get(name) ?? trailers.value.get(name)
+        if (stated === undefined && announced.includes(name))
+          return s3Error('InvalidRequest', `x-amz-trailer announces ${name}, which does not follow the body.`)
+        if (stated !== undefined && stated !== value)
+          return s3Error('BadDigest', `The body has another checksum than ${name} says.`)
+        known.push({ name, value })
+      }
+      const unknown = Array.from(trailers.value.keys()).find(
+        (name) => name.startsWith(CHECKSUM_PREFIX) && !checksums.some((one) => one.name === name),
+      )
+      if (unknown !== undefined)
+        return s3Error('InvalidRequest', `x-amz-trailer must announce ${unknown}, which follows the body.`)
+      return ok({ sizeBytes, etag: etag.value, checksums: known })
+    },
+  }
+}
+
+const withoutFraming = (onContent: (bytes: Uint8Array) => void): BodyDecoder => ({
+  push(bytes) {
+    onContent(bytes)
+    return ok()
+  },
+  end: () => ok(new Map()),
+})
+
+/** Returns the MD5 in hex. */
+function compareMd5(hasher: Hasher, stated: string | undefined): Result<string, S3Error> {
+  const md5 = hasher.digest()
+  if (stated === undefined) return ok(toHex(md5))
+  const given = fromBase64(stated)
+  if (given?.length !== md5.length) return s3Error('InvalidDigest', 'Content-MD5 is not 16 bytes in base64.')
+  return equalBytes(given, md5)
+    ? ok(toHex(md5))
+    : s3Error('BadDigest', 'The body has another MD5 than Content-MD5 says.')
+}

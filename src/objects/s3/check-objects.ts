@@ -1,0 +1,173 @@
+/** Finds objects that have lost data, or would if the given servers were lost. */
+import type { Done, Result } from '../../platform/base/index.ts'
+import { EMPTY, fromLatin1, latin1, ok } from '../../platform/base/index.ts'
+import { toStatus } from '../../api/etcd/index.ts'
+import type { UnaryHandler } from '../../api/listener/index.ts'
+import type { CheckFilesRequest, CheckFilesResponse, ServerBlobStats, LostObject } from '../../protocol/wire/index.ts'
+import { decodeCheckFilesRequest, encodeCheckFilesResponse } from '../../protocol/wire/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import { failureOf } from './admin-handlers.ts'
+import type { S3Error } from './errors.ts'
+import { s3Error } from './errors.ts'
+import type { BlobHealth, InspectBlobs } from '../metadata/index.ts'
+import type { OperationContext } from './context.ts'
+import type { Store } from './store.ts'
+import {
+  latin1PrefixEnd,
+  decodeLostBlob,
+  decodeBlobList,
+  BLOB_LISTS,
+  LOST_BLOBS,
+  VERSION_BLOB_LISTS,
+  range,
+  parseVersionKey,
+} from '../metadata/index.ts'
+
+export type CheckObjectsContext = Pick<OperationContext, 'pageRecords'> & {
+  readonly world: Pick<World, 'clock'>
+  readonly store: Pick<Store, 'read'>
+  readonly inspect: InspectBlobs
+  /** The members with a replica of the object metadata space, which includes inline objects. */
+  readonly nameCopies: () => readonly bigint[]
+  /** How many replicas the object metadata space is missing. */
+  readonly missingNameCopies: () => number
+  /** Calls back once this server's view of the catalogue is up to date. */
+  readonly refresh: (untilMs: number, done: (fresh: Result<void>) => void) => void
+}
+
+const TIMEOUT_MS = 10_000
+const PAGE = 100
+const LOST_PAGE = 1_000
+/** Limits on the size and duration of one response. The caller paginates. */
+const MAX_PAGES = 10
+const MAX_SCAN_MS = 2_000
+
+export const checkHandler =
+  (context: CheckObjectsContext): UnaryHandler =>
+  (message, call) => {
+    const request = decodeCheckFilesRequest(message)
+    if (!request.ok) return call.fail(toStatus(request.error))
+    const untilMs = Math.min(call.deadlineMs, context.world.clock.monotonicMs() + TIMEOUT_MS)
+    const check = (): void =>
+      checkObjects(context, request.value, untilMs, (checked) => {
+        if (checked.ok) call.respond([encodeCheckFilesResponse(checked.value)])
+        else call.fail(toStatus(failureOf(checked.error)))
+      })
+    if (context.nameCopies().length > 0) return check()
+    // A server that has just started may not know the object metadata space yet.
+    return context.refresh(untilMs, (fresh) => (fresh.ok ? check() : call.fail(toStatus(fresh.error))))
+  }
+
+function checkObjects(
+  context: CheckObjectsContext,
+  { without, after, bucket }: CheckFilesRequest,
+  untilMs: number,
+  done: Done<CheckFilesResponse, S3Error>,
+): void {
+  const names = context.nameCopies()
+  // No bucket has been created yet.
+  if (names.length === 0)
+    return done(ok({ files: [], next: EMPTY, servers: [], nameCopies: 0, nameCopiesLeft: 0, missing: 0 }))
+  return context.inspect(without, untilMs, (health) => {
+    if (health === undefined) return done(METADATA_UNAVAILABLE)
+    const { endangered, away } = health
+    // An unreachable member may never return, so its replica does not count.
+    const left = names.filter((id) => !without.includes(id) && !away.has(id))
+    const named = { nameCopies: names.length, nameCopiesLeft: left.length }
+    // Missing metadata replicas count in addition to missing blob replicas.
+    const counts = { ...named, missing: health.missing + context.missingNameCopies() }
+    const servers = [...health.servers, ...unreachableMetadataServers(names, health)]
+    return readLost(context, untilMs, (lost) => {
+      if (!lost.ok) return done(lost)
+      if (lost.value.size === 0 && endangered.size === 0)
+        return done(ok({ files: [], next: EMPTY, servers, ...counts }))
+      return findAffectedObjects(
+        context,
+        { lost: lost.value, endangered, bucket, after: latin1(after), untilMs },
+        (found) => done(found.ok ? ok({ ...found.value, servers, ...counts }) : found),
+      )
+    })
+  })
+}
+
+/** Unreachable members that hold only metadata. They are reported too: inline objects are under-replicated. */
+const unreachableMetadataServers = (
+  names: readonly bigint[],
+  { servers, away }: BlobHealth,
+): readonly ServerBlobStats[] =>
+  names
+    .filter((id) => away.has(id) && servers.every(({ memberId }) => memberId !== id))
+    .map((memberId) => ({ memberId, isAway: true, parts: 0, bytes: 0, late: 0, unchecked: 0, isFull: false }))
+
+const METADATA_UNAVAILABLE = s3Error('ServiceUnavailable', 'Object metadata (.files) could not be read: try again.')
+
+/** Reads the number of lost bytes of each damaged blob, by blob id. */
+function readLost(
+  { store }: CheckObjectsContext,
+  untilMs: number,
+  done: Done<ReadonlyMap<string, number>, S3Error>,
+): void {
+  const lost = new Map<string, number>()
+  const page = (from: string): void =>
+    store.read([range(fromLatin1(from), fromLatin1(latin1PrefixEnd(LOST_BLOBS)), LOST_PAGE)], untilMs, (answers) => {
+      if (!answers.ok) return done(answers)
+      const stored = answers.value[0]?.kvs ?? []
+      for (const { key, value } of stored) {
+        const blob = decodeLostBlob(value)
+        lost.set(latin1(key).slice(latin1(key).lastIndexOf('/') + 1), blob.ok ? blob.value.lostBytes : 0)
+      }
+      const last = stored.at(-1)
+      return last === undefined || stored.length < LOST_PAGE ? done(ok(lost)) : page(`${latin1(last.key)}\0`)
+    })
+  page(LOST_BLOBS)
+}
+
+type Search = {
+  readonly lost: ReadonlyMap<string, number>
+  readonly endangered: ReadonlySet<number>
+  readonly bucket: string
+  readonly after: string
+  readonly untilMs: number
+}
+
+/** The key prefixes of blob lists: for null versions, and for all other versions. */
+const ALL_LISTS = [BLOB_LISTS, VERSION_BLOB_LISTS] as const
+
+/** Scans the blob lists of all objects, because there is no index from blob to object. */
+function findAffectedObjects(
+  { world: { clock }, store, pageRecords = PAGE }: CheckObjectsContext,
+  { lost, endangered, bucket: within, after, untilMs }: Search,
+  done: Done<Pick<CheckFilesResponse, 'files' | 'next'>, S3Error>,
+): void {
+  const files: LostObject[] = []
+  const prefixes = ALL_LISTS.map((lists) => (within === '' ? lists : `${lists}${within}/`))
+  const endMs = Math.min(untilMs, clock.monotonicMs() + MAX_SCAN_MS)
+  const page = (prefix: string, at: string): void =>
+    store.read([range(fromLatin1(at), fromLatin1(latin1PrefixEnd(prefix)), pageRecords)], untilMs, (answers) => {
+      if (!answers.ok) return done(answers)
+      const stored = answers.value[0]?.kvs ?? []
+      for (const { key, value } of stored) {
+        const list = decodeBlobList(value)
+        const blobs = list.ok ? list.value.blobs : []
+        const lostBytes = blobs.reduce((sum, { id }) => sum + (lost.get(id) ?? 0), 0)
+        if (lostBytes === 0 && !blobs.some(({ shard }) => endangered.has(shard))) continue
+        const listed = latin1(key).slice(BLOB_LISTS.length)
+        const { name: path, id } = prefix.startsWith(BLOB_LISTS) ? { name: listed, id: '' } : parseVersionKey(listed)
+        const [, bucket = '', name = ''] = /^([^/]*)\/([^]*)$/.exec(path) ?? []
+        const sizeBytes = blobs.reduce((sum, blob) => sum + blob.sizeBytes, 0)
+        files.push({ bucket, key: fromLatin1(name), sizeBytes, lostBytes, version: id })
+      }
+      const last = stored.at(-1)
+      const isOver = last === undefined || stored.length < pageRecords
+      const following = isOver ? prefixes[prefixes.indexOf(prefix) + 1] : prefix
+      if (following === undefined) return done(ok({ files, next: EMPTY }))
+      const next = isOver ? following : `${latin1(last.key)}\0`
+      if (files.length >= MAX_PAGES * pageRecords || clock.monotonicMs() >= endMs)
+        return done(ok({ files, next: fromLatin1(next) }))
+      return page(following, next)
+    })
+  // The caller's cursor is used only if it points into the blob lists.
+  const [first = BLOB_LISTS] = prefixes
+  const begun = prefixes.find((prefix) => after.startsWith(prefix))
+  page(begun ?? first, begun === undefined ? first : after)
+}

@@ -1,0 +1,34 @@
+/** The context and function types shared by all S3 operations. */
+import type { Result } from '../../platform/base/index.ts'
+import type { Blobs } from '../../storage/blobs/index.ts'
+import type { Clock, Random } from '../../platform/world/index.ts'
+import type { Reply } from './response.ts'
+import type { S3Request } from './request.ts'
+import type { Digests } from './digests.ts'
+import type { S3Error } from './errors.ts'
+import type { ReceivedBody } from './request-body.ts'
+import type { VersionedBuckets } from './versioning/versioned-buckets.ts'
+import type { ObjectLocks } from './versioning/object-locks.ts'
+import type { RuleCache } from './lifecycle/rule-cache.ts'
+import type { Store } from './store.ts'
+
+export type OperationContext = {
+  readonly clock: Pick<Clock, 'wallMs' | 'monotonicMs'>
+  readonly random: Pick<Random, 'bytes'>
+  readonly digests: Digests
+  readonly store: Store
+  readonly blobs: Blobs
+  readonly kept: VersionedBuckets
+  readonly lines: ObjectLocks
+  readonly rules: RuleCache
+  /** The length of a day for lifecycle rules. Tests shorten it. */
+  readonly dayMs: number
+  /** The page size of metadata scans. Tests lower it to exercise pagination. */
+  readonly pageRecords?: number | undefined
+  /** Succeeds once the cluster feature level supports object versioning. */
+  readonly needVersions: (untilMs: number, done: (known: Result<void, S3Error>) => void) => void
+}
+
+/** An operation that needs no body. */
+export type Operation = (context: OperationContext, req: S3Request, reply: Reply) => void
+export type BodyOperation = (context: OperationContext, req: S3Request, content: ReceivedBody, reply: Reply) => void

@@ -1,0 +1,187 @@
+/** DeleteObjects deletes up to a thousand objects or versions with one request, in several transactions. */
+import type { Done, Result } from '../../platform/base/index.ts'
+import { err, latin1, ok, utf8 } from '../../platform/base/index.ts'
+import type { RangeResponse, RequestOp } from '../../protocol/etcd/index.ts'
+import { xmlResponse } from './response.ts'
+import type { S3Request } from './request.ts'
+import { isConditional } from './preconditions.ts'
+import { deleteOne, EMPTY_VERSION } from './delete-object.ts'
+import { guardCompares, guardRanges, checkGuards, versioningOf, blobListOf } from './guard.ts'
+import type { S3Error } from './errors.ts'
+import { s3Error, STATUS_OF } from './errors.ts'
+import type { BodyOperation, OperationContext } from './context.ts'
+import type { XmlSchema } from './xml-schema.ts'
+import { schemaViolation } from './xml-schema.ts'
+import type { Tree } from './xml.ts'
+import { NULL_VERSION } from './versioning/version-ids.ts'
+import type { WriteResult } from './write-unversioned.ts'
+import { revisionFence, CHANGED, VERSIONED, MAX_ATTEMPTS } from './write-unversioned.ts'
+import { childOf, readXml } from './xml.ts'
+import {
+  contentKey,
+  encodeBlobList,
+  garbageKey,
+  headKey,
+  listKey,
+  neverVersioned,
+  rangesOf,
+  deleteOp,
+  putOp,
+  range,
+  rangeOp,
+  unchanged,
+} from '../metadata/index.ts'
+
+const MAX_OBJECTS = 1000
+/** Objects per transaction: the limit is 128 operations, and each object needs up to four. */
+const OBJECTS_PER_TXN = 30
+/** The concurrency limit when each deletion is its own transaction. */
+const MAX_CONCURRENT = 50
+/** A transaction is limited to 1.5 MiB and includes the deleted objects' blob lists, of up to 450 kB each. */
+const MAX_LIST_BYTES = 1_048_576
+
+/** Conditions such as `ETag` are rejected: ignoring one would delete an object that the client wants to keep. */
+const SHAPE: XmlSchema = {
+  children: { Delete: ['Object', 'Quiet'], Object: ['Key', 'VersionId'] },
+  repeated: ['Object'],
+}
+
+type Deletion = { readonly key: string; readonly version: string | undefined }
+
+export const deleteObjects: BodyOperation = (context, req, content, reply) => {
+  const asked = readXml(content.bytes)
+  if (!asked.ok) return reply(asked)
+  const { name, children } = asked.value
+  const objects = children.filter((child) => child.name === 'Object')
+  const deletions = objects.map((one): Deletion => ({
+    key: childOf(one, 'Key')?.text ?? '',
+    version: childOf(one, 'VersionId')?.text.trim(),
+  }))
+  if (
+    name !== 'Delete' ||
+    deletions.length === 0 ||
+    deletions.length > MAX_OBJECTS ||
+    deletions.some(({ key }) => key === '')
+  )
+    return reply(s3Error('MalformedXML', `The body must be a Delete with 1 to ${MAX_OBJECTS} objects and their keys.`))
+  const misshapen = schemaViolation(asked.value, SHAPE)
+  if (misshapen !== undefined) return reply(err(misshapen))
+  if (deletions.some(({ version }) => version === '')) return reply(EMPTY_VERSION)
+  if (isConditional(req) || req.fields.has('if-unmodified-since'))
+    return reply(s3Error('NotImplemented', 'DeleteObjects takes no conditions: delete each object with If-Match.'))
+  const isQuiet = children.some((child) => child.name === 'Quiet' && child.text.trim() === 'true')
+  const answer = (elements: Tree): void =>
+    reply(ok(xmlResponse('DeleteResult', isQuiet ? elements.filter(([kind]) => kind === 'Error') : elements)))
+  const isPlain = deletions.every(({ version }) => version === undefined || version === NULL_VERSION)
+  if (context.kept.has(req.bucket) || !isPlain) return deleteEach(context, req, deletions, answer, reply)
+  // A transaction must not change the same key twice.
+  const different = Array.from(new Set(deletions.map(({ key }) => key)))
+  return deleteFrom(context, req, different, (done) => {
+    if (done === VERSIONED) return deleteEach(context, req, deletions, answer, reply)
+    return done.ok ? answer(deletions.map(({ key }) => ['Deleted', [['Key', key]]])) : reply(done)
+  })
+}
+
+/** In a versioned bucket each deletion is its own transaction, because each touches different records. */
+function deleteEach(
+  context: OperationContext,
+  req: S3Request,
+  deletions: readonly Deletion[],
+  answer: (elements: Tree) => void,
+  fail: (why: Result<never, S3Error>) => void,
+): void {
+  const asked = new Map(deletions.map((one) => [`${one.version ?? ''} ${one.key}`, one]))
+  // Delete the oldest versions (largest ids) first: deleting the current one would promote another each time.
+  const waiting = Array.from(asked.values()).sort((a, b) => ((a.version ?? '') < (b.version ?? '') ? 1 : -1))
+  const elements: Tree[number][] = []
+  let [open, isOver] = [waiting.length, false]
+  const next = (): void => {
+    const deletion = isOver ? undefined : waiting.shift()
+    if (deletion === undefined) return
+    const key = latin1(utf8(deletion.key))
+    deleteOne(context, { ...req, key }, deletion.version, (deleted) => {
+      if (isOver) return undefined
+      // A 5xx fails the whole request, which the client retries. Completed deletions are not rolled back.
+      isOver = !deleted.ok && STATUS_OF[deleted.error.code] >= 500
+      if (!deleted.ok && isOver) return fail(deleted)
+      elements.push(elementOf(deletion, deleted))
+      open--
+      return open === 0 ? answer(elements) : next()
+    })
+  }
+  for (let i = 0; i < MAX_CONCURRENT; i++) next()
+}
+
+function elementOf({ key, version }: Deletion, deleted: Result<WriteResult, S3Error>): Tree[number] {
+  const asked: Tree = [
+    ['Key', key],
+    ['VersionId', version],
+  ]
+  if (!deleted.ok) {
+    const { code, message } = deleted.error
+    return ['Error', [...asked, ['Code', code], ['Message', message]]]
+  }
+  const marker = deleted.value.isMarker === true ? (version ?? deleted.value.version) : undefined
+  return ['Deleted', [...asked, ['DeleteMarker', marker && true], ['DeleteMarkerVersionId', marker]]]
+}
+
+type Attempt = {
+  readonly tries: number
+  /** The blob lists read for the first objects. Empty on the first attempt, which assumes that they are inline. */
+  readonly lists: readonly RangeResponse[]
+}
+
+function deleteFrom(
+  context: OperationContext,
+  req: S3Request,
+  keys: readonly string[],
+  done: Done<void, S3Error>,
+  { tries, lists }: Attempt = { tries: MAX_ATTEMPTS, lists: [] },
+): void {
+  const { bucket } = req
+  const count = lists.length === 0 ? OBJECTS_PER_TXN : countThatFit(lists)
+  const names = keys.slice(0, count).map((key) => latin1(utf8(key)))
+  const heads = names.map((name) => headKey(bucket, name))
+  const request = {
+    compare: [
+      ...guardCompares(req),
+      neverVersioned(bucket),
+      ...revisionFence(context, heads, tries),
+      ...names.map((name, at) => unchanged(listKey(bucket, name), lists[at]?.kvs[0]?.modRevision ?? 0)),
+    ],
+    success: names.flatMap((name, at) => deleteObjectOps(bucket, name, lists[at])),
+    failure: [...guardRanges(req), ...names.map((name) => range(listKey(bucket, name)))].map(rangeOp),
+  }
+  context.store.commit(request, { ...req, frees: true }, (result) => {
+    if (!result.ok) return done(result)
+    if (result.value.succeeded)
+      return keys.length > count ? deleteFrom(context, req, keys.slice(count), done) : done(ok())
+    const answers = rangesOf(result.value)
+    const rest = checkGuards(req, answers)
+    if (!rest.ok) return done(rest)
+    if (versioningOf(answers) !== undefined) return done(VERSIONED)
+    if (req.isCancelled?.() === true) return done(CHANGED)
+    return deleteFrom(context, req, keys, done, { tries: tries - 1, lists: rest.value })
+  })
+}
+
+/** Returns how many of these objects fit in one transaction, at least one. */
+function countThatFit(lists: readonly RangeResponse[]): number {
+  let [count, sizeBytes] = [0, 0]
+  for (const { kvs } of lists) {
+    sizeBytes += kvs[0]?.value.length ?? 0
+    if (count > 0 && sizeBytes > MAX_LIST_BYTES) break
+    count++
+  }
+  return count
+}
+
+function deleteObjectOps(bucket: string, name: string, list: RangeResponse | undefined): readonly RequestOp[] {
+  const both = [deleteOp(headKey(bucket, name)), deleteOp(contentKey(bucket, name))]
+  if (list === undefined || list.kvs.length === 0) return both
+  const found = blobListOf(list)
+  const blobs = found.ok ? found.value.blobs : []
+  const [first] = blobs
+  const freed = first === undefined ? [] : [putOp(garbageKey(first), encodeBlobList({ blobs }))]
+  return [...both, deleteOp(listKey(bucket, name)), ...freed]
+}

@@ -1,0 +1,82 @@
+/** GetObjectAttributes: returns the requested attributes of an object, including its multipart layout. */
+import type { Result } from '../../platform/base/index.ts'
+import { ok } from '../../platform/base/index.ts'
+import { xmlResponse } from './response.ts'
+import type { S3Request } from './request.ts'
+import { checksumHeaders } from './checksum-headers.ts'
+import type { ObjectState } from './guard.ts'
+import { partRangesOf } from './object-parts.ts'
+import type { S3Error } from './errors.ts'
+import { s3Error } from './errors.ts'
+import type { Operation } from './context.ts'
+import { httpDate } from './dates.ts'
+import { checksumElements } from './multipart/checksums.ts'
+import { versionHeaders, requestedVersion } from './versioning/version-ids.ts'
+import { findObject } from './find-object.ts'
+import type { Tree } from './xml.ts'
+import type { ObjectHead } from '../metadata/index.ts'
+
+const KNOWN = ['ETag', 'Checksum', 'ObjectParts', 'StorageClass', 'ObjectSize'] as const
+const MAX_PARTS_LISTED = 1000
+
+export const objectAttributes: Operation = (context, req, reply) => {
+  const wanted = (req.fields.get('x-amz-object-attributes') ?? '').split(',').map((name) => name.trim())
+  if (!wanted.every((name) => KNOWN.some((known) => known === name)))
+    return reply(s3Error('InvalidArgument', `x-amz-object-attributes must name some of ${KNOWN.join(', ')}.`))
+  const page = pageOf(req)
+  if (!page.ok) return reply(page)
+  return findObject(context, req, { version: requestedVersion(req), withBytes: false }, (found) => {
+    if (!found.ok) return reply(found)
+    const { head, seen, version } = found.value
+    const tree: Tree = [
+      ['ETag', head.etag],
+      ['Checksum', orNothing(checksumElements(checksumHeaders(head.fields)))],
+      ['ObjectParts', partsTree(head, seen, page.value)],
+      ['StorageClass', 'STANDARD'],
+      ['ObjectSize', head.sizeBytes],
+    ]
+    const answer = xmlResponse(
+      'GetObjectAttributesResponse',
+      tree.filter(([name]) => wanted.includes(name)),
+    )
+    return reply(ok({ ...answer, fields: [['last-modified', httpDate(head.modifiedMs)], ...versionHeaders(version)] }))
+  })
+}
+
+const orNothing = (tree: Tree): Tree | undefined => (tree.length === 0 ? undefined : tree)
+
+type PartsPage = { readonly most: number; readonly after: number }
+
+function pageOf({ fields }: S3Request): Result<PartsPage, S3Error> {
+  const [most, after] = [
+    fields.get('x-amz-max-parts') ?? String(MAX_PARTS_LISTED),
+    fields.get('x-amz-part-number-marker') ?? '0',
+  ]
+  if (!/^\d{1,9}$/.test(most) || !/^\d{1,9}$/.test(after))
+    return s3Error('InvalidArgument', 'x-amz-max-parts and x-amz-part-number-marker must be numbers.')
+  return ok({ most: Math.min(MAX_PARTS_LISTED, Number(most)), after: Number(after) })
+}
+
+/** Returns undefined unless the object came from a multipart upload. */
+function partsTree(head: ObjectHead, seen: ObjectState, { most, after }: PartsPage): Tree | undefined {
+  const pieces = partRangesOf(head, seen)
+  if (pieces === undefined) return undefined
+  const [checksum] = checksumHeaders(head.fields)
+  const listed = pieces.slice(after, after + most)
+  const last = after + listed.length
+  return [
+    ['PartsCount', pieces.length],
+    ['PartNumberMarker', after],
+    ['NextPartNumberMarker', last],
+    ['MaxParts', most],
+    ['IsTruncated', last < pieces.length],
+    ...listed.map(({ from, to, checksum: value }, i): Tree[number] => [
+      'Part',
+      [
+        ['PartNumber', after + i + 1],
+        ['Size', to - from],
+        ...(checksum === undefined || value === undefined ? [] : checksumElements([{ name: checksum.name, value }])),
+      ],
+    ]),
+  ]
+}

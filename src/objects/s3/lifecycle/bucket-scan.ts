@@ -1,0 +1,120 @@
+/**
+ * Scans one bucket and applies its lifecycle rules. Each deletion is conditional on the version that was read, so it is
+ * idempotent and spares newer writes.
+ */
+import type { Done, Result } from '../../../platform/base/index.ts'
+import { ok, whenAll } from '../../../platform/base/index.ts'
+import { FIRST_VERSION_ID, headKey, unchanged, versionSortKey } from '../../metadata/index.ts'
+import type { S3Request } from '../request.ts'
+import { internalRequest } from '../request.ts'
+import { writeObject } from '../write-object.ts'
+import type { S3Error } from '../errors.ts'
+import type { OperationContext } from '../context.ts'
+import type { ListedVersion, VersionsPage } from '../versioning/listing.ts'
+import { listVersions } from '../versioning/listing.ts'
+import { removeVersion } from '../versioning/delete-version.ts'
+import { CHANGED, OUTDATED } from '../write-unversioned.ts'
+import type { BucketCounts } from '../../../protocol/wire/index.ts'
+import { NO_COUNTS } from '../../../protocol/wire/index.ts'
+import { withVersion } from './bucket-usage.ts'
+import type { LifecycleTime, LifecycleRule } from './rules.ts'
+import { hasExpired, hasMarkerExpired, hasNoncurrentExpired } from './rules.ts'
+
+const PAGE = 500
+const TIMEOUT_MS = 15_000
+const MAX_CONCURRENT = 20
+/** Throttle: after each page, the scan sleeps this many times as long as the page took. */
+const SLEEP_FACTOR = 9
+
+export type BucketScan = {
+  readonly context: OperationContext
+  readonly bucket: string
+  readonly rules: readonly LifecycleRule[]
+  readonly moment: LifecycleTime
+  /** Whether to continue the scan. False after losing leadership, or if the rules changed. */
+  readonly goesOn: () => boolean
+  readonly pause: (ms: number, then: () => void) => void
+}
+
+/** The scan cursor. `newer` counts the object's noncurrent versions seen so far. */
+type Cursor = { readonly after: string; readonly id: string; readonly newer: number; readonly counts: BucketCounts }
+const BEGINNING: Cursor = { after: '', id: '', newer: 0, counts: NO_COUNTS }
+
+/** Calls back with the bucket's usage after expiration. */
+export function scanBucket(walk: BucketScan, done: Done<BucketCounts, S3Error>, at: Cursor = BEGINNING): void {
+  const { context, pause, goesOn } = walk
+  if (!goesOn()) return done(ok(at.counts))
+  const beganMs = context.clock.monotonicMs()
+  const afterVersion = at.after === '' ? '' : versionSortKey(at.after, at.id)
+  const wanted = { prefix: '', delimiter: '', after: at.after, afterVersion, most: context.pageRecords ?? PAGE }
+  return listVersions(context, requestFor(walk, ''), wanted, (page) => {
+    // The bucket may have been deleted.
+    if (!page.ok) return done(page.error.code === 'NoSuchBucket' ? ok(at.counts) : page)
+    const { ended, next, isOver } = evaluatePage(walk, page.value, at)
+    return expireAll(walk, ended, (result) => {
+      if (!result.ok) return done(result)
+      if (isOver) return done(ok(next.counts))
+      return pause(SLEEP_FACTOR * (context.clock.monotonicMs() - beganMs), () => scanBucket(walk, done, next))
+    })
+  })
+}
+
+const requestFor = ({ context: { clock }, bucket }: BucketScan, key: string): S3Request =>
+  internalRequest({ bucket, key, user: undefined, untilMs: clock.monotonicMs() + TIMEOUT_MS })
+
+type PageResult = { readonly ended: readonly ListedVersion[]; readonly next: Cursor; readonly isOver: boolean }
+
+function evaluatePage(
+  { rules, moment: time }: BucketScan,
+  { entries, isTruncated }: VersionsPage,
+  at: Cursor,
+): PageResult {
+  const versions = entries.flatMap((entry) => ('key' in entry ? [entry] : []))
+  const ended: ListedVersion[] = []
+  let { newer, counts } = at
+  let next = at
+  for (const [i, version] of versions.entries()) {
+    const { key, head, isLatest } = version
+    const following = versions[i + 1]
+    // Only the next page shows whether this delete marker has versions left.
+    if (isLatest && head.isMarker && following === undefined && isTruncated) return { ended, next, isOver: false }
+    if (isLatest) newer = 0
+    const isAlone = isLatest && following?.key !== key
+    const hasEndedNow = !isLatest
+      ? hasNoncurrentExpired(rules, { key, head, newer }, time)
+      : head.isMarker
+        ? isAlone && hasMarkerExpired(rules, key, head, time)
+        : hasExpired(rules, key, head, time)
+    if (hasEndedNow) ended.push(version)
+    else counts = withVersion(counts, version)
+    if (!isLatest && !head.isMarker) newer++
+    next = { after: key, id: head.version || FIRST_VERSION_ID, newer, counts }
+  }
+  return { ended, next, isOver: !isTruncated }
+}
+
+/** Expires versions with bounded concurrency. */
+function expireAll(walk: BucketScan, ended: readonly ListedVersion[], done: Done<void, S3Error>): void {
+  if (ended.length === 0) return done(ok())
+  const some = ended.slice(0, MAX_CONCURRENT)
+  const one = whenAll(some.length, (result) =>
+    result.ok ? expireAll(walk, ended.slice(MAX_CONCURRENT), done) : done(result as Result<never, S3Error>),
+  )
+  for (const version of some) expireOne(walk, version, one)
+  return undefined
+}
+
+function expireOne(
+  walk: BucketScan,
+  { key, head, isLatest, modRevision }: ListedVersion,
+  done: Done<unknown, S3Error>,
+): void {
+  const { context, bucket } = walk
+  const req = requestFor(walk, key)
+  // An object overwritten since the scan read it is skipped until the next run.
+  const onResult: Done<unknown, S3Error> = (result) => done(result === OUTDATED || result === CHANGED ? ok() : result)
+  if (!isLatest || head.isMarker)
+    return removeVersion(context, req, { version: head.version || FIRST_VERSION_ID, isOld: !isLatest }, onResult)
+  const besides = { compare: [unchanged(headKey(bucket, key), modRevision)], success: [] }
+  return writeObject(context, { ask: req, extras: besides, isDone: () => false, isByRule: true }, onResult)
+}

@@ -1,0 +1,152 @@
+/**
+ * The daily lifecycle task: the leader of the object metadata space applies each bucket's rules and counts its usage,
+ * by cluster time. `q/BUCKET` records the last run. A new rule first applies at the next midnight UTC.
+ */
+import type { Done } from '../../../platform/base/index.ts'
+import { latin1, ok } from '../../../platform/base/index.ts'
+import {
+  bucketExists,
+  bucketNameOf,
+  BUCKETS,
+  decodeCreation,
+  encodeCreation,
+  putOp,
+  range,
+  prefixRange,
+} from '../../metadata/index.ts'
+import type { KeyValue, RequestOp } from '../../../protocol/etcd/index.ts'
+import type { StepDone, Task, Tasks } from '../../../platform/tasks/index.ts'
+import type { BucketCounts } from '../../../protocol/wire/index.ts'
+import type { World } from '../../../platform/world/index.ts'
+import type { S3Error } from '../errors.ts'
+import type { OperationContext } from '../context.ts'
+import { removeUploads } from '../multipart/cleanup.ts'
+import { uploadPrefix } from '../multipart/records.ts'
+import { countsKey, encodeCounts } from './bucket-usage.ts'
+import { dayKey, DAYS, RULES } from './keys.ts'
+import type { LifecycleTime, LifecycleRule } from './rules.ts'
+import { abortDaysOf, expiryMs, storedRules } from './rules.ts'
+import { scanBucket } from './bucket-scan.ts'
+
+const TIMEOUT_MS = 15_000
+/** How many times per day the task checks for due buckets. */
+const POLLS_PER_DAY = 1_440
+/** After a jump of the cluster clock, nothing expires until it has been steady for this fraction of a day. */
+const STEADY = 1 / 24
+const JUMP_MS = 60_000
+
+const dayOf = (ms: number, dayMs: number): number => Math.floor(ms / dayMs) * dayMs
+
+/** A put that records today as the bucket's last lifecycle run. */
+export const recordRunDayOp = (bucket: string, { nowMs, dayMs }: LifecycleTime): RequestOp =>
+  putOp(dayKey(bucket), encodeCreation({ createdMs: dayOf(nowMs, dayMs) }))
+
+/** Decodes a bucket's creation time or last lifecycle run, rounded down to the day. */
+function dayIn(value: Uint8Array, dayMs: number): number {
+  const noted = decodeCreation(value)
+  return noted.ok ? dayOf(noted.value.createdMs, dayMs) : 0
+}
+
+export type LifecycleContext = {
+  readonly world: Pick<World, 'clock'>
+  readonly tasks: Tasks
+  readonly context: OperationContext
+  readonly leads: () => boolean
+}
+
+export function runLifecycle({ world: { clock }, tasks, context, leads }: LifecycleContext): Task {
+  const { store, dayMs } = context
+  /** The offset of the cluster clock from the monotonic clock, and since when it has been stable. */
+  const steady = { offsetMs: Number.NaN, sinceMs: 0 }
+
+  const isSteady = (): boolean => {
+    const nowMs = clock.monotonicMs()
+    const offsetMs = clock.wallMs() - nowMs
+    if (!(Math.abs(offsetMs - steady.offsetMs) < JUMP_MS)) Object.assign(steady, { offsetMs, sinceMs: nowMs })
+    return nowMs - steady.sinceMs >= dayMs * STEADY
+  }
+
+  const walk = (bucket: string, stored: KeyValue | undefined, done: Done<void, S3Error>): void => {
+    const time: LifecycleTime = { nowMs: Math.floor(clock.wallMs()), dayMs }
+    const rules = stored === undefined ? [] : storedRules(stored.value)
+    let areRulesCurrent = true
+    const shouldContinue = (): boolean => areRulesCurrent && leads()
+    // A scan can take hours, so changing or deleting a lifecycle rule stops it at the next page.
+    const checkRules = (then: () => void): void => {
+      if (stored === undefined) return then()
+      return store.read([range(stored.key)], clock.monotonicMs() + TIMEOUT_MS, (answers) => {
+        if (!answers.ok) return done(answers)
+        areRulesCurrent = answers.value[0]?.kvs[0]?.modRevision === stored.modRevision
+        return then()
+      })
+    }
+    const pause = (ms: number, then: () => void): void => void clock.setTimer(ms, () => checkRules(then))
+    const finish: Done<BucketCounts, S3Error> = (walked) => {
+      if (!walked.ok || !shouldContinue()) return done(walked.ok ? ok() : walked)
+      return abortUploadsBy(bucket, rules, time, (ended) => {
+        if (!ended.ok) return done(ended)
+        const counts = putOp(countsKey(bucket), encodeCounts({ ...walked.value, countedMs: time.nowMs }))
+        // The bucket may have been deleted during the scan.
+        const request = {
+          compare: [bucketExists(bucket)],
+          success: [recordRunDayOp(bucket, time), counts],
+          failure: [],
+        }
+        return store.commit(request, { untilMs: clock.monotonicMs() + TIMEOUT_MS, frees: true }, (noted) =>
+          done(noted.ok ? ok() : noted),
+        )
+      })
+    }
+    checkRules(() => scanBucket({ context, bucket, rules, moment: time, goesOn: shouldContinue, pause }, finish))
+  }
+
+  const abortUploadsBy = (
+    bucket: string,
+    [rule, ...others]: readonly LifecycleRule[],
+    time: LifecycleTime,
+    done: Done<void, S3Error>,
+  ): void => {
+    if (rule === undefined) return done(ok())
+    const uploadDays = abortDaysOf(rule)
+    if (uploadDays === undefined) return abortUploadsBy(bucket, others, time, done)
+    const which = {
+      prefix: uploadPrefix(bucket) + rule.prefix,
+      isOver: ({ createdMs, etag }: { readonly createdMs: number; readonly etag: string }) =>
+        etag === '' && time.nowMs >= expiryMs(createdMs, uploadDays, dayMs),
+      untilMs: () => clock.monotonicMs() + TIMEOUT_MS,
+    }
+    return removeUploads(store, which, (ended) => (ended.ok ? abortUploadsBy(bucket, others, time, done) : done(ended)))
+  }
+
+  /** Scans the buckets sequentially. */
+  const walkAll = (
+    [bucket, ...others]: readonly string[],
+    rules: ReadonlyMap<string, KeyValue>,
+    ended: StepDone,
+  ): void => {
+    if (bucket === undefined || !leads()) return ended()
+    return walk(bucket, rules.get(bucket), (walked) => (walked.ok ? walkAll(others, rules, ended) : ended(walked)))
+  }
+
+  const step = (ended: StepDone): void => {
+    if (!isSteady() || !leads()) return ended()
+    return store.read(
+      [prefixRange(BUCKETS), prefixRange(RULES), prefixRange(DAYS)],
+      clock.monotonicMs() + TIMEOUT_MS,
+      (answers) => {
+        if (!answers.ok) return ended(answers)
+        const [buckets, rules, noted] = answers.value.map(({ kvs }) => kvs)
+        // A bucket created today is first scanned tomorrow.
+        const days = new Map([
+          ...(buckets ?? []).map(({ key, value }) => [bucketNameOf(key), dayIn(value, dayMs)] as const),
+          ...(noted ?? []).map(({ key, value }) => [latin1(key).slice(DAYS.length), dayIn(value, dayMs)] as const),
+        ])
+        const names = new Set((buckets ?? []).map(({ key }) => bucketNameOf(key)))
+        const due = Array.from(names).filter((bucket) => (days.get(bucket) ?? 0) + dayMs <= clock.wallMs())
+        const byBucket = new Map((rules ?? []).map((stored) => [latin1(stored.key).slice(RULES.length), stored]))
+        return walkAll(due, byBucket, ended)
+      },
+    )
+  }
+  return tasks.begin({ name: 'apply-file-rules', everyMs: dayMs / POLLS_PER_DAY, step })
+}

@@ -1,0 +1,46 @@
+/** Caches all buckets' lifecycle rules, so that `x-amz-expiration` needs no extra read. May be briefly stale. */
+import { latin1, utf8 } from '../../../platform/base/index.ts'
+import type { PrefixWatcher, ObjectHead } from '../../metadata/index.ts'
+import type { HeaderList } from '../response.ts'
+import type { S3Request } from '../request.ts'
+import { percentEncoded } from '../percent-encoding.ts'
+import { httpDate } from '../dates.ts'
+import { DAY_MS, RULES } from './keys.ts'
+import type { LifecycleRule } from './rules.ts'
+import { expiryOf, storedRules } from './rules.ts'
+
+export type RuleCache = {
+  readonly follower: PrefixWatcher
+  /** Updates the cache after a local write. `rules` is undefined if they were deleted. */
+  readonly note: (bucket: string, rules: Uint8Array | undefined) => void
+  /** Returns the `x-amz-expiration` header for an object's current version. */
+  readonly expirationHeaders: (
+    place: Pick<S3Request, 'bucket' | 'key'>,
+    head: Pick<ObjectHead, 'sizeBytes' | 'modifiedMs'>,
+  ) => HeaderList
+}
+
+export function createRuleCache(dayMs: number = DAY_MS): RuleCache {
+  const known = new Map<string, readonly LifecycleRule[]>()
+  const note: RuleCache['note'] = (bucket, rules) =>
+    void (rules === undefined ? known.delete(bucket) : known.set(bucket, storedRules(rules)))
+  const bucketOf = (key: Uint8Array): string => latin1(key).slice(RULES.length)
+  return {
+    note,
+    follower: {
+      prefix: RULES,
+      onRead(stored) {
+        known.clear()
+        for (const { key, value } of stored) note(bucketOf(key), value)
+      },
+      onChange: ({ stored, isDeleted }) => note(bucketOf(stored.key), isDeleted ? undefined : stored.value),
+    },
+    expirationHeaders({ bucket, key }, head) {
+      const end = expiryOf(known.get(bucket) ?? [], key, head, dayMs)
+      if (end === undefined) return []
+      return [
+        ['x-amz-expiration', `expiry-date="${httpDate(end.atMs)}", rule-id="${percentEncoded(utf8(end.rule.id))}"`],
+      ]
+    },
+  }
+}

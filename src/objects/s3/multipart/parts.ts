@@ -1,0 +1,200 @@
+/** UploadPart, UploadPartCopy and ListParts. */
+import type { Result } from '../../../platform/base/index.ts'
+import { ok, toBase64, toHex } from '../../../platform/base/index.ts'
+import type { WrittenBlob } from '../../../storage/blobs/index.ts'
+import { emptyResponse, type HeaderList, type Reply, xmlResponse } from '../response.ts'
+import { type S3Request, withFreshDeadline } from '../request.ts'
+import { CHECKSUM_PREFIX } from '../checksum-headers.ts'
+import { parseRange } from '../preconditions.ts'
+import { readSource, copySourceHeaders } from '../copy-object.ts'
+import { contentOf } from '../find-object.ts'
+import { guardCompares } from '../guard.ts'
+import { OWNER, keyFormatter } from '../list-objects.ts'
+import { copyContent } from '../object-reader.ts'
+import { type S3Error, s3Error } from '../errors.ts'
+import type { BodyOperation, OperationContext, Operation } from '../context.ts'
+import { isoDate } from '../dates.ts'
+import { freeBlobsOps, commitBlobOps } from '../write-unversioned.ts'
+import { checksumElements } from './checksums.ts'
+import { partNumberOf } from './part-numbers.ts'
+import { readUpload, stillOpen } from './read-upload.ts'
+import { checksumIn, encodeUploadedPart, type UploadedPart, uploadedPartKey, uploadKey } from './records.ts'
+import { putOp, unchanged } from '../../metadata/index.ts'
+
+/** A part that is written but not yet committed to its upload. `written` is undefined if it is empty. */
+type NewPart = {
+  readonly number: number
+  readonly part: Omit<UploadedPart, 'content'>
+  readonly written: WrittenBlob | undefined
+}
+
+export const uploadPart: BodyOperation = (context, req, content, reply) => {
+  const number = partNumberOf(req)
+  if (!number.ok) return reply(number)
+  const { etag, sizeBytes, checksums, blob: written } = content
+  const part = { modifiedMs: Math.floor(context.clock.wallMs()), etag, sizeBytes, checksums }
+  return addPart(context, req, { number: number.value, part, written }, (added) =>
+    reply(
+      added.ok
+        ? ok(emptyResponse(200, [['etag', `"${etag}"`], ...checksums.map(({ name, value }) => [name, value] as const)]))
+        : added,
+    ),
+  )
+}
+
+/** Commits a part to its upload, replacing any earlier part with that number. */
+function addPart(
+  context: OperationContext,
+  req: S3Request,
+  given: NewPart,
+  done: (added: Result<void, S3Error>) => void,
+): void {
+  const { number, part, written } = given
+  const fail = (why: Result<never, S3Error>): void => {
+    if (written !== undefined) context.blobs.giveUp(written)
+    done(why)
+  }
+  readUpload(context, req, number, (found) => {
+    const seen = stillOpen(found)
+    if (!seen.ok) return fail(seen)
+    const { id, modRevision, parts, partsRevision } = seen.value
+    const kept = written === undefined ? undefined : commitBlobOps(written)
+    const key = uploadedPartKey(id, number)
+    const content = written === undefined ? [] : [written]
+    const request = {
+      compare: [
+        ...guardCompares(req),
+        unchanged(uploadKey(req.bucket, req.key, id), modRevision),
+        unchanged(key, partsRevision),
+        ...(kept?.compare ?? []),
+      ],
+      success: [
+        putOp(key, encodeUploadedPart({ ...part, content })),
+        ...freeBlobsOps(parts.flatMap((replaced) => replaced.content)),
+        ...(kept?.success ?? []),
+      ],
+      failure: [],
+    }
+    return context.store.commit(request, req, (result) => {
+      if (!result.ok) return fail(result)
+      if (result.value.succeeded) return done(ok())
+      // If the upload or this part changed concurrently, retry. Otherwise it was the compare on the blob that failed.
+      return readUpload(context, req, number, (now) => {
+        const isSame = now.ok && now.value.modRevision === modRevision && now.value.partsRevision === partsRevision
+        if (!isSame) return addPart(context, req, given, done)
+        if (written === undefined || req.isCancelled?.() === true) return fail(TOO_LATE)
+        // The blob's placement group may have moved.
+        return context.blobs.secure(written, (again) =>
+          again === undefined
+            ? done(TOO_LATE)
+            : addPart(context, withFreshDeadline(context, req), { ...given, written: again }, done),
+        )
+      })
+    })
+  })
+}
+
+const TOO_LATE = s3Error('SlowDown', 'The part was given up before it was complete: send it again.')
+
+export const copyPart: Operation = (context, req, reply) => {
+  const number = partNumberOf(req)
+  if (!number.ok) return reply(number)
+  return readSource(context, req, (source) => {
+    if (!source.ok) return reply(source)
+    const { head } = source.value
+    const range = req.fields.get('x-amz-copy-source-range')
+    const slice = parseRange(range, head.sizeBytes)
+    if (!slice.ok) return reply(slice)
+    if (range !== undefined && slice.value === undefined)
+      return reply(s3Error('InvalidArgument', 'x-amz-copy-source-range must be bytes=FIRST-LAST.'))
+    if (range !== undefined && Number(range.split('-')[1]) >= head.sizeBytes)
+      return reply(
+        s3Error('InvalidRange', `The range ${range} does not lie within the ${head.sizeBytes} bytes of the source.`),
+      )
+    const needed = checksumIn(req)
+    const [md5, checksum] = [context.digests.md5(), needed === undefined ? undefined : context.digests[needed]()]
+    const add = (sizeBytes: number, written: WrittenBlob | undefined): void => {
+      const part = {
+        modifiedMs: Math.floor(context.clock.wallMs()),
+        etag: toHex(md5.digest()),
+        sizeBytes,
+        checksums:
+          checksum === undefined ? [] : [{ name: `${CHECKSUM_PREFIX}${needed}`, value: toBase64(checksum.digest()) }],
+      }
+      addPart(context, withFreshDeadline(context, req), { number: number.value, part, written }, (added) =>
+        answerCopy(added, part, copySourceHeaders(source.value), reply),
+      )
+    }
+    if (head.sizeBytes === 0) return add(0, undefined)
+    const reading = contentOf(context, source.value, slice.value)
+    return copyContent(
+      context,
+      reading,
+      (copy) => (copy.ok ? add(copy.value.sizeBytes, copy.value) : reply(copy)),
+      (bytes) => {
+        md5.update(bytes)
+        checksum?.update(bytes)
+      },
+    )
+  })
+}
+
+function answerCopy(added: Result<void, S3Error>, part: NewPart['part'], fields: HeaderList, reply: Reply): void {
+  if (!added.ok) return reply(added)
+  const answer = xmlResponse('CopyPartResult', [
+    ['LastModified', isoDate(part.modifiedMs)],
+    ['ETag', `"${part.etag}"`],
+    ...checksumElements(part.checksums),
+  ])
+  return reply(ok({ ...answer, fields }))
+}
+
+const MAX_PARTS_LISTED = 1000
+
+export const listParts: Operation = (context, req, reply) => {
+  const { parameters, bucket, key } = req
+  const [most, after] = [
+    parameters.get('max-parts') ?? String(MAX_PARTS_LISTED),
+    parameters.get('part-number-marker') ?? '0',
+  ]
+  if (!/^\d{1,9}$/.test(most) || !/^\d{1,9}$/.test(after))
+    return reply(s3Error('InvalidArgument', 'max-parts and part-number-marker must be numbers.'))
+  return readUpload(context, req, undefined, (found) => {
+    const seen = stillOpen(found)
+    if (!seen.ok) return reply(seen)
+    const { id, parts } = seen.value
+    const limit = Math.min(MAX_PARTS_LISTED, Number(most))
+    const left = parts.filter(({ number }) => number > Number(after))
+    const listed = left.slice(0, limit)
+    return reply(
+      ok(
+        xmlResponse('ListPartsResult', [
+          ['Bucket', bucket],
+          ['Key', keyFormatter(req)(key)],
+          ['EncodingType', parameters.get('encoding-type')],
+          ['UploadId', id],
+          ['Initiator', OWNER],
+          ['Owner', OWNER],
+          ['StorageClass', 'STANDARD'],
+          ['PartNumberMarker', Number(after)],
+          ['NextPartNumberMarker', listed.at(-1)?.number ?? Number(after)],
+          ['MaxParts', limit],
+          ['IsTruncated', listed.length < left.length],
+          ...listed.map(
+            ({ number, modifiedMs, etag, sizeBytes, checksums }) =>
+              [
+                'Part',
+                [
+                  ['PartNumber', number],
+                  ['LastModified', isoDate(modifiedMs)],
+                  ['ETag', `"${etag}"`],
+                  ['Size', sizeBytes],
+                  ...checksumElements(checksums),
+                ],
+              ] as const,
+          ),
+        ]),
+      ),
+    )
+  })
+}

@@ -1,0 +1,66 @@
+/** Reads and copies object content, whether inline or in blobs. */
+import type { Result } from '../../platform/base/index.ts'
+import { EMPTY, ok } from '../../platform/base/index.ts'
+import type { BlobReader, Blobs, WrittenBlob } from '../../storage/blobs/index.ts'
+import { copyBlob } from '../../storage/blobs/index.ts'
+import type { S3Error } from './errors.ts'
+import { s3Error } from './errors.ts'
+import type { StoredBlob } from '../metadata/index.ts'
+
+/** Reads a byte range of an object. `blobs` is its complete blob list. */
+export function readBlobs(
+  store: Pick<Blobs, 'read'>,
+  blobs: readonly StoredBlob[],
+  { from, to }: { readonly from: number; readonly to: number },
+): BlobReader {
+  const left: { readonly blob: StoredBlob; readonly from: number; readonly to: number }[] = []
+  let at = 0
+  for (const blob of blobs) {
+    const [first, end] = [Math.max(from - at, 0), Math.min(to - at, blob.sizeBytes)]
+    if (first < end) left.push({ blob, from: first, to: end })
+    at += blob.sizeBytes
+  }
+  let reading: BlobReader | undefined
+  const open = (): void => {
+    const next = left.shift()
+    reading = next === undefined ? undefined : store.read(next.blob, next.from, next.to)
+  }
+  open()
+  const next: BlobReader['next'] = (done) => {
+    if (reading === undefined) return done(ok(EMPTY))
+    return reading.next((read) => {
+      if (!read.ok || read.value.length > 0) return done(read)
+      open()
+      return next(done)
+    })
+  }
+  return { next, close: () => reading?.close() }
+}
+
+const PROBLEMS = {
+  unreadable: s3Error('InternalError', 'The content of the object cannot be read.'),
+  unsaved: s3Error('ServiceUnavailable', 'The content could not be stored on enough disks: try again.'),
+} as const
+
+/** Wraps inline content in a reader. */
+export function readInline(bytes: Uint8Array): BlobReader {
+  let left = bytes
+  return {
+    next(done) {
+      const read = left
+      left = EMPTY
+      done(ok(read))
+    },
+    close() {},
+  }
+}
+
+/** Copies a reader into one new blob. `onBytes` sees the same bytes. */
+export function copyContent(
+  { blobs }: { readonly blobs: Pick<Blobs, 'begin'> },
+  reading: BlobReader,
+  done: (copy: Result<WrittenBlob, S3Error>) => void,
+  onBytes?: (bytes: Uint8Array) => void,
+): void {
+  copyBlob(blobs.begin, reading, (copy) => done(copy.ok ? copy : PROBLEMS[copy.error]), onBytes)
+}

@@ -1,0 +1,85 @@
+/** Sends an S3 response: adds the common headers, and streams content with backpressure. */
+import { toHex } from '../../platform/base/index.ts'
+import type { HttpExchange, HttpReply, HttpRequest } from '../../protocol/http/index.ts'
+import type { HttpOutput } from '../../api/listener/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import type { S3Response, Reply } from './response.ts'
+import { errorResponse } from './response.ts'
+import { corsHeaders } from './cors.ts'
+import type { ContentSender } from './send-content.ts'
+import { sendContent } from './send-content.ts'
+import { httpDate } from './dates.ts'
+
+export type Responder = ContentSender & { readonly reply: Reply }
+
+/**
+ * Prevents stored XSS: HTML opened through a presigned URL would share the console's origin. The CSP sandbox gives it
+ * an opaque origin. Scripts, forms, popups (also sandboxed), dialogs, printing and downloads still work.
+ */
+const SANDBOX_CSP = [
+  'content-security-policy',
+  'sandbox allow-scripts allow-forms allow-popups allow-modals allow-downloads',
+] as const
+
+/**
+ * PDFs are exempt: browsers do not render them in a sandbox, and their scripts cannot reach the server. So is a 304,
+ * which would add the policy to a cached PDF. Other cached responses already have it.
+ */
+const needsSandbox = ({ status, contentType }: Pick<S3Response, 'status' | 'contentType'>): boolean =>
+  status !== 304 && contentType !== 'application/pdf'
+
+export function createResponder(world: World, { method, path }: HttpRequest, out: HttpOutput): Responder {
+  const requestId = toHex(world.random.bytes(8)).toUpperCase()
+  let sending: ContentSender | undefined
+  let isStopped = false
+  return {
+    reply(answer) {
+      const reply: S3Response = answer.ok
+        ? answer.value
+        : errorResponse(answer.error, path.replace(/\?.*$/, ''), requestId)
+      const own = [
+        ...(reply.fields ?? []),
+        ...(needsSandbox(reply) ? [SANDBOX_CSP] : []),
+        // AWS SDKs use this header to correct clock skew.
+        ['date', httpDate(world.clock.wallMs())],
+        ['x-amz-request-id', requestId],
+      ] as const
+      const fields = method === 'OPTIONS' ? own : [...own, ...corsHeaders(own)]
+      if (reply.content !== undefined) {
+        // The client disconnected before the response: do not read the content.
+        if (isStopped) return reply.content.close()
+        out.begin({ ...reply, fields })
+        sending = sendContent(world, reply.content, out)
+        return
+      }
+      out.reply({
+        ...reply,
+        fields,
+        ...(method === 'HEAD' && { body: reply.body.subarray(0, 0), lengthBytes: lengthOf(reply) }),
+      })
+    },
+    onWritable: () => sending?.onWritable(),
+    stop() {
+      isStopped = true
+      sending?.stop()
+    },
+  }
+}
+
+const lengthOf = ({ lengthBytes, body }: HttpReply): number => lengthBytes ?? body.length
+
+/** Responds without reading the request body. The response is deferred until the request has been accepted. */
+export function respondEarly(world: World, reply: Reply, answer: Parameters<Reply>[0]): HttpExchange {
+  let isGone = false
+  world.endOfTurn(() => {
+    if (!isGone) reply(answer)
+  })
+  return {
+    isOpenEnded: true,
+    asksForBody: true,
+    onBody() {},
+    onBodyEnd() {},
+    onWritable() {},
+    onCancel: () => void (isGone = true),
+  }
+}

@@ -1,0 +1,90 @@
+/** Builds S3 responses: XML bodies, errors, and the headers stored with an object. */
+import type { Result } from '../../platform/base/index.ts'
+import { EMPTY } from '../../platform/base/index.ts'
+import type { BlobReader } from '../../storage/blobs/index.ts'
+import type { HttpReply } from '../../protocol/http/index.ts'
+import type { S3Request } from './request.ts'
+import { checksumHeaders, CHECKSUM_PREFIX } from './checksum-headers.ts'
+import type { S3Error } from './errors.ts'
+import { STATUS_OF } from './errors.ts'
+import { httpDate } from './dates.ts'
+import type { Tree } from './xml.ts'
+import { xmlOf } from './xml.ts'
+import type { ObjectHead, StoredHeader } from '../metadata/index.ts'
+
+export type HeaderList = NonNullable<HttpReply['fields']>
+/** A response. Content too large for `body` is streamed from `content`, with its length in `lengthBytes`. */
+export type S3Response = HttpReply & { readonly content?: BlobReader }
+/** Sends the response. Call it once. */
+export type Reply = (answer: Result<S3Response, S3Error>) => void
+
+export function xmlResponse(root: string, tree: Tree): HttpReply {
+  return { status: 200, contentType: 'application/xml', body: xmlOf(root, tree) }
+}
+
+export function emptyResponse(status: number, fields: HeaderList = []): HttpReply {
+  return { status, contentType: '', body: EMPTY, fields }
+}
+
+export function errorResponse({ code, message, fields = [] }: S3Error, path: string, requestId: string): HttpReply {
+  const tree: Tree = [
+    ['Code', code],
+    ['Message', message],
+    ['Resource', path],
+    ['RequestId', requestId],
+  ]
+  return { status: STATUS_OF[code], contentType: 'application/xml', body: xmlOf('Error', tree), fields }
+}
+
+/** Headers that are stored with an object and returned on reads. */
+const STORED_HEADERS = /^(?:cache-control|content-(?:disposition|encoding|language|type)|expires|x-amz-meta-.+)$/
+const MAX_METADATA_BYTES = 8192
+
+/** Returns the headers to store with an object, or undefined if they are too large. */
+export function headersToStore({ fields }: Pick<S3Request, 'fields'>): readonly StoredHeader[] | undefined {
+  const kept: StoredHeader[] = []
+  let sizeBytes = 0
+  for (const [name, given] of fields) {
+    if (!STORED_HEADERS.test(name)) continue
+    // `aws-chunked` describes the request body, not the object, and has already been decoded.
+    const value = name === 'content-encoding' ? withoutAwsChunked(given) : given
+    if (value !== '' || name.startsWith('x-amz-meta-')) kept.push({ name, value })
+    sizeBytes += name.length + value.length
+  }
+  return sizeBytes <= MAX_METADATA_BYTES ? kept : undefined
+}
+
+function withoutAwsChunked(encodings: string): string {
+  return encodings
+    .split(',')
+    .map((one) => one.trim())
+    .filter((one) => one.toLowerCase() !== 'aws-chunked')
+    .join(', ')
+}
+
+/** Returns the object's response headers for GET and HEAD. */
+export function objectHeaders(head: ObjectHead, { fields, parameters }: S3Request): HeaderList {
+  const wantsChecksums = fields.get('x-amz-checksum-mode')?.toUpperCase() === 'ENABLED' && !fields.has('range')
+  const own = [
+    ...head.fields.filter(({ name }) => name !== 'content-type' && !name.startsWith(CHECKSUM_PREFIX)),
+    ...(wantsChecksums ? checksumHeaders(head.fields) : []),
+  ].map(({ name, value }) => [name, parameters.get(`response-${name}`) ?? value] as const)
+  const added = ['cache-control', 'content-disposition', 'content-encoding', 'content-language', 'expires'].flatMap(
+    (name) => {
+      const value = parameters.get(`response-${name}`)
+      return value === undefined || own.some(([known]) => known === name) ? [] : [[name, value] as const]
+    },
+  )
+  return [
+    ['etag', `"${head.etag}"`],
+    ['last-modified', httpDate(head.modifiedMs)],
+    ['accept-ranges', 'bytes'],
+    ...own,
+    ...added,
+  ]
+}
+
+export function contentTypeOf(head: ObjectHead, { parameters }: S3Request): string {
+  const stored = head.fields.find(({ name }) => name === 'content-type')?.value
+  return parameters.get('response-content-type') ?? stored ?? 'binary/octet-stream'
+}

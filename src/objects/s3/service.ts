@@ -1,0 +1,232 @@
+/**
+ * The S3 HTTP service: verifies the signature, receives the body, runs the operation and responds. A request that is
+ * certain to fail is rejected before its body arrives, and before `100 Continue`.
+ */
+import type { Result } from '../../platform/base/index.ts'
+import { ok } from '../../platform/base/index.ts'
+import type { Blobs } from '../../storage/blobs/index.ts'
+import type { HttpExchange, HttpRequest } from '../../protocol/http/index.ts'
+import type { HttpOutput, ObjectService } from '../../api/listener/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import type { S3Users } from './authorization.ts'
+import { authorizedStore, userOf } from './authorization.ts'
+import { isKeyId } from './access-keys.ts'
+import type { Reply } from './response.ts'
+import type { Responder } from './responder.ts'
+import { respondEarly, createResponder } from './responder.ts'
+import type { S3Request } from './request.ts'
+import { parseRequest, OPERATION_TIMEOUT_MS, withFreshDeadline, withBucket } from './request.ts'
+import { NO_BUCKET_NAMED } from './buckets.ts'
+import type { SignedBy } from './body-verifier.ts'
+import { checkPayload, createBodyVerifier, withoutChecksums } from './body-verifier.ts'
+import { answerPreflight, isPreflight } from './cors.ts'
+import { digestsOf } from './digests.ts'
+import { isAwsChunked } from './aws-chunked.ts'
+import { NO_KEY } from './guard.ts'
+import { resolveHostBucket, classifyHost } from './virtual-host.ts'
+import { operationName } from './operation-names.ts'
+import { routeRequest } from './router.ts'
+import type { S3Error } from './errors.ts'
+import { STATUS_OF } from './errors.ts'
+import { restoringError } from './backup-restore/restoring-bucket.ts'
+import type { CountedRequest, RequestCounts } from './request-metrics.ts'
+import { checkSignature, checkTime, isSigned, readSignature, targetOf } from './sigv4.ts'
+import { CLIENT_READ_TIMEOUT_MS } from './send-content.ts'
+import type { BodyMemory } from './request-body.ts'
+import { createBodyReceiver, MAX_PART_BYTES, tooLarge } from './request-body.ts'
+import { checksumIn } from './multipart/records.ts'
+import type { RuleCache } from './lifecycle/rule-cache.ts'
+import type { OperationContext } from './context.ts'
+import { createVersionedBuckets } from './versioning/versioned-buckets.ts'
+import { createObjectLocks } from './versioning/object-locks.ts'
+import { bufferExchange } from './buffered-exchange.ts'
+import { precheckWrite } from './write-unversioned.ts'
+import type { Store } from './store.ts'
+
+/** Size limits by kind of body. `text` is XML, such as a DeleteObjects list. */
+const MAX_BYTES = {
+  content: MAX_PART_BYTES,
+  part: MAX_PART_BYTES,
+  text: 2_097_152,
+  parts: 2_097_152,
+  configuration: 65_536,
+  none: 65_536,
+} as const
+/** Uploads larger than this have their access and preconditions checked before the body is read. */
+const PRECHECK_BYTES = 1_048_576
+/** Larger objects go into blobs: inline content passes through the leader and is written twice on each server. */
+const MAX_INLINE_BYTES = 65_536
+
+export type ObjectsContext = {
+  readonly world: World
+  readonly store: Store
+  readonly blobs: Blobs
+  /** Objects up to this size are stored inline in the object metadata space. */
+  readonly inlineBytes?: number
+  readonly secretOf: (id: string) => string
+  readonly users: S3Users
+  /** Returns the cluster's host names, for virtual-hosted-style requests. */
+  readonly hosts: () => readonly string[]
+  readonly hasTls: boolean
+  readonly needVersions: OperationContext['needVersions']
+  readonly dayMs: number
+  readonly rules: RuleCache
+  readonly counts: RequestCounts
+  /** Called when an upload fails with a server error rather than a client error. */
+  readonly onRefusedUpload?: (code: string) => void
+}
+
+type AcceptedRequest = { readonly ask: S3Request; readonly proof: SignedBy }
+
+export function createObjectService(context: ObjectsContext): ObjectService {
+  const { world, store, blobs, users, inlineBytes = MAX_INLINE_BYTES } = context
+  const digests = digestsOf(world)
+  const held: BodyMemory = { bytes: 0 }
+  const versions = {
+    kept: createVersionedBuckets(),
+    lines: createObjectLocks(),
+    dayMs: context.dayMs,
+    rules: context.rules,
+    needVersions: context.needVersions,
+  }
+
+  const storeOf = ({ accessKey, user }: S3Request): Store => authorizedStore(store, users, accessKey, user)
+
+  const accept = (request: HttpRequest): Result<AcceptedRequest, S3Error> => {
+    const target = targetOf(request)
+    const signature = readSignature(request, target)
+    if (!signature.ok) return signature
+    const { keyId } = signature.value
+    const inTime = checkTime(signature.value, world.clock.wallMs())
+    if (!inTime.ok) return inTime
+    const secret = context.secretOf(keyId)
+    const signed = checkSignature(request, target, signature.value, secret)
+    // A key id in a foreign format suggests that the user configured credentials for another service.
+    if (!signed.ok) return isKeyId(keyId) ? signed : NO_KEY
+    const comparable = checkPayload(signature.value)
+    if (!comparable.ok) return comparable
+    const user = userOf(users, keyId)
+    if (!user.ok) return user
+    const untilMs = world.clock.monotonicMs() + OPERATION_TIMEOUT_MS
+    const req = parseRequest(request, target, context.hasTls, { accessKey: keyId, user: user.value, untilMs })
+    return req.ok ? ok({ ask: req.value, proof: { signature: signature.value, secret } }) : req
+  }
+
+  const execute = (
+    { ask: req, proof }: AcceptedRequest,
+    { out, named }: CountedRequest,
+    sending: Responder,
+  ): HttpExchange => {
+    const chosen = routeRequest(req)
+    if (!chosen.ok) return respondEarly(world, sending.reply, chosen)
+    const found = chosen.value
+    named(operationName(found, req.method))
+    const { clock, random } = world
+    const operating = { clock, random, digests, store: storeOf(req), blobs, ...versions }
+    const limitBytes = MAX_BYTES[found.body]
+    // An oversized CreateBucket body is really a virtual-hosted-style PutObject to an unrecognized host.
+    const isObject = found.body === 'configuration' && req.isHostUnclear === true
+    const excess = isObject ? NO_BUCKET_NAMED : tooLarge(limitBytes)
+    const isStreamed = isAwsChunked(proof.signature.payload)
+    const announced = Number(req.fields.get(isStreamed ? 'x-amz-decoded-content-length' : 'content-length') ?? 0)
+    if (announced > limitBytes) return respondEarly(world, sending.reply, excess)
+    const isContent = found.body === 'content' || found.body === 'part'
+    const target = isContent ? blobs : undefined
+    let isGone = false
+    let hasResponded = false
+    const asked: S3Request = { ...req, isCancelled: () => isGone }
+    const answer: Reply = (result) => {
+      upload.end()
+      if (!result.ok && result.error.code === 'NoSuchBucket' && !hasResponded)
+        return restoringError(operating.store, req, (why) => {
+          if (!hasResponded) sending.reply(why ?? result)
+          hasResponded = true
+        })
+      // Respond only once: the operation and the early precondition check can both complete.
+      if (!hasResponded) sending.reply(result)
+      if (!hasResponded && isContent && !result.ok && STATUS_OF[result.error.code] >= 500)
+        context.onRefusedUpload?.(result.error.code)
+      hasResponded = true
+    }
+    const upload = createBodyReceiver(
+      {
+        clock: world.clock,
+        held,
+        out,
+        blobs: target,
+        inlineBytes: found.body === 'part' ? 0 : inlineBytes,
+        limitBytes,
+        excess,
+      },
+      (onContent) =>
+        createBodyVerifier(found.body === 'parts' ? withoutChecksums(req) : req, proof, digests, {
+          needed: found.body === 'part' ? checksumIn(req) : undefined,
+          onContent,
+        }),
+      (content) => {
+        if (!content.ok) return answer(content)
+        // Restart the timeout: receiving the body may have used it up.
+        const now = withFreshDeadline(world, asked)
+        if (found.body === 'none') return whenWritable(out, () => found.run(operating, now, answer))
+        return found.run(operating, now, content.value, answer)
+      },
+    )
+    const askForBody = (): void => {
+      upload.begin()
+      out.sendContinue()
+    }
+    const isLarge = isContent && announced > PRECHECK_BYTES
+    const hasPrecheck = found.body !== 'none' && found.body !== 'configuration'
+    const waits = hasPrecheck && req.fields.get('expect')?.toLowerCase() === '100-continue'
+    world.endOfTurn(() => {
+      if (waits || isLarge) precheckWrite(operating, asked, (allowed) => (allowed.ok ? askForBody() : answer(allowed)))
+      else askForBody()
+    })
+    return {
+      ...upload,
+      readTimeoutMs: CLIENT_READ_TIMEOUT_MS,
+      onWritable: sending.onWritable,
+      onCancel() {
+        isGone = true
+        upload.onCancel()
+        sending.stop()
+      },
+    }
+  }
+
+  const serve = (request: HttpRequest, counted: CountedRequest): HttpExchange => {
+    const { out } = counted
+    const sending = counted.answering(createResponder(world, request, out))
+    if (isPreflight(request)) return respondEarly(world, sending.reply, ok(answerPreflight(request)))
+    const accepted = accept(request)
+    if (!accepted.ok) return respondEarly(world, sending.reply, accepted)
+    const { ask: req, proof } = accepted.value
+    const host = classifyHost(req.fields.get('host'), context.hosts)
+    if (host === 'cluster') return execute(accepted.value, counted, sending)
+    const inPath = { ...req, isHostUnclear: true }
+    if (host === 'unknown') return execute({ ask: inPath, proof }, counted, sending)
+    const waiting = bufferExchange(out)
+    resolveHostBucket(storeOf(req), req, host.bucket, (bucket) => {
+      const named = bucket.ok ? bucket.value : undefined
+      const meant = !bucket.ok ? bucket : named === undefined ? ok(inPath) : withBucket(req, named)
+      const handler = meant.ok
+        ? execute({ ask: meant.value, proof }, counted, sending)
+        : respondEarly(world, sending.reply, meant)
+      waiting.attach(handler)
+    })
+    return waiting
+  }
+
+  return {
+    isFor: (request) => isSigned(request) || isPreflight(request),
+    open(request, out) {
+      const counted = context.counts.begin(out)
+      return counted.exchange(serve(request, counted))
+    },
+  }
+}
+
+/** Backpressure: waits until the client has read most of its earlier responses. */
+function whenWritable(out: HttpOutput, run: () => void): void {
+  if (out.hasRoom(() => whenWritable(out, run))) run()
+}

@@ -1,0 +1,90 @@
+/** Client-side SigV4 signing of S3 requests and presigned URLs. */
+import type { HttpRequest } from '../../protocol/http/index.ts'
+import type { Signature } from './sigv4.ts'
+import { utf8 } from '../../platform/base/index.ts'
+import { percentEncoded } from './percent-encoding.ts'
+import { basicDate, signatureFor, targetOf, UNSIGNED } from './sigv4.ts'
+
+/** S3 credentials. */
+export type Signer = {
+  readonly id: string
+  readonly secret: string
+  /** The signing region. Default: `us-east-1`. Skein accepts any. */
+  readonly region?: string
+  /** The session token of temporary credentials. */
+  readonly token?: string
+}
+
+/**
+ * Signs a request with SigV4 and returns all its headers, which must include `host`. `payload` is the body's SHA-256 in
+ * hex, or `UNSIGNED-PAYLOAD` (the default).
+ */
+export function signedFields(
+  { method, path, fields }: HttpRequest,
+  { id, secret, region = 'us-east-1', token }: Signer,
+  nowMs: number,
+  payload: string = 'UNSIGNED-PAYLOAD',
+): ReadonlyMap<string, string> {
+  const time = basicDate(nowMs)
+  const all = new Map([...fields, ['x-amz-date', time], ['x-amz-content-sha256', payload]])
+  if (token !== undefined) all.set('x-amz-security-token', token)
+  const names = Array.from(all.keys()).sort()
+  const scope = `${time.slice(0, 8)}/${region}/s3/aws4_request`
+  const request = { method, path, fields: all }
+  const own: Signature = {
+    keyId: id,
+    scope,
+    time,
+    timeMs: nowMs,
+    expiresMs: undefined,
+    signedFields: names,
+    signature: '',
+    payload,
+  }
+  const signature = signatureFor(request, targetOf(request), own, secret)
+  const credential = `Credential=${id}/${scope}`
+  return all.set(
+    'authorization',
+    `AWS4-HMAC-SHA256 ${credential},SignedHeaders=${names.join(';')},Signature=${signature}`,
+  )
+}
+
+/** The object, host and lifetime of a presigned URL. `parameters` are overrides such as `response-content-type`. */
+export type PresignOptions = {
+  readonly host: string
+  /** The path of the object, percent-encoded. */
+  readonly path: string
+  readonly parameters: Readonly<Record<string, string>>
+  readonly seconds: number
+}
+
+/** Returns the path and query of a presigned GET URL. */
+export function presignedPath(
+  { host, path, parameters, seconds }: PresignOptions,
+  { id, secret, region = 'us-east-1' }: Signer,
+  nowMs: number,
+): string {
+  const time = basicDate(nowMs)
+  const scope = `${time.slice(0, 8)}/${region}/s3/aws4_request`
+  const all = {
+    ...parameters,
+    'X-Amz-Algorithm': 'AWS4-HMAC-SHA256',
+    'X-Amz-Credential': `${id}/${scope}`,
+    'X-Amz-Date': time,
+    'X-Amz-Expires': String(seconds),
+    'X-Amz-SignedHeaders': 'host',
+  }
+  const query = Object.entries(all).map(([name, value]) => `${name}=${percentEncoded(utf8(value))}`)
+  const request = { method: 'GET', path: `${path}?${query.join('&')}`, fields: new Map([['host', host]]) }
+  const own: Signature = {
+    keyId: id,
+    scope,
+    time,
+    timeMs: nowMs,
+    expiresMs: seconds * 1_000,
+    signedFields: ['host'],
+    signature: '',
+    payload: UNSIGNED,
+  }
+  return `${request.path}&X-Amz-Signature=${signatureFor(request, targetOf(request), own, secret)}`
+}

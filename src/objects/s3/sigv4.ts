@@ -1,0 +1,214 @@
+/**
+ * Verifies AWS Signature Version 4, from the `authorization` header or a presigned URL. The request must be passed in
+ * unmodified.
+ *
+ * Guarantees: (1) every header that affects a request must be signed; (2) comparison is constant-time; (3) the
+ * functions are pure, with the time passed in. Source: AWS, "Authenticating Requests (AWS Signature Version 4)".
+ */
+import { hmac } from '@noble/hashes/hmac.js'
+import { sha256 } from '@noble/hashes/sha2.js'
+import type { Result } from '../../platform/base/index.ts'
+import { compareBytes, fromLatin1, latin1, ok, toHex, utf8 } from '../../platform/base/index.ts'
+import type { HttpRequest } from '../../protocol/http/index.ts'
+import type { Parameter } from './percent-encoding.ts'
+import { parametersOf, percentDecoded, percentEncoded } from './percent-encoding.ts'
+import type { S3Error } from './errors.ts'
+import { s3Error } from './errors.ts'
+import { isoDate, parseBasicDate, parseHttpDate } from './dates.ts'
+
+const ALGORITHM = 'AWS4-HMAC-SHA256'
+export const UNSIGNED = 'UNSIGNED-PAYLOAD'
+/** The maximum clock skew between request and server, which bounds replay attacks. */
+const MAX_SKEW_MS = 900_000
+const MAX_EXPIRES_S = 604_800
+
+export type Signature = {
+  readonly keyId: string
+  /** The credential scope, such as `20130524/us-east-1/s3/aws4_request`. */
+  readonly scope: string
+  /** The signing time, as signed and in Unix milliseconds. */
+  readonly time: string
+  readonly timeMs: number
+  /** The lifetime of a presigned URL. Undefined for header authentication. */
+  readonly expiresMs: number | undefined
+  readonly signedFields: readonly string[]
+  readonly signature: string
+  /** The value of `x-amz-content-sha256`: a hash, `UNSIGNED-PAYLOAD` or `STREAMING-*`. */
+  readonly payload: string
+}
+
+export type Target = { readonly path: string; readonly parameters: readonly Parameter[] }
+
+/** Splits the request target into raw path and query parameters. */
+export function targetOf({ path }: Pick<HttpRequest, 'path'>): Target {
+  const mark = path.indexOf('?')
+  return mark === -1
+    ? { path, parameters: [] }
+    : { path: path.slice(0, mark), parameters: parametersOf(path.slice(mark + 1)) }
+}
+
+/** Whether a request has an AWS signature, even of an unsupported version, and so belongs to the S3 API. */
+export function isSigned({ path, fields }: HttpRequest): boolean {
+  const isPresigned = /[?&](?:X-Amz-(?:Signature|Algorithm)|AWSAccessKeyId)=/.test(path)
+  return isPresigned || /^AWS(?:4-[\w-]+)? /.test(fields.get('authorization') ?? '')
+}
+
+export function readSignature(request: HttpRequest, target: Target): Result<Signature, S3Error> {
+  const header = request.fields.get('authorization')
+  return header === undefined ? fromQuery(request, target) : fromHeader(request, header)
+}
+
+const OLD_SIGNATURE = s3Error('InvalidRequest', `Only ${ALGORITHM} is served: set your program to Signature Version 4.`)
+
+function fromHeader({ fields }: HttpRequest, header: string): Result<Signature, S3Error> {
+  const malformed = (message: string): Result<never, S3Error> => s3Error('AuthorizationHeaderMalformed', message)
+  if (!header.startsWith(`${ALGORITHM} `)) return OLD_SIGNATURE
+  const parts = new Map(
+    header
+      .slice(ALGORITHM.length)
+      .split(',')
+      .map((part) => {
+        const [, name = '', value = ''] = /^\s*(\w+)=(\S*)\s*$/.exec(part) ?? []
+        return [name, value] as const
+      }),
+  )
+  const [credential, signed, signature] = ['Credential', 'SignedHeaders', 'Signature'].map((name) => parts.get(name))
+  if (credential === undefined || signed === undefined || signature === undefined)
+    return malformed('The header authorization needs Credential, SignedHeaders and Signature.')
+  const given = fields.get('x-amz-date')
+  const timeMs = given === undefined ? parseHttpDate(fields.get('date') ?? '') : parseBasicDate(given)
+  if (timeMs === undefined) return s3Error('AccessDenied', 'The request needs a valid x-amz-date.')
+  const payload = fields.get('x-amz-content-sha256')
+  if (payload === undefined) return s3Error('InvalidRequest', 'The request needs x-amz-content-sha256.')
+  return withScope(credential, malformed, {
+    time: given ?? basicDate(timeMs),
+    timeMs,
+    expiresMs: undefined,
+    signedFields: signed.split(';'),
+    signature,
+    payload,
+  })
+}
+
+function fromQuery({ fields }: HttpRequest, { parameters }: Target): Result<Signature, S3Error> {
+  const malformed = (message: string): Result<never, S3Error> => s3Error('AuthorizationQueryParametersError', message)
+  const find = (name: string): string => latin1(parameters.find(([own]) => latin1(own) === name)?.[1] ?? utf8(''))
+  if (find('AWSAccessKeyId') !== '') return OLD_SIGNATURE
+  if (find('X-Amz-Algorithm') !== ALGORITHM) return malformed(`X-Amz-Algorithm must be ${ALGORITHM}.`)
+  const time = find('X-Amz-Date')
+  const timeMs = parseBasicDate(time)
+  if (timeMs === undefined) return malformed('X-Amz-Date must be a time such as 20130524T000000Z.')
+  const expires = find('X-Amz-Expires')
+  if (!/^\d{1,6}$/.test(expires) || Number(expires) > MAX_EXPIRES_S)
+    return malformed(`X-Amz-Expires must be a number of seconds up to ${MAX_EXPIRES_S}.`)
+  const signedFields = find('X-Amz-SignedHeaders').split(';')
+  const isHashSigned = signedFields.includes('x-amz-content-sha256')
+  return withScope(find('X-Amz-Credential'), malformed, {
+    time,
+    timeMs,
+    expiresMs: Number(expires) * 1000,
+    signedFields,
+    signature: find('X-Amz-Signature'),
+    payload: find('X-Amz-Content-Sha256') || (isHashSigned && fields.get('x-amz-content-sha256')) || UNSIGNED,
+  })
+}
+
+/** Formats an ISO 8601 basic timestamp: `20130524T000000Z`. */
+export function basicDate(ms: number): string {
+  return isoDate(ms).replaceAll(/[-:]|\.\d+/g, '')
+}
+
+function withScope(
+  credential: string,
+  malformed: (message: string) => Result<never, S3Error>,
+  rest: Omit<Signature, 'keyId' | 'scope'>,
+): Result<Signature, S3Error> {
+  const [, keyId = '', scope = '', day, service] =
+    /^(.+?)\/((\d{8})\/[^/]*\/([^/]*)\/aws4_request)$/.exec(credential) ?? []
+  if (keyId === '') return malformed('The credential must be KEY/DATE/REGION/s3/aws4_request.')
+  if (service !== 's3') return malformed(`The credential is for the service ${service} instead of s3.`)
+  if (day !== rest.time.slice(0, 8)) return malformed('The credential is for another day than the request.')
+  return ok({ keyId, scope, ...rest })
+}
+
+/** Rejects a request whose clock skew is too large, or whose presigned URL has expired. */
+export function checkTime({ timeMs, expiresMs }: Signature, nowMs: number): Result<void, S3Error> {
+  if (timeMs - nowMs > MAX_SKEW_MS || (expiresMs === undefined && nowMs - timeMs > MAX_SKEW_MS))
+    return s3Error(
+      'RequestTimeTooSkewed',
+      'The time of the request differs from that of the server by more than 15 minutes: set the clocks.',
+    )
+  if (expiresMs !== undefined && nowMs > timeMs + expiresMs) return s3Error('AccessDenied', 'Request has expired')
+  return ok()
+}
+
+/** Headers that may be unsigned: they do not affect the request, and proxies add some of them. */
+const UNSIGNED_HEADERS = /^x-amz-(?:cf-id|content-sha256|date|security-token|user-agent)$/
+
+/** Verifies the request's signature against the secret. */
+export function checkSignature(
+  request: HttpRequest,
+  target: Target,
+  signature: Signature,
+  secret: string,
+): Result<void, S3Error> {
+  const { signedFields } = signature
+  const loose = [...request.fields.keys()].filter(
+    (name) =>
+      (name === 'host' || name.startsWith('x-amz-')) && !UNSIGNED_HEADERS.test(name) && !signedFields.includes(name),
+  )
+  if (loose.length > 0)
+    return s3Error('AccessDenied', `The request has headers that are not signed: ${loose.join(', ')}`)
+  const isRight = (path: string): boolean =>
+    constantTimeEqual(signature.signature, signatureFor(request, { ...target, path }, signature, secret))
+  // Most clients sign the raw path. Some sign an encoded form of the path that they send.
+  if (isRight(target.path) || isRight(percentEncoded(percentDecoded(target.path), true))) return ok()
+  const proxied = signedFields.includes('accept-encoding')
+    ? ' The header accept-encoding is signed, and a proxy on the way may have changed it.'
+    : ''
+  const why =
+    signature.expiresMs === undefined
+      ? 'The signature does not fit the request: check the secret of the access key.'
+      : 'The signature does not fit the request: the URL was signed for another method or host, with another secret, or was changed.'
+  return s3Error('SignatureDoesNotMatch', why + proxied)
+}
+
+/** Computes the expected SigV4 signature of a request. */
+export function signatureFor(request: HttpRequest, target: Target, signature: Signature, secret: string): string {
+  const hash = toHex(sha256(fromLatin1(canonicalRequest(request, target, signature))))
+  return sign(signingKey(signature, secret), [ALGORITHM, signature.time, signature.scope, hash])
+}
+
+function canonicalRequest(
+  { method, fields }: HttpRequest,
+  { path, parameters }: Target,
+  { signedFields, payload }: Signature,
+): string {
+  const query = parameters
+    .filter(([name]) => latin1(name) !== 'X-Amz-Signature')
+    .map(([name, value]) => [percentEncoded(name), percentEncoded(value)] as const)
+    .sort(([a, x], [b, y]) => (a === b ? order(x, y) : order(a, b)))
+    .map(([name, value]) => `${name}=${value}`)
+    .join('&')
+  const headers = signedFields.map((name) => `${name}:${(fields.get(name) ?? '').trim().replaceAll(/ +/g, ' ')}\n`)
+  return [method, path, query, headers.join(''), signedFields.join(';'), payload].join('\n')
+}
+
+function order(a: string, b: string): number {
+  return a < b ? -1 : a > b ? 1 : 0
+}
+
+/** Signs lines with a key from `signingKey`. */
+export function sign(key: Uint8Array, lines: readonly string[]): string {
+  return toHex(hmac(sha256, key, utf8(lines.join('\n'))))
+}
+
+/** Derives the SigV4 signing key for a date, region and service. */
+export function signingKey({ scope }: Pick<Signature, 'scope'>, secret: string): Uint8Array {
+  return scope.split('/').reduce((key, part) => hmac(sha256, key, utf8(part)), utf8(`AWS4${secret}`))
+}
+
+/** Constant-time string comparison, against timing attacks on signatures. */
+export function constantTimeEqual(a: string, b: string): boolean {
+  return compareBytes(sha256(utf8(a)), sha256(utf8(b))) === 0
+}

@@ -1,0 +1,116 @@
+/** The RPCs behind `skein bucket versions` (versioning plus its lifecycle rule) and `undelete`. */
+import type { Failure } from '../../../platform/base/index.ts'
+import { EMPTY, failure, fromLatin1, latin1 } from '../../../platform/base/index.ts'
+import { toStatus } from '../../../api/etcd/index.ts'
+import { bucketRange, parseVersioning, putOp, range, unchanged } from '../../metadata/index.ts'
+import type { Call, UnaryHandler } from '../../../api/listener/index.ts'
+import type { VersioningResponse } from '../../../protocol/wire/index.ts'
+import {
+  decodeVersioningRequest,
+  decodeUndeleteRequest,
+  encodeVersioningResponse,
+  encodeUndeleteResponse,
+  FILES_PATHS,
+} from '../../../protocol/wire/index.ts'
+import type { S3Users } from '../authorization.ts'
+import { internalRequest } from '../request.ts'
+import { failureOf } from '../admin-handlers.ts'
+import type { OperationContext } from '../context.ts'
+import { withVersionsRule } from '../lifecycle/configuration.ts'
+import { recordRunDayOp } from '../lifecycle/daily-task.ts'
+import { rulesKey } from '../lifecycle/keys.ts'
+import { retentionOf } from '../lifecycle/retention.ts'
+import { setVersioning } from './bucket-versioning.ts'
+import { undelete } from './undelete.ts'
+
+const TIMEOUT_MS = 10_000
+
+/** Versioning states as reported to the CLI. */
+const STATES = { never: 'never', on: 'on', off: 'off' } as const
+
+export function versioningHandlers(context: OperationContext, users: S3Users): ReadonlyMap<string, UnaryHandler> {
+  const { store, clock } = context
+  const untilOf = ({ deadlineMs }: Call): number => Math.min(deadlineMs, clock.monotonicMs() + TIMEOUT_MS)
+
+  const show = (bucket: string, call: Call): void =>
+    store.read([bucketRange(bucket), range(rulesKey(bucket))], untilOf(call), (answers) => {
+      if (!answers.ok) return call.fail(toStatus(failureOf(answers.error)))
+      const [found, rules] = answers.value
+      if (found === undefined || found.kvs.length === 0) return call.fail(toStatus(MISSING))
+      const keeping = parseVersioning(found)
+      const state = keeping === undefined ? STATES.never : keeping.isOn ? STATES.on : STATES.off
+      return call.respond([
+        encodeVersioningResponse({ state, ...retentionOf(rules?.kvs[0]?.value) } satisfies VersioningResponse),
+      ])
+    })
+
+  /** Write the lifecycle rule before enabling versioning: after a partial failure, versions would otherwise pile up. */
+  const writeRule = (bucket: string, days: number, call: Call, then: () => void): void => {
+    const key = rulesKey(bucket)
+    store.read([range(key)], untilOf(call), (answers) => {
+      if (!answers.ok) return call.fail(toStatus(failureOf(answers.error)))
+      const stored = answers.value[0]?.kvs[0]
+      const request = {
+        compare: [unchanged(key, stored?.modRevision ?? 0)],
+        success: [
+          putOp(key, withVersionsRule(stored?.value, days)),
+          recordRunDayOp(bucket, { nowMs: clock.wallMs(), dayMs: context.dayMs }),
+        ],
+        failure: [],
+      }
+      return store.commit(request, { untilMs: untilOf(call), frees: true }, (result) => {
+        if (!result.ok) return call.fail(toStatus(failureOf(result.error)))
+        return result.value.succeeded ? then() : writeRule(bucket, days, call, then)
+      })
+    })
+  }
+
+  const versioningHandler: UnaryHandler = (message, call) => {
+    const request = decodeVersioningRequest(message)
+    if (!request.ok) return call.fail(toStatus(request.error))
+    const { bucket, act, days } = request.value
+    const change = (isOn: boolean): void =>
+      setVersioning(context, { bucket, untilMs: untilOf(call) }, isOn, (done) =>
+        done.ok ? show(bucket, call) : call.fail(toStatus(failureOf(done.error))),
+      )
+    if (act === 'show') return show(bucket, call)
+    if (act === 'off') return change(false)
+    if (act !== 'on' || days < 1 || days > MAX_DAYS) return call.fail(toStatus(NO_DAYS))
+    return context.needVersions(untilOf(call), (known) => {
+      if (!known.ok) return call.fail(toStatus(failureOf(known.error)))
+      return store.read([bucketRange(bucket)], untilOf(call), (answers) => {
+        if (!answers.ok) return call.fail(toStatus(failureOf(answers.error)))
+        if (answers.value[0]?.kvs.length === 0) return call.fail(toStatus(MISSING))
+        return writeRule(bucket, days, call, () => change(true))
+      })
+    })
+  }
+
+  const undeleteHandler: UnaryHandler = (message, call) => {
+    const request = decodeUndeleteRequest(message)
+    if (!request.ok) return call.fail(toStatus(request.error))
+    const { bucket, prefix, withinMs, isDryRun, withExpired, after } = request.value
+    const caller = users.callerOf(call)
+    const user = caller === undefined || caller.isRoot ? undefined : users.numberOf(caller.name)
+    // A user without a number has never had a grant.
+    if (user === undefined && caller?.isRoot === false) return call.fail(toStatus(NO_PERMISSION))
+    const req = internalRequest({ bucket, key: '', user, untilMs: untilOf(call) })
+    const sinceMs = clock.wallMs() - withinMs
+    const asked = { prefix: latin1(prefix), after: latin1(after), sinceMs, withExpired, isDryRun }
+    return undelete(context, req, asked, (done) => {
+      if (!done.ok) return call.fail(toStatus(failureOf(done.error)))
+      const { keys, next, expirations } = done.value
+      const answer = { keys: keys.map(fromLatin1), next: next === undefined ? EMPTY : fromLatin1(next), expirations }
+      return call.respond([encodeUndeleteResponse(answer)])
+    })
+  }
+  return new Map([
+    [FILES_PATHS.keep, versioningHandler],
+    [FILES_PATHS.undelete, undeleteHandler],
+  ])
+}
+
+const MISSING: Failure = failure('invalid-request', 'there is no such bucket')
+const MAX_DAYS = 36_500
+const NO_DAYS: Failure = failure('invalid-request', `versions are kept for 1 to ${MAX_DAYS} days`)
+const NO_PERMISSION: Failure = failure('permission-denied', 'only who may write to a bucket can put files back')

@@ -1,0 +1,111 @@
+/** GetBucketVersioning and PutBucketVersioning. */
+import type { Done, Failure, Result } from '../../../platform/base/index.ts'
+import { err, ok } from '../../../platform/base/index.ts'
+import {
+  bucketKey,
+  bucketRange,
+  decodeBucket,
+  deleteOp,
+  encodeBucket,
+  VERSIONING,
+  parseVersioning,
+  versionedBucketKey,
+  putOp,
+  unchanged,
+} from '../../metadata/index.ts'
+import { emptyResponse, xmlResponse } from '../response.ts'
+import type { S3Request } from '../request.ts'
+import { NO_BUCKET } from '../grants.ts'
+import { guardRanges, checkGuards, versioningOf } from '../guard.ts'
+import type { S3Error } from '../errors.ts'
+import { s3Error } from '../errors.ts'
+import type { BodyOperation, OperationContext, Operation } from '../context.ts'
+import type { Store } from '../store.ts'
+import type { XmlSchema } from '../xml-schema.ts'
+import { schemaViolation } from '../xml-schema.ts'
+import { readXml } from '../xml.ts'
+
+/** In S3, a response without `Status` means that versioning was never enabled. */
+export const getVersioning: Operation = ({ store }, req, reply) =>
+  store.read(guardRanges(req), req.untilMs, (answers) => {
+    const rest = answers.ok ? checkGuards(req, answers.value) : answers
+    if (!answers.ok || !rest.ok) return reply(rest.ok ? NO_BUCKET : rest)
+    const keeping = versioningOf(answers.value)
+    const status = keeping === undefined ? undefined : keeping.isOn ? 'Enabled' : 'Suspended'
+    return reply(ok(xmlResponse('VersioningConfiguration', [['Status', status]])))
+  })
+
+const ONLY_ROOT = s3Error('AccessDenied', 'Only root may say whether a bucket keeps versions.')
+
+/** The S3 API reference uses both `MfaDelete` and `MFADelete`. */
+const SHAPE: XmlSchema = { children: { VersioningConfiguration: ['Status', 'MfaDelete', 'MFADelete'] }, repeated: [] }
+
+export const putVersioning: BodyOperation = (context, req, { bytes }, reply) => {
+  const xml = readXml(bytes)
+  if (!xml.ok) return reply(xml)
+  const find = (name: string): string => xml.value.children.find((one) => one.name === name)?.text.trim() ?? ''
+  const status = find('Status')
+  if (xml.value.name !== 'VersioningConfiguration' || (status !== 'Enabled' && status !== 'Suspended'))
+    return reply(
+      s3Error('MalformedXML', 'The body must be a VersioningConfiguration with the status Enabled or Suspended.'),
+    )
+  const violation = schemaViolation(xml.value, SHAPE)
+  if (violation !== undefined) return reply(err(violation))
+  if (find('MfaDelete') === 'Enabled' || find('MFADelete') === 'Enabled')
+    return reply(s3Error('NotImplemented', 'Deletions cannot ask for a second factor, so MfaDelete must be left out.'))
+  return context.store.read(guardRanges(req), req.untilMs, (answers) => {
+    const rest = answers.ok ? checkGuards(req, answers.value) : answers
+    if (!rest.ok) return reply(rest)
+    if (req.user !== undefined) return reply(ONLY_ROOT)
+    return setVersioning(context, req, status === 'Enabled', (done) => reply(done.ok ? ok(emptyResponse(200)) : done))
+  })
+}
+
+type Switching = Pick<OperationContext, 'needVersions'> & { readonly store: Store }
+
+/** Enables or suspends versioning. Suspending keeps existing versions, and the versioned bucket key. */
+export function setVersioning(
+  context: Switching,
+  { bucket, untilMs }: Pick<S3Request, 'bucket' | 'untilMs'>,
+  isOn: boolean,
+  done: Done<void, S3Error>,
+): void {
+  const { store, needVersions } = context
+  const write = (): void =>
+    store.read([bucketRange(bucket)], untilMs, (answers) => {
+      if (!answers.ok) return done(answers)
+      const [found] = answers.value
+      const [plain] = found?.kvs ?? []
+      if (plain === undefined) return done(NO_BUCKET)
+      const keeping = parseVersioning(found)
+      if (keeping?.isOn === isOn) return done(ok())
+      const record = decodeBucket(plain.value)
+      const createdMs = record.ok ? record.value.createdMs : 0
+      const request = {
+        compare: [
+          unchanged(plain.key, plain.modRevision),
+          unchanged(versionedBucketKey(bucket), keeping?.revision ?? 0),
+        ],
+        success: [
+          putOp(
+            versionedBucketKey(bucket),
+            encodeBucket({ createdMs, versions: isOn ? VERSIONING.on : VERSIONING.off }),
+          ),
+          deleteOp(bucketKey(bucket)),
+        ],
+        failure: [],
+      }
+      return store.commit(request, { untilMs, frees: true }, (result) => {
+        if (!result.ok) return done(result)
+        return result.value.succeeded ? done(ok()) : write()
+      })
+    })
+  // Older servers would not see a versioned bucket, so require the feature level first.
+  needVersions(untilMs, (known) => (known.ok ? write() : done(known)))
+}
+
+/** Converts a failed feature level check for versioning into an S3 error. */
+export function featureLevelError({ code, message }: Failure): Result<never, S3Error> {
+  if (code === 'unimplemented') return s3Error('NotImplemented', message)
+  return s3Error('ServiceUnavailable', `The cluster cannot say now whether all servers know versions: ${message}`)
+}

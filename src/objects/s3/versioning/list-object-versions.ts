@@ -1,0 +1,85 @@
+/** ListObjectVersions. Clients also use it to empty unversioned buckets. */
+import type { Result } from '../../../platform/base/index.ts'
+import { latin1, ok, utf8 } from '../../../platform/base/index.ts'
+import { MAX_VERSION_ID, FIRST_VERSION_ID, isVersionId, versionSortKey } from '../../metadata/index.ts'
+import { xmlResponse } from '../response.ts'
+import type { S3Request } from '../request.ts'
+import { parseMarker, formatMarker, parseMaxKeys, OWNER, keyFormatter } from '../list-objects.ts'
+import type { S3Error } from '../errors.ts'
+import { s3Error } from '../errors.ts'
+import type { Operation } from '../context.ts'
+import { isoDate } from '../dates.ts'
+import type { Tree } from '../xml.ts'
+import type { VersionEntry, VersionListingRequest } from './listing.ts'
+import { listVersions } from './listing.ts'
+import { idOf, NULL_VERSION } from './version-ids.ts'
+
+export const listAllVersions: Operation = (context, req, reply) => {
+  const asked = parseListing(req)
+  if (!asked.ok) return reply(asked)
+  const wanted = asked.value
+  return listVersions(context, req, wanted, (page) => {
+    if (!page.ok) return reply(page)
+    const { entries } = page.value
+    const last = entries.at(-1)
+    // With `max-keys=0` the response is never truncated.
+    const isTruncated = page.value.isTruncated && last !== undefined
+    const written = keyFormatter(req)
+    const tree: Tree = [
+      ['Name', req.bucket],
+      ['Prefix', written(wanted.prefix)],
+      ['KeyMarker', written(wanted.after)],
+      ['VersionIdMarker', req.parameters.get('version-id-marker') ?? ''],
+      ['Delimiter', wanted.delimiter === '' ? undefined : written(wanted.delimiter)],
+      ['MaxKeys', wanted.most],
+      ['EncodingType', req.parameters.get('encoding-type')],
+      ['IsTruncated', isTruncated],
+      ...(isTruncated ? nextOf(req, last) : []),
+      ...entries.map((entry) => elementOf(entry, written)),
+    ]
+    return reply(ok(xmlResponse('ListVersionsResult', tree)))
+  })
+}
+
+function parseListing(req: S3Request): Result<VersionListingRequest, S3Error> {
+  const { parameters } = req
+  const find = (name: string): string => latin1(utf8(parameters.get(name) ?? ''))
+  const most = parseMaxKeys(req)
+  if (!most.ok) return most
+  const [after, version] = [parseMarker(req, 'key-marker'), find('version-id-marker')]
+  if (after === '' && version !== '')
+    return s3Error('InvalidArgument', 'A version-id-marker needs the key-marker that came with it.')
+  // Older releases returned the marker `null`, when an object had only one version.
+  const id = version === '' || version === NULL_VERSION ? MAX_VERSION_ID : version
+  if (!isVersionId(id)) return s3Error('InvalidArgument', 'The version-id-marker is not one of this server.')
+  const afterVersion = after === '' ? '' : versionSortKey(after, id)
+  return ok({ prefix: find('prefix'), delimiter: find('delimiter'), after, afterVersion, most: most.value })
+}
+
+/**
+ * The marker is an internal id, never `null`: clients delete a page before requesting the next, and a deleted null
+ * version could not be located.
+ */
+const nextOf = (req: S3Request, last: VersionEntry): Tree => [
+  ['NextKeyMarker', formatMarker(req, 'group' in last ? last.group : last.key)],
+  ['NextVersionIdMarker', 'group' in last ? MAX_VERSION_ID : last.head.version || FIRST_VERSION_ID],
+]
+
+function elementOf(entry: VersionEntry, written: (key: string) => string): Tree[number] {
+  if ('group' in entry) return ['CommonPrefixes', [['Prefix', written(entry.group)]]]
+  const { key, head, isLatest } = entry
+  const common: Tree = [
+    ['Key', written(key)],
+    ['VersionId', idOf(head)],
+    ['IsLatest', isLatest],
+    ['LastModified', isoDate(head.modifiedMs)],
+  ]
+  if (head.isMarker) return ['DeleteMarker', [...common, ['Owner', OWNER]]]
+  const content: Tree = [
+    ['ETag', `"${head.etag}"`],
+    ['Size', head.sizeBytes],
+    ['StorageClass', 'STANDARD'],
+    ['Owner', OWNER],
+  ]
+  return ['Version', [...common, ...content]]
+}

@@ -1,0 +1,71 @@
+/** Reads an object's records in a versioned bucket, at one revision. */
+import type { Result } from '../../../platform/base/index.ts'
+import { latin1, ok } from '../../../platform/base/index.ts'
+import type { VersioningState, ObjectHead, StoredBlob } from '../../metadata/index.ts'
+import {
+  headKey,
+  versionedBucketKey,
+  listKey,
+  markerKey,
+  noncurrentNullKey,
+  range,
+  unchanged,
+} from '../../metadata/index.ts'
+import type { Compare, RangeRequest, RangeResponse } from '../../../protocol/etcd/index.ts'
+import type { S3Request } from '../request.ts'
+import { headOf, blobListOf } from '../guard.ts'
+import type { S3Error } from '../errors.ts'
+
+export type ObjectName = Pick<S3Request, 'bucket' | 'key'>
+
+export type VersionState = {
+  readonly versioning: VersioningState
+  /** The current version or delete marker, if any. */
+  readonly current: ObjectHead | undefined
+  /** The internal id of the noncurrent null version, or empty. */
+  readonly oldNull: string
+  /** The blobs of the null version. */
+  readonly nullBlobs: readonly StoredBlob[]
+  /** The mod revisions of the object's records. The first is that of the current head. */
+  readonly revisions: readonly number[]
+}
+
+const keysOf = ({ bucket, key }: ObjectName): readonly Uint8Array[] => [
+  headKey(bucket, key),
+  markerKey(bucket, key),
+  noncurrentNullKey(bucket, key),
+  listKey(bucket, key),
+]
+
+/** The ranges whose responses `stateIn` parses. */
+export const stateRanges = (place: ObjectName): readonly RangeRequest[] => keysOf(place).map((key) => range(key))
+export const STATE_RANGES = 4
+
+export function stateIn(keeping: VersioningState, answers: readonly RangeResponse[]): Result<VersionState, S3Error> {
+  const [head, marker, oldNull, list] = answers.slice(0, STATE_RANGES).map(({ kvs }) => kvs[0])
+  const stored = head ?? marker
+  const current = stored === undefined ? ok(undefined) : headOf(stored)
+  if (!current.ok) return current
+  const blobs = blobListOf(answers[STATE_RANGES - 1])
+  if (!blobs.ok) return blobs
+  return ok({
+    versioning: keeping,
+    current: current.value,
+    oldNull: oldNull === undefined ? '' : latin1(oldNull.value),
+    nullBlobs: blobs.value.blobs,
+    revisions: [head, marker, oldNull, list].map((one) => one?.modRevision ?? 0),
+  })
+}
+
+/** Compares that hold if the object's records and the bucket's versioning state are unchanged. */
+export const stateUnchanged = (
+  place: ObjectName,
+  { versioning: keeping, revisions }: VersionState,
+): readonly Compare[] => [
+  unchanged(versionedBucketKey(place.bucket), keeping.revision),
+  ...keysOf(place).map((key, at) => unchanged(key, revisions[at] ?? 0)),
+]
+
+export const isSameState = (one: VersionState, other: VersionState): boolean =>
+  one.versioning.revision === other.versioning.revision &&
+  one.revisions.every((revision, at) => revision === other.revisions[at])

@@ -1,0 +1,200 @@
+/**
+ * Undeletes objects that were deleted since a given time. The delete marker directly above the newest version decides,
+ * so deleting an object again does not make it eligible.
+ */
+import type { Done } from '../../../platform/base/index.ts'
+import { fromLatin1, latin1, ok } from '../../../platform/base/index.ts'
+import type { ObjectHead } from '../../metadata/index.ts'
+import {
+  latin1PrefixEnd,
+  deleteOp,
+  markerKey,
+  markerPrefix,
+  range,
+  unchanged,
+  objectVersionsPrefix,
+} from '../../metadata/index.ts'
+import type { KeyValue } from '../../../protocol/etcd/index.ts'
+import type { Expiration } from '../../../protocol/wire/index.ts'
+import type { S3Request } from '../request.ts'
+import { decodeKey } from '../request.ts'
+import { guardCompares, guardRanges, headOf, checkGuards, versioningOf } from '../guard.ts'
+import type { S3Error } from '../errors.ts'
+import { s3Error } from '../errors.ts'
+import { rulesKey } from '../lifecycle/keys.ts'
+import type { LifecycleRule } from '../lifecycle/rules.ts'
+import { expiryMs as dayEndMs, expiryOf, storedRules } from '../lifecycle/rules.ts'
+import type { OperationContext } from '../context.ts'
+import { deleteCurrentOps } from './version-ops.ts'
+
+export type Undeletion = {
+  readonly prefix: string
+  /** The pagination cursor: the last object key processed, or empty. */
+  readonly after: string
+  /** Only objects deleted since this time are restored. */
+  readonly sinceMs: number
+  /** Also restore objects that a lifecycle rule expired. */
+  readonly withExpired: boolean
+  readonly isDryRun: boolean
+}
+
+/** `next` is the pagination cursor. Undefined on the last page. */
+export type Undeleted = {
+  readonly keys: readonly string[]
+  readonly next: string | undefined
+  readonly expirations: readonly Expiration[]
+}
+
+const MARKERS_PER_PAGE = 100
+const VERSIONS_PER_PAGE = 100
+/** The time budget for one page. The caller paginates. */
+const MAX_PAGE_MS = 2_000
+const NOT_VERSIONED = s3Error('InvalidRequest', 'The bucket keeps no versions, so nothing is left of what was deleted.')
+
+export function undelete(
+  context: OperationContext,
+  req: S3Request,
+  asked: Undeletion,
+  done: Done<Undeleted, S3Error>,
+): void {
+  const { store, clock } = context
+  const { bucket } = req
+  const { prefix, after } = asked
+  const start = after === '' ? prefix : `${after}\0`
+  const [from, to] = [`${markerPrefix(bucket)}${start}`, latin1PrefixEnd(`${markerPrefix(bucket)}${prefix}`)]
+  const markers = range(fromLatin1(from), fromLatin1(to), MARKERS_PER_PAGE)
+  store.read([...guardRanges(req), markers, range(rulesKey(bucket))], req.untilMs, (answers) => {
+    const rest = answers.ok ? checkGuards(req, answers.value) : answers
+    if (!answers.ok || !rest.ok) return done(rest.ok ? NOT_VERSIONED : rest)
+    if (versioningOf(answers.value) === undefined) return done(NOT_VERSIONED)
+    const found = rest.value[0]?.kvs ?? []
+    const stored = rest.value[1]?.kvs[0]?.value
+    const rules = stored === undefined ? [] : storedRules(stored)
+    const keys: string[] = []
+    const expirations: Expiration[] = []
+    const endMs = clock.monotonicMs() + MAX_PAGE_MS
+    const next = (at: number): void => {
+      const marker = found[at]
+      const last = found[at - 1]
+      const passed = last === undefined ? undefined : keyOf(bucket, last)
+      if (marker === undefined)
+        return done(ok({ keys, expirations, next: found.length < MARKERS_PER_PAGE ? undefined : passed }))
+      if (clock.monotonicMs() >= endMs && passed !== undefined) return done(ok({ keys, expirations, next: passed }))
+      const key = keyOf(bucket, marker)
+      return undeleteOne(context, { ...req, key }, marker, asked, (back) => {
+        // A retry of the whole page would not report the objects that are restored already, so the page ends here.
+        if (!back.ok && keys.length > 0 && back.error.mayHaveEffect !== true)
+          return done(ok({ keys, expirations, next: passed }))
+        if (!back.ok) return done(back)
+        if (back.value !== undefined) {
+          keys.push(key)
+          expirations.push(...expirationOf(context, rules, key, back.value))
+        }
+        return next(at + 1)
+      })
+    }
+    return next(0)
+  })
+}
+
+const keyOf = (bucket: string, { key }: KeyValue): string => latin1(key).slice(markerPrefix(bucket).length)
+
+/** An undeleted object keeps its age, so a lifecycle rule that expired it will expire it again. */
+function expirationOf(
+  { clock, dayMs }: OperationContext,
+  rules: readonly LifecycleRule[],
+  key: string,
+  head: ObjectHead,
+): readonly Expiration[] {
+  const end = expiryOf(rules, key, head, dayMs)
+  if (end === undefined) return []
+  const nowMs = clock.wallMs()
+  const atMs = Math.min(Math.max(end.atMs, dayEndMs(nowMs, 0, dayMs)), Number.MAX_SAFE_INTEGER)
+  return [{ key: decodeKey(key), rule: end.rule.id, atMs, isDue: end.atMs <= nowMs }]
+}
+
+/** Calls back with the object's head if it was undeleted, or would be in a dry run. */
+function undeleteOne(
+  context: OperationContext,
+  req: S3Request,
+  marker: KeyValue,
+  asked: Undeletion,
+  done: Done<ObjectHead | undefined, S3Error>,
+): void {
+  const head = headOf(marker)
+  if (!head.ok) return done(head)
+  const isWanted = head.value.modifiedMs >= asked.sinceMs && (asked.withExpired || !head.value.isByRule)
+  if (!isWanted) return done(ok(undefined))
+  return findNewest(context, req, asked, (found) => {
+    if (!found.ok) return done(found)
+    if (found.value === undefined) return done(ok(undefined))
+    const object = headOf(found.value.object)
+    if (!object.ok || asked.isDryRun) return done(object)
+    return restore(context, req, { marker, head: head.value, ...found.value }, (isBack) =>
+      done(isBack.ok ? ok(isBack.value ? object.value : undefined) : isBack),
+    )
+  })
+}
+
+/** A deleted object's newest version, and the keys of the noncurrent delete markers above it. */
+type Newest = { readonly object: KeyValue; readonly markers: readonly Uint8Array[] }
+
+/** Calls back with undefined if the newest version was deleted before `sinceMs`, or expired without `withExpired`. */
+function findNewest(
+  { store }: OperationContext,
+  req: S3Request,
+  { sinceMs, withExpired }: Undeletion,
+  done: Done<Newest | undefined, S3Error>,
+): void {
+  const prefix = objectVersionsPrefix(req.bucket, req.key)
+  const markers: Uint8Array[] = []
+  const readOn = (from: string): void =>
+    store.read(
+      [range(fromLatin1(from), fromLatin1(latin1PrefixEnd(prefix)), VERSIONS_PER_PAGE)],
+      req.untilMs,
+      (answers) => {
+        if (!answers.ok) return done(answers)
+        const versions = answers.value[0]?.kvs ?? []
+        for (const version of versions) {
+          const head = headOf(version)
+          if (!head.ok) return done(head)
+          if (!head.value.isMarker) return done(ok({ object: version, markers }))
+          // The oldest delete marker above the version is the one that deleted it.
+          if (head.value.modifiedMs < sinceMs || (head.value.isByRule && !withExpired)) return done(ok(undefined))
+          markers.push(version.key)
+        }
+        const last = versions.at(-1)
+        if (last === undefined || versions.length < VERSIONS_PER_PAGE) return done(ok(undefined))
+        return readOn(`${latin1(last.key)}\0`)
+      },
+    )
+  readOn(prefix)
+}
+
+type Restoring = Newest & { readonly marker: KeyValue; readonly head: ObjectHead }
+
+/**
+ * Removes the current delete marker last, atomically with promoting the version. So a retry completes an interrupted
+ * undelete, and a concurrent write is preserved.
+ */
+function restore(context: OperationContext, req: S3Request, restoring: Restoring, done: Done<boolean, S3Error>): void {
+  const { marker, head, object, markers } = restoring
+  const old = headOf(object)
+  if (!old.ok) return done(old)
+  const some = markers.slice(0, MARKERS_PER_PAGE)
+  const isLast = some.length === 0
+  const request = {
+    compare: [
+      ...guardCompares(req),
+      unchanged(markerKey(req.bucket, req.key), marker.modRevision),
+      unchanged(object.key, object.modRevision),
+    ],
+    success: isLast ? deleteCurrentOps(req, { head, blobs: [] }, old.value) : some.map(deleteOp),
+    failure: [],
+  }
+  return context.store.commit(request, req, (result) => {
+    if (!result.ok) return done(result)
+    if (!result.value.succeeded || isLast) return done(ok(result.value.succeeded))
+    return restore(context, req, { ...restoring, markers: markers.slice(MARKERS_PER_PAGE) }, done)
+  })
+}

@@ -1,0 +1,59 @@
+/**
+ * Resolves virtual-hosted-style requests such as `photos.localhost`, the default of AWS SDKs.
+ *
+ * Path-style clients may use any host, so the host names a bucket only if it ends with a cluster host name and the
+ * bucket exists. Call this only after verifying the signature: an unsigned request may come from DNS rebinding.
+ */
+import type { Result } from '../../platform/base/index.ts'
+import { ok } from '../../platform/base/index.ts'
+import type { S3Request } from './request.ts'
+import { isBucketName } from './request.ts'
+import { NO_KEY } from './guard.ts'
+import type { S3Error } from './errors.ts'
+import { s3Error } from './errors.ts'
+import type { Store } from './store.ts'
+import { accessKeyKey, bucketRange, range } from '../metadata/index.ts'
+
+/** Normalizes a host: lower case, no port, no trailing dot. */
+const normalizeHost = (host: string): string => host.toLowerCase().replace(/\.?(?::\d*)?$/, '')
+
+/** `cluster`: the host names no bucket. `unknown`: an unrecognized host, which may start with a bucket name. */
+export type HostKind = 'cluster' | 'unknown' | { readonly bucket: string }
+
+/** Classifies a Host header by the longest known suffix. `known` is called lazily, because it scans all members. */
+export function classifyHost(host: string | undefined, known: () => readonly string[]): HostKind {
+  const asked = normalizeHost(host ?? '')
+  if (!asked.includes('.') || /^(?:[\d.]+|\[.*)$/.test(asked)) return 'cluster'
+  const names = ['localhost', ...known().map(normalizeHost)].filter((name) => name !== '')
+  if (names.includes(asked)) return 'cluster'
+  const ends = names.filter((name) => asked.endsWith(`.${name}`)).map((name) => name.length + 1)
+  return ends.length === 0 ? 'unknown' : { bucket: asked.slice(0, -Math.max(...ends)) }
+}
+
+/**
+ * Calls back with the bucket if the request is virtual-hosted-style, or undefined if it is path-style. `ask` was parsed
+ * as path-style, and `named` is the candidate bucket from the host.
+ */
+export function resolveHostBucket(
+  store: Store,
+  { method, bucket: first, accessKey, untilMs }: S3Request,
+  named: string,
+  done: (bucket: Result<string | undefined, S3Error>) => void,
+): void {
+  // CreateBucket: the bucket does not exist yet.
+  if (method === 'PUT' && first === '') return done(ok(named))
+  if (!isBucketName(named)) return done(ok(undefined))
+  return store.read([range(accessKeyKey(accessKey)), bucketRange(named), bucketRange(first)], untilMs, (answers) => {
+    if (!answers.ok) return done(answers)
+    const [isKey, isNamed, isFirst] = answers.value.map(({ kvs }) => kvs.length > 0)
+    if (isKey !== true) return done(NO_KEY)
+    if (isNamed !== true) return done(ok(undefined))
+    return done(isFirst === true && first !== named ? twoBuckets(named, first) : ok(named))
+  })
+}
+
+const twoBuckets = (named: string, first: string): Result<never, S3Error> =>
+  s3Error(
+    'InvalidRequest',
+    `The host names the bucket ${named}, and the path the bucket ${first}: set your program to path style, and its endpoint to a host without a bucket.`,
+  )

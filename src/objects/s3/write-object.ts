@@ -1,0 +1,56 @@
+/**
+ * Routes an object write to the unversioned (`write-unversioned.ts`) or versioned path (`versioning/add-version.ts`). The unversioned
+ * write is tried optimistically, and fails on a versioned bucket.
+ */
+import type { Done } from '../../platform/base/index.ts'
+import { withFreshDeadline } from './request.ts'
+import type { S3Error } from './errors.ts'
+import type { OperationContext } from './context.ts'
+import { addVersion, UNVERSIONED } from './versioning/add-version.ts'
+import type { ObjectWrite, WriteResult } from './write-unversioned.ts'
+import { writeUnversioned, VERSIONED, OUTDATED } from './write-unversioned.ts'
+
+/**
+ * Applies the write, re-evaluating preconditions after a conflict. If the new blob's placement group has moved,
+ * re-replicates the blob first, so that the client need not upload it again.
+ */
+export function writeObject(context: OperationContext, change: ObjectWrite, done: Done<WriteResult, S3Error>): void {
+  const { ask: req, content } = change
+  routeWrite(context, change, (result) => {
+    const isUsed = result.ok && result.value.isNew
+    if (isUsed || content === undefined || !('written' in content)) return done(result)
+    const { blobs, clock } = context
+    const isGone = (): boolean => req.isCancelled?.() === true
+    if (result !== OUTDATED || isGone()) {
+      blobs.giveUp(content.written)
+      return done(result)
+    }
+    return blobs.secure(content.written, (written) => {
+      if (written === undefined) return done(result)
+      // Do not retry for a disconnected client: it may have written something newer through another server.
+      if (!isGone())
+        return writeObject(context, { ...change, ask: withFreshDeadline({ clock }, req), content: { written } }, done)
+      blobs.giveUp(written)
+      return done(result)
+    })
+  })
+}
+
+function routeWrite(context: OperationContext, change: ObjectWrite, done: Done<WriteResult, S3Error>): void {
+  const { kept, lines } = context
+  const { bucket, key } = change.ask
+  if (kept.has(bucket))
+    return lines.enter(`${bucket}/${key}`, (leave) =>
+      addVersion(context, change, (result) => {
+        leave()
+        if (result !== UNVERSIONED) return done(result)
+        kept.delete(bucket)
+        return routeWrite(context, change, done)
+      }),
+    )
+  return writeUnversioned(context, change, (result) => {
+    if (result !== VERSIONED) return done(result)
+    kept.add(bucket)
+    return routeWrite(context, change, done)
+  })
+}

@@ -1,0 +1,301 @@
+/**
+ * Conditional writes to unversioned buckets. The transaction commits only if the object is unchanged since its
+ * preconditions were checked, so exactly one of several concurrent `if-none-match: *` writes succeeds.
+ *
+ * A retry after a lost response would fail against its own write, and lock out a client that uses the object as a lock.
+ * So the AWS SDK's invocation id is stored in the head, to recognize retries.
+ */
+import type { Done, Result } from '../../platform/base/index.ts'
+import { fromLatin1, ok } from '../../platform/base/index.ts'
+import type { WrittenBlob } from '../../storage/blobs/index.ts'
+import type { Compare, RequestOp } from '../../protocol/etcd/index.ts'
+import type { S3Request } from './request.ts'
+import { isConditional, checkWritePreconditions } from './preconditions.ts'
+import type { ObjectState } from './guard.ts'
+import { guardCompares, guardRanges, checkGuards, versioningOf, objectRanges, parseObjectState } from './guard.ts'
+import type { S3Error } from './errors.ts'
+import type { OperationContext } from './context.ts'
+import type { ContentKeys, BlobList, UnversionedHead, StoredBlob } from '../metadata/index.ts'
+import {
+  contentKeys,
+  encodeObjectHead,
+  encodeBlobList,
+  encodeBlobRecord,
+  garbageKey,
+  headKey,
+  listKey,
+  neverVersioned,
+  NO_VERSION,
+  blobKey,
+  placementGroupKey,
+  rangesOf,
+  deleteOp,
+  isFirstVersion,
+  notModifiedSince,
+  putOp,
+  rangeOp,
+  unchanged,
+} from '../metadata/index.ts'
+
+/** An object's content: inline bytes, a newly written blob, or existing blobs. */
+export type ObjectContent =
+  | { readonly bytes: Uint8Array }
+  | { readonly written: WrittenBlob }
+  | (Pick<BlobList, 'blobs'> & Partial<BlobList>)
+
+/** The result of an object write. */
+export type WriteResult = {
+  /** False if an earlier attempt of this request already applied the write, or if it was a no-op. */
+  readonly isNew: boolean
+  /** The version id or `null`. Undefined if versioning was never enabled. */
+  readonly version?: string
+  readonly isMarker?: boolean
+  /** Omitted if the object has the timestamp that the caller supplied. */
+  readonly modifiedMs?: number
+}
+
+/** Extra compares and operations for a write's transaction. */
+export type TxnExtras = {
+  readonly compare: readonly Compare[]
+  readonly success: readonly RequestOp[]
+}
+
+export type ObjectWrite = {
+  readonly ask: S3Request
+  /** The new head. Omitted for a deletion. */
+  readonly head?: UnversionedHead
+  /** Omitted if the object keeps its content. */
+  readonly content?: ObjectContent
+  readonly extras?: TxnExtras
+  /** Returns extra operations that depend on the new version id. */
+  readonly notes?: (written: WriteResult) => readonly RequestOp[]
+  /** Whether an earlier attempt of this request wrote the object as it is now. */
+  readonly isDone: (seen: ObjectState) => boolean
+  /** The object state that the write derives from. The write applies only if that state is unchanged. */
+  readonly basis?: ObjectState
+  /** Whether a lifecycle rule, rather than a client, deletes the object. */
+  readonly isByRule?: boolean
+}
+
+const WRITTEN: Result<WriteResult, S3Error> = { ok: true, value: { isNew: true } }
+const WAS_WRITTEN: Result<WriteResult, S3Error> = { ok: true, value: { isNew: false } }
+
+/** Calls back with `VERSIONED` if the bucket is versioned. */
+export function writeUnversioned(
+  context: OperationContext,
+  change: ObjectWrite,
+  done: Done<WriteResult, S3Error>,
+): void {
+  const { ask: req, basis } = change
+  if (basis !== undefined) return checkAndWrite(context, change, basis, done)
+  if (!isConditional(req)) return overwrite(context, change, { tries: MAX_ATTEMPTS, seen: NO_OBJECT }, done)
+  // Create-if-absent, the usual way to take a lock, needs no prior read.
+  if (req.fields.get('if-none-match')?.trim() === '*' && !req.fields.has('if-match'))
+    return write(context, change, NO_OBJECT, done)
+  return readObject(context, req, (seen, isVersioned) => {
+    if (isVersioned) done(VERSIONED)
+    else if (seen.ok) checkAndWrite(context, change, seen.value, done)
+    else done(seen)
+  })
+}
+
+export const NO_OBJECT: ObjectState = { head: undefined, modRevision: 0, blobs: [], partChecksums: [], listRevision: 0 }
+
+/** Reads an object's current head and its null version's blob list, without the content. */
+export function readObject(
+  { store }: Pick<OperationContext, 'store'>,
+  req: S3Request,
+  done: (seen: Result<ObjectState, S3Error>, isVersioned: boolean) => void,
+): void {
+  store.read([...guardRanges(req), ...objectRanges(req)], req.untilMs, (answers) => {
+    const rest = answers.ok ? checkGuards(req, answers.value) : answers
+    done(rest.ok ? parseObjectState(rest.value) : rest, answers.ok && versioningOf(answers.value) !== undefined)
+  })
+}
+
+function checkAndWrite(
+  context: OperationContext,
+  change: ObjectWrite,
+  seen: ObjectState,
+  done: Done<WriteResult, S3Error>,
+): void {
+  const allowed = checkWritePreconditions(change.ask, seen.head)
+  if (allowed.ok) return write(context, change, seen, done)
+  return done(change.isDone(seen) ? WAS_WRITTEN : allowed)
+}
+
+function write(
+  context: OperationContext,
+  change: ObjectWrite,
+  seen: ObjectState,
+  done: Done<WriteResult, S3Error>,
+): void {
+  const { ask: req, basis } = change
+  attempt(context, change, { seen, conditions: [unchanged(headKey(req.bucket, req.key), seen.modRevision)] }, (now) => {
+    if (!now.ok) return done(now)
+    if (now.value === undefined) return done(WRITTEN)
+    if (now.value.modRevision === seen.modRevision) return done(OUTDATED)
+    return basis === undefined ? checkAndWrite(context, change, now.value, done) : done(CHANGED)
+  })
+}
+
+/** An unconditional write. The blob list must still match what was read, because those blobs are freed. */
+function overwrite(
+  context: OperationContext,
+  change: ObjectWrite,
+  { tries, seen }: { readonly tries: number; readonly seen: ObjectState },
+  done: Done<WriteResult, S3Error>,
+): void {
+  const { bucket, key } = change.ask
+  const conditions = [
+    ...revisionFence(context, [headKey(bucket, key)], tries),
+    unchanged(listKey(bucket, key), seen.listRevision),
+  ]
+  attempt(context, change, { seen, conditions }, (now) => {
+    if (!now.ok) return done(now)
+    if (now.value === undefined) return done(WRITTEN)
+    if (change.ask.isCancelled?.() === true) return done(CHANGED)
+    if (tries <= 1 && now.value.listRevision === seen.listRevision) return done(OUTDATED)
+    return overwrite(context, change, { tries: tries - 1, seen: now.value }, done)
+  })
+}
+
+/** The attempts of an unconditional write, of which the last is not fenced by revision. */
+export const MAX_ATTEMPTS = 3
+
+/**
+ * Fences a write: the compares hold only if the objects are no newer than this server's last seen revision. Otherwise a
+ * write delayed between servers could overwrite a newer one from its own client. On conflict the write is retried while
+ * the client is connected. The last attempt is unfenced, to avoid livelock under contention.
+ */
+export function revisionFence(
+  { store }: Pick<OperationContext, 'store'>,
+  heads: readonly Uint8Array[],
+  tries: number,
+): Compare[] {
+  return tries > 1 ? heads.map((head) => notModifiedSince(head, store.revision())) : []
+}
+
+/** Tries the transaction once. Calls back with undefined on success, or with the object's state if a compare failed. */
+function attempt(
+  context: OperationContext,
+  change: ObjectWrite,
+  { seen, conditions }: { readonly seen: ObjectState; readonly conditions: readonly Compare[] },
+  done: (now: Result<ObjectState | undefined, S3Error>) => void,
+): void {
+  const { ask: req } = change
+  const besides = extrasOf(change, { isNew: true })
+  const request = {
+    compare: [...guardCompares(req), ...conditions, neverVersioned(req.bucket), ...besides.compare],
+    success: [...operationsOf(change, seen.blobs), ...besides.success],
+    failure: [...guardRanges(req), ...objectRanges(req)].map(rangeOp),
+  }
+  context.store.commit(request, { ...req, frees: change.head === undefined }, (result) => {
+    if (!result.ok) return done(result)
+    if (result.value.succeeded) return done(ok(undefined))
+    const answers = rangesOf(result.value)
+    const rest = checkGuards(req, answers)
+    if (!rest.ok) return done(rest)
+    return done(versioningOf(answers) === undefined ? parseObjectState(rest.value) : VERSIONED)
+  })
+}
+
+/** Collects a write's extra compares and operations, including those that commit a new blob. */
+export function extrasOf({ content, extras: besides, notes }: ObjectWrite, written: WriteResult): TxnExtras {
+  const kept = content !== undefined && 'written' in content ? commitBlobOps(content.written) : undefined
+  return {
+    compare: [...(besides?.compare ?? []), ...(kept?.compare ?? [])],
+    success: [...(besides?.success ?? []), ...(notes?.(written) ?? []), ...(kept?.success ?? [])],
+  }
+}
+
+/** Checks access and preconditions before the body arrives, so that the client need not send it in vain. */
+export function precheckWrite(
+  context: Pick<OperationContext, 'store'>,
+  req: S3Request,
+  done: (allowed: Result<void, S3Error>) => void,
+): void {
+  readObject(context, req, (seen) => {
+    if (!seen.ok) return done(seen)
+    const { head } = seen.value
+    // This may be a retry of the request that wrote the object. Only the body can confirm that.
+    const isRepeated = head !== undefined && head.invocation !== '' && head.invocation === invocationOf(req)
+    return done(isRepeated ? ok() : checkWritePreconditions(req, head))
+  })
+}
+
+/** Returns a predicate for whether an earlier attempt of this request wrote an object. */
+export const isOwnWrite =
+  ({ invocation, etag }: UnversionedHead) =>
+  ({ head }: ObjectState): boolean =>
+    invocation !== '' && head?.invocation === invocation && head.etag === etag
+
+/** Returns the id that AWS SDKs give to all attempts of one request. */
+export const invocationOf = ({ fields }: Pick<S3Request, 'fields'>): string => fields.get('amz-sdk-invocation-id') ?? ''
+
+/** Returns the operations that write or delete an object. `blobs` are its current blobs, to be freed. */
+export function operationsOf(
+  {
+    ask: { bucket, key },
+    head,
+    content,
+  }: Pick<ObjectWrite, 'head' | 'content'> & {
+    readonly ask: Pick<S3Request, 'bucket' | 'key'>
+  },
+  blobs: readonly StoredBlob[],
+): readonly RequestOp[] {
+  const heading =
+    head === undefined ? deleteOp(headKey(bucket, key)) : putOp(headKey(bucket, key), encodeObjectHead(head))
+  if (head !== undefined && content === undefined) return [heading]
+  return [heading, ...contentOps(contentKeys(`${bucket}/${key}`, NO_VERSION), content, blobs)]
+}
+
+/** Returns the operations that write or delete a version's content. `replaced` are its previous blobs. */
+export function contentOps(
+  names: ContentKeys,
+  content: ObjectContent | undefined,
+  replaced: readonly StoredBlob[],
+): readonly RequestOp[] {
+  const [value, list] = [fromLatin1(names.value), fromLatin1(names.list)]
+  if (content !== undefined && !('bytes' in content)) {
+    const blobs = 'written' in content ? { blobs: [content.written] } : content
+    return [...freeBlobsOps(replaced), putOp(list, encodeBlobList(blobs)), deleteOp(value)]
+  }
+  // A multipart upload of one empty part leaves an empty blob list, which must not outlive the object.
+  const isListed = replaced.length > 0 || content === undefined
+  const unlisted = isListed ? [...freeBlobsOps(replaced), deleteOp(list)] : []
+  return [...unlisted, content === undefined ? deleteOp(value) : putOp(value, content.bytes)]
+}
+
+/** Lists unreferenced blobs for garbage collection. */
+export function freeBlobsOps(blobs: readonly StoredBlob[]): readonly RequestOp[] {
+  const [first] = blobs
+  return first === undefined ? [] : [putOp(garbageKey(first), encodeBlobList({ blobs }))]
+}
+
+/**
+ * Commits a newly written blob. Fails if its record has expired (its chunks may be gone), or if its placement group has
+ * moved (it may be under-replicated).
+ */
+export function commitBlobOps(blob: WrittenBlob): TxnExtras {
+  return {
+    compare: [isFirstVersion(blobKey(blob)), unchanged(placementGroupKey(blob.shard), blob.shardRevision)],
+    success: [putOp(blobKey(blob), encodeBlobRecord(blob))],
+  }
+}
+
+/** Sentinel: the object changed concurrently, so the caller must retry. */
+export const CHANGED: Result<never, S3Error> = {
+  ok: false,
+  error: { code: 'SlowDown', message: 'The object has changed meanwhile: try again.' },
+}
+/** Sentinel: the bucket is versioned, so use the versioned write path. */
+export const VERSIONED: Result<never, S3Error> = {
+  ok: false,
+  error: { code: 'SlowDown', message: 'The bucket keeps versions since a moment ago: try again.' },
+}
+/** Sentinel: an extra compare failed, for example because the new blob has expired. */
+export const OUTDATED: Result<never, S3Error> = {
+  ok: false,
+  error: { code: 'SlowDown', message: 'The content was given up before it was complete: try again.' },
+}

@@ -1,0 +1,37 @@
+/**
+ * Emulates create-if-absent on servers without conditional writes: check that the name is free, write, wait, and read
+ * back. The last writer wins. Safe as long as no write takes longer than the wait. Source: Fischer's algorithm for
+ * mutual exclusion.
+ */
+import { EMPTY, equalBytes, failure, SkeinError } from '../../platform/base/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import { sleep, stopwatch } from './context.ts'
+import type { Deadline, Backend } from './deadlines.ts'
+
+const MAX_WRITE_MS = 8_000
+const WAIT_MS = 10_000
+
+type Calls = {
+  readonly get: Backend['get']
+  readonly replace: (name: string, bytes: Uint8Array, limit: Deadline) => Promise<void>
+}
+
+export async function emulateCreateIfAbsent(
+  world: Pick<World, 'clock'>,
+  { get, replace }: Calls,
+  { name, bytes }: { readonly name: string; readonly bytes: Uint8Array },
+  limit: Deadline,
+): Promise<boolean> {
+  const passedMs = stopwatch(world)
+  if ((await get(name, limit)) !== undefined) return false
+  await replace(name, bytes, limit)
+  // A slow write breaks the timing assumption: it may have overwritten a claim that another command has confirmed.
+  if (passedMs() > MAX_WRITE_MS) throw new SkeinError(SLOW)
+  await sleep(world, WAIT_MS)
+  return equalBytes((await get(name, limit)) ?? EMPTY, bytes)
+}
+
+const SLOW: ConstructorParameters<typeof SkeinError>[0] = {
+  ...failure('timed-out', 'the server is too slow to tell whether another command writes there as well'),
+  hint: 'Begin again. A server that knows the condition If-None-Match does not have this problem.',
+}

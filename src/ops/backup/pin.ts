@@ -1,0 +1,101 @@
+/** Pins all blobs against garbage collection during a backup or restore (`s3/backup-restore/pins.ts`). */
+import { failure, SkeinError } from '../../platform/base/index.ts'
+import type { ObjectBackupCalls } from '../../client/index.ts'
+import type { Timer } from '../../platform/world/index.ts'
+import type { BackupContext } from './context.ts'
+import { randomId, isTransient, sleep } from './context.ts'
+
+/** The cluster expires a pin that is not renewed for this long. */
+const PIN_TTL_MS = 180_000
+const RENEW_MS = 20_000
+/** How long a renewal is trusted without asking again: each one is a Raft log entry. */
+const FRESH_MS = 30_000
+const PAUSE_MS = 1_000
+
+export interface Pin {
+  readonly id: string
+  readonly calls: ObjectBackupCalls
+  /** Rejects with `lease-lost` if the pin has expired, so that blobs may be gone. */
+  check(): Promise<void>
+  /** Like `check`, but always renews. Resolves with a revision that includes all previously acknowledged uploads. */
+  confirm(): Promise<number>
+  end(): Promise<void>
+}
+
+const BEGIN_ATTEMPTS = 3
+
+/** Resolves with the id of a new pin. After an unknown outcome, that pin is left to expire and another is created. */
+async function createPin(world: BackupContext['world'], calls: ObjectBackupCalls): Promise<string | undefined> {
+  for (let attempt = 1; ; attempt++) {
+    const id = randomId(world)
+    try {
+      return (await calls.hold(id, 'begin')) === 0 ? undefined : id
+    } catch (error) {
+      if (attempt === BEGIN_ATTEMPTS || !(error instanceof SkeinError) || error.code !== 'outcome-unknown') throw error
+    }
+  }
+}
+
+/**
+ * Resolves with undefined if the cluster has no object storage yet. Rejects with `unimplemented` until its upgrade is
+ * finished.
+ */
+export async function pinBlobs(
+  { world }: Pick<BackupContext, 'world'>,
+  calls: ObjectBackupCalls,
+): Promise<Pin | undefined> {
+  const { clock } = world
+  let renewedMs = clock.monotonicMs()
+  const id = await createPin(world, calls)
+  if (id === undefined) return undefined
+  let isOver = false
+  let hasExpired = false
+  let timer: Timer | undefined
+  const confirm = async (): Promise<number> => {
+    for (;;) {
+      const askedMs = clock.monotonicMs()
+      try {
+        const revision = hasExpired ? 0 : await calls.hold(id, 'renew')
+        hasExpired = revision === 0
+        if (hasExpired) throw PIN_EXPIRED()
+        renewedMs = askedMs
+        return revision
+      } catch (error) {
+        // Keep retrying: a leaderless cluster expires no pins, and usually elects a leader soon.
+        if (isOver || hasExpired || !isTransient(error) || clock.monotonicMs() - renewedMs > PIN_TTL_MS) throw error
+        await sleep(world, PAUSE_MS)
+      }
+    }
+  }
+  const renewLater = (): void => {
+    timer = clock.setTimer(RENEW_MS, () => {
+      // Ignore renewal errors: the final `confirm` before writing the manifest decides.
+      confirm()
+        .catch(() => 0)
+        .finally(() => {
+          if (!isOver && !hasExpired) renewLater()
+        })
+    })
+  }
+  renewLater()
+  return {
+    id,
+    calls,
+    confirm,
+    async check() {
+      if (hasExpired || clock.monotonicMs() - renewedMs > FRESH_MS) await confirm()
+    },
+    async end() {
+      isOver = true
+      timer?.cancel()
+      // Best effort: the pin expires after some minutes anyway.
+      await calls.hold(id, 'end').catch(() => {})
+    },
+  }
+}
+
+const PIN_EXPIRED = (): SkeinError =>
+  new SkeinError({
+    ...failure('lease-lost', 'the cluster no longer keeps the files that were deleted meanwhile'),
+    hint: 'Its disks are nearly full, or it has heard nothing from this command for minutes. Begin again: what was sent is not sent again.',
+  })

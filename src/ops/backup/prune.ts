@@ -1,0 +1,122 @@
+/** Prunes a backup target: deletes old snapshots (`retention.ts`), then unreferenced content. */
+import { failure, SkeinError } from '../../platform/base/index.ts'
+import { chunksOf } from './chunks.ts'
+import { blobsIn } from './saved-objects.ts'
+import type { BackupContext } from './context.ts'
+import type { Inventory } from './inventory.ts'
+import { DAMAGED, takeInventory } from './inventory.ts'
+import { removeUnfinished, takeLock, type TargetLock } from './lock.ts'
+import type { ListedSnapshot } from './manifest.ts'
+import { deleteManifest, noSuchSnapshot, readManifests } from './manifest.ts'
+import { pieceName } from './pieces.ts'
+import type { FindDamage } from './retention.ts'
+import { damageFinder, expired, irreplaceable, mayDelete } from './retention.ts'
+
+export type PruneReport = {
+  readonly forgotten: readonly string[]
+  readonly kept: readonly string[]
+  readonly removedBytes: number
+  /** Kept snapshots too damaged to tell what they reference. No content is deleted while there are any. */
+  readonly unreadable: readonly string[]
+}
+
+export type PruneOptions = {
+  /** Delete snapshots that began before this time. */
+  readonly beforeMs?: number
+  /** Delete this snapshot, regardless of its age. */
+  readonly moment?: string
+  readonly owner: string
+  readonly onWait?: () => void
+}
+
+/** Rejects if the snapshot named by `options.moment` does not exist, or must be retained. */
+export async function prune(context: BackupContext, options: PruneOptions): Promise<PruneReport> {
+  const lock = await takeLock(context, options.owner, options.onWait)
+  try {
+    // List snapshots only under the lock: a backup that completes during the wait needs its content too.
+    const all = await readManifests(context)
+    const newer = all.find(({ problem }) => problem?.code === 'data-newer')
+    if (newer?.problem !== undefined) throw newer.problem
+    await removeUnfinished(context)
+    const chunks = await takeInventory(context, 'chunks/')
+    const pieces = await takeInventory(context, 'pieces/')
+    const forgotten = await choose(context, all, options, damageFinder(context, chunks))
+    const kept = all.filter(({ name }) => !forgotten.has(name))
+    const { needed, unreadable } = await neededBy(context, kept)
+    for (const name of forgotten) {
+      await lock.check()
+      await deleteManifest(context, name)
+    }
+    let removedBytes = 0
+    // With no snapshots all content looks unreferenced, but the manifests may just be missing from a copy of the
+    // target.
+    if (kept.length > 0 && unreadable.length === 0)
+      for (const inventory of [pieces, chunks]) removedBytes += await deleteUnused(context, lock, inventory, needed)
+    return { forgotten: Array.from(forgotten), kept: kept.map(({ name }) => name), removedBytes, unreadable }
+  } finally {
+    await lock.release()
+  }
+}
+
+async function choose(
+  { world }: BackupContext,
+  all: readonly ListedSnapshot[],
+  { beforeMs = 0, moment }: PruneOptions,
+  findDamage: FindDamage,
+): Promise<ReadonlySet<string>> {
+  if (moment !== undefined) {
+    const named = all.find(({ name }) => name === moment)
+    if (named === undefined) throw noSuchSnapshot(moment)
+    if (await mayDelete(all, named, findDamage)) return new Set([moment])
+    throw new SkeinError({
+      ...failure(
+        'invalid-request',
+        `${moment} stays: it is the newest intact backup, or the last one that can be restored`,
+      ),
+      hint: 'Make a new backup first.',
+    })
+  }
+  const old = expired(all, beforeMs, world.clock.wallMs()).map(({ name }) => name)
+  if (old.length === 0) return new Set()
+  const staying = await irreplaceable(all, findDamage)
+  return new Set(old.filter((name) => !staying.has(name)))
+}
+
+type Needed = { readonly needed: ReadonlySet<string>; readonly unreadable: readonly string[] }
+
+async function neededBy(context: BackupContext, kept: readonly ListedSnapshot[]): Promise<Needed> {
+  const needed = new Set<string>()
+  const unreadable = new Set<string>()
+  for (const { name, moment } of kept) {
+    if (moment === undefined) unreadable.add(name)
+    for (const { pieces } of moment?.spaces ?? []) for (const id of pieces) needed.add(pieceName(id))
+    for (const listing of moment?.files?.listings ?? []) {
+      for (const { id } of listing) needed.add(pieceName(id))
+      for await (const blob of blobsIn(context, listing, () => unreadable.add(name)))
+        for (const chunk of chunksOf(blob)) needed.add(chunk.name)
+    }
+  }
+  return { needed, unreadable: Array.from(unreadable) }
+}
+
+/** Resolves with the number of deleted bytes. */
+async function deleteUnused(
+  { target }: BackupContext,
+  lock: TargetLock,
+  { sizes, damaged }: Inventory,
+  needed: ReadonlySet<string>,
+): Promise<number> {
+  let removedBytes = 0
+  for (const [name, sizeBytes] of sizes) {
+    if (needed.has(name)) continue
+    await lock.check()
+    await target.delete(name)
+    removedBytes += sizeBytes
+  }
+  for (const name of damaged)
+    if (!needed.has(name)) {
+      await lock.check()
+      await target.delete(DAMAGED + name)
+    }
+  return removedBytes
+}

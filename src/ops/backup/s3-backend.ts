@@ -1,0 +1,207 @@
+/**
+ * A backup backend for any S3-compatible server, using only GetObject, PutObject, ListObjectsV2 and DeleteObject.
+ *
+ * Create-if-absent uses `If-None-Match: *`, with a fallback for servers that ignore or reject it (`emulated-create.ts`).
+ * Source: AWS, "Amazon S3 API Reference".
+ */
+import { EMPTY, equalBytes, failure, SkeinError, toBase64, utf8 } from '../../platform/base/index.ts'
+import {
+  digestsOf,
+  type ListPage,
+  parseHttpDate,
+  percentEncoded,
+  readListPage,
+  signedFields,
+  type Signer,
+} from '../../objects/s3/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import { digestOf, isTransient, sleep } from './context.ts'
+import type { Deadline, Backend } from './deadlines.ts'
+import type { S3Response } from './s3-errors.ts'
+import { isNoSuchKey, isRetryable, parseError, errorFor, rejectsConditions } from './s3-errors.ts'
+import type { Stored } from './target.ts'
+import { emulateCreateIfAbsent } from './emulated-create.ts'
+
+export type S3Request = {
+  readonly method: 'GET' | 'PUT' | 'DELETE'
+  /** The path with the query, as it is signed and sent. */
+  readonly path: string
+  readonly fields: ReadonlyMap<string, string>
+  readonly body: Uint8Array
+}
+
+export type S3Bucket = {
+  readonly world: Pick<World, 'clock' | 'checksum' | 'hasher' | 'random'>
+  /**
+   * Sends a request without retries. Rejects with `unreachable` or `connection-lost` if there is no complete response.
+   */
+  readonly send: (request: S3Request, signal: AbortSignal) => Promise<S3Response>
+  /** The value of the `Host` header. */
+  readonly host: string
+  readonly bucket: string
+  /** The key prefix: empty, or ending with a slash. */
+  readonly prefix: string
+  readonly signer: Signer
+  /** Called once if the server does not support conditional writes. */
+  readonly onWeak?: () => void
+  /** Called when a delete only added a delete marker, because the bucket is versioned. */
+  readonly onDeleteMarker?: (name: string) => void
+}
+
+const ATTEMPTS = 7
+/** Fewer attempts until the server has responded once, so that a wrong address fails fast. */
+const FIRST_ATTEMPTS = 3
+const PAUSE_MS = 250
+const MAX_RETRY_AFTER_MS = 20_000
+/** The object used to probe whether the server supports conditional writes. */
+const PROBE = 'skein-probe'
+const ONLY_NEW: ReadonlyMap<string, string> = new Map([['if-none-match', '*']])
+
+type RequestDraft = Pick<S3Request, 'method' | 'path'> & Partial<S3Request>
+/** `isRepeated`: the request was retried, so an earlier attempt may have taken effect. */
+type RetriedResponse = S3Response & { readonly isRepeated: boolean }
+
+export function openBucket(given: S3Bucket): Backend {
+  const { world, bucket, prefix } = given
+  const root = `/${percentEncoded(utf8(bucket))}`
+  const pathOf = (name: string): string => `${root}/${percentEncoded(utf8(prefix + name), true)}`
+  const request = retrying(given)
+
+  const get: Backend['get'] = async (name, limit) => {
+    const answer = await request({ method: 'GET', path: pathOf(name) }, limit)
+    if (answer.status === 200) return answer.body
+    if (isNoSuchKey(answer)) return undefined
+    throw errorFor(given, answer)
+  }
+  const replace = async (name: string, body: Uint8Array, limit: Deadline): Promise<void> => {
+    const answer = await request({ method: 'PUT', path: pathOf(name), body }, limit)
+    if (answer.status !== 200) throw errorFor(given, answer)
+  }
+  /** Create-if-absent. Resolves with undefined if the server rejects `If-None-Match`. */
+  const claim = async (name: string, body: Uint8Array, limit: Deadline): Promise<boolean | undefined> => {
+    const answer = await request({ method: 'PUT', path: pathOf(name), body, fields: ONLY_NEW }, limit)
+    if (answer.status === 200) return true
+    if (rejectsConditions(answer)) return undefined
+    if (answer.status !== 412) throw errorFor(given, answer)
+    // The object may exist because of an earlier attempt whose response was lost.
+    return answer.isRepeated && equalBytes((await get(name, limit)) ?? EMPTY, body)
+  }
+  /**
+   * Probes for conditional writes: a server that ignores the condition accepts a second put. The bytes are random,
+   * because `claim` compares them after a retry, and other commands may probe concurrently.
+   */
+  const supportsConditions = async (limit: Deadline): Promise<boolean> => {
+    const probe = (): Promise<boolean | undefined> => claim(PROBE, world.random.bytes(16), limit)
+    // The probe of an earlier command is reused, so a versioned bucket does not collect versions of it.
+    const first = await probe()
+    const isKnown = (first === true ? await probe() : first) === false
+    if (!isKnown) given.onWeak?.()
+    return isKnown
+  }
+  let known: Promise<boolean> | undefined
+  /** ListObjectsV2 can answer 200 with invalid XML, if the server fails after it has sent the status. */
+  const listPage = async (path: string, limit: Deadline): Promise<ListPage> => {
+    for (let attempt = 1; ; attempt++) {
+      const answer = await request({ method: 'GET', path }, limit)
+      if (answer.status !== 200) throw errorFor(given, answer)
+      const page = readListPage(answer.body)
+      if (page.ok) return page.value
+      if (attempt >= FIRST_ATTEMPTS) throw new SkeinError(page.error)
+      await sleep(world, PAUSE_MS * 2 ** attempt)
+    }
+  }
+
+  return {
+    get,
+    async put(name, bytes, only, limit) {
+      if (only !== 'new') {
+        await replace(name, bytes, limit)
+        return true
+      }
+      known ??= supportsConditions(limit)
+      const isKnown = await known.catch((error: unknown) => {
+        known = undefined
+        throw error
+      })
+      const claimed = isKnown ? await claim(name, bytes, limit) : undefined
+      return claimed ?? emulateCreateIfAbsent(world, { get, replace }, { name, bytes }, limit)
+    },
+    async list(start, limit) {
+      const found: Stored[] = []
+      let token: string | undefined
+      do {
+        const query = new Map([
+          ...(token === undefined ? [] : [['continuation-token', token] as const]),
+          ['encoding-type', 'url'],
+          ['list-type', '2'],
+          ['prefix', prefix + start],
+        ])
+        const parameters = Array.from(query, ([name, value]) => `${name}=${percentEncoded(utf8(value))}`).join('&')
+        const page = await listPage(`${root}?${parameters}`, limit)
+        if (page.next !== undefined && page.next === token)
+          throw new SkeinError(failure('protocol-error', 'the server repeats a page of its listing'))
+        for (const { key, sizeBytes } of page.files)
+          if (key.startsWith(prefix + start)) found.push({ name: key.slice(prefix.length), sizeBytes })
+        token = page.next
+      } while (token !== undefined)
+      return found
+    },
+    async delete(name, limit) {
+      const answer = await request({ method: 'DELETE', path: pathOf(name) }, limit)
+      if (answer.status >= 300 && !isNoSuchKey(answer)) throw errorFor(given, answer)
+      if (answer.fields?.get('x-amz-delete-marker') === 'true') given.onDeleteMarker?.(name)
+    },
+  }
+}
+
+/** Returns a function that signs and sends a request, retrying with exponential backoff until the deadline. */
+function retrying({
+  world,
+  send,
+  host,
+  signer,
+}: S3Bucket): (asked: RequestDraft, limit: Deadline) => Promise<RetriedResponse> {
+  let attempts = FIRST_ATTEMPTS
+  /** The server's clock offset, learned from a `RequestTimeTooSkewed` response. */
+  let skewMs = 0
+  return async ({ method, path, body = EMPTY, fields = [] }, limit) => {
+    const payload = digestOf(world, body)
+    const toSign = new Map([['host', host], ...fields])
+    // Object Lock buckets require `Content-MD5`, and unlike the newer checksums every server supports it.
+    if (method === 'PUT') toSign.set('content-md5', md5Of(world, body))
+    for (let attempt = 1; ; attempt++) {
+      limit.check()
+      const signed = new Map(
+        signedFields({ method, path, fields: toSign }, signer, world.clock.wallMs() + skewMs, payload),
+      )
+      // `Content-Length` is not signed, because proxies drop or rewrite it.
+      if (method === 'PUT') signed.set('content-length', String(body.length))
+      let pauseMs = PAUSE_MS * 2 ** attempt
+      try {
+        const answer = await send({ method, path, fields: signed, body }, limit.signal)
+        const serverMs = serverTimeIfSkewed(answer)
+        if (serverMs !== undefined) skewMs = serverMs - world.clock.wallMs()
+        if (attempt >= attempts || (serverMs === undefined && !isRetryable(answer))) {
+          attempts = ATTEMPTS
+          return { ...answer, isRepeated: attempt > 1 }
+        }
+        const retryAfterMs = Number(answer.fields?.get('retry-after')) * 1_000
+        if (retryAfterMs > pauseMs) pauseMs = Math.min(retryAfterMs, MAX_RETRY_AFTER_MS)
+      } catch (error) {
+        if (attempt >= attempts || !isTransient(error)) throw error
+      }
+      await sleep(world, pauseMs)
+    }
+  }
+}
+
+function md5Of(world: S3Bucket['world'], body: Uint8Array): string {
+  const hash = digestsOf(world).md5()
+  hash.update(body)
+  return toBase64(hash.digest())
+}
+
+function serverTimeIfSkewed(answer: S3Response): number | undefined {
+  if (answer.status !== 403 || parseError(answer).code !== 'RequestTimeTooSkewed') return undefined
+  return parseHttpDate(answer.fields?.get('date') ?? '')
+}

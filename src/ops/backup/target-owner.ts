@@ -1,0 +1,29 @@
+/** Binds a backup target to one cluster, because another cluster's prune would delete this one's backups. */
+import { failure, SkeinError, text, utf8 } from '../../platform/base/index.ts'
+import type { BackupContext } from './context.ts'
+import { listSnapshots } from './manifest.ts'
+
+const NAME = 'cluster'
+
+export async function claimTarget({ target }: Pick<BackupContext, 'target'>, cluster: string): Promise<void> {
+  const own = utf8(`${cluster}\n`)
+  if (await target.put(NAME, own, 'new')) return
+  const found = text((await target.get(NAME)) ?? own).trim()
+  if (found === cluster) return
+  // A crash left the file empty (`cli/backup/directory-target.ts`).
+  if (found === '') return void (await target.put(NAME, own))
+  const hint = 'Give each cluster a directory or a prefix of its own.'
+  throw new SkeinError({
+    ...failure('wrong-cluster', `these are backups of the cluster ${found}, and not of ${cluster}`),
+    hint,
+  })
+}
+
+/** Rejects if Skein has never written to the target. Snapshots suffice, even if the cluster id file is lost. */
+export async function requireTarget(context: BackupContext): Promise<void> {
+  if ((await context.target.get(NAME)) !== undefined || (await listSnapshots(context)).length > 0) return
+  throw new SkeinError({
+    ...failure('not-found', 'there are no backups of this kind'),
+    hint: 'skein backup TARGET --all-spaces --files makes them.',
+  })
+}

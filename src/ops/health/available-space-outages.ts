@@ -1,0 +1,73 @@
+/** Finds the write outages of available spaces: times when no replica was running with a writable disk. */
+import type { SpaceRanges } from '../../protocol/wire/index.ts'
+import { type SpaceGroup, groupSpaces } from './space-groups.ts'
+import type { WriteGap, ClusterHistory, Incarnation } from './event-history.ts'
+
+/** An interval in which a replica accepted writes. From `toMs` to `ranMs` it was still up, but could not write. */
+type Service = { readonly run: string; readonly fromMs: number; toMs: number; ranMs: number }
+
+export function gapsOfAvailableSpaces(
+  past: ClusterHistory,
+  runs: ReadonlyMap<string, Incarnation>,
+): readonly WriteGap[] {
+  const alike = groupSpaces(past.events, past.spaces)
+  const served = new Map<SpaceGroup, Service[]>()
+  const servicesOf = (spaces: SpaceRanges): readonly Service[][] =>
+    (alike.get(spaces) ?? []).map((group) => {
+      const services = served.get(group) ?? []
+      served.set(group, services)
+      return services
+    })
+  // Sort by sequence number, because the server's clock may have been set back.
+  for (const event of past.events.toSorted((one, other) => one.number - other.number)) {
+    if (event.type !== 'serves' && event.type !== 'leaves' && event.type !== 'stuck') continue
+    const { run, atMs } = event
+    const endMs = runs.get(run)?.toMs ?? Infinity
+    for (const services of servicesOf(event.spaces)) {
+      // Only a serving replica reports `stuck`, so assume that it served since its incarnation's first known event.
+      if (event.type === 'stuck' && !services.some((one) => one.run === run))
+        services.push({
+          run,
+          fromMs: Math.min(runs.get(run)?.fromMs ?? atMs, event.sinceMs),
+          toMs: endMs,
+          ranMs: endMs,
+        })
+      const last = services.findLast((one) => one.run === run)
+      if (last !== undefined) {
+        last.toMs = Math.min(last.toMs, event.type === 'stuck' ? Math.max(last.fromMs, event.sinceMs) : atMs)
+        if (event.type !== 'stuck') last.ranMs = Math.min(last.ranMs, atMs)
+      }
+      if (event.type === 'serves') services.push({ run, fromMs: atMs, toMs: endMs, ranMs: endMs })
+    }
+  }
+  return Array.from(served).flatMap(([spaces, services]) => {
+    const gaps = gapsBetween(spaces, services)
+    if (gaps.length === 0) return gaps
+    const servers = past.spaces.get(spaces[0])?.servers ?? []
+    const knownMs = Math.max(...servers.map((server) => knownSinceMs(server, services, runs)))
+    return gaps.filter(({ fromMs }) => fromMs >= knownMs)
+  })
+}
+
+/** Returns since when a server's serving state is known. Earlier events were dropped, or predate their recording. */
+function knownSinceMs(server: string, services: readonly Service[], runs: ReadonlyMap<string, Incarnation>): number {
+  const own = [...runs].filter(([, run]) => run.server === server)
+  const first = own.findIndex(([name]) => services.some(({ run }) => run === name))
+  // The downtime before its first serving incarnation is known too: it accepted no writes.
+  return own[first - 1]?.[1].toMs ?? own[first]?.[1].fromMs ?? Infinity
+}
+
+function gapsBetween(spaces: SpaceGroup, services: readonly Service[]): readonly WriteGap[] {
+  const gaps: WriteGap[] = []
+  const gap = (fromMs: number, toMs: number | undefined): WriteGap => {
+    const hasRun = services.some((one) => one.toMs <= fromMs && one.ranMs > fromMs)
+    return { spaces, fromMs, toMs, ...(hasRun && { why: 'disks' }) }
+  }
+  const [first, ...more] = services.toSorted((one, other) => one.fromMs - other.fromMs)
+  let untilMs = first?.toMs ?? Infinity
+  for (const { fromMs, toMs } of more) {
+    if (fromMs > untilMs) gaps.push(gap(untilMs, fromMs))
+    untilMs = Math.max(untilMs, toMs)
+  }
+  return untilMs === Infinity ? gaps : [...gaps, gap(untilMs, undefined)]
+}

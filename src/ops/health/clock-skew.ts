@@ -1,0 +1,64 @@
+/** Detects clock skew among the servers and this machine. */
+import type { Finding } from './findings.ts'
+import { seconds } from './findings.ts'
+import type { Scrape } from './prometheus.ts'
+import { singleSample } from './prometheus.ts'
+
+/** A clock's offset from this machine's, with an uncertainty of half the round trip. */
+export type ClockReading = { readonly aheadMs: number; readonly errorMs: number }
+
+/** Tolerated clock skew, as in etcd. */
+const MAX_SKEW_MS = 1_000
+/** Beyond this skew, auth tokens and certificates fail. */
+const WRONG_MS = 300_000
+/** The metric that reports a server's wall clock. */
+export const WALL_CLOCK_METRIC = 'skein_wall_clock_seconds'
+const HERE = 'this machine'
+
+/** Estimates a server's clock offset from a scrape made between the local times `beganMs` and `endedMs`. */
+export function readClock(metrics: Scrape | undefined, beganMs: number, endedMs: number): ClockReading | undefined {
+  const clock = singleSample(metrics, WALL_CLOCK_METRIC)
+  if (clock === undefined) return undefined
+  return { aheadMs: clock * 1000 - (beganMs + endedMs) / 2, errorMs: (endedMs - beganMs) / 2 }
+}
+
+/** `readings` parallels `servers`, with undefined for an unknown clock. */
+export function examineClocks(
+  servers: readonly string[],
+  readings: readonly (ClockReading | undefined)[],
+): readonly Finding[] {
+  const clocks = [
+    { name: HERE, aheadMs: 0, errorMs: 0 },
+    ...servers.flatMap((name, i) => {
+      const reading = readings[i]
+      return reading === undefined ? [] : [{ name, ...reading }]
+    }),
+  ]
+  type Clock = (typeof clocks)[number]
+  const differenceOf = (a: Clock, b: Clock): number =>
+    Math.max(0, Math.abs(a.aheadMs - b.aheadMs) - a.errorMs - b.errorMs)
+  const alike = (clock: Clock): readonly Clock[] => clocks.filter((other) => differenceOf(clock, other) <= MAX_SKEW_MS)
+  const right = clocks.reduce((best, clock) => (alike(clock).length > alike(best).length ? clock : best))
+  const wrong = clocks.filter((clock) => !alike(right).includes(clock))
+  const isCertain = alike(right).length * 2 > clocks.length
+  const farMs = Math.max(0, ...wrong.map((clock) => differenceOf(clock, right)))
+  const common = {
+    code: 'clock-wrong',
+    severity: farMs > WRONG_MS ? ('error' as const) : ('warning' as const),
+    fix: 'Let a time service such as chrony set the clocks. Logins, certificates, rate limits and the times of jobs depend on them.',
+  }
+  if (wrong.length > 0 && !isCertain) {
+    const evidence = clocks.slice(1).map(({ name, aheadMs }) => `${name}: ${direction(aheadMs)} ${HERE}`)
+    return [{ ...common, what: `The clocks of the servers and of ${HERE} differ.`, evidence }]
+  }
+  const findingOf = (clock: Clock): Finding => ({
+    ...common,
+    severity: differenceOf(clock, right) > WRONG_MS ? 'error' : 'warning',
+    ...(clock.name !== HERE && { server: clock.name }),
+    what: `The clock of ${clock.name} is wrong.`,
+    evidence: [`it is ${direction(clock.aheadMs - right.aheadMs)} the others`],
+  })
+  return wrong.map((clock) => findingOf(clock))
+}
+
+const direction = (aheadMs: number): string => `${seconds(Math.abs(aheadMs))} ${aheadMs < 0 ? 'behind' : 'ahead of'}`

@@ -1,0 +1,41 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { Following } from '../../protocol/etcd/index.ts'
+import { aboutFollowing, examineFollowing } from './etcd-migration.ts'
+import type { ClusterState } from './cluster-state.ts'
+
+const line = (words: string): string => `skein ${words}`
+const MINUTE_MS = 60_000
+
+/** Two servers, of which the second lags and lacks the latest phase transition. */
+function standing(following: Partial<Following> | undefined): ClusterState {
+  const known: Following = { phase: 'following', etcd: 0xa1n, seen: 90, lastsMs: 0, silentMs: 900, alarm: 0n }
+  const server = (raftAppliedIndex: number, it: Following | undefined): object => ({
+    status: { raftAppliedIndex, header: { revision: 88 }, ...(it && { following: it }) },
+  })
+  const newest = following && { ...known, ...following }
+  return { asked: [server(7, newest), server(5, known), {}] } as unknown as ClusterState
+}
+
+test('status shows the progress of an etcd migration', () => {
+  const say = (following?: Partial<Following>): string =>
+    aboutFollowing(standing(following), line).join('\n').replaceAll('\u00a0', ' ')
+  assert.equal(
+    say({ lastsMs: 5 * MINUTE_MS }),
+    'This cluster follows the etcd a1, and has refused clients for 5 min: at revision 88, 2 behind. Its follower was heard 900 ms ago.',
+  )
+  assert.match(say({ phase: 'equal', seen: 88 }), /is equal to the etcd a1, .* nothing behind/)
+  assert.match(say({ silentMs: 2 * MINUTE_MS }), /\nThe follower .* for 2 min. Start it again: skein follow ADDRESS$/)
+  assert.match(say({ etcd: 0n }), /^This cluster is to follow an etcd.*\nNobody follows the etcd yet. Start it: /)
+  assert.match(say({ phase: 'cancelled' }), /was given up. It refuses clients.$/)
+})
+
+test('an etcd left with blocked writes is an error, but a cutover in progress is not', () => {
+  const codes = (following: Partial<Following>): readonly string[] =>
+    examineFollowing(standing(following), line).map(({ code, severity }) => `${severity} ${code}`)
+  assert.deepEqual(codes({}), [])
+  assert.deepEqual(codes({ alarm: 5n }), [])
+  assert.deepEqual(codes({ alarm: 5n, silentMs: MINUTE_MS }), ['error etcd-stopped'])
+  assert.deepEqual(codes({ alarm: 5n, phase: 'cancelled' }), ['error etcd-stopped'])
+  assert.deepEqual(codes({ phase: 'cancelled', silentMs: MINUTE_MS }), [])
+})

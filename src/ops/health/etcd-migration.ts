@@ -1,0 +1,78 @@
+/** Health checks for a migration from etcd: replication progress, and whether the follower process is alive. */
+import type { Following } from '../../protocol/etcd/index.ts'
+import type { Commands } from './commands.ts'
+import type { Finding } from './findings.ts'
+import { formatDuration } from './format.ts'
+import type { ClusterState } from './cluster-state.ts'
+
+/** The follower counts as dead after this long without a heartbeat, which it sends every few seconds. */
+const SILENT_MS = 30_000
+const DISARM = 'etcdctl --endpoints=ADDRESS alarm disarm'
+
+type Follows = Following & { readonly revision: number }
+
+/** The migration state from the most up-to-date server. Undefined if the cluster follows no etcd. */
+export function followingIn({ asked }: ClusterState): Follows | undefined {
+  const state = asked.flatMap(({ status }) =>
+    status?.following === undefined
+      ? []
+      : [{ applied: status.raftAppliedIndex, it: { ...status.following, revision: status.header?.revision ?? 0 } }],
+  )
+  return state.toSorted((a, b) => b.applied - a.applied)[0]?.it
+}
+
+const isSilent = ({ silentMs }: Follows): boolean => silentMs > SILENT_MS
+
+const distance = ({ seen, revision }: Follows): string =>
+  `at revision ${revision}, ${seen > revision ? `${seen - revision} behind` : 'nothing behind'}`
+
+/** Describes the migration for `skein status`. Empty if there is none. `line` builds a command for this cluster. */
+export function aboutFollowing(standing: ClusterState, line: Commands['line']): readonly string[] {
+  const state = followingIn(standing)
+  if (state === undefined) return []
+  const [finding] = examineFollowing(standing, line)
+  const trouble = finding === undefined ? [] : [`${finding.what} ${finding.fix}`]
+  if (state.phase === 'cancelled')
+    return ['This cluster was to take the place of an etcd, and was given up. It refuses clients.', ...trouble]
+  if (state.etcd === 0n) return ['This cluster is to follow an etcd. Until then it refuses clients.', ...trouble]
+  const etcd = state.etcd.toString(16)
+  const is = state.phase === 'equal' ? `is equal to the etcd ${etcd}` : `follows the etcd ${etcd}`
+  const heard = isSilent(state) ? '' : ` Its follower was heard ${formatDuration(state.silentMs)} ago.`
+  return [
+    `This cluster ${is}, and has refused clients for ${formatDuration(state.lastsMs)}: ${distance(state)}.${heard}`,
+    ...trouble,
+  ]
+}
+
+/** Reports an etcd whose writes were left blocked, and a missing follower. */
+export function examineFollowing(standing: ClusterState, line: Commands['line']): readonly Finding[] {
+  const state = followingIn(standing)
+  if (state === undefined) return []
+  const evidence = [
+    `${state.phase}, ${distance(state)}`,
+    `nothing was heard of the follower for ${formatDuration(state.silentMs)}`,
+  ]
+  if (state.alarm !== 0n && (isSilent(state) || state.phase === 'cancelled'))
+    return [
+      {
+        code: 'etcd-stopped',
+        severity: 'error',
+        what: 'The etcd that this cluster follows may take no writes, because skein follow finish has ended on its way.',
+        evidence,
+        fix: `Give the etcd its writes back: ${line('follow cancel ADDRESS')}, or ${DISARM}`,
+      },
+    ]
+  if (state.phase === 'cancelled' || (state.etcd !== 0n && !isSilent(state))) return []
+  const begun = state.etcd !== 0n
+  return [
+    {
+      code: 'follower-missing',
+      severity: 'warning',
+      what: begun
+        ? `The follower of the etcd has not been heard for ${formatDuration(state.silentMs)}.`
+        : 'Nobody follows the etcd yet.',
+      evidence,
+      fix: `Start it${begun ? ' again' : ''}: ${line('follow ADDRESS')}`,
+    },
+  ]
+}

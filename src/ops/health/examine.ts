@@ -1,0 +1,99 @@
+/** Runs the health checks on API responses alone, as the console does. `skein doctor` also reads local files. */
+import type { SpaceInfo } from '../../client/index.ts'
+import type { Member, StatusResponse } from '../../protocol/etcd/index.ts'
+import { addressOfUrl } from '../../platform/world/index.ts'
+import { rootCausesOf } from './root-causes.ts'
+import { examineCluster } from './cluster.ts'
+import type { Commands } from './commands.ts'
+import type { Scrape } from './prometheus.ts'
+import type { Finding } from './findings.ts'
+import { errorsFirst, mergeFindings } from './findings.ts'
+import { examineLeaving } from './leaving-members.ts'
+import type { Margin } from './failure-margin.ts'
+import { examineObjectGroups, marginOf } from './failure-margin.ts'
+import { examineSpaces } from './spaces.ts'
+import type { ServerProbe, ClusterState } from './cluster-state.ts'
+import { clusterStateOf } from './cluster-state.ts'
+import { unreadMetrics } from './unexamined.ts'
+import { withPeerConnections } from './peer-reachability.ts'
+
+/** One member's status, or a short reason why the request failed. */
+export type MemberResponse = {
+  readonly status?: StatusResponse | undefined
+  readonly problem?: string | undefined
+  /** True if the request failed only by timing out. */
+  readonly isSilent?: boolean | undefined
+  readonly latencyMs?: number
+  /** For a member unreachable from here, a peer that is connected to it, which shows that it is running. */
+  readonly seenBy?: string | undefined
+}
+
+export type ClusterResponses = {
+  readonly members: readonly Member[]
+  /** Responses by member id. A missing member did not respond. */
+  readonly answers: ReadonlyMap<bigint, MemberResponse>
+  readonly spaces: readonly SpaceInfo[]
+  /** Metrics by member id, which also show whether peers are connected to an unreachable member. Omit until scraped. */
+  readonly figures?: ReadonlyMap<bigint, Scrape>
+  readonly commands: Commands
+}
+
+export type Health = {
+  /** The leader, and which members follow it. */
+  readonly standing: ClusterState
+  /** Errors first. Empty if the cluster is healthy. */
+  readonly findings: readonly Finding[]
+  readonly margin: Margin
+}
+
+/** `nowMs` is Unix time in milliseconds. */
+export function examineResponses(
+  { members, answers, spaces, figures, commands }: ClusterResponses,
+  nowMs: number,
+): Health {
+  const asked = members.map((member): ServerProbe => {
+    const { status, problem = 'no answer', isSilent, latencyMs = 0, seenBy } = answers.get(member.id) ?? {}
+    return {
+      ...aboutMember(member),
+      address: addressOfUrl(member.clientUrls[0] ?? member.peerUrls[0] ?? ''),
+      status,
+      latencyMs,
+      isSilent,
+      seenBy,
+      process: undefined,
+      problem: status === undefined ? problem : undefined,
+    }
+  })
+  const scrapes = members.map(({ id }) => figures?.get(id))
+  const standing = clusterStateOf(withPeerConnections(asked, scrapes))
+  const findings = [
+    ...examineCluster({ standing, scrapes, strangers: [], commands }, nowMs),
+    ...examineSpaces(spaces, commands),
+    ...examineObjectGroups({ standing, spaces, scrapes }),
+    ...(figures === undefined ? [] : unreadMetrics(standing, scrapes)),
+    ...examineLeaving(standing.asked, spaces, commands),
+  ]
+  return {
+    standing,
+    findings: mergeFindings(errorsFirst(rootCausesOf(findings))),
+    margin: marginOf({ standing, spaces, scrapes }),
+  }
+}
+
+/** Extracts a member's identity and role from its entry in the member list. */
+export function aboutMember({
+  id,
+  name,
+  isLearner,
+  joining,
+  leaves,
+}: Member): Pick<ServerProbe, 'id' | 'name' | 'votes' | 'isNew' | 'leaves'> {
+  return {
+    id,
+    // A member that has not started has no name yet.
+    name: name === '' ? id.toString(16) : name,
+    votes: !isLearner && joining !== true,
+    isNew: name === '',
+    leaves: leaves === true,
+  }
+}

@@ -1,0 +1,144 @@
+/** The cluster's failure margin: how many more servers its weakest Raft group or placement group can lose. */
+import type { SpaceInfo } from '../../client/index.ts'
+import { failureMargin, OBJECT_METADATA_SPACE } from '../../protocol/wire/index.ts'
+import type { Sample, Scrape } from './prometheus.ts'
+import { singleSample } from './prometheus.ts'
+import type { Finding } from './findings.ts'
+import type { ClusterState } from './cluster-state.ts'
+import { isFull, isUp, storing, votersIn } from './cluster-state.ts'
+
+export type GroupMargin = {
+  /** The name of a space, or `placement group N`. */
+  readonly group: string
+  /** Negative if the group is unavailable. */
+  readonly servers: number
+}
+
+export type Margin = GroupMargin & {
+  /** How many groups were examined. */
+  readonly groups: number
+  /** False if some groups could not be examined, so that the margin may be lower. */
+  readonly isComplete: boolean
+}
+
+export type MarginSources = {
+  readonly standing: ClusterState
+  /** Undefined if they could not be listed. */
+  readonly spaces: readonly SpaceInfo[] | undefined
+  /** In the order of `standing.asked`. Only metrics cover object metadata and placement groups. */
+  readonly scrapes: readonly (Scrape | undefined)[]
+}
+
+const MARGIN = 'skein_failure_margin'
+const PLACEMENT_GROUP = 'placement group '
+
+/** Of equally weak groups, `default` is named. */
+export function marginOf(sources: MarginSources): Margin {
+  const { standing, spaces = [], scrapes } = sources
+  const all = [
+    { group: 'default', servers: failureMargin('quorum', votersIn(standing), storing(standing)) },
+    ...spaces.flatMap((space) => (space.name === 'default' ? [] : [marginOfSpace(space, standing)])),
+    ...marginOfMetadata(sources),
+    ...marginOfPlacement(scrapes),
+  ]
+  const weakest = all.reduce((least, one) => (one.servers < least.servers ? one : least))
+  const isSkein = standing.asked.some(({ status }) => status?.knownLevel !== undefined)
+  const hasMetrics = !isSkein || scrapes.some((scrape) => scrape?.has(MARGIN)) || areAllScraped(sources)
+  return { ...weakest, groups: all.length, isComplete: sources.spaces !== undefined && hasMetrics }
+}
+
+/** Names a group in a sentence. */
+export function describeGroup(group: string): string {
+  if (group === OBJECT_METADATA_SPACE) return `object metadata (${OBJECT_METADATA_SPACE})`
+  return group.startsWith(PLACEMENT_GROUP) ? `${group} of large objects` : `the space ${group}`
+}
+
+function marginOfSpace({ name, kind, copies }: SpaceInfo, { asked, leader, takesPart }: ClusterState): GroupMargin {
+  const replicas = copies.filter(({ state }) => state !== 'joining')
+  const usable = replicas.filter((replica) => {
+    const at = asked.findIndex(({ id }) => id === replica.memberId)
+    const server = asked[at]
+    // The survey is preferred, because the one server that listed the spaces may itself be partitioned.
+    if (server === undefined) return replica.isAway !== true && replica.isFull !== true
+    return (leader === undefined ? isUp(server) : takesPart[at] === true) && !isFull(server)
+  })
+  return {
+    group: name,
+    servers: failureMargin(kind === 'available' ? 'one' : 'quorum', replicas.length, usable.length),
+  }
+}
+
+function marginOfMetadata(sources: MarginSources): readonly GroupMargin[] {
+  const { scrapes } = sources
+  const best = bestView(
+    scrapes,
+    ({ space, placement_group: placement }) => space === OBJECT_METADATA_SPACE && !placement,
+  )
+  if (best !== undefined) return [{ group: OBJECT_METADATA_SPACE, servers: best.value }]
+  // Servers before 0.5.0 lack that metric, but each replica reports the size of its group.
+  const voters = ofMetadata(scrapes, 'skein_space_voters')
+  if (voters.length === 0 || !areAllScraped(sources)) return []
+  const replicas = Math.max(...voters)
+  return [
+    { group: OBJECT_METADATA_SPACE, servers: failureMargin('quorum', replicas, Math.min(replicas, voters.length)) },
+  ]
+}
+
+function marginOfPlacement(scrapes: MarginSources['scrapes']): readonly GroupMargin[] {
+  const best = bestView(scrapes, (labels) => labels['placement_group'] !== undefined)
+  if (best === undefined) return []
+  const has = (metric: string): boolean => scrapes.some((scrape) => (singleSample(scrape, metric) ?? 0) > 0)
+  // A blob is acknowledged on two of its three replicas, so a server that is catching up may not count yet.
+  const isRepairing = has('skein_files_late_parts') || (has('skein_files_unchecked_shards') && has('skein_files_parts'))
+  const servers = isRepairing && best.value > 0 ? best.value - 1 : best.value
+  return [{ group: `${PLACEMENT_GROUP}${best.labels['placement_group']}`, servers }]
+}
+
+/** A partitioned server sees every group as lost, so the highest value counts. */
+function bestView(scrapes: MarginSources['scrapes'], is: (labels: Sample['labels']) => boolean): Sample | undefined {
+  const views = scrapes.flatMap((scrape) => scrape?.get(MARGIN) ?? []).filter(({ labels }) => is(labels))
+  return views.toSorted((one, other) => other.value - one.value)[0]
+}
+
+const ofMetadata = (scrapes: MarginSources['scrapes'], metric: string): readonly number[] =>
+  scrapes.flatMap(
+    (scrape) => scrape?.get(metric)?.find(({ labels }) => labels['space'] === OBJECT_METADATA_SPACE)?.value ?? [],
+  )
+
+const areAllScraped = ({ standing, scrapes }: MarginSources): boolean =>
+  standing.asked.every((server, i) => !isUp(server) || scrapes[i] !== undefined)
+
+/** Reports the unavailable groups that no list of spaces shows: object metadata and placement groups. */
+export function examineObjectGroups(sources: MarginSources): readonly Finding[] {
+  const { standing, scrapes } = sources
+  const down = standing.asked.filter((server) => !isUp(server)).map(({ name }) => name)
+  const fix =
+    down.length > 0 ? `Bring back ${down.join(', ')}.` : 'Check the disks, and the network between the servers.'
+  const findings: Finding[] = []
+  const [metadata] = marginOfMetadata(sources)
+  const leaders = ofMetadata(scrapes, 'skein_space_has_leader')
+  const lacksQuorum = metadata !== undefined && metadata.servers < 0
+  if (lacksQuorum || (leaders.length > 0 && !leaders.includes(1) && areAllScraped(sources))) {
+    findings.push({
+      code: 'files-without-quorum',
+      severity: 'error',
+      what: `Objects are unavailable: their metadata (${OBJECT_METADATA_SPACE}) has no ${lacksQuorum ? 'quorum' : 'leader'}.`,
+      evidence: [
+        lacksQuorum ? `its quorum lacks ${-metadata.servers} of its replicas` : 'none of its replicas knows a leader',
+      ],
+      fix,
+    })
+  }
+  for (const { group, servers } of marginOfPlacement(scrapes)) {
+    if (servers >= 0) continue
+    const what = 'Some large objects cannot be read: no replica of their placement group can be reached.'
+    findings.push({
+      code: 'files-unreachable',
+      severity: 'error',
+      what,
+      evidence: [`${group}, and possibly others`],
+      fix,
+    })
+  }
+  return findings
+}

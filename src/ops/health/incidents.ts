@@ -1,0 +1,269 @@
+/** Turns the event history into a list of incidents in plain sentences, for the console, the CLI and the lab. */
+import type { Downtime, WriteGap, ClusterHistory, Leadership, Incarnation } from './event-history.ts'
+import { downtimesOf, groupBy, leadershipsOf, incarnationsOf } from './event-history.ts'
+import { gapsOfAvailableSpaces } from './available-space-outages.ts'
+import { formatList, formatDuration } from './format.ts'
+
+/** An interval in which these spaces accepted no writes. */
+export type Outage = {
+  readonly spaces: readonly string[]
+  readonly fromMs: number
+  /** Undefined while ongoing. */
+  readonly toMs: number | undefined
+  /** The outage's gaps per group of spaces, whose start and end may differ slightly. */
+  readonly gaps: readonly WriteGap[]
+}
+export type Incident = {
+  readonly atMs: number
+  /** Undefined while ongoing. */
+  readonly toMs: number | undefined
+  readonly text: string
+  /** Whether writes were unavailable during the incident. */
+  readonly isOutage: boolean
+}
+export type IncidentReport = {
+  /** The incidents, newest first. */
+  readonly told: readonly Incident[]
+  readonly outages: readonly Outage[]
+  readonly leaderships: readonly Leadership[]
+  readonly away: readonly Downtime[]
+  readonly runs: readonly Incarnation[]
+}
+
+/** A write gap shorter than this is a failover, not an outage. */
+const OUTAGE_MS = 1_000
+/** Gaps that start and end within this time of each other are merged into one incident. */
+const TOGETHER_MS = 1_000
+/** After a planned stop of all servers, this much extra downtime is allowed for startup and election. */
+const STARTING_MS = 5_000
+/** Servers stopped one after another within this interval count as a rolling restart. */
+const NEXT_RESTART_MS = 120_000
+
+type Known = {
+  readonly past: ClusterHistory
+  readonly away: readonly Downtime[]
+  /** The server downtimes that an incident already mentions. */
+  readonly explained: Set<Downtime>
+}
+
+export function incidentReportOf(past: ClusterHistory): IncidentReport {
+  const runs = incarnationsOf(past)
+  const away = downtimesOf(past, runs)
+  const { reigns, gaps: unled } = leadershipsOf(past, runs)
+  const gaps = [...unled, ...gapsOfAvailableSpaces(past, runs)].toSorted((one, other) => one.fromMs - other.fromMs)
+  const known: Known = { past, away, explained: new Set() }
+  const restarts = rollingRestartsIn(away)
+  const outages: Outage[] = []
+  const incidents: Incident[] = []
+  const existing = gaps.filter(({ spaces: [first] }) => past.spaces.has(first))
+  for (const together of joined(existing, past.toMs)) {
+    const one = aboutGap(known, together, new Set(restarts.flat()))
+    if (one === undefined) continue
+    incidents.push(one)
+    if (one.isOutage)
+      outages.push({ spaces: namesOf(known, together), fromMs: one.atMs, toMs: one.toMs, gaps: together })
+  }
+  for (const one of away)
+    if (!known.explained.has(one) && !restarts.flat().includes(one)) incidents.push(aboutAway(one))
+  for (const chain of restarts) incidents.push(aboutRestarts(chain, outages, past))
+  const isRecent = ({ toMs }: { readonly toMs: number | undefined }): boolean =>
+    toMs === undefined || toMs >= past.fromMs
+  return {
+    told: incidents.filter(isRecent).toSorted((one, other) => other.atMs - one.atMs),
+    outages: outages.filter(isRecent),
+    leaderships: reigns,
+    away,
+    runs: [...runs.values()],
+  }
+}
+
+const isLong = ({ fromMs, toMs }: WriteGap, nowMs: number): boolean => (toMs ?? nowMs) - fromMs >= OUTAGE_MS
+
+/** True for a gap of an available space, which has no leader. */
+const isOfAvailableSpace = ({ before }: WriteGap): boolean => before === undefined
+
+/** Groups simultaneous gaps of different spaces. */
+function joined(gaps: readonly WriteGap[], nowMs: number): readonly (readonly [WriteGap, ...WriteGap[]])[] {
+  const groups: { readonly gaps: [WriteGap, ...WriteGap[]]; readonly spaces: Set<number> }[] = []
+  const isNear = (one = Infinity, other = Infinity): boolean => one === other || Math.abs(one - other) < TOGETHER_MS
+  for (const gap of gaps) {
+    let at = groups.length - 1
+    // Gaps are sorted, so the search stops at the first older group. That matters with a thousand spaces.
+    for (; at >= 0; at--) {
+      const {
+        gaps: [first],
+        spaces,
+      } = groups[at] as (typeof groups)[number]
+      if (!isNear(first.fromMs, gap.fromMs)) at = 0
+      // Two gaps of one space are never merged, however close they are.
+      else if (
+        isNear(first.toMs, gap.toMs) &&
+        isLong(first, nowMs) === isLong(gap, nowMs) &&
+        isOfAvailableSpace(first) === isOfAvailableSpace(gap) &&
+        !spaces.has(gap.spaces[0])
+      )
+        break
+    }
+    const group = groups[at]
+    if (group === undefined) groups.push({ gaps: [gap], spaces: new Set([gap.spaces[0]]) })
+    else {
+      group.gaps.push(gap)
+      group.spaces.add(gap.spaces[0])
+    }
+  }
+  return groups.map((group) => group.gaps)
+}
+
+function namesOf({ past }: Known, gaps: readonly WriteGap[]): readonly string[] {
+  return [...new Set(gaps.flatMap(({ spaces }) => spaces.map((one) => past.spaces.get(one)?.name ?? '')))]
+}
+
+function aboutGap(
+  known: Known,
+  gaps: readonly [WriteGap, ...WriteGap[]],
+  planned: ReadonlySet<Downtime>,
+): Incident | undefined {
+  const { past, away, explained } = known
+  const fromMs = Math.min(...gaps.map((gap) => gap.fromMs))
+  const toMs = gaps.some((gap) => gap.toMs === undefined) ? undefined : Math.max(...gaps.map((gap) => gap.toMs ?? 0))
+  const lengthMs = (toMs ?? past.toMs) - fromMs
+  const gone = away.filter((one) => one.fromMs <= (toMs ?? past.toMs) && (one.toMs ?? Infinity) > fromMs - TOGETHER_MS)
+  const endMs = toMs ?? past.toMs
+  const stopped = gone.filter(({ how }) => how === 'was stopped')
+  const allMs = Math.max(...stopped.map((one) => one.fromMs))
+  const stoppedMs = (name: string): number =>
+    Math.max(0, ...stopped.flatMap((one) => (one.server === name ? Math.min(one.toMs ?? endMs, endMs) - allMs : [])))
+  const offMs = past.servers.reduce((leastMs, name) => Math.min(leastMs, stoppedMs(name)), Infinity)
+  if (offMs > 0 && lengthMs - offMs < STARTING_MS) {
+    for (const one of gone) explained.add(one)
+    const whole = past.servers.length === 1 ? `${past.servers[0]} was` : 'All servers were'
+    return { atMs: fromMs, toMs, text: `${whole} stopped for ${formatDuration(lengthMs)}.`, isOutage: false }
+  }
+  const before = [...new Set(gaps.flatMap((gap) => gap.before ?? []))]
+  const after = [...new Set(gaps.flatMap((gap) => gap.after ?? []))]
+  const isOutage = isLong(gaps[0], past.toMs)
+  // Do not report quick leader transfers for rebalancing or a rolling restart.
+  if (!isOutage && !gone.some((one) => before.includes(one.server) && !planned.has(one))) return undefined
+  for (const one of gone) explained.add(one)
+  const names = formatList(namesOf(known, gaps))
+  const why = whyOf(known, gaps, gone, before, after)
+  const what = isOutage
+    ? `For ${formatDuration(lengthMs)}${toMs === undefined ? ' until now' : ''} nothing could be written to ${names}, because ${why}.`
+    : `Within ${formatDuration(lengthMs)} ${names} got another leader, because ${why}.`
+  const isNew = after.length > 0 && after.join() !== before.join()
+  const then = isNew ? ` ${formatList(after)} led from then on.` : ''
+  return { atMs: fromMs, toMs, text: `${what}${then}${gone.map(backAfter).join('')}`, isOutage }
+}
+
+/** Returns the largest set of servers that were down at the same time during the gap. */
+function awayTogether(gone: readonly Downtime[], fromMs: number): readonly Downtime[] {
+  const groups = gone.map((one) => {
+    const atMs = Math.max(one.fromMs, fromMs)
+    return gone.filter((other) => other === one || (other.fromMs <= atMs && (other.toMs ?? Infinity) > atMs))
+  })
+  return groups.reduce((most, group) => (group.length > most.length ? group : most), [])
+}
+
+/** Names the down servers that cost the quorum, or returns undefined if that was not the cause. */
+function missingOf({ past }: Known, gaps: readonly WriteGap[], gone: readonly Downtime[]): string | undefined {
+  const replicaSets = gaps.map(({ spaces: [first] }) => past.spaces.get(first)?.servers ?? past.servers)
+  const absent = awayTogether(gone, Math.min(...gaps.map(({ fromMs }) => fromMs))).filter(({ server }) =>
+    replicaSets.some((servers) => servers.includes(server)),
+  )
+  const names = [...new Set(absent.map(({ server }) => server))]
+  const hasLost = (servers: readonly string[]): boolean =>
+    names.filter((name) => servers.includes(name)).length * 2 >= servers.length
+  if (names.length === 0 || !replicaSets.every(hasLost)) return undefined
+  const ways = new Set(absent.map(({ how }) => how))
+  const how = ways.size === 1 ? (absent[0]?.how ?? '') : 'was away'
+  const verb = names.length > 1 ? how.replace('was ', 'were ') : how
+  const [size = 0, ...otherSizes] = new Set(replicaSets.map(({ length }) => length))
+  if (past.servers.length === 1) return `${formatList(names)} ${verb}`
+  if (gaps.every(isOfAvailableSpace)) return `${formatList(names)} ${verb}, and there is no other copy`
+  // Spaces with different replication factors have different quorums, so omit the numbers.
+  if (otherSizes.length > 0) return `${formatList(names)} ${verb}`
+  if (size === 1) return `${formatList(names)} ${verb}, and there is no other copy`
+  const what = size === past.servers.length ? 'servers' : 'copies'
+  return `${formatList(names)} ${verb}, and ${Math.floor(size / 2) + 1} of ${size} ${what} are needed`
+}
+
+/** Wording for the causes of write outages with servers running. */
+const OUTAGE_CAUSES: Readonly<Record<NonNullable<WriteGap['why']>, string>> = {
+  quota: 'the quota was reached',
+  damage: 'a copy was damaged',
+  disks: 'no copy that ran could store anything, as happens if disks are full or hang',
+}
+
+function whyOf(
+  known: Known,
+  gaps: readonly [WriteGap, ...WriteGap[]],
+  gone: readonly Downtime[],
+  before: readonly string[],
+  after: readonly string[],
+): string {
+  const { past } = known
+  const fromMs = Math.min(...gaps.map((gap) => gap.fromMs))
+  const toMs = Math.max(...gaps.map((gap) => gap.toMs ?? past.toMs))
+  const [{ why }] = gaps
+  if (why !== undefined && gaps.every((gap) => gap.why === why)) return OUTAGE_CAUSES[why]
+  const missing = missingOf(known, gaps, gone)
+  if (missing !== undefined) return missing
+  // The replicas have moved since, so the servers that were down cannot be named.
+  if (gaps.every(isOfAvailableSpace)) return 'no copy ran'
+  const leaders = gone.filter(({ server }) => before.includes(server))
+  if (leaders.length > 0) return leaders.map(({ server, how }) => `${server} led and ${how}`).join(', and ')
+  const cut = past.events.flatMap((event) =>
+    event.type === 'away' && event.sinceMs >= fromMs - TOGETHER_MS && event.sinceMs <= toMs
+      ? [event.by, event.server]
+      : [],
+  )
+  const led = `${formatList(before)} led and`
+  // A leader that recorded no events gives no more specific cause.
+  if (before.every((name) => past.events.every(({ by }) => by !== name))) return `${led} stopped answering`
+  if (before.some((name) => cut.includes(name)))
+    return `${led} ${before.length > 1 ? 'were' : 'was'} cut off from others`
+  return before.join() === after.join()
+    ? `${led} could not store writes on a majority of servers`
+    : `${led} did not answer in time`
+}
+
+function backAfter({ server, fromMs, toMs }: Downtime): string {
+  return toMs === undefined ? '' : ` ${server} was back after ${formatDuration(toMs - fromMs)}.`
+}
+
+function aboutAway(one: Downtime): Incident {
+  const { server, fromMs, toMs, how } = one
+  return { atMs: fromMs, toMs, text: `${server} ${how}. Everything went on.${backAfter(one)}`, isOutage: false }
+}
+
+/** Finds rolling restarts, as in an upgrade, so that each is reported as one incident. */
+function rollingRestartsIn(away: readonly Downtime[]): readonly (readonly [Downtime, ...Downtime[]])[] {
+  const chains: [Downtime, ...Downtime[]][] = []
+  for (const one of away) {
+    if (one.how !== 'was stopped' || one.toMs === undefined) continue
+    const chain = chains.at(-1)
+    const last = chain?.at(-1)
+    const isNext =
+      last?.toMs !== undefined &&
+      one.server !== last.server &&
+      one.fromMs >= last.toMs - TOGETHER_MS &&
+      one.fromMs - last.toMs < NEXT_RESTART_MS
+    if (chain !== undefined && isNext) chain.push(one)
+    else chains.push([one])
+  }
+  return chains.filter(({ length }) => length > 1)
+}
+
+function aboutRestarts(
+  chain: readonly [Downtime, ...Downtime[]],
+  outages: readonly Outage[],
+  { toMs: nowMs }: ClusterHistory,
+): Incident {
+  const names = [...groupBy(chain, ({ server }) => server).keys()]
+  const longestMs = Math.max(...chain.map(({ fromMs, toMs = nowMs }) => toMs - fromMs))
+  const [{ fromMs }] = chain
+  const toMs = chain.at(-1)?.toMs
+  const isCalm = !outages.some((one) => one.fromMs < (toMs ?? nowMs) && (one.toMs ?? nowMs) > fromMs)
+  const text = `${formatList(names)} were restarted one after another, each within ${formatDuration(longestMs)}.`
+  return { atMs: fromMs, toMs, text: `${text}${isCalm ? ' Everything went on.' : ''}`, isOutage: false }
+}

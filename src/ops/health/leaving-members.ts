@@ -1,0 +1,64 @@
+/** Diagnoses members whose removal from the cluster is blocked. */
+import type { SpaceInfo } from '../../client/index.ts'
+import type { Commands } from './commands.ts'
+import type { Finding } from './findings.ts'
+import type { ServerProbe } from './cluster-state.ts'
+import { isUp } from './cluster-state.ts'
+
+const isOn = (id: bigint, { name, copies }: SpaceInfo): boolean =>
+  name !== 'default' && copies.some(({ memberId }) => memberId === id)
+
+/** The number of replicas still on the member. The object metadata space, if listed, counts as one. */
+export const countReplicasOn = (id: bigint, spaces: readonly SpaceInfo[]): number =>
+  spaces.filter((space) => isOn(id, space)).length
+
+/** Reports leaving members that need the operator. The others are removed once their replicas have moved. */
+export function examineLeaving(
+  asked: readonly ServerProbe[],
+  spaces: readonly SpaceInfo[],
+  commands: Pick<Commands, 'line'>,
+): readonly Finding[] {
+  return asked.flatMap((server): readonly Finding[] => {
+    const { id, name } = server
+    if (id === undefined) return []
+    const there = spaces.filter((space) => isOn(id, space))
+    const unled = there.filter(({ kind, leader }) => kind !== 'available' && leader === undefined)
+    const alone = isUp(server) ? [] : there.filter((space) => isWaitedFor(id, space))
+    const common = { severity: 'warning', server: name } as const
+    const evidence = [
+      `its id is ${id.toString(16)}`,
+      `${there.length} ${there.length === 1 ? 'copy is' : 'copies are'} there`,
+    ]
+    const [first] = unled
+    return [
+      ...(server.leaves !== true || first === undefined
+        ? []
+        : [
+            {
+              ...common,
+              code: 'leaving-without-majority',
+              evidence,
+              what: `${name} was replaced and cannot leave: most copies of ${namesOf(unled)} are lost or cannot be reached.`,
+              fix: `Start the servers that have them. If they are lost, save the space and make it again: ${commands.line(`backup ${first.name}.skein --space ${first.name} --serializable`)}`,
+            },
+          ]),
+      ...(alone.length === 0
+        ? []
+        : [
+            {
+              ...common,
+              code: 'leaving-with-writes',
+              evidence,
+              what: `${name} is to give its copies away and does not answer. Only it may have some writes of ${namesOf(alone)}.`,
+              fix: `Start it once more, and the others get them. If its disk is gone: ${commands.line(`member remove ${id.toString(16)} --disk-lost`)}`,
+            },
+          ]),
+    ]
+  })
+}
+
+/** A leaving replica of an available space may have unreplicated writes, so it is kept until its server returns. */
+const isWaitedFor = (id: bigint, { kind, copies }: SpaceInfo): boolean =>
+  kind === 'available' && copies.some(({ memberId, state }) => memberId === id && state === 'leaving')
+
+const namesOf = (spaces: readonly SpaceInfo[]): string => spaces.map(({ name }) => name).join(', ')

@@ -1,0 +1,64 @@
+/** Object storage health checks: lost data, under-replication, and disks too full for more objects. */
+import type { Scrape } from './prometheus.ts'
+import { singleSample } from './prometheus.ts'
+import type { Finding } from './findings.ts'
+import type { ClusterState } from './cluster-state.ts'
+import { isUp } from './cluster-state.ts'
+
+type Read = {
+  readonly standing: ClusterState
+  readonly scrapes: readonly (Scrape | undefined)[]
+  readonly name: string
+}
+
+/** `read.name` is the CLI's command name. */
+export function examineObjectStorage(read: Read): readonly Finding[] {
+  return [...lost(read), ...underReplicated(read), ...withoutCapacity(read)]
+}
+
+/** Returns an evidence line `SERVER: METRIC VALUE` for each value above 0. */
+function nonZeroSamples({ standing, scrapes }: Read, metrics: readonly string[]): readonly string[] {
+  return standing.asked.flatMap(({ name }, i) =>
+    metrics.flatMap((metric) => {
+      const value = singleSample(scrapes[i], metric) ?? 0
+      return value > 0 ? [`${name}: ${metric} ${value}`] : []
+    }),
+  )
+}
+
+function lost(read: Read): readonly Finding[] {
+  const evidence = nonZeroSamples(read, ['skein_files_lost_parts'])
+  if (evidence.length === 0) return []
+  const what = 'Files have lost content on all servers.'
+  const fix = `See which: ${read.name} bucket check. If an old disk still has them, start its server again.`
+  return [{ code: 'files-lost', severity: 'error', what, evidence, fix }]
+}
+
+/** Reports under-replication, unless a down server already explains it. */
+function underReplicated(read: Read): readonly Finding[] {
+  if (!read.standing.asked.every(isUp)) return []
+  const evidence = nonZeroSamples(read, [
+    'skein_files_thin_parts',
+    'skein_files_late_parts',
+    'skein_files_unchecked_shards',
+  ])
+  if (evidence.length === 0) return []
+  const what = 'Not all files are known to have all their copies.'
+  const fix = `Wait: servers compare and copy files by themselves. What is left says ${read.name} bucket check`
+  return [{ code: 'files-thin', severity: 'warning', what, evidence, fix }]
+}
+
+/** Reports disks too full for more objects, if the cluster has any objects. Key-value writes still work there. */
+function withoutCapacity({ standing, scrapes }: Read): readonly Finding[] {
+  if (scrapes.every((metrics) => (singleSample(metrics, 'skein_files_parts') ?? 0) === 0)) return []
+  return standing.asked.flatMap(({ name: server }, i) => {
+    const isFull =
+      singleSample(scrapes[i], 'skein_files_room_bytes') === 0 && singleSample(scrapes[i], 'skein_log_full') !== 1
+    if (!isFull) return []
+    const late = singleSample(scrapes[i], 'skein_files_late_parts') ?? 0
+    const evidence = ['skein_files_room_bytes 0', ...(late > 0 ? [`skein_files_late_parts ${late}`] : [])]
+    const what = `The disk of ${server} takes no more files: the rest of it is kept for the database.`
+    const fix = 'Free space there, make the disk larger, or add a server, to which files then move by themselves.'
+    return [{ code: 'no-room-for-files', severity: 'warning' as const, server, what, evidence, fix }]
+  })
+}

@@ -1,0 +1,39 @@
+/** Uses peers' connection metrics to find members that are running but unreachable from here. */
+import type { Scrape } from './prometheus.ts'
+import type { ServerProbe } from './cluster-state.ts'
+
+/** Returns whether it is still unknown if the server runs. */
+export function isInDoubt({ status, process }: ServerProbe): boolean {
+  return status === undefined && process === undefined
+}
+
+/** Sets `seenBy` on unreachable members that a peer is connected to. `scrapes` parallels `asked`. */
+export function withPeerConnections(
+  asked: readonly ServerProbe[],
+  scrapes: readonly (Scrape | undefined)[],
+): readonly ServerProbe[] {
+  const witnesses = asked.flatMap(({ name }, i) => {
+    const metrics = scrapes[i]
+    return metrics === undefined ? [] : [{ name, peers: connectedPeers(metrics), versions: versionsOfPeers(metrics) }]
+  })
+  return asked.map((server) => {
+    if (!isInDoubt(server)) return server
+    const witness = witnesses.find(({ peers }) => server.id !== undefined && peers.has(server.id))
+    return { ...server, seenBy: witness?.name ?? server.seenBy, versionSeen: witness?.versions.get(server.name) }
+  })
+}
+
+/** Reads from the metrics of a server to which members it is connected. The metric has the same name as in etcd. */
+function connectedPeers(metrics: Scrape): ReadonlySet<bigint> {
+  const connections = metrics.get('etcd_network_active_peers') ?? []
+  return new Set(
+    connections.flatMap(({ labels: { Remote: id = '' }, value }) =>
+      value > 0 && /^[0-9a-f]+$/.test(id) ? [BigInt(`0x${id}`)] : [],
+    ),
+  )
+}
+
+function versionsOfPeers(metrics: Scrape): ReadonlyMap<string, string> {
+  const peers = metrics.get('skein_peer_info') ?? []
+  return new Map(peers.map(({ labels: { peer = '', version = '' } }) => [peer, version]))
+}

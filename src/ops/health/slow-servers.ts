@@ -1,0 +1,28 @@
+/** Distinguishes slow servers from dead ones, so that operators do not restart a server that is merely overloaded. */
+import { SkeinError } from '../../platform/base/index.ts'
+import type { ServerProbe, ClusterState } from './cluster-state.ts'
+
+/** True for a timeout, as opposed to a refused or lost connection. */
+export function isTimeout(error: unknown): boolean {
+  if (!(error instanceof SkeinError)) return false
+  const { code, message } = error
+  return code === 'timed-out' || code === 'outcome-unknown' || /did not answer in time$|does not answer$/.test(message)
+}
+
+/**
+ * Returns the servers that timed out but seem to be running. If others respond, that takes confirmation from a
+ * connected peer or the supervisor.
+ */
+export function slowServersIn({ asked }: Pick<ClusterState, 'asked'>): readonly ServerProbe[] {
+  const doesAnyAnswer = asked.some(({ status }) => status !== undefined)
+  return asked.filter(
+    ({ status, isSilent, seenBy, process }) =>
+      status === undefined &&
+      isSilent === true &&
+      (process === 'up' || (process === undefined && (seenBy !== undefined || !doesAnyAnswer))),
+  )
+}
+
+/** The advice for overloaded servers. */
+export const SLOW_SERVER_ADVICE =
+  'Do not restart them: writes may still go through. Ask again, and check their CPU, their disks and the network.'

@@ -1,0 +1,28 @@
+/** Findings for what could not be examined, so that missing data does not look healthy. */
+import type { Scrape } from './prometheus.ts'
+import type { Finding } from './findings.ts'
+import type { ClusterState } from './cluster-state.ts'
+
+/** Reports servers that answer, but whose metrics could not be read. `scrapes` are in the order of the servers. */
+export function unreadMetrics({ asked }: ClusterState, scrapes: readonly (Scrape | undefined)[]): readonly Finding[] {
+  const silent = asked.filter(({ status }, i) => status !== undefined && scrapes[i] === undefined)
+  return silent.map(({ name, address }) => ({
+    code: 'metrics-unread',
+    severity: 'warning',
+    server: name,
+    what: `The metrics of ${name} could not be read, so its disk, its load and its files were not examined.`,
+    evidence: [`no answer from ${address}/metrics`],
+    fix: 'Ask again. If it stays so, see whether the server is busy, and whether a proxy stands before it.',
+  }))
+}
+
+/** Reports that the spaces could not be listed. */
+export function unreadSpaces(problem: string): Finding {
+  return {
+    code: 'spaces-unread',
+    severity: 'warning',
+    what: 'The spaces could not be listed, so they were not examined.',
+    evidence: [problem],
+    fix: 'Ask again, as a user who may list them.',
+  }
+}

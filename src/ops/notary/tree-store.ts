@@ -1,0 +1,222 @@
+/**
+ * Persists one space's Merkle tree: metadata (`tree.json`), leaves (`leaves`) and the latest signed `checkpoint`.
+ *
+ * Guarantees: (1) leaves are durable before their root is signed, and a checkpoint before it is served, so a crash
+ * never yields two roots for one size; (2) opening fails if the leaves do not match the signed root; (3) a closed tree
+ * never grows.
+ */
+import { equalBytes, failure, SkeinError, strictText, utf8 } from '../../platform/base/index.ts'
+import type { LeafAt, NoteKey } from '../proof/index.ts'
+import {
+  BLOCK_LEAVES,
+  checkpointText,
+  createTree,
+  extensionText,
+  headOf,
+  inclusionText,
+  signedNote,
+} from '../proof/index.ts'
+import type { Disk, DiskFile } from '../../platform/world/index.ts'
+import type { Leaf, Leaves } from './leaves.ts'
+import { openLeaves } from './leaves.ts'
+import { ifFound, promised } from './promisify.ts'
+
+const MAX_FILE_BYTES = 64 * 1024
+
+/** The contents of `tree.json`, written when the tree is created and when it is closed. */
+export type TreeMetadata = {
+  readonly format: 1
+  /** The name of the tree. Its key has the same name. */
+  readonly origin: string
+  readonly space: string
+  /** The tree has every change from this revision on. */
+  readonly first: number
+  /** Why the tree was closed, if it was. */
+  readonly ended?: string
+}
+
+export type Signer = { readonly key: NoteKey; readonly sign: (text: Uint8Array) => Uint8Array }
+
+export interface Journal {
+  readonly note: TreeMetadata
+  readonly checkpoint: string
+  /** The number of signed changes. */
+  readonly size: number
+  /** The revision of the last signed change, or 0. */
+  readonly revision: number
+  /** True after a disk error. The contents are then unknown, so the tree must be reopened. */
+  readonly failed: boolean
+  /** Adds the changes of whole revisions and signs the new root. After `disk-full`, add the same leaves again. */
+  add(leaves: readonly Leaf[]): Promise<void>
+  /** Returns the signed leaves from one revision up to another, including both. */
+  between(from: number, to: number): AsyncGenerator<Leaf & { readonly index: number }>
+  prove(index: number): Promise<string>
+  /** Returns a consistency proof from the tree of size `old`. */
+  extend(old: number): Promise<string>
+  end(why: string): Promise<void>
+  close(): Promise<void>
+}
+
+export async function readTreeMetadata(disk: Disk, directory: string): Promise<TreeMetadata | undefined> {
+  const path = `${directory}/tree.json`
+  const bytes = await ifFound(promised<Uint8Array>((done) => disk.readWhole(path, MAX_FILE_BYTES, done)))
+  if (bytes === undefined) return undefined
+  const note = parsed(bytes)
+  if (typeof note?.format !== 'number') return damaged(`${path} is damaged`)
+  if (note.format === 1) return note as TreeMetadata
+  throw new SkeinError(failure('data-newer', `${path} was written by a newer version of skein notary`))
+}
+
+function parsed(bytes: Uint8Array): { readonly format?: unknown } | null {
+  try {
+    return JSON.parse(strictText(bytes) ?? '') as { readonly format?: unknown } | null
+  } catch {
+    return null
+  }
+}
+
+async function writeTreeMetadata(disk: Disk, directory: string, note: TreeMetadata): Promise<void> {
+  const parts = [utf8(`${JSON.stringify(note, undefined, 2)}\n`)]
+  await promised<void>((done) => disk.replace(`${directory}/tree.json`, parts, done))
+}
+
+/** Creates an empty tree. A crash before this returns leaves no tree. */
+export async function beginTree(disk: Disk, directory: string, note: TreeMetadata, by: Signer): Promise<void> {
+  const file = await promised<DiskFile>((done) => disk.open(`${directory}/leaves`, { create: true }, done))
+  await promised<void>((done) => file.truncate(0, done))
+  await promised<void>((done) => file.close(done))
+  await promised<void>((done) => disk.syncDirectory(directory, done))
+  const text = signed({ origin: note.origin, size: 0, root: createTree().root() }, by)
+  await promised<void>((done) => disk.replace(`${directory}/checkpoint`, [utf8(text)], done))
+  await writeTreeMetadata(disk, directory, note)
+}
+
+function signed(head: Parameters<typeof checkpointText>[0], { key, sign }: Signer): string {
+  const text = checkpointText(head)
+  return signedNote(text, key, sign(utf8(text)))
+}
+
+/** Opens a tree, read-only unless the signer `by` is given. */
+export async function openJournal(disk: Disk, directory: string, begun: TreeMetadata, by?: Signer): Promise<Journal> {
+  const path = `${directory}/checkpoint`
+  let note = begun
+  let checkpoint = strictText(await promised<Uint8Array>((done) => disk.readWhole(path, MAX_FILE_BYTES, done))) ?? ''
+  const head = headOf(checkpoint)
+  if (head?.origin !== note.origin) return damaged(`${path} is not the checkpoint of ${note.origin}`)
+  // Ed25519 gives the same signature each time, so this also finds a key that is not the tree's.
+  if (by !== undefined && signed(head, by) !== checkpoint)
+    return damaged(`${path} was not signed with the key beside it`)
+  const file = await promised<DiskFile>((done) => disk.open(`${directory}/leaves`, { create: false }, done))
+  const leaves = openLeaves(file)
+  const tree = createTree()
+  /** The first revision of each block, by which a revision is found. */
+  const firsts: number[] = []
+  let last = 0
+  let { size } = head
+  const grow = (leaf: Leaf): void => {
+    if (tree.size % BLOCK_LEAVES === 0) firsts.push(leaf.revision)
+    tree.add(leaf.hash)
+    last = leaf.revision
+  }
+  for (let number = 0; tree.size < size; number++) {
+    const block = await leaves.block(number)
+    if (block.length === 0) return damaged(`${directory}/leaves has only ${tree.size} of ${size} signed changes`)
+    for (const leaf of block.slice(0, size - tree.size)) grow(leaf)
+  }
+  if (!equalBytes(tree.root(), head.root)) return damaged(`${directory}/leaves is not what was signed`)
+  let revision = last
+  let failed = false
+
+  return {
+    get note() {
+      return note
+    },
+    get checkpoint() {
+      return checkpoint
+    },
+    get size() {
+      return size
+    },
+    get revision() {
+      return revision
+    },
+    get failed() {
+      return failed
+    },
+    async add(added) {
+      if (by === undefined || failed || note.ended !== undefined) throw new Error(`the tree ${note.origin} cannot grow`)
+      try {
+        // If the checkpoint could not be written the last time, the tree already has these leaves.
+        if (tree.size === size) {
+          await leaves.write(size, added)
+          for (const leaf of added) grow(leaf)
+        }
+        const next = signed({ origin: note.origin, size: tree.size, root: tree.root() }, by)
+        await promised<void>((done) => disk.replace(path, [utf8(next)], done))
+        checkpoint = next
+      } catch (error) {
+        failed = !(error instanceof SkeinError && error.code === 'disk-full')
+        throw error
+      }
+      size = tree.size
+      revision = last
+    },
+    async *between(from, to) {
+      let number = blockBefore(firsts, from)
+      for (; number * BLOCK_LEAVES < size; number++) {
+        const block = await leaves.block(number)
+        for (const [i, leaf] of block.entries()) {
+          const index = number * BLOCK_LEAVES + i
+          if (leaf.revision > to || index >= size) return
+          if (leaf.revision >= from) yield { ...leaf, index }
+        }
+      }
+    },
+    async prove(number) {
+      const [now, of] = [checkpoint, size]
+      const path = tree.inclusionPath(number, of, await leafReader(leaves, [number, of - 1]))
+      return inclusionText({ number, path, checkpoint: now })
+    },
+    async extend(number) {
+      const [now, of] = [checkpoint, size]
+      const path = number === 0 ? [] : tree.consistencyPath(number, of, await leafReader(leaves, [number - 1, of - 1]))
+      return extensionText({ number, path, checkpoint: now })
+    },
+    async end(why) {
+      note = { ...note, ended: why }
+      await writeTreeMetadata(disk, directory, note)
+    },
+    close: () => leaves.close(),
+  }
+}
+
+function damaged(what: string): never {
+  const hint =
+    'Proofs that readers have stay valid. Bring the directory back from a copy of its newest state, or begin a new tree in another directory.'
+  throw new SkeinError({ ...failure('data-mismatch', what), hint })
+}
+
+/** Returns the last block that begins before this revision, because its changes may begin there. */
+function blockBefore(firsts: readonly number[], revision: number): number {
+  let [low, high] = [0, firsts.length]
+  while (low < high) {
+    const middle = (low + high) >> 1
+    if ((firsts[middle] as number) < revision) low = middle + 1
+    else high = middle
+  }
+  return Math.max(low - 1, 0)
+}
+
+/** Reads the blocks of these leaves. */
+async function leafReader(leaves: Leaves, indexes: readonly number[]): Promise<LeafAt> {
+  const blocks = new Map<number, readonly Leaf[]>()
+  for (const index of indexes) {
+    const number = Math.floor(index / BLOCK_LEAVES)
+    if (!blocks.has(number)) blocks.set(number, await leaves.block(number))
+  }
+  return (index) => {
+    const leaf = blocks.get(Math.floor(index / BLOCK_LEAVES))?.[index % BLOCK_LEAVES]
+    if (leaf === undefined) throw new Error(`leaf ${index} was not read`)
+    return leaf.hash
+  }
+}

@@ -1,0 +1,78 @@
+/** The notary's HTTP client. It verifies every response against the notary's key. */
+import { failure, SkeinError, toHex } from '../../platform/base/index.ts'
+import { readCheckpoint } from './checkpoint.ts'
+import { invalid } from './invalid.ts'
+import type { Change } from './leaf.ts'
+import { hashOfChange } from './leaf.ts'
+import { readKey } from './signed-note.ts'
+import { verifyExtension, verifyProof } from './verify.ts'
+import { ask } from './web.ts'
+
+export type NotaryOptions = {
+  /** The address of the notary, such as `http://notary.example:7790`. */
+  readonly url: string
+  /** The notary's public key, obtained from its operator. */
+  readonly key: string
+}
+
+export type NotaryCallOptions = { readonly signal?: AbortSignal }
+
+/** A client of a `skein notary` server. */
+export interface Notary {
+  /**
+   * Fetches and verifies the inclusion proof of a change, sending only its hash. Rejects with `timed-out` if the change
+   * does not reach the notary within seconds, and with `not-found` if the notary has no such change.
+   *
+   * ```ts
+   * const { revision } = await client.put('role/ann', 'admin')
+   * const proof = await notary.prove({ key: 'role/ann', value: 'admin', revision })
+   * ```
+   */
+  prove(change: Change, options?: NotaryCallOptions): Promise<string>
+  /**
+   * Fetches the latest signed checkpoint. Pass a saved one as `earlier` to verify consistency: the call rejects with
+   * `proof-invalid` if the log was rewritten.
+   */
+  checkpoint(earlier?: string, options?: NotaryCallOptions): Promise<string>
+}
+
+/** Creates a notary client. Throws `proof-invalid` if the key is malformed. */
+export function openNotary({ url, key }: NotaryOptions): Notary {
+  const base = url.replace(/\/+$/, '')
+  const keys = [key]
+  const known = keys.map(readKey)
+  return {
+    async prove(change, { signal } = {}) {
+      const leaf = toHex(hashOfChange(change))
+      const proof = await answerOf(`${base}/proof?revision=${change.revision}&leaf=${leaf}`, signal)
+      await verifyProof(proof, change, keys)
+      return proof
+    },
+    async checkpoint(earlier, { signal } = {}) {
+      if (earlier === undefined) {
+        const checkpoint = await answerOf(`${base}/checkpoint`, signal)
+        await readCheckpoint(checkpoint, known)
+        return checkpoint
+      }
+      const { size } = await readCheckpoint(earlier, known)
+      const extension = await answerOf(`${base}/extension?old=${size}`, signal)
+      await verifyExtension(extension, earlier, keys)
+      return extension.slice(extension.indexOf('\n\n') + 2)
+    },
+  }
+}
+
+const EXACTLY = 'Give key, value and revision exactly as they were written, and ask a notary of this space.'
+
+async function answerOf(url: string, signal: AbortSignal | undefined): Promise<string> {
+  const { status, text } = await ask(url, signal).catch((cause: unknown) => {
+    const code = signal?.aborted === true ? 'cancelled' : 'unreachable'
+    throw new SkeinError(failure(code, `the notary at ${new URL(url).host} did not answer`), { cause })
+  })
+  if (status === 200) return text
+  const why = `the notary says: ${text.trim().slice(0, 300)}`
+  if (status === 404) throw new SkeinError({ ...failure('not-found', why), hint: EXACTLY })
+  if (status === 503) throw new SkeinError(failure('timed-out', why))
+  // 409 means that the notary's tree is smaller than one it signed earlier.
+  return status === 409 ? invalid(why) : Promise.reject(new SkeinError(failure('protocol-error', `${why} (${status})`)))
+}

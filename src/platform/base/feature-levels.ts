@@ -1,0 +1,162 @@
+/**
+ * Cluster feature levels. Servers of different versions can share a cluster, so a new log command, peer frame or
+ * on-disk record may be used only once every member supports it. Each such feature has a level here, and `Levels.need`
+ * (cluster/member/members/feature-levels.ts) requests it.
+ *
+ * A new feature gets the next number. Numbers are never changed or reused.
+ */
+import type { Failure } from './failure.ts'
+import { failure } from './failure.ts'
+import { firstVersionWith, versionAtLevel } from './releases.ts'
+import { VERSION } from './version.ts'
+
+export type GatedFeature =
+  | 'spaces'
+  | 'available'
+  | 'auth'
+  | 'rights'
+  | 'versions'
+  | 'commands'
+  | 'zones'
+  | 'files'
+  | 'times'
+  | 'wide'
+  | 'chunks'
+  | 'cuts'
+  | 'grants'
+  | 'sums'
+  | 'leaves'
+  | 'snapshots'
+  | 'holds'
+  | 'follow'
+  | 'events'
+  | 'kept'
+  | 'promises'
+  | 'restores'
+
+export const LEVELS: Readonly<Record<GatedFeature, number>> = {
+  spaces: 1,
+  /** Available spaces: their catalogue entries and replication frames. */
+  available: 2,
+  auth: 3,
+  /** Per-user permissions on available spaces, in the catalogue. */
+  rights: 4,
+  /** Servers exchange their versions after connecting, whatever the cluster's feature level. */
+  versions: 5,
+  /**
+   * `do` commands, which assign jobs, and clock exchange between members. Ordinary calls never raise the cluster to
+   * this feature level: new clusters start with it, others need `skein upgrade finish`.
+   */
+  commands: 6,
+  /** Preferred leader zones of spaces, in the catalogue. */
+  zones: 7,
+  /** The object metadata space, whose name older versions reject in the catalogue. */
+  files: 8,
+  /** `clock` commands, which timestamp revisions, and client names on leases. New clusters start with it. */
+  times: 9,
+  /** Sharded spaces: shards in the catalogue, and the command that sets a shard's key range. */
+  wide: 10,
+  /** Blob placement records, and the calls that transfer blobs. */
+  chunks: 11,
+  /** Shard splits: their log entries, and child shards in the catalogue. */
+  cuts: 12,
+  /** User ids in the catalogue, referenced by access keys and bucket permissions. */
+  grants: 13,
+  /**
+   * Checksums on plaintext traffic between servers' client ports. No call requires this feature level; servers use it
+   * once the cluster has it.
+   */
+  sums: 14,
+  /**
+   * Marks a replaced member in its record, so that its successor can itself be replaced before it has left. No call
+   * requires this feature level; servers use it once the cluster has it.
+   */
+  leaves: 15,
+  /**
+   * Snapshots in etcd's format for etcd clients (older servers send Skein's). Gated so that all servers switch together
+   * when the upgrade is finished.
+   */
+  snapshots: 16,
+  /**
+   * Backup pins, which keep the blobs of objects deleted during a backup; an older leader would free them. No call
+   * raises the cluster to this feature level, or a nightly backup would rule out a downgrade.
+   */
+  holds: 17,
+  /** Log entries for replicating from an etcd. Only used by a cluster created from an etcd snapshot. */
+  follow: 18,
+  /**
+   * Frames for exchanging event history. Sent to members whose handshake supports them; no call requires this level.
+   */
+  events: 19,
+  /**
+   * Versioned buckets. Older servers would not find them: their records have other keys and their data lies elsewhere.
+   */
+  kept: 20,
+  /** Heartbeats that request a leader lease. Below this feature level a lease read falls back to ReadIndex. */
+  promises: 21,
+  /**
+   * The entries that restore a strong space with its revisions, and spaces that are reserved for that. A restore never
+   * raises the cluster to this level: below it, it restores by value.
+   */
+  restores: 22,
+}
+
+/** The highest feature level that this version supports. Every version supports level 0. */
+export const MAX_SUPPORTED_LEVEL: number = Math.max(...Object.values(LEVELS))
+
+/** The feature with the highest level. New clusters start with it; `skein upgrade finish` raises others to it. */
+export const NEWEST_FEATURE: GatedFeature = (Object.keys(LEVELS) as GatedFeature[]).reduce((newest, name) =>
+  LEVELS[name] > LEVELS[newest] ? name : newest,
+)
+
+/** The peer protocol version of feature level 0. Earlier versions have no leases, in frames or in the log. */
+const FIRST_PROTOCOL = 2
+
+/** The peer protocol version that corresponds to a feature level. */
+export const protocolOf = (level: number): number => FIRST_PROTOCOL + level
+export const levelOf = (protocol: number): number => protocol - FIRST_PROTOCOL
+
+/** Formats a feature level, as in `level 1 (spaces)`. */
+export function describeLevel(level: number): string {
+  const names = Object.entries(LEVELS).flatMap(([name, at]) => (at === level ? [name] : []))
+  return names.length === 0 ? `level ${level}` : `level ${level} (${names.join(', ')})`
+}
+
+/** A server that blocks a feature level. `level` is undefined if it has not reported one. */
+export type OldServer = {
+  readonly name: string
+  readonly level: number | undefined
+  /** The server's reported version. */
+  readonly version?: string | undefined
+  /** The member id in hex, if the server was replaced and is leaving. Its successor may have the same name. */
+  readonly leavesAs?: string | undefined
+}
+
+/** The error for a feature that some servers do not support yet. */
+export function needsUpgrade(level: number, servers: readonly OldServer[]): Failure {
+  const list = (names: readonly string[]): string => names.join(', ')
+  const staying = servers.filter(({ leavesAs }) => leavesAs === undefined)
+  const leaving = servers.flatMap(({ name, leavesAs }) => (leavesAs === undefined ? [] : [{ name, id: leavesAs }]))
+  const old = staying.flatMap((server) =>
+    server.level === undefined ? [] : [`${server.name} (${server.version ?? versionAtLevel(server.level)})`],
+  )
+  const silent = staying.filter((server) => server.level === undefined).map(({ name }) => name)
+  const remedies = [
+    ...(old.length > 0 ? [`install ${firstVersionWith(level)} or newer on ${list(old)}`] : []),
+    ...(silent.length > 0 ? [`start or remove ${list(silent)}, which has not said what it knows`] : []),
+    ...leaving.map(
+      ({ name, id }) =>
+        `wait until ${name} (${id}) has left, which was replaced; if its disk is gone: skein member remove ${id} --disk-lost`,
+    ),
+  ]
+  const what = describeLevel(level)
+  return failure('unimplemented', `not every server of this cluster knows ${what} yet: ${remedies.join('; ')}`)
+}
+
+/** The error for data or a backup from a cluster whose feature level this version does not support. */
+export function unsupportedLevel(level: number, what: string): Failure {
+  return failure(
+    'data-newer',
+    `${what}: the cluster uses ${describeLevel(level)}; version ${VERSION} knows up to ${MAX_SUPPORTED_LEVEL}`,
+  )
+}

@@ -1,0 +1,45 @@
+/** Detects unknown options at run time, for callers without type checking. */
+import { nearest } from './strings.ts'
+
+/** A record of all option names, so that omitting one is a compile error. */
+export type OptionNames<Options> = { readonly [Name in keyof Required<Options>]: true }
+
+/** Maps our option names to the lower-cased names that other libraries use for them. */
+const SYNONYMS: Readonly<Record<string, readonly string[]>> = {
+  ttlSeconds: ['ex', 'expire', 'expires', 'expiresin', 'expiration', 'expiry', 'lifetime', 'maxage', 'px'],
+  timeoutMs: ['deadline', 'maxwait', 'waitms'],
+  signal: ['abort', 'abortcontroller', 'abortsignal', 'controller'],
+  attempts: ['maxattempts', 'maxretries', 'retries', 'tries'],
+  delayMs: ['after', 'runafter', 'wait'],
+  at: ['date', 'runat', 'when'],
+  id: ['jobid', 'key'],
+  after: ['from', 'since', 'startrevision'],
+  startRevision: ['from', 'revision', 'since'],
+  concurrency: ['parallel', 'workers'],
+  cron: ['expression', 'pattern'],
+  zone: ['timezone', 'tz'],
+  windowMs: ['duration', 'interval', 'per'],
+  limit: ['count', 'max', 'points', 'tokens'],
+  previous: ['prevkv', 'returnprevious'],
+  prevKv: ['previous', 'returnprevious'],
+  endpoints: ['addresses', 'hosts', 'servers', 'url', 'urls'],
+  dataDirectory: ['datadir', 'dir', 'directory', 'path'],
+}
+
+/** Returns an error message for the first unknown option, or undefined. `functionName` is the function's name. */
+export function unknownOption(functionName: string, given: unknown, names: readonly string[]): string | undefined {
+  if (typeof given !== 'object' || given === null) return undefined
+  const unknown = Object.keys(given).find((name) => !names.includes(name))
+  if (unknown === undefined) return undefined
+  const meant = suggestOption(unknown, names)
+  const hint = meant === undefined ? `there are ${names.join(', ')}` : `did you mean ${meant}?`
+  return `${functionName} has no option ${JSON.stringify(unknown)}; ${hint}`
+}
+
+function suggestOption(unknown: string, names: readonly string[]): string | undefined {
+  const word = unknown.toLowerCase()
+  /** Strips the unit suffix, so that `ttl`, `ttlMs` and `ttlSeconds` match. */
+  const bare = (name: string): string => name.replace(/(Ms|Seconds)$/, '').toLowerCase()
+  const isMeant = (name: string): boolean => bare(name) === bare(unknown) || SYNONYMS[name]?.includes(word) === true
+  return names.find(isMeant) ?? nearest(unknown, names)
+}

@@ -1,0 +1,174 @@
+/**
+ * Loads the TLS certificate, key, CAs and CRLs from strings or files. Files are re-read for new connections, to pick up
+ * renewals. If they are unusable, e.g. half written, the last good ones stay in use.
+ */
+import { constants, X509Certificate } from 'node:crypto'
+import fs from 'node:fs'
+import tls from 'node:tls'
+import type { Diagnostics, TlsOptions, Validity } from '../index.ts'
+import { cipherList } from './ciphers.ts'
+import { pemOf, stripBoms } from './pem.ts'
+import type { Revocations } from './crl.ts'
+import { NO_REVOCATIONS, readRevocations } from './crl.ts'
+
+type Texts = Pick<TlsOptions, 'cert' | 'key' | 'ca' | 'crl'>
+const PARTS = ['cert', 'key', 'ca', 'crl'] as const satisfies readonly (keyof Texts)[]
+
+export type Loaded = {
+  readonly options: tls.SecureContextOptions
+  readonly context: tls.SecureContext
+  readonly revocations: Revocations
+  readonly validities: readonly Validity[]
+}
+
+export interface Credentials {
+  /**
+   * Yields the credentials for a new connection, synchronously unless files must be read. Fails only if no usable files
+   * were ever loaded.
+   */
+  load(done: (result: Loaded | Error) => void): void
+}
+
+export function createCredentials(given: TlsOptions, diagnostics: Diagnostics): Credentials {
+  const { files } = given
+  if (files === undefined) {
+    let loaded: Loaded | Error | undefined
+    return { load: (done) => done((loaded ??= make(cleaned(given), given))) }
+  }
+
+  let good: { readonly key: string; readonly loaded: Loaded } | undefined
+  /** The problem found by the last reading, and whether it was logged. */
+  let trouble: { readonly key: string; readonly error: Error; isLogged: boolean } | undefined
+  let waiting: ((result: Loaded | Error) => void)[] = []
+
+  const onUnusable = (key: string, error: Error): Loaded | Error => {
+    if (trouble?.key !== key) {
+      trouble = { key, error, isLogged: false }
+    } else if (!trouble.isLogged) {
+      // A problem is logged only if a second reading finds it too: while files are being renewed, certificate and key
+      // do not match for a moment.
+      trouble.isLogged = true
+      diagnostics.log('warn', 'tls-files-not-usable', { reason: error.message, goesOn: good !== undefined })
+    }
+    return good?.loaded ?? error
+  }
+
+  const loadOrKeepLast = (texts: Texts | Error): Loaded | Error => {
+    if (texts instanceof Error) return onUnusable(texts.message, texts)
+    const key = JSON.stringify(PARTS.map((part) => texts[part]))
+    if (good?.key === key) {
+      trouble = undefined
+      return good.loaded
+    }
+    const loaded = trouble?.key === key ? trouble.error : make(texts, given)
+    if (loaded instanceof Error) return onUnusable(key, loaded)
+    if (good !== undefined) diagnostics.log('info', 'tls-files-renewed', describe(loaded))
+    good = { key, loaded }
+    trouble = undefined
+    return loaded
+  }
+
+  return {
+    load(done) {
+      if (waiting.push(done) > 1) return
+      readFiles(given, files, (texts) => {
+        const result = loadOrKeepLast(texts)
+        const callbacks = waiting
+        waiting = []
+        for (const callback of callbacks) callback(result)
+      })
+    },
+  }
+}
+
+/** Strips byte-order marks from PEM strings, which OpenSSL cannot parse. */
+function cleaned(given: Texts): Texts {
+  const texts = PARTS.flatMap((part) => (given[part] === undefined ? [] : [[part, stripBoms(given[part])] as const]))
+  return Object.fromEntries(texts)
+}
+
+function readFiles(
+  given: TlsOptions,
+  files: NonNullable<TlsOptions['files']>,
+  done: (texts: Texts | Error) => void,
+): void {
+  const texts: { -readonly [Part in keyof Texts]: Texts[Part] } = {}
+  /** Files are read concurrently, but the error reported is always the first in `PARTS` order. */
+  const problems = new Map<string, Error>()
+  let left = PARTS.length
+  const ended = (): void => {
+    if (--left > 0) return
+    const problem = PARTS.find((part) => problems.has(part))
+    done((problem && problems.get(problem)) ?? texts)
+  }
+  for (const part of PARTS) {
+    const path = files[part]
+    if (path === undefined) {
+      const text = given[part]
+      if (text !== undefined) texts[part] = stripBoms(text)
+      ended()
+      continue
+    }
+    fs.readFile(path, (error, bytes) => {
+      if (error === null) texts[part] = pemOf(part, bytes)
+      else problems.set(part, new Error(`${path} cannot be read (${error.code ?? error.message})`))
+      ended()
+    })
+  }
+}
+
+function contextOptions(
+  { cert, key, ca }: Texts,
+  { requestClientCert, minVersion = 'TLSv1.2', cipherSuites }: TlsOptions,
+): tls.SecureContextOptions {
+  return {
+    ...(cert === undefined ? {} : { cert }),
+    ...(key === undefined ? {} : { key }),
+    ...(ca === undefined ? {} : { ca }),
+    minVersion,
+    ...(cipherSuites !== undefined && { ciphers: cipherList(cipherSuites) }),
+    // If clients must show certificates, session tickets are off, because a client could return with one although its
+    // certificate was revoked in the meantime.
+    ...(requestClientCert === true && { secureOptions: constants.SSL_OP_NO_TICKET }),
+  }
+}
+
+function make(texts: Texts, given: TlsOptions): Loaded | Error {
+  const { cert, ca, crl } = texts
+  try {
+    const options = contextOptions(texts, given)
+    const context = tls.createSecureContext(options)
+    const revocations = crl === undefined ? NO_REVOCATIONS : readRevocations(crl)
+    return { options, context, revocations, validities: [...validitiesOf(cert, ca), ...revocations.validities] }
+  } catch (thrown) {
+    const error = thrown instanceof Error ? thrown : new Error(String(thrown))
+    return /KEY_VALUES_MISMATCH/.test(String((error as NodeJS.ErrnoException).code))
+      ? new Error('the key is not the one that the certificate was made with')
+      : error
+  }
+}
+
+const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g
+
+/** Returns the earliest-expiring validity among our certificates, and among their issuing CAs. */
+function validitiesOf(cert: string | undefined, ca: string | undefined): readonly Validity[] {
+  const read = (text = ''): X509Certificate[] => (text.match(CERTIFICATE) ?? []).map((pem) => new X509Certificate(pem))
+  const own = read(cert)
+  // Only issuers count: a CA bundle may contain expired, unused certificates.
+  const issuers = own.length === 0 ? [] : read(ca).filter((one) => own.some((issued) => issued.checkIssued(one)))
+  return [...firstToExpire('certificate', own), ...firstToExpire('authority', issuers)]
+}
+
+function firstToExpire(of: Validity['of'], certificates: readonly X509Certificate[]): readonly Validity[] {
+  const all = certificates.map(({ validFrom, validTo }) => ({
+    of,
+    fromMs: Date.parse(validFrom),
+    untilMs: Date.parse(validTo),
+  }))
+  return all.sort((a, b) => a.untilMs - b.untilMs).slice(0, 1)
+}
+
+function describe({ validities }: Loaded): { readonly until?: string } {
+  const own = validities.find(({ of }) => of === 'certificate')
+  return own === undefined ? {} : { until: new Date(own.untilMs).toISOString() }
+}

@@ -1,0 +1,66 @@
+/**
+ * The CRDT state and messages of an available space's replicas. See ARCHITECTURE.md, "How do available spaces work?".
+ */
+
+/** A write's unique id: the actor id (`run`) of the accepting server, and a gapless counter starting at 1. */
+export type Dot = { readonly run: bigint; readonly number: number }
+
+/** Version vector: for each actor id, the counter up to which a replica has all its writes. */
+export type VersionVector = ReadonlyMap<bigint, number>
+
+/** One actor's contribution to a counter, with the write number of its last increment. */
+export type CounterShare = { readonly run: bigint; readonly upTo: number; readonly sum: bigint }
+
+/** One of the concurrent values of a CRDT entry, identified by the dot of the write that stored it. */
+export type DottedValue = {
+  readonly dot: Dot
+  /** Write time by the accepting server's wall clock. Only orders concurrent values for display. */
+  readonly timeMs: number
+  readonly bytes: Uint8Array
+  /** For a counter, the per-actor sums. Empty for other types. */
+  readonly shares: readonly CounterShare[]
+  /** Expiry time by the storing replica's clock; between replicas, the remaining TTL. Undefined: no expiry. */
+  readonly endsMs?: number
+}
+
+export type Change = {
+  readonly dot: Dot
+  /** The CRDT entry's key within its space: see replication/crdt/entry-keys.ts. */
+  readonly cell: Uint8Array
+  /** The values that this write supersedes: those the accepting replica had observed in the entry. */
+  readonly replaces: readonly Dot[]
+  readonly effect:
+    /** `endsMs` has the same meaning as in `DottedValue`. */
+    | { readonly type: 'put'; readonly timeMs: number; readonly bytes: Uint8Array; readonly endsMs?: number }
+    /** Increments the counter generation that the write `life` started. Only that first write may set `endsMs`. */
+    | { readonly type: 'add'; readonly life: Dot; readonly amount: bigint; readonly endsMs?: number }
+    | { readonly type: 'remove' }
+}
+
+/** A CRDT entry as a replica stores it. */
+export type CrdtEntry = { readonly key: Uint8Array; readonly held: readonly DottedValue[] }
+
+/** Anti-entropy messages between replicas. The bulk connection delivers them in order. */
+export type CrdtMessage =
+  /** Requests the writes that the sender's version vector does not cover. Supersedes its earlier request. */
+  | { readonly type: 'ask'; readonly vector: VersionVector }
+  /** The requested changes, in causal order. */
+  | { readonly type: 'changes'; readonly changes: readonly Change[] }
+  /**
+   * Full state transfer, for when the log no longer has all requested changes: every CRDT entry as of `vector`, sorted
+   * by key and split over several messages.
+   */
+  | {
+      readonly type: 'cells'
+      readonly stream: number
+      readonly sequence: number
+      readonly vector: VersionVector
+      readonly cells: readonly CrdtEntry[]
+      readonly isLast: boolean
+    }
+  /** Requests the other replica's current version vector. */
+  | { readonly type: 'what'; readonly number: number }
+  /** The reply to the `what` request with this number. */
+  | { readonly type: 'have'; readonly number: number; readonly vector: VersionVector }
+  /** Flow control: the receiver has consumed this many messages of the stream and can accept more. */
+  | { readonly type: 'more'; readonly stream: number; readonly taken: number }

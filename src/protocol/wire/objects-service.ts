@@ -1,0 +1,92 @@
+/**
+ * `skein.v1.Files`: administration of buckets and access keys, which needs no access key itself. Objects go through the
+ * S3 API. Field numbers never change; fields may be added.
+ */
+import type { MessageCodec } from '../etcd/index.ts'
+import { message, repeatedField, stringField, uint64Field } from '../etcd/index.ts'
+
+/** `FilesRequest` → `FilesResponse`, except for `check` (`objects-check.ts`) and where noted. */
+export const FILES_PATHS = {
+  createBucket: '/skein.v1.Files/CreateBucket',
+  deleteBucket: '/skein.v1.Files/DeleteBucket',
+  listBuckets: '/skein.v1.Files/ListBuckets',
+  createKey: '/skein.v1.Files/CreateKey',
+  deleteKey: '/skein.v1.Files/DeleteKey',
+  listKeys: '/skein.v1.Files/ListKeys',
+  allow: '/skein.v1.Files/Allow',
+  listUsers: '/skein.v1.Files/ListUsers',
+  check: '/skein.v1.Files/Check',
+  /** `KeepRequest` → `KeepResponse` (`objects-versioning.ts`). */
+  keep: '/skein.v1.Files/KeepVersions',
+  /** `UndeleteRequest` → `UndeleteResponse`. Requires write permission on the bucket. */
+  undelete: '/skein.v1.Files/Undelete',
+  /** `ListFilesRequest` → `ListFilesResponse` (`objects-browse.ts`). */
+  list: '/skein.v1.Files/List',
+  /** `MeasureRequest` → `MeasureResponse`. */
+  measure: '/skein.v1.Files/Measure',
+  /** `AddressRequest` → `AddressResponse`. Like `list` and `measure`, requires read permission on the bucket. */
+  address: '/skein.v1.Files/Address',
+} as const
+
+export type FilesRequest = {
+  /** The name of a bucket or the id of an access key. Empty if the call needs none. */
+  readonly name: string
+  /** The user who is given an access key or a bucket permission. */
+  readonly user: string
+  /** A permission number from `space-permission.ts`. 0 revokes all permissions. */
+  readonly right: number
+}
+
+/** A bucket's usage at the last count. `countedMs` is 0 if it was never counted. */
+export type BucketCounts = {
+  readonly countedMs: number
+  readonly objects: number
+  readonly bytes: number
+  readonly oldVersions: number
+  readonly oldBytes: number
+}
+export const NO_COUNTS: BucketCounts = { countedMs: 0, objects: 0, bytes: 0, oldVersions: 0, oldBytes: 0 }
+
+export type FilesEntry = BucketCounts & {
+  readonly name: string
+  readonly createdMs: number
+  /** The secret of an access key that this call created. */
+  readonly secret: string
+  /** The access key's owner. Empty if it is root, or if the cluster had no users. */
+  readonly user: string
+  /** The bucket permission of the user called `name`, as a number. */
+  readonly right: number
+}
+
+/** The buckets, access keys or users that the call listed or changed. */
+export type FilesResponse = { readonly entries: readonly FilesEntry[] }
+
+const FILES_REQUEST: MessageCodec<FilesRequest> = message<FilesRequest>(
+  'FilesRequest',
+  () => ({ name: '', user: '', right: 0 }),
+  { name: stringField(1), user: stringField(2), right: uint64Field(3) },
+)
+const FILES_ENTRY: MessageCodec<FilesEntry> = message<FilesEntry>(
+  'FilesEntry',
+  () => ({ name: '', createdMs: 0, secret: '', user: '', right: 0, ...NO_COUNTS }),
+  {
+    name: stringField(1),
+    createdMs: uint64Field(2),
+    secret: stringField(3),
+    user: stringField(4),
+    right: uint64Field(5),
+    countedMs: uint64Field(6),
+    objects: uint64Field(7),
+    bytes: uint64Field(8),
+    oldVersions: uint64Field(9),
+    oldBytes: uint64Field(10),
+  },
+)
+const FILES_RESPONSE: MessageCodec<FilesResponse> = message<FilesResponse>('FilesResponse', () => ({ entries: [] }), {
+  entries: repeatedField(1, FILES_ENTRY),
+})
+
+export const decodeFilesRequest: MessageCodec<FilesRequest>['decode'] = FILES_REQUEST.decode
+export const encodeFilesRequest: MessageCodec<FilesRequest>['encode'] = FILES_REQUEST.encode
+export const decodeFilesResponse: MessageCodec<FilesResponse>['decode'] = FILES_RESPONSE.decode
+export const encodeFilesResponse: MessageCodec<FilesResponse>['encode'] = FILES_RESPONSE.encode

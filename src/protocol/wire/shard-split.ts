@@ -1,0 +1,124 @@
+/**
+ * Log entries and state of a shard split, in which a parent shard hands the upper end of its key range to a new child
+ * shard. The formats are persisted and frozen; a change needs a new version number.
+ *
+ * Little-endian: version u8 (1), for an entry its kind u8, then the fields in table order. Byte strings and lists have
+ * a u32 length prefix.
+ */
+import type { GroupId, Result } from '../../platform/base/index.ts'
+import { BOUNDS, withBounds } from './shard-bounds.ts'
+import type { ShardBounds } from './shard-bounds.ts'
+import { getU8 } from './reader-writer.ts'
+import type { Codec } from './codec.ts'
+import { bytes, count, format, group, leftOut, list, oneOf, ownBytes, record, u32, word } from './codec.ts'
+
+/**
+ * The child shard's progress: first the next `key` of the bulk copy of newest versions, then the revision and
+ * sub-revision of the next change made since the split began.
+ */
+export type SplitPosition =
+  | { readonly type: 'key'; readonly key: Uint8Array }
+  | { readonly type: 'change'; readonly main: number; readonly sub: number }
+
+/** A key and its newest version as the parent shard stores it, which may be a tombstone. */
+export type SplitPair = { readonly key: Uint8Array; readonly stored: Uint8Array }
+
+export type SplitEntry =
+  /** Starts a split at the key `at`. The parent retains all changes from now on, so that the child can catch up. */
+  | { readonly type: 'begin'; readonly heir: GroupId; readonly at: Uint8Array }
+  /** Aborts the split. */
+  | { readonly type: 'drop'; readonly heir: GroupId }
+  /** The parent shard rejects requests for the moved keys from now on. */
+  | { readonly type: 'give'; readonly heir: GroupId }
+  /** Records in the parent's log that the child shard is open. */
+  | { readonly type: 'given'; readonly heir: GroupId }
+  /** The parent shard deletes the moved keys. */
+  | { readonly type: 'discard'; readonly heir: GroupId }
+  /** Initialises the child shard, which rejects clients until it is open. */
+  | { readonly type: 'receive' }
+  /** Copies pairs into the child shard. A no-op unless the child is at position `from`. */
+  | {
+      readonly type: 'take'
+      readonly from: SplitPosition
+      readonly to: SplitPosition
+      readonly pairs: readonly SplitPair[]
+    }
+  /**
+   * Opens the child shard to clients. A no-op until it has caught up to `revision`, the parent's last with these keys.
+   */
+  | { readonly type: 'open'; readonly revision: number }
+
+/**
+ * - `closed`: the parent rejects the keys, and the child shard may not be open yet.
+ * - `lenientOptional`: the child is open. The parent keeps the pairs for watches.
+ * - `discarded`: the parent deletes the pairs.
+ */
+export type HandoffPhase = 'closed' | 'given' | 'discarded'
+
+/** A key range that a shard has handed over to a child shard. */
+export type Handoff = ShardBounds & {
+  readonly heir: GroupId
+  /** The last revision at which the parent owned the keys. */
+  readonly revision: number
+  readonly phase: HandoffPhase
+}
+
+/** A shard's persistent split state. */
+export type ShardSplits = {
+  /** The highest known child shard number, or 0. Shard numbers are never reused. */
+  readonly highest: number
+  /** The split in progress. `since` is the parent's revision when it started. */
+  readonly running?: { readonly heir: GroupId; readonly at: Uint8Array; readonly since: number }
+  readonly gifts: readonly Handoff[]
+  /** Set only on a child shard that is not open yet. */
+  readonly receiving?: SplitPosition
+}
+
+const VERSION = 1
+const POSITION = oneOf<SplitPosition>('position', {
+  key: [0, { key: ownBytes }],
+  change: [1, { main: count, sub: u32 }],
+})
+
+const ENTRY = format(
+  'an entry of a cut',
+  VERSION,
+  oneOf<SplitEntry>('entry of a cut', {
+    begin: [1, { heir: group, at: ownBytes }],
+    drop: [2, { heir: group }],
+    give: [3, { heir: group }],
+    given: [4, { heir: group }],
+    discard: [5, { heir: group }],
+    receive: [6, {}],
+    take: [7, { from: POSITION, to: POSITION, pairs: list(record<SplitPair>({ key: bytes, stored: bytes })) }],
+    open: [8, { revision: count }],
+  }),
+)
+
+/** Like `leftOut`, but any flag byte other than 1 means absent instead of malformed. */
+function lenientOptional<T>(codec: Codec<T>): Codec<T | undefined> {
+  return { ...leftOut(codec), get: (reader) => (getU8(reader) === 1 ? codec.get(reader) : undefined) }
+}
+
+const SPLITS = format(
+  'the cuts of a part',
+  VERSION,
+  record<ShardSplits>({
+    highest: u32,
+    running: lenientOptional(record({ heir: group, at: ownBytes, since: count })),
+    receiving: lenientOptional(POSITION),
+    gifts: list(
+      withBounds<Handoff>({
+        heir: group,
+        ...BOUNDS,
+        revision: count,
+        phase: word('phase of a cut', ['closed', 'given', 'discarded']),
+      }),
+    ),
+  }),
+)
+
+export const encodeSplitEntry = (entry: SplitEntry): Uint8Array => ENTRY.encode(entry)
+export const decodeSplitEntry = (encoded: Uint8Array): Result<SplitEntry> => ENTRY.decode(encoded)
+export const encodeShardSplits = (splits: ShardSplits): Uint8Array => SPLITS.encode(splits)
+export const decodeShardSplits = (encoded: Uint8Array): Result<ShardSplits> => SPLITS.decode(encoded)

@@ -1,0 +1,151 @@
+/**
+ * Answers peers' anti-entropy requests: with deltas in log order, which preserves causal order, or with the full state
+ * if the log lacks some. A request is held until there is something to send (long polling), so each peer has at most
+ * one response in flight and a slow peer is not overrun.
+ */
+import type { LogIndex, MemberId } from '../../platform/base/index.ts'
+import { invariant, logIndex } from '../../platform/base/index.ts'
+import type { LogEntry } from '../../storage/wal/index.ts'
+import type { Change, VersionVector } from '../../protocol/wire/index.ts'
+import { decodeChanges } from '../../protocol/wire/index.ts'
+import type { FullSyncSender } from './full-sync-sender.ts'
+import type { RoundTrips } from './round-trips.ts'
+import type { CrdtState } from './state.ts'
+import { scheduleOnce } from './state.ts'
+import { covers, includes } from './version-vector.ts'
+
+const RESPONSE_BYTES = 262_144
+/**
+ * Delay before relaying other replicas' changes (at least twice the longest RTT). By then the origin has sent them to
+ * every peer it reaches; without the delay, most replicas would receive duplicates.
+ */
+const RELAY_MS = 250
+/**
+ * Relay delay after a full-state merge (at least six RTTs). The merged changes are not in the log, so relaying them
+ * early would force distant peers into a cascade of full-state transfers.
+ */
+const RELAY_AFTER_FULL_SYNC_MS = 3_000
+/** Retry delay for a full-state transfer when the engine cannot open another snapshot. */
+const RETRY_MS = 1_000
+
+export interface SyncResponder {
+  /** Handles a sync request: responds as soon as there are changes that the peer's version vector lacks. */
+  onAsk(from: MemberId, vector: VersionVector): void
+  /** Advances the version vector of a peer's pending sync request. */
+  onNews(from: MemberId, vector: VersionVector): void
+  /** Replicates new changes: local writes at once, other replicas' after the relay delay. */
+  stored(hasOwn: boolean): void
+  /** Relays the changes gained in a full-state merge, after `RELAY_AFTER_FULL_SYNC_MS`. */
+  adopted(): void
+  onDown(peer: MemberId): void
+  onDrain(peer: MemberId): void
+  /** Drops a deleted replica, so that it no longer holds back log compaction. */
+  forget(peer: MemberId): void
+}
+
+export function createSyncResponder(
+  state: CrdtState,
+  comparisons: FullSyncSender,
+  roundTrips: RoundTrips,
+): SyncResponder {
+  const { options, environment } = state
+  const { log, engine, send } = environment
+  /** Pending sync requests: each peer's version vector. */
+  const waiting = new Map<MemberId, VersionVector>()
+  /** Peers with a log read in progress. */
+  const reading = new Set<MemberId>()
+  /** Version vector of the changes whose relay delay has elapsed. */
+  let relayable = state.vector
+
+  /** Schedules the relay of the changes received so far from other replicas. */
+  const relay = (delayMs = Math.max(RELAY_MS, 2 * roundTrips.longestMs)): void => {
+    const reached = state.vector
+    scheduleOnce(state, 'relay', delayMs, () => {
+      relayable = reached
+      answerAll()
+      if (!covers(relayable, state.vector)) relay()
+    })
+  }
+
+  const answerAll = (): void => {
+    for (const peer of Array.from(waiting.keys())) answer(peer)
+  }
+
+  const answer = (peer: MemberId): void => {
+    const theirs = waiting.get(peer)
+    if (theirs === undefined || reading.has(peer)) return
+    const lacksOwn = (state.vector.get(state.run) ?? 0) > (theirs.get(state.run) ?? 0)
+    if (!lacksOwn && covers(theirs, relayable)) return
+    const isCompacted = !covers(theirs, state.floor.vector)
+    // Origins send their latest changes themselves. Transfer the full state only if those do not arrive in time.
+    if (isCompacted && covers(theirs, relayable)) return
+    if (isCompacted) return startFullSync(peer)
+    const start = state.marks.findLast(({ vector }) => covers(theirs, vector)) ?? state.floor
+    reading.add(peer)
+    return readFrom(peer, logIndex(start.index + 1))
+  }
+
+  const startFullSync = (peer: MemberId): void => {
+    if (comparisons.start(peer)) waiting.delete(peer)
+    else scheduleOnce(state, 'answer again', RETRY_MS, answerAll)
+  }
+
+  const readFrom = (peer: MemberId, from: LogIndex): void => {
+    const last = engine.appliedIndex(options.group)
+    if (from > last) return void reading.delete(peer)
+    return log.read(options.group, from, last, RESPONSE_BYTES, (entries) => {
+      const theirs = waiting.get(peer)
+      if (state.isClosed || theirs === undefined) return void reading.delete(peer)
+      if (!entries.ok) {
+        reading.delete(peer)
+        return startFullSync(peer)
+      }
+      const changes = entries.value.flatMap(changesOf).filter(({ dot }) => !includes(theirs, dot))
+      if (changes.length === 0) return readFrom(peer, logIndex(from + entries.value.length))
+      reading.delete(peer)
+      // If the send buffer is full, the request stays pending and is answered on drain.
+      if (send(peer, { type: 'changes', changes }) !== 'full') waiting.delete(peer)
+      return undefined
+    })
+  }
+
+  return {
+    onAsk(from, vector) {
+      waiting.set(from, vector)
+      const wasSending = comparisons.end(from)
+      // The request may predate the peer's receipt of the transfer just cancelled, so restart the transfer.
+      if (wasSending && !covers(vector, relayable)) startFullSync(from)
+      else answer(from)
+    },
+    onNews(from, vector) {
+      if (waiting.has(from)) waiting.set(from, vector)
+    },
+    stored(hasOwn) {
+      if (hasOwn) answerAll()
+      relay()
+    },
+    adopted() {
+      state.timers.get('relay')?.cancel()
+      state.timers.delete('relay')
+      relay(Math.max(RELAY_AFTER_FULL_SYNC_MS, 6 * roundTrips.longestMs))
+    },
+    onDown(peer) {
+      waiting.delete(peer)
+      comparisons.onDown(peer)
+      // The lost peer's last changes may not have reached every replica, and its clients are failing over: relay now.
+      relayable = state.vector
+      answerAll()
+    },
+    onDrain: answer,
+    forget(peer) {
+      waiting.delete(peer)
+      comparisons.end(peer)
+    },
+  }
+}
+
+export function changesOf({ data }: LogEntry): readonly Change[] {
+  const changes = decodeChanges(data)
+  invariant(changes.ok, 'changes-decode', () => (changes.ok ? '' : changes.error.message))
+  return changes.value
+}

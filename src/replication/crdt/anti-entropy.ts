@@ -1,0 +1,192 @@
+/**
+ * Pull-based anti-entropy: sends each peer a sync request with the local version vector, and the next one once the
+ * response is durable. `anti-entropy-responder.ts` is the responding side.
+ */
+import type { MemberId } from '../../platform/base/index.ts'
+import type { Change, VersionVector } from '../../protocol/wire/index.ts'
+import type { SyncResponder } from './anti-entropy-responder.ts'
+import type { FullSyncSender } from './full-sync-sender.ts'
+import type { Draft } from './draft.ts'
+import type { RoundTrips } from './round-trips.ts'
+import type { CrdtState } from './state.ts'
+import { scheduleOnce } from './state.ts'
+import { covers, union } from './version-vector.ts'
+import type { Writes } from './writes.ts'
+
+/** After applying changes, send all peers the new version vector within this time, to avoid duplicates. */
+const REFRESH_MS = 100
+/** Retry delay after a full send buffer or an unusable response. */
+const RETRY_MS = 1_000
+/**
+ * Grace period before dropping a deleted peer. A new replica on the same server may send a sync request before the
+ * local catalogue lists it, and must not be mistaken for the deleted one.
+ */
+const FORGET_MS = 15_000
+
+const EMPTY_VECTOR: ReadonlyMap<bigint, number> = new Map()
+
+export interface AntiEntropy {
+  /** Reconciles with the peer list: sends sync requests to new peers and drops removed ones. */
+  updatePeers(): void
+  /** Sends new sync requests after a full-state merge: at once on success, otherwise after a delay. */
+  onFullSyncEnd(isAdopted: boolean): void
+  onAsk(from: MemberId, vector: VersionVector): void
+  /** Records that the peer acknowledged our full-state transfer, so it will send a new sync request itself. */
+  onMore(from: MemberId): void
+  onChanges(from: MemberId, changes: readonly Change[]): void
+  onUp(peer: MemberId): void
+  onDown(peer: MemberId): void
+  /** Whether every listed peer has reported a version vector that covers `vector`. */
+  isKnownToAll(vector: VersionVector): boolean
+  /** Sends a sync request to every peer, including unlisted ones that have contacted this replica. */
+  askAll(): void
+  hasAllOf(peer: MemberId): boolean
+  /** Whether these peers together have every locally durable write. */
+  isHeldBy(peers: readonly MemberId[]): boolean
+}
+
+export type AntiEntropyContext = {
+  readonly state: CrdtState
+  readonly writes: Pick<Writes, 'add'>
+  readonly answers: SyncResponder
+  readonly comparisons: Pick<FullSyncSender, 'isUnheard'>
+  readonly roundTrips: RoundTrips
+  /** Whether a full-state transfer from this peer is being merged. */
+  readonly isAdopting: (from: MemberId) => boolean
+}
+
+export function createAntiEntropy(context: AntiEntropyContext): AntiEntropy {
+  const { state, writes, answers, comparisons, roundTrips, isAdopting } = context
+  const { world, peers, send } = state.environment
+  /** Last reported version vector of each connected peer. */
+  const known = new Map<MemberId, VersionVector>()
+  const asked = new Set<MemberId>()
+  /** Peers whose sync request is deferred because it predates their receipt of our full-state transfer. */
+  const deferred = new Set<MemberId>()
+  /** Peers whose deltas are being written to the local log. */
+  const taking = new Set<MemberId>()
+  /** Peers recently removed from the peer list. */
+  const gone = new Set<MemberId>()
+
+  const ask = (peer: MemberId): void => {
+    // A new request would restart the peer's response, so a long transfer would never complete.
+    if (taking.has(peer) || isAdopting(peer)) return
+    const outcome = send(peer, { type: 'ask', vector: state.vector })
+    if (outcome === 'sent') {
+      asked.add(peer)
+      roundTrips.measure(peer)
+    }
+    if (outcome === 'full') scheduleOnce(state, 'ask again', RETRY_MS, askAll)
+  }
+  const askAll = (): void => {
+    // A peer that sent a sync request may not be in the local catalogue yet.
+    for (const peer of new Set([...peers(), ...known.keys()])) ask(peer)
+  }
+  /** Drops replicas that were deleted before catching up, so that they do not hold back log compaction. */
+  const forgetGone = (): void => {
+    const now = new Set(peers())
+    for (const peer of gone) if (!now.has(peer)) answers.forget(peer)
+    gone.clear()
+  }
+  /** Retries the deferred sync requests of peers that still have not acknowledged our transfer. */
+  const retryDeferred = (): void => {
+    for (const peer of Array.from(deferred)) exchange.onAsk(peer, known.get(peer) ?? EMPTY_VECTOR)
+  }
+
+  const exchange: AntiEntropy = {
+    updatePeers() {
+      const now = new Set(peers())
+      for (const peer of asked) {
+        if (now.has(peer)) continue
+        asked.delete(peer)
+        known.delete(peer)
+        gone.add(peer)
+      }
+      if (gone.size > 0) scheduleOnce(state, 'forget', FORGET_MS, forgetGone)
+      for (const peer of now) {
+        if (asked.has(peer)) continue
+        // The recorded version vector may belong to an earlier replica on the same server.
+        known.delete(peer)
+        ask(peer)
+      }
+    },
+    onFullSyncEnd(isAdopted) {
+      if (!isAdopted) return scheduleOnce(state, 'ask again', RETRY_MS, askAll)
+      askAll()
+      return answers.adopted()
+    },
+    onAsk(from, vector) {
+      const before = known.get(from)
+      known.set(from, vector)
+      // A new or regressed version vector means a fresh replica, which knows of no earlier request or response.
+      const isNew = before === undefined || !covers(vector, before)
+      if (!isNew && comparisons.isUnheard(from, vector)) {
+        deferred.add(from)
+        return scheduleOnce(state, 'look again', RETRY_MS, retryDeferred)
+      }
+      deferred.delete(from)
+      if (isNew) ask(from)
+      answers.onAsk(from, vector)
+    },
+    onMore: (from) => void deferred.delete(from),
+    onChanges(from, changes) {
+      const theirs = union(known.get(from) ?? EMPTY_VECTOR, newestOf(changes))
+      known.set(from, theirs)
+      answers.onNews(from, theirs)
+      taking.add(from)
+      let hasGap = false
+      const sizeBytes = changes.reduce((sum, change) => sum + sizeOf(change), 0)
+      const make = (draft: Draft): readonly Change[] => {
+        const taken: Change[] = []
+        for (const change of changes) {
+          const outcome = draft.take(change)
+          hasGap = outcome === 'gap'
+          if (hasGap) break
+          if (outcome === 'new') taken.push(change)
+        }
+        return taken
+      }
+      writes.add({
+        sizeBytes,
+        make,
+        done({ ok }) {
+          taking.delete(from)
+          if (state.isClosed) return
+          if (hasGap) world.diagnostics.log('error', 'copy-not-understood', { from, message: 'changes are missing' })
+          if (!ok || hasGap) return scheduleOnce(state, 'ask again', RETRY_MS, askAll)
+          ask(from)
+          return scheduleOnce(state, 'refresh', REFRESH_MS, askAll)
+        },
+      })
+    },
+    onUp: (peer) => (peers().includes(peer) ? ask(peer) : undefined),
+    onDown(peer) {
+      known.delete(peer)
+      asked.delete(peer)
+      deferred.delete(peer)
+      answers.onDown(peer)
+    },
+    askAll,
+    hasAllOf(peer) {
+      const theirs = known.get(peer)
+      return theirs !== undefined && covers(state.vector, theirs)
+    },
+    isKnownToAll: (vector) => peers().every((peer) => covers(known.get(peer) ?? EMPTY_VECTOR, vector)),
+    isHeldBy(some) {
+      const theirs = some.reduce((all, peer) => union(all, known.get(peer) ?? EMPTY_VECTOR), EMPTY_VECTOR)
+      return covers(theirs, state.vector)
+    },
+  }
+  return exchange
+}
+
+/** Returns the highest sequence number per actor. The sender of a change also has that actor's earlier writes. */
+export function newestOf(changes: readonly Change[]): VersionVector {
+  const newest = new Map<bigint, number>()
+  for (const { dot } of changes) newest.set(dot.run, Math.max(dot.number, newest.get(dot.run) ?? 0))
+  return newest
+}
+
+function sizeOf({ cell, replaces, effect }: Change): number {
+  return 64 + cell.length + 16 * replaces.length + (effect.type === 'put' ? effect.bytes.length : 0)
+}

@@ -1,0 +1,148 @@
+/**
+ * Merge-joins a peer's key-ordered stream of CRDT entries with a local snapshot. The result is staged in the engine and
+ * leaves the live state untouched.
+ */
+import type { LogIndex, MemberId } from '../../platform/base/index.ts'
+import { compareBytes } from '../../platform/base/index.ts'
+import type { EngineCursor, EngineRestore, EngineSnapshot } from '../../storage/engine/index.ts'
+import type { CrdtMessage, CrdtEntry, DottedValue, VersionVector } from '../../protocol/wire/index.ts'
+import { encodeDottedValues, encodeVector } from '../../protocol/wire/index.ts'
+import { hasTtl } from './ttl.ts'
+import { joinValues } from './crdt-values.ts'
+import type { CrdtState, Mark } from './state.ts'
+import { entryRange, entryPrefixBytes, encodeFloor, decodeValues, readVector, recordKey } from './state.ts'
+import { union } from './version-vector.ts'
+
+export type CellsMessage = Extract<CrdtMessage, { type: 'cells' }>
+
+export type Merge = {
+  readonly from: MemberId
+  readonly stream: number
+  /** Local snapshot from the start of the merge, with its version vector and applied index. */
+  readonly own: EngineSnapshot
+  readonly ownVector: VersionVector
+  readonly index: LogIndex
+  readonly cursor: EngineCursor
+  /** The next local CRDT entry to merge; undefined after the last. */
+  ownCell: CrdtEntry | undefined
+  readonly theirs: VersionVector
+  readonly vector: VersionVector
+  /** Stages the merged state until it is installed. */
+  readonly restore: EngineRestore
+  readonly inbox: CellsMessage[]
+  /** Number of CRDT entries already merged from the first message in `inbox`. */
+  done: number
+  /** Number of fully merged messages. */
+  taken: number
+  /** Whether the merge loop is running or scheduled. */
+  isRunning: boolean
+  lastKey: Uint8Array | undefined
+  /** Whether any merged value has a TTL. */
+  hasEnds: boolean
+}
+
+/** Starts a merge. Returns undefined if the engine cannot open a snapshot or a restore. */
+export function beginMerge(
+  state: CrdtState,
+  from: MemberId,
+  { stream, vector: theirs }: CellsMessage,
+): Merge | undefined {
+  const { options, environment } = state
+  const opened = environment.engine.openSnapshot()
+  const restore = environment.engine.openRestore(options.group, options.interval.start, options.interval.end)
+  if (!opened.ok || restore.refusal !== undefined) {
+    if (opened.ok) opened.value.close()
+    restore.abort()
+    return undefined
+  }
+  const own = opened.value
+  const { start, end } = entryRange(options)
+  const ownVector = readVector(own.reader, options)
+  const merge: Merge = {
+    from,
+    stream,
+    own,
+    ownVector,
+    index: own.appliedIndex(options.group),
+    cursor: own.reader.scan(start, end),
+    ownCell: undefined,
+    theirs,
+    vector: union(ownVector, theirs),
+    restore,
+    inbox: [],
+    done: 0,
+    taken: 0,
+    isRunning: false,
+    lastKey: undefined,
+    hasEnds: false,
+  }
+  restore.add(recordKey(options, 'vector'), encodeVector(merge.vector))
+  restore.add(recordKey(options, 'floor'), encodeFloor(floorWith(state, theirs)))
+  step(state, merge)
+  return merge
+}
+
+/** Releases the merge's cursor and snapshot. */
+export function endMerge({ cursor, own }: Merge): void {
+  cursor.close()
+  own.close()
+}
+
+/**
+ * Returns the log floor after a merge. Merged changes are not in the log, so only peers that already cover `theirs` can
+ * catch up from it.
+ */
+export function floorWith({ floor }: CrdtState, theirs: VersionVector): Mark {
+  return { index: floor.index, vector: union(floor.vector, theirs) }
+}
+
+/** Advances the cursor over the local CRDT entries. */
+function step({ options }: CrdtState, merge: Merge): void {
+  const { cursor } = merge
+  merge.ownCell = cursor.next()
+    ? { key: cursor.key.slice(entryPrefixBytes(options)), held: decodeValues(cursor.value) }
+    : undefined
+}
+
+/**
+ * Merges one CRDT entry. Returns `on` (continue), `empty` (wait for the next message), `full` (wait for the engine to
+ * drain), `whole` (done) or `disorder` (the peer's keys are out of order).
+ */
+export function mergeOne(state: CrdtState, merge: Merge): 'on' | 'empty' | 'full' | 'whole' | 'disorder' {
+  const { inbox, ownCell } = merge
+  const [message] = inbox
+  if (message === undefined) return 'empty'
+  const theirs = message.cells[merge.done]
+  if (theirs === undefined && !message.isLast) {
+    inbox.shift()
+    merge.done = 0
+    state.environment.send(merge.from, { type: 'more', stream: merge.stream, taken: ++merge.taken })
+    return 'on'
+  }
+  const order = theirs === undefined ? -1 : ownCell === undefined ? 1 : compareBytes(ownCell.key, theirs.key)
+  const key = order <= 0 ? ownCell?.key : theirs?.key
+  if (key === undefined) {
+    inbox.shift()
+    return 'whole'
+  }
+  const held = joinValues(
+    { held: order <= 0 ? (ownCell?.held ?? []) : [], vector: merge.ownVector },
+    { held: order >= 0 ? (theirs?.held ?? []) : [], vector: message.vector },
+  )
+  if (order <= 0) step(state, merge)
+  if (order >= 0) merge.done++
+  return add(state, merge, key, held)
+}
+
+function add(
+  { options }: CrdtState,
+  merge: Merge,
+  key: Uint8Array,
+  held: readonly DottedValue[],
+): 'on' | 'full' | 'disorder' {
+  if (merge.lastKey !== undefined && compareBytes(merge.lastKey, key) >= 0) return 'disorder'
+  merge.lastKey = key
+  merge.hasEnds ||= held.some(hasTtl)
+  const hasRoom = held.length === 0 || merge.restore.add(recordKey(options, 'cell', key), encodeDottedValues(held))
+  return hasRoom ? 'on' : 'full'
+}

@@ -1,0 +1,183 @@
+/**
+ * Receiving side of full-state anti-entropy: merges a peer's CRDT entries with a snapshot of the local ones. The merged
+ * entries and their version vector replace the local state atomically, since one without the other would resurrect
+ * removed values.
+ *
+ * The replica keeps serving during the merge. Writes pause only while the result is installed and the log entries since
+ * the snapshot are replayed onto it.
+ */
+import type { MemberId } from '../../platform/base/index.ts'
+import { workSlice } from '../../platform/base/index.ts'
+import type { Timer } from '../../platform/world/index.ts'
+import { encodeTime } from './ttl.ts'
+import type { CellsMessage, Merge } from './full-sync-merge.ts'
+import { beginMerge, endMerge, floorWith, mergeOne } from './full-sync-merge.ts'
+import { replay } from './recovery.ts'
+import type { CrdtState } from './state.ts'
+import { recordKey } from './state.ts'
+import { covers, union } from './version-vector.ts'
+import type { Writes } from './writes.ts'
+
+/** Idle timeout of a full-state transfer. It doubles after each expiry, as the peer may be on a slow link. */
+const IDLE_TIMEOUT_MS = 10_000
+const MAX_IDLE_TIMEOUT_MS = 7_200_000
+const SLICE = { maxMs: 5, maxSteps: 1_000 } as const
+
+export interface FullSyncReceiver {
+  onCells(from: MemberId, message: CellsMessage): void
+  onDown(peer: MemberId): void
+  /** Whether a full-state transfer from this peer is in progress. */
+  isFrom(peer: MemberId): boolean
+  /** The log must retain all entries after this index, to replay them onto the merged state. */
+  readonly neededFrom: number
+  readonly isReplacing: boolean
+  /** Runs `read` at once, or after the merged state has been installed. */
+  whenWhole(read: () => void): void
+  close(): void
+}
+
+export type FullSyncReceiverContext = {
+  readonly state: CrdtState
+  readonly writes: Pick<Writes, 'pause' | 'resume'>
+  /** Called when a full-state merge completes or fails. */
+  readonly onEnd: (isAdopted: boolean) => void
+}
+
+export function createFullSyncReceiver({ state, writes, onEnd }: FullSyncReceiverContext): FullSyncReceiver {
+  const { options, environment } = state
+  const { world, send } = environment
+  let current: Merge | undefined
+  let isReplacing = false
+  let reads: (() => void)[] = []
+  let idleTimer: Timer | undefined
+  let idleTimeoutMs = IDLE_TIMEOUT_MS
+
+  const readAll = (): void => {
+    const now = reads
+    reads = []
+    for (const read of now) read()
+  }
+
+  const release = (merge: Merge): void => {
+    current = undefined
+    endMerge(merge)
+  }
+
+  const abort = (): void => {
+    if (current === undefined || isReplacing) return
+    current.restore.abort()
+    release(current)
+  }
+
+  const giveUp = (): void => {
+    if (current === undefined || isReplacing) return
+    abort()
+    onEnd(false)
+  }
+
+  /** Restarts the idle timeout. The sender may drop a transfer silently, for example on a new sync request. */
+  const resetIdleTimer = (): void => {
+    idleTimer?.cancel()
+    idleTimer = world.clock.setTimer(idleTimeoutMs, () => {
+      if (current === undefined) return
+      if (current.inbox.length > 0) return resetIdleTimer()
+      idleTimeoutMs = Math.min(MAX_IDLE_TIMEOUT_MS, 2 * idleTimeoutMs)
+      giveUp()
+    })
+  }
+
+  const continueMerge = (merge: Merge): void => {
+    if (merge.isRunning || current !== merge) return
+    merge.isRunning = true
+    let outcome = 'on' as ReturnType<typeof mergeOne>
+    const mergeNext = (): boolean => {
+      outcome = mergeOne(state, merge)
+      return outcome !== 'on'
+    }
+    workSlice(() => world.clock.monotonicMs(), SLICE, mergeNext)
+    const again = (): void => {
+      merge.isRunning = false
+      continueMerge(merge)
+    }
+    if (outcome === 'full') return merge.restore.onDrain(again)
+    if (outcome === 'on') return world.endOfTurn(again)
+    merge.isRunning = false
+    if (outcome === 'whole') return replace(merge)
+    if (outcome === 'empty') return undefined
+    world.diagnostics.log('error', 'copy-not-understood', { from: merge.from, message: 'cells are out of order' })
+    return giveUp()
+  }
+
+  const replace = (merge: Merge): void => {
+    const { index, theirs, vector, restore } = merge
+    if (merge.hasEnds) restore.add(recordKey(options, 'time'), encodeTime(state.nowMs(), false))
+    isReplacing = true
+    writes.pause(() => {
+      if (state.isClosed) {
+        restore.abort()
+        return release(merge)
+      }
+      return restore.commit(index, ({ ok }) => {
+        release(merge)
+        if (state.isClosed) return
+        if (ok) {
+          idleTimeoutMs = IDLE_TIMEOUT_MS
+          state.vector = vector
+          state.floor = floorWith(state, theirs)
+          state.marks = state.marks.flatMap((mark) =>
+            mark.index > index ? [] : { ...mark, vector: union(mark.vector, theirs) },
+          )
+        }
+        replay(state, () => {
+          isReplacing = false
+          readAll()
+          writes.resume()
+          world.diagnostics.log('info', 'copy-compared', { group: options.group, ok })
+          onEnd(ok)
+        })
+      })
+    })
+  }
+
+  return {
+    onCells(from, message) {
+      // Until this ack arrives, the sender assumes that our sync requests predate its transfer.
+      if (message.sequence === 0) send(from, { type: 'more', stream: message.stream, taken: 0 })
+      if (isReplacing) return
+      if (message.sequence === 0) {
+        if (current !== undefined && current.from !== from) return
+        abort()
+        current = beginMerge(state, from, message)
+        if (current === undefined) return onEnd(false)
+      }
+      const merge = current
+      const isNext = merge?.from === from && merge.stream === message.stream
+      if (!isNext || message.sequence !== merge.taken + merge.inbox.length) return
+      // Values are validated against the vector of their own message, but stored with that of the first.
+      if (!covers(merge.theirs, message.vector)) {
+        world.diagnostics.log('error', 'copy-not-understood', { from, message: 'the version vector has changed' })
+        return giveUp()
+      }
+      merge.inbox.push(message)
+      resetIdleTimer()
+      continueMerge(merge)
+    },
+    onDown: (peer) => (current?.from === peer ? giveUp() : undefined),
+    isFrom: (peer) => current?.from === peer,
+    get neededFrom() {
+      return current?.index ?? Number.POSITIVE_INFINITY
+    },
+    get isReplacing() {
+      return isReplacing
+    },
+    whenWhole(read) {
+      if (isReplacing && !state.isClosed) reads.push(read)
+      else read()
+    },
+    close() {
+      idleTimer?.cancel()
+      abort()
+      readAll()
+    },
+  }
+}

@@ -1,0 +1,167 @@
+/**
+ * Sending side of full-state anti-entropy: streams a snapshot of all CRDT entries, with its version vector, to a peer
+ * that cannot catch up from the log.
+ */
+import type { LogIndex, MemberId } from '../../platform/base/index.ts'
+import type { EngineCursor, EngineSnapshot } from '../../storage/engine/index.ts'
+import type { CrdtMessage, CrdtEntry, VersionVector } from '../../protocol/wire/index.ts'
+import { entryRange, entryPrefixBytes, decodeValues, readVector } from './state.ts'
+import { covers } from './version-vector.ts'
+import type { CrdtEnvironment, CrdtReplicaOptions } from './types.ts'
+
+const MESSAGE_BYTES = 262_144
+/**
+ * Limit on engine snapshots for outgoing full-state transfers. Further peers catch up from the replicas served first.
+ * If all replicas waited for each other, no transfer would complete.
+ */
+const MAX_SNAPSHOTS = 2
+/** Flow-control window, in unacknowledged messages. */
+const WINDOW = 4
+/**
+ * Version 0.2.0 does not acknowledge the start of a transfer, and ignores it while busy with another. Its sync requests
+ * are served again after this timeout.
+ */
+const START_ACK_TIMEOUT_MS = 10_000
+
+type Stream = {
+  readonly number: number
+  readonly peer: MemberId
+  readonly snapshot: EngineSnapshot
+  readonly cursor: EngineCursor
+  readonly vector: VersionVector
+  sequence: number
+  taken: number
+  /** The message to resend once the send buffer drains. */
+  unsent: Extract<CrdtMessage, { type: 'cells' }> | undefined
+}
+
+export interface FullSyncSender {
+  /** Starts a full-state transfer. Returns false if the engine cannot open another snapshot. */
+  start(peer: MemberId): boolean
+  onMore(peer: MemberId, stream: number, taken: number): void
+  /** Resumes the transfer after the send buffer has drained. */
+  onDrain(peer: MemberId): void
+  /** Cancels the transfer to this peer. Returns whether one was in progress. */
+  end(peer: MemberId): boolean
+  /**
+   * Whether this sync request predates the peer's receipt of our transfer. The peer asks again after merging, so a
+   * second transfer would be redundant.
+   */
+  isUnheard(peer: MemberId, vector: VersionVector): boolean
+  onDown(peer: MemberId): void
+  /** The log must retain all entries after this index: peers that received the full state need them next. */
+  readonly neededFrom: number
+  /** Whether a full-state transfer is in progress. */
+  readonly isBusy: boolean
+  close(): void
+}
+
+export function createFullSyncSender(
+  options: CrdtReplicaOptions,
+  { world, engine, send }: CrdtEnvironment,
+): FullSyncSender {
+  const streams = new Map<MemberId, Stream>()
+  /** Applied index of the snapshot sent to each peer, kept until that peer's next sync request. */
+  const sentIndexes = new Map<MemberId, LogIndex>()
+  /** Per peer, the latest transfer whose start it has not acknowledged. */
+  const unacknowledged = new Map<
+    MemberId,
+    { readonly number: number; readonly vector: VersionVector; readonly untilMs: number }
+  >()
+  let numbers = 0
+
+  const end = (peer: MemberId): boolean => {
+    const stream = streams.get(peer)
+    streams.delete(peer)
+    stream?.cursor.close()
+    stream?.snapshot.close()
+    return stream !== undefined
+  }
+
+  const pump = (stream: Stream): void => {
+    while (streams.get(stream.peer) === stream && stream.sequence - stream.taken < WINDOW) {
+      const message = stream.unsent ?? next(stream)
+      stream.unsent = message
+      const outcome = send(stream.peer, message)
+      if (outcome === 'full') return
+      stream.unsent = undefined
+      stream.sequence++
+      if (outcome === 'down' || message.isLast) end(stream.peer)
+    }
+  }
+
+  const next = ({ number, cursor, vector, sequence }: Stream): Extract<CrdtMessage, { type: 'cells' }> => {
+    const cells: CrdtEntry[] = []
+    let sizeBytes = 0
+    let isLast = false
+    while (sizeBytes < MESSAGE_BYTES && !isLast) {
+      isLast = !cursor.next()
+      if (isLast) break
+      const { key, value } = cursor
+      cells.push({ key: key.subarray(entryPrefixBytes(options)), held: decodeValues(value) })
+      sizeBytes += key.length + value.length
+    }
+    return { type: 'cells', stream: number, sequence, vector, cells, isLast }
+  }
+
+  return {
+    start(peer) {
+      end(peer)
+      const opened = engine.openSnapshot(MAX_SNAPSHOTS)
+      if (!opened.ok) return false
+      const snapshot = opened.value
+      const { start, end: last } = entryRange(options)
+      const stream: Stream = {
+        number: ++numbers,
+        peer,
+        snapshot,
+        cursor: snapshot.reader.scan(start, last),
+        vector: readVector(snapshot.reader, options),
+        sequence: 0,
+        taken: 0,
+        unsent: undefined,
+      }
+      streams.set(peer, stream)
+      unacknowledged.set(peer, { ...stream, untilMs: world.clock.monotonicMs() + START_ACK_TIMEOUT_MS })
+      sentIndexes.set(peer, snapshot.appliedIndex(options.group))
+      pump(stream)
+      return true
+    },
+    onMore(peer, number, taken) {
+      if (unacknowledged.get(peer)?.number === number) unacknowledged.delete(peer)
+      const stream = streams.get(peer)
+      if (stream?.number !== number || taken > stream.sequence) return
+      stream.taken = Math.max(stream.taken, taken)
+      pump(stream)
+    },
+    onDrain(peer) {
+      const stream = streams.get(peer)
+      if (stream !== undefined) pump(stream)
+    },
+    end(peer) {
+      sentIndexes.delete(peer)
+      return end(peer)
+    },
+    isUnheard(peer, vector) {
+      const answer = unacknowledged.get(peer)
+      if (answer === undefined) return false
+      const isOver = covers(vector, answer.vector) || world.clock.monotonicMs() >= answer.untilMs
+      if (isOver) unacknowledged.delete(peer)
+      return !isOver
+    },
+    onDown(peer) {
+      unacknowledged.delete(peer)
+      sentIndexes.delete(peer)
+      end(peer)
+    },
+    get neededFrom() {
+      return Math.min(...sentIndexes.values())
+    },
+    get isBusy() {
+      return streams.size > 0
+    },
+    close() {
+      for (const peer of Array.from(streams.keys())) end(peer)
+    },
+  }
+}

@@ -1,0 +1,186 @@
+/**
+ * Applies write batches from offline clients. They have no replica or actor id, so this replica assigns the dots.
+ *
+ * A client numbers its batches and has one in flight. Its last batch is recorded in a CRDT entry, in the same log entry
+ * as the writes.
+ *
+ * Guarantees: (1) a batch takes effect once, however often and to whichever replica it is sent; (2) a write overwrites
+ * only what its client had observed; (3) after `behind`, no earlier request with this batch can take effect, so the
+ * client may send it elsewhere.
+ */
+import type { Failure, MemberId, Result } from '../../platform/base/index.ts'
+import { concatBytes, err, failure, latin1, ok } from '../../platform/base/index.ts'
+import type { Change, DeviceRecord, DeviceResult, Dot } from '../../protocol/wire/index.ts'
+import { decodeDeviceRecord, encodeDeviceRecord } from '../../protocol/wire/index.ts'
+import type { ReadYourWrites } from './read-your-writes.ts'
+import type { WriteAcks } from './write-acks.ts'
+import type { OfflineBatchResult, OfflineBatch, OfflineClients } from './offline-client-types.ts'
+import type { Draft, Operation } from './draft.ts'
+import type { Freshness } from './bounded-staleness.ts'
+import type { CrdtState } from './state.ts'
+import { includes } from './version-vector.ts'
+import type { Writes } from './writes.ts'
+
+/** Key type of offline clients' records. No CRDT type uses it, so watches and backups skip them. */
+const DEVICE = 4
+const YEAR_MS = 366 * 86_400_000
+/** Limit on fenced offline clients. Beyond it a new incarnation token fences all earlier requests instead. */
+const MAX_FENCED_CLIENTS = 100_000
+
+type Dependencies = {
+  readonly freshness: Pick<Freshness, 'within'>
+  readonly arrivals: Pick<ReadYourWrites, 'wait'>
+  readonly confirmations: Pick<WriteAcks, 'wait'>
+}
+
+export function createOfflineClients(
+  state: CrdtState,
+  writes: Pick<Writes, 'add'>,
+  { freshness, arrivals, confirmations }: Dependencies,
+): OfflineClients {
+  const { world, peers } = state.environment
+  const newIncarnationToken = (): bigint => new DataView(world.random.bytes(8).buffer).getBigUint64(0) | 1n
+  let door = newIncarnationToken()
+  /** Fencing: each offline client's last attempt answered with `behind`. Attempts up to it are never applied. */
+  const fenced = new Map<string, number>()
+
+  const fence = (device: string, attempt: number): void => {
+    if (fenced.size >= MAX_FENCED_CLIENTS) {
+      fenced.clear()
+      door = newIncarnationToken()
+    }
+    fenced.set(device, Math.max(attempt, fenced.get(device) ?? 0))
+  }
+  const mayTake = (batch: OfflineBatch): boolean =>
+    batch.door === door && batch.attempt > (fenced.get(latin1(batch.device)) ?? 0)
+
+  /** Deduplicates the batch, applies it if allowed, and reports the outcome. */
+  const decide = (batch: OfflineBatch, isWhole: boolean, done: (answer: Result<OfflineBatchResult>) => void): void => {
+    let answer: OfflineBatchResult = { type: 'copied' }
+    let record: Dot | undefined
+    writes.add({
+      sizeBytes: batch.operations.reduce((sum, { operation }) => sum + sizeOf(operation), batch.device.length + 256),
+      make(draft) {
+        const known = recordIn(draft, batch.device)
+        answer = answerFrom(known, batch)
+        record = known?.dot
+        if (answer.type !== 'behind') return []
+        const isNext = !isStatusQuery(batch) && batch.number === (known?.number ?? 0) + 1
+        const lacking = batch.operations.flatMap(({ seen }) => seen.filter((dot) => !includes(draft.vector, dot)))
+        if (!isNext || lacking.length > 0 || !mayTake(batch)) {
+          fence(latin1(batch.device), batch.attempt)
+          answer = { ...answer, isWhole, lacking }
+          return []
+        }
+        const taken = applyBatch(state, draft, batch)
+        answer = { type: 'taken', results: named(taken.record), isAlone: true }
+        record = taken.changes.at(-1)?.dot
+        return taken.changes
+      },
+      done(result) {
+        if (!result.ok) return done(result)
+        return answer.type === 'taken' ? confirm(answer, record, done) : done(ok(answer))
+      },
+    })
+  }
+  /**
+   * The client is about to drop the batch, so wait for a second replica. One that has its record has all its batches.
+   */
+  const confirm = (
+    answer: Extract<OfflineBatchResult, { readonly type: 'taken' }>,
+    record: Dot | undefined,
+    done: (answer: Result<OfflineBatchResult>) => void,
+  ): void =>
+    confirmations.wait(2, (copies) => done(ok({ ...answer, isAlone: copies < 2 && peers().length > 0 })), record)
+
+  return {
+    get door() {
+      return door
+    },
+    push(batch, deadlineMs, done) {
+      const seen = batch.operations.flatMap((one) => one.seen)
+      const look = (): void =>
+        freshness.within(0, (late) => (late.length === 0 ? decide(batch, true, done) : done(err(uncertain(late)))))
+      // This replica, or a deleted one, may have applied the batch and lost it with its disk.
+      if (batch.door !== door) return look()
+      return arrivals.wait(seen, deadlineMs, () =>
+        decide(batch, false, (answer) => {
+          if (!answer.ok || answer.value.type !== 'behind') return done(answer)
+          // A peer may have applied the batch: catch up first, so that the client knows whether it can start over.
+          return freshness.within(0, (late) => (late.length === 0 ? decide(batch, true, done) : done(answer)))
+        }),
+      )
+    },
+  }
+}
+
+function uncertain(late: readonly MemberId[]): Failure {
+  return failure('stale', `${late.length} other copies are away, and one of them may have taken these writes`)
+}
+
+const sizeOf = (operation: Operation): number =>
+  128 + operation.cell.length + (operation.type === 'put' ? operation.bytes.length : 0)
+
+export function clientRecordKey(device: Uint8Array): Uint8Array {
+  return concatBytes([new Uint8Array([DEVICE]), device])
+}
+
+function recordIn(draft: Draft, device: Uint8Array): (DeviceRecord & { readonly dot: Dot }) | undefined {
+  const [last] = draft
+    .heldIn(clientRecordKey(device))
+    .map(({ dot, bytes }) => ({ dot, record: decodeDeviceRecord(bytes) }))
+    .flatMap(({ dot, record }) => (record.ok ? [{ ...record.value, dot }] : []))
+    .sort((a, b) => b.number - a.number)
+  return last
+}
+
+/**
+ * An empty batch only asks whether the client's last batch is still known. It writes nothing, because many clients may
+ * poll for as long as a replica is down.
+ */
+const isStatusQuery = ({ operations }: OfflineBatch): boolean => operations.length === 0
+
+/** Classifies a batch as applied, not applied or a duplicate client id, from the client's stored record. */
+function answerFrom(known: DeviceRecord | undefined, batch: OfflineBatch): OfflineBatchResult {
+  const { person, number, digest } = batch
+  if (known === undefined) return { type: 'behind', known: 0, isWhole: false, lacking: [] }
+  if (known.person !== person || known.number > number) return { type: 'copied' }
+  if (known.number < number) return { type: 'behind', known: known.number, isWhole: false, lacking: [] }
+  return isStatusQuery(batch) || latin1(known.digest) === latin1(digest)
+    ? { type: 'taken', results: named(known), isAlone: true }
+    : { type: 'copied' }
+}
+
+function named({ run, results }: DeviceRecord): readonly { readonly name?: Dot; readonly refusal?: string }[] {
+  return results.map(({ number, refusal }) => ({
+    ...(number > 0 && { name: { run, number } }),
+    ...(refusal !== '' && { refusal }),
+  }))
+}
+
+/** Writes the batch's permitted operations and the offline client's record. */
+function applyBatch(
+  state: CrdtState,
+  draft: Draft,
+  { device, person, number, digest, operations }: OfflineBatch,
+): { readonly changes: readonly Change[]; readonly record: DeviceRecord } {
+  const { run } = state
+  const nowMs = state.nowMs()
+  const changes: Change[] = []
+  const results: DeviceResult[] = []
+  for (const { operation, seen, own, refusal: refusedBefore } of operations) {
+    const ownSeen = own.flatMap((place) => {
+      const before = results[place]?.number ?? 0
+      return before > 0 ? [{ run, number: before }] : []
+    })
+    const asked = { ...operation, seen: [...seen, ...ownSeen] }
+    const refusal = refusedBefore ?? draft.refusal(run, [asked], nowMs)?.message
+    const change = refusal === undefined ? draft.write(run, asked, nowMs) : undefined
+    if (change !== undefined) changes.push(change)
+    results.push({ number: change?.dot.number ?? 0, refusal: refusal ?? '' })
+  }
+  const record = { person, number, digest, run, results }
+  const bytes = encodeDeviceRecord(record)
+  const note = draft.write(run, { type: 'put', cell: clientRecordKey(device), timeMs: 0, bytes, ttlMs: YEAR_MS }, nowMs)
+  return { changes: note === undefined ? changes : [...changes, note], record }
+}

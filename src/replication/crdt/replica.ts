@@ -1,0 +1,238 @@
+/** Assembles the CRDT replica of an available space. */
+import type { Failure, Result } from '../../platform/base/index.ts'
+import { err, failure, ok } from '../../platform/base/index.ts'
+import type { Dot } from '../../protocol/wire/index.ts'
+import { createFullSyncReceiver } from './full-sync-receiver.ts'
+import { createSyncResponder } from './anti-entropy-responder.ts'
+import { createReadYourWrites } from './read-your-writes.ts'
+import { createFullSyncSender } from './full-sync-sender.ts'
+import type { Operation } from './draft.ts'
+import { createWriteAcks } from './write-acks.ts'
+import { createOfflineClients } from './offline-clients.ts'
+import { createLagTracker } from './replication-lag.ts'
+import { toLocalExpiryTimes } from './ttl.ts'
+import { createAntiEntropy } from './anti-entropy.ts'
+import { createExpiry } from './expiry.ts'
+import { createFreshness } from './bounded-staleness.ts'
+import { growthOf } from './size-estimate.ts'
+import { compactLog } from './log-compaction.ts'
+import { recoverReplica } from './recovery.ts'
+import { createRoundTrips } from './round-trips.ts'
+import type { CrdtState } from './state.ts'
+import { entryPrefixBytes, readEntry, recordKey } from './state.ts'
+import type { CrdtReplica, CrdtEnvironment, CrdtReplicaOptions, ListRequest, ListResult } from './types.ts'
+import { whyInvalid } from './validation.ts'
+import { createWatches } from './watches.ts'
+import type { LocalWrite } from './writes.ts'
+import { createWrites } from './writes.ts'
+
+/** Recovers or creates the local replica and starts anti-entropy with its peers. */
+export function openCrdtReplica(
+  options: CrdtReplicaOptions,
+  environment: CrdtEnvironment,
+  done: (replica: CrdtReplica) => void,
+): void {
+  recoverReplica(options, environment, (state) => {
+    const start = (): void => done(assembleReplica(state))
+    if (environment.beforeStart === undefined) start()
+    else environment.beforeStart(start)
+  })
+}
+
+function assembleReplica(state: CrdtState): CrdtReplica {
+  const { options, environment } = state
+  const { world, engine } = environment
+  /** Number of accepted writes that are not yet durable. */
+  let unwritten = 0
+  let grownBytes = 0
+  /** Not read from `state.vector`, which is behind while the log is replayed onto a merged state. */
+  let ownWrites = 0
+
+  const fullSyncSender = createFullSyncSender(options, environment)
+  const roundTrips = createRoundTrips(environment)
+  const answers = createSyncResponder(state, fullSyncSender, roundTrips)
+  const writes = createWrites(state, ({ draft, index, hasOwn }) => {
+    grownBytes += growthOf(draft)
+    ownWrites = draft.vector.get(state.run) ?? 0
+    answers.stored(hasOwn)
+    watches.stored(draft, index)
+    expiry.stored(draft)
+    freshness.stored()
+    arrivals.stored()
+  })
+  const exchange = createAntiEntropy({
+    state,
+    writes,
+    answers,
+    comparisons: fullSyncSender,
+    roundTrips,
+    isAdopting: (from) => fullSyncReceiver.isFrom(from),
+  })
+  const fullSyncReceiver = createFullSyncReceiver({
+    state,
+    writes,
+    onEnd(isAdopted) {
+      exchange.onFullSyncEnd(isAdopted)
+      watches.replaced(isAdopted)
+      expiry.replaced()
+      freshness.stored()
+      arrivals.stored()
+    },
+  })
+  const freshness = createFreshness(state)
+  const arrivals = createReadYourWrites(state)
+  const confirmations = createWriteAcks(state)
+  const expiry = createExpiry(state, writes, () => fullSyncReceiver.isReplacing)
+  const lag = createLagTracker(state, freshness)
+  const watches = createWatches(state, () => fullSyncReceiver.isReplacing)
+  const settled = <T>(read: () => T, done: (result: Result<T>) => void): void =>
+    fullSyncReceiver.whenWhole(() =>
+      done(state.isClosed ? err(failure('stopping', 'this copy is closing')) : ok(read())),
+    )
+  /** Queues a write. The replica cannot be deleted until the write is durable. */
+  const add = (write: LocalWrite): void => {
+    unwritten++
+    const done = (result: Result<void>): void => {
+      unwritten--
+      write.done(result)
+    }
+    writes.add({ ...write, done })
+  }
+  const devices = createOfflineClients(state, { add }, { freshness, arrivals, confirmations })
+
+  const replica: CrdtReplica = {
+    get vector() {
+      return state.vector
+    },
+    get grownBytes() {
+      return grownBytes
+    },
+    write: (operations, done) => add(writeOf(state, operations, done)),
+    devices,
+    read: (cell, done) => settled(() => readEntry(engine, options, cell), done),
+    list: (ask, done) => settled(() => list(state, ask), done),
+    watch: (spec, sink) =>
+      state.isClosed ? err(failure('stopping', 'this copy is closing')) : watches.open(spec, sink),
+    waitFor: arrivals.wait,
+    within: freshness.within,
+    confirm: confirmations.wait,
+    measure: lag.measure,
+    distances: lag.known,
+    updatePeers: exchange.updatePeers,
+    hasAllOf: exchange.hasAllOf,
+    // Stay until local writes are durable and outgoing transfers complete, or a peer would wait forever for the rest.
+    canGo: (staying) => unwritten === 0 && !fullSyncSender.isBusy && exchange.isHeldBy(staying),
+    askAgain: exchange.askAll,
+    onMessage(from, received) {
+      if (state.isClosed) return undefined
+      const why = whyInvalid(received, { run: state.run, number: ownWrites })
+      if (why !== undefined) return world.diagnostics.log('error', 'copy-not-understood', { from, message: why })
+      const message = toLocalExpiryTimes(received, state.nowMs())
+      switch (message.type) {
+        case 'ask':
+          lag.heard(from, message.vector)
+          confirmations.heard(from, message.vector)
+          return exchange.onAsk(from, message.vector)
+        case 'changes':
+          lag.sent(from, message.changes)
+          return exchange.onChanges(from, message.changes)
+        case 'cells':
+          return fullSyncReceiver.onCells(from, message)
+        case 'what':
+          return void environment.send(from, { type: 'have', number: message.number, vector: state.vector })
+        case 'have':
+          lag.heard(from, message.vector)
+          confirmations.heard(from, message.vector)
+          if (roundTrips.onHave(from, message.number)) return undefined
+          return freshness.onHave(from, message.number, message.vector)
+        case 'more':
+          exchange.onMore(from)
+          return fullSyncSender.onMore(from, message.stream, message.taken)
+        default:
+          return message satisfies never
+      }
+    },
+    onUp: exchange.onUp,
+    onDown(peer) {
+      roundTrips.onDown(peer)
+      exchange.onDown(peer)
+      fullSyncReceiver.onDown(peer)
+      freshness.onDown(peer)
+      lag.onDown(peer)
+      confirmations.onDown(peer)
+    },
+    onDrain(peer) {
+      fullSyncSender.onDrain(peer)
+      answers.onDrain(peer)
+      freshness.onDrain()
+    },
+    onLogFull: writes.onLogFull,
+    onEnginePressure: writes.onEnginePressure,
+    onEngineDurable() {
+      if (fullSyncReceiver.isReplacing || state.isClosed) return
+      compactLog(state, Math.min(fullSyncReceiver.neededFrom, fullSyncSender.neededFrom), exchange.isKnownToAll)
+    },
+    close() {
+      state.isClosed = true
+      fullSyncReceiver.close()
+      fullSyncSender.close()
+      for (const timer of state.timers.values()) timer.cancel()
+      writes.close()
+      watches.close()
+      freshness.close()
+      arrivals.close()
+      confirmations.close()
+      expiry.close()
+    },
+  }
+  exchange.updatePeers()
+  return replica
+}
+
+/** Builds a queued write. Its changes are computed when it is dequeued, against the state at that time. */
+function writeOf(
+  state: CrdtState,
+  operations: readonly Operation[],
+  done: (result: Result<Dot | undefined>) => void,
+): LocalWrite {
+  let name: Dot | undefined
+  let refusal: Failure | undefined
+  return {
+    sizeBytes: operations.reduce((sum, one) => sum + 64 + one.cell.length + bytesOf(one), 0),
+    make(draft) {
+      const nowMs = state.nowMs()
+      refusal = draft.refusal(state.run, operations, nowMs)
+      if (refusal !== undefined) return []
+      const changes = operations.flatMap((operation) => draft.write(state.run, operation, nowMs) ?? [])
+      name = changes.at(-1)?.dot
+      return changes
+    },
+    done(result) {
+      if (!result.ok) done(result)
+      else done(refusal === undefined ? ok(name) : err(refusal))
+    },
+  }
+}
+
+const bytesOf = (operation: Operation): number => (operation.type === 'put' ? operation.bytes.length : 0)
+
+/** Estimated overhead per listed element, beyond its name, in server memory, on the wire and at the client. */
+const ELEMENT_BYTES = 64
+
+function list({ options, environment }: CrdtState, { start, end, prefixBytes, maxBytes }: ListRequest): ListResult {
+  const skipped = entryPrefixBytes(options) + prefixBytes
+  const cursor = environment.engine.scan(recordKey(options, 'cell', start), recordKey(options, 'cell', end), {
+    keysOnly: true,
+  })
+  const names: Uint8Array[] = []
+  let sizeBytes = 0
+  let hasMore = false
+  while (!hasMore && cursor.next()) {
+    hasMore = sizeBytes >= maxBytes
+    if (hasMore) break
+    names.push(cursor.key.slice(skipped))
+    sizeBytes += ELEMENT_BYTES + cursor.key.length - skipped
+  }
+  cursor.close()
+  return { names, hasMore }
+}

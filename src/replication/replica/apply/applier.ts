@@ -1,0 +1,506 @@
+/**
+ * Applies committed entries to the store in time slices, and answers their proposals.
+ *
+ * Guarantees: (1) entries are applied once, in order, each slice in one engine batch with its deduplication state,
+ * session results and log position; (2) a slice takes about `SLICE_MS` at most; (3) nothing is applied under engine
+ * backpressure or during a snapshot install; (4) a response is sent only after its batch is complete.
+ */
+import type { LogIndex, Result, SpaceId } from '../../../platform/base/index.ts'
+import { exponentialBounds, Histogram, invariant, logIndex } from '../../../platform/base/index.ts'
+import type { EngineReader, EngineRestore } from '../../../storage/engine/index.ts'
+import type { LogBase } from '../../../storage/wal/index.ts'
+import type { LeaseChange, MvccStore, WatchHub, WrittenChange } from '../../../storage/mvcc/index.ts'
+import { createWatchHub, openStore } from '../../../storage/mvcc/index.ts'
+import type { Entry, RaftStart, SnapshotMeta } from '../../../raft/index.ts'
+import type { Command, FollowRecord, ShardBounds, ShardSplits, RestoreRecord } from '../../../protocol/wire/index.ts'
+import type { World } from '../../../platform/world/index.ts'
+import type { Alarms } from '../maintenance/alarms.ts'
+import type { Auth } from '../auth/auth.ts'
+import { openAuth } from '../auth/auth.ts'
+import { openAlarms } from '../maintenance/alarms.ts'
+import { loadBounds } from '../spaces/shard-bounds.ts'
+import { loadFollow } from '../etcd-mirror.ts'
+import { holdsOldVersions, loadSplits, resumeDiscards } from '../spaces/splits.ts'
+import { isRestoring, loadRestore } from '../spaces/restoring.ts'
+import type { Catalogue } from '../spaces/catalogue.ts'
+import { openCatalogue } from '../spaces/catalogue.ts'
+import type { Answers, AppliedState } from './apply-command.ts'
+import { applyCommand, applyConfig, isKnown } from './apply-command.ts'
+import type { LogCompaction } from '../maintenance/log-compaction.ts'
+import { createLogCompaction } from '../maintenance/log-compaction.ts'
+import type { Members } from '../members/members.ts'
+import { createMembers } from '../members/members.ts'
+import type { VersionGcScheduler } from '../maintenance/version-gc-scheduler.ts'
+import { createVersionGcScheduler } from '../maintenance/version-gc-scheduler.ts'
+import type { Position } from '../metadata-records.ts'
+import { readPosition, readTime, readU64, recordEnd, recordKey, u64, writePosition } from '../metadata-records.ts'
+import type { ClusterTime } from '../cluster-time.ts'
+import { createClusterTime } from '../cluster-time.ts'
+import type { Answer, ReplicaEnvironment, ReplicaOptions, ReplicaStats } from '../types.ts'
+import type { DedupWindows } from '../proposals/dedup-window.ts'
+import { createDedupWindows } from '../proposals/dedup-window.ts'
+
+/** Time budget for applying entries: half of the maximum turn duration. */
+const SLICE_MS = 10
+/** Histogram buckets for apply duration: 50 microseconds to 0.2 seconds. */
+const SLICE_BOUNDS = exponentialBounds(0.00005, 2, 13)
+/** The number of entries or bytes after which the clock is read. Reading it for each entry would cost more than the entry. */
+const ENTRIES_PER_CLOCK = 32
+const BYTES_PER_CLOCK = 65_536
+/** Maximum bytes per read from the WAL. */
+const READ_BYTES = 1024 * 1024
+const STEPS_PER_SLICE = 5_000
+
+export type ApplierHandlers = {
+  /** Returns entries that the Raft core still holds in memory. */
+  readonly tail: (from: LogIndex, through: LogIndex) => readonly Entry[] | undefined
+  readonly onApplied: (index: LogIndex) => void
+  readonly onLease: (change: LeaseChange) => void
+  readonly onAnswer: (sequence: number, result: Result<Answer>) => void
+  readonly onJob: () => void
+  /** Called with all changes of a write. */
+  readonly onWritten: (changes: readonly WrittenChange[]) => void
+  /** Schedules another turn. */
+  readonly wake: () => void
+  /** Called after the slice that may have changed the membership, and after a snapshot. */
+  readonly onMembers: () => void
+  /** Called after the slice that may have changed the catalogue of spaces, and after a snapshot. */
+  readonly onSpaces: () => void
+  /**
+   * Called after the slice that may have changed users or roles, and after a snapshot, but before watchers get the
+   * changes of that slice.
+   */
+  readonly onAuth: () => void
+  /** Called after a slice that changed this shard's split state, and after a snapshot. */
+  readonly onCuts: () => void
+  /** Called after the slice that has finished a restore. Its leases were not announced by `onLease`. */
+  readonly onRestored: () => void
+}
+
+export interface Applier {
+  readonly store: MvccStore
+  readonly alarms: Alarms
+  readonly catalogue: Catalogue
+  readonly auth: Auth
+  readonly follow: FollowRecord | undefined
+  readonly restoreRecord: RestoreRecord | undefined
+  readonly time: ClusterTime
+  /** The group's key range, if it is a shard. */
+  readonly bounds: ShardBounds | undefined
+  /** The shard's split state. Immutable: each change creates a new object. */
+  readonly cuts: ShardSplits
+  /** The store's watchers. They survive a snapshot install. */
+  readonly watches: WatchHub
+  /** Delivers applied changes to watchers; schedules another turn if more remain. */
+  notifyWatchers(): void
+  readonly members: Members
+  readonly appliedIndex: LogIndex
+  /** The term of the entry at `appliedIndex`. */
+  readonly appliedTerm: Entry['term']
+  /** Counters since this server's start. */
+  stats(): Pick<ReplicaStats, 'applySeconds' | 'transactions' | 'leasesGranted' | 'leasesRevoked'>
+  /** Whether the command, or a retry of it in the same client session, is already applied. */
+  isKnown(command: Command): boolean
+  /** Advances the commit index up to which entries may be applied. */
+  allow(index: LogIndex): void
+  /** Applies one time slice of committed entries, if possible; schedules another turn if more remain. */
+  slice(): void
+  /** Whether the store is at a revision boundary, with no write in progress. */
+  isWhole(): boolean
+  /** Calls back as soon as no write is in progress; never after `close`. */
+  whenWhole(callback: () => void): void
+  readonly oldVersions: Pick<VersionGcScheduler, 'whenRemoved'>
+  /** Installs a staged snapshot. `done` is called once it is durable. */
+  restore(staged: EngineRestore, meta: SnapshotMeta, done: () => void): void
+  close(): void
+  /** Whether the proposal with this sequence number, from this server's current incarnation, has been applied. */
+  wasApplied(sequence: number): boolean
+  /**
+   * Where the log may be compacted now, or undefined if that would free too little. Followers still need the entries
+   * after `neededFrom`.
+   */
+  compactionBase(firstIndex: LogIndex, neededFrom: number): LogBase | undefined
+}
+
+/** The replicated state plus the applier's local state. */
+type ApplierState = AppliedState & {
+  readonly handlers: ApplierHandlers
+  readonly watches: WatchHub
+  readonly oldVersions: VersionGcScheduler
+  readonly logCompaction: LogCompaction
+  readonly sliceSeconds: Histogram
+  /** The term and configuration at `appliedIndex`. */
+  position: Position
+  /** The commit index. */
+  committed: LogIndex
+  /** Committed entries that were read back from the log, because the core had dropped them from memory. */
+  fetched: readonly Entry[] | undefined
+  isFetching: boolean
+  /** True while a received snapshot is replacing the state. */
+  isRestoring: boolean
+  isClosed: boolean
+  /** Whether the rollback of an incomplete write from before the restart has been logged. */
+  hasLoggedRollback: boolean
+  /** Callbacks waiting until no write is in progress. */
+  consistencyWaiters: readonly (() => void)[]
+  leasesGranted: number
+  leasesRevoked: number
+}
+
+export function createApplier(
+  world: World,
+  options: ReplicaOptions,
+  environment: ReplicaEnvironment,
+  start: RaftStart,
+  handlers: ApplierHandlers,
+): Applier {
+  const state = openState(world, options, environment, start, handlers)
+  return {
+    get store() {
+      return state.store
+    },
+    get alarms() {
+      return state.alarms
+    },
+    get catalogue() {
+      return state.catalogue
+    },
+    get auth() {
+      return state.auth
+    },
+    get follow() {
+      return state.follow
+    },
+    get restoreRecord() {
+      return state.restore
+    },
+    get time() {
+      return state.time
+    },
+    get bounds() {
+      return state.bounds
+    },
+    get cuts() {
+      return state.cuts
+    },
+    get appliedIndex() {
+      return state.appliedIndex
+    },
+    get appliedTerm() {
+      return state.position.term
+    },
+    watches: state.watches,
+    members: state.members,
+    oldVersions: state.oldVersions,
+    isKnown: (command) => isKnown(state, command),
+    notifyWatchers() {
+      // While a snapshot is swapped in, the store's records are partly of the old state and partly of the new one.
+      if (!state.isClosed && !state.isRestoring && state.watches.turn()) handlers.wake()
+    },
+    stats() {
+      const { sliceSeconds, transactions, leasesGranted, leasesRevoked } = state
+      return { applySeconds: sliceSeconds, transactions, leasesGranted, leasesRevoked }
+    },
+    allow(index) {
+      if (index > state.committed) state.committed = index
+    },
+    slice: () => slice(state),
+    isWhole: () => state.store.isWhole(),
+    whenWhole(callback) {
+      state.consistencyWaiters = [...state.consistencyWaiters, callback]
+      if (!state.isRestoring) notifyConsistent(state)
+    },
+    restore: (staged, meta, done) => restore(state, staged, meta, done),
+    close() {
+      state.isClosed = true
+      state.oldVersions.close()
+    },
+    wasApplied: (sequence) => state.windows.applied(options.self, options.incarnation, sequence),
+    compactionBase(firstIndex, neededFrom) {
+      if (state.isRestoring) return undefined
+      const durableIndex = environment.engine.durableIndex(options.group)
+      const logBytes = environment.log.stats().sizeBytes
+      return state.logCompaction.take({ durableIndex, neededFrom, firstIndex, logBytes })
+    },
+  }
+}
+
+function openState(
+  world: World,
+  options: ReplicaOptions,
+  environment: ReplicaEnvironment,
+  start: RaftStart,
+  handlers: ApplierHandlers,
+): ApplierState {
+  const { engine } = environment
+  const { group, space } = options
+  const store = openReplicaStore(environment, options, () => state)
+  const { term, config } = start.snapshot
+  const position = readPosition(engine, space) ?? { term, config, restored: false }
+  const members = createMembers(space)
+  members.load(engine, position.config)
+  const state: ApplierState = {
+    world,
+    options,
+    environment,
+    handlers,
+    store,
+    position,
+    members,
+    alarms: openAlarms(engine, space),
+    catalogue: openCatalogue(engine, space),
+    bounds: loadBounds(engine, space) ?? (options.isHeir === true ? options.bounds : undefined),
+    cuts: loadSplits(engine, options),
+    auth: openAuth(engine, space),
+    follow: loadFollow(engine, space),
+    restore: loadRestore(engine, options),
+    reopenStore() {
+      state.store = openReplicaStore(environment, options, () => state, state.restore)
+      state.watches.replaced(state.store)
+    },
+    time: openTime(world, engine, space),
+    windows: loadWindows(environment, options),
+    watches: createWatchHub(store, () => handlers.wake()),
+    oldVersions: createVersionGcScheduler({
+      world,
+      group,
+      engine,
+      store: () => state.store,
+      appliedIndex: () => state.appliedIndex,
+      isNeeded: () => state.watches.needsHistory(),
+      isHeld: () => holdsOldVersions(state.cuts),
+      wake: () => handlers.wake(),
+    }),
+    logCompaction: createLogCompaction(options),
+    sliceSeconds: new Histogram(SLICE_BOUNDS),
+    appliedIndex: start.applied,
+    committed: start.applied,
+    fetched: undefined,
+    isFetching: false,
+    isRestoring: false,
+    isClosed: false,
+    hasLoggedRollback: false,
+    consistencyWaiters: [],
+    transactions: 0,
+    leasesGranted: 0,
+    leasesRevoked: 0,
+  }
+  resumeDiscards(state.cuts, store)
+  return state
+}
+
+function openReplicaStore(
+  { engine }: ReplicaEnvironment,
+  options: ReplicaOptions,
+  state: () => ApplierState,
+  restore: RestoreRecord | undefined = loadRestore(engine, options),
+): MvccStore {
+  return openStore(engine, options.space, {
+    isLoading: isRestoring(restore),
+    onWritten(changes) {
+      state().watches.record(changes)
+      state().handlers.onWritten(changes)
+    },
+    onLease(change) {
+      if (change.type === 'granted') state().leasesGranted++
+      else if (change.type === 'revoked') state().leasesRevoked++
+      state().handlers.onLease(change)
+    },
+    // A large write is too big for one batch of events, so watchers read it from history in time slices.
+    onManyWritten: () => state().watches.replaced(state().store),
+    onJob: () => state().handlers.onJob(),
+  })
+}
+
+function openTime({ clock }: World, engine: EngineReader, space: SpaceId): ClusterTime {
+  return createClusterTime(readTime(engine, space), clock.monotonicMs())
+}
+
+function loadWindows({ engine }: ReplicaEnvironment, { space }: ReplicaOptions): DedupWindows {
+  const windows = createDedupWindows()
+  const prefix = recordKey(space, 'window', new Uint8Array(0))
+  const cursor = engine.scan(prefix, recordEnd(space, 'window'))
+  while (cursor.next()) windows.load(readU64(cursor.key, prefix.length), cursor.value)
+  cursor.close()
+  return windows
+}
+
+function slice(state: ApplierState): void {
+  const { store, oldVersions, handlers } = state
+  if (state.isClosed || state.isRestoring || state.isFetching || state.environment.engine.underPressure) return
+  if (store.hasLeftovers()) return rollBackIncompleteWrite(state)
+  if (state.appliedIndex >= state.committed || oldVersions.isDue()) {
+    oldVersions.slice()
+    if (state.appliedIndex < state.committed) handlers.wake()
+    return
+  }
+  oldVersions.onWrite()
+  const entries = nextEntries(state)
+  if (entries === undefined) return
+  applyEntries(state, entries)
+  notifyConsistent(state)
+  if (state.appliedIndex < state.committed || state.store.hasOldVersions()) handlers.wake()
+}
+
+/** The next entries to apply; undefined if they must be read back from the log first. */
+function nextEntries(state: ApplierState): readonly Entry[] | undefined {
+  const from = logIndex(state.appliedIndex + 1)
+  if (state.fetched?.[0]?.index === from) return state.fetched
+  state.fetched = undefined
+  const recent = state.handlers.tail(from, state.committed)
+  if (recent !== undefined && recent.length > 0) return recent
+  fetch(state, from)
+  return undefined
+}
+
+function fetch(state: ApplierState, from: LogIndex): void {
+  const { environment, options, handlers } = state
+  state.isFetching = true
+  environment.log.read(options.group, from, state.committed, READ_BYTES, (result) => {
+    state.isFetching = false
+    if (state.isClosed) return
+    // A snapshot has superseded these entries during the read.
+    if (state.isRestoring || from !== state.appliedIndex + 1) return handlers.wake()
+    invariant(result.ok, 'committed-entry-readable', () => `index ${from}: ${result.ok ? '' : result.error.message}`)
+    state.fetched = result.value
+    handlers.wake()
+  })
+}
+
+function applyEntries(state: ApplierState, entries: readonly Entry[]): void {
+  const { world, options, environment, handlers, store } = state
+  const answers: Answers = []
+  const startMs = world.clock.monotonicMs()
+  const configBefore = state.position.config
+  const spacesBefore = state.catalogue.spaces
+  const { auth } = state
+  const authBefore = auth.changes
+  const cutsBefore = state.cuts
+  let batch: Batch = { count: 0, config: configBefore, sizeBytes: 0 }
+  // How many entries fit is known only after they are applied, so the engine asks for the index at the batch's end.
+  const indexAfter = (): LogIndex => entries[batch.count - 1]?.index ?? state.appliedIndex
+  environment.engine.applyBatch(options.group, indexAfter, (writer) => {
+    batch = applyBatch(state, entries, { writer, left: options.stepsPerSlice ?? STEPS_PER_SLICE }, answers)
+    state.store.saveCount(writer)
+    for (const changed of state.windows.takeChanged()) {
+      writer.put(recordKey(options.space, 'window', u64(changed.server)), changed.bytes)
+    }
+    const last = entries[batch.count - 1]
+    if (last === undefined) return
+    const { position } = state
+    if (batch.config === position.config && last.term === position.term && !position.restored) return
+    state.position = { config: batch.config, term: last.term, restored: false }
+    writePosition(writer, options.space, state.position)
+  })
+  state.appliedIndex = indexAfter()
+  state.sliceSeconds.observe((world.clock.monotonicMs() - startMs) / 1000)
+  if (batch.count === 0) return
+  const { term, config } = state.position
+  state.logCompaction.onApplied({ index: state.appliedIndex, term, config }, batch.sizeBytes)
+  if (state.fetched !== undefined) {
+    state.fetched = batch.count < state.fetched.length ? state.fetched.slice(batch.count) : undefined
+  }
+  for (const answer of answers) handlers.onAnswer(answer.sequence, answer.result)
+  handlers.onApplied(state.appliedIndex)
+  if (batch.config !== configBefore) handlers.onMembers()
+  if (state.catalogue.spaces !== spacesBefore) handlers.onSpaces()
+  if (state.auth !== auth || auth.changes !== authBefore) handlers.onAuth()
+  if (state.store !== store) handlers.onRestored()
+  if (state.cuts !== cutsBefore) handlers.onCuts()
+}
+
+type Batch = { readonly count: number; readonly config: Position['config']; readonly sizeBytes: number }
+
+/** Applies entries until the time or step budget runs out. Returns their count and the resulting configuration. */
+function applyBatch(
+  state: ApplierState,
+  entries: readonly Entry[],
+  steps: Parameters<typeof applyCommand>[2],
+  answers: Answers,
+): Batch {
+  const { clock } = state.world
+  const endMs = clock.monotonicMs() + SLICE_MS
+  let { config } = state.position
+  let count = 0
+  let sizeBytes = 0
+  let sinceClock = { count: 0, sizeBytes: 0 }
+  while (count < entries.length && steps.left > 0) {
+    const entry = entries[count] as Entry
+    if (entry.type === 'config') config = applyConfig(state, entry, steps.writer, answers)
+    else if (entry.data.length > 0 && !applyCommand(state, entry, steps, answers)) break
+    count++
+    sizeBytes += entry.data.length
+    if (count - sinceClock.count < ENTRIES_PER_CLOCK && sizeBytes - sinceClock.sizeBytes < BYTES_PER_CLOCK) continue
+    if (clock.monotonicMs() > endMs) break
+    sinceClock = { count, sizeBytes }
+  }
+  return { count, config, sizeBytes }
+}
+
+/**
+ * Rolls back a multi-turn write that a crash interrupted. Must finish before anything is applied, because that write's
+ * entry is replayed from the start.
+ */
+function rollBackIncompleteWrite(state: ApplierState): void {
+  const { world, options, store, handlers } = state
+  const { group } = options
+  if (!state.hasLoggedRollback) {
+    world.probe?.('unfinished-write-taken-back')
+    world.diagnostics.log('info', 'takes-back-unfinished-write', { group, revision: store.revision + 1 })
+  }
+  state.hasLoggedRollback = true
+  state.environment.engine.applyBatch(
+    group,
+    () => state.appliedIndex,
+    (writer) => store.takeBackLeftovers({ writer, left: options.stepsPerSlice ?? STEPS_PER_SLICE }),
+  )
+  notifyConsistent(state)
+  handlers.wake()
+}
+
+function notifyConsistent(state: ApplierState): void {
+  if (state.consistencyWaiters.length === 0 || !state.store.isWhole()) return
+  const waiting = state.consistencyWaiters
+  state.consistencyWaiters = []
+  for (const callback of waiting) callback()
+}
+
+function restore(state: ApplierState, staged: EngineRestore, meta: SnapshotMeta, done: () => void): void {
+  const { environment, options, handlers, watches } = state
+  const { engine } = environment
+  const { space } = options
+  state.isRestoring = true
+  staged.commit(meta.index, (result) => {
+    invariant(result.ok, 'snapshot-swapped-in', () => (result.ok ? '' : result.error.message))
+    state.store = openReplicaStore(environment, options, () => state)
+    watches.replaced(state.store)
+    state.alarms = openAlarms(engine, space)
+    state.catalogue = openCatalogue(engine, space)
+    state.bounds = loadBounds(engine, space)
+    state.cuts = loadSplits(engine, options)
+    resumeDiscards(state.cuts, state.store)
+    state.auth = openAuth(engine, space)
+    state.follow = loadFollow(engine, space)
+    state.restore = loadRestore(engine, options)
+    state.time = openTime(state.world, engine, space)
+    state.windows = loadWindows(environment, options)
+    state.appliedIndex = meta.index
+    if (state.committed < meta.index) state.committed = meta.index
+    const stored = readPosition(engine, space)
+    invariant(stored !== undefined && stored.term === meta.term, 'snapshot-position', `index ${meta.index}`)
+    state.position = stored
+    state.members.load(engine, stored.config)
+    state.logCompaction.clear()
+    state.fetched = undefined
+    state.isRestoring = false
+    notifyConsistent(state)
+    state.oldVersions.notifyWaiters()
+    done()
+    handlers.onApplied(state.appliedIndex)
+    handlers.onMembers()
+    handlers.onSpaces()
+    handlers.onAuth()
+    handlers.onCuts()
+    handlers.wake()
+  })
+}

@@ -1,0 +1,240 @@
+/**
+ * Applies one committed entry: deduplicates its command, executes it, and collects the response if this server proposed
+ * it. Must be deterministic across replicas.
+ */
+import type { LogIndex, Result } from '../../../platform/base/index.ts'
+import { EMPTY, err, failure, invariant, ok } from '../../../platform/base/index.ts'
+import type { EngineWriter } from '../../../storage/engine/index.ts'
+import type { MvccStore, Slice } from '../../../storage/mvcc/index.ts'
+import type { Config, Entry } from '../../../raft/index.ts'
+import { decodeConfigEntry } from '../../../raft/index.ts'
+import type {
+  Command,
+  CommandUser,
+  FollowRecord,
+  ShardBounds,
+  ShardSplits,
+  RestoreRecord,
+} from '../../../protocol/wire/index.ts'
+import { decodeCommand, decodeMemberChange } from '../../../protocol/wire/index.ts'
+import type { World } from '../../../platform/world/index.ts'
+import { authorizeWrite } from '../auth/authorization.ts'
+import type { Alarms } from '../maintenance/alarms.ts'
+import type { Auth } from '../auth/auth.ts'
+import type { Catalogue } from '../spaces/catalogue.ts'
+import type { Members } from '../members/members.ts'
+import type { Operation } from './operations.ts'
+import { operationOf, termOf } from './operations.ts'
+import { earlierResult, fingerprintOf, cacheResult } from '../proposals/sessions.ts'
+import { checkWriteInShard, writeBounds } from '../spaces/shard-bounds.ts'
+import { applySplit } from '../spaces/splits.ts'
+import { applyFollow, checkWriteWhileFollowing } from '../etcd-mirror.ts'
+import { applyRestore, refusalWhileRestoring } from '../spaces/restoring.ts'
+import { checkPlacement } from '../spaces/placement-check.ts'
+import { readTime, writeTime } from '../metadata-records.ts'
+import type { ClusterTime } from '../cluster-time.ts'
+import type { Answer, ReplicaEnvironment, ReplicaOptions } from '../types.ts'
+import type { DedupWindows } from '../proposals/dedup-window.ts'
+
+/** The replicated state as applied so far. A received snapshot replaces store, alarms, catalogue, users and windows. */
+export type AppliedState = {
+  readonly world: World
+  readonly options: ReplicaOptions
+  readonly environment: ReplicaEnvironment
+  store: MvccStore
+  alarms: Alarms
+  /** The catalogue of spaces. Empty except in the home group. */
+  catalogue: Catalogue
+  /** The users and roles of the space. */
+  auth: Auth
+  time: ClusterTime
+  /** Migration progress, if this cluster mirrors or has mirrored an etcd. */
+  follow: FollowRecord | undefined
+  /** The progress of a restore into this space, if there has been one. */
+  restore: RestoreRecord | undefined
+  readonly reopenStore: () => void
+  /** Which proposals of each server have taken effect. */
+  windows: DedupWindows
+  /** The group's key range, if it is a shard. */
+  bounds: ShardBounds | undefined
+  /** The shard's split state. */
+  cuts: ShardSplits
+  readonly members: Members
+  appliedIndex: LogIndex
+  /** Counts transactions since this server's start, for metrics. */
+  transactions: number
+}
+
+/** Responses to this server's own proposals, sent once the engine batch with their effects is complete. */
+export type Answers = { readonly sequence: number; readonly result: Result<Answer> }[]
+
+/** Returns false if the time slice ran out mid-command; the caller must pass the same entry again. */
+export function applyCommand(state: AppliedState, entry: Entry, slice: Slice, answers: Answers): boolean {
+  const decoded = decodeCommand(entry.data)
+  invariant(decoded.ok, 'log-entry-decodes', () => undecodableEntryMessage(entry, decoded))
+  const command = decoded.value
+  if (!state.windows.isNew(command)) {
+    state.world.probe?.('proposal-came-twice')
+    state.windows.admit(command)
+    return true
+  }
+  const result = execute(state, command, entry, slice)
+  if (result === undefined) return false
+  state.windows.admit(command)
+  addAnswer(state, command, result, answers)
+  return true
+}
+
+/**
+ * Applies a Raft configuration with its membership change, and returns the configuration. Even a duplicate command
+ * takes effect, because its configuration does and the two must never differ. The leader validated both against exactly
+ * this state.
+ */
+export function applyConfig(state: AppliedState, entry: Entry, writer: EngineWriter, answers: Answers): Config {
+  const { members, windows, options, environment } = state
+  const decoded = decodeConfigEntry(entry.data)
+  invariant(decoded.ok, 'config-entry-decodes', () => undecodableEntryMessage(entry, decoded))
+  const { config, context } = decoded.value
+  if (context.length === 0) {
+    members.apply(undefined, config, writer)
+    return config
+  }
+  const command = decodeCommand(context)
+  invariant(command.ok, 'member-command-decodes', () => undecodableEntryMessage(entry, command))
+  const isFirst = windows.admit(command.value)
+  const { session, body } = command.value
+  const change = decodeMemberChange(body)
+  invariant(change.ok, 'member-change-decodes', () => undecodableEntryMessage(entry, change))
+  const applied = { body: members.apply(change.value, config, writer), revision: 0 }
+  if (!isFirst) return config
+  if (session !== undefined) {
+    const attempt = { session, print: fingerprintOf(command.value), index: entry.index, applied }
+    cacheResult(environment.engine, writer, options.space, attempt)
+  }
+  addAnswer(state, command.value, ok(applied), answers)
+  return config
+}
+
+/** Error text for an undecodable entry. The cluster feature level (platform/base/feature-levels.ts) should make this impossible. */
+function undecodableEntryMessage({ index }: Entry, decoded: Result<unknown>): string {
+  const why = decoded.ok ? '' : decoded.error.message
+  return `entry ${index} of the log is not understood: ${why}. If a newer version wrote it, install that version on this server: its data is whole`
+}
+
+/** Whether the command, or a retry of it in the same client session, is already applied. */
+export function isKnown({ windows, environment, options }: AppliedState, command: Command): boolean {
+  if (!windows.isOpen(command)) return true
+  if (command.session === undefined) return false
+  return earlierResult(environment.engine, options.space, command.session, fingerprintOf(command)) !== undefined
+}
+
+/** The result for a proposal applied via a snapshot: it took effect, but this server has no response for it. */
+export function answerLost(): Result<Answer> {
+  return err(
+    failure('outcome-unknown', 'the write took effect, but this server caught up by snapshot and has no answer for it'),
+  )
+}
+
+function addAnswer({ options }: AppliedState, command: Command, result: Result<Answer>, answers: Answers): void {
+  if (command.server === options.self && command.incarnation === options.incarnation) {
+    answers.push({ sequence: command.sequence, result })
+  }
+}
+
+/** Returns undefined if the time slice ran out mid-command. */
+function execute(state: AppliedState, command: Command, entry: Entry, slice: Slice): Result<Answer> | undefined {
+  const { world, environment, options } = state
+  const { session } = command
+  const fingerprint = session === undefined ? 0 : fingerprintOf(command)
+  if (session !== undefined) {
+    const earlier = earlierResult(environment.engine, options.space, session, fingerprint)
+    if (earlier !== undefined) {
+      world.probe?.('resent-write-recognised')
+      return earlier
+    }
+  }
+  // A membership change is a plain entry only if an earlier attempt was applied. The session has dropped that attempt's
+  // result, so the response can only say that the change was made.
+  if (command.kind === 'member') return err(failure('session-stale', 'the membership change was made before'))
+  const operation = operationOf(command)
+  // The request was validated before it was proposed, so a failure here is a bug or corruption.
+  invariant(operation.ok, 'proposed-request-decodes', () => (operation.ok ? '' : operation.error.message))
+  const leaderTerm = termOf(operation.value)
+  if (leaderTerm !== undefined && leaderTerm !== entry.term) {
+    world.probe?.('word-of-deposed-leader-ignored')
+    return err(failure('not-leader', 'the server that proposed this no longer led when it entered the log'))
+  }
+  const result =
+    'timeMs' in operation.value
+      ? applyTimed(state, operation.value, command.user, slice)
+      : applyOperation(state, operation.value, command.user, slice)
+  if (result !== undefined && (operation.value.type === 'txn' || operation.value.type === 'do')) state.transactions++
+  if (result?.ok === true && session !== undefined) {
+    const attempt = { session, print: fingerprint, index: entry.index, applied: result.value }
+    cacheResult(environment.engine, slice.writer, options.space, attempt)
+  }
+  return result
+}
+
+/**
+ * Applies a timestamped command, clamping its time so that cluster time never goes back: a new leader may not know the
+ * times of its last entries yet.
+ */
+function applyTimed(
+  state: AppliedState,
+  operation: Extract<Operation, { type: 'do' | 'clock' | 'follow' }>,
+  user: CommandUser | undefined,
+  slice: Slice,
+): Result<Answer> | undefined {
+  const { environment, options, time, world } = state
+  const beforeMs = readTime(environment.engine, options.space)
+  const timeMs = Math.max(beforeMs, operation.timeMs)
+  const result = applyOperation(state, { ...operation, timeMs }, user, slice)
+  if (result === undefined || timeMs === beforeMs) return result
+  writeTime(slice.writer, options.space, timeMs)
+  time.applied(timeMs, world.clock.monotonicMs())
+  return result
+}
+
+function applyOperation(
+  state: AppliedState,
+  operation: Operation,
+  user: CommandUser | undefined,
+  slice: Slice,
+): Result<Answer> | undefined {
+  const { alarms, auth, bounds, catalogue, cuts, members, store } = state
+  // A write resumed from an earlier time slice was authorized when it began.
+  const needsAuthCheck = auth.isEnabled && store.isWhole()
+  const rejection =
+    (bounds !== undefined && store.isWhole() ? checkWriteInShard({ bounds, cuts }, operation) : undefined) ??
+    (store.isWhole() ? checkWriteWhileFollowing(state.follow, operation) : undefined) ??
+    refusalWhileRestoring(state.restore, operation) ??
+    alarms.refusal(operation) ??
+    (needsAuthCheck ? authorizeWrite({ auth, leases: store.leases }, user, operation) : undefined)
+  if (rejection !== undefined) return err(rejection)
+  if (operation.type === 'space') {
+    const misplaced = checkPlacement(operation.request, catalogue, members)
+    if (misplaced !== undefined) return err(misplaced)
+    const result = catalogue.apply(operation.request, slice.writer, auth)
+    return result.ok ? ok({ body: result.value, revision: store.revision }) : result
+  }
+  if (operation.type === 'auth') {
+    const { type, user: changed = '' } = operation.request
+    const result = auth.apply(operation.request, slice.writer)
+    if (result.ok && type === 'userDelete') catalogue.forgetUser(changed, slice.writer)
+    return result.ok ? ok({ body: EMPTY, revision: store.revision }) : result
+  }
+  if (operation.type === 'bounds') {
+    writeBounds(slice.writer, state.options.space, operation.request)
+    state.bounds = operation.request
+    return ok({ body: EMPTY, revision: store.revision })
+  }
+  if (operation.type === 'cut') return applySplit(state, state.options.space, operation.request, slice.writer)
+  if (operation.type === 'follow') return applyFollow(state, state.options.space, operation, slice)
+  if (operation.type === 'restore') return applyRestore(state, operation.request, slice)
+  if (operation.type !== 'alarm') {
+    slice.user = user?.name
+    return store.applySlice(operation, slice)
+  }
+  return ok({ body: alarms.apply(operation.request, slice.writer), revision: store.revision })
+}

@@ -1,0 +1,220 @@
+/** Changes to a space's users and roles. Each applies atomically or is rejected with etcd's error. */
+import type { Failure, Result, SpaceId } from '../../../platform/base/index.ts'
+import { compareBytes, EMPTY, err, equalBytes, failure, ok, utf8 } from '../../../platform/base/index.ts'
+import type { EngineWriter } from '../../../storage/engine/index.ts'
+import { MAX_KEY_BYTES } from '../../../storage/mvcc/index.ts'
+import type { AuthChange, RoleRecord, UserRecord } from '../../../protocol/wire/index.ts'
+import type { Permission } from '../../../protocol/etcd/index.ts'
+import { encodeAuthRecord, encodeRoleRecord, encodeUserRecord } from '../../../protocol/wire/index.ts'
+import { recordKey } from '../metadata-records.ts'
+import type { RangePermissions } from './permissions.ts'
+
+/** The user and the role with this name may do everything. */
+export const ROOT = 'root'
+/** Names are part of the engine's keys, whose length is limited. */
+const MAX_NAME_BYTES = 256
+/** Maximum total size of a space's users and roles, because they are held in memory. */
+const MAX_BYTES = 4_194_304
+
+export type AuthState = {
+  readonly space: SpaceId
+  readonly users: Map<string, UserRecord>
+  readonly roles: Map<string, RoleRecord>
+  /** Cache of each user's permissions, cleared on every change. */
+  readonly rights: Map<string, RangePermissions>
+  isEnabled: boolean
+  /** Increases with each change of users and roles. */
+  revision: number
+  /** Number of auth changes since the state was loaded. */
+  changes: number
+  /** Total size of all user and role records. */
+  sizeBytes: number
+}
+
+type Change = (auth: AuthState, change: AuthChange, writer: EngineWriter) => Result<void>
+
+export const AUTH_CHANGES: Readonly<Record<AuthChange['type'], Change>> = {
+  enable(auth, _change, writer) {
+    if (auth.isEnabled) return ok()
+    const root = auth.users.get(ROOT)
+    if (root === undefined) return reject('ErrRootUserNotExist', 'there is no user root')
+    if (!isRoot(root)) return reject('ErrRootRoleNotExist', 'the user root does not have the role root')
+    auth.isEnabled = true
+    return changed(auth, writer, false)
+  },
+  begin(auth, { passwordHash = '' }, writer) {
+    auth.isEnabled = true
+    return putUser(auth, { name: ROOT, passwordHash, passwordRevision: auth.revision + 1, roles: [ROOT] }, writer)
+  },
+  disable(auth, _change, writer) {
+    if (!auth.isEnabled) return ok()
+    auth.isEnabled = false
+    return changed(auth, writer)
+  },
+  userAdd(auth, { user: name = '', passwordHash = '' }, writer) {
+    if (name === '') return err(NO_USER_NAMED)
+    if (utf8(name).length > MAX_NAME_BYTES) return TOO_LONG
+    if (auth.users.has(name)) return reject('ErrUserAlreadyExist', `there is a user ${name} already`)
+    return putUser(auth, { name, passwordHash, passwordRevision: auth.revision + 1, roles: [] }, writer)
+  },
+  userDelete(auth, { user: name = '' }, writer) {
+    if (auth.isEnabled && name === ROOT) return ROOT_REQUIRED
+    const user = auth.users.get(name)
+    if (user === undefined) return unknownUser(name)
+    auth.users.delete(name)
+    auth.sizeBytes -= encodeUserRecord(user).length
+    writer.remove(userKey(auth, name))
+    return changed(auth, writer)
+  },
+  userChangePassword(auth, { user: name = '', passwordHash = '' }, writer) {
+    const user = auth.users.get(name)
+    if (user === undefined) return unknownUser(name)
+    // A user without a password never gets one, as in etcd.
+    const hash = user.passwordHash === '' ? '' : passwordHash
+    return putUser(auth, { name, passwordHash: hash, passwordRevision: auth.revision + 1, roles: user.roles }, writer)
+  },
+  userGrantRole(auth, { user: name = '', role = '' }, writer) {
+    const user = auth.users.get(name)
+    if (user === undefined) return unknownUser(name)
+    // The role root exists without being created, as in etcd.
+    if (role !== ROOT && !auth.roles.has(role)) return unknownRole(role)
+    if (user.roles.includes(role)) return ok()
+    return putUser(auth, { ...user, roles: [...user.roles, role].sort(byBytes) }, writer)
+  },
+  userRevokeRole(auth, { user: name = '', role = '' }, writer) {
+    if (auth.isEnabled && name === ROOT && role === ROOT) return ROOT_REQUIRED
+    const user = auth.users.get(name)
+    if (user === undefined) return unknownUser(name)
+    if (!user.roles.includes(role))
+      return reject('ErrRoleNotGranted', `the user ${name} does not have the role ${role}`)
+    return putUser(auth, { ...user, roles: user.roles.filter((one) => one !== role) }, writer)
+  },
+  roleAdd(auth, { role: name = '' }, writer) {
+    if (name === '') return reject('ErrRoleEmpty', 'the request names no role')
+    if (utf8(name).length > MAX_NAME_BYTES) return TOO_LONG
+    if (auth.roles.has(name)) return reject('ErrRoleAlreadyExist', `there is a role ${name} already`)
+    return putRole(auth, { name, permissions: [] }, writer)
+  },
+  roleDelete(auth, { role: name = '' }, writer) {
+    if (auth.isEnabled && name === ROOT) return ROOT_REQUIRED
+    const role = auth.roles.get(name)
+    if (role === undefined) return unknownRole(name)
+    auth.roles.delete(name)
+    auth.sizeBytes -= encodeRoleRecord(role).length
+    writer.remove(roleKey(auth, name))
+    for (const user of auth.users.values()) {
+      if (!user.roles.includes(name)) continue
+      const without = { ...user, roles: user.roles.filter((one) => one !== name) }
+      auth.users.set(user.name, without)
+      put(auth, writer, userKey(auth, user.name), encodeUserRecord(user).length, encodeUserRecord(without))
+    }
+    return changed(auth, writer)
+  },
+  roleGrantPermission(auth, { role: name = '', permission }, writer) {
+    if (permission === undefined) return reject('ErrPermissionNotGiven', 'the request has no permission')
+    const longest = Math.max(permission.key.length, permission.rangeEnd.length)
+    if (longest > MAX_KEY_BYTES)
+      return err(failure('invalid-request', `the key has ${longest} bytes, the limit is ${MAX_KEY_BYTES}`))
+    if (!isSound(permission)) return reject('ErrInvalidAuthMgmt', 'the permission is for no key: its range is empty')
+    const role = auth.roles.get(name)
+    if (role === undefined) return unknownRole(name)
+    const others = role.permissions.filter((one) => !isSameRange(one, permission))
+    return putRole(auth, { name, permissions: [...others, permission].sort(byRange) }, writer)
+  },
+  roleRevokePermission(auth, { role: name = '', permission }, writer) {
+    const role = auth.roles.get(name)
+    if (role === undefined) return unknownRole(name)
+    const others = role.permissions.filter((one) => permission === undefined || !isSameRange(one, permission))
+    if (others.length === role.permissions.length)
+      return reject('ErrPermissionNotGranted', `the role ${name} has no permission for exactly these keys`)
+    return putRole(auth, { name, permissions: others }, writer)
+  },
+}
+
+/** Must be called at the end of every successful change. */
+function changed(auth: AuthState, writer: EngineWriter, isNewRevision = true): Result<void> {
+  if (isNewRevision) auth.revision++
+  auth.changes++
+  auth.rights.clear()
+  writer.put(recordKey(auth.space, 'auth', EMPTY), encodeAuthRecord(auth))
+  return ok()
+}
+
+/** Stores a record unless that would exceed `MAX_BYTES`. `before` is the size of the record it replaces. */
+function put(auth: AuthState, writer: EngineWriter, key: Uint8Array, before: number, record: Uint8Array): boolean {
+  const grown = record.length - before
+  if (grown > 0 && auth.sizeBytes + grown > MAX_BYTES) return false
+  auth.sizeBytes += grown
+  writer.put(key, record)
+  return true
+}
+
+function putUser(auth: AuthState, user: UserRecord, writer: EngineWriter): Result<void> {
+  const before = auth.users.get(user.name)
+  const bytes = before === undefined ? 0 : encodeUserRecord(before).length
+  if (!put(auth, writer, userKey(auth, user.name), bytes, encodeUserRecord(user))) return SIZE_LIMIT_EXCEEDED
+  auth.users.set(user.name, user)
+  return changed(auth, writer)
+}
+
+function putRole(auth: AuthState, role: RoleRecord, writer: EngineWriter): Result<void> {
+  const before = auth.roles.get(role.name)
+  const bytes = before === undefined ? 0 : encodeRoleRecord(before).length
+  if (!put(auth, writer, roleKey(auth, role.name), bytes, encodeRoleRecord(role))) return SIZE_LIMIT_EXCEEDED
+  auth.roles.set(role.name, role)
+  return changed(auth, writer)
+}
+
+function userKey({ space }: AuthState, name: string): Uint8Array {
+  return recordKey(space, 'authUser', utf8(name))
+}
+
+function roleKey({ space }: AuthState, name: string): Uint8Array {
+  return recordKey(space, 'authRole', utf8(name))
+}
+
+export function isRoot(user: UserRecord): boolean {
+  return user.roles.includes(ROOT)
+}
+
+function reject(etcd: string, message: string): Result<never> {
+  return err(failure('invalid-request', message, { etcd }))
+}
+
+/** etcd gives this error also to a call without credentials. */
+export const NO_USER_NAMED: Failure = failure('authentication-failed', 'the call names no user', {
+  etcd: 'ErrUserEmpty',
+})
+const ROOT_REQUIRED = reject('ErrInvalidAuthMgmt', 'while authentication is enabled, the user root keeps the role root')
+const TOO_LONG: Result<never> = err(
+  failure('invalid-request', `the name of a user or a role has at most ${MAX_NAME_BYTES} bytes`),
+)
+const SIZE_LIMIT_EXCEEDED: Result<never> = err(
+  failure('invalid-request', `the users and roles of a space have at most ${MAX_BYTES} bytes`),
+)
+
+export function unknownUser(name: string): Result<never> {
+  return reject('ErrUserNotFound', `there is no user ${JSON.stringify(name)}`)
+}
+
+export function unknownRole(name: string): Result<never> {
+  return reject('ErrRoleNotFound', `there is no role ${JSON.stringify(name)}`)
+}
+
+function isSound({ key, rangeEnd }: Permission): boolean {
+  if (key.length === 0) return false
+  const isOpen = rangeEnd.length === 0 || (rangeEnd.length === 1 && rangeEnd[0] === 0)
+  return isOpen || compareBytes(key, rangeEnd) < 0
+}
+
+function isSameRange(a: Permission, b: Permission): boolean {
+  return equalBytes(a.key, b.key) && equalBytes(a.rangeEnd, b.rangeEnd)
+}
+
+function byRange(a: Permission, b: Permission): number {
+  return compareBytes(a.key, b.key) || compareBytes(a.rangeEnd, b.rangeEnd)
+}
+
+export function byBytes(a: string, b: string): number {
+  return compareBytes(utf8(a), utf8(b))
+}

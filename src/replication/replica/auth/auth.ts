@@ -1,0 +1,96 @@
+/**
+ * The users and roles of a space, and whether authentication is enabled. This is replicated state, stored in the engine
+ * beside the keys, so that snapshots and backups contain it. It is kept in memory as well, because every request of a
+ * space with authentication needs it.
+ *
+ * Source: etcd 3.4 and 3.5 `auth/store.go`. The errors are the same.
+ */
+import type { Result, SpaceId } from '../../../platform/base/index.ts'
+import { EMPTY, invariant } from '../../../platform/base/index.ts'
+import type { EngineReader, EngineWriter } from '../../../storage/engine/index.ts'
+import type { AuthChange, RoleRecord, UserRecord } from '../../../protocol/wire/index.ts'
+import {
+  decodeAuthRecord,
+  decodeRoleRecord,
+  decodeUserRecord,
+  encodeRoleRecord,
+  encodeUserRecord,
+} from '../../../protocol/wire/index.ts'
+import { recordEnd, recordKey } from '../metadata-records.ts'
+import type { AuthState } from './auth-changes.ts'
+import { AUTH_CHANGES, byBytes, ROOT } from './auth-changes.ts'
+import type { RangePermissions } from './permissions.ts'
+import { mergePermissions } from './permissions.ts'
+
+export interface Auth {
+  readonly isEnabled: boolean
+  /** Increases with each change of users and roles. */
+  readonly revision: number
+  /** Number of auth changes since this object was created. */
+  readonly changes: number
+  user(name: string): UserRecord | undefined
+  role(name: string): RoleRecord | undefined
+  /** Names are sorted by their bytes. */
+  userNames(): readonly string[]
+  roleNames(): readonly string[]
+  permissionsOf(user: UserRecord): RangePermissions
+  /** The hash of root's password, which is empty if root has none. Undefined if authentication is not enabled. */
+  rootPasswordHash(): string | undefined
+  /** Applies a change atomically or rejects it. Call inside the engine's `applyBatch`. */
+  apply(change: AuthChange, writer: EngineWriter): Result<void>
+}
+
+export function openAuth(engine: EngineReader, space: SpaceId): Auth {
+  const stored = engine.get(recordKey(space, 'auth', EMPTY))
+  const { isEnabled, revision } = stored === undefined ? NEW : read(decodeAuthRecord(stored))
+  const users = new Map(load(engine, space, 'authUser', decodeUserRecord).map((user) => [user.name, user]))
+  const roles = new Map(load(engine, space, 'authRole', decodeRoleRecord).map((role) => [role.name, role]))
+  const auth: AuthState = { space, users, roles, rights: new Map(), isEnabled, revision, changes: 0, sizeBytes: 0 }
+  for (const user of users.values()) auth.sizeBytes += encodeUserRecord(user).length
+  for (const role of roles.values()) auth.sizeBytes += encodeRoleRecord(role).length
+
+  return {
+    get isEnabled() {
+      return auth.isEnabled
+    },
+    get revision() {
+      return auth.revision
+    },
+    get changes() {
+      return auth.changes
+    },
+    user: (name) => users.get(name),
+    role: (name) => roles.get(name),
+    userNames: () => Array.from(users.keys()).sort(byBytes),
+    roleNames: () => Array.from(roles.keys()).sort(byBytes),
+    permissionsOf(user) {
+      const known = auth.rights.get(user.name)
+      if (known !== undefined) return known
+      const found = mergePermissions(user.roles.flatMap((role) => roles.get(role)?.permissions ?? []))
+      auth.rights.set(user.name, found)
+      return found
+    },
+    rootPasswordHash: () => (auth.isEnabled ? (users.get(ROOT)?.passwordHash ?? '') : undefined),
+    apply: (change, writer) => AUTH_CHANGES[change.type](auth, change, writer),
+  }
+}
+
+const NEW = { isEnabled: false, revision: 1 } as const
+
+function load<T>(
+  engine: EngineReader,
+  space: SpaceId,
+  kind: 'authUser' | 'authRole',
+  decode: (bytes: Uint8Array) => Result<T>,
+): T[] {
+  const found: T[] = []
+  const cursor = engine.scan(recordKey(space, kind, EMPTY), recordEnd(space, kind))
+  while (cursor.next()) found.push(read(decode(cursor.value)))
+  cursor.close()
+  return found
+}
+
+function read<T>(record: Result<T>): T {
+  invariant(record.ok, 'auth-record', () => (record.ok ? '' : record.error.message))
+  return record.value
+}

@@ -1,0 +1,232 @@
+/**
+ * Authorization checks. Writes are checked at apply time, so that all replicas agree; reads by the serving replica,
+ * against the state it reads. Follows etcd 3.5, which unlike 3.4 also checks nested transactions and lease keys.
+ * Source: etcd 3.5 `server/etcdserver/apply_auth.go`.
+ */
+import type { Failure, Result } from '../../../platform/base/index.ts'
+import { concatBytes, err, failure, ok, text, utf8 } from '../../../platform/base/index.ts'
+import type { Leases } from '../../../storage/mvcc/index.ts'
+import type { CommandUser, UserRecord } from '../../../protocol/wire/index.ts'
+import type { PutRequest, RequestOp, TakeRequest, TxnRequest } from '../../../protocol/etcd/index.ts'
+import type { Auth } from './auth.ts'
+import { isRoot, NO_USER_NAMED } from './auth-changes.ts'
+import type { Operation } from '../apply/operations.ts'
+import type { RangePermissions } from './permissions.ts'
+import { covers, keyRange, rangeWith } from './permissions.ts'
+import type { UserPermissions } from '../spaces/space-permissions.ts'
+
+export type AccessState = { readonly auth: Auth; readonly leases: Pick<Leases, 'visitKeys' | 'isAttached'> }
+
+type Keys = { readonly key: Uint8Array; readonly rangeEnd: Uint8Array }
+const ONE_KEY = new Uint8Array(0)
+
+/** The authorization error for a write, or undefined if it is permitted. */
+export function authorizeWrite(
+  state: AccessState,
+  user: CommandUser | undefined,
+  operation: Operation,
+): Failure | undefined {
+  if (!state.auth.isEnabled) return undefined
+  switch (operation.type) {
+    case 'put':
+      return withPrincipal(state, user, (principal) => authorizePut(principal, operation.request))
+    case 'deleteRange':
+      return withPrincipal(state, user, (principal) =>
+        authorizeOp(principal, { type: 'deleteRange', deleteRange: operation.request }),
+      )
+    case 'txn':
+    case 'do':
+      return withPrincipal(state, user, (principal) => authorizeTxn(principal, operation.request))
+    case 'leaseRevoke':
+      return withPrincipal(state, user, (principal) => authorizeLease(principal, operation.request.id, 'write'))
+    case 'auth':
+    case 'follow':
+      return authorizeRoot(state.auth, user)
+    case 'restore':
+      return operation.request.type === 'reserve' ? undefined : authorizeRoot(state.auth, user)
+    // Servers propose these themselves, or have already checked the caller's permissions.
+    case 'leaseGrant':
+    case 'leaseExpiry':
+    case 'leaseCheckpoints':
+    case 'clock':
+    case 'compact':
+    case 'alarm':
+    case 'space':
+    case 'bounds':
+    case 'cut':
+    case 'followed':
+      return undefined
+    default:
+      return operation satisfies never
+  }
+}
+
+/** The authorization error for a read, or undefined if it is permitted. */
+export function authorizeRead(
+  state: AccessState,
+  user: CommandUser | undefined,
+  request: Keys | TxnRequest,
+): Failure | undefined {
+  return withPrincipal(state, user, (principal) =>
+    'compare' in request ? authorizeTxn(principal, request) : authorizeKeys(principal, 'read', request),
+  )
+}
+
+/** The authorization error for listing a lease's keys (`read`) or revoking or renewing it (`write`), if any. */
+export function authorizeLeaseUse(
+  state: AccessState,
+  user: CommandUser | undefined,
+  lease: bigint,
+  right: keyof RangePermissions,
+): Failure | undefined {
+  return withPrincipal(state, user, (principal) => authorizeLease(principal, lease, right))
+}
+
+/** The authorization error for a root-only operation. Undefined for root, or if authentication is disabled. */
+export function authorizeRoot(auth: Auth, user: CommandUser | undefined): Failure | undefined {
+  if (!auth.isEnabled) return undefined
+  if (user === undefined || user.name === '') return NO_USER_NAMED
+  const found = auth.user(user.name)
+  if (found === undefined)
+    return failure('authentication-failed', `there is no user ${user.name}`, { etcd: 'ErrUserNotFound' })
+  return isRoot(found) ? undefined : denied(`the user ${user.name} does not have the role root`)
+}
+
+/**
+ * The authorization error for accessing an available space, if any. `rights` come from the catalogue; `any` accepts
+ * either read or write permission.
+ */
+export function authorizeValues(
+  auth: Auth,
+  user: CommandUser | undefined,
+  { name, rights }: { readonly name: string; readonly rights: UserPermissions },
+  wanted: 'read' | 'write' | 'any',
+): Failure | undefined {
+  if (!auth.isEnabled) return undefined
+  const found = recordOf(auth, user)
+  if (!found.ok) return found.error
+  const right = rights.get(found.value.name)
+  if (isRoot(found.value) || right === 'readwrite') return undefined
+  if (wanted === 'any' ? right !== undefined : right === wanted) return undefined
+  return denied(`the user ${found.value.name} may not ${wanted === 'any' ? 'use' : wanted} the space ${name}`)
+}
+
+type Principal = AccessState & { readonly user: UserRecord; readonly rights: RangePermissions }
+
+/** Resolves the user and runs the permission check `look`, unless the user is root or auth is disabled. */
+function withPrincipal(
+  state: AccessState,
+  user: CommandUser | undefined,
+  look: (principal: Principal) => Failure | undefined,
+): Failure | undefined {
+  const { auth, leases } = state
+  if (!auth.isEnabled) return undefined
+  const found = recordOf(auth, user)
+  if (!found.ok) return found.error
+  return isRoot(found.value)
+    ? undefined
+    : look({ auth, leases, user: found.value, rights: auth.permissionsOf(found.value) })
+}
+
+function recordOf(auth: Auth, user: CommandUser | undefined): Result<UserRecord> {
+  if (user === undefined) return err(NO_USER_NAMED)
+  if (user.revision < auth.revision) {
+    const message = 'users or roles have changed since the server looked who calls'
+    return err(failure('authentication-failed', message, { etcd: 'ErrAuthOldRevision' }))
+  }
+  const found = auth.user(user.name)
+  return found === undefined ? err(denied(`there is no user ${user.name}`)) : ok(found)
+}
+
+function denied(message: string): Failure {
+  return failure('permission-denied', message, { etcd: 'ErrPermissionDenied' })
+}
+
+function authorizeKeys(
+  { user, rights }: Principal,
+  right: keyof RangePermissions,
+  { key, rangeEnd }: Keys,
+): Failure | undefined {
+  if (covers(rights[right], keyRange(key, rangeEnd))) return undefined
+  const which =
+    rangeEnd.length === 0
+      ? JSON.stringify(text(key))
+      : `all keys that are asked for from ${JSON.stringify(text(key))} on`
+  return denied(`the user ${user.name} may not ${right} ${which}`)
+}
+
+function authorizePut(principal: Principal, { key, lease, prevKv }: PutRequest): Failure | undefined {
+  const keys = { key, rangeEnd: ONE_KEY }
+  return (
+    authorizeKeys(principal, 'write', keys) ??
+    // Attaching a key to a lease needs the same permission as revoking the lease.
+    (lease === 0n ? undefined : authorizeLease(principal, lease, 'write')) ??
+    (prevKv ? authorizeKeys(principal, 'read', keys) : undefined)
+  )
+}
+
+/** Taking jobs reads and writes any key of the queue. */
+function authorizeTake(principal: Principal, { queue, lease }: TakeRequest): Failure | undefined {
+  // '0' follows '/' in ASCII, so this range is the prefix `QUEUE/`.
+  const keys = { key: concatBytes([queue, utf8('/')]), rangeEnd: concatBytes([queue, utf8('0')]) }
+  return (
+    authorizeKeys(principal, 'read', keys) ??
+    authorizeKeys(principal, 'write', keys) ??
+    authorizeLease(principal, lease, 'write')
+  )
+}
+
+function authorizeTxn(principal: Principal, { compare, success, failure: otherwise }: TxnRequest): Failure | undefined {
+  for (const keys of compare) {
+    const rejection = authorizeKeys(principal, 'read', keys)
+    if (rejection !== undefined) return rejection
+  }
+  for (const op of [...success, ...otherwise]) {
+    const rejection = authorizeOp(principal, op)
+    if (rejection !== undefined) return rejection
+  }
+  return undefined
+}
+
+function authorizeOp(principal: Principal, op: RequestOp): Failure | undefined {
+  switch (op.type) {
+    case 'range':
+      return authorizeKeys(principal, 'read', op.range)
+    case 'put':
+      return authorizePut(principal, op.put)
+    case 'deleteRange': {
+      const rejection = op.deleteRange.prevKv ? authorizeKeys(principal, 'read', op.deleteRange) : undefined
+      return rejection ?? authorizeKeys(principal, 'write', op.deleteRange)
+    }
+    case 'txn':
+      return authorizeTxn(principal, op.txn)
+    case 'take':
+      return authorizeTake(principal, op.take)
+    case 'none':
+      return undefined
+    default:
+      return op satisfies never
+  }
+}
+
+/**
+ * The user needs the permission on every key of the lease. A lease may have very many, so this skips from one permitted
+ * range to the next instead of checking each key.
+ */
+function authorizeLease(
+  { user, rights, leases }: Principal,
+  lease: bigint,
+  right: keyof RangePermissions,
+): Failure | undefined {
+  let after: Uint8Array | undefined
+  for (;;) {
+    let key: Uint8Array | undefined
+    leases.visitKeys(lease, after, 1, (next) => (key = next))
+    if (key === undefined) return undefined
+    const range = rangeWith(rights[right], key)
+    if (range === undefined || (range.end !== undefined && leases.isAttached(lease, range.end)))
+      return denied(`the user ${user.name} may not ${right} all keys of lease ${lease.toString(16)}`)
+    if (range.end === undefined) return undefined
+    after = range.end
+  }
+}

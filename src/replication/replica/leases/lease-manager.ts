@@ -1,0 +1,374 @@
+/**
+ * Lease handling in a replica. Keep-alives and TTL queries go to the leader, which also proposes revocations of expired
+ * leases and checkpoints of long ones.
+ *
+ * Guarantees: (1) the leader answers only after confirming its leadership (one ReadIndex round per turn) and applying
+ * all earlier terms; (2) an expiry entry has effect only in its proposer's term; (3) a renewal is acknowledged only
+ * after any shorter checkpoint is cleared from the log; (4) one expiry entry is in flight at a time, with at most
+ * `MAX_EXPIRING` leases and about `MAX_EXPIRING_KEYS` keys, so turns stay short (about 10,000 leases a second; etcd:
+ * 1,000); (5) a new leader loads `LOAD_PER_TURN` leases per turn. Source: etcd 3.4 `lease/lessor.go`,
+ * `etcdserver/v3_server.go`.
+ */
+import type { Failure, MemberId, Result, Term } from '../../../platform/base/index.ts'
+import type { LeaseChange, MvccStore } from '../../../storage/mvcc/index.ts'
+import type { CommandKind, LeaseAnswer, LeaseQuery, PeerFrame } from '../../../protocol/wire/index.ts'
+import { encodeLeaseCheckpoints, encodeLeaseExpiry } from '../../../protocol/wire/index.ts'
+import type { LeaseTimes } from './lease-requests.ts'
+import { createLeaseRequests } from './lease-requests.ts'
+import type { Lessor } from './lessor.ts'
+import { createLessor } from './lessor.ts'
+import type { Transport } from '../types.ts'
+import type { PendingRequests } from '../proposals/pending-requests.ts'
+
+export const MAX_EXPIRING = 100
+export const MAX_EXPIRING_KEYS = 400
+const MAX_CHECKPOINTS = 500
+const LOAD_PER_TURN = 2_000
+/** The most leases that one turn checks for expiry. */
+const MAX_SCANNED_PER_TURN = 2_000
+/** How long to wait after a failed proposal. */
+const RETRY_MS = 500
+/** Maximum renewals of one lease waiting on a log entry. Beyond that the oldest is rejected; its sender retries. */
+export const MAX_WAITING = 64
+/** Timeout for confirming leadership before answering lease requests. The sender has its own deadline. */
+const CONFIRM_MS = 5_000
+
+export type LeaseManagerEnvironment = {
+  readonly group: Extract<PeerFrame, { type: 'leaseAsks' }>['group']
+  readonly incarnation: bigint
+  /** A new leader extends every lease by this much: it cannot know which keep-alives its predecessor acknowledged. */
+  readonly extendMs: number
+  /** Time after which an unanswered lease request to the leader is resent. */
+  readonly retryAfterMs: number
+  readonly now: () => number
+  readonly store: () => MvccStore
+  /** Whether lease expiry is suspended, because the cluster mirrors an etcd or the space is being restored. */
+  readonly isExpirySuspended: () => boolean
+  readonly transport: Pick<Transport, 'sendControl'>
+  /** Proposes a command of this server. `done` is called once the outcome is known, or is certain to stay unknown. */
+  readonly propose: (kind: CommandKind, bytes: Uint8Array, done: (result: Result<unknown>) => void) => void
+  /** ReadIndex barrier: calls `done` once leadership is confirmed and the commit index of that time is applied. */
+  readonly confirm: (deadlineMs: number, done: (result: Result<void>) => void) => void
+  readonly wake: () => void
+}
+
+/** Serves lease requests and expires leases. `nextDeadline` includes the next expiry or checkpoint. */
+export interface LeaseManager extends PendingRequests {
+  /**
+   * Calls `done` exactly once, with undefined if there is no such lease. Failures: no-leader,
+   * timed-out, too-many-requests.
+   */
+  ask(
+    ask: Pick<LeaseQuery, 'renew' | 'lease'>,
+    deadlineMs: number,
+    done: (result: Result<LeaseTimes | undefined>) => void,
+  ): void
+  onAsks(from: MemberId, frame: Extract<PeerFrame, { type: 'leaseAsks' }>): void
+  onAnswers(frame: Extract<PeerFrame, { type: 'leaseAnswers' }>): void
+  /** Resets leader state and resends pending lease requests. Call when the leader or term changes. */
+  onLeadership(): void
+  /** Resends lease requests that may have been lost on the way to the leader. */
+  rewind(): void
+  /** Updates the leader's expiry tracking after the store changes a lease. */
+  onLease(change: LeaseChange): void
+  /** Sends queued lease requests to the leader, which may be this server. */
+  handOver(leader: MemberId, isSelf: boolean): void
+  /**
+   * Expires leases and writes due checkpoints. `leads` is this server's term as leader; undefined until all earlier
+   * terms are applied.
+   */
+  turn(leads: Term | undefined): void
+}
+
+/** Lease state that exists only on the leader. */
+type LeadingLeases = {
+  readonly term: Term
+  readonly lessor: Lessor
+  /** Where loading of stored leases resumes next turn. Undefined once all are loaded. */
+  loadFrom: { readonly after: bigint | undefined } | undefined
+  isExpiring: boolean
+  isCheckpointing: boolean
+  retryMs: number
+  /** Renewals waiting for their lease's checkpoint to be cleared. The ids in `toClear` are not yet proposed. */
+  readonly clearing: Map<bigint, ((answer: LeaseReply) => void)[]>
+  toClear: bigint[]
+  /** Renewals of expired leases, which are answered once the lease is revoked. */
+  readonly ending: Map<bigint, ((answer: LeaseReply) => void)[]>
+}
+
+type LeaseReply = Omit<LeaseAnswer, 'number'>
+
+const UNKNOWN: LeaseReply = { knowledge: 'unknown', grantedTtl: 0, remainingMs: 0 }
+const REFUSED: LeaseReply = { knowledge: 'refused', grantedTtl: 0, remainingMs: 0 }
+
+type ManagerState = LeaseManagerEnvironment & {
+  /** Undefined while another server leads. */
+  leading: LeadingLeases | undefined
+}
+
+export function createLeaseManager(environment: LeaseManagerEnvironment): LeaseManager {
+  const { group, transport } = environment
+  const asks = createLeaseRequests(environment.retryAfterMs)
+  const manager: ManagerState = { ...environment, leading: undefined }
+  const failAll = (error: Failure): void => {
+    resign(manager)
+    asks.failAll(error)
+  }
+
+  return {
+    needLeader: () => asks.needLeader(),
+    ask(ask, deadlineMs, done) {
+      asks.add(ask, deadlineMs, done)
+    },
+    onAsks(from, frame) {
+      const { incarnation } = frame
+      answerAll(manager, frame.asks, (answers) => {
+        // If the response is lost, the member retries.
+        transport.sendControl(from, { type: 'leaseAnswers', group, incarnation, answers })
+      })
+    },
+    onAnswers(frame) {
+      if (frame.incarnation !== manager.incarnation) return
+      for (const answer of frame.answers) asks.answered(answer)
+    },
+    onLeadership() {
+      resign(manager)
+      asks.rewind()
+    },
+    rewind: () => asks.rewind(),
+    onLease(change) {
+      if (manager.leading === undefined) return
+      manager.leading.lessor.onChange(change, manager.now())
+      if (change.type !== 'revoked') return
+      for (const waiting of [manager.leading.ending, manager.leading.clearing]) {
+        const waiters = waiting.get(change.id) ?? []
+        waiting.delete(change.id)
+        for (const respond of waiters) respond(UNKNOWN)
+      }
+    },
+    handOver(leader, isSelf) {
+      while (asks.isWaiting()) {
+        const taken = asks.take(manager.now())
+        if (taken.length === 0) continue
+        if (isSelf) {
+          answerAll(manager, taken, (answers) => {
+            for (const answer of answers) asks.answered(answer)
+            if (asks.hasPaused()) manager.wake()
+          })
+          continue
+        }
+        const frame = { type: 'leaseAsks', group, incarnation: manager.incarnation, asks: taken } as const
+        if (transport.sendControl(leader, frame) !== 'sent') asks.retryLater(taken)
+      }
+    },
+    turn(leads) {
+      // When expiry resumes after cutover from etcd, every lease restarts with its full TTL, as after an election.
+      if (leads === undefined || manager.isExpirySuspended()) return resign(manager)
+      if (manager.leading === undefined || manager.leading.term !== leads) {
+        resign(manager)
+        manager.leading = begin(manager, leads)
+      }
+      load(manager, manager.leading)
+      clear(manager, manager.leading)
+      expire(manager, manager.leading)
+      checkpoint(manager, manager.leading)
+    },
+    nextDeadline() {
+      if (manager.leading === undefined) return asks.nextDeadline()
+      const { lessor, isExpiring, isCheckpointing, retryMs } = manager.leading
+      const expiry = isExpiring ? Number.POSITIVE_INFINITY : lessor.nextExpiry()
+      const due = isCheckpointing ? Number.POSITIVE_INFINITY : lessor.nextCheckpoint()
+      return Math.min(asks.nextDeadline(), Math.max(Math.min(expiry, due), retryMs))
+    },
+    hasPaused: () => asks.hasPaused(),
+    resume: () => asks.resume(),
+    expire: (nowMs) => asks.expire(nowMs),
+    failWithoutLeader: failAll,
+    failAll,
+  }
+}
+
+function begin({ extendMs }: ManagerState, term: Term): LeadingLeases {
+  return {
+    term,
+    lessor: createLessor(extendMs),
+    loadFrom: { after: undefined },
+    isExpiring: false,
+    isCheckpointing: false,
+    retryMs: Number.NEGATIVE_INFINITY,
+    clearing: new Map(),
+    toClear: [],
+    ending: new Map(),
+  }
+}
+
+/** Drops the leader's lease state and rejects all waiting renewals. */
+function resign(manager: ManagerState): void {
+  if (manager.leading === undefined) return
+  const { clearing, ending } = manager.leading
+  manager.leading = undefined
+  for (const waiting of [...clearing.values(), ...ending.values()]) for (const respond of waiting) respond(REFUSED)
+}
+
+/** Loads the next batch of stored leases into the lessor. */
+function load(manager: ManagerState, of: LeadingLeases): void {
+  if (of.loadFrom === undefined) return
+  let { after } = of.loadFrom
+  const nowMs = manager.now()
+  const mayBeMore = manager.store().leases.visit(after, LOAD_PER_TURN, (lease) => {
+    of.lessor.add(lease, nowMs)
+    after = lease.id
+  })
+  of.loadFrom = mayBeMore ? { after } : undefined
+  if (mayBeMore) manager.wake()
+}
+
+/** Loads a lease on demand if it is requested before its batch is loaded. */
+function ensureLoaded(manager: ManagerState, of: LeadingLeases, id: bigint, nowMs: number): void {
+  if (of.loadFrom === undefined || of.lessor.find(id) !== undefined) return
+  const lease = manager.store().leases.get(id)
+  if (lease !== undefined) of.lessor.add(lease, nowMs)
+}
+
+function timesOf(manager: ManagerState, of: LeadingLeases, id: bigint): LeaseReply {
+  const found = of.lessor.find(id)
+  if (found === undefined) return UNKNOWN
+  return {
+    knowledge: 'known',
+    grantedTtl: found.ttl,
+    remainingMs: Math.max(0, Math.floor(found.expiryMs - manager.now())),
+  }
+}
+
+/** Queues a renewal under its lease id. Returns whether it is the first in that queue. */
+function waitIn(
+  waiting: Map<bigint, ((answer: LeaseReply) => void)[]>,
+  id: bigint,
+  respond: (answer: LeaseReply) => void,
+): boolean {
+  const others = waiting.get(id)
+  if (others === undefined) {
+    waiting.set(id, [respond])
+    return true
+  }
+  others.push(respond)
+  if (others.length > MAX_WAITING) others.shift()?.(REFUSED)
+  return false
+}
+
+function answerRequest(
+  manager: ManagerState,
+  of: LeadingLeases,
+  { lease, renew }: LeaseQuery,
+  respond: (answer: LeaseReply) => void,
+): void {
+  const nowMs = manager.now()
+  ensureLoaded(manager, of, lease, nowMs)
+  if (!renew) return respond(timesOf(manager, of, lease))
+  const renewal = of.lessor.renew(lease, nowMs)
+  switch (renewal) {
+    case 'renewed':
+      return respond(timesOf(manager, of, lease))
+    case 'unknown':
+      return respond(UNKNOWN)
+    case 'wait':
+      waitIn(of.ending, lease, respond)
+      return
+    case 'clear':
+      if (!waitIn(of.clearing, lease, respond)) return
+      of.toClear.push(lease)
+      manager.wake()
+      return
+    default:
+      renewal satisfies never
+  }
+}
+
+/** Answers lease requests after confirming that this server was still leader when they arrived. */
+function answerAll(
+  manager: ManagerState,
+  asked: readonly LeaseQuery[],
+  respond: (answers: readonly LeaseAnswer[]) => void,
+): void {
+  manager.confirm(manager.now() + CONFIRM_MS, (confirmed) => {
+    const at = manager.leading
+    if (!confirmed.ok || at === undefined) return respond(asked.map(({ number }) => ({ number, ...REFUSED })))
+    // Answers that are known at once are sent in one frame.
+    let together: LeaseAnswer[] | undefined = []
+    for (const ask of asked) {
+      answerRequest(manager, at, ask, (answer) => {
+        if (together === undefined) respond([{ number: ask.number, ...answer }])
+        else together.push({ number: ask.number, ...answer })
+      })
+    }
+    if (together.length > 0) respond(together)
+    together = undefined
+  })
+}
+
+/** Proposes as the leader of this term. If the term ends first, `done` is never called. */
+function propose(
+  manager: ManagerState,
+  of: LeadingLeases,
+  kind: CommandKind,
+  bytes: Uint8Array,
+  done: (isApplied: boolean) => void,
+): void {
+  manager.propose(kind, bytes, (result) => {
+    if (manager.leading !== of) return
+    if (!result.ok) of.retryMs = manager.now() + RETRY_MS
+    done(result.ok)
+    manager.wake()
+  })
+}
+
+function expire(manager: ManagerState, of: LeadingLeases): void {
+  if (of.isExpiring || manager.now() < of.retryMs) return
+  const nowMs = manager.now()
+  const ids: bigint[] = []
+  const budget = { looks: MAX_SCANNED_PER_TURN, keys: MAX_EXPIRING_KEYS }
+  while (ids.length < MAX_EXPIRING && budget.keys > 0) {
+    const id = of.lessor.takeExpired(nowMs, budget)
+    if (id === undefined) break
+    ids.push(id)
+    manager.store().leases.visitKeys(id, undefined, MAX_EXPIRING_KEYS, () => void budget.keys--)
+  }
+  if (ids.length === 0) return
+  of.isExpiring = true
+  propose(manager, of, 'leaseExpiry', encodeLeaseExpiry({ term: of.term, ids }), (isApplied) => {
+    of.isExpiring = false
+    if (!isApplied) for (const id of ids) of.lessor.retry(id, of.retryMs)
+  })
+}
+
+function checkpoint(manager: ManagerState, of: LeadingLeases): void {
+  if (of.isCheckpointing || manager.now() < of.retryMs) return
+  const checkpoints = of.lessor.takeCheckpoints(
+    manager.now(),
+    MAX_CHECKPOINTS,
+    (id) => of.clearing.has(id),
+    MAX_SCANNED_PER_TURN,
+  )
+  if (checkpoints.length === 0) return
+  of.isCheckpointing = true
+  propose(manager, of, 'leaseCheckpoints', encodeLeaseCheckpoints({ term: of.term, checkpoints }), () => {
+    of.isCheckpointing = false
+  })
+}
+
+/** Proposes clearing lease checkpoints, so that the waiting renewals can be acknowledged. */
+function clear(manager: ManagerState, of: LeadingLeases): void {
+  const ids = of.toClear
+  // Wait for any checkpoint in flight: it could land after this entry and restore the remaining TTL.
+  if (ids.length === 0 || of.isCheckpointing) return
+  of.toClear = []
+  const checkpoints = ids.map((id) => ({ id, remaining: 0 }))
+  propose(manager, of, 'leaseCheckpoints', encodeLeaseCheckpoints({ term: of.term, checkpoints }), (isApplied) => {
+    for (const id of ids) {
+      const waiting = of.clearing.get(id) ?? []
+      of.clearing.delete(id)
+      const answer = isApplied ? timesOf(manager, of, id) : REFUSED
+      for (const respond of waiting) respond(answer)
+    }
+  })
+}

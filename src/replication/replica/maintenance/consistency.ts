@@ -1,0 +1,69 @@
+/** Checks that all replicas hold the same keys: hashes them, and compares the hashes if this server leads. */
+import type { MemberId } from '../../../platform/base/index.ts'
+import type { HashScope, MvccStore } from '../../../storage/mvcc/index.ts'
+import type { Config } from '../../../raft/index.ts'
+import type { PeerFrame } from '../../../protocol/wire/index.ts'
+import { ALARM_ACTION, ALARM_TYPE, encodeAlarmRequest } from '../../../protocol/etcd/index.ts'
+import type { Tasks } from '../../../platform/tasks/index.ts'
+import type { World } from '../../../platform/world/index.ts'
+import { createHashCheck } from './hash-check.ts'
+import { createHashes } from './hash-queue.ts'
+import type { ProposalRequest, Replica, ReplicaOptions, Transport } from '../types.ts'
+
+export type ConsistencyHost = {
+  readonly tasks: Tasks | undefined
+  readonly transport: Pick<Transport, 'sendControl'>
+  readonly store: () => MvccStore
+  /** The keys and revisions that a hash may cover after a shard split; undefined for all. */
+  readonly scope: () => HashScope | undefined
+  readonly leads: () => boolean
+  readonly config: () => Config
+  readonly propose: (request: ProposalRequest) => void
+}
+
+export type ConsistencyFrame = Extract<PeerFrame, { type: 'hashRequest' | 'hashReply' }>
+
+export interface Consistency extends Pick<Replica, 'hashKeys'> {
+  onFrame(from: MemberId, frame: ConsistencyFrame): void
+  close(): void
+}
+
+/** Timeout for committing an alarm, in election timeouts. */
+const ALARM_ELECTION_TIMEOUTS = 3
+
+export function createConsistency(world: World, options: ReplicaOptions, host: ConsistencyHost): Consistency {
+  const { group, self, compareIntervalMs: everyMs } = options
+  const hashes = createHashes(world, host.store, host.scope)
+  const comparison = createHashCheck(
+    world,
+    { tasks: host.tasks, everyMs },
+    {
+      group,
+      self,
+      leads: host.leads,
+      others: () => membersOf(host.config()).filter((member) => member !== self),
+      hash: (revision, answer) => hashes.make('own', revision, answer),
+      send: (to, frame) => void host.transport.sendControl(to, frame),
+      raise(member) {
+        const request = { action: ALARM_ACTION.activate, memberId: member, alarm: ALARM_TYPE.corrupt }
+        const deadlineMs = world.clock.monotonicMs() + options.raft.electionTimeoutMs * ALARM_ELECTION_TIMEOUTS
+        host.propose({ kind: 'alarm', bytes: encodeAlarmRequest(request), session: undefined, deadlineMs })
+      },
+    },
+  )
+  return {
+    hashKeys: (kind, revision, done) => hashes.make(kind, revision, done),
+    onFrame(from, frame) {
+      if (frame.type === 'hashRequest') comparison.onRequest(from, frame)
+      else comparison.onReply(from, frame)
+    },
+    close() {
+      comparison.close()
+      hashes.close()
+    },
+  }
+}
+
+function membersOf({ voters, votersOutgoing, learners }: Config): readonly MemberId[] {
+  return [...new Set([...voters, ...votersOutgoing, ...learners])]
+}

@@ -1,0 +1,49 @@
+/** Pending leader transfers requested through this server. Each waits until its target is leader. */
+import type { MemberId, Result } from '../../../platform/base/index.ts'
+import { err, failure, ok } from '../../../platform/base/index.ts'
+import type { PendingRequests } from '../proposals/pending-requests.ts'
+
+export interface Transfers extends PendingRequests {
+  add(to: MemberId, deadlineMs: number, done: (result: Result<void>) => void): void
+  /** Settles pending transfers after a leader change: success if the target leads, failure if a third server does. */
+  leaderIs(self: MemberId, leader: MemberId | undefined): void
+}
+
+export function createTransfers(): Transfers {
+  let waiting: { to: MemberId; deadlineMs: number; done: (result: Result<void>) => void }[] = []
+  const settle = (which: (transfer: (typeof waiting)[number]) => boolean, result: Result<void>): void => {
+    const settled = waiting.filter(which)
+    waiting = waiting.filter((transfer) => !which(transfer))
+    for (const transfer of settled) transfer.done(result)
+  }
+  return {
+    // A leader transfer waits for an election, so it must not fail for lack of a leader.
+    needLeader: () => 0,
+    failWithoutLeader: () => undefined,
+    hasPaused: () => false,
+    resume: () => undefined,
+    add(to, deadlineMs, done) {
+      waiting.push({ to, deadlineMs, done })
+    },
+    leaderIs(self, leader) {
+      settle((transfer) => transfer.to === leader, ok())
+      if (leader === undefined || leader === self || waiting.length === 0) return
+      const message = `member ${leader.toString(16)} leads now, which is not the one that was to take over`
+      settle(() => true, err(failure('not-leader', message, { leader })))
+    },
+    nextDeadline: () => waiting.reduce((next, { deadlineMs }) => Math.min(next, deadlineMs), Number.POSITIVE_INFINITY),
+    expire(nowMs) {
+      settle(
+        (transfer) => transfer.deadlineMs <= nowMs,
+        err(
+          failure('timed-out', 'the other member did not take over in time; this one may still lead', {
+            etcd: 'ErrTimeoutLeaderTransfer',
+          }),
+        ),
+      )
+    },
+    failAll(error) {
+      settle(() => true, err(error))
+    },
+  }
+}

@@ -1,0 +1,20 @@
+/** Bounded model check of a small cluster: no space loses its quorum because a server was replaced. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { LEVELS } from '../../../platform/base/index.ts'
+import { searchModel } from './replacement-model.testkit.ts'
+
+/** This many states cover every known bug. `replacement-model.long.test.ts` has the exhaustive search. */
+const MAX_STATES = 20_000
+
+test('a space whose replicas move during a server replacement keeps its quorum', () => {
+  const { bad } = searchModel({ level: LEVELS.leaves, mayLose: false, mayMake: false, most: MAX_STATES })
+  assert.deepEqual(bad, undefined)
+})
+
+test('a space created during a server replacement keeps its quorum', () => {
+  for (const level of [LEVELS.leaves - 1, LEVELS.leaves]) {
+    const { bad } = searchModel({ level, mayLose: false, mayMake: true, most: MAX_STATES })
+    assert.deepEqual(bad, undefined, `level ${level}`)
+  }
+})

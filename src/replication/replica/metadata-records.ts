@@ -1,0 +1,170 @@
+/**
+ * A replica's metadata records, stored in the space's key interval so that snapshots include them: deduplication
+ * windows (`window.ts`), client sessions (`sessions.ts`), term and configuration at the applied index, cluster time
+ * (`cluster-time.ts`), members, users and roles, shard bounds and splits, etcd mirroring progress and, in the home group, the
+ * catalogue.
+ */
+import type { SpaceId, Term } from '../../platform/base/index.ts'
+import {
+  compareBytes,
+  concatBytes,
+  EMPTY,
+  invariant,
+  readU53,
+  spaceId,
+  term as makeTerm,
+  writeU32,
+  writeU53,
+} from '../../platform/base/index.ts'
+import type { EngineReader, EngineWriter } from '../../storage/engine/index.ts'
+import { replicaPrefix } from '../../storage/mvcc/index.ts'
+import type { Config } from '../../raft/index.ts'
+import { decodeConfig, encodeConfig } from '../../raft/index.ts'
+
+const KIND = {
+  position: 0,
+  window: 1,
+  session: 2,
+  sessionByUse: 3,
+  sessionCount: 4,
+  sessionForgotten: 5,
+  sessionBody: 6,
+  time: 8,
+  alarm: 16,
+  member: 32,
+  memberRemoved: 33,
+  follow: 40,
+  restore: 41,
+  space: 48,
+  lastSpace: 49,
+  drained: 50,
+  spaceRoot: 51,
+  spaceRight: 52,
+  userNumber: 53,
+  lastUser: 54,
+  spaceReserved: 55,
+  auth: 64,
+  authUser: 65,
+  authRole: 66,
+  bounds: 80,
+  cuts: 81,
+  /** Only backups have this kind: the catalogue's settings for the space. */
+  settings: 95,
+  /** Only backups have this kind: see snapshots/backup-compat.ts. */
+  later: 96,
+} as const
+
+export type RecordKind = keyof typeof KIND
+
+/** Returns the key of a record. With an empty `rest` it is the start of all records of this kind. */
+export function recordKey(space: SpaceId, kind: RecordKind, rest: Uint8Array): Uint8Array {
+  const key = startOf(space, kind, rest.length)
+  key.set(rest, key.length - rest.length)
+  return key
+}
+
+/** Key of a record identified by a number. */
+export function numberKey(space: SpaceId, kind: RecordKind, number: number): Uint8Array {
+  const key = startOf(space, kind, 8)
+  writeU53(key, key.length - 8, number)
+  return key
+}
+
+function startOf(space: SpaceId, kind: RecordKind, moreBytes: number): Uint8Array {
+  const prefix = replicaPrefix(space)
+  const key = new Uint8Array(prefix.length + 1 + moreBytes)
+  key.set(prefix)
+  key[prefix.length] = KIND[kind]
+  return key
+}
+
+/** Returns the first key after all records of this kind. */
+export function recordEnd(space: SpaceId, kind: RecordKind): Uint8Array {
+  return concatBytes([replicaPrefix(space), new Uint8Array([KIND[kind] + 1])])
+}
+
+const ANY_SPACE = replicaPrefix(spaceId(0))
+const KINDS: ReadonlyMap<number | undefined, RecordKind> = new Map(
+  Object.entries(KIND).map(([kind, number]) => [number, kind as RecordKind]),
+)
+
+/** Returns the kind of a record, or undefined if the key is not one of a replica's own records. */
+export function kindOfRecord(key: Uint8Array): RecordKind | undefined {
+  const at = ANY_SPACE.length
+  return key[at - 1] === ANY_SPACE[at - 1] ? KINDS.get(key[at]) : undefined
+}
+
+/** The record key's suffix after its kind byte. */
+export const recordKeySuffix = (key: Uint8Array): Uint8Array => key.subarray(ANY_SPACE.length + 1)
+
+/** Whether the record holds users, roles, or the user numbers that access keys refer to. */
+export function isAuthRecord(space: SpaceId, key: Uint8Array): boolean {
+  const isIn = (first: RecordKind, last: RecordKind): boolean =>
+    compareBytes(key, recordKey(space, first, EMPTY)) >= 0 && compareBytes(key, recordEnd(space, last)) < 0
+  return isIn('userNumber', 'lastUser') || isIn('auth', 'authRole')
+}
+
+export function u64(value: bigint): Uint8Array {
+  const bytes = new Uint8Array(8)
+  writeU32(bytes, 0, Number(value >> 32n))
+  writeU32(bytes, 4, Number(value & 0xffff_ffffn))
+  return bytes
+}
+
+export function readU64(bytes: Uint8Array, offset: number): bigint {
+  return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength).getBigUint64(offset)
+}
+
+/** The term of the last applied entry, and the configuration at it. */
+export type Position = {
+  readonly term: Term
+  readonly config: Config
+  /** The state came by snapshot and nothing has been applied since, so the log may not have been reset to it yet. */
+  readonly restored: boolean
+}
+
+const NOTHING = new Uint8Array(0)
+
+export function writePosition(writer: EngineWriter, space: SpaceId, position: Position): void {
+  writer.put(positionKey(space), encodePosition(position))
+}
+
+export function positionKey(space: SpaceId): Uint8Array {
+  return recordKey(space, 'position', NOTHING)
+}
+
+/** The format is: `restored` (u8), term (u64), configuration. */
+export function encodePosition(position: Position): Uint8Array {
+  const flag = new Uint8Array([position.restored ? 1 : 0])
+  return concatBytes([flag, u64(BigInt(position.term)), encodeConfig(position.config)])
+}
+
+export function decodePosition(bytes: Uint8Array): Position {
+  invariant(bytes.length > 9, 'position-record', `record of ${bytes.length} bytes`)
+  const config = decodeConfig(bytes.subarray(9))
+  invariant(config.ok, 'position-record', () => (config.ok ? '' : config.error.message))
+  return { restored: bytes[0] === 1, term: makeTerm(Number(readU64(bytes, 1))), config: config.value }
+}
+
+/** The feature level in a position record, possibly written by another version; 0 if unreadable. */
+export function levelInPosition(bytes: Uint8Array): number {
+  const config = decodeConfig(bytes.subarray(9))
+  return config.ok ? (config.value.level ?? 0) : 0
+}
+
+/** The highest applied cluster time, or 0 if there is none. */
+export function readTime(reader: EngineReader, space: SpaceId): number {
+  const bytes = reader.get(recordKey(space, 'time', NOTHING))
+  return bytes === undefined ? 0 : readU53(bytes, 0)
+}
+
+export function writeTime(writer: EngineWriter, space: SpaceId, timeMs: number): void {
+  const record = new Uint8Array(8)
+  writeU53(record, 0, timeMs)
+  writer.put(recordKey(space, 'time', NOTHING), record)
+}
+
+export function readPosition(reader: EngineReader, space: SpaceId): Position | undefined {
+  const bytes = reader.get(positionKey(space))
+  return bytes === undefined ? undefined : decodePosition(bytes)
+}

@@ -1,0 +1,109 @@
+/** The catalogue's side of a shard split: validates it and maintains the child shard's record. */
+import type { Failure, GroupId, Result } from '../../../platform/base/index.ts'
+import { compareBytes, EMPTY, err, failure, groupId, ok, text } from '../../../platform/base/index.ts'
+import type { EngineWriter } from '../../../storage/engine/index.ts'
+import type { SpaceChange, SpaceRecord } from '../../../protocol/wire/index.ts'
+import { covers, partitionKeyOf, isValidSplitKey, shardNameOf } from '../../../protocol/wire/index.ts'
+import { keysOfShard, splittingShards, checkShardLimit, checkSpaceNumber, spaceNameOf } from './space-records.ts'
+
+/** Maximum concurrent splits; more would slow each other and client writes. */
+export const MAX_CONCURRENT_SPLITS = 8
+
+type SplitChange = Extract<SpaceChange, { type: 'cut' }>
+type Settle = Extract<SpaceChange, { type: 'settle' }>
+
+/** The catalogue's records, with mutators that also update the engine. */
+type Records = {
+  readonly spaces: readonly SpaceRecord[]
+  /** The highest number ever assigned to a space or shard. */
+  readonly last: number
+  readonly add: (record: SpaceRecord, writer: EngineWriter) => Uint8Array
+  readonly replace: (before: SpaceRecord, record: SpaceRecord, writer: EngineWriter) => Uint8Array
+  readonly remove: (record: SpaceRecord, writer: EngineWriter) => void
+}
+
+/** Creates a child shard's record, or records the outcome of its split. */
+export function applySplitChange(
+  records: Records,
+  change: SplitChange | Settle,
+  writer: EngineWriter,
+): Result<Uint8Array> {
+  const { spaces, last } = records
+  const found = spaces.find(({ number }) => number === change.number)
+  if (change.type === 'settle') return ok(settle(records, found, change.isOpen, writer))
+  if (found === undefined) return err(failure('space-unknown', `there is no part with the number ${change.number}`))
+  const rejection = checkSplit(spaces, found, change, last + 1)
+  if (rejection !== undefined) return err(rejection)
+  // Bump the parent's version, so that a duplicate of this change is rejected.
+  records.replace(found, { ...found, version: found.version + 1 }, writer)
+  return ok(records.add(childRecordOf(spaces, found, change, groupId(last + 1)), writer))
+}
+
+/** Records a split's outcome. Idempotent, because the change is retried if its response is lost. */
+function settle(records: Records, child: SpaceRecord | undefined, isOpen: boolean, writer: EngineWriter): Uint8Array {
+  const { part } = child ?? {}
+  if (child === undefined || part?.cutFrom === undefined || part.cutFrom.isOpen) return EMPTY
+  if (isOpen)
+    return records.replace(child, { ...child, part: { ...part, cutFrom: { ...part.cutFrom, isOpen } } }, writer)
+  records.remove(child, writer)
+  return EMPTY
+}
+
+function checkSplit(
+  spaces: readonly SpaceRecord[],
+  parent: SpaceRecord,
+  { at, copies, version }: SplitChange,
+  number: number,
+): Failure | undefined {
+  const { name, part } = parent
+  if (part === undefined) return failure('space-kind', `the space ${name} is not wide, so it is not cut`)
+  if (version !== parent.version) return failure('config-change-refused', `the part ${name} has changed meanwhile`)
+  const splitting = splittingShards(spaces)
+  if (splitting.has(parent.number))
+    return failure('config-change-refused', `the part ${name} is being cut already: skein space list shows it`)
+  if (splitting.size >= 2 * MAX_CONCURRENT_SPLITS)
+    return failure(
+      'config-change-refused',
+      `${MAX_CONCURRENT_SPLITS} parts are being cut, which is the limit: cut this one later`,
+    )
+  const moving = parent.copies.find(({ state }) => state !== 'stays')
+  // The child shard copies its keys from co-located parent replicas, so those must not be moving.
+  if (moving !== undefined || !isOnSameServers(parent, copies))
+    return failure('config-change-refused', `copies of the part ${name} are moving: cut it once they have`)
+  return checkSplitKey(at, keysOfShard(spaces, part), name) ?? checkShardLimit(spaces, 1) ?? checkSpaceNumber(number)
+}
+
+function checkSplitKey(at: Uint8Array, keys: ReturnType<typeof keysOfShard>, name: string): Failure | undefined {
+  const named = JSON.stringify(text(at))
+  if (!isValidSplitKey(at)) {
+    const folder = JSON.stringify(text(partitionKeyOf(at)))
+    return failure('invalid-request', `${named} is inside the folder ${folder}, which must stay in one part`)
+  }
+  if (compareBytes(at, keys.start) === 0) return failure('invalid-request', `a part begins at ${named} already`)
+  return covers(keys, at, EMPTY) ? undefined : failure('part-moved', `the part ${name} does not have ${named}`)
+}
+
+function isOnSameServers({ copies }: SpaceRecord, others: SpaceRecord['copies']): boolean {
+  return copies.length === others.length && copies.every(({ server }) => others.some((one) => one.server === server))
+}
+
+/** Builds the child shard's record, covering the parent's keys from `at` on. */
+function childRecordOf(
+  spaces: readonly SpaceRecord[],
+  parent: SpaceRecord,
+  { at, wanted, copies }: SplitChange,
+  number: GroupId,
+): SpaceRecord {
+  const { first, ...keys } = parent.part as NonNullable<SpaceRecord['part']>
+  const { end } = keysOfShard(spaces, { first, ...keys })
+  return {
+    number,
+    name: shardNameOf(spaceNameOf(parent), number),
+    part: { first, start: at, end, cutFrom: { giver: parent.number, isOpen: false } },
+    wanted,
+    version: 1,
+    copies,
+    founders: copies.map(({ id }) => id),
+    ...(parent.leadZone !== undefined && { leadZone: parent.leadZone }),
+  }
+}

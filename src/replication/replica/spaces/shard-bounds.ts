@@ -1,0 +1,96 @@
+/**
+ * A shard's key range, and the checks that reject requests outside it. The range comes from the shard's own log and is
+ * authoritative, because clients and other servers may have a stale catalogue.
+ */
+import type { Failure, SpaceId } from '../../../platform/base/index.ts'
+import { EMPTY, failure, invariant, text } from '../../../platform/base/index.ts'
+import type { EngineReader, EngineWriter } from '../../../storage/engine/index.ts'
+import type { ReadRequest } from '../../../storage/mvcc/index.ts'
+import type { Command, KeyInterval, ShardBounds, ShardSplits } from '../../../protocol/wire/index.ts'
+import {
+  covers,
+  decodeShardBounds,
+  encodeShardBounds,
+  keysOfTransaction,
+  rejectCrossPartition,
+  intersectBounds,
+} from '../../../protocol/wire/index.ts'
+import type { Operation } from '../apply/operations.ts'
+import { operationOf } from '../apply/operations.ts'
+import { recordKey } from '../metadata-records.ts'
+
+/** A shard's current key range and its split history. */
+export type ShardKeys = { readonly bounds: ShardBounds; readonly cuts: ShardSplits }
+
+/** Returns undefined if the group is not a shard. */
+export function loadBounds(engine: EngineReader, space: SpaceId): ShardBounds | undefined {
+  const stored = engine.get(recordKey(space, 'bounds', EMPTY))
+  if (stored === undefined) return undefined
+  const bounds = decodeShardBounds(stored)
+  invariant(bounds.ok, 'bounds-record', () => (bounds.ok ? '' : bounds.error.message))
+  return bounds.value
+}
+
+export function writeBounds(writer: EngineWriter, space: SpaceId, bounds: ShardBounds): void {
+  writer.put(recordKey(space, 'bounds', EMPTY), encodeShardBounds(bounds))
+}
+
+/** The error if this shard cannot accept the write, otherwise undefined. */
+export function checkWriteInShard(part: ShardKeys, operation: Operation): Failure | undefined {
+  const { type } = operation
+  const rejection = CLIENT_OPERATIONS.has(type) ? checkShardOpen(part.cuts) : undefined
+  if (rejection !== undefined) return rejection
+  if (type === 'put') return checkKeysInShard(part, [{ key: operation.request.key, rangeEnd: EMPTY }])
+  if (type === 'deleteRange') return checkKeysInShard(part, [operation.request])
+  // No other operation changes keys that a client has named.
+  return type === 'txn' || type === 'do' ? checkKeysInShard(part, keysOfTransaction(operation.request)) : undefined
+}
+
+/** Whether this shard would reject a write not yet proposed, as far as this server knows. */
+export function isMisplacedWrite(
+  { bounds, cuts }: { readonly bounds: ShardBounds | undefined; readonly cuts: ShardSplits },
+  { kind, bytes }: Pick<Command, 'kind'> & { readonly bytes: Uint8Array },
+): boolean {
+  if (bounds === undefined) return false
+  const operation = operationOf({ kind, body: bytes })
+  return operation.ok && checkWriteInShard({ bounds, cuts }, operation.value) !== undefined
+}
+
+/** Client operations, which a child shard rejects until it has all its keys and opens. */
+const CLIENT_OPERATIONS: ReadonlySet<Operation['type']> = new Set([
+  'put',
+  'deleteRange',
+  'txn',
+  'do',
+  'compact',
+  'leaseGrant',
+])
+
+/** The error if this is a child shard that is still receiving its keys, otherwise undefined. */
+export function checkShardOpen(cuts: ShardSplits | undefined): Failure | undefined {
+  if (cuts?.receiving === undefined) return undefined
+  return failure('transfer-in-progress', 'this part of the space is being made, and gets its keys from another one')
+}
+
+/** The error if this shard cannot serve the read. A range may span partition keys; a transaction may not. */
+export function checkReadInShard(part: ShardKeys, request: ReadRequest): Failure | undefined {
+  const rejection = checkShardOpen(part.cuts)
+  if (rejection !== undefined) return rejection
+  if ('compare' in request) return checkKeysInShard(part, keysOfTransaction(request))
+  return covers(part.bounds, request.key, request.rangeEnd) ? undefined : shardMovedError(part, request)
+}
+
+function checkKeysInShard(part: ShardKeys, keys: readonly KeyInterval[]): Failure | undefined {
+  const [first] = keys
+  if (first === undefined) return undefined
+  return (
+    rejectCrossPartition(keys) ?? (covers(part.bounds, first.key, EMPTY) ? undefined : shardMovedError(part, first))
+  )
+}
+
+/** Builds a `part-moved` error. Its details name the child shard that took the keys, if any. */
+function shardMovedError({ cuts }: ShardKeys, keys: KeyInterval): Failure {
+  const message = `the part that was asked does not have the key ${JSON.stringify(text(keys.key))}`
+  const handoff = cuts.gifts.find((one) => intersectBounds(one, keys) !== undefined)
+  return failure('part-moved', message, handoff && { heir: handoff.heir, revision: handoff.revision })
+}

@@ -1,0 +1,77 @@
+/**
+ * Per-user permissions on available spaces, part of the catalogue; the users are those of `default`. A permission is
+ * deleted with its space or its user, because a later user of the same name may be someone else.
+ */
+import type { GroupId, Result, SpaceId } from '../../../platform/base/index.ts'
+import { concatBytes, EMPTY, err, failure, groupId, invariant, ok, text, utf8 } from '../../../platform/base/index.ts'
+import type { EngineReader, EngineWriter } from '../../../storage/engine/index.ts'
+import type { SpacePermission } from '../../../protocol/wire/index.ts'
+import { permissionToNumber, permissionFromNumber } from '../../../protocol/wire/index.ts'
+import { readU64, recordEnd, recordKey, u64 } from '../metadata-records.ts'
+
+/** Maximum permissions across all spaces, because they are held in memory. */
+const MAX_PERMISSIONS = 50_000
+const NUMBER_BYTES = 8
+
+/** Each user's permission, by user name. */
+export type UserPermissions = ReadonlyMap<string, SpacePermission>
+
+export interface SpacePermissions {
+  of(number: GroupId): UserPermissions
+  /**
+   * Sets a user's permission, or revokes it if `right` is undefined. Like all mutators here, call inside `applyBatch`.
+   */
+  set(number: GroupId, user: string, right: SpacePermission | undefined, writer: EngineWriter): Result<void>
+  forgetSpace(number: GroupId, writer: EngineWriter): void
+  forgetUser(user: string, writer: EngineWriter): void
+}
+
+export function openSpacePermissions(engine: EngineReader, home: SpaceId): SpacePermissions {
+  const rights = load(engine, home)
+  const count = (): number => Array.from(rights.values()).reduce((sum, users) => sum + users.size, 0)
+  const take = (number: GroupId, user: string, writer: EngineWriter): void => {
+    const users = rights.get(number)
+    if (users?.delete(user) !== true) return
+    writer.remove(keyOf(home, number, user))
+    if (users.size === 0) rights.delete(number)
+  }
+  return {
+    of: (number) => rights.get(number) ?? new Map<string, SpacePermission>(),
+    set(number, user, right, writer) {
+      if (right === undefined) return ok(take(number, user, writer))
+      const users = rights.get(number) ?? new Map<string, SpacePermission>()
+      if (!users.has(user) && count() >= MAX_PERMISSIONS)
+        return err(
+          failure('invalid-request', `the available spaces of a cluster have at most ${MAX_PERMISSIONS} users`),
+        )
+      rights.set(number, users.set(user, right))
+      writer.put(keyOf(home, number, user), Uint8Array.of(permissionToNumber(right)))
+      return ok()
+    },
+    forgetSpace(number, writer) {
+      for (const user of Array.from(rights.get(number)?.keys() ?? [])) take(number, user, writer)
+    },
+    forgetUser(user, writer) {
+      for (const number of Array.from(rights.keys())) take(number, user, writer)
+    },
+  }
+}
+
+function keyOf(home: SpaceId, number: GroupId, user: string): Uint8Array {
+  return recordKey(home, 'spaceRight', concatBytes([u64(BigInt(number)), utf8(user)]))
+}
+
+function load(engine: EngineReader, home: SpaceId): Map<GroupId, Map<string, SpacePermission>> {
+  const rights = new Map<GroupId, Map<string, SpacePermission>>()
+  const prefix = recordKey(home, 'spaceRight', EMPTY)
+  const cursor = engine.scan(prefix, recordEnd(home, 'spaceRight'))
+  while (cursor.next()) {
+    const number = groupId(Number(readU64(cursor.key, prefix.length)))
+    const user = text(cursor.key.subarray(prefix.length + NUMBER_BYTES))
+    const right = permissionFromNumber(cursor.value[0] ?? 0)
+    invariant(right !== undefined && right !== 'unknown', 'space-right-record', `the right ${cursor.value[0]}`)
+    rights.set(number, (rights.get(number) ?? new Map<string, SpacePermission>()).set(user, right))
+  }
+  cursor.close()
+  return rights
+}

@@ -1,0 +1,113 @@
+/**
+ * Forwards a space's calls to servers that have a replica. Metadata is kept, so sessions, users and deadlines apply
+ * there too. A forwarded call is marked and never forwarded again. A server without a replica rejects it with no
+ * effect, and the next one is tried.
+ */
+import { failure } from '../platform/base/index.ts'
+import type { CallResult, OpenStream } from '../client/index.ts'
+import { toStatus } from '../api/etcd/index.ts'
+import type { Call } from '../api/listener/index.ts'
+import type { GrpcStatus, Metadata } from '../protocol/http/index.ts'
+import { EMPTY } from '../platform/base/index.ts'
+import { CALL_EFFECTS, FORWARDED_METADATA } from '../protocol/wire/index.ts'
+import { GRPC_STATUS } from '../protocol/http/index.ts'
+import type { Address } from '../platform/world/index.ts'
+import type { Pool } from './connection-pool.ts'
+
+/** Callbacks of a forwarded stream. */
+export type ForwardCallbacks = {
+  readonly onMessage: (message: Uint8Array) => void
+  /** Called when the stream is writable again after `send` returned false. */
+  readonly onWritable: () => void
+  /** Called if the target has no replica or is unreachable, and has sent no response. */
+  readonly onElsewhere: () => void
+  readonly onEnd: (status: GrpcStatus) => void
+}
+
+type ForwardedCall = { readonly path: string; readonly metadata: Metadata; readonly untilMs: number }
+
+export interface Forwarder {
+  /** Tries the servers in order. Calls `onNoReplica` if none has a replica. */
+  unary(
+    asked: ForwardedCall & { readonly call: Call; readonly message: Uint8Array; readonly servers: readonly Address[] },
+    onNoReplica: () => void,
+  ): void
+  /** Opens a stream to one server. Returns a cancel function. */
+  stream(
+    asked: ForwardedCall & { readonly server: Address },
+    opened: (stream: OpenStream) => void,
+    ends: ForwardCallbacks,
+  ): () => void
+  close(): void
+}
+
+export function createForwarder(pool: Pool): Forwarder {
+  const marked = (metadata: Metadata): Metadata => new Map([...metadata, [FORWARDED_METADATA, '1']])
+
+  return {
+    unary({ path, servers, message, call, metadata: given, untilMs }, onNoReplica) {
+      const metadata = marked(given)
+      const effect = CALL_EFFECTS.get(path)
+      const isRead = effect === 'read'
+      const isRepeatable = isRead || (effect === 'session' && call.metadata.has('skein-session'))
+      /**
+       * The status to return if no server succeeds. Set once a write may have taken effect, since a later rejection
+       * says nothing about that attempt.
+       */
+      let open: GrpcStatus | undefined
+      const ask = (at: number): void => {
+        const server = servers[at]
+        if (call.cancelled) return
+        if (server === undefined) return open === undefined ? onNoReplica() : call.fail(open)
+        const { connection, release } = pool.lineTo(server)
+        connection.call({ path, metadata: () => metadata, message, deadlineMs: untilMs }, (ended) => {
+          release()
+          const { status, outcome } = ended
+          // Another replica may be fresh enough. If none is, the client gets this `stale` error.
+          if (codeOf(ended) === 'stale') open ??= status
+          if (isElsewhere(ended)) return ask(at + 1)
+          if (outcome === 'unknown' && !isRead) open ??= toStatus(lost(server, status))
+          if (outcome === 'unknown' && isRepeatable) return ask(at + 1)
+          return status.code === GRPC_STATUS.ok ? call.respond([ended.message ?? EMPTY]) : call.fail(open ?? status)
+        })
+      }
+      ask(0)
+    },
+    stream({ path, server, metadata, untilMs }, opened, ends) {
+      let hasAnswered = false
+      let isOver = false
+      const { connection, release } = pool.lineTo(server)
+      const cancel = connection.stream({ path, metadata: marked(metadata), deadlineMs: untilMs }, opened, {
+        onMessage(message) {
+          hasAnswered = true
+          ends.onMessage(message)
+        },
+        onWritable: ends.onWritable,
+        onEnd(ended) {
+          isOver = true
+          release()
+          if (!hasAnswered && isElsewhere(ended)) return ends.onElsewhere()
+          return ends.onEnd(ended.status)
+        },
+      })
+      return () => {
+        if (isOver) return
+        isOver = true
+        release()
+        cancel()
+      }
+    },
+    close: pool.close,
+  }
+}
+
+const codeOf = ({ status }: CallResult): string | undefined => status.metadata?.get('skein-code')
+
+function isElsewhere(ended: CallResult): boolean {
+  const code = codeOf(ended)
+  return ended.outcome === 'not-processed' || code === 'space-elsewhere' || code === 'stale'
+}
+
+function lost(server: Address, { message }: GrpcStatus): ReturnType<typeof failure> {
+  return failure('outcome-unknown', `the write was passed on to ${server}, which has not answered: ${message}`)
+}

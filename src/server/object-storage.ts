@@ -1,0 +1,230 @@
+/** Assembles one server's object storage: the S3 API and the local blob store. */
+import type { Result } from '../platform/base/index.ts'
+import { memberId, ok } from '../platform/base/index.ts'
+import { createChunkStore, SIZES } from '../storage/blobs/index.ts'
+import { createInnerCalls } from '../api/etcd/index.ts'
+import { accessKeySecret } from '../replication/transport/index.ts'
+import type { S3Api, S3Context, S3Users, RequestMetrics } from '../objects/s3/index.ts'
+import {
+  createS3Api,
+  createRequestCounts,
+  expireUploads,
+  readLastBackup,
+  createRuleCache,
+} from '../objects/s3/index.ts'
+import type { ServerOptions } from '../cluster/member/index.ts'
+import { clientTlsOf, peerTlsOf } from '../cluster/member/index.ts'
+import type { BlobStorage, BlobMetrics } from '../objects/placement-groups/index.ts'
+import { createBlobStorage } from '../objects/placement-groups/index.ts'
+import type { Server } from '../cluster/spaces/index.ts'
+import { OBJECT_METADATA_SPACE } from '../protocol/wire/index.ts'
+import type { World } from '../platform/world/index.ts'
+import { measureObjectSpace } from './object-disk-space.ts'
+import { knownHosts } from './known-hosts.ts'
+import type { MetadataReplicas } from './metadata-replicas.ts'
+import { manageMetadataReplicas } from './metadata-replicas.ts'
+import { createPool } from './connection-pool.ts'
+import { backupStreams } from './backup-streams.ts'
+import type { SpaceServices } from './space-lookup.ts'
+import { createStore } from '../objects/metadata/index.ts'
+
+/** Pause between attempts to refresh users from the leader. */
+const PAUSE_MS = 100
+/** Age of the user data after which the next request triggers a background refresh. */
+const REFRESH_AFTER_MS = 30_000
+/** Without a refresh from the leader for this long, all users are rejected. Equals an auth token's idle timeout. */
+const MAX_STALENESS_MS = 300_000
+
+/** These counters start at 0, so that monitoring sees their first increment. */
+const REFUSALS = ['InsufficientStorage', 'ServiceUnavailable', 'SlowDown'] as const
+
+/** `refused` counts rejected uploads by S3 error code. */
+export type ObjectStorageMetrics = BlobMetrics & {
+  readonly refused: ReadonlyMap<string, number>
+  readonly requests: RequestMetrics
+  /** Disk space available to objects. Infinity if unknown. */
+  readonly roomBytes: number
+  /** Unix time of the last full backup, if any. */
+  readonly lastBackupMs: number | undefined
+}
+
+export type ObjectStorage = S3Api &
+  Pick<BlobStorage, 'services' | 'look' | 'close'> &
+  Pick<MetadataReplicas, 'resize'> & { readonly figures: () => ObjectStorageMetrics }
+
+export type FilesRoutes = {
+  /** Handlers that route a call to any space, local or remote. */
+  readonly routes: Pick<SpaceServices, 'unary' | 'streaming'>
+  /** Whether every server supports checksummed streams. */
+  readonly knowsSums: () => boolean
+}
+
+export function startObjectStorage(
+  world: World,
+  options: ServerOptions,
+  server: Server,
+  { routes, knowsSums }: FilesRoutes,
+): ObjectStorage {
+  const { spaces } = server
+  const { inlineBytes, scrubMs, dayMs, pageRecords, ...sizes } = options.tuning?.files ?? {}
+  const calls = createInnerCalls(world, routes)
+  // Use the cluster's clock, so one skewed server cannot affect upload expiry, signature checks or object dates.
+  const timed: World = { ...world, clock: server.clock }
+  const token = spaces.serverToken
+  const store = createStore({ world, calls, token })
+  // A dedicated connection pool, so that blob transfers never delay other calls.
+  const pool = createPool(world, peerTlsOf(options), knowsSums)
+  const leads = (): boolean => {
+    const place = spaces.locate(OBJECT_METADATA_SPACE)
+    return place.type === 'here' && place.requests.status().role === 'leader'
+  }
+  const exists = (): boolean => spaces.locate(OBJECT_METADATA_SPACE).type !== 'unknown'
+  const lastBackupMs = readLastBackup(world, server.tasks, store, exists)
+  const roomBytes = measureObjectSpace(world, server.tasks, options.dataDirectory, exists)
+  const rules = createRuleCache(dayMs)
+  const shards = createBlobStorage({
+    world,
+    tasks: server.tasks,
+    store,
+    calls,
+    token,
+    self: memberId(server.memberId),
+    lineTo: pool.lineTo,
+    places: spaces.servers,
+    expected: spaces.expected,
+    plan: spaces.planCopies,
+    isServer: spaces.isServer,
+    need: server.need,
+    exists,
+    leads,
+    followers: [rules.follower],
+    ...(scrubMs !== undefined && { scrubMs }),
+    pageRecords,
+    roomBytes,
+    openChunks: (life) =>
+      createChunkStore(world, `${options.dataDirectory}/files/${life}`, { ...SIZES, ...sizes }, roomBytes),
+  })
+  server.followFiles(shards)
+  const counting = countRequests(world)
+  const files = createS3Api({
+    ...counting,
+    world: timed,
+    store,
+    blobs: shards.blobs,
+    inspect: shards.inspect,
+    ...(inlineBytes !== undefined && { inlineBytes }),
+    ...(dayMs !== undefined && { dayMs }),
+    pageRecords,
+    rules,
+    ...clusterContextOf(world, options, server),
+  })
+  const replicas = manageMetadataReplicas(world, server, store, leads)
+  const background = [...startExpiration(files, timed, { tasks: server.tasks, store, leads }), replicas]
+  return {
+    ...files,
+    resize: replicas.resize,
+    streaming: backupStreams(world, server, routes, files.streaming),
+    services: shards.services,
+    look: shards.look,
+    figures: () => ({
+      ...shards.metrics(),
+      refused: counting.refused,
+      requests: counting.counts.metrics(),
+      roomBytes: roomBytes(),
+      lastBackupMs: lastBackupMs(),
+    }),
+    close() {
+      for (const task of background) task.end()
+      shards.close()
+      pool.close()
+    },
+  }
+}
+
+type Knowledge = 'nameCopies' | 'missingNameCopies' | 'refresh' | 'secretOf' | 'prepare' | 'users'
+
+/** The cluster state that the S3 API needs. */
+const clusterContextOf = (
+  world: World,
+  options: ServerOptions,
+  server: Server,
+): Pick<S3Context, Knowledge | 'needVersions' | 'lacksHolds' | 'hosts' | 'hasTls'> => ({
+  nameCopies: () => server.spaces.membersWithAll(OBJECT_METADATA_SPACE),
+  missingNameCopies: () => server.spaces.missingReplicas(OBJECT_METADATA_SPACE),
+  refresh: server.spaces.refresh,
+  secretOf: (accessKey) => accessKeySecret(server.clusterKey, accessKey),
+  prepare: server.spaces.createObjectMetadataSpace,
+  users: fileUsers(world, server),
+  needVersions: (untilMs, done) => server.need('kept', untilMs, done),
+  lacksHolds: () => server.requests.lacks('holds'),
+  hosts: knownHosts(options, server.requests),
+  hasTls: clientTlsOf(options) !== undefined,
+})
+
+type ExpirationContext = Parameters<S3Api['applyRules']>[0] & { readonly store: Parameters<typeof expireUploads>[2] }
+
+/** Starts the tasks that expire stale uploads and apply lifecycle rules. */
+const startExpiration = (
+  files: S3Api,
+  timed: World,
+  by: ExpirationContext,
+): readonly { readonly end: () => void }[] => [expireUploads(timed, by.tasks, by.store, by.leads), files.applyRules(by)]
+
+function countRequests({
+  clock,
+}: World): Pick<ObjectStorageMetrics, 'refused'> & Pick<S3Context, 'counts' | 'onRefusedUpload'> {
+  const refused = new Map<string, number>(REFUSALS.map((code) => [code, 0]))
+  const onRefusedUpload = (code: string): void => void refused.set(code, (refused.get(code) ?? 0) + 1)
+  return { refused, onRefusedUpload, counts: createRequestCounts(clock) }
+}
+
+function fileUsers(world: World, { requests, spaces }: Server): S3Users {
+  const { clusterUsers } = requests
+  const areNeeded = (): boolean => clusterUsers.refusal('user', { metadata: new Map() }) !== undefined
+  return {
+    ...spaces.numberedUsers,
+    learn: userRefresher(world, spaces.refresh, areNeeded),
+    isAuthEnabled: areNeeded,
+    callerOf(call) {
+      if (!areNeeded()) return undefined
+      const caller = clusterUsers.callerOf(call)
+      const name = caller.ok ? (caller.value?.name ?? '') : ''
+      return { name, isRoot: clusterUsers.refusal('root', call) === undefined }
+    },
+  }
+}
+
+/**
+ * Bounds the staleness of user data. A server partitioned from the leader may still reach objects, and would accept
+ * revoked keys for ever. So it refreshes periodically, and rejects all users once the last refresh is too old.
+ */
+function userRefresher(
+  { clock }: Pick<World, 'clock'>,
+  refresh: Server['spaces']['refresh'],
+  areNeeded: () => boolean,
+): S3Users['learn'] {
+  let knownMs = Number.NEGATIVE_INFINITY
+  let isAsking = false
+  const ask = (untilMs: number, done: (fresh: Result<void>) => void): void => {
+    const askedMs = clock.monotonicMs()
+    refresh(untilMs, (fresh) => {
+      if (fresh.ok) knownMs = Math.max(knownMs, askedMs)
+      done(fresh)
+    })
+  }
+  const learn: S3Users['learn'] = (untilMs, done) => {
+    const ageMs = clock.monotonicMs() - knownMs
+    if (ageMs > REFRESH_AFTER_MS && !isAsking) {
+      isAsking = true
+      ask(clock.monotonicMs() + REFRESH_AFTER_MS, () => (isAsking = false))
+    }
+    // With auth disabled there are no permissions to go stale.
+    if (ageMs < MAX_STALENESS_MS || (ageMs < Number.POSITIVE_INFINITY && !areNeeded())) return done(ok())
+    return ask(untilMs, (fresh) => {
+      const isLate = clock.monotonicMs() + PAUSE_MS >= untilMs
+      if (fresh.ok || isLate || fresh.error.code === 'stopping') done(fresh)
+      else clock.setTimer(PAUSE_MS, () => learn(untilMs, done))
+    })
+  }
+  return learn
+}

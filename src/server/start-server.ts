@@ -1,0 +1,273 @@
+/** Starts a complete server: member, listener and APIs. Used by the CLI, embedding applications and the simulator. */
+import type { Failure, Result } from '../platform/base/index.ts'
+import { err, LEVELS, Metrics, ok, VERSION } from '../platform/base/index.ts'
+import {
+  clusterVersion,
+  ETCD_VERSION,
+  etcdServices,
+  guardedSpaces,
+  shardServices,
+  spaceHandlers,
+} from '../api/etcd/index.ts'
+import { detectPeer } from '../replication/transport/index.ts'
+import type { Port, Services } from '../api/listener/index.ts'
+import { openPort } from '../api/listener/index.ts'
+import type { Requests, RunningServer, ServerEvent, ServerOptions } from '../cluster/member/index.ts'
+import type { Server, ShardAuth } from '../cluster/spaces/index.ts'
+import { advertisedBy, clientTlsOf, LIMITS, peerTlsOf } from '../cluster/member/index.ts'
+import { createValueUsers, openServer } from '../cluster/spaces/index.ts'
+import { AUTHENTICATE_PATH } from '../protocol/etcd/index.ts'
+import type { Address, Vitals, World } from '../platform/world/index.ts'
+import { addPort, addStorage, addValidities, addVitals } from './metrics.ts'
+import { createAvailableServices } from './available-services.ts'
+import type { PageFiles } from './console.ts'
+import { consoleOf } from './console.ts'
+import { startObjectStorage } from './object-storage.ts'
+import { historyService } from './history.ts'
+import { askToJoin } from './join.ts'
+import { knownHosts } from './known-hosts.ts'
+import { createForwarder } from './forwarding.ts'
+import { startDowntimeCounter } from './downtime-counter.ts'
+import { startMetricsSampler } from './metrics-sampler.ts'
+import { createPool } from './connection-pool.ts'
+import { closeAll, drainAll, openSpacePorts } from './space-ports.ts'
+import { routeSpaces } from './space-routes.ts'
+
+/**
+ * Starts a server. `done` is called once clients can connect, possibly before a leader is elected. Errors: those of
+ * opening storage, joining and listening (address-in-use, permission-denied). A server removed from its cluster stops
+ * itself, then emits `removed`. `page` holds the console's static files.
+ */
+export function startServer(
+  world: World,
+  options: ServerOptions,
+  onEvent: (event: ServerEvent) => void,
+  done: (result: Result<RunningServer>) => void,
+  page?: PageFiles,
+): void {
+  let live: RunningServer | undefined
+  let removed: (() => void) | undefined
+  const hear = (event: ServerEvent): void => {
+    if (event.type !== 'removed') return onEvent(event)
+    removed = () => onEvent(event)
+    live?.stop(removed)
+  }
+  const started: typeof done = (result) => {
+    if (result.ok) live = result.value
+    done(result)
+    if (removed !== undefined) live?.stop(removed)
+  }
+  const join = askToJoin(world, peerTlsOf(options), (message) => onEvent({ type: 'warning', message }))
+  const opened = (opened: Result<Server>): void => {
+    if (!opened.ok) return started(opened)
+    const server = opened.value
+    let port: Port | undefined
+    let lookNow = (): void => undefined
+    const vitals = (): Vitals | undefined => world.vitals?.(options.dataDirectory)
+    // The first call starts sampling the process metrics.
+    vitals()
+    const { watchProgressMs } = options.tuning ?? {}
+    const progress = watchProgressMs === undefined ? {} : { progressIntervalMs: watchProgressMs }
+    const backups = new Set<() => void>()
+    const home = etcdServices(world, server.requests, {
+      version: VERSION,
+      backups,
+      ...progress,
+      metrics() {
+        const metrics = new Metrics()
+        const now = vitals()
+        metrics.gauge('skein_info', 'This server’s version and name.', 1, { version: VERSION, name: options.name })
+        metrics.gauge('etcd_server_version', 'The version of etcd’s API that is served.', 1, {
+          server_version: ETCD_VERSION,
+        })
+        metrics.gauge('etcd_cluster_version', 'What all members serve of it.', 1, {
+          cluster_version: clusterVersion(server.requests),
+        })
+        metrics.gauge(
+          'skein_wall_clock_seconds',
+          'This server’s clock, since 1970-01-01 UTC.',
+          world.clock.wallMs() / 1000,
+        )
+        if (port !== undefined) {
+          const stats = port.stats()
+          addPort(metrics, stats)
+          addValidities(metrics, stats.validities, world.clock.wallMs())
+        }
+        addStorage(metrics, files.figures(), server.spaces.margins())
+        if (now !== undefined) addVitals(metrics, now)
+        return [...server.requests.metrics(), ...server.spaces.metrics(), ...metrics.list]
+      },
+    })
+    const http = withHttpRules(home, options, server.requests)
+    const available = createAvailableServices(world)
+    // Read-only calls never raise the feature level, so checksums stay off until the cluster has reached it.
+    const knowsSums = (): boolean => server.requests.status().level >= LEVELS.sums
+    const passOn = createForwarder(createPool(world, peerTlsOf(options), knowsSums))
+    const services = routeSpaces({
+      world,
+      server,
+      home,
+      passOn,
+      servicesOf(requests: Requests, part: ShardAuth | undefined) {
+        const services = etcdServices(world, requests, { version: VERSION, backups, ...progress })
+        if (part === undefined) return services
+        return { ...servicesOfShard(services, home.unary, server, part), stop: services.stop }
+      },
+      availableServicesOf: (copy) => available.servicesOf(server, copy, home.unary.get(AUTHENTICATE_PATH)),
+    })
+    const files = startObjectStorage(world, options, server, { routes: services, knowsSums })
+    const portOptions = {
+      tls: clientTlsOf(options),
+      ignoresCommonNames: options.access?.ignoresCommonNames === true,
+      grpc: LIMITS.grpc,
+      maxConnections: LIMITS.maxConnections,
+      maxUnreadBytes: LIMITS.maxUnreadBytes,
+      recogniseTimeoutMs: LIMITS.recogniseTimeoutMs,
+    }
+    const refuse = (error: Failure): void => server.close(() => started(err(error)))
+    const listening = (main: Port): void =>
+      openSpacePorts(
+        {
+          world,
+          server,
+          routes: services,
+          http,
+          port: portOptions,
+          listen: options.listenSpaces ?? {},
+          advertise: advertisedBy(options) ?? main.address,
+        },
+        (others) => {
+          if (!others.ok) return main.close(() => refuse(others.error))
+          port = main
+          const ports = (): readonly Port[] => [main, ...others.value.ports()]
+          lookNow = startMetricsSampler({ world, server, ports, vitals })
+          world.diagnostics.log('info', 'serving', { name: options.name, address: main.address, version: VERSION })
+          startDowntimeCounter(server)
+          server.past.record({ type: 'started' })
+          const stop = (): void => {
+            others.value.stop()
+            services.stop()
+            available.stop()
+          }
+          const close = (): void => {
+            lookNow()
+            passOn.close()
+            files.close()
+          }
+          const ends = { stop, close }
+          files.look()
+          return started(ok(running(world, server, ends, main.address, ports)))
+        },
+      )
+    openPort(
+      world,
+      { listen: options.listen, ...portOptions },
+      {
+        ...http,
+        objects: files.objects,
+        inner: historyService(world, (asked) => {
+          lookNow()
+          return server.history(asked)
+        }),
+        unary: new Map([
+          ...services.unary,
+          ...files.services.unary,
+          ...guardedSpaces(server.requests, [
+            ...spaceHandlers({ ...server.spaces, resize: files.resize }),
+            ...files.unary,
+          ]),
+        ]),
+        streaming: new Map([...services.streaming, ...files.services.streaming, ...files.streaming]),
+        console: consoleOf(options, server.requests, page),
+        peer: (connection, firstBytes) => server.acceptPeer(connection, firstBytes),
+      },
+      detectPeer,
+      (main) => (main.ok ? listening(main.value) : refuse(main.error)),
+    )
+  }
+  openServer(world, options, hear, opened, join)
+}
+
+function withHttpRules<Home extends Pick<Services, 'gateway'>>(
+  home: Home,
+  options: ServerOptions,
+  requests: Requests,
+): Home & Pick<Services, 'cors' | 'hosts' | 'hostWhitelist'> {
+  const { hostWhitelist, disablesGateway } = options.access ?? {}
+  const notFound: Services['gateway'] = (path) => home.gateway?.(path, undefined) && 'unknown'
+  return {
+    ...home,
+    cors: options.cors ?? [],
+    hosts: knownHosts(options, requests),
+    ...(hostWhitelist !== undefined && { hostWhitelist }),
+    ...(disablesGateway === true && { gateway: notFound }),
+  }
+}
+
+const isCutOff = ({ requests }: Server): boolean => requests.status().leader === undefined
+
+/** Like an available space, a shard uses the users of `default`. */
+function servicesOfShard(
+  services: Parameters<typeof shardServices>[0],
+  home: Services['unary'],
+  server: Server,
+  { refusalOf }: ShardAuth,
+): ReturnType<typeof shardServices> {
+  const { users } = server.requests
+  return shardServices(services, {
+    users: createValueUsers({ users, refusalOf, isCutOff: () => isCutOff(server) }),
+    refusalOfRoot: (by) => users.refusal('root', by),
+    home,
+    refresh: (deadlineMs, done) => server.spaces.refresh(deadlineMs, () => done()),
+  })
+}
+
+type ServicesEnd = {
+  /** Closes all streams. */
+  readonly stop: () => void
+  /** Closes the connections used to forward calls. */
+  readonly close: () => void
+}
+
+function running(
+  world: World,
+  server: Server,
+  services: ServicesEnd,
+  address: Address,
+  ports: () => readonly Port[],
+): RunningServer {
+  let stopping: (() => void)[] | undefined
+  let stopped = false
+  return {
+    memberId: server.memberId,
+    address,
+    status: () => server.status(),
+    need: server.need,
+    remembered: server.remembered,
+    stop(done) {
+      if (stopped) return world.endOfTurn(done)
+      if (stopping !== undefined) {
+        stopping.push(done)
+        return
+      }
+      stopping = [done]
+      world.diagnostics.log('info', 'stopping')
+      server.past.record({ type: 'stopping' })
+      server.handOver(() => {
+        services.stop()
+        drainAll(ports(), LIMITS.drainMs, () =>
+          server.handOverWrites(() => {
+            services.close()
+            server.close(() =>
+              closeAll(ports(), () => {
+                stopped = true
+                world.diagnostics.log('info', 'stopped')
+                for (const tell of stopping ?? []) tell()
+              }),
+            )
+          }),
+        )
+      })
+    },
+  }
+}

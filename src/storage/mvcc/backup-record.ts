@@ -1,0 +1,20 @@
+/**
+ * Extracts the current state from a backup record: a live key-value pair or a lease. Skips old versions, tombstones and
+ * indexes.
+ */
+import type { KeyValue } from '../../protocol/etcd/index.ts'
+import { isNewestKey, leaseIdOf, recordKindOf } from './key-layout.ts'
+import type { Lease } from './leases.ts'
+import { decodeLease } from './leases.ts'
+import { isTombstone, storedKeyValue } from './version-encoding.ts'
+
+export type LiveRecord =
+  | { readonly type: 'pair'; readonly pair: KeyValue }
+  | { readonly type: 'lease'; readonly lease: Lease }
+
+export function liveRecordOf(key: Uint8Array, value: Uint8Array): LiveRecord | undefined {
+  const kind = recordKindOf(key)
+  if (kind === 'lease') return { type: 'lease', lease: decodeLease(leaseIdOf(key), value) }
+  if (kind !== 'version' || !isNewestKey(key) || isTombstone(value)) return undefined
+  return { type: 'pair', pair: storedKeyValue(value) }
+}

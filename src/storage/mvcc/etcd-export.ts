@@ -1,0 +1,56 @@
+/**
+ * Exports a space in etcd's storage format: changes in revision order, and leases. The inverse of `etcd-import.ts`.
+ * Tombstones gain their key; other versions keep their bytes.
+ */
+import type { SpaceId } from '../../platform/base/index.ts'
+import type { EngineReader } from '../engine/index.ts'
+import { KEY_VALUE } from '../../protocol/etcd/index.ts'
+import type { BackupPair } from '../../protocol/wire/index.ts'
+import { encodeEtcdLease, encodeRevision } from '../../protocol/wire/index.ts'
+import { leaseIdOf, leaseKey, leasesEnd, revisionKey, revisionMain, revisionSub } from './key-layout.ts'
+import { decodeLease } from './leases.ts'
+import { encodedKeyValue, isTombstone } from './version-encoding.ts'
+import { versionAt } from './versions.ts'
+
+const DELETED = { createRevision: 0, modRevision: 0, version: 0, value: new Uint8Array(0), lease: 0n } as const
+
+/** All changes that have not been removed, in the order of their revisions. The space must have no unfinished write. */
+export function* exportedChanges(reader: EngineReader, space: SpaceId): Generator<BackupPair> {
+  const cursor = reader.scan(revisionKey(space, 0, 0), revisionKey(space, Number.MAX_SAFE_INTEGER, 0))
+  try {
+    while (cursor.next()) {
+      const [main, sub] = [revisionMain(cursor.key), revisionSub(cursor.key)]
+      const key = cursor.value.subarray(1)
+      const stored = versionAt(reader, space, key, main, sub)
+      // Compaction has removed the version but not yet its revision index entry.
+      if (stored === undefined) continue
+      yield etcdRecord(key, main, sub, stored)
+    }
+  } finally {
+    cursor.close()
+  }
+}
+
+/** Returns the record that an etcd has for this version of a key. */
+export function etcdRecord(key: Uint8Array, main: number, sub: number, stored: Uint8Array): BackupPair {
+  const isDeletion = isTombstone(stored)
+  const value = isDeletion ? KEY_VALUE.encode({ ...DELETED, key }) : encodedKeyValue(stored)
+  return { key: encodeRevision({ main, sub, isDeletion }), value }
+}
+
+export function* exportedLeases(reader: EngineReader, space: SpaceId): Generator<BackupPair> {
+  const cursor = reader.scan(leaseKey(space, 0n), leasesEnd(space))
+  try {
+    while (cursor.next()) {
+      const id = leaseIdOf(cursor.key)
+      const { ttl, remaining } = decodeLease(id, cursor.value)
+      // Round up: etcd stores whole seconds, and a lease must not expire early.
+      const value = encodeEtcdLease({ id, ttl: Math.ceil(ttl), remaining: Math.ceil(remaining) })
+      yield { key: leaseKey(space, id).subarray(-LEASE_BYTES), value }
+    }
+  } finally {
+    cursor.close()
+  }
+}
+
+const LEASE_BYTES = 8

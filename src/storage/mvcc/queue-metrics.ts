@@ -1,0 +1,76 @@
+/**
+ * Queue metrics: how long the next job has waited, and when repeating jobs are due. Reads only the head of each queue
+ * and the schedule keys, so the cost does not depend on the backlog.
+ */
+import type { SpaceId } from '../../platform/base/index.ts'
+import { concatBytes, text, utf8 } from '../../platform/base/index.ts'
+import type { EngineReader } from '../engine/index.ts'
+import { queueKey, queuePrefix, queuesEnd } from './key-layout.ts'
+import { QueueIndex } from './queue-index.ts'
+import type { MvccStore } from './store.ts'
+import { storedKey, storedValue } from './version-encoding.ts'
+import { versionInterval, visitLive } from './versions.ts'
+
+export type QueueMetrics = {
+  readonly name: string
+  /** Cluster time at which the next job became ready. Undefined if no job is waiting. */
+  readonly waitsSinceMs: number | undefined
+  /** The next scheduled run of each repeating job. */
+  readonly ticks: readonly { readonly name: string; readonly dueMs: number }[]
+}
+
+/** Maximum queues reported, and maximum repeating jobs across all queues. */
+const MAX_QUEUES = 100
+const MAX_TICKS = 100
+/** Scan budget in records for schedule or worker keys; tombstones count too. */
+const MAX_SCAN_STEPS = 1_000
+/** Key range where clients store each repeating job's next run time, in Unix milliseconds. */
+const NEXT = { from: utf8('next/'), to: utf8('next0') } as const
+
+/** Key range where clients register workers that have waited for a job. */
+const WORKERS = { from: 'workers/', to: 'workers0' } as const
+
+/** Returns metrics for the queues that servers index. `nowMs` is the cluster time. */
+export function readQueueMetrics(
+  reader: EngineReader,
+  space: SpaceId,
+  { notes, revision }: Pick<MvccStore, 'notes' | 'revision'>,
+  nowMs: number,
+): readonly QueueMetrics[] {
+  const index = new QueueIndex(reader, space)
+  const prefixes: Uint8Array[] = []
+  const cursor = reader.scan(queueKey(space, new Uint8Array(0)), queuesEnd(space), { keysOnly: true })
+  while (prefixes.length < MAX_QUEUES && cursor.next()) {
+    const prefix = queuePrefix(cursor.key)
+    if (prefix.length > 0) prefixes.push(prefix)
+  }
+  cursor.close()
+  const budget = { left: MAX_SCAN_STEPS }
+  let ticksLeft = MAX_TICKS
+  return prefixes.map((prefix) => {
+    const ticks: { name: string; dueMs: number }[] = []
+    const from = concatBytes([prefix, NEXT.from])
+    if (budget.left > 0)
+      visitLive(reader, versionInterval(space, from, concatBytes([prefix, NEXT.to])), revision, budget, (stored) => {
+        const dueMs = Number(text(storedValue(stored)))
+        if (dueMs > 0) ticks.push({ name: text(storedKey(stored).subarray(from.length)), dueMs })
+        return --ticksLeft > 0
+      })
+    const next = index.firstReady(prefix)
+    const waitsSinceMs = next === undefined ? undefined : (notes.timeOf(next)?.timeMs ?? nowMs)
+    return { name: text(prefix.subarray(0, -1)), waitsSinceMs, ticks }
+  })
+}
+
+/** Counts the clients whose workers have waited for a job of the queue lately, up to a thousand. */
+export function countWorkers(
+  reader: EngineReader,
+  space: SpaceId,
+  { revision }: Pick<MvccStore, 'revision'>,
+  queue: string,
+): number {
+  let count = 0
+  const interval = versionInterval(space, utf8(`${queue}/${WORKERS.from}`), utf8(`${queue}/${WORKERS.to}`))
+  visitLive(reader, interval, revision, { left: MAX_SCAN_STEPS }, () => ++count > 0)
+  return count
+}

@@ -1,0 +1,65 @@
+/**
+ * Runs a transaction that only reads, without the log. Like a range it shows one revision and is read in slices. If the
+ * store is compacted in the meantime, it starts again at the newest revision.
+ */
+import type { Result, SpaceId } from '../../platform/base/index.ts'
+import { err, invariant, ok } from '../../platform/base/index.ts'
+import type { EngineReader, EngineWriter } from '../engine/index.ts'
+import type { TxnRequest } from '../../protocol/etcd/index.ts'
+import { MAX_PAIRS_PER_WRITE } from './limits.ts'
+import { QueueIndex } from './queue-index.ts'
+import type { RangeCursor, RevisionView } from './range-cursor.ts'
+import { MAX_RESTARTS } from './range-cursor.ts'
+import { revisionCompacted } from './revision-errors.ts'
+import { runTransaction } from './transaction.ts'
+import type { Work } from './time-slice.ts'
+import { Write } from './write.ts'
+
+const refuse = (): void => invariant(false, 'reads-only', 'a transaction that only reads has written')
+const READ_ONLY_WRITER: EngineWriter = { put: refuse, remove: refuse, discard: refuse, note: refuse }
+/** Only puts check leases, and a transaction that only reads has none. */
+const NO_LEASES = { has: (): boolean => false } as const
+
+export function openReadOnly(
+  reader: EngineReader,
+  space: SpaceId,
+  store: RevisionView,
+  request: TxnRequest,
+): RangeCursor {
+  const parts = { reader, space, queues: new QueueIndex(reader, space) }
+  const slice = { writer: READ_ONLY_WRITER, left: 0 }
+  let restarts = 0
+  let view!: RevisionView
+  let write!: Write
+  let work!: Work<Result<Uint8Array>>
+  let body: Result<Uint8Array> | undefined
+
+  const begin = (): void => {
+    view = { revision: store.revision, compactedRevision: store.compactedRevision }
+    write = new Write(parts, () => slice, view.revision, MAX_PAIRS_PER_WRITE, false)
+    work = runTransaction(write, request, view, NO_LEASES)
+  }
+  begin()
+
+  return {
+    sizeBytes: () => write.heldBytes,
+    step(maxRecords) {
+      if (body !== undefined) return true
+      if (view.compactedRevision !== store.compactedRevision) {
+        if (restarts++ === MAX_RESTARTS) {
+          body = err(revisionCompacted(view.revision, store.compactedRevision))
+          return true
+        }
+        begin()
+      }
+      slice.left = maxRecords
+      const step = work.next()
+      if (step.done === true) body = step.value
+      return body !== undefined
+    },
+    result() {
+      invariant(body !== undefined, 'range-finished')
+      return body.ok ? ok({ body: body.value, revision: view.revision }) : body
+    },
+  }
+}

@@ -1,0 +1,145 @@
+/** Reads entries from the segments. Each batch is checked again, because the disk may have been damaged since. */
+import type { Done, GroupId, LogIndex } from '../../platform/base/index.ts'
+import { err, failure, logIndex, ok } from '../../platform/base/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import { damaged } from './corruption-error.ts'
+import { batchBytes, BATCH_HEADER_BYTES, decodeBatchHeader } from './format.ts'
+import type { GroupLog, Extent } from './group-log.ts'
+import { decodeRecords } from './records.ts'
+import type { Segments } from './segments.ts'
+import type { LogEntry } from './types.ts'
+
+/** Reads one extent's entries in order. Some may since have been truncated, so the caller must filter. */
+export function readExtent(
+  world: World,
+  segments: Segments,
+  group: GroupId,
+  extent: Extent,
+  done: Done<readonly LogEntry[]>,
+): void {
+  const { segment, offset, endOffset, isMoved } = extent
+  segments.use(segment, (opened, release) => {
+    if (!opened.ok) {
+      release()
+      return done(opened)
+    }
+    const file = opened.value
+    file.read(offset, endOffset - offset, (read) => {
+      release()
+      if (!read.ok) return done(read)
+      const entries = new Map<LogIndex, LogEntry>()
+      let highest = 0
+      for (let at = 0; at < endOffset - offset;) {
+        const payload = payloadAt(world, read.value, at, segment.salt)
+        const records = payload === undefined ? undefined : decodeRecords(payload, group)
+        if (payload === undefined || records === undefined)
+          return done(err(damaged(file.path, offset + at, 'a batch that was sound is so no longer')))
+        for (const record of records) {
+          if (record.type === 'base') entries.clear()
+          if (record.type !== (isMoved ? 'moved' : 'entries')) continue
+          const first = (record.entries[0] as LogEntry).index
+          // An append overwrites conflicting entries and truncates those after them.
+          if (!isMoved) for (let index = first; index <= highest; index++) entries.delete(index)
+          for (const entry of record.entries) entries.set(entry.index, entry)
+          highest = (record.entries.at(-1) as LogEntry).index
+        }
+        at += batchBytes(payload.length)
+      }
+      done(ok([...entries.values()].sort((a, b) => a.index - b.index)))
+    })
+  })
+}
+
+/** Returns the payload of the batch at `at`, or undefined if there is no valid batch of this segment. */
+export function payloadAt(world: World, bytes: Uint8Array, at: number, salt: Uint8Array): Uint8Array | undefined {
+  const header = decodeBatchHeader(bytes, at, salt, world.checksum)
+  if (header === undefined) return undefined
+  const start = at + BATCH_HEADER_BYTES
+  if (start + header.payloadBytes > bytes.length) return undefined
+  const payload = bytes.subarray(start, start + header.payloadBytes)
+  return world.checksum(payload) === header.payloadCrc ? payload : undefined
+}
+
+export type ReadRequest = {
+  readonly group: GroupId
+  readonly from: LogIndex
+  readonly through: LogIndex
+  readonly maxBytes: number
+}
+
+/** Larger extents are cached while they are read piecewise. They no longer grow, so the cache stays valid. */
+const LARGE_BYTES = 1024 * 1024
+
+/** Caches the last partly read large extent, which would otherwise be re-read and re-verified for each piece. */
+export type ExtentCache = { place: Extent | undefined; entries: readonly LogEntry[] }
+
+/** The parts of a log that a read uses. */
+type ReadSource = {
+  readonly world: World
+  readonly segments: Segments
+  readonly groups: ReadonlyMap<GroupId, GroupLog>
+  readonly kept: ExtentCache
+}
+
+export function clearExtentCache(kept: ExtentCache): void {
+  kept.place = undefined
+  kept.entries = []
+}
+
+/** Implements `WriteAheadLog.read`. Extents are looked up lazily, because the log may change during a read. */
+export function readEntries(
+  { world, segments, groups, kept }: ReadSource,
+  { group, from, through, maxBytes }: ReadRequest,
+  done: Done<readonly LogEntry[]>,
+): void {
+  let found: LogEntry[] = []
+  let bytes = 0
+  let next: number = from
+  let truncations: number | undefined
+  const step = (): void => {
+    const log = groups.get(group)
+    if (truncations !== undefined && log?.truncations !== truncations) {
+      found = []
+      bytes = 0
+      next = from
+    }
+    truncations = log?.truncations
+    const extent = log?.extentOf(logIndex(next))
+    if (log === undefined || extent === undefined) {
+      if (found.length > 0) return done(ok(found))
+      return world.endOfTurn(() => done(err(failure('compacted', `entry ${from} of group ${group} is not in the log`))))
+    }
+    // The extent may grow during the read; the new entries are not included.
+    const last = Math.min(extent.last, through)
+    const take: Done<readonly LogEntry[]> = (read) => {
+      // The entries were compacted, truncated or relocated during the read, so the result may be stale. Read again.
+      if (groups.get(group) !== log || log.truncations !== truncations || log.extentOf(logIndex(next)) !== extent)
+        return step()
+      if (!read.ok) return done(read)
+      for (const entry of read.value) {
+        if (entry.index < next || entry.index > last) continue
+        if (found.length > 0 && bytes + entry.data.length > maxBytes) {
+          if (extent.endOffset - extent.offset > LARGE_BYTES) {
+            kept.place = extent
+            kept.entries = read.value
+          }
+          return done(ok(found))
+        }
+        if (found.length > 0) bytes += entry.data.length
+        found.push(entry)
+        next++
+      }
+      if (next <= last) {
+        const where = segments.path(extent.segment.number)
+        return done(err(damaged(where, extent.offset, `entry ${next} of group ${group} is not where it should be`)))
+      }
+      if (kept.place === extent && next > extent.last) clearExtentCache(kept)
+      if (next > through) return done(ok(found))
+      step()
+    }
+    if (kept.place !== extent) return readExtent(world, segments, group, extent, take)
+    const { entries } = kept
+    world.endOfTurn(() => take(ok(entries)))
+  }
+  step()
+}

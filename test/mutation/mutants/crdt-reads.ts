@@ -1,0 +1,131 @@
+/** Mutants in the watches, bounded-staleness reads and TTLs of available spaces. */
+import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+
+const WATCHES = {
+  test: {
+    file: 'src/replication/crdt/watches.test.ts',
+    name: 'a watcher that moves between replicas converges with them',
+  },
+} as const
+const FRESHNESS = {
+  test: {
+    file: 'src/replication/crdt/bounded-staleness.test.ts',
+    name: 'a replica that claims freshness has every earlier acknowledged write',
+  },
+} as const
+const EXPIRY = {
+  test: { file: 'src/replication/crdt/expiry.test.ts', name: 'no value expires early, and every value expires' },
+} as const
+
+export const CRDT_READ_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'available-client-wanders',
+    mistake: 'a client of an available space asks another server for each call',
+    edits: [{ file: 'src/client/client.ts', text: 'staysAtServer: true', replacement: 'staysAtServer: false' }],
+    test: {
+      file: 'src/client/rpc/replica-routing.test.ts',
+      name: 'calls for an available space stick to one replica',
+    },
+  },
+  {
+    name: 'available-own-writes-missed',
+    mistake: 'a copy answers a client without waiting for what that one wrote elsewhere',
+    edits: [
+      {
+        file: 'src/replication/crdt/read-your-writes.ts',
+        text: 'waitMs <= 0',
+        replacement: 'waitMs < 1_000',
+      },
+    ],
+    test: {
+      file: 'src/cluster/spaces/available-own-writes.test.ts',
+      name: 'a client’s last write wins after failover to a lagging server',
+    },
+  },
+  {
+    name: 'available-stops-untold',
+    mistake: 'a server stops before other copies have what it took last',
+    edits: [
+      { file: 'src/cluster/spaces/available-replicas.ts', text: 'let open = copies.size', replacement: 'let open = 0' },
+    ],
+    test: {
+      file: 'src/cluster/spaces/available-own-writes.test.ts',
+      name: 'a client’s last write wins during a rolling restart',
+    },
+  },
+  {
+    name: 'available-lost-told-late',
+    mistake: 'what only a lost copy has told is passed on as late as other changes',
+    edits: [
+      {
+        file: 'src/replication/crdt/anti-entropy-responder.ts',
+        text: 'relayable = state.vector\n      answerAll()',
+        replacement: '',
+      },
+    ],
+    test: {
+      file: 'src/replication/crdt/read-your-writes.test.ts',
+      name: 'a replica immediately relays writes that only it received from a lost peer',
+    },
+  },
+  {
+    name: 'available-watch-over-cut',
+    mistake: 'a watch goes on from a log that was cut, as if it had everything',
+    edits: [
+      {
+        file: 'src/replication/crdt/watches.ts',
+        text: 'if (!covers(after, state.floor.vector)) return steps.restart(watcher)',
+        replacement: '',
+      },
+    ],
+    ...WATCHES,
+  },
+  {
+    name: 'available-fresh-since-answer',
+    mistake: 'a copy counts its freshness from when it got an answer, and not from when it asked',
+    edits: [
+      {
+        file: 'src/replication/crdt/bounded-staleness.ts',
+        text: 'peer.owed = { vector, atMs: peer.asked.atMs }',
+        replacement: 'peer.owed = { vector, atMs: world.clock.monotonicMs() }',
+      },
+    ],
+    ...FRESHNESS,
+  },
+  {
+    name: 'available-fresh-without-writes',
+    mistake: 'a copy counts as fresh once it has heard what another one has, without having it',
+    edits: [
+      {
+        file: 'src/replication/crdt/bounded-staleness.ts',
+        text: 'if (owed === undefined || !covers(state.vector, owed.vector)) return false',
+        replacement: 'if (owed === undefined) return false',
+      },
+    ],
+    ...FRESHNESS,
+  },
+  {
+    name: 'available-time-left-misread',
+    mistake: 'the time that is left is taken for a time of the copy’s own clock',
+    edits: [
+      {
+        file: 'src/replication/crdt/ttl.ts',
+        text: 'Math.ceil(nowMs + leftMs + GRACE_MS)',
+        replacement: 'Math.ceil(leftMs)',
+      },
+    ],
+    ...EXPIRY,
+  },
+  {
+    name: 'available-addition-ends-early',
+    mistake: 'an addition joins a life of its counter that ends before the addition may',
+    edits: [
+      {
+        file: 'src/replication/crdt/draft.ts',
+        text: 'endsMs >= nowMs + ttlMs && ',
+        replacement: 'endsMs > 0 && ',
+      },
+    ],
+    ...EXPIRY,
+  },
+]

@@ -1,0 +1,61 @@
+/** Mutants in adding and removing the replicas of available spaces. */
+import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+
+export const CRDT_REPLICA_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'copy-gone-though-others-are-away',
+    mistake: 'a copy is deleted although those that stay cannot be reached, and lack what it took last',
+    edits: [
+      {
+        file: 'src/replication/crdt/anti-entropy.ts',
+        text: 'union(all, known.get(peer) ?? EMPTY_VECTOR), EMPTY_VECTOR)',
+        replacement: 'union(all, known.get(peer) ?? state.vector), EMPTY_VECTOR)',
+      },
+    ],
+    scenario: 'copies',
+    check: 'write-lost',
+    seeds: 10,
+  },
+  {
+    name: 'copy-answers-before-filled',
+    mistake: 'a new copy answers as soon as it has begun, before it has anything',
+    edits: [
+      {
+        file: 'src/cluster/spaces/available-moves.ts',
+        text: 'here?.hasAllOf(server)',
+        replacement: 'here?.hasAllOf(server) !== undefined',
+      },
+    ],
+    scenario: 'copies',
+    check: 'incomplete',
+    seeds: 5,
+  },
+  {
+    name: 'copy-filled-by-another-new-one',
+    mistake: 'of several new copies each counts as whole once it has everything of another new one, which has nothing',
+    edits: [
+      {
+        file: 'src/cluster/spaces/available-moves.ts',
+        text: "state !== 'joining' && here?.hasAllOf(server)",
+        replacement: 'state !== undefined && here?.hasAllOf(server)',
+      },
+    ],
+    scenario: 'copies',
+    check: 'incomplete',
+    seeds: 5,
+  },
+  {
+    name: 'copy-waits-for-one-that-is-away',
+    mistake: 'a new copy is whole only once it has everything of every other one, also of one that is away',
+    edits: [
+      {
+        file: 'src/cluster/spaces/available-moves.ts',
+        text: "others.some(({ server, state }) => state !== 'joining' && here?.hasAllOf(server))",
+        replacement: "others.every(({ server, state }) => state === 'joining' || here?.hasAllOf(server) === true)",
+      },
+    ],
+    scenario: 'copies',
+    check: 'catches-up',
+    seeds: 5,
+  },
+]

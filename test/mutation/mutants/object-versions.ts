@@ -1,0 +1,150 @@
+/** Mutants in object versioning and lifecycle rules. */
+import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+
+const found = (check: string, seeds: number): { scenario: string; check: string; seeds: number } => ({
+  scenario: 'files',
+  check,
+  seeds,
+})
+
+export const OBJECT_VERSION_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'files-version-overwritten',
+    mistake: 'a server that has not heard that a bucket keeps versions writes over the current one',
+    edits: [
+      { file: 'src/objects/s3/versioning/bucket-versioning.ts', text: 'deleteOp(bucketKey(bucket)),', replacement: '' },
+      { file: 'src/objects/s3/write-unversioned.ts', text: 'neverVersioned(req.bucket), ', replacement: '' },
+    ],
+    ...found('version', 30),
+  },
+  {
+    name: 'files-late-write-replaces-version',
+    mistake: 'a bucket that keeps versions still has the record that writes of older servers demand',
+    edits: [
+      { file: 'src/objects/s3/versioning/bucket-versioning.ts', text: 'deleteOp(bucketKey(bucket)),', replacement: '' },
+    ],
+    test: {
+      file: 'src/objects/s3/versioning/bucket-versioning.test.ts',
+      name: 'an older server’s delayed write fails on a versioned bucket, and its delayed CreateBucket hides nothing',
+    },
+  },
+  {
+    name: 'files-marker-frees-parts',
+    mistake: 'a delete marker frees the content of the version that it hides',
+    edits: [
+      {
+        file: 'src/objects/s3/versioning/version-ops.ts',
+        text: '...(content === undefined && !isNull ? []',
+        replacement: '...(content === undefined && !isNull ? freeBlobsOps(nullBlobs)',
+      },
+    ],
+    test: {
+      file: 'src/objects/s3/versioning/versions.test.ts',
+      name: 'a bucket whose versioning is enabled and suspended matches the model',
+    },
+  },
+  {
+    name: 'files-null-twice',
+    mistake: 'a new null version does not take the place of an old one',
+    edits: [
+      {
+        file: 'src/objects/s3/versioning/version-ops.ts',
+        text: "isNull && oldNull !== ''\n      ?",
+        replacement: "isNull && oldNull === '!' ?",
+      },
+    ],
+    ...found('past', 10),
+  },
+  {
+    name: 'files-next-not-compared',
+    mistake: 'an old version becomes the current one again although it was removed meanwhile',
+    edits: [
+      {
+        file: 'src/objects/s3/versioning/delete-version.ts',
+        text: 'newest === undefined ? [] : [unchanged(newest.key, newest.modRevision)]',
+        replacement: 'newest === undefined ? [] : [unchanged(newest.key, newest.modRevision)].slice(1)',
+      },
+    ],
+    ...found('past', 30),
+  },
+  {
+    name: 'files-id-comes-again',
+    mistake: 'a name that begins anew gets the ids of versions that were removed',
+    edits: [
+      {
+        file: 'src/objects/metadata/versions.ts',
+        text: 'return own + random.slice(0, ID_DIGITS - NUMBER_DIGITS)',
+        replacement: "return own + random.replaceAll(/./g, '0').slice(0, ID_DIGITS - NUMBER_DIGITS)",
+      },
+    ],
+    test: {
+      file: 'src/objects/s3/versioning/versions.test.ts',
+      name: 'a bucket whose versioning is enabled and suspended matches the model',
+    },
+  },
+  {
+    name: 'files-versions-same-time',
+    mistake: 'two versions of a name that follow each other at once have the same time',
+    edits: [
+      {
+        file: 'src/objects/s3/versioning/version-ops.ts',
+        text: 'Math.max(made.modifiedMs, (current?.modifiedMs ?? 0) + 1)',
+        replacement: 'Math.max(made.modifiedMs, current?.modifiedMs ?? 0)',
+      },
+    ],
+    ...found('times', 100),
+  },
+  {
+    name: 'files-undelete-over-new',
+    mistake: 'a file that is put back hides what was written meanwhile',
+    edits: [
+      {
+        file: 'src/objects/s3/versioning/undelete.ts',
+        text: 'unchanged(markerKey(req.bucket, req.key), marker.modRevision),',
+        replacement: '',
+      },
+    ],
+    test: {
+      file: 'src/objects/s3/versioning/undelete.test.ts',
+      name: 'undelete preserves a concurrent write',
+    },
+  },
+  {
+    name: 'files-rule-by-own-clock',
+    mistake: 'rules go by the clock of the server that applies them',
+    edits: [
+      { file: 'src/server/object-storage.ts', text: 'clock: server.clock }', replacement: 'clock: world.clock }' },
+    ],
+    ...found('rule', 30),
+  },
+  {
+    name: 'files-rule-counts-markers',
+    mistake: 'markers count towards the number of old versions that a rule leaves',
+    edits: [
+      {
+        file: 'src/objects/s3/lifecycle/bucket-scan.ts',
+        text: 'if (!isLatest && !head.isMarker) newer++',
+        replacement: 'if (!isLatest) newer++',
+      },
+    ],
+    test: {
+      file: 'src/objects/s3/versioning/undelete.test.ts',
+      name: 'NewerNoncurrentVersions retains that many versions, not counting delete markers',
+    },
+  },
+  {
+    name: 'files-check-skips-versions',
+    mistake: 'the check of all files leaves out the content of versions that have an id',
+    edits: [
+      {
+        file: 'src/objects/s3/check-objects.ts',
+        text: '[BLOB_LISTS, VERSION_BLOB_LISTS] as const',
+        replacement: '[BLOB_LISTS] as const',
+      },
+    ],
+    test: {
+      file: 'src/objects/s3/check-objects.test.ts',
+      name: 'every lost or at-risk object is reported once, in pages that meet their deadline',
+    },
+  },
+]

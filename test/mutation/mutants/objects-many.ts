@@ -1,0 +1,57 @@
+/** Object storage mutants that show only with very many objects, or after a whole day. */
+import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+
+export const MANY_OBJECTS_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'many-files-first-page-compared',
+    mistake: 'a server reads only the first page of the records of a shard, and takes all other files for surplus',
+    edits: [
+      {
+        file: 'src/objects/placement-groups/group-scan.ts',
+        text: 'stored.length === pageRecords',
+        replacement: 'stored.length > pageRecords',
+      },
+    ],
+    scenario: 'many-files',
+    check: 'outlives',
+    seeds: 3,
+  },
+  {
+    name: 'many-files-few-shards-a-day',
+    mistake: 'the daily comparison ends after as many shards as are compared at once',
+    edits: [
+      {
+        file: 'src/objects/placement-groups/anti-entropy-scheduler.ts',
+        text: 'const shard of all()',
+        replacement: 'const shard of all().slice(0, MAX_CONCURRENT)',
+      },
+    ],
+    scenario: 'many-files',
+    check: 'copies',
+    seeds: 3,
+  },
+  {
+    name: 'many-files-first-page-ended',
+    mistake: 'the rules of a bucket are applied only to the first page of its files',
+    edits: [
+      { file: 'src/objects/s3/lifecycle/bucket-scan.ts', text: 'isOver: !isTruncated', replacement: 'isOver: true' },
+    ],
+    scenario: 'many-files',
+    check: 'parts',
+    seeds: 3,
+  },
+  {
+    name: 'many-files-check-ends-early',
+    mistake: 'a check that has found too many files for one answer says that there are no more',
+    edits: [
+      {
+        file: 'src/objects/s3/check-objects.ts',
+        text: 'next: fromLatin1(next)',
+        replacement: 'next: fromLatin1(next.slice(0, 0))',
+      },
+    ],
+    scenario: 'many-files',
+    check: 'counted',
+    seeds: 3,
+  },
+]

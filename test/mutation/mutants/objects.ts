@@ -1,0 +1,385 @@
+/** Object storage mutants: preconditions checked too early, duplicate or late writes, and stale or foreign reads. */
+import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+
+const found = (check: string, seeds: number): { scenario: string; check: string; seeds: number } => ({
+  scenario: 'files',
+  check,
+  seeds,
+})
+
+export const OBJECT_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'files-condition-judged-before',
+    mistake: 'the condition of a write is judged before the transaction, and not in it',
+    edits: [
+      {
+        file: 'src/objects/s3/write-unversioned.ts',
+        text: '[unchanged(headKey(req.bucket, req.key), seen.modRevision)]',
+        replacement: '[unchanged(headKey(req.bucket, req.key), seen.modRevision)].slice(1)',
+      },
+    ],
+    ...found('lock', 10),
+  },
+  {
+    name: 'files-winner-locked-out',
+    mistake:
+      'a client that has created an object, and asks again because the answer was lost, is told that there is one',
+    edits: [
+      {
+        file: 'src/objects/s3/write-unversioned.ts',
+        text: "invocation !== '' && head?.invocation === invocation",
+        replacement: "invocation === '' && head?.invocation === invocation",
+      },
+    ],
+    ...found('lock', 30),
+  },
+  {
+    name: 'files-late-write-counts',
+    mistake: 'a write that was held up between the servers replaces what its client has written since',
+    edits: [
+      {
+        file: 'src/objects/s3/write-unversioned.ts',
+        text: 'tries > 1 ? heads.map(',
+        replacement: 'tries > MAX_ATTEMPTS ? heads.map(',
+      },
+    ],
+    test: {
+      file: 'src/objects/s3/write-unversioned.test.ts',
+      name: 'an unconditional write overwrites a newer object only if its client is still connected',
+    },
+  },
+  {
+    name: 'files-read-from-any-copy',
+    mistake: 'an object is read from a copy that may be behind',
+    edits: [
+      {
+        file: 'src/objects/metadata/transactions.ts',
+        text: 'limit, withoutCount: true }',
+        replacement: 'limit, withoutCount: true, serializable: true }',
+      },
+    ],
+    ...found('linearizable', 30),
+  },
+  {
+    name: 'files-answered-after-one-disk',
+    mistake: 'a blob of an object counts once one server has it on disk',
+    edits: [
+      { file: 'src/platform/base/defaults.ts', text: 'MIN_SAFE_REPLICAS = 2', replacement: 'MIN_SAFE_REPLICAS = 1' },
+    ],
+    ...found('outlives', 10),
+  },
+  {
+    name: 'files-one-disk-while-growing',
+    mistake: 'one disk is enough for a blob until a second copy has everything',
+    edits: [
+      {
+        file: 'src/objects/placement-groups/records.ts',
+        text: 'Math.max(1, count(able()))',
+        replacement: 'requiredReplicas(record)',
+      },
+    ],
+    test: {
+      file: 'src/objects/placement-groups/records.test.ts',
+      name: 'while a single-server cluster grows, a blob needs a second disk as soon as there is one',
+    },
+  },
+  {
+    name: 'files-removed-after-a-stale-read',
+    mistake: 'a file is removed because a copy of the space that may be behind has no record of it',
+    edits: [
+      {
+        file: 'src/objects/placement-groups/group-scan.ts',
+        text: '[range(placementGroupKey(number)), ...pages]',
+        replacement: '[range(placementGroupKey(number)), ...pages].map((one) => ({ ...one, serializable: true }))',
+      },
+    ],
+    test: {
+      file: 'src/objects/placement-groups/reconciler.test.ts',
+      name: 'a chunk is not deleted because a stale metadata replica lacks its record',
+    },
+  },
+  {
+    name: 'files-of-another-life-removed',
+    mistake: 'the content of an earlier life of the space is taken for surplus',
+    edits: [
+      {
+        file: 'src/objects/placement-groups/blob-storage.ts',
+        text: 'openChunks(life.value.toString(16))',
+        replacement: "openChunks('all')",
+      },
+    ],
+    test: {
+      file: 'src/objects/placement-groups/generations.test.ts',
+      name: 'a server deletes no blobs of another generation of the metadata space',
+    },
+  },
+  {
+    name: 'files-copy-stays-early',
+    mistake: 'a copy of a shard counts as whole before it has every blob',
+    edits: [
+      {
+        file: 'src/objects/placement-groups/reconciler.ts',
+        text: 'if (compared.late > 0) return',
+        replacement: 'if (compared.late < 0) return',
+      },
+    ],
+    test: {
+      file: 'src/objects/placement-groups/reconciler.test.ts',
+      name: 'a joining replica is promoted only once it has every blob that exists',
+    },
+  },
+  {
+    name: 'files-part-not-compared',
+    mistake: 'an object names a blob without a look at whether it still exists, and whether its shard has moved',
+    edits: [
+      {
+        file: 'src/objects/s3/write-unversioned.ts',
+        text: 'compare: [isFirstVersion(blobKey(blob)), unchanged(placementGroupKey(blob.shard), blob.shardRevision)]',
+        replacement:
+          'compare: [isFirstVersion(blobKey(blob)), unchanged(placementGroupKey(blob.shard), blob.shardRevision)].slice(2)',
+      },
+    ],
+    test: {
+      file: 'src/objects/s3/copy-object.test.ts',
+      name: 'an object never references a blob whose record is gone or whose placement group has moved',
+    },
+  },
+  {
+    name: 'files-copy-frees-content',
+    mistake: 'the content of an object that is copied onto itself is freed',
+    edits: [
+      {
+        file: 'src/objects/s3/write-unversioned.ts',
+        text: 'if (head !== undefined && content === undefined) return',
+        replacement: 'if (head !== undefined && content === undefined && blobs.length === 0) return',
+      },
+    ],
+    test: {
+      file: 'src/objects/s3/copy-object.test.ts',
+      name: 'an object that is copied onto itself keeps its content',
+    },
+  },
+  {
+    name: 'objects-metadata-of-old-content',
+    mistake: 'a copy onto itself writes its metadata although the content was replaced meanwhile',
+    edits: [
+      {
+        file: 'src/objects/s3/write-unversioned.ts',
+        text: 'checkAndWrite(context, change, now.value, done) : done(CHANGED)',
+        replacement: 'checkAndWrite(context, change, now.value, done) : write(context, change, now.value, done)',
+      },
+    ],
+    test: {
+      file: 'src/objects/s3/copy-requests.test.ts',
+      name: 'a copy onto itself never undoes a concurrent write or deletion',
+    },
+  },
+  {
+    name: 'objects-copy-undoes-deletion',
+    mistake: 'in a bucket with versions, a copy onto itself does not check that its source is still current',
+    edits: [
+      {
+        file: 'src/objects/s3/versioning/add-version.ts',
+        text: 'basis.modRevision !== state.revisions[0]',
+        replacement: 'basis.modRevision < 0',
+      },
+    ],
+    test: {
+      file: 'src/objects/s3/copy-requests.test.ts',
+      name: 'a copy onto itself never undoes a concurrent write or deletion',
+    },
+  },
+  {
+    name: 'objects-replaced-server-leaves',
+    mistake: 'a replaced server is removed while it still has blobs',
+    edits: [
+      {
+        file: 'src/replication/replica/members/member-changes.ts',
+        text: 'context.mayHaveFiles(server))',
+        replacement: 'false)',
+      },
+    ],
+    test: {
+      file: 'src/objects/placement-groups/leaving-servers.long.test.ts',
+      name: 'a replaced server stays a member until its objects are on three others',
+    },
+  },
+  {
+    name: 'objects-drained-replicas-count',
+    mistake: 'replicas on servers that were drained during an upload count towards its durability',
+    edits: [
+      {
+        file: 'src/objects/placement-groups/records.ts',
+        text: 'return count(having) >=',
+        replacement: 'return having.length >=',
+      },
+    ],
+    test: {
+      file: 'src/objects/placement-groups/leaving-servers.long.test.ts',
+      name: 'an object survives the drain of its receivers',
+    },
+  },
+  {
+    name: 'objects-outer-prefix-ignored',
+    mistake: 'a lifecycle rule with a prefix beside an empty filter expires the whole bucket',
+    edits: [
+      { file: 'src/objects/s3/lifecycle/filter.ts', text: ", ...conditionsOf(rule, 'Prefix')]", replacement: ']' },
+    ],
+    test: {
+      file: 'src/objects/s3/lifecycle/rules.test.ts',
+      name: 'a rule that an older version has stored never expires more than it did, and is reported',
+    },
+  },
+  {
+    name: 'files-name-not-durable',
+    mistake: 'a chunk is answered before the directory with its name is on disk',
+    edits: [
+      {
+        file: 'src/storage/blobs/blob-writer.ts',
+        text: '(ended) => disk.syncDirectory(directoryOf(context, blob.shard), ended)',
+        replacement: '(ended) => disk.makeDirectory(directoryOf(context, blob.shard), ended)',
+      },
+    ],
+    test: {
+      file: 'src/storage/blobs/store.test.ts',
+      name: 'a completed blob survives a crash, and incomplete ones leave no partial chunk',
+    },
+  },
+  {
+    name: 'files-last-block-unchecked',
+    mistake: 'the checksum of the last block of a chunk is not compared',
+    edits: [
+      {
+        file: 'src/storage/blobs/layout.ts',
+        text: 'content.length === 0 || readU32',
+        replacement: 'content.length === 0 || (at + step < bytes.length && readU32',
+      },
+      {
+        file: 'src/storage/blobs/layout.ts',
+        text: 'seedOf(context, name, number)))',
+        replacement: 'seedOf(context, name, number))))',
+      },
+    ],
+    test: { file: 'src/storage/blobs/store.test.ts', name: 'no byte of a corrupt block is returned' },
+  },
+  {
+    name: 'files-changed-on-the-way',
+    mistake: 'a server takes what another one sends without comparing the checksum',
+    edits: [
+      {
+        file: 'src/protocol/wire/checksummed-stream.ts',
+        text: 'if (sum !== readU32(head, 4)) return false',
+        replacement: 'sum = readU32(head, 4)',
+      },
+    ],
+    test: {
+      file: 'src/objects/placement-groups/bit-flips.test.ts',
+      name: 'bits flipped in transit between servers are neither stored nor served',
+    },
+  },
+  {
+    name: 'files-moved-to-full-disk',
+    mistake: 'a copy of files moves to a server that takes no more of them',
+    edits: [
+      {
+        file: 'src/objects/placement-groups/capacity.ts',
+        text: 'roomAndOne === 0 ? UNLIMITED : roomAndOne - 1',
+        replacement: 'roomAndOne < 0 ? roomAndOne : UNLIMITED',
+      },
+    ],
+    test: {
+      file: 'src/objects/placement-groups/capacity.test.ts',
+      name: 'a replica that joined since the last poll reduces the server’s free space',
+    },
+  },
+  {
+    name: 'files-late-part-stays',
+    mistake: 'a blob that comes after its record has gone stays for a day',
+    edits: [
+      {
+        file: 'src/objects/placement-groups/deletions.ts',
+        text: 'has: ({ id }) => known.has(id)',
+        replacement: 'has: () => false',
+      },
+    ],
+    test: {
+      file: 'src/objects/placement-groups/reconciler.test.ts',
+      name: 'a blob whose record was deleted is removed, whether in progress or arriving late',
+    },
+  },
+  {
+    name: 'backup-forgets-too-much',
+    mistake: 'forgetting old backups also removes the content of files that later ones need',
+    edits: [
+      {
+        file: 'src/ops/backup/prune.ts',
+        text: 'if (needed.has(name)) continue',
+        replacement: "if (needed.has(name) && name.startsWith('pieces/')) continue",
+      },
+    ],
+    scenario: 'backups',
+    check: 'restored',
+    seeds: 2,
+  },
+  {
+    name: 'prune-lists-before-lock',
+    mistake:
+      'pruning lists the backups before it has the lock, and deletes the content of one that completes meanwhile',
+    edits: [
+      { file: 'src/ops/backup/prune.ts', text: 'const all = await readManifests(context)', replacement: '' },
+      {
+        file: 'src/ops/backup/prune.ts',
+        text: 'const lock = await takeLock(',
+        replacement: 'const all = await readManifests(context); const lock = await takeLock(',
+      },
+    ],
+    test: {
+      file: 'src/ops/backup/prune.test.ts',
+      name: 'a backup that completes while pruning waits for the lock keeps its content',
+    },
+  },
+  {
+    name: 'restore-overwrites-new-object',
+    mistake: 'a restore replaces an object that was written after the restore had found its key free',
+    edits: [
+      {
+        file: 'src/objects/s3/backup-restore/restore-object.ts',
+        text: 'if (there !== undefined && !replaces)',
+        replacement: 'if (there !== undefined && !replaces && there.modRevision < pinRevision)',
+      },
+    ],
+    test: {
+      file: 'src/ops/backup/restore.test.ts',
+      name: 'an object that is written while it is being restored stays, with or without versioning',
+    },
+  },
+  {
+    name: 'backup-reads-names-once',
+    mistake: 'a backup lacks the files that were deleted while it was made',
+    edits: [
+      {
+        file: 'src/ops/backup/save.ts',
+        text: '[last.listing, first.listing]',
+        replacement: '[last.listing]',
+      },
+    ],
+    scenario: 'backups',
+    check: 'restored',
+    seeds: 3,
+  },
+  {
+    name: 'backup-lock-sleeps',
+    mistake: 'a command whose machine has slept goes on removing content, although another one has taken over',
+    edits: [
+      {
+        file: 'src/ops/backup/context.ts',
+        text: 'clock.wallMs() - wallMs)',
+        replacement: 'clock.wallMs() - clock.wallMs() - wallMs)',
+      },
+    ],
+    test: {
+      file: 'src/ops/backup/lock.test.ts',
+      name: 'a suspended command detects that it lost the lock before it deletes anything',
+    },
+  },
+]

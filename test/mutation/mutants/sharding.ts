@@ -1,0 +1,321 @@
+/** Mutants in sharded spaces and shard splits. */
+import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+
+const SHARD_BOUNDS = {
+  file: 'src/cluster/spaces/sharding/sharded-spaces.test.ts',
+  name: 'a shard rejects keys outside its range',
+} as const
+
+const SPLIT = {
+  file: 'src/replication/replica/spaces/splits.test.ts',
+  name: 'the child ends up with the parent’s data despite writes, duplicates and restarts',
+} as const
+const SPLIT_OUTCOME = {
+  file: 'src/replication/replica/spaces/splits.test.ts',
+  name: 'of an abort and a cutover, the first in the log wins',
+} as const
+
+const PAUSES = 'src/cluster/spaces/sharding/auto-split-backoff.test.ts'
+const CHOICE = 'src/replication/replica/spaces/split-point.test.ts'
+
+export const SHARDING_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'wide-token-ahead-of-reader',
+    mistake:
+      'the token of a watch counts what still waits for its reader, so a slow reader that begins anew misses changes',
+    edits: [
+      {
+        file: 'src/client/sharded/sharded-watch.ts',
+        text: 'waiting.push({ from, batch, taken })',
+        replacement: 'from.next = batch.revision + 1\n        waiting.push({ from, batch, taken })',
+      },
+    ],
+    scenario: 'wide',
+    check: 'watch',
+    seeds: 5,
+  },
+  {
+    name: 'cut-changes-from-last-page',
+    mistake:
+      'a new part gets only what has changed since its last page, and keeps old values of keys from earlier pages',
+    edits: [
+      {
+        file: 'src/replication/replica/spaces/split-steps.ts',
+        text: 'const first = (cuts.running?.since ?? 0) + 1',
+        replacement: 'const first = store.revision + 1',
+      },
+    ],
+    test: SPLIT,
+  },
+  {
+    name: 'cut-removes-old-versions',
+    mistake: 'a part forgets a deletion during a cut, and the key lives on in the new part',
+    edits: [
+      {
+        file: 'src/replication/replica/spaces/splits.ts',
+        text: "return running !== undefined || gifts.some(({ phase }) => phase === 'closed')",
+        replacement: "return running === undefined && gifts.some(({ phase }) => phase === 'closed')",
+      },
+    ],
+    test: SPLIT,
+  },
+  {
+    name: 'cut-dropped-after-give',
+    mistake: 'a cut is given up although the keys have been given already, and nobody has them any more',
+    edits: [
+      {
+        file: 'src/replication/replica/spaces/splits.ts',
+        text: 'if (running?.heir === entry.heir) return { highest, gifts }',
+        replacement: 'if (highest === entry.heir) return { highest, gifts: [] }',
+      },
+    ],
+    test: SPLIT_OUTCOME,
+  },
+  {
+    name: 'cut-discards-before-open',
+    mistake: 'a part deletes keys before the new part is open',
+    edits: [
+      {
+        file: 'src/replication/replica/spaces/splits.ts',
+        text: "return withPhase(cuts, entry, 'given', 'discarded')",
+        replacement: "return withPhase(cuts, entry, 'closed', 'discarded')",
+      },
+    ],
+    test: SPLIT_OUTCOME,
+  },
+  {
+    name: 'cut-refuses-repeated-writes',
+    mistake: 'a write that took effect before a cut is refused when it is sent again, and the client writes once more',
+    edits: [
+      {
+        file: 'src/replication/replica/apply/apply-command.ts',
+        text: '    if (earlier !== undefined) {',
+        replacement:
+          '    const asked = operationOf(command)\n    const { bounds, cuts } = state\n    const isHere = bounds === undefined || !asked.ok || checkWriteInShard({ bounds, cuts }, asked.value) === undefined\n    if (earlier !== undefined && isHere) {',
+      },
+    ],
+    test: {
+      file: 'src/cluster/spaces/sharding/splits.test.ts',
+      name: 'a write retried after a split gets its original response',
+    },
+  },
+  {
+    name: 'cut-unseen-by-long-reads',
+    mistake: 'a read that began before a cut says that keys do not exist, because the part has deleted them',
+    edits: [
+      {
+        file: 'src/cluster/member/requests/read-scheduler.ts',
+        text: 'bounds === undefined ? undefined : checkReadInShard({ bounds, cuts }, job.read.request)',
+        replacement:
+          'bounds === undefined || job.isLong ? undefined : checkReadInShard({ bounds, cuts }, job.read.request)',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/requests/key-requests.test.ts',
+      name: 'a long read fails if a split moves some of its keys',
+    },
+  },
+  {
+    name: 'wide-part-writes-anything',
+    mistake: 'a part takes writes of keys that another part has, where nobody finds them',
+    edits: [
+      {
+        file: 'src/replication/replica/apply/apply-command.ts',
+        text: 'bounds !== undefined && store.isWhole()',
+        replacement: 'bounds !== undefined && !store.isWhole()',
+      },
+    ],
+    test: SHARD_BOUNDS,
+  },
+  {
+    name: 'wide-part-reads-anything',
+    mistake: 'a part says that keys do not exist, although another part has them',
+    edits: [
+      {
+        file: 'src/cluster/member/requests/read-scheduler.ts',
+        text: 'bounds === undefined ? undefined : checkReadInShard({ bounds, cuts }, job.read.request)',
+        replacement:
+          'bounds !== undefined ? undefined : checkReadInShard({ bounds: bounds as never, cuts }, job.read.request)',
+      },
+    ],
+    test: SHARD_BOUNDS,
+  },
+  {
+    name: 'wide-transaction-over-folders',
+    mistake: 'a transaction over two folders works as long as one part has both, and fails after a cut',
+    edits: [
+      {
+        file: 'src/protocol/wire/partition-keys.ts',
+        text: 'if (!equalBytes(partitionKeyOf(key), partitionKey)) return false',
+        replacement: 'if (!equalBytes(partitionKeyOf(key), partitionKey)) return true',
+      },
+    ],
+    test: {
+      file: 'src/cluster/spaces/sharding/sharded-spaces.test.ts',
+      name: 'a transaction is limited to one partition key, even within one shard',
+    },
+  },
+  {
+    name: 'wide-scan-repeats-last-key',
+    mistake: 'a scan that begins anew in a part reads the last key again',
+    edits: [
+      {
+        file: 'src/client/sharded/sharded-scan.ts',
+        text: 'key = keyAfter((page.at(-1) as KeyValue).key)',
+        replacement: 'key = (page.at(-1) as KeyValue).key',
+      },
+    ],
+    test: {
+      file: 'src/client/sharded/sharded-scan.test.ts',
+      name: 'a scan resumes after its last key on a compaction or split',
+    },
+  },
+  {
+    name: 'wide-token-repeats',
+    mistake: 'a watch that goes on from a token tells the last changes again',
+    edits: [
+      {
+        file: 'src/client/sharded/sharded-watch.ts',
+        text: 'first.from.next = first.batch.revision + 1',
+        replacement: 'first.from.next = first.batch.revision',
+      },
+    ],
+    test: {
+      file: 'src/cluster/spaces/sharding/sharded-watches.test.ts',
+      name: 'a watch delivers the changes of all shards, and resumes from its token',
+    },
+  },
+  {
+    name: 'wide-heir-watched-too-late',
+    mistake: 'a watch goes on in the part that has got its keys at the revision that the earlier part has reached',
+    edits: [
+      {
+        file: 'src/client/sharded/sharded-watch.ts',
+        text: 'isNew ? undefined : revision + 1',
+        replacement: 'isNew ? undefined : Math.max(next, revision + 1)',
+      },
+    ],
+    test: {
+      file: 'src/client/sharded/redirects.test.ts',
+      name: 'a watch delivers each change once and in order across splits',
+    },
+  },
+  {
+    name: 'wide-refusal-doubted',
+    mistake: 'a write whose first answer was lost fails if its key has moved, although no part has carried it out',
+    edits: [
+      {
+        file: 'src/client/rpc/attempts.ts',
+        text: "last.code === 'part-moved' && isRepeatable",
+        replacement: "last.code === 'part-moved' && !isRepeatable",
+      },
+    ],
+    test: {
+      file: 'src/client/sharded/redirects.test.ts',
+      name: 'a write with a lost response is retried on the same shard, and moves only if rejected there',
+    },
+  },
+  {
+    name: 'growth-cuts-what-is-left',
+    mistake: 'after a cut has led all new keys to another part, the earlier one is cut again and again',
+    edits: [
+      {
+        file: 'src/cluster/spaces/sharding/auto-split.ts',
+        text: 'const isIdle = !isGrowing && sizeBytes < limitBytes * IDLE_FACTOR',
+        replacement: 'const isIdle = !isGrowing && sizeBytes < limitBytes',
+      },
+    ],
+    test: { file: PAUSES, name: 'a large shard is split once, and not again until it has grown' },
+  },
+  {
+    name: 'growth-stops-when-full',
+    mistake: 'a part that is full of data is not cut, although only that makes room',
+    edits: [
+      {
+        file: 'src/cluster/spaces/sharding/auto-split.ts',
+        text: 'if (replica.alarms().some(({ alarm }) => alarm === ALARM_TYPE.corrupt)) continue',
+        replacement: 'if (replica.alarms().some(({ alarm }) => alarm > 0)) continue',
+      },
+    ],
+    test: { file: PAUSES, name: 'a shard is split under NOSPACE, but not under CORRUPT' },
+  },
+  {
+    name: 'growth-asks-without-pause',
+    mistake: 'a part that cannot be cut now asks for it every second',
+    edits: [
+      {
+        file: 'src/cluster/spaces/sharding/auto-split.ts',
+        text: 'one.untilMs = nowMs() + jitteredBackoffMs',
+        replacement: 'one.untilMs = nowMs() + 0 * jitteredBackoffMs',
+      },
+    ],
+    test: { file: PAUSES, name: 'rejected splits are retried with growing backoff' },
+  },
+  {
+    name: 'growth-copies-what-stays',
+    mistake:
+      'a part whose keys are dates is cut in its middle, so that half of it is copied and the next cut comes as soon',
+    edits: [
+      {
+        file: 'src/replication/replica/spaces/split-point.ts',
+        text: 'if (end !== undefined && end.share >= TAIL_FRACTION)',
+        replacement: 'if (end !== undefined && end.share > 1)',
+      },
+    ],
+    test: { file: CHOICE, name: 'a shard is split near its end if most new keys are appended there' },
+  },
+  {
+    name: 'load-cut-follows-writes',
+    mistake: 'a part is cut for its writes although these only move on to the new part',
+    edits: [
+      {
+        file: 'src/replication/replica/spaces/split-point.ts',
+        text: 'isShared(partitionKeys.slice(0, half), one) && isShared(partitionKeys.slice(half), one)',
+        replacement: 'isShared(partitionKeys, one)',
+      },
+    ],
+    test: {
+      file: CHOICE,
+      name: 'a shard is not split for load if one partition key dominates or the hot spot moves',
+    },
+  },
+  {
+    name: 'load-cut-helps-nobody',
+    mistake: 'a part is cut for its writes although every other server has as much to do',
+    edits: [
+      {
+        file: 'src/cluster/spaces/sharding/hot-shards.ts',
+        text: '(led.get(id) ?? 0) + writes / 2 < (led.get(self) ?? 0)',
+        replacement: '(led.get(id) ?? 0) >= 0',
+      },
+    ],
+    test: {
+      file: 'src/cluster/spaces/sharding/hot-shards.test.ts',
+      name: 'a hot shard is not split if no server would benefit',
+    },
+  },
+  {
+    name: 'growth-fails-writers',
+    mistake: 'writes into a part that is being cut fail instead of waiting for the room',
+    edits: [{ file: 'src/client/classify-error.ts', text: "  'part-full',\n", replacement: '' }],
+    test: {
+      file: 'src/cluster/spaces/sharding/auto-split.test.ts',
+      name: 'writes that outpace a split wait for it',
+    },
+  },
+  {
+    name: 'growth-stops-all-writes',
+    mistake: 'a full part refuses smaller values as well, so that nobody can make room by them',
+    edits: [
+      {
+        file: 'src/cluster/member/storage/shard-quota.ts',
+        text: 'else if (grows()) full(growing)',
+        replacement: 'else if (grows !== undefined) full(growing)',
+      },
+    ],
+    test: {
+      file: 'src/cluster/spaces/sharding/auto-split.test.ts',
+      name: 'a full partition key rejects only growing writes, and at once',
+    },
+  },
+]

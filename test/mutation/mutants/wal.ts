@@ -1,0 +1,156 @@
+/** Mutants in the write-ahead log and its use of the disk. */
+import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+
+const SCAN = 'src/storage/wal/scan.ts'
+
+export const WAL_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'ack-before-fdatasync',
+    mistake: 'batches are acknowledged that are written and not synced',
+    edits: [
+      {
+        file: 'src/storage/wal/writer.ts',
+        text: 'disk.open(path, { create: true, durable: true }',
+        replacement: 'disk.open(path, { create: true, durable: false }',
+      },
+      {
+        file: 'src/storage/wal/open.ts',
+        text: '{ create: false, durable: true }',
+        replacement: '{ create: false, durable: false }',
+      },
+    ],
+    scenario: 'kv',
+    check: 'starts',
+    seeds: 20,
+  },
+  {
+    name: 'newest-segment-not-missed',
+    mistake: 'a log that has lost its newest segment counts as whole',
+    edits: [
+      {
+        file: 'src/storage/wal/recovery.ts',
+        text: 'this.noted > (this.numbers.at(-1) ?? 0)',
+        replacement: 'this.noted < 0',
+      },
+    ],
+    scenario: 'young',
+    check: 'raft promises',
+    seeds: 20,
+  },
+  {
+    name: 'full-disk-acknowledged',
+    mistake: 'a batch that the full disk did not take is acknowledged',
+    edits: [
+      {
+        file: 'src/storage/wal/log.ts',
+        text: "if (outcome === 'full') this.hold(items)\n        else this.durable",
+        replacement: 'this.durable',
+      },
+    ],
+    scenario: 'clash',
+    check: 'starts',
+    seeds: 10,
+  },
+  {
+    name: 'refused-batch-left',
+    mistake:
+      'what a full disk has refused and kept stays at the end of a finished segment, and counts as the next batch',
+    edits: [
+      {
+        file: 'src/storage/wal/writer.ts',
+        text: 'if (this.refused !== undefined)\n      return this.truncateFailedBatch',
+        replacement: 'if (this.refused !== undefined && segment.number < 0) return this.truncateFailedBatch',
+      },
+    ],
+    test: {
+      file: 'src/storage/wal/disk-full.test.ts',
+      name: 'a failed compaction at the end of a segment is not mistaken for the next batch',
+    },
+  },
+  {
+    name: 'append-overtakes-read',
+    mistake: 'a read of the log that an append overtakes calls the log damaged',
+    edits: [
+      {
+        file: 'src/storage/wal/read-entries.ts',
+        text: 'if (!read.ok) return done(read)\n      for (const entry of read.value) {\n        if (entry.index < next || entry.index > last) continue',
+        replacement:
+          'if (!read.ok) return done(read)\n      const last = Math.min(extent.last, through)\n      for (const entry of read.value) {\n        if (entry.index < next || entry.index > last) continue',
+      },
+    ],
+    test: { file: 'src/storage/wal/log.test.ts', name: 'a read concurrent with an append finds every entry' },
+  },
+  {
+    name: 'checksum-ignored',
+    mistake: 'a batch whose payload is torn is taken for a sound one',
+    edits: [
+      {
+        file: SCAN,
+        text: 'return this.world.checksum(payload) === header.payloadCrc ? { header, payload } : undefined',
+        replacement: 'return { header, payload }',
+      },
+    ],
+    scenario: 'clash',
+    check: 'starts',
+    seeds: 15,
+  },
+  {
+    name: 'torn-tail-cut-too-far',
+    mistake: 'the last sound batch is cut off together with a torn tail',
+    edits: [
+      {
+        file: 'src/storage/wal/open.ts',
+        text: 'file.truncate(last.endBytes, (cut) => {\n    if (!cut.ok) return done(cut)',
+        replacement:
+          'file.truncate(rewrite.offset, (cut) => {\n    if (!cut.ok || rewrite.offset > 0) return done(cut)',
+      },
+    ],
+    test: {
+      file: 'src/storage/wal/recovery.test.ts',
+      name: 'a corrupt last batch without a sync marker is a torn tail, which is truncated',
+    },
+  },
+  {
+    name: 'damage-cut',
+    mistake: 'damage to what was known to be durable is cut off like a torn tail',
+    edits: [
+      {
+        file: 'src/storage/wal/recovery.ts',
+        text: 'if (end.witnessed > chained) return this.refuse(end.number, end.offset, lost(end.witnessed))',
+        replacement: '',
+      },
+    ],
+    test: {
+      file: 'src/storage/wal/recovery.test.ts',
+      name: 'corruption of any earlier batch is rejected with file and offset',
+    },
+  },
+  {
+    name: 'last-batch-not-rewritten',
+    mistake: 'recovery tells of a last batch that may never have been synced',
+    edits: [
+      {
+        file: 'src/storage/wal/open.ts',
+        text: 'if (!isTorn) return settle()',
+        replacement: 'if (!isTorn) return done(ok())',
+      },
+    ],
+    scenario: 'clash',
+    check: 'raft promises',
+    seeds: 15,
+  },
+  {
+    name: 'compaction-beyond-durable',
+    mistake: 'the log is compacted up to what is applied, and not up to what the engine has on disk',
+    edits: [
+      {
+        file: 'src/replication/replica/apply/applier.ts',
+        text: 'const durableIndex = environment.engine.durableIndex(options.group)',
+        replacement: 'const durableIndex = state.appliedIndex + options.keepEntries',
+      },
+    ],
+    scenario: 'kv',
+    check: 'starts',
+    seeds: 20,
+  },
+]

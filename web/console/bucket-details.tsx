@@ -1,0 +1,94 @@
+/** Bucket details: user permissions, versioning, lifecycle rules and damaged objects. */
+import type { JSX } from 'preact'
+import { useState } from 'preact/hooks'
+import type { BucketUser, BucketVersions, FilesCheck } from '../../src/client/index.ts'
+import { describeRule } from '../../src/client/index.ts'
+import { Action } from './action.tsx'
+import { HOME } from './cluster.ts'
+import { Command } from './command.tsx'
+import { Paginated } from './paginated.tsx'
+import { escapeText } from './escape.ts'
+import { usePage } from './page.tsx'
+import { usePolledRequest } from './poll.ts'
+import { count, size, utcDay } from './units.ts'
+
+type About = { readonly users: readonly BucketUser[]; readonly versions: BucketVersions }
+
+const PACE = { everyMs: 30_000 }
+/** Maximum number of damaged objects to list. */
+const MAX_DAMAGED_OBJECTS = 1_000
+
+export function BucketDetails({ bucket }: { readonly bucket: string }): JSX.Element | null {
+  const { cluster, logins } = usePage()
+  const [checked, setChecked] = useState<FilesCheck>()
+  const { value } = usePolledRequest<About>(
+    async (signal) => {
+      const { buckets } = cluster.client(HOME)
+      const [users, versions] = await Promise.all([
+        buckets.users(bucket, { signal }),
+        buckets.versions(bucket, { signal }),
+      ])
+      return { users, versions }
+    },
+    [bucket, logins],
+    PACE,
+  )
+  // Only the root user may read a bucket's users and versioning settings.
+  if (value === undefined) return null
+  const check = async (): Promise<void> =>
+    setChecked(await cluster.client(HOME).buckets.check({ bucket, limit: MAX_DAMAGED_OBJECTS }))
+  return (
+    <section>
+      <h2>About this bucket</h2>
+      <p>{usersIn(value.users)}</p>
+      <p>{versionsIn(value.versions)}</p>
+      {value.versions.rules?.map((rule) => (
+        <p key={rule.id}>{escapeText(describeRule(rule, utcDay))}</p>
+      ))}
+      <p class="actions">
+        <Action run={check}>Look for damaged files</Action>
+      </p>
+      {checked !== undefined && <DamagedObjects checked={checked} />}
+      <Command words={['bucket', 'check', bucket]} />
+    </section>
+  )
+}
+
+function usersIn(users: readonly BucketUser[]): string {
+  if (users.length === 0)
+    return 'No user has a right to it. Root may use it, and everybody may while the cluster has no users.'
+  const each = users.map(
+    ({ name, right }) => `${escapeText(name)} may ${right === 'read' ? 'read' : 'read and write'} it`,
+  )
+  return `${each.join(', ')}.`
+}
+
+function versionsIn({ state, days, rules }: BucketVersions): string {
+  if (state === 'never') return 'What is replaced or deleted is gone.'
+  const unless = rules?.some(({ noncurrentDays }) => noncurrentDays > 0) ? ', unless a rule below applies earlier' : ''
+  const end = (days === undefined ? '' : ` for ${count(days, 'day')}`) + unless
+  return state === 'on' ? `What is replaced or deleted is kept${end}.` : `Old versions from before are kept${end}.`
+}
+
+function DamagedObjects({ checked: { files, hasMore } }: { readonly checked: FilesCheck }): JSX.Element {
+  if (files.length === 0) return <p>Every file can be read whole.</p>
+  return (
+    <>
+      <p class="problem">
+        {hasMore ? 'More than ' : ''}
+        {count(files.length, 'file')} cannot be read whole.
+      </p>
+      <Paginated items={files}>
+        {(shown) => (
+          <ul>
+            {shown.map(({ key, version, lostBytes, sizeBytes }) => (
+              <li key={`${key} ${version}`}>
+                <bdi>{escapeText(key)}</bdi>: {size(lostBytes)} of {size(sizeBytes)} are missing
+              </li>
+            ))}
+          </ul>
+        )}
+      </Paginated>
+    </>
+  )
+}

@@ -1,0 +1,116 @@
+/** Lists recently deleted objects under a prefix, and undeletes them. */
+import type { JSX } from 'preact'
+import { useState } from 'preact/hooks'
+import { utf8 } from '../../src/platform/base/index.ts'
+import type { Expiration } from '../../src/client/index.ts'
+import { describeExpirations } from '../../src/client/index.ts'
+import { Action } from './action.tsx'
+import { HOME } from './cluster.ts'
+import { Command } from './command.tsx'
+import type { FolderPlace } from './object-listing.ts'
+import { Paginated } from './paginated.tsx'
+import { escapeText } from './escape.ts'
+import { usePage } from './page.tsx'
+import { count, utcDay } from './units.ts'
+
+const HOUR_MS = 3_600_000
+const SPANS = [
+  { title: 'hour', short: '1h', ms: HOUR_MS },
+  { title: 'day', short: '1d', ms: 24 * HOUR_MS },
+  { title: 'month', short: '30d', ms: 720 * HOUR_MS },
+] as const
+
+type Found = { readonly span: (typeof SPANS)[number]; readonly keys: readonly string[] }
+
+/** `onBack` is called after objects are restored. */
+export function DeletedObjects({ bucket, folder, onBack }: FolderPlace & { readonly onBack: () => void }): JSX.Element {
+  const { cluster, ask } = usePage()
+  const [found, setFound] = useState<Found>()
+  const find = async (span: Found['span']): Promise<void> => {
+    const keys = await cluster.client(HOME).buckets.undelete(bucket, span.ms, { prefix: folder, dryRun: true })
+    setFound({ span, keys })
+  }
+  const undelete = async (prefix: string, { span }: Found): Promise<void> => {
+    const { buckets } = cluster.client(HOME)
+    const expirations: Expiration[] = []
+    const onExpiration = (one: Expiration): void => void expirations.push(one)
+    const keys = await buckets.undelete(bucket, span.ms, { prefix, dryRun: true, onExpiration })
+    const question = {
+      title: `Put back ${count(keys.length, 'file')}?`,
+      action: 'Put back',
+      detail: (
+        <>
+          <Names of={keys} />
+          {expirations.length > 0 && <Names of={describeExpirations(expirations, utcDay)} />}
+        </>
+      ),
+    }
+    // Undelete works by prefix, so ask for confirmation if it would match other objects too.
+    if ((keys.join() !== prefix || expirations.length > 0) && !(await ask(question))) return
+    await buckets.undelete(bucket, span.ms, { prefix })
+    await find(span)
+    onBack()
+  }
+  return (
+    <section>
+      <h2>Deleted files</h2>
+      <p class="actions">
+        Show what was deleted here within the last
+        {SPANS.map((span) => (
+          <Action key={span.title} class="quiet" run={() => find(span)}>
+            {span.title}
+          </Action>
+        ))}
+      </p>
+      {found?.keys.length === 0 && <p class="dim">No file was deleted here within the last {found.span.title}.</p>}
+      {found !== undefined && found.keys.length > 0 && (
+        <>
+          <Paginated items={found.keys}>
+            {(shown) => (
+              <table>
+                <tbody>
+                  {shown.map((key) => (
+                    <tr key={key}>
+                      <th scope="row">
+                        <bdi>{escapeText(key.slice(folder.length))}</bdi>
+                      </th>
+                      <td class="number">
+                        <Action run={() => undelete(key, found)}>Put back</Action>
+                      </td>
+                    </tr>
+                  ))}
+                </tbody>
+              </table>
+            )}
+          </Paginated>
+          {found.keys.length > 1 && (
+            <p class="actions">
+              <Action run={() => undelete(folder, found)}>Put all back</Action>
+            </p>
+          )}
+          <Command
+            words={['bucket', 'undelete', '--since', found.span.short]}
+            keys={[utf8(`${bucket}/${folder}`)]}
+            takesHex={false}
+          />
+        </>
+      )}
+    </section>
+  )
+}
+
+/** Maximum number of object names to show. */
+const NAMED = 10
+
+function Names({ of: keys }: { readonly of: readonly string[] }): JSX.Element {
+  return (
+    <ul>
+      {keys.slice(0, NAMED).map((key) => (
+        <li key={key}>
+          <bdi>{escapeText(key)}</bdi>
+        </li>
+      ))}
+      {keys.length > NAMED && <li>and {keys.length - NAMED} more</li>}
+    </ul>
+  )
+}

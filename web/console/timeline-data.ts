@@ -1,0 +1,45 @@
+/** Builds the timeline's data from the event history: a lane per server, outages, and recording gaps. */
+import { type ClusterHistory, type IncidentReport, type Interval, unrecordedIn } from '../../src/ops/health/index.ts'
+import { byName } from './escape.ts'
+import type { Lane, LaneState } from './strip/lane.tsx'
+
+export type TimelineData = {
+  readonly lanes: readonly Lane[]
+  /** The number of servers omitted from `lanes` because they were up throughout. */
+  readonly others: number
+  readonly outages: readonly Interval[]
+  readonly unknown: readonly Interval[]
+}
+
+/** With more servers than this, only those that were leader or down get a lane. */
+const FEW = 9
+
+type OpenInterval = { readonly fromMs: number; readonly toMs: number | undefined }
+
+/** `space` selects whose leaders are drawn. */
+export function buildTimeline(past: ClusterHistory, story: IncidentReport, space: string): TimelineData {
+  const { fromMs, toMs, servers, spaces } = past
+  const whole = (one: OpenInterval): Interval => ({ fromMs: one.fromMs, toMs: one.toMs ?? toMs })
+  const [number] = [...spaces].find(([, { name }]) => name === space) ?? []
+  const reigns = story.leaderships.filter(({ spaces }) => spaces.includes(number ?? 0))
+  const laneOf = (name: string): Lane => {
+    const as = (state: LaneState, all: readonly OpenInterval[]): Lane['stretches'] =>
+      all.map((one) => ({ state, ...whole(one) })).filter((one) => one.toMs > fromMs)
+    const runs = story.runs.filter(({ server }) => server === name)
+    const away = story.away.filter(({ server }) => server === name)
+    const led = reigns.filter(({ leader }) => leader === name)
+    return { name, stretches: [...as('runs', runs), ...as('down', away), ...as('leads', led)] }
+  }
+  const lanes = servers.toSorted(byName).map(laneOf)
+  const isSpecial = ({ stretches }: Lane): boolean => stretches.some(({ state }) => state !== 'runs')
+  const drawn = lanes.length > FEW ? lanes.filter(isSpecial) : lanes
+  return {
+    lanes: drawn,
+    others: lanes.length - drawn.length,
+    outages: story.told
+      .filter(({ isOutage }) => isOutage)
+      .map((one) => whole({ ...one, fromMs: one.atMs }))
+      .toReversed(),
+    unknown: unrecordedIn(past, story),
+  }
+}

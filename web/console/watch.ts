@@ -1,0 +1,91 @@
+/**
+ * Watches a prefix in a strong or available space and formats the events as lines. After a compaction it reports the
+ * gap and resumes at the oldest remaining revision.
+ */
+import { SkeinError, text } from '../../src/platform/base/index.ts'
+import type { AvailableChange, AvailableSpace, Client, WatchEvent } from '../../src/client/index.ts'
+import { escapeText, escapeBytes } from './escape.ts'
+
+export type Line = {
+  readonly atMs: number
+  readonly what: 'written' | 'deleted' | 'note'
+  readonly name: string
+  /** The value, truncated for display. */
+  readonly value: string
+  readonly revision?: number
+}
+
+/** Values are truncated to this length for display. */
+const VALUE_BYTES = 300
+
+export type OnLines = (lines: readonly Line[]) => void
+
+/** Where the watch resumes if the client is replaced. */
+export type ResumePoint = { revision?: number; token?: string }
+
+export async function watchStrong(
+  client: Client,
+  prefix: Uint8Array,
+  place: ResumePoint,
+  onLines: OnLines,
+  signal: AbortSignal,
+): Promise<void> {
+  for (;;) {
+    const from = place.revision === undefined ? {} : { startRevision: place.revision }
+    const watch = client.watch({ prefix, signal, ...from })
+    try {
+      place.revision ??= (await watch.started) + 1
+      for await (const { events, revision } of watch) {
+        place.revision = revision + 1
+        onLines(events.map(lineOf))
+      }
+      return
+    } catch (error) {
+      const first = error instanceof SkeinError && error.code === 'compacted' && error.details['compactRevision']
+      if (typeof first !== 'number') throw error
+      onLines([note(`History was compacted: changes before revision ${first} are missing here.`)])
+      place.revision = first
+    }
+  }
+}
+
+function lineOf({ type, kv }: WatchEvent): Line {
+  const value = kv.value.length > VALUE_BYTES ? `${text(kv.value.subarray(0, VALUE_BYTES))}…` : undefined
+  return {
+    atMs: Date.now(),
+    what: type === 'delete' ? 'deleted' : 'written',
+    name: escapeBytes(kv.key),
+    value: value === undefined ? escapeBytes(kv.value) : escapeText(value),
+    revision: kv.modRevision,
+  }
+}
+
+export async function watchAvailable(
+  space: AvailableSpace,
+  prefix: Uint8Array,
+  place: ResumePoint,
+  onLines: OnLines,
+  signal: AbortSignal,
+): Promise<void> {
+  const watch = space.watch({ prefix, signal, ...(place.token !== undefined && { after: place.token }) })
+  for await (const change of watch) {
+    if (watch.token !== undefined) place.token = watch.token
+    onLines([availableLine(change)])
+  }
+}
+
+function availableLine(change: AvailableChange): Line {
+  if (change.type === 'reset') return note('Changes may be missing here. What there is now follows.')
+  const name = `${change.type} ${escapeText(change.map === undefined ? change.name : `${change.map} / ${change.name}`)}`
+  const line = (isThere: boolean, value: string): Line => ({
+    atMs: Date.now(),
+    what: isThere ? 'written' : 'deleted',
+    name,
+    value: escapeText(value.length > VALUE_BYTES ? `${value.slice(0, VALUE_BYTES)}…` : value),
+  })
+  if (change.type === 'set') return line(change.has, change.element)
+  if (change.type === 'counter') return line(change.value !== undefined, String(change.exact ?? change.value ?? ''))
+  return line(change.values.length > 0, change.values.join(' and at the same time '))
+}
+
+const note = (value: string): Line => ({ atMs: Date.now(), what: 'note', name: '', value })
