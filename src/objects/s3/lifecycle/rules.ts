@@ -78,7 +78,7 @@ export function ruleOf(element: Element): Result<LifecycleRule, S3Error> {
   const numberOf = (one: string | undefined): number | undefined => (one === undefined ? undefined : Number(one))
   return ok({
     id: textOf(element, 'ID') ?? '',
-    isEnabled: status === 'Enabled' && !isUnreadable(element),
+    isOn: status === 'Enabled' && !isUnreadable(element),
     prefix: latin1(utf8(prefixesOf(element)[0] ?? '')),
     sizes: [Math.max(-1, ...above.map(Number)), Math.min(...below.map(Number))],
     days: numberOf(days),
