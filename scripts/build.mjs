@@ -167,7 +167,7 @@ async function buildConsole(build) {
     const standFor = (stand, ...modules) =>
       modules.map((name) => [join(root, 'src', 'client', `${name}.ts`), join(root, 'web', 'console', `${stand}.ts`)])
     const stands = new Map([
-      ...standFor('no-wide', 'sharded/sharded-space'),
+      ...standFor('no-sharding', 'sharded/sharded-space'),
       ...standFor('no-option-table', 'option-table'),
       ...(onlyLooks ? standFor('no-work', ...WORK) : []),
     ])

@@ -3,5 +3,5 @@ import type { AvailableSpace, Client } from '../../src/client/index.ts'
 
 export const withNameChecks = (client: Client): Client => client
 export const availableWithNameChecks = (space: AvailableSpace): AvailableSpace => space
-export const wideWithNameChecks = <Space>(space: Space): Space => space
+export const shardedWithNameChecks = <Space>(space: Space): Space => space
 export const checkClientOptions = (): void => undefined

@@ -9,8 +9,8 @@ const nothing = (): undefined => undefined
 
 export { missing as createBarrier, missing as createDoubleBarrier, missing as createElection }
 export { missing as lock, missing as tryLock }
-export { missing as createCounter, missing as createCells, missing as createRateLimiter }
-export { missing as attemptOf, missing as complete, missing as fail, missing as giveBack, missing as tellProgress }
+export { missing as createCounter, missing as createCasUpdater, missing as createRateLimiter }
+export { missing as attemptOf, missing as complete, missing as fail, missing as requeue, missing as reportProgress }
 export { missing as checkDelay, missing as createSession, missing as limitTime, missing as repeatJob }
 export { missing as startWork, missing as take }
 /** Every queue handle calls these on creation, but uses the results only to push or process jobs. */

@@ -1,6 +1,0 @@
-/** Bundle stub for the sharded space client, which the pages do not use. */
-import type { WideSpace } from '../../src/client/index.ts'
-
-export function openWide(): { readonly space: WideSpace; readonly close: () => void } {
-  throw new Error('the pages have no client for wide spaces')
-}
