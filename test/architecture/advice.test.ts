@@ -15,6 +15,7 @@ import { commandsFor } from '../../src/cli/doctor/doctor-commands.ts'
 import { EXIT } from '../../src/cli/exit.ts'
 import { parseOptions } from '../../src/cli/options.ts'
 import { translate } from '../../src/cli/server/etcd-flags.ts'
+import { readPages } from '../docs/pages.testkit.ts'
 import { startCluster } from '../support/cluster.testkit.ts'
 import { repository } from './sources.ts'
 
@@ -120,6 +121,27 @@ test('every command in a hint, an error, a finding or an alert exists, with its 
   assert.ok(advice.length > 300, `only ${advice.length} texts were found`)
   const problems = advice.flatMap(({ path, text }) => problemsIn(text).map((problem) => `${path}: ${problem}`))
   assert.deepEqual([...new Set(problems)], [])
+})
+
+test('every command in a shell block of the manual is a command line', () => {
+  const commands = readPages()
+    .filter(({ path }) => path !== 'docs/reference/cli.md') // generated from the command table
+    .flatMap(({ path, text }) =>
+      [...text.matchAll(/^```sh\n([^]*?)^```$/gm)]
+        .flatMap(([, block = '']) => block.replaceAll('\\\n', '').split(/\n|&&?|;/))
+        .flatMap((line) => /^\s*(?:npx |\.\/)?skein ([^#]*)/.exec(line)?.[1] ?? [])
+        .map((line) => ({ path, line: line.trim() })),
+    )
+  assert.ok(commands.length > 100, `only ${commands.length} commands were found`)
+  const problems = commands.flatMap(({ path, line }) => {
+    try {
+      check(line.split(/\s+/), true)
+      return []
+    } catch (error) {
+      return [`${path}: skein ${line}: ${(error as Error).message}`]
+    }
+  })
+  assert.deepEqual(problems, [])
 })
 
 test('an invalid suggested command is detected', () => {

@@ -15,7 +15,12 @@ test('package, chart, examples and changelog have the version that servers repor
   const chart = read('deploy/helm/skein/Chart.yaml')
   assert.match(chart, new RegExp(`^version: ${VERSION}$`, 'm'))
   assert.match(chart, new RegExp(`^appVersion: ${VERSION}$`, 'm'))
-  for (const path of ['README.md', 'docs/client.md', 'docs/operations.md', 'deploy/kubernetes/lab-campaign.yaml'])
+  for (const path of [
+    'README.md',
+    'docs/getting-started.md',
+    'docs/operations.md',
+    'deploy/kubernetes/lab-campaign.yaml',
+  ])
     for (const [, named] of read(path).matchAll(/skein[-:](\d+\.\d+\.\d+)/g)) assert.equal(named, VERSION, path)
 })
 

@@ -1,5 +1,5 @@
 /**
- * Runs each recipe of docs/frameworks.md as an application of its own. It must count visits in the cluster, refuse a
+ * Runs each recipe of docs/guides/frameworks.md as an application of its own. It must count visits in the cluster, refuse a
  * caller that asks too often, and end by itself when it is told to.
  */
 import assert from 'node:assert/strict'
@@ -37,7 +37,7 @@ let files: string[] = []
 before(async () => {
   // The directory is inside the package, because only there its name and its dependencies are known.
   directory = mkdtempSync(join(root, 'dist', 'recipes-'))
-  const page = readFileSync(join(root, 'docs/frameworks.md'), 'utf8')
+  const page = readFileSync(join(root, 'docs/guides/frameworks.md'), 'utf8')
   const recipes = [...page.matchAll(RECIPE), ['', 'next.ts', NEXT]]
   for (const [, name = '', code = ''] of recipes) {
     mkdirSync(dirname(join(directory, name)), { recursive: true })

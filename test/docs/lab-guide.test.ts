@@ -1,5 +1,5 @@
 /**
- * Runs the programs in docs/lab.md. Each block that begins with an import is a program. A block without a language has
+ * Runs the programs in docs/guides/simulation-testing.md. Each block that begins with an import is a program. A block without a language has
  * the lines that the program before it prints. The type checker reads the programs as well.
  */
 import assert from 'node:assert/strict'
@@ -18,8 +18,9 @@ const root = repository()
 const directory = mkdtempSync(join(tmpdir(), 'skein-guide-'))
 after(() => rmSync(directory, { recursive: true, force: true }))
 
+const guide = readFileSync(join(root, 'docs/guides/simulation-testing.md'), 'utf8')
 const programs: Program[] = []
-for (const [, language, text = ''] of readFileSync(join(root, 'docs', 'lab.md'), 'utf8').matchAll(BLOCK)) {
+for (const [, language, text = ''] of guide.matchAll(BLOCK)) {
   if (language === 'ts') programs.push({ code: text, prints: [] })
   else if (language === '') programs.at(-1)?.prints.push(...text.trimEnd().split('\n'))
 }

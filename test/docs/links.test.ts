@@ -1,9 +1,10 @@
 /** Checks the links between the pages of the manual. Each must lead to a file, and to a heading that exists. */
 import assert from 'node:assert/strict'
-import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'
 import { repository } from '../architecture/sources.ts'
+import { readPages } from './pages.testkit.ts'
 
 const LINK = /\]\((?!https?:|mailto:)([^)#\s]*)(?:#([^)\s]*))?\)/g
 
@@ -31,12 +32,10 @@ function broken(root: string, path: string, text: string): readonly string[] {
 
 test('every link of the manual leads somewhere', () => {
   const root = repository()
-  const pages = ['README.md', 'ARCHITECTURE.md', ...readdirSync(join(root, 'docs')).map((name) => `docs/${name}`)]
-  const read = pages
-    .filter((path) => path.endsWith('.md'))
-    .map((path) => [path, readFileSync(join(root, path), 'utf8')])
+  const pages = readPages()
+  assert.ok(pages.some(({ path }) => path.startsWith('docs/guides/')))
   assert.deepEqual(
-    read.flatMap(([path = '', text = '']) => broken(root, path, text)),
+    pages.flatMap(({ path, text }) => broken(root, path, text)),
     [],
   )
 })
@@ -44,10 +43,10 @@ test('every link of the manual leads somewhere', () => {
 test('a link to a page or a heading that is gone is found', () => {
   const root = repository()
   const page =
-    '# One thing\n[a](none.md) [b](#one-thing) [c](#two) [d](lab.md) [e](lab.md#none) [f](https://example.org/x)'
+    '# One thing\n[a](none.md) [b](#one-thing) [c](#two) [d](glossary.md) [e](glossary.md#none) [f](https://example.org/x)'
   assert.deepEqual(broken(root, 'docs/x.md', page), [
     'docs/x.md: ](none.md)',
     'docs/x.md: ](#two)',
-    'docs/x.md: ](lab.md#none)',
+    'docs/x.md: ](glossary.md#none)',
   ])
 })

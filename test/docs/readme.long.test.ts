@@ -8,24 +8,38 @@ import { mkdtempSync, readFileSync, rmSync, symlinkSync, mkdirSync, writeFileSyn
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { freePorts } from '../../src/platform/world/node/index.ts'
 import { startCluster } from '../support/cluster.testkit.ts'
 import { repository } from '../architecture/sources.ts'
-
-const SNIPPET = /^```ts\n([\s\S]*?)^```$/gm
 
 /** The types of Node.js are left out, because an application need not have them. */
 const COMPILER = ['--strict', '--ignoreConfig', '--module', 'nodenext', '--target', 'es2022']
 
-const PAGES: readonly (readonly [page: string, snippets: number, prints: RegExp])[] = [
+/** The address of the server that the embedding guide starts. */
+const EMBEDDED = '127.0.0.1:7711'
+
+const PAGES: readonly (readonly [page: string, snippets: number, prints: RegExp, language?: 'js'])[] = [
   ['README.md', 1, /^100\n$/],
-  ['docs/client.md', 4, /^100\nann 100\nbob 20\ntrue \d+\nput ann undefined\nput bob undefined\n[^]*1\n$/],
-  ['docs/spaces.md', 1, /^\[ 'default', 'orders' \]\n$/],
+  ['docs/getting-started.md', 1, /^hello from a program\nruns: 1\n$/, 'js'],
+  [
+    'docs/guides/key-value.md',
+    9,
+    /^100\nann 100\nbob 20\ntrue \d+\n\[ 'no', undefined \]\nput ann undefined\nput bob undefined\n[^]*100\n$/,
+  ],
+  ['docs/guides/locks.md', 3, /^true \d+\nfalse\n$/],
+  ['docs/guides/queues.md', 1, /^\[ 'ann', 'bob', 'eve', 'joe' \]\n$/],
+  ['docs/guides/rate-limits.md', 3, /^allowed\n1\n$/],
+  ['docs/guides/spaces.md', 1, /^\[ 'default', 'orders' \]\n$/],
+  ['docs/guides/sharding.md', 2, /^ann\/profile Ann\nzoe\/profile Zoe\ntrue\n$/],
+  ['docs/guides/crdts.md', 3, /^1\n$/],
+  ['docs/guides/embedding.md', 1, /^hello\n$/],
 ]
 
-for (const [page, least, prints] of PAGES) {
+for (const [page, least, prints, language = 'ts'] of PAGES) {
   test(`${page}: its TypeScript runs as it stands`, async () => {
     const root = repository()
-    const snippets = [...readFileSync(join(root, page), 'utf8').matchAll(SNIPPET)].map(([, code = '']) => code)
+    const snippet = new RegExp(`^\`{3}${language}\\n([^]*?)^\`{3}$`, 'gm')
+    const snippets = [...readFileSync(join(root, page), 'utf8').matchAll(snippet)].map(([, code = '']) => code)
     assert.ok(snippets.length >= least, 'the snippets were found')
     const cluster = await startCluster(3)
     const directory = mkdtempSync(join(tmpdir(), 'skein-readme-'))
@@ -34,11 +48,13 @@ for (const [page, least, prints] of PAGES) {
       mkdirSync(join(directory, 'node_modules'))
       symlinkSync(root, join(directory, 'node_modules', 'skein'))
       const [one, two, three] = cluster.endpoints
+      const [port] = await freePorts(1)
       const program = snippets
         .join('\n')
         .replace('127.0.0.1:7701', one as string)
         .replace('127.0.0.1:7702', two as string)
         .replace('127.0.0.1:7703', three as string)
+        .replace(EMBEDDED, `127.0.0.1:${port}`)
       writeFileSync(join(directory, 'program.mts'), program)
       const compiled = await run(directory, join(root, 'node_modules/typescript/bin/tsc'), ...COMPILER, 'program.mts')
       assert.equal(compiled.status, 0, compiled.stdout)

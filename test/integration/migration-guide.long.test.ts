@@ -1,5 +1,5 @@
 /**
- * Runs the migrations of docs/coming.md with Debian's redis-server, BullMQ and rclone. Old and new systems run side by
+ * Runs the migrations of docs/guides/migration.md with Debian's redis-server, BullMQ and rclone. Old and new systems run side by
  * side, and nothing is lost or duplicated.
  */
 import assert from 'node:assert/strict'

@@ -97,7 +97,7 @@ const COMMANDS: readonly Subcommand[] = [
     options: LAB_CHECK_OPTIONS,
     details: [
       'Exits with 0 if a correct system could have given these answers, with 1 if not, with 2 if that could not be decided, and with 3 if the file or an option is wrong.',
-      'Reads histories of Jepsen and Knossos (EDN), Jepsen logs, and JSON objects with the same fields: process, type (invoke, ok, fail, info), f, key, value. docs/histories.md shows how to record them.',
+      'Reads histories of Jepsen and Knossos (EDN), Jepsen logs, and JSON objects with the same fields: process, type (invoke, ok, fail, info), f, key, value. docs/guides/history-checking.md shows how to record them.',
       'For transactions (append, rw-register), it names the anomalies and the weakest isolation level that they rule out.',
     ],
     examples: ['check history.edn', 'check lock.jsonl --model lock'],

@@ -96,7 +96,7 @@ export const KINDS: Readonly<Record<FailureCode, Omit<FailureKind, 'meaning'>>> 
   stopping: kind(true, 'Use another server.'),
   'invalid-request': kind(
     false,
-    'The message names the rule; docs/client.md and `skein help COMMAND` show what each call takes.',
+    'The message names the rule; docs/guides/key-value.md and `skein help COMMAND` show what each call takes.',
   ),
   'space-unknown': kind(false, 'Create it with `skein space create NAME`, or use one that `skein space list` shows.'),
   'space-exists': kind(false, 'Use it, or choose another name: `skein space list` shows all.'),

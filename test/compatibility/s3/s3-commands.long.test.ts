@@ -106,20 +106,24 @@ for (const [program, sync] of Object.entries(SYNC))
     assert.deepEqual(contentsIn(back), contentsIn(from))
   })
 
-test('Terraform keeps its state with the settings in docs/files.md', { skip: missing('terraform') }, async () => {
-  const page = readFileSync(new URL('../../../../docs/files.md', import.meta.url), 'utf8')
-  const [, settings = ''] = /```hcl\n([^`]*)```/.exec(page) ?? []
-  assert.match(settings, /bucket += "state"[^]*encrypt += true/)
-  const backend = settings.replace('127.0.0.1:7701', endpoint)
-  const at = join(directory, 'terraform')
-  mkdirSync(at)
-  writeFileSync(join(at, 'main.tf'), `terraform {\n${backend}}\noutput "shop" {\n  value = "open"\n}\n`)
-  const terraform = (...words: string[]): Promise<string> => run('terraform', [`-chdir=${at}`, ...words])
-  await terraform('init', '-input=false')
-  await terraform('apply', '-input=false', '-auto-approve')
-  assert.equal((await terraform('output', '-raw', 'shop')).trim(), 'open')
-  assert.match(await aws('s3', 'ls', 's3://state'), /^[^\n]* shop\.tfstate\n$/)
-})
+test(
+  'Terraform keeps its state with the settings in docs/guides/object-storage.md',
+  { skip: missing('terraform') },
+  async () => {
+    const page = readFileSync(new URL('../../../../docs/guides/object-storage.md', import.meta.url), 'utf8')
+    const [, settings = ''] = /```hcl\n([^`]*)```/.exec(page) ?? []
+    assert.match(settings, /bucket += "state"[^]*encrypt += true/)
+    const backend = settings.replace('127.0.0.1:7701', endpoint)
+    const at = join(directory, 'terraform')
+    mkdirSync(at)
+    writeFileSync(join(at, 'main.tf'), `terraform {\n${backend}}\noutput "shop" {\n  value = "open"\n}\n`)
+    const terraform = (...words: string[]): Promise<string> => run('terraform', [`-chdir=${at}`, ...words])
+    await terraform('init', '-input=false')
+    await terraform('apply', '-input=false', '-auto-approve')
+    assert.equal((await terraform('output', '-raw', 'shop')).trim(), 'open')
+    assert.match(await aws('s3', 'ls', 's3://state'), /^[^\n]* shop\.tfstate\n$/)
+  },
+)
 
 test('the AWS CLI paginates, reads ranges and makes conditional requests', { skip: missing('aws') }, async () => {
   const file = join(directory, 'ten')
