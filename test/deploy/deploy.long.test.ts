@@ -360,8 +360,10 @@ test('the lab campaign is a valid Kubernetes job whose pods divide the seeds', a
   assert.equal(at(job, 'spec.parallelism'), shards)
 })
 
-test('the commands in docs/operations.md and docs/spaces.md are valid', () => {
-  const text = ['operations.md', 'spaces.md'].map((page) => readFileSync(join(root, 'docs', page), 'utf8')).join('\n')
+test('the commands in docs/operations.md and docs/guides/spaces.md are valid', () => {
+  const text = ['operations.md', 'guides/spaces.md']
+    .map((page) => readFileSync(join(root, 'docs', page), 'utf8'))
+    .join('\n')
   const blocks = [...text.matchAll(/```sh\n([^]*?)```/g)].map(([, block]) => block as string)
   const lines = blocks.flatMap((block) => block.split('\n')).map((line) => line.replace(/\s+#.*$/, ''))
   const commands = lines.flatMap(

@@ -1,4 +1,4 @@
-/** Tests that the header support table covers AWS's reference and matches `docs/files.md`. */
+/** Tests that the header support table covers AWS's reference and matches `docs/reference/s3-compatibility.md`. */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
@@ -68,8 +68,8 @@ test('the support table lists every AWS header and parameter of the implemented 
   assert.deepEqual(open, [])
 })
 
-test('docs/files.md has the same list', () => {
-  const page = readFileSync(new URL('../../../../docs/files.md', import.meta.url), 'utf8')
+test('docs/reference/s3-compatibility.md has the same list', () => {
+  const page = readFileSync(new URL('../../../../docs/reference/s3-compatibility.md', import.meta.url), 'utf8')
   const section = page.slice(page.indexOf('### Header fields and parameters')).split('\n## ')[0] ?? ''
   const wordsIn = (text: string): readonly string[] => Array.from(text.matchAll(/`([^`]+)`/g), ([, word = '']) => word)
   const [, , served = '', , taken = ''] = section.split('\n\n')
