@@ -207,7 +207,7 @@ const OTHER_ROWS: Readonly<Record<string, Row>> = {
     expected: '404',
   },
   'an octal quota, and all history is kept': {
-    flags: ['--quota-backend-bytes=020000000'],
+    flags: ['--quota-backend-bytes=020000000', '--auto-compaction-retention=0'],
     probe: fillUp,
     expected: 'full; first revision: done',
   },
