@@ -20,7 +20,6 @@ import { createDiskSpace } from './disk-space.ts'
 import { createNetwork } from './network.ts'
 import { createPasswordHashes } from './passwords.ts'
 import { openSigner } from './signatures.ts'
-import { createShortHmac } from './short-hmac.ts'
 import { nodeChecksums } from './checksums.ts'
 import { processName } from './process-name.ts'
 import { createTurns } from './turns.ts'
@@ -78,7 +77,7 @@ export function openNodeWorld(options: NodeWorldOptions): NodeWorld {
     diagnostics,
     endOfTurn: turns.endOfTurn,
     ...nodeChecksums,
-    authenticate: createAuthentication(),
+    authenticate,
     gzip: (bytes, level) => new Uint8Array(zlib.gzipSync(bytes, { level })),
     openSigner,
     ...(options.tracing !== undefined && { tracing: options.tracing }),
@@ -91,19 +90,11 @@ export function openNodeWorld(options: NodeWorldOptions): NodeWorld {
   }
 }
 
-/**
- * Returns an HMAC-SHA256 (RFC 2104) function over the concatenated `parts`. The MAC has 32 bytes, truncated to 16 for
- * short messages. The TypeScript fallback gives the same result, much more slowly.
- */
-function createAuthentication(): (key: Uint8Array, parts: readonly Uint8Array[]) => Uint8Array {
-  const shortHmac = createShortHmac()
-  return (key, parts) => {
-    const short = shortHmac(key, parts)
-    if (short !== undefined) return short
-    const hmac = createHmac('sha256', key)
-    for (const part of parts) hmac.update(part)
-    return new Uint8Array(hmac.digest())
-  }
+/** Native HMAC-SHA256 for peer traffic. The portable fallback gives the same result, much more slowly. */
+function authenticate(key: Uint8Array, parts: readonly Uint8Array[]): Uint8Array {
+  const hmac = createHmac('sha256', key)
+  for (const part of parts) hmac.update(part)
+  return new Uint8Array(hmac.digest())
 }
 
 /** The real `setImmediate`, captured at load time because a running simulation patches the global. */
