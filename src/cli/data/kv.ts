@@ -10,7 +10,7 @@ import { commandName } from '../command-name.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
 import { flag, option } from '../options.ts'
 import type { Output } from '../output.ts'
-import { prefixEnd } from './prefix.ts'
+import { prefixEnd } from '../../client/index.ts'
 import { printable } from '../printable.ts'
 import { parseTxn } from './txn-input.ts'
 

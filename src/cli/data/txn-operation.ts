@@ -4,7 +4,7 @@ import type { RequestOp } from '../../protocol/etcd/index.ts'
 import { PUT_DEFAULTS, RANGE_DEFAULTS, SORT_ORDER, SORT_TARGET } from '../../protocol/etcd/index.ts'
 import { usage } from '../exit.ts'
 import { leaseIdOf } from './lease-id.ts'
-import { prefixEnd } from './prefix.ts'
+import { prefixEnd } from '../../client/index.ts'
 import { unquote, wordsOf } from './txn-tokenizer.ts'
 
 const FLAGS: ReadonlyMap<string, readonly string[]> = new Map([

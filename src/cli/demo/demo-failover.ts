@@ -4,7 +4,7 @@ import type { Client } from '../../client/index.ts'
 import { fetchStatuses, countCaughtUp, pause, waitForLeader } from '../cluster/wait-for-leader.ts'
 import { majorityOf } from '../../ops/health/index.ts'
 import type { Connect } from '../client-session.ts'
-import { prefixEnd } from '../data/prefix.ts'
+import { prefixEnd } from '../../client/index.ts'
 import type { ServerView, Supervisor } from '../up/supervisor.ts'
 import type { Column, Row } from '../table.ts'
 
