@@ -9,6 +9,8 @@
 /** The voters' current wall clocks as known to this server, in Unix milliseconds. */
 export type Clocks = { readonly voters: number; readonly known: readonly number[] }
 
+export const NO_CLOCKS: Clocks = { voters: 1, known: [] }
+
 /** 1 January 2025. An earlier clock was never set, as on a machine without an RTC battery. */
 const MIN_VALID_TIME_MS = 1_735_689_600_000
 const SLEW_RATE = 0.5

@@ -4,7 +4,7 @@
  */
 import type { Result } from '../../platform/base/index.ts'
 import { err, invariant, ok } from '../../platform/base/index.ts'
-import { jobOutcomesIn, countWorkers, readQueueMetrics } from '../../storage/mvcc/index.ts'
+import { jobOutcomesIn } from '../../storage/mvcc/index.ts'
 import type { RaftOptions, RaftStart } from '../../raft/index.ts'
 import { createRaft } from '../../raft/index.ts'
 import type { World } from '../../platform/world/index.ts'
@@ -15,46 +15,37 @@ import type { Consistency } from './maintenance/consistency.ts'
 import { createConsistency } from './maintenance/consistency.ts'
 import { createDiskStalls } from './maintenance/disk-stalls.ts'
 import type { LeaseManager } from './leases/lease-manager.ts'
-import { isBeforeCutover, checkClientsAllowed } from './etcd-mirror.ts'
+import { isBeforeCutover } from './etcd-mirror.ts'
 import { createLeaseManager } from './leases/lease-manager.ts'
 import type { MemberChanges } from './members/member-changes.ts'
 import { createMemberChanges } from './members/member-changes.ts'
-import { neededByFollowers, onClientsWait, onFrame, onPeerDown, onPeerUp, successor } from './peers.ts'
 import { createProposalRouting } from './proposals/proposal-routing.ts'
 import { createProposals } from './proposals/proposals.ts'
 import { createReads } from './reads.ts'
 import { syncFeatureLevel, send } from './ready.ts'
 import { recover } from './recovery.ts'
-import { confirmLeadership, confirmRead, propose, checkReadable, STOPPING, transferLeadership } from './requests.ts'
-import { closeReceiver, createSnapshotReceiver, openSnapshots } from './snapshots/snapshot-receiver.ts'
-import { closeSender, createSnapshotSender, resumeSending } from './snapshots/snapshot-sender.ts'
+import { confirmLeadership, propose } from './requests.ts'
+import { createSnapshotReceiver } from './snapshots/snapshot-receiver.ts'
+import { createSnapshotSender } from './snapshots/snapshot-sender.ts'
 import type { ReplicaState } from './state.ts'
 import { step } from './state.ts'
 import type { RevisionTimestamps } from './maintenance/revision-timestamps.ts'
 import { createRevisionTimestamps } from './maintenance/revision-timestamps.ts'
 import { createWritability, type Writability } from './maintenance/write-availability.ts'
 import { hashScope } from './spaces/splits.ts'
-import { isRestoring, restoreRefusal } from './spaces/restoring.ts'
+import { isRestoring } from './spaces/restoring.ts'
 import { createTransfers } from './members/leader-transfers.ts'
-import type { Clocks } from './cluster-time.ts'
+import { NO_CLOCKS } from './cluster-time.ts'
 import { runTurn } from './turn.ts'
-import type {
-  Replica,
-  ReplicaEnvironment,
-  ReplicaOptions,
-  ReplicaStats,
-  ReplicaStatus,
-  SnapshotStats,
-} from './types.ts'
+import type { Replica, ReplicaEnvironment, ReplicaOptions } from './types.ts'
 import { withSharedShape } from './proposals/pending-requests.ts'
+import { replicaInterface } from './facade.ts'
 
 /** Timeout for the leader's own lease and timestamp proposals, after which it proposes them again. */
 const LEASE_PROPOSAL_MS = 10_000
 
 /** Election timeouts for which requests wait for a leader before they are rejected; enough for a viable election. */
 const LEADER_GRACE = 3
-
-const NO_CLOCKS: Clocks = { voters: 1, known: [] }
 
 /** Opens the group's replica by recovery, or bootstraps it from `options.bootstrap`. */
 export function openReplica(
@@ -291,157 +282,4 @@ function openLeases(
     confirm: (deadlineMs, done) => confirmLeadership(replica(), deadlineMs, done),
     wake: () => replica().schedule(),
   })
-}
-
-function replicaInterface(replica: ReplicaState): Replica {
-  const { applier, environment, leases, options, snapshotSender, world } = replica
-  return {
-    group: options.group,
-    get store() {
-      return applier.store
-    },
-    get bounds() {
-      return applier.bounds
-    },
-    get cuts() {
-      return applier.cuts
-    },
-    onCuts(changed) {
-      replica.splitListeners.add(changed)
-      return () => void replica.splitListeners.delete(changed)
-    },
-    alarms: () => applier.alarms.list(),
-    refusalOfClients: () => checkClientsAllowed(applier.follow) ?? restoreRefusal(applier.restoreRecord),
-    following: () => applier.follow,
-    spaces: () => applier.catalogue.spaces,
-    drained: () => applier.catalogue.drained,
-    rootOf: (space) => applier.catalogue.rootOf(space),
-    isReserved: (space) => applier.catalogue.isReserved(space),
-    rightsIn: (space) => applier.catalogue.rightsIn(space),
-    get userNumbers() {
-      return applier.catalogue.userNumbers
-    },
-    get auth() {
-      return applier.auth
-    },
-    onAuth(changed) {
-      replica.authListeners.add(changed)
-      return () => void replica.authListeners.delete(changed)
-    },
-    onJobs(listener) {
-      replica.jobListeners.add(listener)
-      return () => void replica.jobListeners.delete(listener)
-    },
-    timeMs: () => timeOf(replica),
-    watches: applier.watches,
-    whenWhole: (callback) => applier.whenWhole(callback),
-    whenOldVersionsRemoved: (revision, callback) => applier.oldVersions.whenRemoved(revision, callback),
-    propose: (request, done) => propose(replica, request, done),
-    linearizable: (deadlineMs, done, trustsClocks) => confirmRead(replica, deadlineMs, done, trustsClocks),
-    askLease(ask, deadlineMs, done) {
-      const rejection = checkReadable(replica)
-      if (rejection !== undefined) return done(err(rejection))
-      leases.ask(ask, deadlineMs, done)
-      return replica.schedule()
-    },
-    hashKeys: (kind, revision, done) => replica.consistency.hashKeys(kind, revision, done),
-    transferLeadership: (to, deadlineMs, done) => transferLeadership(replica, to, deadlineMs, done),
-    campaign: () => void step(replica, { type: 'campaign' }),
-    successor: (excluded) => successor(replica, excluded),
-    onRaft(message) {
-      if (message.type === 'readIndex') onClientsWait(replica, message.from)
-      step(replica, { type: 'message', message })
-    },
-    onFrame: (from, frame) => onFrame(replica, from, frame),
-    onBulkDrain: (peer) => resumeSending(snapshotSender, peer),
-    onPeerUp: (peer, lane) => onPeerUp(replica, peer, lane),
-    onPeerDown: (peer, lane) => onPeerDown(replica, peer, lane),
-    onEngineDurable() {
-      if (replica.isClosed) return
-      const now = replica.raft.status()
-      const base = applier.compactionBase(now.firstIndex, neededByFollowers(replica, now))
-      if (base === undefined) return
-      environment.log.compact(options.group, base)
-      step(replica, { type: 'compacted', index: base.index })
-    },
-    onEnginePressure(isUnderPressure) {
-      replica.enginePressureSinceMs = isUnderPressure ? world.clock.monotonicMs() : undefined
-      if (!isUnderPressure) replica.schedule()
-    },
-    onLogFull(isFull) {
-      replica.isLogFull = isFull
-      replica.schedule()
-    },
-    status: () => statusOf(replica),
-    term: () => replica.term,
-    stats: () => statsOf(replica),
-    close: () => close(replica),
-  }
-}
-
-function timeOf({ applier, environment, world }: ReplicaState): number {
-  return applier.time.now(world.clock.monotonicMs(), environment.clocks?.() ?? NO_CLOCKS)
-}
-
-function statusOf({ raft, applier, role, leader, term, proposals, reads, leases }: ReplicaState): ReplicaStatus {
-  const { lastIndex, persisted, commit, config } = raft.basicStatus()
-  return {
-    role,
-    leader,
-    term,
-    lastIndex,
-    config,
-    durableIndex: persisted,
-    commitIndex: commit,
-    appliedIndex: applier.appliedIndex,
-    revision: applier.store.revision,
-    membership: applier.members.membership,
-    pendingProposals: proposals.size(),
-    pendingReads: reads.size(),
-    pendingLeaseAsks: leases.needLeader(),
-  }
-}
-
-function statsOf(replica: ReplicaState): ReplicaStats {
-  const { applier, environment, options, proposals, reads, snapshotSender, snapshotReceiver } = replica
-  return {
-    ...applier.stats(),
-    failedProposals: proposals.failed(),
-    failedReads: reads.failed(),
-    keys: applier.store.keyCount,
-    leases: applier.store.leases.count,
-    alarms: applier.alarms.list().length,
-    snapshotsSent: snapshotStats(snapshotSender, snapshotSender.streams.size),
-    snapshotsReceived: snapshotStats(snapshotReceiver, openSnapshots(snapshotReceiver)),
-    watches: applier.watches.stats(),
-    queues() {
-      const nowMs = timeOf(replica)
-      const { engine } = environment
-      return {
-        nowMs,
-        figures: readQueueMetrics(engine, options.space, applier.store, nowMs),
-        workersOf: (queue) => countWorkers(engine, options.space, applier.store, queue),
-      }
-    },
-  }
-}
-
-function snapshotStats({ done, failed }: Omit<SnapshotStats, 'open'>, open: number): SnapshotStats {
-  return { open, done, failed }
-}
-
-function close(replica: ReplicaState): void {
-  if (replica.isClosed) return
-  replica.isClosed = true
-  replica.timer?.handle.cancel()
-  replica.delayedAppendTimer?.handle.cancel()
-  // Report the end of write availability: if a write was already stalled, the outage began before this shutdown.
-  replica.writability.ended(replica.world.clock.monotonicMs())
-  replica.commitNotices.close()
-  replica.applier.close()
-  closeSender(replica.snapshotSender)
-  closeReceiver(replica.snapshotReceiver)
-  replica.consistency.close()
-  replica.revisionTimestamps.close()
-  for (const requests of replica.waiting) requests.failAll(STOPPING)
 }

@@ -27,7 +27,7 @@ export const LAB_MUTANTS: readonly Mutant[] = [
     mistake: 'the status calls durable what is still being written',
     edits: [
       {
-        file: 'src/replication/replica/replica.ts',
+        file: 'src/replication/replica/facade.ts',
         text: 'durableIndex: persisted,',
         replacement: 'durableIndex: lastIndex,',
       },
