@@ -1,8 +1,10 @@
 /** Tests cron expressions against the runtime's calendar. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { Cron } from 'croner'
 import fc from 'fast-check'
 import { SkeinError } from '../../platform/base/index.ts'
+import { SEED } from '../../platform/base/property-seed.testkit.ts'
 import { nextTick, parseCron } from './cron.ts'
 
 const from = (expression: string, date: string): string => {
@@ -57,5 +59,28 @@ test('no time between two ticks matches the expression', () => {
       for (let at = next - 60_000, left = 2_000; at > after && left > 0; at -= 60_000, left--) assert.ok(!fits(at))
     }),
     { seed: 1, numRuns: 100 },
+  )
+})
+
+test('the next tick is the one that croner computes', () => {
+  const field = (min: number, max: number) => {
+    const value = fc.integer({ min, max })
+    const range = fc.tuple(value, value).map(([a, b]) => `${Math.min(a, b)}-${Math.max(a, b)}`)
+    const stepped = fc.tuple(range, fc.integer({ min: 1, max: 5 })).map((parts) => parts.join('/'))
+    const list = fc.array(fc.oneof(value.map(String), range, stepped), { minLength: 1, maxLength: 3 })
+    return fc.oneof(
+      fc.constant('*'),
+      list.map((parts) => parts.join(',')),
+    )
+  }
+  const expressions = fc.tuple(field(0, 59), field(0, 59), field(0, 23), field(1, 28), field(1, 12), field(0, 6))
+  const times = fc.integer({ min: Date.UTC(2020, 0), max: Date.UTC(2040, 0) })
+  fc.assert(
+    fc.property(expressions, times, (fields, afterMs) => {
+      const expression = fields.join(' ')
+      const expected = new Cron(expression, { utcOffset: 0 }).nextRun(new Date(afterMs))
+      assert.equal(nextTick(parseCron(expression), afterMs), expected?.getTime())
+    }),
+    { seed: SEED, numRuns: 500 },
   )
 })

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { createHmac } from 'node:crypto'
 import { test } from 'node:test'
+import { jwtVerify, SignJWT } from 'jose'
 import { clusterId, ok, utf8 } from '../../../platform/base/index.ts'
 import { openNodeWorld } from '../../../platform/world/node/index.ts'
 import { createJwtTokens, openJwtSigner } from './jwt.ts'
@@ -75,4 +76,20 @@ test('unsuitable keys are rejected with the reason', () => {
   assert.match(why('none'), /there is no signature method "none"/)
   assert.match(why('RS256'), /a private or a public key is needed/)
   assert.match(why('RS256', SECRET), /the private key cannot be read/)
+})
+
+test('jose verifies Skein’s tokens, and Skein accepts those of jose', async () => {
+  const { tokens, nowMs } = rig()
+  const ann = { name: 'änn', passwordRevision: undefined, revision: 7 }
+  const issued = tokens.issue({ ...ann, passwordRevision: 3 })
+  assert.ok(issued.ok)
+  const { payload } = await jwtVerify(issued.value, SECRET, { algorithms: ['HS256'], currentDate: new Date(nowMs) })
+  assert.deepEqual([payload['username'], payload['revision']], [ann.name, ann.revision])
+  const signed = (alg: string) =>
+    new SignJWT({ username: ann.name, revision: 7 })
+      .setProtectedHeader({ alg })
+      .setExpirationTime(1_000_060)
+      .sign(SECRET)
+  assert.deepEqual(tokens.holderOf(await signed('HS256')), ann)
+  assert.equal(tokens.holderOf(await signed('HS512')), undefined)
 })
