@@ -169,6 +169,7 @@ function mayUsePackage(path: string, name: string): boolean {
   if (path.startsWith('web/')) return name === 'preact'
   if (name === 'lmdb') return isLmdb(path)
   if (name === 'bcryptjs') return moduleOf(path) === NODE_WORLD
+  if (name === 'mrmime') return moduleOf(path) === 'cli'
   // Optional peer dependencies, which are loaded on use.
   if (name === 'ioredis' || name === 'pg') return path === 'src/cli/migration/drivers.ts'
   return name === '@noble/hashes'
