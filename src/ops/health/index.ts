@@ -45,5 +45,6 @@ export { type Outage, type IncidentReport, incidentReportOf, type Incident } fro
 export { WALL_CLOCK_METRIC, readClock } from './clock-skew.ts'
 export { unreadMetrics, unreadSpaces } from './unexamined.ts'
 export { type Uptime, uptimes } from './uptimes.ts'
-export { type LiveState, examineCluster, isClusterUnreachable } from './cluster.ts'
+export { type LiveState, examineCluster } from './cluster.ts'
+export { isClusterUnreachable } from './server-reachability.ts'
 export { describeGroup, examineObjectGroups, type Margin, marginOf } from './failure-margin.ts'

@@ -1,0 +1,164 @@
+/** Findings about servers and endpoints that do not respond, or that belong to another cluster. */
+import { type ClusterState, type ServerProbe, isUp } from './cluster-state.ts'
+import type { Commands } from './commands.ts'
+import type { Finding } from './findings.ts'
+import { SLOW_SERVER_ADVICE, slowServersIn } from './slow-servers.ts'
+
+export type Probes = {
+  readonly standing: ClusterState
+  /** Endpoints that are unreachable or belong to another cluster. */
+  readonly strangers: readonly ServerProbe[]
+  readonly commands: Commands
+}
+
+export function examineReachability(probes: Probes): Finding[] {
+  const { standing } = probes
+  return [
+    ...mismatchedClusters(probes),
+    ...absentServers(probes),
+    ...busyServers(standing),
+    ...unreachedServers(standing),
+    ...deadEndpoints(probes),
+    ...newServers(probes),
+    ...startingServers(probes),
+  ]
+}
+
+/** True if no server responds and no local supervisor knows of one. */
+export function isClusterUnreachable({ asked }: ClusterState): boolean {
+  return asked.every(({ status, process }) => status === undefined && process === undefined)
+}
+
+export function unreachableFinding({ standing: { asked }, commands }: Probes): Finding {
+  const problems = [...new Set(asked.map(({ problem }) => problem ?? 'no answer'))]
+  const busy = slowServersIn({ asked })
+  if (busy.length > 0) {
+    return {
+      code: 'servers-busy',
+      severity: 'error',
+      what: `${busy.map(({ name, address }) => (name === '?' ? address : name)).join(', ')} did not answer in time.`,
+      evidence: problems.length > 1 ? asked.map(({ address, problem }) => `${address}: ${problem}`) : problems,
+      fix: SLOW_SERVER_ADVICE,
+    }
+  }
+  return {
+    code: 'unreachable',
+    severity: 'error',
+    what: `No server answers ${commands.place}.`,
+    evidence: problems.length > 1 ? asked.map(({ address, problem }) => `${address}: ${problem}`) : problems,
+    fix: commands.howToReach(problems),
+  }
+}
+
+function mismatchedClusters({ standing, strangers }: Probes): Finding[] {
+  const ids = new Map<bigint, string[]>()
+  for (const { address, status } of [...standing.asked, ...strangers]) {
+    const id = status?.header?.clusterId
+    if (id !== undefined) ids.set(id, [...(ids.get(id) ?? []), address])
+  }
+  if (ids.size < 2) return []
+  return [
+    {
+      code: 'cluster-mismatch',
+      severity: 'error',
+      what: `The servers belong to ${ids.size} different clusters.`,
+      evidence: [...ids].map(([id, servers]) => `${servers.join(', ')}: cluster ${id.toString(16)}`),
+      fix: 'Name only servers of one cluster. If they should be one, start all of them with the same --cluster and --cluster-token.',
+    },
+  ]
+}
+
+/** Reports servers that `skein up` is starting now. */
+function startingServers({ standing }: Probes): Finding[] {
+  return standing.asked
+    .filter(({ status, process }) => status === undefined && process === 'starting')
+    .map(({ name, problem }) => ({
+      code: 'server-starting',
+      severity: 'warning',
+      server: name,
+      what: `${name} is starting and does not answer yet.`,
+      evidence: ['process: starting', ...(problem === undefined ? [] : [problem])],
+      fix: 'Try again in a moment: after a crash, a server first reads its log.',
+    }))
+}
+
+function newServers({ standing, commands }: Probes): Finding[] {
+  return standing.asked
+    .filter(({ status, isNew }) => status === undefined && isNew === true)
+    .map(({ name, address }) => ({
+      code: 'not-started-yet',
+      severity: 'warning',
+      server: name,
+      what: `A member was added at ${address} and has not started yet.`,
+      evidence: [`it has no name, only an id: ${name}`],
+      fix: `Start it there with skein server --join, or remove it: ${commands.line(`member remove ${name}`)}`,
+    }))
+}
+
+function absentServers({ standing, commands }: Probes): Finding[] {
+  const busy = slowServersIn(standing)
+  // A replaced member may be down without harm. `leaving-members.ts` reports what blocks its removal.
+  const counted = standing.asked.filter(({ leaves }) => leaves !== true)
+  return counted
+    .filter(
+      (server) => !isUp(server) && !busy.includes(server) && server.isNew !== true && server.process !== 'starting',
+    )
+    .map((server) => ({
+      code: server.process === 'paused' ? 'server-paused' : 'server-down',
+      severity: 'error',
+      server: server.name,
+      what:
+        server.process === 'paused'
+          ? `${server.name} is paused: its process is stopped and answers nobody.`
+          : `${server.name} does not answer at ${server.address}.`,
+      evidence: [
+        server.problem ?? 'no answer',
+        ...(server.process === undefined ? [] : [`process: ${server.process}`]),
+      ],
+      fix: fixOfAbsent(server, commands),
+    }))
+}
+
+/** Reports servers that timed out but are known to be running. */
+function busyServers(standing: ClusterState): Finding[] {
+  return slowServersIn(standing).map(({ name, problem, seenBy }) => ({
+    code: 'server-busy',
+    severity: 'warning',
+    server: name,
+    what: `${name} runs, but did not answer in time.`,
+    evidence: [problem ?? 'no answer', ...(seenBy === undefined ? [] : [`${seenBy} has a connection with it`])],
+    fix: SLOW_SERVER_ADVICE,
+  }))
+}
+
+/** Reports servers that run but cannot be reached from here, so that they cannot be examined. */
+function unreachedServers({ asked }: ClusterState): Finding[] {
+  return asked
+    .filter(({ status, seenBy, isSilent }) => status === undefined && seenBy !== undefined && isSilent !== true)
+    .map(({ name, address, problem, seenBy }) => ({
+      code: 'not-reachable-from-here',
+      severity: 'warning',
+      server: name,
+      what: `${name} runs, but ${address} cannot be reached from here, so ${name} was not examined.`,
+      evidence: [problem ?? 'no answer', `${seenBy} has a connection with it`],
+      fix: 'Name an address that leads to it from here with --endpoints, or run skein doctor where the servers run.',
+    }))
+}
+
+function deadEndpoints({ strangers }: Probes): Finding[] {
+  return strangers
+    .filter(({ status }) => status === undefined)
+    .map(({ address, problem }) => ({
+      code: 'endpoint-unreachable',
+      severity: 'warning',
+      what: `No server answers at the endpoint ${address}.`,
+      evidence: [problem ?? 'no answer'],
+      fix: 'Correct the address. If it leads to a server through a tunnel or a mapped port, check whether that server runs.',
+    }))
+}
+
+function fixOfAbsent({ name, process }: ServerProbe, commands: Commands): string {
+  if (process === 'paused') return `Let it go on: ${commands.line(`resume ${name}`)}`
+  if (process !== undefined) return `Start it again: ${commands.line(`restart ${name}`)}`
+  return 'If it has ended, find the reason in its server.log and start it again. If it runs, check whether the network lets you reach it.'
+}
