@@ -85,7 +85,7 @@ test('status renders a leader, and leaderless, paused, down and unreachable serv
     'SERVER  ADDRESS         ROLE     TERM  DURABLE  APPLIED  REVISION    SIZE  ANSWERS IN',
     'S1      127.0.0.1:7701  leader      3       12       12         7  20 KiB      0.8 ms',
     'S2      127.0.0.1:7702  cut off  no leader known; see its server.log',
-    'S3      127.0.0.1:7703  paused   let it go on: skein resume S3',
+    'S3      127.0.0.1:7703  paused   resume it: skein resume S3',
     'S4      127.0.0.1:7704  down     bring it back: skein restart S4',
     'S5      127.0.0.1:7705  down     nothing listens there',
     '',

@@ -35,7 +35,7 @@ test('NOSPACE and CORRUPT outages are reported with their cause, and end with th
       told.toReversed().map(({ text }) => text.replaceAll('\u00a0', ' ').replace(/For [78]\.\d s/, 'For 8 s')),
       [
         'For 8 s nothing could be written to default, because the quota was reached.',
-        'For 8 s nothing could be written to default, because a copy was damaged.',
+        'For 8 s nothing could be written to default, because a replica was corrupt.',
       ],
     )
     client.close()

@@ -19,7 +19,7 @@ describe('the event history in the console', { skip: missing('chromium') }, () =
     await client.put('before', 'the outage')
     const tab = await opened('')
     const { page } = tab
-    await shows(page, 'No server was away, and every space took writes all the time.')
+    await shows(page, 'No server was down, and every space accepted writes throughout.')
     await Promise.all([servers.kill(1), servers.kill(2)])
     await page.getByText(/^Since \d\d:\d\d:\d\d\. Nothing can be written to default now\.$/).waitFor()
     await shows(page, 'until now nothing could be written to default')

@@ -22,7 +22,7 @@ test('a bounded-staleness read sees all earlier acknowledged writes, or names th
   await untilTrue('the list calls the copies equal', async () =>
     /carts +available +3 .* equal/.test((await skein(['space', 'list', ...at])).stdout),
   )
-  await statusWith(/All copies of carts are equal\./, at)
+  await statusWith(/All replicas of carts are equal\./, at)
 
   await new Promise<void>((resolve) => cluster.servers[2]?.running.stop(resolve))
   const refusal = await first
@@ -34,7 +34,7 @@ test('a bounded-staleness read sees all earlier acknowledged writes, or names th
   assert.equal(await first.counter('views').get(), 30)
   assert.equal(await first.counter('views').get({ atMostStaleMs: 3_600_000 }), 30)
   await first.counter('views').add(1)
-  await statusWith(/Copies of carts differ: S3 is away for \d+ m?s and lacks 1 change, the oldest for \d+ m?s\./, at)
+  await statusWith(/Replicas of carts differ: S3 is away for \d+ m?s and lacks 1 change, the oldest for \d+ m?s\./, at)
   const get = await skein(['value', 'counter', 'views', '--at-most-stale-ms', '0', '--space', 'carts', ...at])
   assert.deepEqual([get.code, /S3/.test(get.stderr)], [1, true], get.stderr)
 })

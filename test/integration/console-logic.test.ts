@@ -332,7 +332,7 @@ test('only a whole command is offered to be copied', () => {
     command: 'skein member remove a1',
   })
   for (const text of [
-    'Name an address that leads to it from here with --endpoints, or run skein doctor where the servers run.',
+    'Pass a reachable address with --endpoints, or run skein doctor where the servers run.',
     'Nothing to do: skein member list shows who votes.',
     'replace the server: skein member replace OLD NEW HOST:PORT, then start the new one',
   ])

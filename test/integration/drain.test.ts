@@ -14,11 +14,11 @@ test('drain exits if it is undone while replicas remain', async (t) => {
   // No other server could take the replica.
   const at = ['--endpoints', cluster.endpoints.join(',')]
   const draining = startSkein(['drain', 'S1', ...at])
-  await until(() => draining.stderr().includes('1 copy is still on S1: orders'))
+  await until(() => draining.stderr().includes('1 replica is still on S1: orders'))
   const undone = await skein(['drain', 'S1', '--undo', ...at])
   assert.equal(undone.code, 0, undone.stderr)
   const { code } = await draining.ended()
   assert.deepEqual([code, draining.stdout()], [1, ''], draining.stderr())
-  assert.match(draining.stderr(), /somebody has let S1 have copies again, and 1 copy is still on S1: orders\n/)
+  assert.match(draining.stderr(), /the drain of S1 was undone, and 1 replica is still on S1: orders\n/)
   assert.match(draining.stderr(), /\(drain-undone; see: skein explain drain-undone\)/)
 })

@@ -24,7 +24,7 @@ test('a wide space is backed up as one file, and made again with its parts', asy
   }
   await withWorld(async (connect) => {
     const client = connect({ endpoints: cluster.endpoints })
-    assert.match(await run('space create users --wide --copies 1 --cut g/ --cut p/'), /users has 3 parts/)
+    assert.match(await run('space create users --wide --copies 1 --cut g/ --cut p/'), /users has 3 shards/)
     assert.match(await run('space create users --wide --cut g/1', 1), /inside the folder "g\/"/)
     const listed = await run('space list')
     assert.match(listed, /users\.2 +wide .*to "g\/"/)
@@ -79,6 +79,6 @@ test('a wide space is backed up as one file, and made again with its parts', asy
     // The parts have the users of `default`, so they are not named as spaces that everybody can still use.
     await client.users.add('root', 'pa55')
     await client.users.grant('root', 'root')
-    assert.equal(await run('auth enable'), 'From now on every call needs a user: --user NAME\n')
+    assert.equal(await run('auth enable'), 'Authentication is enabled. Every request needs a user: --user NAME\n')
   })
 })

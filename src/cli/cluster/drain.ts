@@ -23,7 +23,7 @@ const STALL_MS = 15_000
 export async function drain(parsed: Parsed, output: Output): Promise<number> {
   const [word, ...more] = parsed.positionals
   if (more.length > 0) usage(`usage: ${commandName()} drain [SERVER] [--undo]`)
-  if (word === undefined && parsed.flag('undo')) usage('--undo needs the server that may have copies again')
+  if (word === undefined && parsed.flag('undo')) usage('--undo needs the name of a drained server')
   return withClient(parsed, async (client) => {
     if (word === undefined) {
       const { drained } = await client.spaces.drain()
@@ -35,7 +35,7 @@ export async function drain(parsed: Parsed, output: Output): Promise<number> {
     if (parsed.flag('undo')) {
       await client.spaces.drain(id, { undo: true })
       if (output.json) output.object({ event: 'undrained', server: name })
-      else output.print(`${name} may have copies of spaces again.`)
+      else output.print(`${name} can hold replicas again.`)
       return EXIT.ok
     }
     const { isAway, isMember, spaces } = await waitUntilEmpty(client, { id, name }, output)
@@ -49,11 +49,11 @@ export async function drain(parsed: Parsed, output: Output): Promise<number> {
 
 const drainedMessage = (parsed: Parsed, name: string, isMember: boolean): string =>
   isMember
-    ? `${name} has no copies of spaces, and gets none until you run ${followUp(parsed, ['drain', name, '--undo'])} ; it is still a member.`
-    : `${name} has no copies of spaces, and is no longer a member.`
+    ? `${name} has no replicas, and gets none until you run ${followUp(parsed, ['drain', name, '--undo'])} ; it is still a member.`
+    : `${name} has no replicas, and is no longer a member.`
 
 const drainedWhileDownMessage = (name: string): string =>
-  `All copies are on other servers, but ${name} is away. If it took writes of available spaces alone, only it has them: let it reach the others before you delete its data.`
+  `All replicas are on other servers, but ${name} is unreachable. It may hold unreplicated writes to available spaces: let it reach the others before you delete its data.`
 
 type Emptied = { readonly isAway: boolean; readonly isMember: boolean; readonly spaces: readonly SpaceInfo[] }
 
@@ -81,10 +81,10 @@ async function waitUntilEmpty(
       .slice(0, 5)
       .map((space) => space.name)
       .join(', ')}${left.length > 5 ? ', …' : ''}`
-    const still = `${left.length} ${left.length === 1 ? 'copy is' : 'copies are'} still on ${name}: ${which}`
+    const still = `${left.length} ${left.length === 1 ? 'replica is' : 'replicas are'} still on ${name}: ${which}`
     // The drain was undone, so the remaining replicas will never move.
     if (self !== undefined && !drained.some(({ memberId }) => memberId === id))
-      refuse('drain-undone', `somebody has let ${name} have copies again, and ${still}`)
+      refuse('drain-undone', `the drain of ${name} was undone, and ${still}`)
     if (left.length !== reportedCount) output.progress(still)
     if (left.length !== reportedCount) quietMs = 0
     reportedCount = left.length

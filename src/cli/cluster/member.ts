@@ -162,7 +162,7 @@ async function add(
 function whatFollows(isLearner: boolean, replaces: Member | undefined): string {
   if (isLearner) return 'It gets all data once it has started, and does not vote until it is promoted.'
   if (replaces === undefined) return 'It votes once it has started and caught up; until then nothing depends on it.'
-  return `Once it has started and caught up, it votes in the place of ${called(replaces)}, which leaves when its copies have moved.`
+  return `Once it has started and caught up, it votes in the place of ${called(replaces)}, which leaves when its replicas have moved.`
 }
 
 /** Returns the command that starts the server on its machine. */
@@ -240,7 +240,7 @@ async function leavingText(client: Client, { id }: Member): Promise<string> {
     ({ spaces }) => countReplicasOn(id, spaces),
     () => undefined,
   )
-  return left === undefined ? 'leaves' : `leaves: ${left} ${left === 1 ? 'copy' : 'copies'} to go`
+  return left === undefined ? 'leaves' : `leaves: ${left} ${left === 1 ? 'replica' : 'replicas'} to go`
 }
 
 async function list(client: Client, output: Output): Promise<void> {

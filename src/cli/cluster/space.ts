@@ -109,7 +109,7 @@ async function split(client: Client, name: string, key: string, output: Output):
   if (output.json) return output.object({ event: 'cut', space })
   const from = space.part?.cutFrom ?? name
   return output.print(
-    `${space.name} gets the keys from ${JSON.stringify(inOneLine(key))} on out of ${from}, which go on working: ${commandName()} space list shows when it has them.`,
+    `${space.name} gets the keys from ${JSON.stringify(inOneLine(key))} onward out of ${from}, which stay available: ${commandName()} space list shows when it has them.`,
   )
 }
 
@@ -122,7 +122,10 @@ async function lead(client: Client, name: string, zone: string | undefined, outp
 
 function printMoves(space: SpaceInfo, event: string, output: Output): void {
   if (output.json) output.object({ event, space })
-  else output.print(`Copies of ${space.name} move while it works: ${commandName()} space list shows them.`)
+  else
+    output.print(
+      `Replicas of ${space.name} are moving, and it stays available: ${commandName()} space list shows them.`,
+    )
 }
 
 /** Deleting a space deletes all its data, so a person must type its name again, and a script must add `--yes`. */
@@ -130,7 +133,7 @@ async function confirm(name: string): Promise<void> {
   const { stdin, stderr } = process
   if (!stdin.isTTY) usage(`this deletes everything in the space ${name}: add --yes`)
   const asking = createInterface({ input: stdin, output: stderr })
-  const typed = await asking.question(`This deletes everything in the space ${name}. Type its name to go on: `)
+  const typed = await asking.question(`This deletes everything in the space ${name}. Type its name to confirm: `)
   asking.close()
   if (typed.trim() !== name) refuse('cancelled', 'nothing was deleted', `Type ${name}, or add --yes.`)
 }
@@ -145,7 +148,7 @@ async function create(
   const kind = isAvailable ? 'available' : 'strong'
   const made = await client.spaces.create(name, copies === undefined ? { kind } : { copies, kind })
   if (output.json) return output.object({ event: 'created', space: made })
-  const fewer = made.copies.length < made.wanted ? `; there are not enough servers for ${made.wanted} copies` : ''
+  const fewer = made.copies.length < made.wanted ? `; there are not enough servers for ${made.wanted} replicas` : ''
   output.print(`${name} is on ${serversOf(made)}${fewer}.`)
   const example = isAvailable
     ? followUp(parsed, ['value', 'counter', 'views', 'add', '1'], { space: name })
@@ -161,8 +164,10 @@ async function createSharded(
 ): Promise<void> {
   const parts = await client.spaces.createWide(name, options)
   if (output.json) return output.object({ event: 'created', parts })
-  output.print(`${name} has ${parts.length === 1 ? 'one part' : `${parts.length} parts`}: ${commandName()} space list`)
-  return output.print(`Use it in a program as client.space(${JSON.stringify(name)}, { kind: 'wide' }).`)
+  output.print(
+    `${name} has ${parts.length === 1 ? 'one shard' : `${parts.length} shards`}: ${commandName()} space list`,
+  )
+  return output.print(`Use it in a program as client.space(${JSON.stringify(name)}, { kind: 'sharded' }).`)
 }
 
 async function remove(client: Client, name: string, output: Output): Promise<void> {
@@ -196,8 +201,8 @@ const SPLIT_REASONS: Readonly<Record<string, string>> = {
 
 /** Describes a split in progress (parent shard and reason), or why a large shard cannot be split. */
 function describeSplit({ part }: SpaceInfo): string {
-  if (part?.cutWhy === 'folder-full') return '(folder-full: one folder has nearly everything)'
-  return part?.cutFrom === undefined ? '' : `(comes out of ${part.cutFrom}${SPLIT_REASONS[part.cutWhy ?? ''] ?? ''})`
+  if (part?.cutWhy === 'folder-full') return '(folder-full: one partition key holds most of the data)'
+  return part?.cutFrom === undefined ? '' : `(splitting from ${part.cutFrom}${SPLIT_REASONS[part.cutWhy ?? ''] ?? ''})`
 }
 
 /** Formats the write rate. A non-zero rate shows as at least `0.1/s`. */
@@ -211,7 +216,7 @@ const KEYS: Column = { title: 'KEYS', leaveOut: 1 }
 const COLUMNS: readonly Column[] = [
   { title: 'SPACE', leaveOut: 0 },
   { title: 'KIND', leaveOut: 2 },
-  { title: 'COPIES', leaveOut: 0 },
+  { title: 'REPLICAS', leaveOut: 0 },
   { title: 'LEADER', leaveOut: 1 },
   { title: 'SIZE', right: true, leaveOut: 2 },
   { title: 'WRITES', right: true, leaveOut: 2 },

@@ -35,12 +35,12 @@ export async function showHistory(session: CommandSession, output: Output, since
     output.object({ from: timeOf(fromMs), to: timeOf(toMs), events: incidents.toReversed().map(incidentJson), silent })
   } else {
     const [first] = past.events
-    if (first !== undefined && first.atMs > past.fromMs) output.print(`The record begins at ${secondOf(first.atMs)}.`)
+    if (first !== undefined && first.atMs > past.fromMs) output.print(`The history begins at ${secondOf(first.atMs)}.`)
     for (const one of incidents.toReversed()) output.print(incidentLine(one, output))
-    if (past.silent.length === past.servers.length) output.print('No server told anything about the past.')
-    else if (incidents.length === 0) output.print('No server was away, and every space took writes all the time.')
+    if (past.silent.length === past.servers.length) output.print('No server returned its event history.')
+    else if (incidents.length === 0) output.print('No server was down, and every space accepted writes throughout.')
     if (older.length > 0)
-      output.print(`${older.map(({ name }) => name).join(', ')} did not tell: that version keeps no history.`)
+      output.print(`${older.map(({ name }) => name).join(', ')} sent no history: that version keeps none.`)
     const away = past.silent.filter((name) => !older.some((one) => one.name === name))
     if (away.length > 0 && away.length < past.servers.length)
       output.print(`This is what the others know: ${away.join(', ')} did not answer.`)

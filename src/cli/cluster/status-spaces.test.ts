@@ -25,7 +25,7 @@ test('unreachable spaces are reported neither as converged nor as absent', () =>
   const surveyed = { spaces: [carts], distances: new Map(), zones: new Map() }
   assert.deepEqual(spaceLines(surveyed, createOutput(false)), [
     'Besides default there is 1 space; 1 can be written.',
-    'Whether the copies of carts are equal is not known.',
+    'Whether the replicas of carts are equal is not known.',
   ])
   assert.deepEqual(spaceLines({ ...surveyed, spaces: [], problem: 'no answer' }, createOutput(false)), [
     'The spaces could not be listed: no answer.',
@@ -33,7 +33,7 @@ test('unreachable spaces are reported neither as converged nor as absent', () =>
   const away = { ...carts, copies: carts.copies.map((copy) => Object.assign(copy, { isAway: true as const })) }
   assert.equal(
     spaceLines({ ...surveyed, spaces: [away] }, createOutput(false))[1],
-    'carts cannot be written, because its copies are away.',
+    'carts cannot be written, because its replicas are down.',
   )
 })
 

@@ -82,11 +82,11 @@ export function spaceLines(surveyed: SpaceSurvey, output: Output): readonly stri
       : [`Besides default there ${spaces.length === 1 ? 'is' : 'are'} ${count}; ${led} can be written.`]),
     ...silent.map(({ name, copies }) => {
       const servers = copies.map((copy) => copy.name).join(', ')
-      return paint(output, 'red', `${name} has no leader. Most of its copies must be up; they are on ${servers}.`)
+      return paint(output, 'red', `${name} has no leader. A quorum of its replicas must be up; they are on ${servers}.`)
     }),
     ...unstored.map(({ name, copies }) => {
       const servers = copies.flatMap((copy) => (copy.isFull === true ? [copy.name] : [])).join(', ')
-      const why = servers === '' ? 'its copies are away' : `the disks of ${servers} are full`
+      const why = servers === '' ? 'its replicas are down' : `the disks of ${servers} are full`
       return paint(output, 'red', `${name} cannot be written, because ${why}.`)
     }),
     ...lagLines(surveyed, output),
@@ -100,10 +100,10 @@ function lagLines({ spaces, distances }: SpaceSurvey, output: Output): readonly 
   const equal = found.filter(({ distance }) => distance === '').map(({ name }) => name)
   const names = equal.length > MAX_LISTED_SPACES ? `${equal.length} available spaces` : equal.join(', ')
   return [
-    ...(equal.length === 0 ? [] : [`All copies of ${names} are equal.`]),
+    ...(equal.length === 0 ? [] : [`All replicas of ${names} are equal.`]),
     ...found.flatMap(({ name, distance }) =>
-      distance === '' ? [] : [paint(output, 'yellow', `Copies of ${name} differ: ${distance}.`)],
+      distance === '' ? [] : [paint(output, 'yellow', `Replicas of ${name} differ: ${distance}.`)],
     ),
-    ...silent.map(({ name }) => paint(output, 'yellow', `Whether the copies of ${name} are equal is not known.`)),
+    ...silent.map(({ name }) => paint(output, 'yellow', `Whether the replicas of ${name} are equal is not known.`)),
   ]
 }

@@ -75,7 +75,7 @@ export async function showStatus(session: CommandSession, output: Output): Promi
 
 /** Describes an endpoint at which no member of the cluster answers. */
 function whatIsThere({ status, problem }: ServerProbe): string {
-  return status === undefined ? (problem ?? 'no answer') : 'a server answers there that is no member of this cluster'
+  return status === undefined ? (problem ?? 'no answer') : 'the server at this address is not a member of this cluster'
 }
 
 function plainOther(stranger: ServerProbe): Record<string, unknown> {
@@ -222,7 +222,7 @@ function absence(
 ): readonly [role: string, remark: string] {
   switch (process) {
     case 'paused':
-      return ['paused', `let it go on: ${commandLine(`resume ${name}`, directory)}`]
+      return ['paused', `resume it: ${commandLine(`resume ${name}`, directory)}`]
     case 'down':
       return ['down', `bring it back: ${commandLine(`restart ${name}`, directory)}`]
     case 'starting':

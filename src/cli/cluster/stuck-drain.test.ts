@@ -16,6 +16,6 @@ test('a stalled drain reports that objects wait for disk capacity', async () => 
   const files = spaces.slice(1)
   assert.match(await why(true, files), /^Nothing has left S1 for a while: the disk of S2 takes no more files \(free/)
   // The disk may have free space, but not enough for the remaining objects.
-  assert.match(await why(false, files), /files are still being copied, or no other server has room for them\.$/)
+  assert.match(await why(false, files), /objects are still being copied, or no other server has free space for them\.$/)
   assert.match(await why(false, [spaceOf('orders')]), /see \S*skein doctor\.$/)
 })

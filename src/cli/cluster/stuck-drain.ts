@@ -21,7 +21,7 @@ export async function explainStall(
     ...(left.some(isObjectMetadataSpace) ? await fullDiskReasons(client, members) : []),
   ]
   const unknown = left.some(isObjectMetadataSpace)
-    ? 'files are still being copied, or no other server has room for them'
+    ? 'objects are still being copied, or no other server has free space for them'
     : `see ${commandName()} doctor`
   return `Nothing has left ${server} for a while: ${reasons.length === 0 ? unknown : reasons.join('; ')}.`
 }
@@ -35,10 +35,10 @@ export async function underReplicationWarning(
   if (!spaces.some(isObjectMetadataSpace)) return undefined
   const check = await client.buckets.check().catch(() => undefined)
   if (check === undefined)
-    return `Nobody could say whether all files still have all their copies. See ${commandName()} bucket check.`
+    return `Could not verify that all objects are fully replicated. See ${commandName()} bucket check.`
   if (check.missing === 0) return undefined
   const [why] = await fullDiskReasons(client, members)
-  return `Some files have fewer copies now${why === undefined ? '' : `: ${why}`}. See ${commandName()} bucket check.`
+  return `Some objects are now under-replicated${why === undefined ? '' : `: ${why}`}. See ${commandName()} bucket check.`
 }
 
 async function fullDiskReasons(client: Client, members: SpaceInfo['copies']): Promise<readonly string[]> {

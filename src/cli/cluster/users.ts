@@ -60,15 +60,15 @@ export async function auth(client: Client, space: Client, parsed: Parsed, output
     await space.users.enable()
     if (output.json) output.object({ enabled: true, openSpaces: open })
     else {
-      output.print('From now on every call needs a user: --user NAME')
+      output.print('Authentication is enabled. Every request needs a user: --user NAME')
       if (open.length > 0)
         output.print(
-          `Everybody can still use ${open.join(', ')}. Each space has users of its own: ${followUp(parsed, ['auth', 'enable'], { space: open[0] as string })}`,
+          `Any client can still use ${open.join(', ')}. Each space has users of its own: ${followUp(parsed, ['auth', 'enable'], { space: open[0] as string })}`,
         )
     }
   } else if (form === 'disable') {
     await space.users.disable()
-    report(output, { enabled: false }, 'From now on everybody may read and write everything.')
+    report(output, { enabled: false }, 'Authentication is disabled: any client may read and write everything.')
   } else {
     const { enabled, revision } = await space.users.status()
     report(output, { enabled, revision }, `${enabled ? 'enabled' : 'disabled'}, revision ${revision}`)
@@ -166,7 +166,7 @@ export async function role({ users: { roles } }: Client, parsed: Parsed, output:
       const [word, ...keys] = rest
       const right = PERMISSION_TYPES.find((one) => one === word)
       if (right === undefined)
-        return usage(`a right must be one of ${PERMISSION_TYPES.join(', ')}, not ${JSON.stringify(word)}`)
+        return usage(`a permission must be one of ${PERMISSION_TYPES.join(', ')}, not ${JSON.stringify(word)}`)
       await roles.allow(name, right, keysIn(keys, parsed))
       report(
         output,
@@ -177,7 +177,7 @@ export async function role({ users: { roles } }: Client, parsed: Parsed, output:
     }
     case 'disallow':
       await roles.disallow(name, keysIn(rest, parsed))
-      report(output, { role: name }, `${name} no longer has a right to exactly these keys.`)
+      report(output, { role: name }, `${name} no longer has a permission for exactly these keys.`)
       break
     default:
       form satisfies never

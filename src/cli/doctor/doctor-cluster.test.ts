@@ -166,7 +166,7 @@ test('the same problem on several servers is merged into one finding', () => {
   const [disks, full] = mergeFindings(findings)
   assert.equal(disks?.what, 'The disk of each of S1, S2 and S3 is slow: every write waits for it.')
   assert.deepEqual(
-    disks?.evidence.map((seen) => seen.replace(/one of.*of /, '')),
+    disks?.evidence.map((seen) => seen.replace(/p99.*of /, '')),
     ['S1: 500 since its start)', 'S2: 600 since its start)', 'S3: 700 since its start)'],
   )
   assert.equal(full?.what, 'The disk of S2 is full: it writes nothing.')

@@ -14,7 +14,7 @@ export function examineSpace(directory: string, { freeBytes, sizeBytes }: DiskSp
     {
       code: 'disk-nearly-full',
       severity: free < DISK_LOW / 5 ? 'error' : 'warning',
-      what: `The disk of ${directory} is nearly full: ${percent(free)} are left.`,
+      what: `The disk of ${directory} is nearly full: ${percent(free)} is free.`,
       evidence: [`${gibibytes(freeBytes)} of ${gibibytes(sizeBytes)} are free`],
       fix: 'Free space on it, or make it larger.',
     },

@@ -14,6 +14,6 @@ test('flawed rules of all buckets are named, although another bucket is deleted 
   const findings = await examineLifecycle({ buckets: { list, versions } as unknown as Client['buckets'] })
   assert.deepEqual(
     findings.map(({ what, evidence }) => [what, evidence.join()]),
-    [['Lifecycle rule "scraps" of bucket b39 does not do what it says', 'It has two prefixes.']],
+    [['Lifecycle rule "scraps" of bucket b39 does not work as written', 'It has two prefixes.']],
   )
 })

@@ -14,7 +14,7 @@ export async function examineLifecycle({ buckets }: Pick<Client, 'buckets'>): Pr
     return (versions?.flaws ?? []).map(({ id, flaw }) => ({
       code: 'lifecycle-rule',
       severity: 'warning',
-      what: inOneLine(`Lifecycle rule ${JSON.stringify(id)} of bucket ${bucket} does not do what it says`),
+      what: inOneLine(`Lifecycle rule ${JSON.stringify(id)} of bucket ${bucket} does not work as written`),
       evidence: [inOneLine(flaw)],
       fix: `Correct the rule, and store the configuration of ${bucket} again with PutBucketLifecycleConfiguration.`,
     }))

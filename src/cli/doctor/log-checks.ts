@@ -51,7 +51,7 @@ function crashesOf(log: ServerLog): Finding[] {
       server,
       what: `${server} did not start.`,
       evidence: [at(last, textOf(last, 'message'))],
-      fix: hintOf(code) ?? 'Repair what the message names, and start the server again.',
+      fix: hintOf(code) ?? 'Fix the reported error, and start the server again.',
       endsServer: true,
     })
   }
@@ -63,7 +63,7 @@ function crashesOf(log: ServerLog): Finding[] {
       code: 'failed',
       severity: isUp ? 'warning' : 'error',
       server,
-      what: `${server} has stopped itself after an error${failures.length > 1 ? `, ${failures.length} times` : ''}.`,
+      what: `${server} exited after an error${failures.length > 1 ? `, ${failures.length} times` : ''}.`,
       evidence: [at(failure, `${textOf(failure, 'invariant')}: ${textOf(failure, 'message')}`)],
       fix: fixOfFailure(failure),
       ...(!isUp && { endsServer: true }),
@@ -77,7 +77,7 @@ function crashesOf(log: ServerLog): Finding[] {
       severity: 'warning',
       server,
       what: `${server} was killed ${kills.length} times.`,
-      evidence: [at(killed, 'it starts, but its log has no end of the run before')],
+      evidence: [at(killed, 'it started, but the previous run logged no shutdown')],
       fix: 'Find out from the system’s log what kills it. If it ran out of memory (dmesg | grep -i oom), give it more.',
     })
   }
@@ -155,7 +155,7 @@ function slowDiskOf(log: ServerLog): Finding[] {
         at(slowest, `slow-sync ${seconds(numberOf(slowest, 'tookMs'))}`),
         `${slow.length} in all, the longest ${seconds(largest(slow, 'tookMs'))}`,
       ],
-      fix: 'Give its data directory an SSD of its own.',
+      fix: 'Put its data directory on a dedicated SSD.',
     })
   }
   return findings
@@ -176,7 +176,7 @@ function slowLoopOf(log: ServerLog): Finding[] {
         at(latest, `loop-delayed ${seconds(numberOf(latest, 'delayMs'))}`),
         `${late.length} in all, the longest ${seconds(largest(late, 'delayMs'))}`,
       ],
-      fix: 'Give it more processor time, or more memory if it swaps. If an application embeds it, keep long computations out of its thread.',
+      fix: 'Give it more CPU, or more memory if it swaps. If an application embeds it, keep long computations out of its thread.',
     })
   }
   const jumps = named(log, 'clock-jumped')
@@ -188,7 +188,7 @@ function slowLoopOf(log: ServerLog): Finding[] {
       server,
       what: `The wall clock of ${server} was set while it ran.`,
       evidence: [at(jumped, `clock-jumped by ${seconds(numberOf(jumped, 'byMs'))}, ${jumps.length} in all`)],
-      fix: 'Use a time service that corrects the clock in small steps, such as chrony. Certificates and logs depend on it, but no decision of Skein does.',
+      fix: 'Use an NTP client that slews the clock, such as chrony. Certificates and logs depend on the wall clock, but consensus does not.',
     })
   }
   const failed = named(log, 'snapshot-sent').filter((line) => line.fields['success'] === false)
@@ -200,7 +200,7 @@ function slowLoopOf(log: ServerLog): Finding[] {
       server,
       what: `${server} failed ${failed.length} times to send a snapshot.`,
       evidence: [at(lost, textOf(lost, 'why'))],
-      fix: 'Look at the log of the server that should get it. Often its disk is full, or the network ends long connections.',
+      fix: 'See the log of the receiving server. Often its disk is full, or the network drops long-lived connections.',
     })
   }
   return findings
@@ -217,12 +217,12 @@ function electionsOf(log: ServerLog): Finding[] {
       code: 'leader-changes',
       severity: 'warning',
       server: log.server,
-      what: 'The servers elected leaders often.',
+      what: 'Leader elections are frequent.',
       evidence: [
-        at(last, `term ${numberOf(last, 'term')}, ${textOf(last, 'leader') || 'nobody'} leads`),
+        at(last, `term ${numberOf(last, 'term')}, ${textOf(last, 'leader') || 'no server'} leads`),
         `${terms.size} terms within an hour`,
       ],
-      fix: 'Look for a slow disk, a busy processor or a bad network. If the servers are far apart, raise --election-timeout-ms.',
+      fix: 'Look for a slow disk, a busy CPU or an unreliable network. If the servers are far apart, raise --election-timeout-ms.',
     },
   ]
 }

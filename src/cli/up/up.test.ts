@@ -182,7 +182,7 @@ describe('skein up', { concurrency: false }, () => {
     assert.equal((await skein(['pause', name, ...at])).code, 0)
     assert.equal((await skein(['put', 'balance', '9', ...at])).code, 0)
     const status = await skein(['status', ...at])
-    assert.match(status.stdout, new RegExp(`${name} .* paused +let it go on: skein resume ${name}`))
+    assert.match(status.stdout, new RegExp(`${name} .* paused +resume it: skein resume ${name}`))
     assert.match((await skein(['pause', name, ...at])).stderr, /is paused already/)
     assert.equal((await skein(['resume', name, ...at])).code, 0)
     assert.match((await skein(['resume', name, ...at])).stderr, /is not paused/)

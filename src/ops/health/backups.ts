@@ -22,9 +22,9 @@ export function examineBackups(
     {
       code: 'backup-old',
       severity: 'warning',
-      what: `The last backup of everything is ${Math.floor(days)} days old.`,
+      what: `The last full backup is ${Math.floor(days)} days old.`,
       evidence: [`${LAST} ${lastS}`],
-      fix: `See why the command that made it no longer does, or run it now: ${name} backup TARGET --all-spaces --files`,
+      fix: `Check the backup job, or run it now: ${name} backup TARGET --all-spaces --files`,
     },
   ]
 }

@@ -45,7 +45,7 @@ export function examineClocks(
   const common = {
     code: 'clock-wrong',
     severity: farMs > WRONG_MS ? ('error' as const) : ('warning' as const),
-    fix: 'Let a time service such as chrony set the clocks. Logins, certificates, rate limits and the times of jobs depend on them.',
+    fix: 'Synchronize the clocks with NTP. Auth tokens, certificates, rate limits and job schedules depend on them.',
   }
   if (wrong.length > 0 && !isCertain) {
     const evidence = clocks.slice(1).map(({ name, aheadMs }) => `${name}: ${direction(aheadMs)} ${HERE}`)

@@ -81,13 +81,13 @@ function withoutFailureMargin(standing: ClusterState): Finding[] {
       code: isOver ? 'too-few-store' : 'none-to-spare',
       severity: isOver ? 'error' : 'warning',
       what: isOver
-        ? 'Nothing can be written: too few servers can store.'
+        ? 'Nothing can be written: too few servers can persist writes.'
         : 'If one more server fails, nothing can be written.',
       evidence: [
         `${count} of ${servers} servers can store, and ${needed} are needed`,
         `full disks: ${full.join(', ')}`,
       ],
-      fix: `Free space on the disks of ${full.join(', ')}, or make them larger. The servers then go on by themselves.`,
+      fix: `Free space on the disks of ${full.join(', ')}, or make them larger. The servers then resume automatically.`,
     },
   ]
 }
@@ -122,7 +122,7 @@ function laggingServers({ asked, leader }: ClusterState): Finding[] {
       server: name,
       what: `${name} is far behind the leader.`,
       evidence: [`it has applied index ${status?.raftAppliedIndex}, and ${front?.name} index ${head}`],
-      fix: 'Wait until it has caught up. If it does not, look for a slow disk, a slow network or too little processor time there.',
+      fix: 'Wait until it has caught up. If it does not, look for a slow disk, a slow network or too little CPU there.',
     }))
 }
 
@@ -134,12 +134,12 @@ function alarms({ asked }: ClusterState): Finding[] {
       code: 'alarm',
       severity: 'error',
       what: /nospace/i.test(text)
-        ? 'The database has reached its quota: writes are refused.'
+        ? 'The database has reached its quota: writes are rejected.'
         : `An alarm is raised: ${text.trim()}.`,
       evidence: [text.trim()],
       fix: /nospace/i.test(text)
         ? 'Delete or compact what is not needed, defragment each server, then disarm the alarm; or raise --quota-bytes.'
-        : 'Repair what it names, then disarm it: skein alarm disarm',
+        : 'Fix the cause, then disarm it: skein alarm disarm',
     }))
 }
 
@@ -157,7 +157,7 @@ function mixedVersions({ standing }: LiveState): Finding[] {
       severity: 'warning',
       what: 'The servers run different versions.',
       evidence: [...versions].map(([version, names]) => `${version}: ${names.join(', ')}`),
-      fix: 'Finish the upgrade, one server after the other. Go on when the last one follows the leader again.',
+      fix: 'Finish the rolling upgrade. After each server, wait until it follows the leader again.',
     },
   ]
 }
@@ -170,9 +170,11 @@ function unfinishedUpgrade(live: LiveState): Finding[] {
     {
       code: 'upgrade-unfinished',
       severity: 'warning',
-      what: 'All servers run the new version, but the cluster works as before its upgrade: queues are slower, for example.',
-      evidence: [`the cluster uses level ${levelIn(standing)}, and all servers know ${commonLevelIn(standing)}`],
-      fix: `Once you need not go back to the older version: ${commands.name} upgrade finish`,
+      what: 'All servers run the new version, but the upgrade is not finished: new features, such as faster queues, are off.',
+      evidence: [
+        `the cluster uses feature level ${levelIn(standing)}, and all servers support ${commonLevelIn(standing)}`,
+      ],
+      fix: `Once you no longer need to downgrade: ${commands.name} upgrade finish`,
     },
   ]
 }

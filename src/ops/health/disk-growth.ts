@@ -39,9 +39,9 @@ export function examineGrowth(answers: readonly EventHistoryResponse[]): readonl
         code: 'disk-grows',
         severity: 'warning',
         server,
-        what: `At the pace of this week, the disk of ${server} is full in ${days} ${days === 1 ? 'day' : 'days'}.`,
-        evidence: [`it takes ${gibibytes(bytesPerDay)} a day`],
-        fix: 'Make the disk larger before, or look what grows: skein space list, skein bucket list.',
+        what: `At this week’s growth rate, the disk of ${server} is full in ${days} ${days === 1 ? 'day' : 'days'}.`,
+        evidence: [`usage grows by ${gibibytes(bytesPerDay)} a day`],
+        fix: 'Enlarge the disk, or find what is growing: skein space list, skein bucket list.',
       }
     })
 }

@@ -26,7 +26,10 @@ test('status shows the progress of an etcd migration', () => {
   )
   assert.match(say({ phase: 'equal', seen: 88 }), /is equal to the etcd a1, .* nothing behind/)
   assert.match(say({ silentMs: 2 * MINUTE_MS }), /\nThe follower .* for 2 min. Start it again: skein follow ADDRESS$/)
-  assert.match(say({ etcd: 0n }), /^This cluster is to follow an etcd.*\nNobody follows the etcd yet. Start it: /)
+  assert.match(
+    say({ etcd: 0n }),
+    /^This cluster is to follow an etcd.*\nNo follower of the etcd has started yet. Start it: /,
+  )
   assert.match(say({ phase: 'cancelled' }), /was given up. It refuses clients.$/)
 })
 

@@ -57,9 +57,9 @@ export function examineFollowing(standing: ClusterState, line: Commands['line'])
       {
         code: 'etcd-stopped',
         severity: 'error',
-        what: 'The etcd that this cluster follows may take no writes, because skein follow finish has ended on its way.',
+        what: 'The etcd that this cluster follows may take no writes, because skein follow finish was interrupted.',
         evidence,
-        fix: `Give the etcd its writes back: ${line('follow cancel ADDRESS')}, or ${DISARM}`,
+        fix: `Make the etcd writable again: ${line('follow cancel ADDRESS')}, or ${DISARM}`,
       },
     ]
   if (state.phase === 'cancelled' || (state.etcd !== 0n && !isSilent(state))) return []
@@ -70,7 +70,7 @@ export function examineFollowing(standing: ClusterState, line: Commands['line'])
       severity: 'warning',
       what: begun
         ? `The follower of the etcd has not been heard for ${formatDuration(state.silentMs)}.`
-        : 'Nobody follows the etcd yet.',
+        : 'No follower of the etcd has started yet.',
       evidence,
       fix: `Start it${begun ? ' again' : ''}: ${line('follow ADDRESS')}`,
     },

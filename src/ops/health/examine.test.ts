@@ -85,7 +85,7 @@ test('warns about a stale backup if the cluster was ever backed up', () => {
     return told(examineResponses(asked, nowS * 1000))
   }
   assert.deepEqual([codes(), codes(1.9), codes(9, 1.9)], [[], [], []])
-  assert.deepEqual(codes(9, 3.5), ['backup-old: The last backup of everything is 3 days old.'])
+  assert.deepEqual(codes(9, 3.5), ['backup-old: The last full backup is 3 days old.'])
 })
 
 test('a server that a peer reaches is not reported as down', () => {

@@ -112,7 +112,7 @@ test('an available space accepts writes while one replica is up', () => {
     60    S2 started alive=39.9`
   const told = sentences(both)
   assert.deepEqual(told.slice(2), [
-    'For 12 s nothing could be written to carts, because S1 and S2 were killed, and there is no other copy. S1 was back after 22 s. S2 was back after 20 s.',
+    'For 12 s nothing could be written to carts, because S1 and S2 were killed, and there is no other replica. S1 was back after 22 s. S2 was back after 20 s.',
     'For 14 s nothing could be written to default and orders, because S1 and S2 were killed, and 2 of 3 servers are needed. S1 was back after 22 s. S2 was back after 20 s.',
   ])
 })
@@ -137,7 +137,7 @@ test('an available space is down only while no replica has a writable disk', () 
     2     S2 serves spaces=3
     21    S1 stuck spaces=3 since=20
     25    S2 stuck spaces=3 since=24`
-  const because = 'because no copy that ran could store anything, as happens if disks are full or hang.'
+  const because = 'because no running replica could persist writes, as happens when disks are full or hang.'
   assert.deepEqual(sentences(two), [`For 76 s until now nothing could be written to carts, ${because}`])
   assert.deepEqual(sentences(`${two}\n30 S1 serves spaces=3`), [
     `For 6.0 s nothing could be written to carts, ${because}`,
@@ -175,7 +175,9 @@ test('an outage is reported even if all replicas have moved since', () => {
     40    S1 serves spaces=3
     41    S2 serves spaces=3
     42    S3 leaves spaces=3`)
-  assert.deepEqual(story, ['For 11 s nothing could be written to carts, because no copy ran. S3 was back after 10 s.'])
+  assert.deepEqual(story, [
+    'For 11 s nothing could be written to carts, because no replica was running. S3 was back after 10 s.',
+  ])
 })
 
 test('a replica on an older version without serving events does not count as down', () => {
@@ -241,7 +243,7 @@ test('a space needs a quorum of its own replicas', () => {
     ['S1', 'S2', 'S3', 'S4', 'S5'],
   )
   assert.deepEqual(story, [
-    'For 21 s nothing could be written to orders, because S2 and S3 were killed, and 2 of 3 copies are needed. S2 was back after 20 s. S3 was back after 30 s.',
+    'For 21 s nothing could be written to orders, because S2 and S3 were killed, and 2 of 3 replicas are needed. S2 was back after 20 s. S3 was back after 30 s.',
   ])
 })
 
@@ -254,7 +256,7 @@ test('servers that were down one after another are no lost quorum', () => {
     45    S3 started alive=40
     90    S1 goes-on term=2 spaces=1-2`)
   assert.equal(story.length, 1)
-  assert.match(story[0] ?? '', /because S1 led and (could not store writes|was cut off)/)
+  assert.match(story[0] ?? '', /because S1 led and (could not replicate writes|was partitioned)/)
 })
 
 test('a leader whose writes reach no quorum is an outage too', () => {
@@ -262,7 +264,7 @@ test('a leader whose writes reach no quorum is an outage too', () => {
     11    S1 stalled term=2 spaces=2 since=10
     14    S1 goes-on term=2 spaces=2`)
   assert.deepEqual(story, [
-    'For 4.0 s nothing could be written to orders, because S1 led and could not store writes on a majority of servers.',
+    'For 4.0 s nothing could be written to orders, because S1 led and could not replicate writes to a quorum.',
   ])
 })
 
@@ -282,7 +284,7 @@ test('a partitioned leader’s term ends when it last heard a quorum, not when i
     11    S1 ends term=2 spaces=1-2 since=10
     11.5  S3 leads term=3 spaces=1-2`)
   assert.deepEqual(story, [
-    'For 1.5 s nothing could be written to default and orders, because S1 led and was cut off from others. S3 led from then on.',
+    'For 1.5 s nothing could be written to default and orders, because S1 led and was partitioned from other servers. S3 led from then on.',
   ])
 })
 
@@ -303,7 +305,7 @@ test('a rolling restart is one incident', () => {
     20 S2 ends term=3 spaces=1-2 since=20
     20 S3 leads term=4 spaces=1-2
     25 S2 started alive=20.1`)
-  assert.deepEqual(story, ['S1 and S2 were restarted one after another, each within 4.9 s. Everything went on.'])
+  assert.deepEqual(story, ['S1 and S2 were restarted one after another, each within 4.9 s. There was no outage.'])
 })
 
 test('a server that is only unreachable from here does not count as down', () => {
@@ -365,7 +367,7 @@ test('quota and corruption alarms are outages with their cause', () => {
     50    S1 stalled term=2 spaces=2 since=49 why=damage`)
   assert.deepEqual(story, [
     'For 31 s nothing could be written to default, because the quota was reached.',
-    'For 51 s until now nothing could be written to orders, because a copy was damaged.',
+    'For 51 s until now nothing could be written to orders, because a replica was corrupt.',
   ])
 })
 

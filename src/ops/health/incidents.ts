@@ -179,19 +179,19 @@ function missingOf({ past }: Known, gaps: readonly WriteGap[], gone: readonly Do
   const verb = names.length > 1 ? how.replace('was ', 'were ') : how
   const [size = 0, ...otherSizes] = new Set(replicaSets.map(({ length }) => length))
   if (past.servers.length === 1) return `${formatList(names)} ${verb}`
-  if (gaps.every(isOfAvailableSpace)) return `${formatList(names)} ${verb}, and there is no other copy`
+  if (gaps.every(isOfAvailableSpace)) return `${formatList(names)} ${verb}, and there is no other replica`
   // Spaces with different replication factors have different quorums, so omit the numbers.
   if (otherSizes.length > 0) return `${formatList(names)} ${verb}`
-  if (size === 1) return `${formatList(names)} ${verb}, and there is no other copy`
-  const what = size === past.servers.length ? 'servers' : 'copies'
+  if (size === 1) return `${formatList(names)} ${verb}, and there is no other replica`
+  const what = size === past.servers.length ? 'servers' : 'replicas'
   return `${formatList(names)} ${verb}, and ${Math.floor(size / 2) + 1} of ${size} ${what} are needed`
 }
 
 /** Wording for the causes of write outages with servers running. */
 const OUTAGE_CAUSES: Readonly<Record<NonNullable<WriteGap['why']>, string>> = {
   quota: 'the quota was reached',
-  damage: 'a copy was damaged',
-  disks: 'no copy that ran could store anything, as happens if disks are full or hang',
+  damage: 'a replica was corrupt',
+  disks: 'no running replica could persist writes, as happens when disks are full or hang',
 }
 
 function whyOf(
@@ -209,7 +209,7 @@ function whyOf(
   const missing = missingOf(known, gaps, gone)
   if (missing !== undefined) return missing
   // The replicas have moved since, so the servers that were down cannot be named.
-  if (gaps.every(isOfAvailableSpace)) return 'no copy ran'
+  if (gaps.every(isOfAvailableSpace)) return 'no replica was running'
   const leaders = gone.filter(({ server }) => before.includes(server))
   if (leaders.length > 0) return leaders.map(({ server, how }) => `${server} led and ${how}`).join(', and ')
   const cut = past.events.flatMap((event) =>
@@ -221,9 +221,9 @@ function whyOf(
   // A leader that recorded no events gives no more specific cause.
   if (before.every((name) => past.events.every(({ by }) => by !== name))) return `${led} stopped answering`
   if (before.some((name) => cut.includes(name)))
-    return `${led} ${before.length > 1 ? 'were' : 'was'} cut off from others`
+    return `${led} ${before.length > 1 ? 'were' : 'was'} partitioned from other servers`
   return before.join() === after.join()
-    ? `${led} could not store writes on a majority of servers`
+    ? `${led} could not replicate writes to a quorum`
     : `${led} did not answer in time`
 }
 
@@ -233,7 +233,7 @@ function backAfter({ server, fromMs, toMs }: Downtime): string {
 
 function aboutAway(one: Downtime): Incident {
   const { server, fromMs, toMs, how } = one
-  return { atMs: fromMs, toMs, text: `${server} ${how}. Everything went on.${backAfter(one)}`, isOutage: false }
+  return { atMs: fromMs, toMs, text: `${server} ${how}. There was no outage.${backAfter(one)}`, isOutage: false }
 }
 
 /** Finds rolling restarts, as in an upgrade, so that each is reported as one incident. */
@@ -265,5 +265,5 @@ function aboutRestarts(
   const toMs = chain.at(-1)?.toMs
   const isCalm = !outages.some((one) => one.fromMs < (toMs ?? nowMs) && (one.toMs ?? nowMs) > fromMs)
   const text = `${formatList(names)} were restarted one after another, each within ${formatDuration(longestMs)}.`
-  return { atMs: fromMs, toMs, text: `${text}${isCalm ? ' Everything went on.' : ''}`, isOutage: false }
+  return { atMs: fromMs, toMs, text: `${text}${isCalm ? ' There was no outage.' : ''}`, isOutage: false }
 }

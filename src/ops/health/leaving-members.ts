@@ -27,7 +27,7 @@ export function examineLeaving(
     const common = { severity: 'warning', server: name } as const
     const evidence = [
       `its id is ${id.toString(16)}`,
-      `${there.length} ${there.length === 1 ? 'copy is' : 'copies are'} there`,
+      `${there.length} ${there.length === 1 ? 'replica is' : 'replicas are'} there`,
     ]
     const [first] = unled
     return [
@@ -38,8 +38,8 @@ export function examineLeaving(
               ...common,
               code: 'leaving-without-majority',
               evidence,
-              what: `${name} was replaced and cannot leave: most copies of ${namesOf(unled)} are lost or cannot be reached.`,
-              fix: `Start the servers that have them. If they are lost, save the space and make it again: ${commands.line(`backup ${first.name}.skein --space ${first.name} --serializable`)}`,
+              what: `${name} was replaced and cannot leave: most replicas of ${namesOf(unled)} are lost or cannot be reached.`,
+              fix: `Start the servers that have them. If they are lost, back up the space and restore it: ${commands.line(`backup ${first.name}.skein --space ${first.name} --serializable`)}`,
             },
           ]),
       ...(alone.length === 0
@@ -49,7 +49,7 @@ export function examineLeaving(
               ...common,
               code: 'leaving-with-writes',
               evidence,
-              what: `${name} is to give its copies away and does not answer. Only it may have some writes of ${namesOf(alone)}.`,
+              what: `${name} is being drained and does not answer. Only it may have some writes of ${namesOf(alone)}.`,
               fix: `Start it once more, and the others get them. If its disk is gone: ${commands.line(`member remove ${id.toString(16)} --disk-lost`)}`,
             },
           ]),

@@ -29,7 +29,7 @@ function nonZeroSamples({ standing, scrapes }: Read, metrics: readonly string[])
 function lost(read: Read): readonly Finding[] {
   const evidence = nonZeroSamples(read, ['skein_files_lost_parts'])
   if (evidence.length === 0) return []
-  const what = 'Files have lost content on all servers.'
+  const what = 'Some objects have lost data on all servers.'
   const fix = `See which: ${read.name} bucket check. If an old disk still has them, start its server again.`
   return [{ code: 'files-lost', severity: 'error', what, evidence, fix }]
 }
@@ -43,8 +43,8 @@ function underReplicated(read: Read): readonly Finding[] {
     'skein_files_unchecked_shards',
   ])
   if (evidence.length === 0) return []
-  const what = 'Not all files are known to have all their copies.'
-  const fix = `Wait: servers compare and copy files by themselves. What is left says ${read.name} bucket check`
+  const what = 'Some objects may be under-replicated.'
+  const fix = `Wait: anti-entropy repairs them automatically. For progress, run ${read.name} bucket check`
   return [{ code: 'files-thin', severity: 'warning', what, evidence, fix }]
 }
 
@@ -57,8 +57,8 @@ function withoutCapacity({ standing, scrapes }: Read): readonly Finding[] {
     if (!isFull) return []
     const late = singleSample(scrapes[i], 'skein_files_late_parts') ?? 0
     const evidence = ['skein_files_room_bytes 0', ...(late > 0 ? [`skein_files_late_parts ${late}`] : [])]
-    const what = `The disk of ${server} takes no more files: the rest of it is kept for the database.`
-    const fix = 'Free space there, make the disk larger, or add a server, to which files then move by themselves.'
+    const what = `The disk of ${server} accepts no more objects: the rest is reserved for the database.`
+    const fix = 'Free space there, make the disk larger, or add a server, to which objects then move automatically.'
     return [{ code: 'no-room-for-files', severity: 'warning' as const, server, what, evidence, fix }]
   })
 }

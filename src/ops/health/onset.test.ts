@@ -114,7 +114,7 @@ test('slow writes are attributed to what was slow in the same minutes', () => {
   const told = found && aboutSlowWrites(found).replaceAll('\u00a0', ' ')
   assert.equal(told, 'Writes took up to 1.6 s. The disk of S2 took up to 512 ms to store them.')
   const [finding] = examineSlowWrites(answers, RANGE, [])
-  assert.match(finding?.fix ?? '', /S2 an SSD/)
+  assert.match(finding?.fix ?? '', /S2 on a dedicated SSD/)
 })
 
 test('CPU saturation, process stalls and large writes are causes too', () => {
@@ -123,11 +123,11 @@ test('CPU saturation, process stalls and large writes are causes too', () => {
   const lateMs = [0, 400, 0, 400, 0]
   assert.equal(
     causeOf({ lateMs, cpuMs: [0, 59_000, 0, 70_000, 0] }),
-    'S1 was busy, and up to 400 ms late with everything.',
+    'S1 was busy, and its event loop was up to 400 ms late.',
   )
   assert.equal(
     causeOf({ lateMs, cpuMs: [0, 100, 0, 100, 0] }),
-    'S1 stood still for up to 400 ms, although it was not busy.',
+    'S1 stalled for up to 400 ms, although it was not busy.',
   )
   assert.equal(causeOf({ inBytes: [0, 1e9, 0, 1e9, 0] }), 'The writes were large.')
   assert.equal(causeOf({}), '')
@@ -142,7 +142,7 @@ test('steady disk growth is forecast in days, and a short spike is ignored', () 
   const day = 24
   const falling = Array.from({ length: 7 * day }, (_, hour) => 500e9 - hour * 1e9)
   const [finding, ...others] = examineGrowth([server('S2', { freeBytes: falling }, [], HOUR_MS)])
-  assert.equal(finding?.what, 'At the pace of this week, the disk of S2 is full in 13 days.')
+  assert.equal(finding?.what, 'At this week’s growth rate, the disk of S2 is full in 13 days.')
   assert.equal(others.length, 0)
   const still = falling.map((_, hour) => (hour > 80 && hour < 90 ? 100e9 : 500e9))
   assert.deepEqual(examineGrowth([server('S2', { freeBytes: still }, [], HOUR_MS)]), [])

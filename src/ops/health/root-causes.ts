@@ -36,7 +36,7 @@ export function peerRejection(
       tlsHintFor(evidence.join(' ')) ??
       (Object.hasOwn(FAILURE_KINDS, code)
         ? FAILURE_KINDS[code as FailureCode].hint
-        : 'Repair what the message names on one of the two.'),
+        : 'Fix the reported error on one of the two.'),
   }
 }
 

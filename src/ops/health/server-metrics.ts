@@ -29,12 +29,12 @@ export function examineMetrics(server: string, metrics: Scrape, nowMs: number): 
 
 /** The name and the renewal advice for each kind of expiring TLS material. */
 const EXPIRING: Readonly<Record<string, readonly [what: string, fix: string]>> = {
-  certificate: ['TLS certificate', 'Issue a new one and replace its files: no server has to be started again.'],
+  certificate: ['TLS certificate', 'Issue a new one and replace its files: no restart is needed.'],
   authority: [
-    'authority that issued the TLS certificate',
-    'Make a new authority, and trust both until all certificates are renewed.',
+    'CA that issued the TLS certificate',
+    'Create a new CA, and trust both until all certificates are renewed.',
   ],
-  revocations: ['list of revoked certificates', 'Make a new list and replace the file of --tls-crl.'],
+  revocations: ['certificate revocation list', 'Make a new list and replace the file of --tls-crl.'],
 }
 
 /** Reports certificates that expire soon, by the same rule as the Prometheus alert. */
@@ -44,7 +44,8 @@ function expiringCertificates(server: string, metrics: Scrape): Finding[] {
     const [name, fix] = EXPIRING[of] ?? [of, 'Renew it.']
     if (leftS >= CERTIFICATE_DAYS * DAY_S || leftS / (lifetimeS ?? Infinity) >= CERTIFICATE_PART) return []
     const days = Math.floor(leftS / DAY_S)
-    const when = leftS <= 0 ? 'has ended' : days === 0 ? 'ends today' : `ends in ${days} ${days === 1 ? 'day' : 'days'}`
+    const when =
+      leftS <= 0 ? 'has expired' : days === 0 ? 'expires today' : `expires in ${days} ${days === 1 ? 'day' : 'days'}`
     const severity = leftS <= 0 ? ('error' as const) : ('warning' as const)
     const evidence = [`skein_tls_left_seconds{of="${of}"} ${Math.round(leftS)}`]
     return [{ code: 'certificate-ends', severity, server, what: `The ${name} of ${server} ${when}.`, evidence, fix }]
@@ -56,7 +57,7 @@ function diskOf(server: string, metrics: Scrape): Finding[] {
   const size = singleSample(metrics, 'skein_disk_size_bytes')
   const space = free !== undefined && size !== undefined ? `${gibibytes(free)} of ${gibibytes(size)} are free` : ''
   const fix =
-    'Free space on the disk of its data directory, or make the disk larger. The server then goes on by itself.'
+    'Free space on the disk of its data directory, or make the disk larger. The server then resumes automatically.'
   if (singleSample(metrics, 'skein_log_full') === 1) {
     const evidence = ['skein_log_full 1', ...(space === '' ? [] : [space])]
     const what = `The disk of ${server} is full: it writes nothing.`
@@ -64,7 +65,7 @@ function diskOf(server: string, metrics: Scrape): Finding[] {
   }
   if (free === undefined || size === undefined || size === 0 || free / size >= DISK_LOW) return []
   const severity = free / size < DISK_VERY_LOW ? 'error' : 'warning'
-  const what = `The disk of ${server} is nearly full: ${percent(free / size)} are left.`
+  const what = `The disk of ${server} is nearly full: ${percent(free / size)} is free.`
   return [{ code: 'disk-nearly-full', severity, server, what, evidence: [space], fix }]
 }
 
@@ -77,8 +78,8 @@ function slowness(server: string, metrics: Scrape): Finding[] {
       severity: 'warning',
       server,
       what: `The disk of ${server} is slow: every write waits for it.`,
-      evidence: [`one of 100 syncs takes more than ${SLOW_SYNC_S * 1000} ms (of ${sync.count} since its start)`],
-      fix: 'Give its data directory an SSD of its own.',
+      evidence: [`p99 fsync latency is above ${SLOW_SYNC_S * 1000} ms (of ${sync.count} since its start)`],
+      fix: 'Put its data directory on a dedicated SSD.',
     })
   }
   const loop = quantileOf(metrics, 'skein_loop_delay_seconds', 0.99)
@@ -88,8 +89,8 @@ function slowness(server: string, metrics: Scrape): Finding[] {
       severity: 'warning',
       server,
       what: `The event loop of ${server} is often blocked, so heartbeats and answers are late.`,
-      evidence: [`one of 100 timers is more than ${SLOW_LOOP_S * 1000} ms late (of ${loop.count} since its start)`],
-      fix: 'Give it more processor time. If an application embeds it, keep long computations out of its thread.',
+      evidence: [`p99 event loop delay is above ${SLOW_LOOP_S * 1000} ms (of ${loop.count} since its start)`],
+      fix: 'Give it more CPU. If an application embeds it, keep long computations out of its thread.',
     })
   }
   return findings
@@ -102,7 +103,7 @@ function fileDescriptorsOf(server: string, metrics: Scrape): Finding[] {
   const fix = 'Raise its limit: LimitNOFILE=65536 in its unit, or ulimit -n 65536 before it starts.'
   const evidence = [`${open} of ${most} files and sockets are open`]
   if (open / most > FILES_USED) {
-    const what = `${server} will soon be able to open no more files or connections.`
+    const what = `${server} is running out of file descriptors.`
     return [{ code: 'few-files', severity: 'error', server, what, evidence, fix }]
   }
   if (most >= MIN_FILE_DESCRIPTORS) return []
@@ -121,9 +122,9 @@ function frequentElections(server: string, metrics: Scrape, nowMs: number): Find
       code: 'leader-changes',
       severity: 'warning',
       server,
-      what: `${server} has seen the leader change often.`,
+      what: `${server} has seen frequent leader changes.`,
       evidence: [`${changes} changes in ${span}`],
-      fix: 'Look for a slow disk, a busy processor or a bad network. If the servers are far apart, raise --election-timeout-ms.',
+      fix: 'Look for a slow disk, a busy CPU or an unreliable network. If the servers are far apart, raise --election-timeout-ms.',
     })
   }
   const jumps = singleSample(metrics, 'skein_clock_jumps_total') ?? 0
@@ -135,7 +136,7 @@ function frequentElections(server: string, metrics: Scrape, nowMs: number): Find
       server,
       what: `The wall clock of ${server} was set while it ran.`,
       evidence: [`skein_clock_jumps_total ${jumps}`],
-      fix: 'Use a time service that corrects the clock in small steps, such as chrony. Certificates and logs depend on it, but no decision of Skein does.',
+      fix: 'Use an NTP client that slews the clock, such as chrony. Certificates and logs depend on the wall clock, but consensus does not.',
     })
   }
   return findings

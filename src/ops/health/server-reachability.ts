@@ -109,7 +109,7 @@ function absentServers({ standing, commands }: Probes): Finding[] {
       server: server.name,
       what:
         server.process === 'paused'
-          ? `${server.name} is paused: its process is stopped and answers nobody.`
+          ? `${server.name} is paused: its process is stopped and does not answer.`
           : `${server.name} does not answer at ${server.address}.`,
       evidence: [
         server.problem ?? 'no answer',
@@ -141,7 +141,7 @@ function unreachedServers({ asked }: ClusterState): Finding[] {
       server: name,
       what: `${name} runs, but ${address} cannot be reached from here, so ${name} was not examined.`,
       evidence: [problem ?? 'no answer', `${seenBy} has a connection with it`],
-      fix: 'Name an address that leads to it from here with --endpoints, or run skein doctor where the servers run.',
+      fix: 'Pass a reachable address with --endpoints, or run skein doctor where the servers run.',
     }))
 }
 
@@ -158,7 +158,7 @@ function deadEndpoints({ strangers }: Probes): Finding[] {
 }
 
 function fixOfAbsent({ name, process }: ServerProbe, commands: Commands): string {
-  if (process === 'paused') return `Let it go on: ${commands.line(`resume ${name}`)}`
+  if (process === 'paused') return `Resume it: ${commands.line(`resume ${name}`)}`
   if (process !== undefined) return `Start it again: ${commands.line(`restart ${name}`)}`
-  return 'If it has ended, find the reason in its server.log and start it again. If it runs, check whether the network lets you reach it.'
+  return 'If it has exited, find the reason in its server.log and start it again. If it runs, check whether the network lets you reach it.'
 }

@@ -65,17 +65,17 @@ export function slowWritesIn(
       {
         of: (at) => (sync?.[at] ?? 0) > SLOW_MS,
         say: (at) => `The disk of ${name} took up to ${formatDuration(most(sync ?? [], at))} to store them.`,
-        fix: `Give the data directory of ${name} an SSD of its own.`,
+        fix: `Put the data directory of ${name} on a dedicated SSD.`,
       },
       {
         of: (at) => (late?.[at] ?? 0) > SLOW_MS && isBusy(at),
-        say: (at) => `${name} was busy, and up to ${formatDuration(most(late ?? [], at))} late with everything.`,
-        fix: `Spread the load over more servers, or give ${name} a faster processor.`,
+        say: (at) => `${name} was busy, and its event loop was up to ${formatDuration(most(late ?? [], at))} late.`,
+        fix: `Spread the load over more servers, or give ${name} a faster CPU.`,
       },
       {
         of: (at) => (late?.[at] ?? 0) > SLOW_MS && !isBusy(at),
-        say: (at) => `${name} stood still for up to ${formatDuration(most(late ?? [], at))}, although it was not busy.`,
-        fix: `Look what else takes the processor of ${name}, or pauses its machine.`,
+        say: (at) => `${name} stalled for up to ${formatDuration(most(late ?? [], at))}, although it was not busy.`,
+        fix: `Check what else uses the CPU of ${name}, or pauses its machine.`,
       },
     ]
   })

@@ -32,7 +32,7 @@ test('spaces with a leader and all replicas are no finding', () => {
 test('a replica move is reported with its reason', () => {
   const [found] = examineSpaces([space({ copies: [on(1n), on(2n), on(3n, 'leaving'), on(4n, 'joining')] })], SKEIN)
   assert.equal(found?.code, 'copies-moving')
-  assert.deepEqual(found.evidence, ['orders: S3 to S4: a server is away for too long'])
+  assert.deepEqual(found.evidence, ['orders: S3 to S4: a server has been down for too long'])
 })
 
 test('a space without a leader or with too few replicas is reported', () => {

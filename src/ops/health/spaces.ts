@@ -26,22 +26,22 @@ export function examineSpaces(all: readonly SpaceInfo[], commands: Pick<Commands
     ...finding(unstored, placesOf, {
       code: 'space-not-stored',
       severity: 'error',
-      what: `Nothing can be written to ${count(unstored)}: too few of the copies can store.`,
+      what: `Nothing can be written to ${count(unstored)}: too few replicas can persist writes.`,
       fix: unstored.some(({ copies }) => copies.some(({ isFull }) => isFull))
         ? 'Free space on the full disks, or make them larger.'
         : `Bring back the servers that have them: ${commands.name} space list`,
     }),
-    ...finding(missing, ({ name, copies, wanted }) => `${name} has ${copies.length} of ${wanted} copies`, {
+    ...finding(missing, ({ name, copies, wanted }) => `${name} has ${copies.length} of ${wanted} replicas`, {
       code: 'copies-missing',
       severity: 'warning',
       what: `Replicas of ${count(missing)} are missing.`,
-      fix: 'Add a server, or bring one back: it gets copies by itself.',
+      fix: 'Add a server, or bring one back: replicas are placed on it automatically.',
     }),
     ...finding(moving, (space) => `${space.name}: ${movesOf(space)}`, {
       code: 'copies-moving',
       severity: 'warning',
-      what: `Copies of ${count(moving)} are moving.`,
-      fix: 'Wait: spaces work while their copies move.',
+      what: `Replicas of ${count(moving)} are moving.`,
+      fix: 'Wait: spaces stay available while their replicas move.',
     }),
   ]
 }
@@ -79,16 +79,16 @@ export function canStore({ kind, copies }: SpaceInfo): boolean {
 }
 
 const REASONS: Readonly<Record<string, string>> = {
-  away: 'a server is away for too long',
+  away: 'a server has been down for too long',
   drained: 'a server is drained or removed',
-  balance: 'others had more copies',
-  number: 'the wanted number of copies has changed',
-  asked: 'somebody asked for it',
+  balance: 'rebalancing',
+  number: 'the replication factor has changed',
+  asked: 'requested by an operator',
   full: 'a disk is full',
-  apart: 'two copies were in one zone or on one machine',
+  apart: 'two replicas were in one zone or on one machine',
 }
 
-/** Describes replica moves, as in `S3 to S5: a server is away for too long`. Empty if there are none. */
+/** Describes replica moves, as in `S3 to S5: a server has been down for too long`. Empty if there are none. */
 export function movesOf({ copies }: SpaceInfo): string {
   const moving = copies.filter(({ state }) => state !== undefined)
   const namesOf = (state: string): string =>

@@ -10,9 +10,9 @@ export function unreadMetrics({ asked }: ClusterState, scrapes: readonly (Scrape
     code: 'metrics-unread',
     severity: 'warning',
     server: name,
-    what: `The metrics of ${name} could not be read, so its disk, its load and its files were not examined.`,
+    what: `The metrics of ${name} could not be read, so its disk, its load and its objects were not examined.`,
     evidence: [`no answer from ${address}/metrics`],
-    fix: 'Ask again. If it stays so, see whether the server is busy, and whether a proxy stands before it.',
+    fix: 'Retry. If it persists, check whether the server is overloaded or behind a proxy.',
   }))
 }
 
@@ -23,6 +23,6 @@ export function unreadSpaces(problem: string): Finding {
     severity: 'warning',
     what: 'The spaces could not be listed, so they were not examined.',
     evidence: [problem],
-    fix: 'Ask again, as a user who may list them.',
+    fix: 'Retry as a user who may list them.',
   }
 }
