@@ -85,8 +85,8 @@ function cannotInstall(): string | false {
  * because npm installs all development packages of a Git dependency, which would take minutes.
  */
 function copySources(from: string, to: string): void {
-  const names = ['LICENSE', 'README.md', 'package-lock.json', 'scripts', 'src', 'tsconfig.json', 'web']
-  for (const name of names)
+  const files = ['LICENSE', 'README.md', 'SECURITY.md', 'package-lock.json', 'tsconfig.json']
+  for (const name of [...files, 'deploy', 'examples', 'scripts', 'src', 'web'])
     cpSync(join(from, name), join(to, name), {
       recursive: true,
       filter: (path: string) => !/\.(?:test|testkit)\.ts$/.test(path),
@@ -99,6 +99,10 @@ function copySources(from: string, to: string): void {
   )
   writeFileSync(join(to, 'package.json'), JSON.stringify({ ...about, devDependencies }))
 }
+
+/** Lists a folder of the repository recursively, with paths from the repository's root. */
+const filesIn = (folder: string): readonly string[] =>
+  readdirSync(join(repository(), folder), { recursive: true, encoding: 'utf8' }).map((file) => join(folder, file))
 
 type Manifest = { readonly devDependencies: Readonly<Record<string, string>> }
 
@@ -155,6 +159,15 @@ describe('the package installs and works', { skip: cannotInstall() }, () => {
     writeFileSync(join(application, 'wrong.js'), "import { Skein } from 'skein'\nSkein.connect({ endpoints: 7 })\n")
     const wrong = spawnSync(process.execPath, ['wrong.js'], { cwd: application, env: environment, encoding: 'utf8' })
     assert.match(wrong.stderr, /at connectClient .*dist\/src\/client\/client\.js:\d+/)
+
+    // The manual refers to these files, and runs the examples from the installed package.
+    const examples = filesIn('examples').flatMap((file) => [file, join('dist', file.replace(/\.ts$/, '.js'))])
+    assert.deepEqual(
+      ['SECURITY.md', ...filesIn('deploy'), ...examples].filter((file) => !own.includes(file)),
+      [],
+    )
+    const example = join(application, 'node_modules', 'skein', 'dist', 'examples', 'generals.js')
+    assert.notEqual(execFileSync(process.execPath, [example], { env: environment, encoding: 'utf8' }), '')
 
     // jest loads modules in its own way, and on most versions of Node.js it cannot load ES modules.
     npm(application, 'install', 'jest@30')
