@@ -303,7 +303,7 @@ function memberOf(server: ServerState): SimMember {
     loseDisk() {
       wipeAndRestart(server)
       server.hasLostDisk = true
-      // Once others have joined, an operator restarts a sole founder with `join`: see docs/operations.md.
+      // Once others have joined, an operator restarts a sole founder with `join`: see docs/operations/membership.md.
       if (server.beginning.cluster?.length === 1) joinOthers(server)
       begin(server)
     },

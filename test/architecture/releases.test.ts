@@ -18,8 +18,9 @@ test('package, chart, examples and changelog have the version that servers repor
   for (const path of [
     'README.md',
     'docs/getting-started.md',
-    'docs/operations.md',
+    'docs/operations/deployment.md',
     'deploy/kubernetes/lab-campaign.yaml',
+    'deploy/kubernetes/backup-cronjob.yaml',
   ])
     for (const [, named] of read(path).matchAll(/skein[-:](\d+\.\d+\.\d+)/g)) assert.equal(named, VERSION, path)
 })

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { execFile, execFileSync, spawnSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { networkInterfaces, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
@@ -32,6 +32,15 @@ function understand(words: readonly string[]): ReturnType<typeof parseOptions> {
   assert.ok(command !== undefined, `there is no command ${name}`)
   const part = command.subcommands?.find((one) => one.name === rest[0])
   return parseOptions(command.name, rest, (part ?? command).options)
+}
+
+function assertBackupThenPrune(commands: readonly ReturnType<typeof understand>[], target: string): void {
+  const [backup, prune] = commands
+  assert.deepEqual(
+    commands.map(({ positionals }) => positionals),
+    [[target], ['forget', target]],
+  )
+  assert.deepEqual([backup?.flag('all-spaces'), backup?.flag('files'), prune?.text('keep-days')], [true, true, '14'])
 }
 
 const VARIANTS: readonly (readonly string[])[] = [
@@ -262,28 +271,44 @@ describe('the chart', { skip: missing('helm') }, () => {
   })
 })
 
-describe('the unit', { skip: missing('systemd-analyze') }, () => {
-  test('systemd accepts the unit and rates it as hardened', () => {
+describe('the systemd units', { skip: missing('systemd-analyze') }, () => {
+  const read = (name: string): string => readFileSync(deployPath(`systemd/${name}`), 'utf8')
+
+  /** Parses a service's commands, after substituting the variables of its environment file. */
+  function commandsOf(service: string): readonly ReturnType<typeof understand>[] {
+    const file = /^EnvironmentFile=\/etc\/skein\/(.+)$/m.exec(read(service))?.[1] ?? ''
+    const variables = new Map(Array.from(read(file).matchAll(/^(\w+)=(.*)$/gm), ([, name, value]) => [name, value]))
+    return Array.from(read(service).matchAll(/^ExecStart=(.+)$/gm), ([, line = '']) => {
+      const expanded = line.replaceAll(/\$\{?(\w+)\}?/g, (text, name: string) => variables.get(name) ?? text)
+      const [program, ...words] = expanded.trim().split(' ')
+      assert.equal(program, 'skein')
+      return understand(words)
+    })
+  }
+
+  test('systemd accepts them, and rates the services as sandboxed', () => {
     const directory = mkdtempSync(join(tmpdir(), 'skein-unit-'))
-    const unit = join(directory, 'skein.service')
-    // The unit names `skein`, which is not installed on this machine. So another program takes its place.
-    writeFileSync(
-      unit,
-      readFileSync(deployPath('systemd/skein.service'), 'utf8').replace('=skein ', `=${process.execPath} `),
-    )
-    const { status, stderr } = spawnSync('systemd-analyze', ['verify', unit], { encoding: 'utf8' })
+    const units = readdirSync(deployPath('systemd')).filter((name) => !name.endsWith('.env'))
+    assert.deepEqual(units.toSorted(), ['skein-backup.service', 'skein-backup.timer', 'skein.service'])
+    // `skein` is not installed on this machine, so another program takes its place.
+    for (const name of units)
+      writeFileSync(join(directory, name), read(name).replaceAll('=skein ', `=${process.execPath} `))
+    const paths = units.map((name) => join(directory, name))
+    const { status, stderr } = spawnSync('systemd-analyze', ['verify', ...paths], { encoding: 'utf8' })
     assert.deepEqual([status, stderr.split('\n').filter((line) => line.includes('skein'))], [0, []])
     // The scale goes from 0 to 100, and the tool calls up to 20 "OK".
-    execFileSync('systemd-analyze', ['security', '--offline=true', '--threshold=20', unit], { stdio: 'pipe' })
+    for (const path of paths.filter((one) => one.endsWith('.service')))
+      execFileSync('systemd-analyze', ['security', '--offline=true', '--threshold=20', path], { stdio: 'pipe' })
     rmSync(directory, { recursive: true })
   })
 
-  test('the unit’s command line is valid', () => {
-    const line = /^ExecStart=(.+)$/m.exec(readFileSync(deployPath('systemd/skein.service'), 'utf8'))?.[1] as string
-    const options = /^SKEIN_OPTIONS=(.+)$/m.exec(readFileSync(deployPath('systemd/skein.env'), 'utf8'))?.[1] as string
-    const [program, ...words] = line.replace('$SKEIN_OPTIONS', options).split(' ')
-    assert.equal(program, 'skein')
-    assert.equal(understand(words).text('listen'), '10.0.0.1:7701')
+  test("the server's command parses", () => {
+    assert.equal(commandsOf('skein.service')[0]?.text('listen'), '10.0.0.1:7701')
+  })
+
+  test('the backup service saves everything to its writable directory, and then prunes it', () => {
+    const directory = /^StateDirectory=(.+)$/m.exec(read('skein-backup.service'))?.[1]
+    assertBackupThenPrune(commandsOf('skein-backup.service'), `/var/lib/${directory}`)
   })
 })
 
@@ -360,17 +385,33 @@ test('the lab campaign is a valid Kubernetes job whose pods divide the seeds', a
   assert.equal(at(job, 'spec.parallelism'), shards)
 })
 
-test('the commands in docs/operations.md and docs/guides/spaces.md are valid', () => {
-  const text = ['operations.md', 'guides/spaces.md']
-    .map((page) => readFileSync(join(root, 'docs', page), 'utf8'))
-    .join('\n')
+test(
+  "the backup CronJob is valid, backs up the chart's service, and then prunes",
+  { skip: missing('helm') },
+  async () => {
+    const job = parse(readFileSync(deployPath('kubernetes/backup-cronjob.yaml'), 'utf8')) as Manifest
+    const { CronJob } = await import('kubernetes-models/batch/v1')
+    const model = (data: unknown): void => new CronJob(data as ConstructorParameters<typeof CronJob>[0]).validate()
+    model(job)
+    assert.throws(() => model({ ...job, spec: { ...(job['spec'] as object), schedule: 3 } }))
+    assert.equal(at(job, 'spec.concurrencyPolicy'), 'Forbid')
+    const pod = at(job, 'spec.jobTemplate.spec.template.spec')
+    const commands = ['initContainers', 'containers'].map((list) => understand(at(pod, `${list}.0.args`) as string[]))
+    assertBackupThenPrune(commands, 's3://backups/skein')
+    const service = find(render(['insecure=true']), 'Service', 'db-skein')
+    assert.equal(commands[0]?.text('endpoints'), `db-skein.default.svc:${Number(at(service, 'spec.ports.0.port'))}`)
+  },
+)
+
+test('the commands in docs/operations parse, and the files that they name exist', () => {
+  const folder = join(root, 'docs', 'operations')
+  const pages = readdirSync(folder).map((name) => join(folder, name))
+  const text = [...pages, join(root, 'docs/guides/spaces.md')].map((page) => readFileSync(page, 'utf8')).join('\n')
   const blocks = [...text.matchAll(/```sh\n([^]*?)```/g)].map(([, block]) => block as string)
-  const lines = blocks.flatMap((block) => block.split('\n')).map((line) => line.replace(/\s+#.*$/, ''))
-  const commands = lines.flatMap(
-    (line) => /(?:^| )skein ((?:server|keygen|status|doctor|member|space|drain)\b.*)$/.exec(line)?.[1] ?? [],
-  )
-  assert.ok(commands.length >= 6)
-  for (const command of commands) understand(command.split(' '))
+  const lines = blocks.flatMap((block) => block.split(/\n| && /)).map((line) => line.replace(/\s+#.*$/, ''))
+  const commands = lines.flatMap((line) => /^(?:docker run .*? )?skein (.+)$/.exec(line)?.[1] ?? [])
+  assert.ok(commands.length >= 50)
+  for (const command of commands) understand(command.split(/ +/))
   execFileSync('sh', ['-n'], { input: blocks.join('\n') })
-  for (const [, path = ''] of text.matchAll(/\b(deploy\/[\w./-]+)/g)) assert.ok(statSync(join(root, path)), path)
+  for (const [, path = ''] of text.matchAll(/\b(deploy\/[\w./-]*)/g)) assert.ok(statSync(join(root, path)), path)
 })

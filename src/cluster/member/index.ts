@@ -6,7 +6,7 @@
  * instance id is durable before its first message is processed; (3) every limit is in `limits.ts`; (4) a graceful
  * shutdown transfers leadership and leaves all state durable; (5) membership is decided by consensus; a removed member
  * reports and persists its removal, and never rejoins. Never: speaks a client protocol, listens on a socket, or exits
- * the process. Source: ARCHITECTURE.md, "What belongs to the member, and what to a group?".
+ * the process. Source: docs/internals/raft.md.
  */
 export { LIMITS } from './limits.ts'
 export { advertisedBy, clientTlsOf, peerTlsOf } from './options.ts'

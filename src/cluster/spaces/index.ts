@@ -6,7 +6,7 @@
  * replica is deleted only after the home group confirms that it is unwanted, and in an available space only after its
  * writes are replicated; (3) a space with a quorum (if available: any replica) keeps serving while the home group has
  * none; (4) moves are small steps that any later leader can resume. Never: speaks a client protocol, or decides cluster
- * membership. Source: ARCHITECTURE.md, "How do spaces work?" and "How do available spaces work?".
+ * membership. Source: docs/internals/sharding.md and docs/internals/crdts.md.
  */
 export type { AvailableReplica } from './available-replicas.ts'
 export { type ValueAccess, type ValueUsers, createValueUsers } from './available-auth.ts'

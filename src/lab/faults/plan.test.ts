@@ -62,14 +62,14 @@ test('an invalid plan is rejected with a reason', () => {
   }
 })
 
-test('docs/faults.md has every kind, with every parameter', () => {
-  const page = readFileSync(new URL('../../../../docs/faults.md', import.meta.url), 'utf8')
+test('docs/internals/faults.md has every kind, with every parameter', () => {
+  const page = readFileSync(new URL('../../../../docs/internals/faults.md', import.meta.url), 'utf8')
   for (const kind of FAULT_KINDS) {
-    const row = page.split('\n').find((line) => line.startsWith(`| \`${kind}\` `))
+    const row = page.split('\n').find((line) => line.startsWith(`- \`${kind}\``))
     assert.ok(row !== undefined, `there is no row for ${kind}`)
     for (const field of Object.keys(KINDS[kind].fields)) assert.ok(row.includes(`\`${field}\``), `${kind}: ${field}`)
   }
-  const rows = page.split('\n').filter((line) => line.startsWith('| `'))
+  const rows = page.split('\n').filter((line) => line.startsWith('- `'))
   assert.equal(rows.length, FAULT_KINDS.length, 'a row for what is no kind')
 })
 

@@ -199,7 +199,7 @@ export const KINDS: Readonly<Record<FailureCode, Omit<FailureKind, 'meaning'>>> 
   'protocol-error': kind(false, 'Check that both sides speak the same protocol.'),
   unimplemented: kind(
     false,
-    'docs/compatibility.md lists the calls that are. If the message names servers, install the newer version on them.',
+    'docs/reference/etcd-compatibility.md lists the calls that are. If the message names servers, install the newer version on them.',
   ),
   cancelled: kind(
     false,

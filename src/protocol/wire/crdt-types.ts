@@ -1,5 +1,5 @@
 /**
- * The CRDT state and messages of an available space's replicas. See ARCHITECTURE.md, "How do available spaces work?".
+ * The CRDT state and messages of an available space's replicas. See docs/internals/crdts.md.
  */
 
 /** A write's unique id: the actor id (`run`) of the accepting server, and a gapless counter starting at 1. */

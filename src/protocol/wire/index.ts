@@ -5,8 +5,8 @@
  *
  * Guarantees: (1) decoders check every length and tag, and return failures as values; (2) every later version can read
  * what was once written; (3) a format that older versions cannot read has a feature level, and is not written until
- * every member supports it. Never: does I/O, or knows what a message means to a server. Source: ARCHITECTURE.md, "How
- * do members of different versions work together?".
+ * every member supports it. Never: does I/O, or knows what a message means to a server. Source: CONTRIBUTING.md,
+ * "Feature levels".
  */
 export type { AuthChange, AuthRecord, RoleRecord, UserRecord } from './auth-change.ts'
 export {

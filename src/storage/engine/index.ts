@@ -8,7 +8,7 @@
  * the limit; (4) a restore replaces its key range atomically; (5) no write or restore blocks the event loop for long;
  * (6) a full disk fails checkpoints and loses nothing; (7) defragmentation is crash-safe and does not block reads.
  * Never: interprets keys, or appends to the WAL.
- * Source: ARCHITECTURE.md, "What is on disk?".
+ * Source: docs/internals/storage.md.
  */
 export { openMemoryEngine } from './memory.ts'
 export { openEngine } from './open.ts'

@@ -1,6 +1,6 @@
 /**
- * Cluster feature levels: which features a mixed-version cluster may use. platform/base/feature-levels.ts lists them; ARCHITECTURE.md,
- * "How do members of different versions work together?", explains the rule.
+ * Cluster feature levels: which features a mixed-version cluster may use. platform/base/feature-levels.ts lists them;
+ * CONTRIBUTING.md, "Feature levels", explains the rule.
  */
 import type { Failure, GroupId, GatedFeature, MemberId, Result } from '../../../platform/base/index.ts'
 import {
