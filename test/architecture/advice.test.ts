@@ -156,7 +156,7 @@ test('every example in the help is a valid command line', () => {
 })
 
 test('the manual lists exactly the defined exit codes', () => {
-  const page = readFileSync(join(ROOT, 'docs/commands.md'), 'utf8')
+  const page = readFileSync(join(ROOT, 'docs/operations/troubleshooting.md'), 'utf8')
   const [list = ''] = /^Exit codes:[^.]*/m.exec(page) ?? []
   assert.deepEqual(list.match(/\d+/g)?.map(Number), Object.values(EXIT))
 })

@@ -70,7 +70,7 @@ test('the support table lists every AWS header and parameter of the implemented 
 
 test('docs/reference/s3-compatibility.md has the same list', () => {
   const page = readFileSync(new URL('../../../../docs/reference/s3-compatibility.md', import.meta.url), 'utf8')
-  const section = page.slice(page.indexOf('### Header fields and parameters')).split('\n## ')[0] ?? ''
+  const section = page.slice(page.indexOf('## Headers and parameters')).split('\n## ')[0] ?? ''
   const wordsIn = (text: string): readonly string[] => Array.from(text.matchAll(/`([^`]+)`/g), ([, word = '']) => word)
   const [, , served = '', , taken = ''] = section.split('\n\n')
   const decided = (wanted: 'served' | 'taken'): readonly string[] =>
