@@ -87,6 +87,9 @@ export async function startEtcd(count: number): Promise<Cluster> {
         `e${i}`,
         '--data-dir',
         join(directory, `e${i}`),
+        // The default logger of etcd 3.4 ignores the level, and logs every slow request.
+        '--logger',
+        'zap',
         '--log-level',
         'error',
         '--listen-client-urls',
