@@ -32,7 +32,7 @@ tests:
           - exp_labels: { severity: critical, namespace: one, job: db-skein-peers }
             exp_annotations:
               summary: '2 servers of db-skein-peers are down: nothing can be written.'
-              action: 'Bring servers back until a majority is up. What happened: `skein status --since 15m`.'
+              action: 'Bring servers back until there is a quorum. What happened: `skein status --since 15m`.'
   # Kubernetes' own etcd has metrics of the same names. Whatever is wrong with it is no alert about Skein.
   - interval: 1m
     input_series:
@@ -73,7 +73,7 @@ tests:
           - exp_labels: { severity: critical, job: skein }
             exp_annotations:
               summary: '2 servers of skein are down: nothing can be written.'
-              action: 'Bring servers back until a majority is up. What happened: `skein status --since 15m`.'
+              action: 'Bring servers back until there is a quorum. What happened: `skein status --since 15m`.'
       - eval_time: 3m
         alertname: SkeinServerDown
         exp_alerts:
@@ -102,8 +102,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, job: skein, instance: a }
             exp_annotations:
-              summary: 'One sync in a hundred takes 1.016s on a.'
-              action: 'Give the data directory a disk of its own, an SSD. What happened: `skein status --since 15m`.'
+              summary: 'p99 fsync latency is 1.016s on a.'
+              action: 'Put the data directory on a dedicated SSD. What happened: `skein status --since 15m`.'
       - eval_time: 30m
         alertname: SkeinDiskNearlyFull
         exp_alerts:
@@ -127,8 +127,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, job: skein, instance: a, of: certificate }
             exp_annotations:
-              summary: 'The TLS certificate of a ends in 10d 0h 0m 0s.'
-              action: 'Renew its file: the server reads it by itself. If that was done, see tls-files-not-usable in its log. What happened: `skein status --since 15m`.'
+              summary: 'The TLS certificate of a expires in 10d 0h 0m 0s.'
+              action: 'Renew its file: the server reloads it automatically. If that was done, see tls-files-not-usable in its log. What happened: `skein status --since 15m`.'
   # A space whose copies know no leader, and one of which a single copy is cut off.
   - interval: 1m
     input_series:
@@ -143,7 +143,7 @@ tests:
           - exp_labels: { severity: critical, job: skein, space: orders }
             exp_annotations:
               summary: 'The space orders of skein has no leader: it cannot be written.'
-              action: 'See `skein space list`: most of the servers that have its copies must be up. What happened: `skein status --since 15m`.'
+              action: 'See `skein space list`: a quorum of its replicas must be up. What happened: `skein status --since 15m`.'
   # One server cannot move copies, and another one could not for a few minutes.
   - interval: 1m
     input_series:
@@ -155,9 +155,9 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, job: skein, instance: a, task: move-copies }
             exp_annotations:
-              summary: 'Server a has tried in vain for 20m 0s: move-copies.'
+              summary: 'Server a has had a background task failing for 20m 0s: move-copies.'
               action: '`skein status` shows the reason. What happened: `skein status --since 15m`.'
-  # Four writes fail in twenty minutes, while the leader changes. Those of another server go on failing.
+  # Four writes fail in twenty minutes, while the leader changes. Those of another server keep failing.
   - interval: 1m
     input_series:
       - { series: 'etcd_server_proposals_failed_total{job="skein", instance="a"}', values: '0x9 1x4 2x4 3x4 4x40' }
@@ -168,8 +168,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, job: skein, instance: b }
             exp_annotations:
-              summary: 'Writes of server b go on failing: 30 in five minutes.'
-              action: 'See `skein status` and the load: a leader that is overloaded, or none. What happened: `skein status --since 15m`.'
+              summary: 'Writes of server b keep failing: 30 in five minutes.'
+              action: 'See `skein status` and the load: the leader is overloaded, or there is none. What happened: `skein status --since 15m`.'
   # An available space: the copy on S3 is cut off, which the others notice and it does not. The one on S2 was behind for a moment.
   - interval: 1m
     input_series:
@@ -189,7 +189,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, job: skein, space: carts, copy: S3 }
             exp_annotations:
-              summary: 'The copy of carts on S3 has lacked writes of others for 10m 0s.'
+              summary: 'The replica of carts on S3 has been behind the others for 10m 0s.'
               action: 'See `skein status`: whether S3 runs, and reaches the other servers. What happened: `skein status --since 15m`.'
   # Workers of mails do not keep up. Those of reports are slow, but get on. A repeated job is late, and another one was for a moment.
   # The leader changes meanwhile.
@@ -222,7 +222,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, job: skein, space: default, queue: mails }
             exp_annotations:
-              summary: 'The queue mails only grows: its next job has waited for 40m 0s.'
+              summary: 'The queue mails is backing up: its next job has waited for 40m 0s.'
               action: 'See `skein queue "mails" --space default`: whether it is paused, and whether enough workers run. What happened: `skein status --since 15m`.'
       - { eval_time: 32m, alertname: SkeinTickMissed, exp_alerts: [] }
       - eval_time: 39m
@@ -230,8 +230,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, job: skein, space: default, queue: mails, tick: nightly }
             exp_annotations:
-              summary: 'The repeated job nightly of the queue mails is 10m 0s late.'
-              action: 'See whether an instance runs that repeats it. If it is not wanted any more: `skein del "mails/next/nightly" --space default`. What happened: `skein status --since 15m`.'
+              summary: 'The repeatable job nightly of the queue mails is 10m 0s late.'
+              action: 'Check that an instance that schedules it is running. If it is no longer needed: `skein del "mails/next/nightly" --space default`. What happened: `skein status --since 15m`.'
   # One server has lost its disk, and another one has a bad sector. Uploads are refused while the disks are full.
   - interval: 1m
     input_series:
@@ -247,7 +247,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, job: skein }
             exp_annotations:
-              summary: 'Files of skein have lost content on all servers.'
+              summary: 'Objects of skein have lost data on all servers.'
               action: '`skein bucket check` names them. If an old disk still has them, start its server again. What happened: `skein status --since 15m`.'
       - { eval_time: 5h, alertname: SkeinFilesThin, exp_alerts: [] }
       - eval_time: 8h
@@ -255,16 +255,16 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, job: skein }
             exp_annotations:
-              summary: 'Files of skein have had too few copies for six hours.'
-              action: 'See `skein bucket check`: which server is away, or has no room. `skein member remove` gives one up for good. What happened: `skein status --since 15m`.'
+              summary: 'Objects of skein have been under-replicated for six hours.'
+              action: 'See `skein bucket check`: which server is down or full. `skein member remove` removes one permanently. What happened: `skein status --since 15m`.'
       - { eval_time: 40m, alertname: SkeinFilesDamaged, exp_alerts: [] }
       - eval_time: 2h
         alertname: SkeinFilesDamaged
         exp_alerts:
           - exp_labels: { severity: warning, job: skein, instance: b }
             exp_annotations:
-              summary: 'The disk of b has returned damaged files, which are replaced from other copies.'
-              action: 'Look at the disk’s own errors, and replace it if this comes again. What happened: `skein status --since 15m`.'
+              summary: 'The disk of b has returned corrupt object data, which is repaired from other replicas.'
+              action: 'Check the disk for errors, and replace it if this recurs. What happened: `skein status --since 15m`.'
   - interval: 1m
     input_series:
       - {
@@ -278,8 +278,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, job: skein, code: InsufficientStorage }
             exp_annotations:
-              summary: 'Uploads to skein have been refused for ten minutes: InsufficientStorage.'
-              action: 'InsufficientStorage: delete files, or add disks or servers. ServiceUnavailable: see `skein status`. What happened: `skein status --since 15m`.'
+              summary: 'Uploads to skein have been rejected for ten minutes: InsufficientStorage.'
+              action: 'InsufficientStorage: delete objects, or add disks or servers. ServiceUnavailable: see `skein status`. What happened: `skein status --since 15m`.'
   # Three in a hundred requests fail for a while. Reads are quick, and uploads slow.
   - interval: 1m
     input_series:
@@ -309,14 +309,14 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, job: skein }
             exp_annotations:
-              summary: '3% of the requests for files of skein fail.'
+              summary: '3% of the S3 requests to skein fail.'
               action: 'See `skein doctor` and `skein bucket check`. What happened: `skein status --since 15m`.'
       - eval_time: 40m
         alertname: SkeinFilesSlow
         exp_alerts:
           - exp_labels: { severity: warning, job: skein, operation: PutObject }
             exp_annotations:
-              summary: 'One PutObject in a hundred takes 7.96s at skein.'
+              summary: 'p99 latency of PutObject is 7.96s at skein.'
               action: 'See the disks, the event loops and the load of its servers. What happened: `skein status --since 15m`.'
   # Backups were made after 1 and 25 hours, and then no more. One server was cut off, and knows the first one only.
   - interval: 1h

@@ -1,6 +1,6 @@
-# Alerts and recorded figures for a Skein cluster. Load with `rule_files` of Prometheus. The job's name must contain "skein", as
+# Alerting and recording rules for a Skein cluster. Load with `rule_files` of Prometheus. The job's name must contain "skein", as
 # it does with the Helm chart: other servers, such as Kubernetes' own etcd, have metrics of the same names.
-# Checked by promtool, and every name in it compared with what a server tells: npm test -- metrics
+# Checked by promtool, and every name in it compared with what a server exports: npm test -- metrics
 groups:
   - name: skein-recorded
     rules:
@@ -31,21 +31,21 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: '{{ $value }} servers of {{ $labels.job }} are down: nothing can be written.'
-          action: 'Bring servers back until a majority is up. What happened: `skein status --since 15m`.'
+          action: 'Bring servers back until there is a quorum. What happened: `skein status --since 15m`.'
       - alert: SkeinNoLeader
         expr: etcd_server_has_leader{job=~".*skein.*"} == 0
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: 'Server {{ $labels.instance }} knows no leader.'
-          action: 'See `skein status`: fewer than a majority reach each other, or this server is cut off. What happened: `skein status --since 15m`.'
+          action: 'See `skein status`: there is no quorum, or this server is partitioned from it. What happened: `skein status --since 15m`.'
       - alert: SkeinSpaceNoLeader
         expr: max by (namespace, job, space) (skein_space_has_leader{space!="default"}) == 0
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: 'The space {{ $labels.space }} of {{ $labels.job }} has no leader: it cannot be written.'
-          action: 'See `skein space list`: most of the servers that have its copies must be up. What happened: `skein status --since 15m`.'
+          action: 'See `skein space list`: a quorum of its replicas must be up. What happened: `skein status --since 15m`.'
       # Groups without a running replica, and placement groups, have no skein_space_has_leader.
       - alert: SkeinGroupUnavailable
         expr: max by (namespace, job, space, placement_group) (skein_failure_margin) < 0 unless on (namespace, job, space, placement_group) skein_space_has_leader
@@ -59,29 +59,29 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: 'The copy of {{ $labels.space }} on {{ $labels.copy }} has lacked writes of others for {{ $value | humanizeDuration }}.'
+          summary: 'The replica of {{ $labels.space }} on {{ $labels.copy }} has been behind the others for {{ $value | humanizeDuration }}.'
           action: 'See `skein status`: whether {{ $labels.copy }} runs, and reaches the other servers. What happened: `skein status --since 15m`.'
-      # The job that is next has waited for long, and for longer than a quarter of an hour ago: workers do not keep up.
+      # The next job has waited long, and longer than it had 15 minutes ago: workers do not keep up.
       - alert: SkeinQueueGrows
         expr: skein:queue_waits_seconds > 600 and skein:queue_waits_seconds > skein:queue_waits_seconds offset 15m
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: 'The queue {{ $labels.queue }} only grows: its next job has waited for {{ $value | humanizeDuration }}.'
+          summary: 'The queue {{ $labels.queue }} is backing up: its next job has waited for {{ $value | humanizeDuration }}.'
           action: 'See `skein queue "{{ $labels.queue }}" --space {{ $labels.space }}`: whether it is paused, and whether enough workers run. What happened: `skein status --since 15m`.'
       - alert: SkeinTickMissed
         expr: max by (namespace, job, space, queue, tick) (skein_queue_tick_late_seconds) > 120
         for: 3m
         labels: { severity: warning }
         annotations:
-          summary: 'The repeated job {{ $labels.tick }} of the queue {{ $labels.queue }} is {{ $value | humanizeDuration }} late.'
-          action: 'See whether an instance runs that repeats it. If it is not wanted any more: `skein del "{{ $labels.queue }}/next/{{ $labels.tick }}" --space {{ $labels.space }}`. What happened: `skein status --since 15m`.'
+          summary: 'The repeatable job {{ $labels.tick }} of the queue {{ $labels.queue }} is {{ $value | humanizeDuration }} late.'
+          action: 'Check that an instance that schedules it is running. If it is no longer needed: `skein del "{{ $labels.queue }}/next/{{ $labels.tick }}" --space {{ $labels.space }}`. What happened: `skein status --since 15m`.'
       - alert: SkeinLeaderChanges
         expr: increase(etcd_server_leader_changes_seen_total{job=~".*skein.*"}[15m]) > 10
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: 'Server {{ $labels.instance }} has seen {{ $value | humanize }} changes of the leader in 15 minutes.'
+          summary: 'Server {{ $labels.instance }} has seen {{ $value | humanize }} leader changes in 15 minutes.'
           action: 'Look for slow disks, a busy event loop or a bad network; raise --election-timeout-ms if servers are far apart. What happened: `skein status --since 15m`.'
       - alert: SkeinPeerUnreachable
         expr: skein_link_up{lane="control"} == 0
@@ -94,23 +94,23 @@ groups:
         expr: increase(skein_peers_refused_total[10m]) > 0
         labels: { severity: critical }
         annotations:
-          summary: 'Server {{ $labels.instance }} and a peer refuse each other.'
-          action: 'See peer-refused in its server.log: another cluster, key or version, or a disk that was lost. What happened: `skein status --since 15m`.'
-      # Each change of the leader may cost a few writes. Here some fail all the time.
+          summary: 'Server {{ $labels.instance }} and a peer reject each other’s connections.'
+          action: 'See peer-refused in its server.log: a mismatch of cluster, key or version, or a lost disk. What happened: `skein status --since 15m`.'
+      # A leader change may fail a few writes. This fires on continuous failures.
       - alert: SkeinProposalsFailing
         expr: increase(etcd_server_proposals_failed_total{job=~".*skein.*"}[5m]) > 5
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: 'Writes of server {{ $labels.instance }} go on failing: {{ $value | humanize }} in five minutes.'
-          action: 'See `skein status` and the load: a leader that is overloaded, or none. What happened: `skein status --since 15m`.'
+          summary: 'Writes of server {{ $labels.instance }} keep failing: {{ $value | humanize }} in five minutes.'
+          action: 'See `skein status` and the load: the leader is overloaded, or there is none. What happened: `skein status --since 15m`.'
       - alert: SkeinSlowDisk
         expr: skein:fsync_seconds:p99 > 0.5
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: 'One sync in a hundred takes {{ $value | humanizeDuration }} on {{ $labels.instance }}.'
-          action: 'Give the data directory a disk of its own, an SSD. What happened: `skein status --since 15m`.'
+          summary: 'p99 fsync latency is {{ $value | humanizeDuration }} on {{ $labels.instance }}.'
+          action: 'Put the data directory on a dedicated SSD. What happened: `skein status --since 15m`.'
       - alert: SkeinDiskNearlyFull
         expr: skein:disk_free_ratio < 0.1
         for: 5m
@@ -123,12 +123,12 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: 'The disk of {{ $labels.instance }} is full: it writes nothing.'
-          action: 'Make space; the server goes on by itself. What happened: `skein status --since 15m`.'
+          action: 'Free disk space; the server resumes automatically. What happened: `skein status --since 15m`.'
       - alert: SkeinFilesLost
         expr: max by (namespace, job) (skein_files_lost_parts) > 0
         labels: { severity: critical }
         annotations:
-          summary: 'Files of {{ $labels.job }} have lost content on all servers.'
+          summary: 'Objects of {{ $labels.job }} have lost data on all servers.'
           action: '`skein bucket check` names them. If an old disk still has them, start its server again. What happened: `skein status --since 15m`.'
       # A server that restarts is back long before, and a large disk takes hours to fill.
       - alert: SkeinFilesThin
@@ -136,14 +136,14 @@ groups:
         for: 6h
         labels: { severity: warning }
         annotations:
-          summary: 'Files of {{ $labels.job }} have had too few copies for six hours.'
-          action: 'See `skein bucket check`: which server is away, or has no room. `skein member remove` gives one up for good. What happened: `skein status --since 15m`.'
+          summary: 'Objects of {{ $labels.job }} have been under-replicated for six hours.'
+          action: 'See `skein bucket check`: which server is down or full. `skein member remove` removes one permanently. What happened: `skein status --since 15m`.'
       - alert: SkeinFilesDamaged
         expr: increase(skein_files_damaged_total[1d]) > 0
         labels: { severity: warning }
         annotations:
-          summary: 'The disk of {{ $labels.instance }} has returned damaged files, which are replaced from other copies.'
-          action: 'Look at the disk’s own errors, and replace it if this comes again. What happened: `skein status --since 15m`.'
+          summary: 'The disk of {{ $labels.instance }} has returned corrupt object data, which is repaired from other replicas.'
+          action: 'Check the disk for errors, and replace it if this recurs. What happened: `skein status --since 15m`.'
       # A cluster that was never backed up may need no backups.
       - alert: SkeinBackupOld
         expr: time() - max by (namespace, job) (skein_backup_last_success_timestamp_seconds) > 2 * 86400
@@ -156,27 +156,27 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $value | humanizePercentage }} of the requests for files of {{ $labels.job }} fail.'
+          summary: '{{ $value | humanizePercentage }} of the S3 requests to {{ $labels.job }} fail.'
           action: 'See `skein doctor` and `skein bucket check`. What happened: `skein status --since 15m`.'
       - alert: SkeinFilesSlow
         expr: histogram_quantile(0.99, sum by (namespace, job, operation, le) (rate(skein_files_request_seconds_bucket{operation=~"GetObject|HeadObject|PutObject|ListObjects"}[5m]))) > 2
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: 'One {{ $labels.operation }} in a hundred takes {{ $value | humanizeDuration }} at {{ $labels.job }}.'
+          summary: 'p99 latency of {{ $labels.operation }} is {{ $value | humanizeDuration }} at {{ $labels.job }}.'
           action: 'See the disks, the event loops and the load of its servers. What happened: `skein status --since 15m`.'
       - alert: SkeinUploadsRefused
         expr: sum by (namespace, job, code) (rate(skein_files_refused_uploads_total[5m])) > 0
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: 'Uploads to {{ $labels.job }} have been refused for ten minutes: {{ $labels.code }}.'
-          action: 'InsufficientStorage: delete files, or add disks or servers. ServiceUnavailable: see `skein status`. What happened: `skein status --since 15m`.'
+          summary: 'Uploads to {{ $labels.job }} have been rejected for ten minutes: {{ $labels.code }}.'
+          action: 'InsufficientStorage: delete objects, or add disks or servers. ServiceUnavailable: see `skein status`. What happened: `skein status --since 15m`.'
       - alert: SkeinAlarm
         expr: skein_alarms > 0
         labels: { severity: critical }
         annotations:
-          summary: 'Server {{ $labels.instance }} knows of {{ $value }} alarms: writes are refused.'
+          summary: 'Server {{ $labels.instance }} knows of {{ $value }} alarms: writes are rejected.'
           action: 'See which: etcdctl alarm list. NOSPACE: delete or compact, defragment, then disarm. What happened: `skein status --since 15m`.'
       - alert: SkeinQuotaNearlyReached
         expr: etcd_mvcc_db_total_size_in_bytes{job=~".*skein.*"} / (etcd_server_quota_backend_bytes{job=~".*skein.*"} > 0) > 0.8
@@ -191,13 +191,13 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'The event loop of {{ $labels.instance }} is {{ $value | humanizeDuration }} late.'
-          action: 'Give the server more processor, or keep other work out of its process. What happened: `skein status --since 15m`.'
+          action: 'Give the server more CPU, or keep other work out of its process. What happened: `skein status --since 15m`.'
       - alert: SkeinFewFilesLeft
         expr: process_open_fds{job=~".*skein.*"} / process_max_fds{job=~".*skein.*"} > 0.8
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $value | humanizePercentage }} of the files that {{ $labels.instance }} may open are open.'
+          summary: '{{ $value | humanizePercentage }} of the file descriptors of {{ $labels.instance }} are in use.'
           action: 'Raise the limit: LimitNOFILE of the unit, or ulimit -n. What happened: `skein status --since 15m`.'
       - alert: SkeinApplyBacklog
         expr: skein_raft_apply_backlog > 10000
@@ -205,32 +205,32 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'Server {{ $labels.instance }} is {{ $value }} entries behind what is committed.'
-          action: 'See whether its disk is slow or its processor busy. What happened: `skein status --since 15m`.'
+          action: 'See whether its disk is slow or its CPU busy. What happened: `skein status --since 15m`.'
       - alert: SkeinTaskFails
         expr: skein_task_failing_seconds > 900
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: 'Server {{ $labels.instance }} has tried in vain for {{ $value | humanizeDuration }}: {{ $labels.task }}.'
+          summary: 'Server {{ $labels.instance }} has had a background task failing for {{ $value | humanizeDuration }}: {{ $labels.task }}.'
           action: '`skein status` shows the reason. What happened: `skein status --since 15m`.'
       - alert: SkeinSlowRequests
         expr: skein:request_seconds:p99{grpc_method=~"Range|Put|DeleteRange|Txn"} > 1
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: 'One {{ $labels.grpc_method }} in a hundred takes {{ $value | humanizeDuration }} at {{ $labels.instance }}.'
+          summary: 'p99 latency of {{ $labels.grpc_method }} is {{ $value | humanizeDuration }} at {{ $labels.instance }}.'
           action: 'See its disk, its event loop and its load. What happened: `skein status --since 15m`.'
       - alert: SkeinClockJumped
         expr: increase(skein_clock_jumps_total[30m]) > 0
         labels: { severity: info }
         annotations:
           summary: 'The clock of {{ $labels.instance }} was set.'
-          action: 'Run a time service that slews. Skein decides nothing by this clock; certificates and logs do. What happened: `skein status --since 15m`.'
+          action: 'Use an NTP client that slews. Consensus does not depend on the wall clock; certificates and logs do. What happened: `skein status --since 15m`.'
       # Certificates live for hours or for ten years, and are renewed when a third of that is left, or thirty days.
       - alert: SkeinCertificateEnds
         expr: skein_tls_left_seconds < 14 * 86400 and skein_tls_left_seconds / skein_tls_lifetime_seconds < 0.25
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: 'The TLS {{ $labels.of }} of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}.'
-          action: 'Renew its file: the server reads it by itself. If that was done, see tls-files-not-usable in its log. What happened: `skein status --since 15m`.'
+          summary: 'The TLS {{ $labels.of }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.'
+          action: 'Renew its file: the server reloads it automatically. If that was done, see tls-files-not-usable in its log. What happened: `skein status --since 15m`.'
