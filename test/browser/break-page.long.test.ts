@@ -54,7 +54,7 @@ test(
     for (const server of [0, 2]) {
       await writeUntilDone(server, 'Available')
     }
-    await page.getByRole('button', { name: 'Mend all' }).click()
+    await page.getByRole('button', { name: 'Heal all' }).click()
     await page.getByRole('heading', { name: 'Everything works. Break it.' }).waitFor()
     for (const server of [0, 1, 2])
       await cell(server, 'Available')

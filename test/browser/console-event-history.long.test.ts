@@ -50,7 +50,7 @@ describe('the event history in the console', { skip: missing('chromium') }, () =
     const days = page.locator('td[data-title="90 days"]').first()
     await days.getByText(/^\d\d?(?:\.\d+)?\s%$/).waitFor()
     assert.equal(await days.locator('rect.outage').count(), 1)
-    await page.getByRole('img', { name: /^S1 (?:leads|has a copy), S2 (?:leads|has a copy), S3/ }).waitFor()
+    await page.getByRole('img', { name: /^S1 (?:leads|has a replica), S2 (?:leads|has a replica), S3/ }).waitFor()
     const left = tab.complaints.filter((one) => !LOST.test(one))
     assert.deepEqual(left, [])
     await isSound({ page, complaints: left })

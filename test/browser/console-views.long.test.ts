@@ -57,7 +57,7 @@ describe('the console’s queue and lock views', { skip: missing('chromium') }, 
     await ask('tomorrow', 'Its time is at')
     await ask('nothing', 'No such job is here')
     await page.getByRole('button', { name: 'Pause' }).click()
-    await shows(page, 'Paused: nobody is given a job.')
+    await shows(page, 'Paused: no jobs are dispatched.')
     assert.equal((await queue.settings()).paused, true)
     await ask(last, 'It waits, because the queue is paused.')
     await page.getByRole('button', { name: 'Resume' }).click()

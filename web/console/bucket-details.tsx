@@ -46,7 +46,7 @@ export function BucketDetails({ bucket }: { readonly bucket: string }): JSX.Elem
         <p key={rule.id}>{escapeText(describeRule(rule, utcDay))}</p>
       ))}
       <p class="actions">
-        <Action run={check}>Look for damaged files</Action>
+        <Action run={check}>Check for damaged objects</Action>
       </p>
       {checked !== undefined && <DamagedObjects checked={checked} />}
       <Command words={['bucket', 'check', bucket]} />
@@ -56,7 +56,7 @@ export function BucketDetails({ bucket }: { readonly bucket: string }): JSX.Elem
 
 function usersIn(users: readonly BucketUser[]): string {
   if (users.length === 0)
-    return 'No user has a right to it. Root may use it, and everybody may while the cluster has no users.'
+    return 'No user has a permission for it. Root may use it, and so may any client while the cluster has no users.'
   const each = users.map(
     ({ name, right }) => `${escapeText(name)} may ${right === 'read' ? 'read' : 'read and write'} it`,
   )
@@ -71,12 +71,12 @@ function versionsIn({ state, days, rules }: BucketVersions): string {
 }
 
 function DamagedObjects({ checked: { files, hasMore } }: { readonly checked: FilesCheck }): JSX.Element {
-  if (files.length === 0) return <p>Every file can be read whole.</p>
+  if (files.length === 0) return <p>Every object is fully readable.</p>
   return (
     <>
       <p class="problem">
         {hasMore ? 'More than ' : ''}
-        {count(files.length, 'file')} cannot be read whole.
+        {count(files.length, 'object')} cannot be read in full.
       </p>
       <Paginated items={files}>
         {(shown) => (

@@ -38,13 +38,13 @@ export function Changes(): JSX.Element {
           onInput={({ currentTarget }) => setFilter(currentTarget.value)}
         />
         <button type="button" aria-pressed={isPaused} onClick={() => setPaused(!isPaused)}>
-          {isPaused ? 'Go on' : 'Pause'}
+          {isPaused ? 'Resume' : 'Pause'}
         </button>
       </div>
       <Connected />
       {problem !== undefined && <ErrorMessage why={problem} />}
       {leftOut > 0 && <p class="dim">{leftOut.toLocaleString('en-US')} older lines are left out.</p>}
-      {shown.length === 0 && <p class="dim">Nothing has changed since you look.</p>}
+      {shown.length === 0 && <p class="dim">Nothing has changed since the watch started.</p>}
       <ol class="lines">
         {shown.toReversed().map(({ line, number }) => (
           <li key={number} class={line.what}>
@@ -131,7 +131,7 @@ function Connected(): JSX.Element | null {
   const since = status.atMs === undefined ? '' : ` since ${clockTime(status.atMs)}`
   return (
     <p class="problem" role="alert">
-      Not connected{since}. It goes on behind the last change once a server answers.
+      Not connected{since}. The watch resumes after the last change once a server answers.
     </p>
   )
 }

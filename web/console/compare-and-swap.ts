@@ -53,7 +53,7 @@ export async function saveUnchanged(
     .do(all.op.put(key, value, { ignoreLease: hasLease }))
     .commit({ timeoutMs: WRITE_MS })
     .catch(rethrowUnknownOutcome)
-  if (!succeeded) throw new Error('Somebody else has changed this key since it was read, so nothing was saved.')
+  if (!succeeded) throw new Error('Another client has changed this key since it was read, so nothing was saved.')
 }
 
 export async function deleteUnchanged(client: Client, read: KeyValue): Promise<void> {
@@ -65,14 +65,14 @@ export async function deleteUnchanged(client: Client, read: KeyValue): Promise<v
     .do(all.op.delete(key))
     .commit({ timeoutMs: WRITE_MS })
     .catch(rethrowUnknownOutcome)
-  if (!outcome.succeeded) throw new Error('Somebody else has changed this key since it was read, so it was kept.')
+  if (!outcome.succeeded) throw new Error('Another client has changed this key since it was read, so it was kept.')
 }
 
 /** Rewords unknown-outcome errors for the console, because their hints are meant for programmers. */
 function rethrowUnknownOutcome(why: unknown): never {
   if (!(why instanceof SkeinError) || !UNKNOWN_OUTCOME_CODES.includes(why.code)) throw why
   throw new Error(
-    'The servers have not agreed on this in time, so it may still take effect or not. Once they answer, this page shows what the key is.',
+    'The write timed out, so its outcome is unknown. Once the servers answer, this page shows the current value.',
   )
 }
 

@@ -58,7 +58,7 @@ export function ConfirmDialog({ question, onAnswer }: Props): JSX.Element {
         )}
         {mustType && (
           <label>
-            Type {name} to go on
+            Type {name} to confirm
             <input value={typed} autocomplete="off" onInput={({ currentTarget }) => setTyped(currentTarget.value)} />
           </label>
         )}

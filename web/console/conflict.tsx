@@ -46,7 +46,7 @@ export function Conflict({ value, onDone }: Props): JSX.Element | null {
           </small>
         )}
       </h2>
-      <p>Its writers did not see each other. Applications read the first of these values until one is kept.</p>
+      <p>These values were written concurrently. Applications read the first of these values until one is kept.</p>
       <div class="beside">
         {values.map((bytes) => (
           <div key={bytes.join()}>

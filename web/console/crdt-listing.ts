@@ -38,7 +38,8 @@ export async function listValues(
       add(found, change)
     }
   } catch (error) {
-    if (late.aborted && !signal.aborted) throw new SkeinError(failure('timed-out', 'no copy of the space has answered'))
+    if (late.aborted && !signal.aborted)
+      throw new SkeinError(failure('timed-out', 'no replica of the space has answered'))
     throw error
   } finally {
     watch.close()

@@ -49,8 +49,8 @@ export function Values(): JSX.Element {
             <>
               {away.map(({ name, awayMs }) => (
                 <p key={name} class="late">
-                  The copy on {escapeText(name)} is away for {span(awayMs)}. What was written there since is missing
-                  here.
+                  The replica on {escapeText(name)} has been unreachable for {span(awayMs)}. What was written there
+                  since is missing here.
                 </p>
               ))}
               {values.length === 0 && <p class="dim">Nothing is here.</p>}

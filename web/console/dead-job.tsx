@@ -147,7 +147,7 @@ export function JobCommand({ queue, option, id, value, isEvery = false }: Comman
   if (id === 'all' && !isEvery) return <p class="dim">No command does this, because “all” means every job there.</p>
   const isLong = value !== undefined && value.length > MAX_COMMAND_VALUE_BYTES
   if (isLong || (value !== undefined && editableText(value) === undefined))
-    return <p class="dim">No command of one line does the same.</p>
+    return <p class="dim">There is no equivalent one-line command.</p>
   const options = [[option, id] as const, ...(value === undefined ? [] : [['--value', text(value)] as const])]
   return <Command words={['queue']} space={space} keys={[utf8(queue)]} takesHex={false} options={options} />
 }

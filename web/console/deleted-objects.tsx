@@ -36,7 +36,7 @@ export function DeletedObjects({ bucket, folder, onBack }: FolderPlace & { reado
     const onExpiration = (one: Expiration): void => void expirations.push(one)
     const keys = await buckets.undelete(bucket, span.ms, { prefix, dryRun: true, onExpiration })
     const question = {
-      title: `Put back ${count(keys.length, 'file')}?`,
+      title: `Put back ${count(keys.length, 'object')}?`,
       action: 'Put back',
       detail: (
         <>
@@ -53,7 +53,7 @@ export function DeletedObjects({ bucket, folder, onBack }: FolderPlace & { reado
   }
   return (
     <section>
-      <h2>Deleted files</h2>
+      <h2>Deleted objects</h2>
       <p class="actions">
         Show what was deleted here within the last
         {SPANS.map((span) => (
@@ -62,7 +62,7 @@ export function DeletedObjects({ bucket, folder, onBack }: FolderPlace & { reado
           </Action>
         ))}
       </p>
-      {found?.keys.length === 0 && <p class="dim">No file was deleted here within the last {found.span.title}.</p>}
+      {found?.keys.length === 0 && <p class="dim">No object was deleted here within the last {found.span.title}.</p>}
       {found !== undefined && found.keys.length > 0 && (
         <>
           <Paginated items={found.keys}>

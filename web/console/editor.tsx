@@ -53,7 +53,7 @@ export function Editor({ name, now, isOff, onDone }: Props): JSX.Element {
       {isThere && <p role="status">The key has this value now.</p>}
       {isOvertaken && !isThere && (
         <div class="problem" role="alert">
-          <p>Somebody else has changed this key meanwhile.</p>
+          <p>Another client has changed this key meanwhile.</p>
           <button type="button" onClick={() => setBase(now)}>
             Compare with the new value
           </button>
@@ -75,7 +75,7 @@ export function Editor({ name, now, isOff, onDone }: Props): JSX.Element {
 
 function SameCommand({ command }: { readonly command: string | undefined }): JSX.Element {
   if (command !== undefined) return <CopyableCommand command={command} />
-  return <p class="dim">No command of one line does the same.</p>
+  return <p class="dim">There is no equivalent one-line command.</p>
 }
 
 const SIGNS = { same: ' ', removed: '−', added: '+' } as const

@@ -114,11 +114,7 @@ export function EventHistory(props: Props): JSX.Element {
           ))}
         </div>
       </div>
-      {known === undefined ? (
-        <p class="dim">Asking the servers what they remember…</p>
-      ) : (
-        <HistoryDetails {...props} {...known} />
-      )}
+      {known === undefined ? <p class="dim">Loading the event history…</p> : <HistoryDetails {...props} {...known} />}
     </section>
   )
 }
@@ -156,7 +152,7 @@ function HistoryDetails({ record, story, tooOld, isAll, setAll }: Props & Loaded
         onServer={(name) => setServer(name === server ? undefined : name)}
       >
         <button type="button" class="quiet" aria-expanded={isAll} onClick={() => setAll(!isAll)}>
-          {isAll ? 'Fewer figures' : 'More figures'}
+          {isAll ? 'Fewer metrics' : 'More metrics'}
         </button>
       </Timeline>
     </>

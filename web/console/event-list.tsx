@@ -75,9 +75,9 @@ export function Notes({ record, story, tooOld, beginMs }: NotesProps): JSX.Eleme
   ]
   const witnesses = servers.filter((name) => !silent.includes(name))
   const notes = [
-    story.told.length === 0 && 'No server was away, and every space took writes all the time.',
+    story.told.length === 0 && 'No server was down, and every space accepted writes throughout.',
     summariseRequests(record),
-    beginMs !== undefined && `The record begins at ${formatTimeOn(past, beginMs)}.`,
+    beginMs !== undefined && `The history begins at ${formatTimeOn(past, beginMs)}.`,
     away.length > 0 &&
       `${who(away, 'has', 'have')} sent no history, so this is what ${who(witnesses, 'knows', 'know')}.`,
     older.length > 0 && `${who(older, 'keeps', 'keep')} no history, because of an older version.`,
@@ -91,12 +91,12 @@ function summariseRequests({ past, answers, range }: HistoryRecord): string | fa
   const all = (figure: HistoryMetric): number => Math.round(series(answers, whole, figure, 1)[0] ?? 0)
   const [writes, reads, failed] = [all('writes'), all('reads'), all('failed')]
   if (all('ranMs') === 0) return false
-  if (writes + reads + failed === 0) return 'Nobody read or wrote anything.'
+  if (writes + reads + failed === 0) return 'There were no reads or writes.'
   const longestMs = Math.max(all('writeLongestMs'), all('readLongestMs'))
   return [
     `${count(writes, 'write')} and ${count(reads, 'read')} were answered.`,
     failed === 0 ? 'None failed.' : `${count(failed, 'call')} failed.`,
-    `Nobody waited longer than ${formatDuration(longestMs)}.`,
+    `No request took longer than ${formatDuration(longestMs)}.`,
   ].join(' ')
 }
 

@@ -52,7 +52,7 @@ export function HealthLoading(): JSX.Element {
   return (
     <div role="status">
       <h1 class="dim">Looking…</h1>
-      <p class="dim">Asking the servers how they are.</p>
+      <p class="dim">Checking the servers’ health.</p>
     </div>
   )
 }
@@ -94,7 +94,7 @@ function marginText({ margin, standing: { asked, leader } }: Health): string {
       ? `If one more server fails, nothing can be written${groups > 1 ? ' to default' : ''}.`
       : `If one more server fails, ${group} may become unavailable.`
   const weakest = groups > 1 ? ` The weakest group is ${group}.` : ''
-  return `${servers === 1 ? 'One more server' : `${servers} more servers`} can fail, and all goes on.${weakest}`
+  return `${servers === 1 ? 'One more server' : `${servers} more servers`} can fail without an outage.${weakest}`
 }
 
 type FindingItemProps = {
@@ -116,7 +116,7 @@ function FindingItem({ finding, isTold }: FindingItemProps): JSX.Element {
       <p>{escapeText(advice)}</p>
       {command !== undefined && <CopyableCommand command={escapeText(command)} />}
       <details>
-        <summary>What shows it</summary>
+        <summary>Evidence</summary>
         <ul>
           {evidence.map((line) => (
             <li key={line}>{escapeText(line)}</li>

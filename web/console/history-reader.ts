@@ -89,7 +89,7 @@ export function createHistoryReader(cluster: Cluster): HistoryReader {
     asked = wanted
     const servers = await findStarted()
     const answers = await Promise.all(servers.map(async ({ address }) => ask(address, range, names)))
-    if (answers.every((answer) => answer === undefined)) throw new Error('No server tells anything about the past.')
+    if (answers.every((answer) => answer === undefined)) throw new Error('No server returned its event history.')
     // Events from a server that is now down still count, so all cached events go with the first response.
     let rest = [...events.values()]
     const responses = servers.map(({ member }, i) => {

@@ -116,7 +116,7 @@ function Before({ name, revision }: { readonly name: Uint8Array; readonly revisi
   )
   return (
     <PollResult of={found}>
-      {(kv) => (kv === undefined ? <p>What it was is compacted.</p> : <Formatted bytes={kv.value} />)}
+      {(kv) => (kv === undefined ? <p>The previous value was compacted.</p> : <Formatted bytes={kv.value} />)}
     </PollResult>
   )
 }
@@ -136,8 +136,7 @@ function RestoreButton({ name, isKey, revision, onDone, children }: RestoreButto
   const [done, setDone] = useState('')
   const run = async (): Promise<void> => {
     const { changes, leased, hasJobs } = await planRestore(client, { prefix: name, isKey, revision })
-    if (changes.length + leased.length === 0)
-      return setDone('There is nothing to put back. Locks that have ended stay free.')
+    if (changes.length + leased.length === 0) return setDone('There is nothing to put back. Expired locks stay free.')
     let wanted = changes
     const many = (number: number): string => `Put back ${count(number, 'key')}`
     const isAgreed = await ask({

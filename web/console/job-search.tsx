@@ -75,7 +75,7 @@ export function whyNotDone(job: FoundJob): string {
 
 function whyItWaits({ isPaused, before, atWork }: Extract<FoundJob, { readonly state: 'waiting' }>): string {
   if (isPaused) return 'It waits, because the queue is paused.'
-  if (atWork === 0) return 'It waits, and nobody works at this queue.'
+  if (atWork === 0) return 'It waits, and this queue has no workers.'
   if (before === undefined) return 'It waits until a worker is free and has done the older jobs.'
   if (before === 0) return 'It is the next one, and waits until a worker is free.'
   return `It waits behind ${count(before, 'job')}.`

@@ -54,7 +54,7 @@ export function Layout({ cluster, views }: Props): JSX.Element {
   const isAsking = useRef(false)
   const ask: Page['ask'] = async (question) => {
     // Some confirmations take seconds to prepare. One that replaced an open dialog would get the click meant for it.
-    if (isAsking.current) throw new Error('Another question was open, so nothing was done. Try again.')
+    if (isAsking.current) throw new Error('Another dialog was open, so nothing was done. Try again.')
     isAsking.current = true
     return new Promise((resolve) => {
       const answer = (isAgreed: boolean): void => {

@@ -39,12 +39,12 @@ export function Locks(): JSX.Element {
       </h1>
       <Search />
       {problem !== undefined && !needsLogin(problem) && (
-        <p class="late">While this space has no quorum, no lease ends, so nobody loses a lock.</p>
+        <p class="late">While this space has no quorum, no lease expires, so no lock is lost.</p>
       )}
       <PollResult of={locks}>
         {({ lines, hidden, more }) => (
           <>
-            {lines.length === 0 ? <p>Nobody holds a lock.</p> : <Table lines={lines} onDone={locks.refresh} />}
+            {lines.length === 0 ? <p>No locks are held.</p> : <Table lines={lines} onDone={locks.refresh} />}
             {hidden > 0 && <p class="dim">{count(hidden, 'lease has', 'leases have')} keys that you may not read.</p>}
             {more && (
               <button type="button" class="more" onClick={() => setMost(most * 2)}>

@@ -51,7 +51,7 @@ const world = openBrowserWorld(
   (why) => {
     const note = document.createElement('p')
     note.className = 'problem'
-    note.textContent = `This page has found a mistake of its own and has stopped. Load it again. (${why.message})`
+    note.textContent = `This page stopped on an internal error. Reload it. (${why.message})`
     document.body.prepend(note)
   },
 )

@@ -19,13 +19,13 @@ const WAIT = { as: 'series', write: formatDuration, powers: [1, 10_000] } as con
 export const FIRST_LINES: readonly PlotLine[] = [
   { title: 'Writes', figures: ['writes'], as: 'rate', write: perSecond },
   { title: 'Reads', figures: ['reads'], as: 'rate', write: perSecond },
-  { title: 'Longest wait', figures: ['writeLongestMs', 'readLongestMs'], ...WAIT },
+  { title: 'Max latency', figures: ['writeLongestMs', 'readLongestMs'], ...WAIT },
   { title: 'Failed calls', figures: ['failed'], as: 'rate', write: perSecond },
 ]
 export const MORE_LINES: readonly PlotLine[] = [
-  { title: 'Disk took up to', figures: ['syncMs'], ...WAIT },
-  { title: 'Event loop late', figures: ['lateMs'], ...WAIT },
-  { title: 'Processor', figures: ['cpuMs'], as: 'busiest', write: (value) => `${Math.round(value / 10)}\u00a0%` },
+  { title: 'Max fsync latency', figures: ['syncMs'], ...WAIT },
+  { title: 'Event loop delay', figures: ['lateMs'], ...WAIT },
+  { title: 'CPU', figures: ['cpuMs'], as: 'busiest', write: (value) => `${Math.round(value / 10)}\u00a0%` },
   { title: 'Memory', figures: ['memoryBytes'], as: 'series', write: size },
   { title: 'Data', figures: ['dataBytes'], as: 'series', write: size },
   { title: 'Free disk', figures: ['freeBytes'], as: 'series', write: size, isLeast: true },
@@ -33,7 +33,7 @@ export const MORE_LINES: readonly PlotLine[] = [
   { title: 'From clients', figures: ['inBytes'], as: 'rate', write: bytesPerSecond },
   { title: 'To clients', figures: ['outBytes'], as: 'rate', write: bytesPerSecond },
   { title: 'To servers', figures: ['peerBytes'], as: 'rate', write: bytesPerSecond },
-  { title: 'Oldest job waits', figures: ['queueWaitMs'], ...WAIT },
+  { title: 'Oldest job’s wait', figures: ['queueWaitMs'], ...WAIT },
 ]
 
 export function namesIn(lines: readonly PlotLine[]): readonly HistoryMetric[] {

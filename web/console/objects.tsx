@@ -89,7 +89,7 @@ type Sizes = ReadonlyMap<string, BucketSize>
 function sizeOf(known: BucketSize | undefined): string {
   if (known === undefined) return ''
   const { files, sizeBytes, hasMore } = known
-  return `${hasMore ? 'more than ' : ''}${size(sizeBytes)} in ${count(files, 'file')}`
+  return `${hasMore ? 'more than ' : ''}${size(sizeBytes)} in ${count(files, 'object')}`
 }
 
 function Bucket({ bucket, folder }: FolderPlace): JSX.Element {

@@ -83,16 +83,16 @@ function Pause({ facts, onDone }: { readonly facts: QueueFacts; readonly onDone:
   return (
     <>
       <p>
-        {isPaused && <strong>Paused: nobody is given a job. </strong>}
+        {isPaused && <strong>Paused: no jobs are dispatched. </strong>}
         {count(counts.waiting, 'job waits', 'jobs wait')}
-        {oldest}, {counts.active.toLocaleString('en-US')} at work, {counts.delayed.toLocaleString('en-US')} later,{' '}
+        {oldest}, {counts.active.toLocaleString('en-US')} active, {counts.delayed.toLocaleString('en-US')} delayed,{' '}
         {counts.dead.toLocaleString('en-US')} dead. {workersOf(facts) !== '' && <>Workers: {workersOf(facts)}.</>}
       </p>
       <div class="actions">
         <Action does="pause a queue" at={utf8(`${name}/settings`)} run={run}>
           {isPaused ? 'Resume' : 'Pause'}
         </Action>
-        {!isPaused && <span class="dim">Jobs at work go on. Workers before version 0.3.0 do not heed a pause.</span>}
+        {!isPaused && <span class="dim">Active jobs continue. Workers before version 0.3.0 ignore a pause.</span>}
       </div>
       <Command
         words={['queue', isPaused ? '--resume' : '--pause']}
@@ -127,7 +127,7 @@ function Part({ title, total, listed, children }: PartProps): JSX.Element | null
 function ActiveJobs({ facts: { active, counts } }: { readonly facts: QueueFacts }): JSX.Element {
   const listed = active.slice(0, LISTED)
   return (
-    <Part title="At work" total={counts.active} listed={listed.length}>
+    <Part title="Active" total={counts.active} listed={listed.length}>
       {listed.map((job) => (
         <tr key={job.id}>
           <th scope="row">
@@ -161,7 +161,7 @@ function Waiting({ facts: { waiting, counts } }: { readonly facts: QueueFacts & 
 
 function DelayedJobs({ facts: { delayed, counts } }: { readonly facts: QueueFacts & Jobs }): JSX.Element {
   return (
-    <Part title="Later" total={counts.delayed} listed={delayed.length}>
+    <Part title="Delayed" total={counts.delayed} listed={delayed.length}>
       {delayed.map(({ id, atMs }) => (
         <tr key={id}>
           <th scope="row">

@@ -86,8 +86,8 @@ function Table({ facts, weeks = new Map() }: QueuesProps): JSX.Element {
           <th>Queue</th>
           <th class="number">Wait</th>
           <th>The oldest for</th>
-          <th class="number">At work</th>
-          <th class="number">Later</th>
+          <th class="number">Active</th>
+          <th class="number">Delayed</th>
           <th class="number">Dead</th>
           <th>Workers</th>
           <th>Last week</th>
@@ -131,8 +131,8 @@ function Row({ facts, week }: RowProps): JSX.Element {
       </th>
       {number('Wait', counts.waiting)}
       <td data-title="The oldest for">{ageOf(oldestMs)}</td>
-      {number('At work', counts.active)}
-      {number('Later', counts.delayed)}
+      {number('Active', counts.active)}
+      {number('Delayed', counts.delayed)}
       {number('Dead', counts.dead)}
       <td data-title="Workers">{workersOf(facts)}</td>
       <td data-title="Last week">{week === undefined ? <small>not recorded</small> : <Week week={week} />}</td>

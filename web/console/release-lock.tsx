@@ -31,7 +31,7 @@ export function ReleaseLock({ name, held, onDone }: Props): JSX.Element {
       name: escapeBytes(name),
       detail: (
         <>
-          <p>The next one in the line gets it at once, also if the present holder still works.</p>
+          <p>The next waiter acquires it at once, even if the current holder is still working.</p>
           {others.length > 0 && <p>This also deletes {count(others.length, 'other key')} of the same lease:</p>}
           <ul>
             {others.slice(0, LISTED).map((one) => (

@@ -6,7 +6,7 @@ import { escapeText } from './escape.ts'
 type Mark = 'leads' | 'copy' | 'away' | 'none'
 const LABELS: { readonly [State in Mark]: string } = {
   leads: 'leads',
-  copy: 'has a copy',
+  copy: 'has a replica',
   away: 'is away',
   none: 'has none',
 }

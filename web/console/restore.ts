@@ -120,7 +120,7 @@ export async function restore(
       .do(...operations)
       .commit({ timeoutMs: READ_MS })
     if (!succeeded)
-      throw new Error(`Somebody changes these keys at the same time. ${done} of ${changes.length} are back. Try again.`)
+      throw new Error(`Another client is changing these keys. ${done} of ${changes.length} are back. Try again.`)
     done += operations.length
     onProgress(done)
   }

@@ -74,6 +74,6 @@ function stateOf({ status, seenBy, isNew, votes }: ServerProbe, isLeader: boolea
   if (isNew === true) return 'added, never started'
   if (status === undefined) return seenBy === undefined ? 'does not answer' : 'not reachable from here'
   if (isLeader) return 'leads'
-  if (!takesPart) return 'follows nobody'
+  if (!takesPart) return 'has no leader'
   return votes === false ? 'learns' : 'follows'
 }

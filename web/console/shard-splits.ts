@@ -9,7 +9,7 @@ const WHY: { readonly [Why in NonNullable<NonNullable<HistoryShard['cut']>['why'
   size: 'because it was large',
   end: 'because new keys come at its end',
   load: 'because of many writes',
-  asked: 'because somebody asked for it',
+  asked: 'at an operator’s request',
 }
 
 export function describeSplits(answers: readonly EventHistoryResponse[]): ShardSplits {
@@ -17,7 +17,7 @@ export function describeSplits(answers: readonly EventHistoryResponse[]): ShardS
   for (const { part, cut } of answers.flatMap(({ parts = [] }) => parts)) {
     if (cut === undefined) continue
     const { from, why, atMs } = cut
-    const words = [`cut from ${from}`, why && WHY[why], atMs !== undefined && `at ${formatTimestamp(atMs)}`]
+    const words = [`split from ${from}`, why && WHY[why], atMs !== undefined && `at ${formatTimestamp(atMs)}`]
     const description = words.filter((word) => typeof word === 'string').join(' ')
     // Servers may know different amounts about a split: keep the most detailed description.
     if (description.length > (splits.get(part)?.length ?? 0)) splits.set(part, description)

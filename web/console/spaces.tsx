@@ -31,7 +31,7 @@ export function Spaces({ survey: { spaces, late, servers }, uptimes, cuts }: Spa
                 <th>Name</th>
                 <th>Led by</th>
                 <th>
-                  {columns?.isNamed === true ? <Names columns={columns} /> : `Copies on ${servers.length} servers`}
+                  {columns?.isNamed === true ? <Names columns={columns} /> : `Replicas on ${servers.length} servers`}
                 </th>
                 {uptimes !== undefined && <th>90 days</th>}
                 <th class="number">Data</th>
@@ -91,8 +91,8 @@ function Row({ space, late, servers, columns, uptimes, cut }: RowProps): JSX.Ele
         <a href={hrefOf({ view: isAvailable ? 'values' : 'data', space: name })}>{name}</a>
         {cut !== undefined && <small>{escapeText(cut)}</small>}
       </th>
-      <td data-title="Led by">{isAvailable ? 'each copy' : escapeText(led ?? 'nobody')}</td>
-      <td data-title="Copies on">
+      <td data-title="Led by">{isAvailable ? 'each replica' : escapeText(led ?? 'nobody')}</td>
+      <td data-title="Replicas on">
         {columns !== undefined && <ReplicaPlacement space={space} columns={columns} />}
         <small class={columns?.isNamed === true ? 'narrow' : undefined}>{escapeText(placesOf(space, servers))}</small>
         {moves !== '' && <small>{escapeText(moves)}</small>}

@@ -94,7 +94,7 @@ function Facts({ kv }: { readonly kv: KeyValue }): JSX.Element {
   return (
     <p class="dim">
       {size(kv.value.length)}, written {count(kv.version, 'time')}, last in revision {kv.modRevision}
-      {kv.lease !== 0n && `, ends with lease ${kv.lease.toString(16)}`}
+      {kv.lease !== 0n && `, expires with lease ${kv.lease.toString(16)}`}
     </p>
   )
 }

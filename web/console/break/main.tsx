@@ -20,7 +20,7 @@ const PACE = { everyMs: 1_000, times: 1 }
 const world = openBrowserWorld(
   (address) => `ws://${address}/console/ws`,
   (why) => {
-    document.body.textContent = `This page has found a mistake of its own and has stopped. Load it again. (${why.message})`
+    document.body.textContent = `This page stopped on an internal error. Reload it. (${why.message})`
   },
 )
 const clients = createClients(world)
@@ -92,9 +92,9 @@ function Page(): JSX.Element {
         <h1>{sentence(state)}</h1>
       </div>
       <p>
-        Click a link to cut it, again to slow it, and again to mend it. Then write on both sides. The strong space
-        refuses rather than disagree with itself. The available space takes every write, and keeps both if they did not
-        see each other.
+        Click a link to cut it, again to slow it, and again to heal it. Then write on both sides. The strong space
+        rejects writes without a quorum. The available space accepts every write, and keeps both values if the writes
+        were concurrent.
       </p>
       {trouble && (
         <p class="problem" role="alert">
@@ -103,7 +103,7 @@ function Page(): JSX.Element {
       )}
       <div class="tools">
         <button type="button" onClick={() => does({ do: 'mend-all' })}>
-          Mend all
+          Heal all
         </button>
         {minority.length > 0 && (
           <button type="button" onClick={() => does({ do: 'split', servers: minority })}>
@@ -141,7 +141,7 @@ function Page(): JSX.Element {
           </table>
         )}
       </div>
-      <small>A minute after this page is closed or hidden, links are mended and paused servers go on.</small>
+      <small>A minute after this page is closed or hidden, links are healed and paused servers resume.</small>
     </main>
   )
 }

@@ -38,7 +38,7 @@ async function write(client: Client, kind: Kind, value: string): Promise<void> {
 
 function refusal(code: string, time: string, server: string): string {
   if (code === 'outcome-unknown') return `No answer after ${time}: it may still be written.`
-  if (code === 'no-leader') return `Refused after ${time}: ${server} does not reach a majority.`
+  if (code === 'no-leader') return `Refused after ${time}: ${server} cannot reach a quorum.`
   if (code === 'permission-denied') return 'Refused: your user may not write here.'
   return `Refused after ${time}.`
 }

@@ -167,7 +167,7 @@ function Name({ name, server, onServer, children }: NameProps): JSX.Element {
       type="button"
       class="label"
       aria-pressed={name === server}
-      title={`Show the figures of ${name} alone`}
+      title={`Show the metrics of ${name} alone`}
       onClick={() => onServer(name)}
     >
       {inside}
