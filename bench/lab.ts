@@ -18,7 +18,7 @@ import {
 } from '../src/lab/index.ts'
 import {
   checkLinearizable,
-  judgeRevisions,
+  checkRevisions,
   problemsOf,
   createHistory,
   type HistoryRecorder,
@@ -131,7 +131,7 @@ async function runSeed(seed: number, durationMs: number, onKind?: (kind: TraceKi
         const operations = history.operations()
         const { verdict } = checkLinearizable(operations)
         const problems = [
-          ...problemsOf(judgeRevisions(operations)),
+          ...problemsOf(checkRevisions(operations)),
           ...(verdict === 'yes' ? [] : [`linearizable: ${verdict}`]),
         ]
         return { answered: history.answered, problems }

@@ -186,7 +186,7 @@ const TABLE: readonly Command[] = [
     group: 'cluster',
     summary: 'list, create, cut, resize, move or delete spaces, which are separate keyspaces',
     usage:
-      'list | create NAME [--copies N] [--available] | cut NAME KEY | resize NAME --copies N | move NAME FROM-SERVER TO-SERVER | lead NAME --zone ZONE | delete NAME | users NAME | allow NAME USER RIGHT | disallow NAME USER',
+      'list | create NAME [--replicas N] [--available] | split NAME KEY | resize NAME --replicas N | move NAME FROM-SERVER TO-SERVER | lead NAME --zone ZONE | delete NAME | users NAME | allow NAME USER RIGHT | disallow NAME USER',
     options: SPACE_OPTIONS,
     details: [
       'A space is like a database: it has its own revisions, transactions, watches, leases and leader. Every command about data takes --space NAME, and any server answers for every space.',
@@ -196,7 +196,7 @@ const TABLE: readonly Command[] = [
       'lead has a space led from a zone, the one of skein server --zone, as long as a server there can do so. It moves no copy. --zone any ends it.',
       'allow lets a user of the space default use an available space. RIGHT is read, write or readwrite. Strong spaces have users of their own.',
     ],
-    examples: ['space create orders --copies 3', 'put User_Balance 100 --space orders', 'space delete orders --yes'],
+    examples: ['space create orders --replicas 3', 'put User_Balance 100 --space orders', 'space delete orders --yes'],
     run: space,
   },
   ...BUCKET_COMMANDS,

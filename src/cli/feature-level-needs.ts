@@ -29,10 +29,11 @@ const changesAuth: Rule = ({ positionals: [form = 'list'] }) =>
 const RULES: Readonly<Record<string, Rule>> = {
   space: (parsed) =>
     byForm({
-      create: parsed.flag('wide') ? 'wide' : parsed.flag('available') ? 'available' : 'spaces',
+      create: parsed.flag('sharded') ? 'wide' : parsed.flag('available') ? 'available' : 'spaces',
       delete: 'spaces',
       resize: 'spaces',
       move: 'spaces',
+      split: 'cuts',
       cut: 'cuts',
       lead: 'zones',
       allow: 'rights',

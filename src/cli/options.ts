@@ -2,7 +2,7 @@
  * The option parser, with suggestions for typos. Hand-written because positionals may start with a dash, as in `skein
  * put balance -5`.
  */
-import { nearest } from '../platform/base/index.ts'
+import { nearest, resolveAlias } from '../platform/base/index.ts'
 import { usage } from './exit.ts'
 
 export type OptionSpec = {
@@ -12,11 +12,14 @@ export type OptionSpec = {
   readonly help: string
   /** True for an option that the help does not show, because only the supervisor uses it. */
   readonly hidden?: boolean
+  /** An older name, which the parser accepts but help and completion do not show. */
+  readonly oldName?: string
 }
 export type OptionSpecs = Readonly<Record<string, OptionSpec>>
 
 export const flag = (help: string): OptionSpec => ({ kind: 'flag', value: '', help })
 export const option = (value: string, help: string): OptionSpec => ({ kind: 'text', value, help })
+export const formerly = (oldName: string, spec: OptionSpec): OptionSpec => ({ ...spec, oldName })
 
 /** Options that every command understands. */
 export const COMMON_OPTIONS: OptionSpecs = {
@@ -57,7 +60,7 @@ export function parseOptions(command: string, args: readonly string[], specs: Op
       continue
     }
     const [, name = '', inline] = match
-    const spec = Object.hasOwn(all, name) ? all[name] : undefined
+    const spec = Object.hasOwn(all, name) ? all[name] : Object.values(all).find(({ oldName }) => oldName === name)
     if (spec === undefined) {
       const near = nearest(name, visible(all))
       usage(`skein ${command} has no option --${name}${near === undefined ? '' : `; did you mean --${near}?`}`)
@@ -72,6 +75,12 @@ export function parseOptions(command: string, args: readonly string[], specs: Op
     if (value === undefined) usage(`--${name} needs a value: --${name} ${spec.value}`)
     if (inline === undefined) i++
     texts.set(name, [...(texts.get(name) ?? []), value])
+  }
+  for (const [name, { oldName }] of Object.entries(all)) {
+    if (oldName === undefined) continue
+    if (flags.has(oldName)) flags.add(name)
+    const values = resolveAlias([`--${name}`, texts.get(name)], [`--${oldName}`, texts.get(oldName)], 'usage')
+    if (values !== undefined) texts.set(name, values)
   }
   return {
     positionals,

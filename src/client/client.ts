@@ -94,9 +94,9 @@ export function connectClient(world: World, options: ClientOptions): Client {
     watch: watches.watch,
     spaces: createSpaceCalls(call),
     ...createFileCalls(call),
-    space: ((name: string, chosen?: { readonly kind: 'available' | 'wide' }) => {
+    space: ((name: string, chosen?: { readonly kind: 'available' | 'sharded' | 'wide' }) => {
       if (chosen?.kind === 'available') return available.space(name)
-      if (chosen?.kind === 'wide') return wide.space(name)
+      if (chosen?.kind === 'sharded' || chosen?.kind === 'wide') return wide.space(name)
       const known = opened.get(name) ?? openSpace(name)
       opened.set(name, known)
       return known

@@ -44,10 +44,12 @@ export interface Client extends StoreCalls, CoordinationCalls, MemberCalls, Serv
    * sharded.
    *
    * ```ts
-   * const users = client.space('users', { kind: 'wide' })
+   * const users = client.space('users', { kind: 'sharded' })
    * await users.put('ann/profile', 'Ann')
    * ```
    */
+  space(name: string, options: { readonly kind: 'sharded' }): WideSpace
+  /** @deprecated Use `{ kind: 'sharded' }`. */
   space(name: string, options: { readonly kind: 'wide' }): WideSpace
   /** Manages users, roles and authentication. */
   readonly users: UserCalls

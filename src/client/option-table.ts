@@ -135,7 +135,7 @@ const COUNTER: Table<Counter> = { get: [0, CALL], add: [1, { ...CALL, ttlSeconds
 const LIMITER: Table<RateLimiter> = { reset: [1, CALL] }
 
 const FRESH: OptionNames<AvailableReadOptions> = { ...CALL, atMostStaleMs: true }
-const COPIES: OptionNames<AvailableDeleteOptions> = { ...CALL, copies: true }
+const COPIES: OptionNames<AvailableDeleteOptions> = { ...CALL, replicas: true, copies: true }
 const ENDING: OptionNames<AvailableWriteOptions> = { ...COPIES, ttlSeconds: true }
 const REGISTER: Table<Register<unknown>> = { put: [1, ENDING], get: [0, FRESH], all: [0, FRESH], delete: [0, COPIES] }
 const SUM: Table<AvailableCounter> = { add: [1, ENDING], get: [0, FRESH], delete: [0, COPIES] }
@@ -161,10 +161,13 @@ const WIDE: Table<WideSpace> = {
   watch: [0, { ...RANGE, key: true, prevKv: true, noPut: true, noDelete: true, signal: true, after: true }],
 }
 
+const SHARDED = { ...CALL, replicas: true, copies: true, splits: true, cuts: true } as const
 const SPACES: Table<Client['spaces']> = {
-  create: [1, { ...CALL, copies: true, kind: true }],
-  reserve: [1, { ...CALL, copies: true }],
-  createWide: [1, { ...CALL, copies: true, cuts: true }],
+  create: [1, { ...CALL, replicas: true, copies: true, kind: true }],
+  reserve: [1, { ...CALL, replicas: true, copies: true }],
+  createSharded: [1, SHARDED],
+  createWide: [1, SHARDED],
+  split: [2, CALL],
   cut: [2, CALL],
   delete: [1, CALL],
   list: [0, SERIALIZABLE],

@@ -1,5 +1,5 @@
 /** Administration of spaces (independent keyspaces in one cluster): creation, listing, placement and permissions. */
-import { failure, SkeinError, DEFAULT_REPLICAS } from '../platform/base/index.ts'
+import { failure, resolveAlias, SkeinError, DEFAULT_REPLICAS } from '../platform/base/index.ts'
 import {
   decodeSpacesResponse,
   decodeSpaceUsersResponse,
@@ -101,40 +101,49 @@ export type DrainInfo = {
   readonly drained: readonly { readonly memberId: bigint; readonly name: string }[]
 }
 
+type NewSpaceOptions = CallOptions & {
+  /** The replication factor. Default: 3. */
+  readonly replicas?: number
+  /** @deprecated Use `replicas`. */
+  readonly copies?: number
+}
+
+type NewShardedSpaceOptions = NewSpaceOptions & {
+  /** Ascending split points, none inside a partition key. Default: one shard. */
+  readonly splits?: readonly Bytes[]
+  /** @deprecated Use `splits`. */
+  readonly cuts?: readonly Bytes[]
+}
+
 export interface SpaceCalls {
   readonly spaces: {
     /**
-     * Creates a space: strong by default, with replication factor `copies` (default 3). Names have lower-case letters,
+     * Creates a space: strong by default, with replication factor `replicas` (default 3). Names have lower-case letters,
      * digits and `-`. Rejects with `space-exists`.
      */
-    create(
-      name: string,
-      options?: CallOptions & { readonly copies?: number; readonly kind?: 'strong' | 'available' },
-    ): Promise<SpaceInfo>
+    create(name: string, options?: NewSpaceOptions & { readonly kind?: 'strong' | 'available' }): Promise<SpaceInfo>
     /**
      * Creates a strong space for `skein restore`, which rejects clients with `restoring` until a backup has been restored
      * into it. Rejects with `unimplemented` while an upgrade from 0.4.0 or older is not finished.
      */
-    reserve(name: string, options?: CallOptions & { readonly copies?: number }): Promise<SpaceInfo>
-    /**
-     * Creates a sharded space and resolves with its shards. `cuts` are ascending split points, none inside a partition
-     * key. Default: one shard.
-     */
-    createWide(
-      name: string,
-      options?: CallOptions & { readonly copies?: number; readonly cuts?: readonly Bytes[] },
-    ): Promise<readonly SpaceInfo[]>
+    reserve(name: string, options?: NewSpaceOptions): Promise<SpaceInfo>
+    /** Creates a sharded space and resolves with its shards. */
+    createSharded(name: string, options?: NewShardedSpaceOptions): Promise<readonly SpaceInfo[]>
+    /** @deprecated Use `createSharded`. */
+    createWide(name: string, options?: NewShardedSpaceOptions): Promise<readonly SpaceInfo[]>
     /**
      * Starts an online split, and resolves with the child shard, which gets the keys from `at` to its parent's end.
      * `at` must not be inside a partition key. `list` shows the progress.
      */
+    split(name: string, at: Bytes, options?: CallOptions): Promise<SpaceInfo>
+    /** @deprecated Use `split`. */
     cut(name: string, at: Bytes, options?: CallOptions): Promise<SpaceInfo>
     /** Deletes a space and everything in it. Rejects with `space-unknown`. */
     delete(name: string, options?: CallOptions): Promise<void>
     /** Lists all spaces, `default` first. With `serializable`, one server answers locally, even without a leader. */
     list(options?: CallOptions & { readonly serializable?: boolean }): Promise<readonly SpaceInfo[]>
     /** Changes the replication factor. Replicas are then added or removed online. */
-    resize(name: string, copies: number, options?: CallOptions): Promise<SpaceInfo>
+    resize(name: string, replicas: number, options?: CallOptions): Promise<SpaceInfo>
     /** Starts moving a replica between two members, given by their ids from `memberList`. */
     move(name: string, from: bigint, to: bigint, options?: CallOptions): Promise<SpaceInfo>
     /**
@@ -170,7 +179,20 @@ export interface SpaceCalls {
 
 function noKind(kind: unknown): SkeinError {
   const why = `the kind of a new space is strong or available, not ${JSON.stringify(kind)}`
-  return new SkeinError(failure('invalid-request', kind === 'wide' ? 'a wide space is made by createWide' : why))
+  return new SkeinError(
+    failure('invalid-request', kind === 'sharded' || kind === 'wide' ? 'use createSharded for a sharded space' : why),
+  )
+}
+
+const replicasOf = (options: NewSpaceOptions | undefined): number =>
+  resolveAlias(['replicas', options?.replicas], ['copies', options?.copies]) ?? DEFAULT_REPLICAS
+
+function splitsOf(options: NewShardedSpaceOptions | undefined): readonly Uint8Array[] {
+  // Plain arrays, so that a string, a Buffer and a Uint8Array with the same bytes have the same JSON.
+  const [splits, cuts] = [options?.splits, options?.cuts].map((keys) =>
+    keys?.map((key) => [...encodeWritableName('a split point', key)]),
+  )
+  return (resolveAlias(['splits', splits], ['cuts', cuts]) ?? []).map((key) => Uint8Array.from(key))
 }
 
 export function createSpaceCalls(call: Call): SpaceCalls['spaces'] {
@@ -183,6 +205,13 @@ export function createSpaceCalls(call: Call): SpaceCalls['spaces'] {
     const message = encodeAllowRequest(ask)
     await call({ path: SPACE_PATHS.allow, message, writes: true, decode: decodeSpaceUsersResponse }, options)
   }
+  const createSharded: SpaceCalls['spaces']['createSharded'] = async (name, options) => {
+    const message = encodeCreateShardedRequest({ name, copies: replicasOf(options), cuts: splitsOf(options) })
+    const rpc = { path: SPACE_PATHS.createWide, message, writes: true, decode: decodeSpacesResponse }
+    return infosOf(await call(rpc, options))
+  }
+  const split: SpaceCalls['spaces']['split'] = async (name, at, options) =>
+    change(SPACE_PATHS.cut, encodeSplitSpaceRequest({ name, at: encodeWritableName('a split point', at) }), options)
   return {
     async create(name, options) {
       const kind: string = options?.kind ?? 'strong'
@@ -190,24 +219,16 @@ export function createSpaceCalls(call: Call): SpaceCalls['spaces'] {
       if (kind !== 'strong' && kind !== 'available') throw noKind(kind)
       return change(
         kind === 'available' ? SPACE_PATHS.createAvailable : SPACE_PATHS.create,
-        encodeCreateSpaceRequest({ name, copies: options?.copies ?? DEFAULT_REPLICAS }),
+        encodeCreateSpaceRequest({ name, copies: replicasOf(options) }),
         options,
       )
     },
     reserve: async (name, options) =>
-      change(
-        SPACE_PATHS.reserve,
-        encodeCreateSpaceRequest({ name, copies: options?.copies ?? DEFAULT_REPLICAS }),
-        options,
-      ),
-    async createWide(name, options) {
-      const cuts = (options?.cuts ?? []).map((cut) => encodeWritableName('a cut', cut))
-      const message = encodeCreateShardedRequest({ name, copies: options?.copies ?? DEFAULT_REPLICAS, cuts })
-      const rpc = { path: SPACE_PATHS.createWide, message, writes: true, decode: decodeSpacesResponse }
-      return infosOf(await call(rpc, options))
-    },
-    cut: async (name, at, options) =>
-      change(SPACE_PATHS.cut, encodeSplitSpaceRequest({ name, at: encodeWritableName('a cut', at) }), options),
+      change(SPACE_PATHS.reserve, encodeCreateSpaceRequest({ name, copies: replicasOf(options) }), options),
+    createSharded,
+    createWide: createSharded,
+    split,
+    cut: split,
     resize: async (name, copies, options) =>
       change(SPACE_PATHS.resize, encodeCreateSpaceRequest({ name, copies }), options),
     move: async (name, from, to, options) =>

@@ -75,7 +75,7 @@ clusterTest('every kind of method suggests the intended option', async ({ client
           .map('m')
           .set('a')
           .add('b', wrong({ copy: 2 })),
-      /set.add has .* copies/,
+      /set.add has .* replicas/,
     ],
     [
       () => users.with({ codec: codecs.text, prefix: 'a/' }).get('b', wrong({ timeout: 5 })),

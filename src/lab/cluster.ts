@@ -6,7 +6,7 @@ import type { ServerEvent, ServerOptions } from '../cluster/member/index.ts'
 import type { ClientOptions } from '../client/index.ts'
 import type { Failure, MemberId } from '../platform/base/index.ts'
 import type { Config } from '../raft/index.ts'
-import { judgeElections } from './checkers/index.ts'
+import { checkElections } from './checkers/index.ts'
 import { withAlarms } from './invariants/false-corruption-alarms.ts'
 import { createRaftInvariants, type RaftInvariants } from './invariants/raft-safety.ts'
 import { createServingReplicas } from './invariants/serving-replicas.ts'
@@ -110,7 +110,7 @@ export function createSimCluster(
     if (event.type !== 'leader' || event.leader === undefined || event.leader !== self) return
     const { term } = event
     const both = [leaders.get(term) ?? name, name].map((leader) => ({ term, leader }))
-    for (const { problem } of judgeElections(both)) report(problem)
+    for (const { problem } of checkElections(both)) report(problem)
     leaders.set(term, name)
   }
 

@@ -7,7 +7,7 @@ import type { Socket } from 'node:net'
 import { SkeinError, utf8 } from '../../src/platform/base/index.ts'
 import type { Client } from '../../src/client/index.ts'
 import { connectClient } from '../../src/client/index.ts'
-import { type AcknowledgedWrite, judgeWatches, problemsOf, type WatchSegment } from '../../src/lab/checkers/index.ts'
+import { type AcknowledgedWrite, checkWatches, problemsOf, type WatchSegment } from '../../src/lab/checkers/index.ts'
 import {
   encodeRangeRequest,
   encodeWatchRequest,
@@ -164,7 +164,7 @@ export function stoppedLeader(options: { readonly forMs: number; readonly grownM
     const acknowledged = Array.from(background.acknowledged, ([key, revision]): AcknowledgedWrite => {
       return { revision, changes: new Map([[key, 'w'.repeat(4_096)]]) }
     })
-    const violations = judgeWatches({ segments: [segment], acknowledged, compactAsked: 0, isEverything: false })
+    const violations = checkWatches({ segments: [segment], acknowledged, compactAsked: 0, isEverything: false })
     problems.push(...problemsOf(violations))
     return `stopped for ${options.forMs} ms, ${meanwhile} writes acknowledged meanwhile, ${segment.events.length} events told by it`
   })

@@ -2,8 +2,8 @@
 import { strictText } from '../../src/platform/base/index.ts'
 import {
   type FencedWrite,
-  judgeOrder,
-  judgeTurns,
+  checkOrder,
+  checkTurns,
   problemsOf,
   type LineChange,
   type WatchSegment,
@@ -41,5 +41,5 @@ export function checkLock(line: WatchSegment, guarded: WatchSegment, guardedKey:
     .filter(({ kv }) => strictText(kv.key) === guardedKey)
     .map(({ kv }): FencedWrite => ({ revision: kv.modRevision, token: Number(strictText(kv.value)) }))
   const tokens = writes.map(({ token }) => token)
-  return problemsOf([...judgeOrder(`the key ${guardedKey}`, tokens), ...judgeTurns(changes, writes)])
+  return problemsOf([...checkOrder(`the key ${guardedKey}`, tokens), ...checkTurns(changes, writes)])
 }

@@ -3,9 +3,9 @@ import { SkeinError, text } from '../../src/platform/base/index.ts'
 import {
   checkLinearizable,
   checkMonotonicReads,
-  judgeRevisions,
-  judgeTokens,
-  judgeWatches,
+  checkRevisions,
+  checkTokens,
+  checkWatches,
   problemsOf,
 } from '../../src/lab/checkers/index.ts'
 import { GUARDED, LOCK } from './kills-holder.ts'
@@ -51,7 +51,7 @@ export async function checkLoad(endpoints: readonly string[], load: Load): Promi
   if (verdict.verdict === 'no')
     problems.push(`linearizable: ${verdict.key} is not: no order explains ${JSON.stringify(verdict.witness)}`)
   const serial = load.serial.operations()
-  const found = [...judgeRevisions(operations), ...checkMonotonicReads(operations), ...checkMonotonicReads(serial)]
+  const found = [...checkRevisions(operations), ...checkMonotonicReads(operations), ...checkMonotonicReads(serial)]
   problems.push(...problemsOf(found))
   const watched = await checkWatchers(endpoints, load, last)
   problems.push(...watched.problems)
@@ -59,7 +59,7 @@ export async function checkLoad(endpoints: readonly string[], load: Load): Promi
     await load.replay(endpoints[0] as string, `${LOCK}/`, last),
     await load.replay(endpoints[0] as string, GUARDED, last),
   ]
-  problems.push(...problemsOf(judgeTokens(load.holds)), ...checkLock(line, guarded, GUARDED))
+  problems.push(...problemsOf(checkTokens(load.holds)), ...checkLock(line, guarded, GUARDED))
   const isRead = ({ call }: { readonly call: { readonly type: string } }): boolean => call.type === 'get'
   return {
     holderKills: load.holderKills,
@@ -85,7 +85,7 @@ async function checkWatchers(
     const replays = await Promise.all(endpoints.map((endpoint) => load.replay(endpoint, prefix, last)))
     const segments = [...replays, ...load.segmentsOf[prefix]]
     const acknowledged = load.acknowledgedIn[prefix]
-    problems.push(...problemsOf(judgeWatches({ segments, acknowledged, compactAsked: 0, isEverything: false })))
+    problems.push(...problemsOf(checkWatches({ segments, acknowledged, compactAsked: 0, isEverything: false })))
     events += load.segmentsOf[prefix].reduce((sum, segment) => sum + segment.events.length, 0)
   }
   return { events, problems }

@@ -55,7 +55,7 @@ export async function restoreSpaces(
   const name = parsed.text('space')
   const isAll = parsed.flag('all-spaces')
   if (isAll && name !== undefined) usage('give either --space or --all-spaces, not both')
-  const copies = parsed.number('copies', 1, MAX_REPLICATION_FACTOR)
+  const copies = parsed.number('replicas', 1, MAX_REPLICATION_FACTOR)
   const sources = isAll ? spaceFilesIn(path, output) : [{ name: name ?? '', file: fileOfSpace(path, name ?? '') }]
   return withDisk((world) =>
     withClient(parsed, async (client) => {

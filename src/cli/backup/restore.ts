@@ -16,7 +16,7 @@ import { addressesOf, completed, openClusterDirectory, serverAddress, serverName
 import { EXIT, refuse, usage } from '../exit.ts'
 import { commandLine } from '../command-name.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
-import { flag, option } from '../options.ts'
+import { flag, formerly, option } from '../options.ts'
 import type { Output } from '../output.ts'
 import { checkSelection, isTarget } from './known-target.ts'
 import type { NewCluster, Rest } from './restore-advice.ts'
@@ -30,9 +30,12 @@ export const RESTORE_OPTIONS: OptionSpecs = {
   ...CLIENT_OPTIONS,
   space: option('NAME', 'restore into this space of a running cluster; it is created if it does not exist'),
   'all-spaces': flag('restore all spaces but default; FILE is a directory that skein backup --all-spaces made'),
-  copies: option(
-    'N',
-    'with --space and --all-spaces: replication factor of a space that is created (default: as in the backup, else 3)',
+  replicas: formerly(
+    'copies',
+    option(
+      'N',
+      'with --space and --all-spaces: replication factor of a space that is created (default: as in the backup, else 3)',
+    ),
   ),
   data: option('DIR', 'create this data directory of one server, for skein server --data DIR'),
   name: option('NAME', 'with --data: name of that server, one of those in --cluster'),

@@ -9,7 +9,7 @@ import { findMember } from './member.ts'
 import { followUp } from '../follow-up.ts'
 import { commandName } from '../command-name.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
-import { flag, option } from '../options.ts'
+import { flag, formerly, option } from '../options.ts'
 import { inOneLine } from '../printable.ts'
 import type { Output } from '../output.ts'
 import { movesOf } from '../../ops/health/index.ts'
@@ -22,14 +22,17 @@ import type { Column, Row } from '../table.ts'
 import { table } from '../table.ts'
 
 export const SPACE_OPTIONS: OptionSpecs = {
-  copies: option(
-    'N',
-    `create, resize: number of copies, each on another server (default 3, at most ${MAX_REPLICATION_FACTOR})`,
+  replicas: formerly(
+    'copies',
+    option(
+      'N',
+      `create, resize: number of copies, each on another server (default 3, at most ${MAX_REPLICATION_FACTOR})`,
+    ),
   ),
   zone: option('NAME', 'lead: the zone from which the space is to be led, or any'),
   available: flag('create: let every copy take writes, also while it is cut off from the others'),
-  wide: flag('create: let the space grow beyond one server, in parts'),
-  cut: option('KEY', 'create --wide: the first key of another part; may be repeated'),
+  sharded: formerly('wide', flag('create: let the space grow beyond one server, in parts')),
+  splits: formerly('cut', option('KEY', 'create --sharded: the first key of another part; may be repeated')),
   serializable: flag('list: print what one server knows, which also works without a leader'),
   yes: flag('delete: do not ask for the name again'),
   ...CLIENT_OPTIONS,
@@ -37,9 +40,9 @@ export const SPACE_OPTIONS: OptionSpecs = {
 
 const FORMS = {
   list: '',
-  create: 'NAME [--copies N] [--available | --wide [--cut KEY]…]',
-  cut: 'NAME KEY',
-  resize: 'NAME --copies N',
+  create: 'NAME [--replicas N] [--available | --sharded [--splits KEY]…]',
+  split: 'NAME KEY',
+  resize: 'NAME --replicas N',
   move: 'NAME FROM-SERVER TO-SERVER',
   lead: 'NAME --zone NAME|any',
   delete: 'NAME [--yes]',
@@ -51,7 +54,7 @@ type SpaceForm = keyof typeof FORMS
 const WORDS: Readonly<Record<SpaceForm, number>> = {
   list: 0,
   create: 1,
-  cut: 2,
+  split: 2,
   resize: 1,
   move: 3,
   lead: 1,
@@ -63,29 +66,30 @@ const WORDS: Readonly<Record<SpaceForm, number>> = {
 
 export async function space(parsed: Parsed, output: Output): Promise<number> {
   const [word, ...names] = parsed.positionals
-  const form = Object.keys(FORMS).find((one): one is SpaceForm => one === word)
+  // `cut` is the old name of `split`.
+  const form = Object.keys(FORMS).find((one): one is SpaceForm => one === (word === 'cut' ? 'split' : word))
   if (form === undefined) usage(`usage: ${commandName()} space ${Object.keys(FORMS).join(' | ')}`)
-  const copies = parsed.number('copies', 1, MAX_REPLICATION_FACTOR)
+  const copies = parsed.number('replicas', 1, MAX_REPLICATION_FACTOR)
   const zone = parsed.text('zone')
   const isIncomplete = (form === 'resize' && copies === undefined) || (form === 'lead' && !zone)
   if (names.length !== WORDS[form] || isIncomplete) usage(`usage: ${commandName()} space ${form} ${FORMS[form]}`)
   const [name = '', from = '', to = ''] = names
   if (copies !== undefined && form !== 'create' && form !== 'resize')
-    usage('--copies can only be used with skein space create and resize')
+    usage('--replicas can only be used with skein space create and resize')
   if (parsed.flag('available') && form !== 'create') usage('--available can only be used with skein space create')
-  const cuts = parsed.texts('cut')
-  if (parsed.flag('wide') && (form !== 'create' || parsed.flag('available')))
-    usage('--wide can only be used with skein space create, and not with --available')
-  if (cuts.length > 0 && !parsed.flag('wide')) usage('--cut can only be used with skein space create --wide')
+  const splits = parsed.texts('splits')
+  if (parsed.flag('sharded') && (form !== 'create' || parsed.flag('available')))
+    usage('--sharded can only be used with skein space create, and not with --available')
+  if (splits.length > 0 && !parsed.flag('sharded')) usage('--splits can only be used with skein space create --sharded')
   if (zone !== undefined && form !== 'lead') usage('--zone can only be used with skein space lead')
   if (form === 'delete' && !parsed.flag('yes')) await confirm(name)
   return withClient(parsed, async (client) => {
-    if (parsed.flag('wide'))
-      await createSharded(client, name, { cuts, ...(copies !== undefined && { copies }) }, output)
+    if (parsed.flag('sharded'))
+      await createSharded(client, name, { splits, ...(copies !== undefined && { replicas: copies }) }, output)
     else if (form === 'create') await create(client, name, { copies, parsed }, output)
     else if (form === 'resize') printMoves(await client.spaces.resize(name, copies ?? 1), 'resized', output)
     else if (form === 'move') await move(client, name, [from, to], output)
-    else if (form === 'cut') await split(client, name, from, output)
+    else if (form === 'split') await split(client, name, from, output)
     else if (form === 'lead') await lead(client, name, zone === 'any' ? undefined : zone, output)
     else if (form === 'delete') await remove(client, name, output)
     else if (form === 'users' || form === 'allow' || form === 'disallow') {
@@ -105,7 +109,7 @@ async function move(client: Client, name: string, words: readonly [string, strin
 }
 
 async function split(client: Client, name: string, key: string, output: Output): Promise<void> {
-  const space = await client.spaces.cut(name, key)
+  const space = await client.spaces.split(name, key)
   if (output.json) return output.object({ event: 'cut', space })
   const from = space.part?.cutFrom ?? name
   return output.print(
@@ -146,7 +150,7 @@ async function create(
 ): Promise<void> {
   const isAvailable = parsed.flag('available')
   const kind = isAvailable ? 'available' : 'strong'
-  const made = await client.spaces.create(name, copies === undefined ? { kind } : { copies, kind })
+  const made = await client.spaces.create(name, copies === undefined ? { kind } : { replicas: copies, kind })
   if (output.json) return output.object({ event: 'created', space: made })
   const fewer = made.copies.length < made.wanted ? `; there are not enough servers for ${made.wanted} replicas` : ''
   output.print(`${name} is on ${serversOf(made)}${fewer}.`)
@@ -159,10 +163,10 @@ async function create(
 async function createSharded(
   client: Client,
   name: string,
-  options: NonNullable<Parameters<Client['spaces']['createWide']>[1]>,
+  options: NonNullable<Parameters<Client['spaces']['createSharded']>[1]>,
   output: Output,
 ): Promise<void> {
-  const parts = await client.spaces.createWide(name, options)
+  const parts = await client.spaces.createSharded(name, options)
   if (output.json) return output.object({ event: 'created', parts })
   output.print(
     `${name} has ${parts.length === 1 ? 'one shard' : `${parts.length} shards`}: ${commandName()} space list`,

@@ -27,8 +27,8 @@ function staleness(parsed: Parsed): AvailableReadOptions {
 
 function writing(parsed: Parsed): AvailableWriteOptions {
   const ttlSeconds = parsed.number('ttl', 1, 999_999_999)
-  const copies = parsed.number('copies', 1, MAX_REPLICATION_FACTOR)
-  return { ...(ttlSeconds !== undefined && { ttlSeconds }), ...(copies !== undefined && { copies }) }
+  const copies = parsed.number('replicas', 1, MAX_REPLICATION_FACTOR)
+  return { ...(ttlSeconds !== undefined && { ttlSeconds }), ...(copies !== undefined && { replicas: copies }) }
 }
 
 export const VALUE_OPTIONS: OptionSpecs = {
@@ -138,7 +138,7 @@ function changeOf(
 
 function printWritten({ copies }: Written, parsed: Parsed, output: Output): number {
   if (output.json) output.object({ ok: true, copies })
-  else if (parsed.text('copies') === undefined) output.print('OK')
+  else if (parsed.text('replicas') === undefined) output.print('OK')
   else output.print(`OK on ${copies === 1 ? '1 copy' : `${copies} copies`}`)
   return EXIT.ok
 }

@@ -8,7 +8,7 @@ import { readInput, readInputText } from '../input.ts'
 import { leaseIdOf } from './lease-id.ts'
 import { commandName } from '../command-name.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
-import { flag, option } from '../options.ts'
+import { flag, formerly, option } from '../options.ts'
 import type { Output } from '../output.ts'
 import { prefixEnd } from '../../client/index.ts'
 import { printable } from '../printable.ts'
@@ -20,7 +20,10 @@ export const STALE_OPTION: OptionSpecs = {
   'at-most-stale-ms': option('N', 'available spaces: fail if the answer may lack a write that is older than N ms'),
 }
 export const WRITTEN_OPTIONS: OptionSpecs = {
-  copies: option('N', 'available spaces: wait up to a second until N copies have the write, and print how many do'),
+  replicas: formerly(
+    'copies',
+    option('N', 'available spaces: wait up to a second until N copies have the write, and print how many do'),
+  ),
   ttl: option('SECONDS', 'available spaces: delete the value after this time'),
 }
 export const RANGE_OPTIONS: OptionSpecs = {
@@ -97,8 +100,8 @@ export async function put(client: Client, parsed: Parsed, output: Output): Promi
   const value = given === undefined ? await readInput(`the value of ${key}, from standard input`) : utf8(given)
   const leaseId = parsed.text('lease')
   if (parsed.text('ttl') !== undefined) usage('--ttl is for available spaces; in a strong space, use --lease ID')
-  if (parsed.text('copies') !== undefined)
-    usage('--copies is for available spaces; in a strong space, a majority of the copies has each write')
+  if (parsed.text('replicas') !== undefined)
+    usage('--replicas is for available spaces; in a strong space, a majority of the copies has each write')
   const response = await client.put(keyOf(key, parsed), value, {
     prevKv: parsed.flag('prev'),
     ...(leaseId !== undefined && { lease: leaseIdOf(leaseId) }),

@@ -3,7 +3,7 @@
  * call, and writes are replicated asynchronously.
  */
 import type { Warn } from '../../platform/base/index.ts'
-import { failure, assertNotPromise, SkeinError, text } from '../../platform/base/index.ts'
+import { failure, resolveAlias, assertNotPromise, SkeinError, text } from '../../platform/base/index.ts'
 import type { AvailableOperation, AvailableReadRequest, AvailableReadResponse } from '../../protocol/wire/index.ts'
 import {
   AVAILABLE_PATHS,
@@ -47,6 +47,8 @@ export type AvailableDeleteOptions = CallOptions & {
    * Waits up to a second until the write is durable on this many replicas. The result has the actual count, which may
    * be lower. Default: 1.
    */
+  readonly replicas?: number
+  /** @deprecated Use `replicas`. */
   readonly copies?: number
 }
 
@@ -172,9 +174,9 @@ export function createAvailableSpace(
     warn,
     watch: watches.open,
     async write(operation, options) {
-      const copies = options?.copies ?? 1
+      const copies = resolveAlias(['replicas', options?.replicas], ['copies', options?.copies]) ?? 1
       if (!Number.isSafeInteger(copies) || copies < 1)
-        throw new SkeinError(failure('invalid-request', `copies is a number of servers, not ${String(copies)}`))
+        throw new SkeinError(failure('invalid-request', `replicas is a number of servers, not ${String(copies)}`))
       const message = encodeAvailableWrite({ operations: [operation], copies, own: own.names() })
       const rpc = { path: AVAILABLE_PATHS.write, message, writes: true, decode: decodeAvailableWriteResponse }
       const written = await call(rpc, options)

@@ -29,7 +29,7 @@ import { openShardedWatch } from './sharded-watch.ts'
  * Revisions are per shard, so compare them only for the same key.
  *
  * ```ts
- * const users = client.space('users', { kind: 'wide' })
+ * const users = client.space('users', { kind: 'sharded' })
  * await users.put('ann/profile', 'Ann')
  * for await (const { key, value } of users.scan({ prefix: 'a' })) console.log(key, value)
  * ```

@@ -7,7 +7,7 @@
  * Never: depends on the simulator or a server.
  * Source: Herlihy and Wing, "Linearizability" (1990); Adya's thesis (1999); jepsen-io/elle; anishathalye/porcupine.
  */
-export { judgeElections } from './guarantees/election.ts'
+export { checkElections } from './guarantees/election.ts'
 export { type Answer, type Call, createHistory, type HistoryRecorder, type Operation } from './history.ts'
 export { checkLinearizable } from './guarantees/linearizability.ts'
 export { checkHistory, type CheckHistoryOptions, type HistoryVerdict } from './jepsen/check.ts'
@@ -16,24 +16,24 @@ export { type Converted, convertHistory, type ConvertOptions } from './jepsen/co
 export { type Format, FORMATS } from './jepsen/events.ts'
 export { guessFormat, guessModel } from './jepsen/guess.ts'
 export { historyLines } from './jepsen/export-history.ts'
-export { judgeRevisions } from './guarantees/revisions.ts'
-export { type AcknowledgedWrite, judgeWatches, type WatchSegment } from './guarantees/watch.ts'
+export { checkRevisions } from './guarantees/revisions.ts'
+export { type AcknowledgedWrite, checkWatches, type WatchSegment } from './guarantees/watch.ts'
 export {
   type FencedWrite,
   type Hold,
-  judgeHoldings,
-  judgeOrder,
-  judgeTaken,
-  judgeTokens,
-  judgeTurns,
+  checkHoldings,
+  checkOrder,
+  checkTaken,
+  checkTokens,
+  checkTurns,
   type LineChange,
 } from './guarantees/lock.ts'
-export { judgeLeaseEnd, judgeLeaseKeys, type LeaseRevision } from './guarantees/lease.ts'
+export { checkLeaseEnd, checkLeaseKeys, type LeaseRevision } from './guarantees/lease.ts'
 export { type Evidence, problemsOf } from './guarantees/evidence.ts'
-export { judgeConvergence, type Replica } from './guarantees/convergence.ts'
+export { checkConvergence, type Replica } from './guarantees/convergence.ts'
 export { checkMonotonicReads } from './guarantees/monotonic-reads.ts'
 export { deepPlace, TOO_DEEP } from './json-depth.ts'
-export { type Limit, type LimitedCall, judgeLimit } from './guarantees/rate-limit.ts'
-export { type Effect, type Part, type Saw, type Wrote, judgeAvailable } from './guarantees/eventual-consistency.ts'
-export { type Interval, judgeOutages } from './guarantees/outages.ts'
-export { judgePatience, type Wait } from './guarantees/failover-latency.ts'
+export { type Limit, type LimitedCall, checkLimit } from './guarantees/rate-limit.ts'
+export { type Effect, type Part, type Saw, type Wrote, checkAvailable } from './guarantees/eventual-consistency.ts'
+export { type Interval, checkOutages } from './guarantees/outages.ts'
+export { checkPatience, type Wait } from './guarantees/failover-latency.ts'

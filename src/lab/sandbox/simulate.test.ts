@@ -10,7 +10,7 @@ import {
   checkLinearizable,
   createHistory,
   guarded,
-  judgeElections,
+  checkElections,
   lab,
   type Scene,
   SimulationFailed,
@@ -255,7 +255,7 @@ test('a check may return a list of violations, like the lab’s checkers', async
   await simulated([])
   await assert.rejects(simulated(['one thing', 'another']), /judged: one thing\n +another/)
   const reigns = ['ann', 'bob'].map((leader) => ({ term: 1, leader }))
-  const elected = lab.simulate(() => reigns, { seeds: 1, checks: { elections: judgeElections } })
+  const elected = lab.simulate(() => reigns, { seeds: 1, checks: { elections: checkElections } })
   await assert.rejects(elected, /elections: one-leader: ann and bob both led in term 1/)
 })
 

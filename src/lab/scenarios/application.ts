@@ -4,7 +4,7 @@
  */
 import type { RateLimiter } from '../../client/index.ts'
 import type { FaultKind } from '../faults/fault.ts'
-import { judgeLimit, type Limit, type LimitedCall } from '../checkers/index.ts'
+import { checkLimit, type Limit, type LimitedCall } from '../checkers/index.ts'
 import type { Stage } from '../run-case.ts'
 import { drawCase, type Scenario } from '../scenario.ts'
 import { checkIdleWorkers } from './application-idle-workers.ts'
@@ -56,7 +56,7 @@ const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
   },
   check: ({ calls, problems }) => [
     ...problems,
-    ...Array.from(calls).flatMap(([limit, seen]) => judgeLimit(limit, seen)),
+    ...Array.from(calls).flatMap(([limit, seen]) => checkLimit(limit, seen)),
   ],
 }
 

@@ -5,7 +5,7 @@
 import { SkeinError, utf8 } from '../../platform/base/index.ts'
 import { type Client, codecs, connectClient } from '../../client/index.ts'
 import { type Draws, drawsOf } from '../sim/keyed-random.ts'
-import { type Hold, judgeTokens, problemsOf } from '../checkers/index.ts'
+import { type Hold, checkTokens, problemsOf } from '../checkers/index.ts'
 import { runCase, several, type Stage } from '../run-case.ts'
 import { drawCase, type Scenario } from '../scenario.ts'
 
@@ -89,7 +89,7 @@ export const CLIENT_CRASHES: Scenario = {
         judge: () => ({
           answered: state.held.length,
           tally: { deaths: state.deaths },
-          problems: problemsOf(judgeTokens(state.held)),
+          problems: problemsOf(checkTokens(state.held)),
         }),
       }
     }),

@@ -3,7 +3,7 @@ import type { AvailableSpace, AvailableValues, Client } from '../../client/index
 import { connectClient } from '../../client/index.ts'
 import type { SimServer } from '../cluster.ts'
 import type { Effect, Part, Saw, Wrote } from '../checkers/index.ts'
-import { judgeAvailable } from '../checkers/index.ts'
+import { checkAvailable } from '../checkers/index.ts'
 import type { Stage } from '../run-case.ts'
 import { isUnknownOutcome } from './scenario-template.ts'
 
@@ -172,7 +172,7 @@ export function createLedger({ simulation, cluster }: Pick<Stage, 'simulation' |
     },
     replicaAt: copyAt,
     problems: () =>
-      judgeAvailable(
+      checkAvailable(
         Array.from(writes, (write) => ({ ...write, isOwed: isOwed(write) })),
         reads,
       ),

@@ -4,7 +4,7 @@
  */
 import type { Client } from '../../client/index.ts'
 import { codecs } from '../../client/index.ts'
-import { type Hold, judgeTokens, problemsOf } from '../checkers/index.ts'
+import { type Hold, checkTokens, problemsOf } from '../checkers/index.ts'
 import type { ScenarioTemplate } from './scenario-template.ts'
 
 /** Result of a leader query. `known` is the highest token any client had observed when it started. */
@@ -53,7 +53,7 @@ export const ELECTION: ScenarioTemplate<State> = {
   check({ led, writes, told }) {
     const inOrder = writes.toSorted((a, b) => a.revision - b.revision)
     return [
-      ...problemsOf(judgeTokens(led)),
+      ...problemsOf(checkTokens(led)),
       ...inOrder
         .filter(({ token }, i) => token < (inOrder[i - 1]?.token ?? 0))
         .map(({ token, revision }) => `leader-overlap: leader ${token} wrote at ${revision}, after a later one`),

@@ -9,8 +9,8 @@ import {
   checkLinearizable,
   createHistory,
   type Evidence,
-  judgeConvergence,
-  judgeRevisions,
+  checkConvergence,
+  checkRevisions,
   type Operation,
   problemsOf,
   type Replica,
@@ -151,7 +151,7 @@ type ClientContext = Recording & {
 const SHOWN = 6
 
 function checkHistory(operations: readonly Operation[]): readonly Evidence<Operation>[] {
-  const found = [...judgeRevisions(operations)]
+  const found = [...checkRevisions(operations)]
   const verdict = checkLinearizable(operations)
   if (verdict.verdict === 'unknown') {
     const problem = `linearizable: linearizability of ${verdict.key} is undecided: ${verdict.why}`
@@ -327,5 +327,5 @@ async function settle(table: ClientContext, servers: readonly SimServer[]): Prom
     }
     client.close()
   }
-  return [...problems, ...problemsOf(judgeConvergence(replicas))]
+  return [...problems, ...problemsOf(checkConvergence(replicas))]
 }

@@ -12,7 +12,7 @@ import type { Client, Lease, WatchEvent } from '../../client/index.ts'
 import { connectClient } from '../../client/index.ts'
 import { type Draws, drawsOf } from '../sim/keyed-random.ts'
 import type { FaultKind } from '../faults/fault.ts'
-import { judgeLeaseEnd, judgeLeaseKeys, type LeaseRevision, problemsOf } from '../checkers/index.ts'
+import { checkLeaseEnd, checkLeaseKeys, type LeaseRevision, problemsOf } from '../checkers/index.ts'
 import { runCase, several, type Stage } from '../run-case.ts'
 import { drawCase, type Scenario } from '../scenario.ts'
 import type { Simulation } from '../sim/simulation.ts'
@@ -99,7 +99,7 @@ export const LEASE: Scenario = {
           await Promise.all(watches.map(({ told }) => told))
         },
         judge() {
-          const { found, ends } = judgeLeaseKeys(state.told, KEPT)
+          const { found, ends } = checkLeaseKeys(state.told, KEPT)
           stage.problems.push(...problemsOf(found))
           checkExpiryTimes(state, ends)
           const { held } = state
@@ -234,7 +234,7 @@ function checkNotEarly(
   state: State,
 ): void {
   const hold = { lease: lease.id.toString(16), holder, ttlMs, validUntilMs, isRevoked }
-  state.stage.problems.push(...problemsOf(judgeLeaseEnd(hold, atMs, what, FASTEST_CLOCK)))
+  state.stage.problems.push(...problemsOf(checkLeaseEnd(hold, atMs, what, FASTEST_CLOCK)))
 }
 
 /** Watches all keys from revision 1 and records when each revision first arrived. */

@@ -16,9 +16,9 @@ import type { Fault } from '../faults/fault.ts'
 import {
   type FencedWrite,
   type Hold,
-  judgeOrder,
-  judgeTokens,
-  judgeTurns,
+  checkOrder,
+  checkTokens,
+  checkTurns,
   type LineChange,
   problemsOf,
 } from '../checkers/index.ts'
@@ -95,9 +95,9 @@ export const LOCK: Scenario = {
 export function checkLock(hadBy: readonly Hold[], { line, writes }: StoreHistory): readonly string[] {
   const tokens = writes.map(({ token }) => token)
   return [
-    ...problemsOf(judgeTokens(hadBy)),
-    ...problemsOf(judgeOrder('the key of the store', tokens)),
-    ...problemsOf(judgeTurns(line, writes)),
+    ...problemsOf(checkTokens(hadBy)),
+    ...problemsOf(checkOrder('the key of the store', tokens)),
+    ...problemsOf(checkTurns(line, writes)),
   ]
 }
 

@@ -5,7 +5,7 @@
 import { SkeinError } from '../../platform/base/index.ts'
 import { httpGetText, type Client, connectClient } from '../../client/index.ts'
 import { mergeHistories, incidentReportOf } from '../../ops/health/index.ts'
-import { type Interval, judgeOutages } from '../checkers/index.ts'
+import { type Interval, checkOutages } from '../checkers/index.ts'
 import { EVENT_HISTORY_PATH, type EventHistoryResponse } from '../../protocol/wire/index.ts'
 import type { SimServer } from '../cluster.ts'
 import type { Fault, FaultKind } from '../faults/fault.ts'
@@ -108,7 +108,7 @@ export const OUTAGE_HISTORY: Scenario = {
         judge() {
           const limits = { leastMs: MIN_OUTAGE_MS, marginMs: MARGIN_MS, toleranceMs: 1_000 + electionTimeoutMs }
           const problems = seen.flatMap(({ space, acknowledgedMs, unseenMs }) =>
-            judgeOutages({ acknowledgedMs, unseenMs, told: told.get(space) ?? [], ...limits }).map(
+            checkOutages({ acknowledgedMs, unseenMs, told: told.get(space) ?? [], ...limits }).map(
               (problem) => `${problem} (${space})`,
             ),
           )

@@ -6,7 +6,7 @@ import { SkeinError } from '../../platform/base/index.ts'
 import { type Client, connectClient } from '../../client/index.ts'
 import { drawsOf } from '../sim/keyed-random.ts'
 import type { Fault } from '../faults/fault.ts'
-import { judgePatience, problemsOf, type Wait } from '../checkers/index.ts'
+import { checkPatience, problemsOf, type Wait } from '../checkers/index.ts'
 import type { Stage } from '../run-case.ts'
 import type { Scenario } from '../scenario.ts'
 import { scenarioFrom, type ScenarioTemplate } from './scenario-template.ts'
@@ -61,7 +61,7 @@ const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
   async settle(client) {
     await client.put('key', 'settled')
   },
-  check: ({ waits }) => problemsOf(judgePatience(waits)),
+  check: ({ waits }) => problemsOf(checkPatience(waits)),
   tally: ({ waits }) => ({ led: waits.filter(({ isLed }) => isLed).length }),
 }
 

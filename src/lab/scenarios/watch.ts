@@ -12,7 +12,7 @@ import { PUT_DEFAULTS } from '../../protocol/etcd/index.ts'
 import { type Draws, drawsOf } from '../sim/keyed-random.ts'
 import { runCase, several, type Stage } from '../run-case.ts'
 import { drawCase, type Scenario } from '../scenario.ts'
-import { type AcknowledgedWrite, judgeWatches, problemsOf, type WatchSegment } from '../checkers/index.ts'
+import { type AcknowledgedWrite, checkWatches, problemsOf, type WatchSegment } from '../checkers/index.ts'
 import { type RawWatch, openRawWatch } from './raw-etcd-watcher.ts'
 
 const KEYS = 4
@@ -93,7 +93,7 @@ export const WATCH: Scenario = {
         },
         judge: () => ({
           answered: state.acknowledged.length,
-          problems: problemsOf(judgeWatches({ ...state, isEverything: true })),
+          problems: problemsOf(checkWatches({ ...state, isEverything: true })),
           tally: {
             told: state.segments.reduce((sum, { events }) => sum + events.length, 0),
             resumed: state.resumed,

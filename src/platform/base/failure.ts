@@ -182,7 +182,7 @@ export const KINDS: Readonly<Record<FailureCode, Omit<FailureKind, 'meaning'>>> 
   restoring: kind(true, 'Wait for skein restore. If it was interrupted, run it again or delete the space.'),
   'part-full': kind(
     true,
-    'Write more slowly, or try again once the part is cut: skein space list shows it. More parts at once help as well: skein space cut.',
+    'Write more slowly, or try again once the part is cut: skein space list shows it. More parts at once help as well: skein space split.',
   ),
   'folder-full': kind(false, 'Divide the folder into several, delete what is not needed, or raise --quota-bytes.'),
   'data-corrupt': kind(

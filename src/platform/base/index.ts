@@ -6,6 +6,7 @@
  * error code that a user can see is in one table, with a hint.
  * Never: knows about servers, logs or messages.
  */
+export { resolveAlias } from './aliases.ts'
 export { fromBase64, toBase64 } from './base64.ts'
 export type { ClusterId, GroupId, LogIndex, MemberId, SpaceId, Term } from './brands.ts'
 export { clusterId, groupId, logIndex, memberId, spaceId, term } from './brands.ts'

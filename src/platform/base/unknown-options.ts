@@ -26,13 +26,17 @@ const SYNONYMS: Readonly<Record<string, readonly string[]>> = {
   dataDirectory: ['datadir', 'dir', 'directory', 'path'],
 }
 
+/** Old option names, which still work but are never suggested. */
+const DEPRECATED: ReadonlySet<string> = new Set(['copies', 'cuts'])
+
 /** Returns an error message for the first unknown option, or undefined. `functionName` is the function's name. */
 export function unknownOption(functionName: string, given: unknown, names: readonly string[]): string | undefined {
   if (typeof given !== 'object' || given === null) return undefined
   const unknown = Object.keys(given).find((name) => !names.includes(name))
   if (unknown === undefined) return undefined
-  const meant = suggestOption(unknown, names)
-  const hint = meant === undefined ? `there are ${names.join(', ')}` : `did you mean ${meant}?`
+  const current = names.filter((name) => !DEPRECATED.has(name))
+  const meant = suggestOption(unknown, current)
+  const hint = meant === undefined ? `there are ${current.join(', ')}` : `did you mean ${meant}?`
   return `${functionName} has no option ${JSON.stringify(unknown)}; ${hint}`
 }
 

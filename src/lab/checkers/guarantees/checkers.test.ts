@@ -9,16 +9,16 @@ import {
   checkMonotonicReads,
   createHistory,
   type Evidence,
-  judgeConvergence,
-  judgeElections,
-  judgeLeaseEnd,
-  judgeLeaseKeys,
-  judgeHoldings,
-  judgeTaken,
-  judgeOrder,
-  judgeTokens,
-  judgeTurns,
-  judgeWatches,
+  checkConvergence,
+  checkElections,
+  checkLeaseEnd,
+  checkLeaseKeys,
+  checkHoldings,
+  checkTaken,
+  checkOrder,
+  checkTokens,
+  checkTurns,
+  checkWatches,
   type LineChange,
   problemsOf,
   type WatchSegment,
@@ -58,7 +58,7 @@ const segment = (watcher: string, events: readonly WatchEvent[], from = 1, ends:
   ({ watcher, from, events: [...events], batchEnds: new Set(ends) }) satisfies WatchSegment
 
 const watched = (...segments: readonly WatchSegment[]): string[] =>
-  checks(judgeWatches({ segments, acknowledged: ACKNOWLEDGED, compactAsked: 0, isEverything: false }))
+  checks(checkWatches({ segments, acknowledged: ACKNOWLEDGED, compactAsked: 0, isEverything: false }))
 
 test('watches: a complete watcher and a late one both pass', () => {
   assert.deepEqual(watched(segment('w', HISTORY, 1, [5, 7, 9]), segment('late', HISTORY.slice(1), 6)), [])
@@ -74,7 +74,7 @@ test('watches: gaps, duplicates, split revisions, wrong events and lost writes a
   assert.deepEqual(watched(segment('w', [FIRST, GONE])), ['watch-complete'])
   const deletion = { revision: 7, changes: new Map([['b', undefined]]) }
   const kept = { segments: [right], acknowledged: [deletion], compactAsked: 0, isEverything: false }
-  assert.deepEqual(checks(judgeWatches(kept)), ['watch-complete'], 'what was deleted is told as written')
+  assert.deepEqual(checks(checkWatches(kept)), ['watch-complete'], 'what was deleted is told as written')
   const lie: WatchEvent = { type: 'put', kv: kv('b', 'x', 7, 7, 1) }
   assert.deepEqual(watched(segment('w', [FIRST, SECOND, lie, GONE])), ['watch-complete'])
   const before: WatchEvent = { ...SECOND, prevKv: kv('a', 'x', 5, 5, 1) }
@@ -106,7 +106,7 @@ test('watches: a bookmark that comes too early, or too late, or hides a change i
 
 test('watches of all keys: an undelivered revision is a gap', () => {
   const segments = [segment('w', HISTORY, 5)]
-  const judged = judgeWatches({ segments, acknowledged: ACKNOWLEDGED, compactAsked: 0, isEverything: true })
+  const judged = checkWatches({ segments, acknowledged: ACKNOWLEDGED, compactAsked: 0, isEverything: true })
   assert.deepEqual(problemsOf(judged), [
     'watch-order: w was told revision 7 when 6 was next',
     'watch-order: w was told revision 9 when 8 was next',
@@ -115,7 +115,7 @@ test('watches of all keys: an undelivered revision is a gap', () => {
 
 test('locks: fencing tokens are unique and accepted in order', () => {
   assert.deepEqual(
-    judgeTokens([
+    checkTokens([
       { holder: 'a', token: 3 },
       { holder: 'b', token: 5 },
     ]),
@@ -123,15 +123,15 @@ test('locks: fencing tokens are unique and accepted in order', () => {
   )
   assert.deepEqual(
     problemsOf(
-      judgeTokens([
+      checkTokens([
         { holder: 'a', token: 3 },
         { holder: 'b', token: 3 },
       ]),
     ),
     ['lock-token: a and b both had token 3'],
   )
-  assert.deepEqual(judgeOrder('it', [3, 3, 5]), [])
-  assert.deepEqual(problemsOf(judgeOrder('it', [3, 5, 3, 4])), [
+  assert.deepEqual(checkOrder('it', [3, 3, 5]), [])
+  assert.deepEqual(problemsOf(checkOrder('it', [3, 5, 3, 4])), [
     'lock-order: it took token 3 after 5',
     'lock-order: it took token 4 after 5',
   ])
@@ -140,16 +140,16 @@ test('locks: fencing tokens are unique and accepted in order', () => {
 test('locks: tokens may be out of order only if the operations overlap', () => {
   const taken = (token: number, invoked: number, completed: number) => ({ token, invoked, completed })
   const say = (token: number, newest: number): string => `${token} after ${newest}`
-  assert.deepEqual(judgeTaken(say, [taken(5, 0, 9), taken(3, 8, 10), taken(5, 11, 12)]), [])
+  assert.deepEqual(checkTaken(say, [taken(5, 0, 9), taken(3, 8, 10), taken(5, 11, 12)]), [])
   const [late, early] = [taken(3, 10, 11), taken(5, 0, 9)]
-  assert.deepEqual(judgeTaken(say, [late, early, taken(1, 8, 20)]), [{ problem: '3 after 5', witness: [early, late] }])
+  assert.deepEqual(checkTaken(say, [late, early, taken(1, 8, 20)]), [{ problem: '3 after 5', witness: [early, late] }])
 })
 
 test('locks without tokens: two holders at once are found', () => {
   const held = (holder: string, from: number, to: number) => ({ holder, from, to })
   const [a, b, c] = [held('a', 0, 9), held('b', 2, 3), held('c', 5, 6)]
-  assert.deepEqual(judgeHoldings([c, b, held('d', 3, 5)]), [])
-  assert.deepEqual(judgeHoldings([c, b, a]), [
+  assert.deepEqual(checkHoldings([c, b, held('d', 3, 5)]), [])
+  assert.deepEqual(checkHoldings([c, b, a]), [
     { problem: 'lock-overlap: a and b both had it', witness: [a, b] },
     { problem: 'lock-overlap: a and c both had it', witness: [a, c] },
   ])
@@ -163,10 +163,10 @@ test('locks: a write outside its holder’s turn, or with an empty wait queue, i
     { revision: 9, key: 'l/b', isThere: false },
   ]
   const right = [5, 6].map((revision) => ({ revision, token: 3 }))
-  assert.deepEqual(judgeTurns(line, [...right, { revision: 8, token: 4 }]), [])
-  assert.deepEqual(checks(judgeTurns(line, [{ revision: 5, token: 4 }])), ['lock-overlap'])
-  assert.deepEqual(checks(judgeTurns(line, [{ revision: 8, token: 3 }])), ['lock-overlap'])
-  assert.deepEqual(problemsOf(judgeTurns(line, [{ revision: 10, token: 4 }])), [
+  assert.deepEqual(checkTurns(line, [...right, { revision: 8, token: 4 }]), [])
+  assert.deepEqual(checks(checkTurns(line, [{ revision: 5, token: 4 }])), ['lock-overlap'])
+  assert.deepEqual(checks(checkTurns(line, [{ revision: 8, token: 3 }])), ['lock-overlap'])
+  assert.deepEqual(problemsOf(checkTurns(line, [{ revision: 10, token: 4 }])), [
     'lock-overlap: token 4 wrote at revision 10, but the lock was held by nobody',
   ])
 })
@@ -177,8 +177,8 @@ test('locks: the transaction that releases a lock may write for its holder, and 
     { revision: 4, key: 'l/b', isThere: true },
     { revision: 7, key: 'l/a', isThere: false },
   ]
-  assert.deepEqual(judgeTurns(line, [{ revision: 7, token: 3 }]), [])
-  assert.deepEqual(checks(judgeTurns(line, [{ revision: 7, token: 4 }])), ['lock-overlap'])
+  assert.deepEqual(checkTurns(line, [{ revision: 7, token: 3 }]), [])
+  assert.deepEqual(checks(checkTurns(line, [{ revision: 7, token: 4 }])), ['lock-overlap'])
 })
 
 test('monotonic reads: a client that sees an older revision, or an older version, than it saw is found', () => {
@@ -205,10 +205,10 @@ test('monotonic reads: a client that sees an older revision, or an older version
 test('leases: expiry before the holder’s deadline is found, unless revoked', () => {
   const hold = { lease: '7', holder: 'a', ttlMs: 1_000, validUntilMs: 5_000, isRevoked: false }
   // By a clock that is a tenth too fast, the last thousand milliseconds are over after 909.
-  assert.deepEqual(judgeLeaseEnd(hold, 4_910, 'it was gone', 1.1), [])
-  assert.deepEqual(checks(judgeLeaseEnd(hold, 4_900, 'it was gone', 1.1)), ['lease-early'])
-  assert.deepEqual(checks(judgeLeaseEnd(hold, 4_910, 'it was gone', 1)), ['lease-early'])
-  assert.deepEqual(judgeLeaseEnd({ ...hold, isRevoked: true }, 100, 'it was gone', 1.1), [])
+  assert.deepEqual(checkLeaseEnd(hold, 4_910, 'it was gone', 1.1), [])
+  assert.deepEqual(checks(checkLeaseEnd(hold, 4_900, 'it was gone', 1.1)), ['lease-early'])
+  assert.deepEqual(checks(checkLeaseEnd(hold, 4_910, 'it was gone', 1)), ['lease-early'])
+  assert.deepEqual(checkLeaseEnd({ ...hold, isRevoked: true }, 100, 'it was gone', 1.1), [])
 })
 
 test('leases: exactly the attached keys are deleted, atomically, and no lease lives forever', () => {
@@ -219,7 +219,7 @@ test('leases: exactly the attached keys are deleted, atomically, and no lease li
   const gone = (key: string, revision: number): WatchEvent => ({ type: 'delete', kv: kv(key, '', revision, 0, 0) })
   const judge = (revisions: readonly (readonly WatchEvent[])[], kept: readonly string[] = []): readonly string[] => {
     const told = new Map(revisions.map((events, i) => [i + 2, { events, atMs: i }]))
-    return checks(judgeLeaseKeys(told, new Set(kept)).found)
+    return checks(checkLeaseKeys(told, new Set(kept)).found)
   }
   const [a, b, free] = [put('a', 2, 7n), put('b', 3, 7n), put('free', 4, 0n)]
   const both = [gone('a', 5), gone('b', 5)]
@@ -231,7 +231,7 @@ test('leases: exactly the attached keys are deleted, atomically, and no lease li
   assert.deepEqual(judge([[a], [b], [free]], ['a', 'b']), [])
   assert.deepEqual(judge([[a], [b], [], both]), [])
   const told = new Map([[3, { events: [b], atMs: 0 }]])
-  assert.deepEqual(checks(judgeLeaseKeys(told, new Set(['b'])).found), ['watch-complete'])
+  assert.deepEqual(checks(checkLeaseKeys(told, new Set(['b'])).found), ['watch-complete'])
 })
 
 test('elections: a term has one leader, which may be reported twice', () => {
@@ -240,8 +240,8 @@ test('elections: a term has one leader, which may be reported twice', () => {
     { term: 2, leader: 'b' },
     { term: 1, leader: 'a' },
   ]
-  assert.deepEqual(judgeElections(reigns), [])
-  assert.deepEqual(problemsOf(judgeElections([...reigns, { term: 2, leader: 'a' }])), [
+  assert.deepEqual(checkElections(reigns), [])
+  assert.deepEqual(problemsOf(checkElections([...reigns, { term: 2, leader: 'a' }])), [
     'one-leader: b and a both led in term 2',
   ])
 })
@@ -250,14 +250,14 @@ test('convergence: a replica with another revision, other contents or another ha
   const replica = { name: 'a', revision: 5, contents: 'x=1', hash: 9, compactRevision: 2 }
   const other = { ...replica, name: 'b' }
   // Hashes above different compacted revisions cannot be compared.
-  assert.deepEqual(judgeConvergence([replica, other, { ...other, hash: 8, compactRevision: 3 }]), [])
+  assert.deepEqual(checkConvergence([replica, other, { ...other, hash: 8, compactRevision: 3 }]), [])
   for (const wrong of [{ revision: 4 }, { contents: 'x=2' }, { hash: 8 }])
-    assert.deepEqual(checks(judgeConvergence([replica, { ...other, ...wrong }])), ['equal'])
+    assert.deepEqual(checks(checkConvergence([replica, { ...other, ...wrong }])), ['equal'])
   // A message shows only the first difference between large states, and only the beginning of a large value.
   const long = '.'.repeat(10_000)
   const told = (ours: string, theirs: string): string =>
     problemsOf(
-      judgeConvergence([
+      checkConvergence([
         { ...replica, contents: ours },
         { ...other, contents: theirs },
       ]),

@@ -14,7 +14,7 @@ export type Replica = {
 }
 
 /** Compares each replica with the first one, and each hash with the first one above the same revision. */
-export function judgeConvergence(replicas: readonly Replica[]): readonly Evidence<Replica>[] {
+export function checkConvergence(replicas: readonly Replica[]): readonly Evidence<Replica>[] {
   const found: Evidence<Replica>[] = []
   const hashes = new Map<number, Replica>()
   const [first] = replicas

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Effect, Part, Saw, Wrote } from './eventual-consistency.ts'
-import { judgeAvailable } from './eventual-consistency.ts'
+import { checkAvailable } from './eventual-consistency.ts'
 
 const put = (value: string): Effect => ({ type: 'put', value })
 const add = (amount: number): Effect => ({ type: 'add', amount })
@@ -42,7 +42,7 @@ function problemsOf(...steps: readonly Step[]): string {
       })
     else reads.push({ ...common, copy: undefined, hasAll: true, isFinal: true, shown: step.final })
   }
-  return judgeAvailable(writes, reads)
+  return checkAvailable(writes, reads)
     .map((problem) => problem.slice(0, problem.indexOf(':')))
     .join()
 }

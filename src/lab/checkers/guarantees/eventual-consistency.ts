@@ -54,7 +54,7 @@ export type Saw = ObservedOperation & {
 
 type EntryHistory = { readonly writes: readonly Wrote[]; readonly reads: readonly Saw[] }
 
-export function judgeAvailable(writes: readonly Wrote[], reads: readonly Saw[]): readonly string[] {
+export function checkAvailable(writes: readonly Wrote[], reads: readonly Saw[]): readonly string[] {
   const cells = new Map<EntryName, { readonly writes: Wrote[]; readonly reads: Saw[] }>()
   const historyOf = (cell: EntryName): { readonly writes: Wrote[]; readonly reads: Saw[] } => {
     const history = cells.get(cell) ?? { writes: [], reads: [] }

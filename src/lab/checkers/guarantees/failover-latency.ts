@@ -19,7 +19,7 @@ export type Wait = {
 /** The latency limit for a client that knows all servers. */
 const MAX_LATENCY_MS = 2_000
 
-export function judgePatience(waits: readonly Wait[]): readonly Evidence<Wait>[] {
+export function checkPatience(waits: readonly Wait[]): readonly Evidence<Wait>[] {
   return waits.flatMap((wait) => {
     const { client, what, fromMs, untilMs, isLed, refusal } = wait
     if (!isLed) return []

@@ -30,7 +30,7 @@ const ROUNDING_MS = 2
  * Reports a lease that expired early; `what` is the evidence that it was gone by `atMs`. `fastestClock` is the maximum
  * rate of a server's clock.
  */
-export function judgeLeaseEnd<One extends LeaseHold>(
+export function checkLeaseEnd<One extends LeaseHold>(
   hold: One,
   atMs: number,
   what: string,
@@ -48,7 +48,7 @@ export function judgeLeaseEnd<One extends LeaseHold>(
  * Checks that each lease's keys are deleted with it, in runs without other deletes. `told` must have every revision
  * from 2 on. `kept` lists keys whose lease outlives the run. `ends` has each lease's observed expiry.
  */
-export function judgeLeaseKeys(
+export function checkLeaseKeys(
   told: ReadonlyMap<number, LeaseRevision>,
   kept: ReadonlySet<string>,
 ): { readonly found: readonly Evidence<LeaseRevision>[]; readonly ends: ReadonlyMap<bigint, number> } {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { type Answer, type Call, checkLinearizable, judgeRevisions, createHistory, type Operation } from '../index.ts'
+import { type Answer, type Call, checkLinearizable, checkRevisions, createHistory, type Operation } from '../index.ts'
 import { drawsOf } from '../../index.ts'
 import { SEED } from '../../../platform/base/property-seed.testkit.ts'
 
@@ -199,8 +199,8 @@ test('revisions: each write has one of its own, and they follow real time', () =
     operation(0, 1, put('a'), { revision: 2 }),
     operation(2, 3, get, { value: 'a', modRevision: 2, revision: 2 }),
   ]
-  assert.deepEqual(judgeRevisions(good), [])
-  assert.equal(judgeRevisions([...good, operation(4, 5, put('b'), { revision: 2 })]).length, 1)
-  assert.equal(judgeRevisions([...good, operation(4, 5, get, { value: 'a', modRevision: 3, revision: 3 })]).length, 1)
-  assert.equal(judgeRevisions([...good, operation(4, 5, get, { value: undefined, revision: 1 })]).length, 1)
+  assert.deepEqual(checkRevisions(good), [])
+  assert.equal(checkRevisions([...good, operation(4, 5, put('b'), { revision: 2 })]).length, 1)
+  assert.equal(checkRevisions([...good, operation(4, 5, get, { value: 'a', modRevision: 3, revision: 3 })]).length, 1)
+  assert.equal(checkRevisions([...good, operation(4, 5, get, { value: undefined, revision: 1 })]).length, 1)
 })

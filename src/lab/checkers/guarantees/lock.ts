@@ -23,7 +23,7 @@ export type LineChange = { readonly revision: number; readonly key: string; read
 export type FencedWrite = { readonly revision: number; readonly token: number }
 
 /** Checks that fencing tokens are unique, even for the same holder. */
-export function judgeTokens<One extends Hold>(holds: readonly One[]): readonly Evidence<One>[] {
+export function checkTokens<One extends Hold>(holds: readonly One[]): readonly Evidence<One>[] {
   const found: Evidence<One>[] = []
   const holdOf = new Map<number, One>()
   for (const hold of holds) {
@@ -40,15 +40,15 @@ export function judgeTokens<One extends Hold>(holds: readonly One[]): readonly E
 }
 
 /** Checks that a resource never accepted a lower token after a higher one. `tokens` are in order of acceptance. */
-export function judgeOrder(what: string, tokens: readonly number[]): readonly Evidence<Taken>[] {
-  return judgeTaken(
+export function checkOrder(what: string, tokens: readonly number[]): readonly Evidence<Taken>[] {
+  return checkTaken(
     (token, newest) => `lock-order: ${what} took token ${token} after ${newest}`,
     tokens.map((token, at) => ({ token, invoked: at, completed: at })),
   )
 }
 
 /** Checks that tokens never decrease in real time; concurrent ones may have any order. `say` formats a violation. */
-export function judgeTaken<One extends Taken>(
+export function checkTaken<One extends Taken>(
   say: (token: number, newest: number) => string,
   taken: readonly One[],
 ): readonly Evidence<One>[] {
@@ -66,7 +66,7 @@ export function judgeTaken<One extends Taken>(
 }
 
 /** Checks mutual exclusion for a lock without tokens. */
-export function judgeHoldings<One extends Holding>(holdings: readonly One[]): readonly Evidence<One>[] {
+export function checkHoldings<One extends Holding>(holdings: readonly One[]): readonly Evidence<One>[] {
   const found: Evidence<One>[] = []
   let last: One | undefined
   for (const one of holdings.toSorted((a, b) => a.from - b.from)) {
@@ -81,7 +81,7 @@ export function judgeHoldings<One extends Holding>(holdings: readonly One[]): re
  * Checks that each fenced write came from the head of the wait queue. Its transaction may also release the lock. `line`
  * and `writes` must be sorted by revision.
  */
-export function judgeTurns<One extends FencedWrite>(
+export function checkTurns<One extends FencedWrite>(
   line: readonly LineChange[],
   writes: readonly One[],
 ): readonly Evidence<One>[] {

@@ -1,7 +1,7 @@
 /** Tests the outage checker with missing, spurious and mistimed reports. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { judgeOutages } from './outages.ts'
+import { checkOutages } from './outages.ts'
 
 const every = (fromMs: number, toMs: number): readonly number[] =>
   Array.from({ length: (toMs - fromMs) / 50 }, (_, i) => fromMs + i * 50)
@@ -9,7 +9,7 @@ const every = (fromMs: number, toMs: number): readonly number[] =>
 const acknowledgedMs = [...every(0, 5_050), ...every(8_000, 9_050), ...every(9_600, 12_000)]
 const judge = (...told: readonly (readonly [number, number])[]): readonly string[] => judgeWith([], told)
 const judgeWith = (unseenMs: readonly number[], told: readonly (readonly [number, number])[]): readonly string[] =>
-  judgeOutages({
+  checkOutages({
     acknowledgedMs,
     unseenMs,
     told: told.map(([fromMs, toMs]) => ({ fromMs, toMs })),
@@ -36,6 +36,6 @@ test('an outage may be shorter, but not longer, than a gap in which clients reac
   // Regression for seed 1439000019 of the `past` scenario: the servers that clients tried had been replaced.
   const limits = { acknowledgedMs: [0, 100, 10_000, 10_100], leastMs: 1_000, marginMs: 300, toleranceMs: 50 }
   const count = (unseenMs: readonly number[], toMs: number): number =>
-    judgeOutages({ ...limits, unseenMs, told: [{ fromMs: 5_000, toMs }] }).length
+    checkOutages({ ...limits, unseenMs, told: [{ fromMs: 5_000, toMs }] }).length
   assert.deepEqual([count([200], 8_000), count([200], 10_090), count([], 8_000)], [0, 1, 2])
 })

@@ -20,7 +20,7 @@ export type OutageObservations = {
 }
 
 /** Returns a description of each violation. */
-export function judgeOutages({
+export function checkOutages({
   acknowledgedMs,
   unseenMs,
   told,

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { LimitedCall, LimitKind } from './rate-limit.ts'
-import { judgeLimit } from './rate-limit.ts'
+import { checkLimit } from './rate-limit.ts'
 
 /** Each call takes 10 ms. `+`: admitted, `-`: denied, `?`: unknown. */
 function problemsOf(kind: LimitKind, calls: readonly (readonly [atMs: number, answer: '+' | '-' | '?'])[]): string {
@@ -12,7 +12,7 @@ function problemsOf(kind: LimitKind, calls: readonly (readonly [atMs: number, an
     endedMs: atMs + 10,
     allowed: answer === '?' ? undefined : answer === '+',
   }))
-  return judgeLimit({ kind, limit: 2, windowMs: 1_000 }, seen)
+  return checkLimit({ kind, limit: 2, windowMs: 1_000 }, seen)
     .map((problem) => problem.slice(0, problem.indexOf(':')))
     .join()
 }

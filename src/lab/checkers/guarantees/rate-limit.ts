@@ -15,7 +15,7 @@ export type LimitedCall = {
 
 export type Limit = { readonly kind: LimitKind; readonly limit: number; readonly windowMs: number }
 
-export function judgeLimit(limit: Limit, calls: readonly LimitedCall[]): readonly string[] {
+export function checkLimit(limit: Limit, calls: readonly LimitedCall[]): readonly string[] {
   return limit.kind === 'bucket' ? checkTokenBucket(limit, calls) : checkWindows(limit, calls)
 }
 

@@ -6,7 +6,7 @@ import type { Operation } from '../history.ts'
 import type { Evidence } from './evidence.ts'
 
 /** Returns the violations, each with the conflicting operations. */
-export function judgeRevisions(operations: readonly Operation[]): readonly Evidence<Operation>[] {
+export function checkRevisions(operations: readonly Operation[]): readonly Evidence<Operation>[] {
   const found: Evidence<Operation>[] = []
   const writerOf = new Map<number, { readonly written: string; readonly by: Operation }>()
   const revisionOf = new Map<string, { readonly revision: number; readonly by: Operation }>()

@@ -44,7 +44,7 @@ export type WatchWitness = WatchEvent | AcknowledgedWrite
 type WatchEvidence = Evidence<WatchWitness>
 
 /** Returns the violations of the watch guarantees. */
-export function judgeWatches({
+export function checkWatches({
   segments,
   acknowledged,
   compactAsked,

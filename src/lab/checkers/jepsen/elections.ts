@@ -2,8 +2,8 @@
  * Checks recorded elections. `campaign` returns the term won, and `observe` returns `[TERM LEADER]`. A term is any
  * number that grows with each leader, such as Raft's term or the leader key's revision.
  */
-import { judgeElections, type Leadership } from '../guarantees/election.ts'
-import { judgeTaken, type Taken } from '../guarantees/lock.ts'
+import { checkElections, type Leadership } from '../guarantees/election.ts'
+import { checkTaken, type Taken } from '../guarantees/lock.ts'
 import { nameOf, printEdn } from './edn.ts'
 import { byObject, type CoordinationResult, parseInteger } from './coordination.ts'
 import type { CallLines, Recorded } from './operations.ts'
@@ -34,8 +34,8 @@ export function checkRecordedElections(recorded: Iterable<Recorded>): Coordinati
   }
   const found = [...elections.all.values()].flatMap(({ led, won }) =>
     [
-      judgeElections(led),
-      judgeTaken((term, newest) => `leader-order: term ${term} was won after term ${newest}`, won),
+      checkElections(led),
+      checkTaken((term, newest) => `leader-order: term ${term} was won after term ${newest}`, won),
     ].flat(),
   )
   const isLed = [...elections.all.values()].some(({ led }) => led.length > 0)

@@ -3,7 +3,7 @@
  * `look` returns whether the lease exists. All events need timestamps from one clock.
  */
 import type { Evidence } from '../guarantees/evidence.ts'
-import { judgeLeaseEnd } from '../guarantees/lease.ts'
+import { checkLeaseEnd } from '../guarantees/lease.ts'
 import { printEdn } from './edn.ts'
 import { byObject, type CoordinationResult } from './coordination.ts'
 import { argumentsOf, type Recorded } from './operations.ts'
@@ -118,7 +118,7 @@ function checkAbsence(name: string, grant: TimedOperation, ttlMs: number, lease:
     for (let next = renewals[at]; next !== undefined && next.invoked < look.completed; next = renewals[++at])
       if (next.end === 'ok') confirmed = next
     const hold = { lease: name, holder: confirmed.process, ttlMs, isRevoked: revokedAt < look.completed }
-    const early = judgeLeaseEnd({ ...hold, validUntilMs: confirmed.invokedMs + ttlMs }, look.endedMs, 'it was gone', 1)
+    const early = checkLeaseEnd({ ...hold, validUntilMs: confirmed.invokedMs + ttlMs }, look.endedMs, 'it was gone', 1)
     const witness = confirmed.end === 'ok' ? [confirmed, look] : [confirmed, proof, look]
     found.push(...early.map(({ problem }) => ({ problem, witness })))
   }

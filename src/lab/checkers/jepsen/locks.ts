@@ -2,7 +2,7 @@
  * Checks recorded locks. `acquire` returns a fencing token, or nil if the lock has none. A failed `release` leaves the
  * lock held. `write` sends a token to the guarded resource, and fails if it is fenced off.
  */
-import { type Hold, type Holding, judgeHoldings, judgeTaken, judgeTokens, type Taken } from '../guarantees/lock.ts'
+import { type Hold, type Holding, checkHoldings, checkTaken, checkTokens, type Taken } from '../guarantees/lock.ts'
 import { printEdn } from './edn.ts'
 import { byObject, type CoordinationResult, parseInteger } from './coordination.ts'
 import { argumentsOf, type CallLines, type Recorded } from './operations.ts'
@@ -55,10 +55,10 @@ export function checkRecordedLocks(recorded: Iterable<Recorded>): CoordinationRe
     // Reacquiring a held lock returns the same token, which counts once.
     const once = new Map(given.map((one) => [`${one.token} ${one.holder}`, one]))
     return [
-      judgeTokens([...once.values()]),
-      judgeTaken(order(`${lock} gave`), given),
-      judgeTaken(order(`what ${lock} guards took`), written),
-      judgeHoldings(had),
+      checkTokens([...once.values()]),
+      checkTaken(order(`${lock} gave`), given),
+      checkTaken(order(`what ${lock} guards took`), written),
+      checkHoldings(had),
     ].flat()
   })
   const isHeld = [...locks.all.values()].some(({ given, had }) => given.length + had.length > 0)

@@ -4,7 +4,7 @@
  */
 import { strictText, utf8 } from '../../../platform/base/index.ts'
 import type { WatchEvent } from '../../../client/index.ts'
-import { type AcknowledgedWrite, judgeWatches, type WatchSegment, type WatchWitness } from '../guarantees/watch.ts'
+import { type AcknowledgedWrite, checkWatches, type WatchSegment, type WatchWitness } from '../guarantees/watch.ts'
 import { type Edn, printEdn } from './edn.ts'
 import { type CoordinationResult, parseInteger } from './coordination.ts'
 import { argumentsOf, type CallLines, type Recorded } from './operations.ts'
@@ -70,21 +70,21 @@ export function checkRecordedWatches(recorded: Iterable<Recorded>): Coordination
 function checkByKey(
   segments: readonly Segment[],
   acknowledged: readonly AcknowledgedWrite[],
-): ReturnType<typeof judgeWatches> {
+): ReturnType<typeof checkWatches> {
   // Changes before the history began are not recorded, as if they had been compacted away.
   const before = { compactAsked: Number.POSITIVE_INFINITY, isEverything: false }
   const isOf = (key: string | undefined, { kv }: WatchEvent): boolean => strictText(kv.key) === key
   const isNarrow = ({ key, events }: Segment): boolean => events.length > 0 && events.every((event) => isOf(key, event))
   const narrow = segments.filter((one) => one.key !== undefined && isNarrow(one))
   const wide = segments.filter((one) => !narrow.includes(one))
-  const found = [...judgeWatches({ segments: wide, acknowledged, ...before })]
+  const found = [...checkWatches({ segments: wide, acknowledged, ...before })]
   for (const key of new Set(narrow.map((one) => one.key))) {
     const alike = wide.map(({ watcher, from, events, batchEnds }): WatchSegment => {
       return { watcher, from, batchEnds, events: events.filter((event) => isOf(key, event)) }
     })
     const writes = acknowledged.filter(({ changes }) => key !== undefined && changes.has(key))
     const same = narrow.filter((one) => one.key === key)
-    found.push(...judgeWatches({ segments: [...same, ...alike], acknowledged: writes, ...before }))
+    found.push(...checkWatches({ segments: [...same, ...alike], acknowledged: writes, ...before }))
   }
   const told = new Set<string>()
   return found.filter(({ problem }) => told.size < told.add(problem).size)

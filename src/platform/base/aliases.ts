@@ -1,0 +1,16 @@
+/** Renamed options. The old name keeps working without a warning, but must not contradict the new one. */
+import type { FailureCode } from './failure.ts'
+import { failure, SkeinError } from './failure.ts'
+
+type Named<T> = readonly [name: string, value: T | undefined]
+
+/** Returns the value given under either name. Throws `code` if both are given and their JSON differs. */
+export function resolveAlias<T>(
+  [name, value]: Named<T>,
+  [oldName, oldValue]: Named<T>,
+  code: FailureCode = 'invalid-request',
+): T | undefined {
+  const chosen = value ?? oldValue
+  if (JSON.stringify(chosen) === JSON.stringify(oldValue ?? value)) return chosen
+  throw new SkeinError(failure(code, `${oldName} is the old name of ${name}, and their values differ`))
+}
