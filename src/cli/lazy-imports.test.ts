@@ -22,8 +22,8 @@ function loadedBy(start: URL): ReadonlySet<string> {
 
 test('client commands load neither the server nor the lab', () => {
   const source = new URL('../../../src/', import.meta.url).href
-  const rooms = new Set(
-    [...loadedBy(new URL('cli/main.ts', source))].map((url) => url.slice(source.length).split('/')[0]),
-  )
-  assert.deepEqual(rooms, new Set(['base', 'cli', 'client', 'health', 'http', 'messages', 'wire', 'world']))
+  const paths = [...loadedBy(new URL('cli/main.ts', source))].map((url) => url.slice(source.length))
+  const modules = new Set(paths.map((path) => /^(?:cli|client(?!\/offline))(?=\/)|^[^/]+\/[^/]+/.exec(path)?.[0]))
+  const protocol = ['protocol/etcd', 'protocol/http', 'protocol/wire']
+  assert.deepEqual(modules, new Set(['cli', 'client', 'ops/health', 'platform/base', 'platform/world', ...protocol]))
 })

@@ -1,9 +1,9 @@
 /**
- * migration: imports jobs from BullMQ and values from Redis, and exports keys to PostgreSQL.
- * Begin with `types.ts`, the interfaces to the other stores, and then one of `import-bullmq.ts`, `import-redis.ts` and
+ * Imports jobs from BullMQ and values from Redis, and exports keys to PostgreSQL.
+ * Start with `types.ts`, the interfaces to the other stores, and then one of `import-bullmq.ts`, `import-redis.ts` and
  * `export-postgresql.ts`.
  *
- * Promises: (1) what is transferred is equal, and what cannot be is reported by name; (2) a run can be killed at any
+ * Guarantees: (1) what is transferred is equal, and what cannot be is reported by name; (2) a run can be killed at any
  * point and repeated, without losing or duplicating anything; (3) a dry run changes neither store; (4) memory does not
  * grow with the amount of data that is transferred.
  * Never: overwrites a key or a job in Skein; loads a driver.
