@@ -1,6 +1,6 @@
 /**
- * Runs each recipe of docs/guides/frameworks.md as an application of its own. It must count visits in the cluster, refuse a
- * caller that asks too often, and end by itself when it is told to.
+ * Runs each recipe of docs/guides/frameworks.md as an application of its own. It must count visits in the cluster,
+ * refuse a caller that asks too often, and end by itself when it is told to.
  */
 import assert from 'node:assert/strict'
 import { execFile, spawn } from 'node:child_process'

@@ -1,6 +1,6 @@
 /**
- * Runs the programs in docs/guides/simulation-testing.md. Each block that begins with an import is a program. A block without a language has
- * the lines that the program before it prints. The type checker reads the programs as well.
+ * Runs the programs in docs/guides/simulation-testing.md. Each block that begins with an import is a program. A block
+ * without a language has the lines that the program before it prints. The type checker reads the programs as well.
  */
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'

@@ -1,6 +1,6 @@
 /**
- * Runs the migrations of docs/guides/migration.md with Debian's redis-server, BullMQ and rclone. Old and new systems run side by
- * side, and nothing is lost or duplicated.
+ * Runs the migrations of docs/guides/migration.md with Debian's redis-server, BullMQ and rclone. Old and new systems
+ * run side by side, and nothing is lost or duplicated.
  */
 import assert from 'node:assert/strict'
 import { execFile, spawn } from 'node:child_process'

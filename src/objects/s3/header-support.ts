@@ -1,7 +1,8 @@
 /**
  * The support table for every header and query parameter that AWS documents for the implemented operations. `served`
  * behaves as on AWS. `taken` is accepted and ignored, which is harmless. The rest is rejected with a hint, because
- * ignoring it would imply a guarantee. Unlisted names are ignored. `docs/reference/s3-compatibility.md` has the same list.
+ * ignoring it would imply a guarantee. Unlisted names are ignored. `docs/reference/s3-compatibility.md` has the same
+ * list.
  */
 import type { Result } from '../../platform/base/index.ts'
 import { ok } from '../../platform/base/index.ts'
