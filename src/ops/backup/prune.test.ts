@@ -191,3 +191,14 @@ test('a backup that completes while pruning waits for the lock keeps its content
     assert.deepEqual((await checkTarget(context)).damage, [])
   })()
 })
+
+test(
+  'the last intact backup stays if a newer one has a corrupt chunk of the right size',
+  withTarget(async ({ context, files, add }) => {
+    const [intact, superseded, newest] = [await add(30, 'ab'), await add(20, 'ac'), await add(1, 'ac')]
+    files.get(chunkOf('c'))?.fill(1)
+    const { forgotten, kept } = await prune(context, RETENTION)
+    assert.deepEqual({ forgotten, kept }, { forgotten: [superseded], kept: [intact, newest] })
+    await assert.rejects(prune(context, { moment: intact, owner: 'prune' }), { message: /stays/ })
+  }),
+)

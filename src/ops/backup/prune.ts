@@ -9,7 +9,6 @@ import { removeUnfinished, takeLock, type TargetLock } from './lock.ts'
 import type { ListedSnapshot } from './manifest.ts'
 import { deleteManifest, noSuchSnapshot, readManifests } from './manifest.ts'
 import { pieceName } from './pieces.ts'
-import type { FindDamage } from './retention.ts'
 import { damageFinder, expired, irreplaceable, mayDelete } from './retention.ts'
 
 export type PruneReport = {
@@ -40,7 +39,7 @@ export async function prune(context: BackupContext, options: PruneOptions): Prom
     await removeUnfinished(context)
     const chunks = await takeInventory(context, 'chunks/')
     const pieces = await takeInventory(context, 'pieces/')
-    const forgotten = await choose(context, all, options, damageFinder(context, chunks))
+    const forgotten = await choose(context, all, options, chunks)
     const kept = all.filter(({ name }) => !forgotten.has(name))
     const { needed, unreadable } = await neededBy(context, kept)
     for (const name of forgotten) {
@@ -59,15 +58,15 @@ export async function prune(context: BackupContext, options: PruneOptions): Prom
 }
 
 async function choose(
-  { world }: BackupContext,
+  context: BackupContext,
   all: readonly ListedSnapshot[],
   { beforeMs = 0, moment }: PruneOptions,
-  findDamage: FindDamage,
+  chunks: Inventory,
 ): Promise<ReadonlySet<string>> {
   if (moment !== undefined) {
     const named = all.find(({ name }) => name === moment)
     if (named === undefined) throw noSuchSnapshot(moment)
-    if (await mayDelete(all, named, findDamage)) return new Set([moment])
+    if (await mayDelete(all, named, await damageFinder(context, chunks, named.moment))) return new Set([moment])
     throw new SkeinError({
       ...failure(
         'invalid-request',
@@ -76,10 +75,11 @@ async function choose(
       hint: 'Make a new backup first.',
     })
   }
-  const old = expired(all, beforeMs, world.clock.wallMs()).map(({ name }) => name)
+  const old = expired(all, beforeMs, context.world.clock.wallMs())
   if (old.length === 0) return new Set()
-  const staying = await irreplaceable(all, findDamage)
-  return new Set(old.filter((name) => !staying.has(name)))
+  const oldest = old.find((one) => one.moment?.files !== undefined)?.moment
+  const staying = await irreplaceable(all, await damageFinder(context, chunks, oldest))
+  return new Set(old.map(({ name }) => name).filter((name) => !staying.has(name)))
 }
 
 type Needed = { readonly needed: ReadonlySet<string>; readonly unreadable: readonly string[] }

@@ -1,5 +1,6 @@
 /** The retention policy: which snapshots a prune may delete. All lists are in creation order. */
-import { chunksOf } from './chunks.ts'
+import type { SavedChunk } from './chunks.ts'
+import { chunksOf, getChunk } from './chunks.ts'
 import { blobsIn } from './saved-objects.ts'
 import type { BackupContext } from './context.ts'
 import { isDamage } from './context.ts'
@@ -30,10 +31,23 @@ const LISTING = 'listing'
 const spaceDamage = (name: string): string => `space ${name}`
 
 /**
- * Pieces are read and verified. Chunks are too much data, so they are assessed by size and the last check's records.
+ * Reads and verifies pieces and chunks. The chunks of `oldest`, the oldest snapshot that may be deleted, are most of the
+ * data and are not read: keeping it would not repair them. Their sizes and the last check's records stand in.
  */
-export function damageFinder(context: BackupContext, chunks: Inventory): FindDamage {
+export async function damageFinder(
+  context: BackupContext,
+  chunks: Inventory,
+  oldest: Manifest | undefined,
+): Promise<FindDamage> {
   const verified = new Map<string, boolean>()
+  for (const listing of oldest?.files?.listings ?? [])
+    for await (const blob of blobsIn(context, listing, () => {}))
+      for (const { name } of chunksOf(blob)) verified.set(name, true)
+  const isChunkIntact = async (chunk: SavedChunk): Promise<boolean> => {
+    if (!chunks.has(chunk.name, chunk.sizeBytes)) return false
+    if (!verified.has(chunk.name)) verified.set(chunk.name, await succeeds(getChunk(context, chunk)))
+    return verified.get(chunk.name) === true
+  }
   const areIntact = async (ids: readonly string[]): Promise<boolean> => {
     for (const id of ids) {
       if (!verified.has(id)) verified.set(id, await succeeds(getPiece(context, id)))
@@ -47,7 +61,7 @@ export function damageFinder(context: BackupContext, chunks: Inventory): FindDam
     for (const listing of files?.listings ?? []) {
       if (!(await areIntact(listing.map(({ id }) => id)))) damage.add(LISTING)
       for await (const blob of blobsIn(context, listing, () => damage.add(LISTING)))
-        for (const { name, sizeBytes } of chunksOf(blob)) if (!chunks.has(name, sizeBytes)) damage.add(name)
+        for (const chunk of chunksOf(blob)) if (!(await isChunkIntact(chunk))) damage.add(chunk.name)
     }
     return damage
   }
