@@ -68,3 +68,36 @@ test(
     assert.deepEqual((await client.accessKeys.list()).map((key) => key.id).toSorted(), ids)
   }),
 )
+
+/** Executes every write twice: the response to the first attempt is lost. */
+function losingFirst<R extends object, T>(send: (request: R) => Promise<T>): (request: R) => Promise<T> {
+  const seen = new Set<R>()
+  return async (request) => {
+    const response = await send(request)
+    if (seen.has(request) || ('asks' in request && request.asks === true)) return response
+    seen.add(request)
+    throw new SkeinError(failure('outcome-unknown', 'the server was killed'))
+  }
+}
+
+test(
+  'a restore continues, and counts everything once, if responses are lost',
+  withCluster(async ({ client, calls, s3, save, restore }) => {
+    const objects = Object.entries({ large: LARGE, small: contentOf(10, 2) })
+    for (const [name, content] of objects) await s3('PUT', `/photos/${name}`, content)
+    const saved = await save()
+    for (const [name] of objects) await s3('DELETE', `/photos/${name}`)
+    await client.buckets.delete('photos')
+    const ids = (await client.accessKeys.list()).map(({ id }) => id)
+    for (const id of ids) await client.accessKeys.revoke(id)
+    const lossy: ObjectBackupCalls = {
+      ...calls,
+      restoreFile: losingFirst((request) => calls.restoreFile(request)),
+      restoreBucket: losingFirst((request) => calls.restoreBucket(request)),
+      restoreKey: losingFirst((request) => calls.restoreKey(request)),
+    }
+    const { files, kept, staysClosed, accessKeys } = await restore(saved, { withKeys: true }, lossy)
+    assert.deepEqual({ files, kept, staysClosed, accessKeys }, { files: 2, kept: [], staysClosed: [], accessKeys: ids })
+    for (const [name, content] of objects) assert.deepEqual(await s3('GET', `/photos/${name}`), [200, content])
+  }),
+)

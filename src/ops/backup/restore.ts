@@ -19,6 +19,7 @@ import type { Pin } from './pin.ts'
 import { pinBlobs } from './pin.ts'
 import type { Listing, OnDamage } from './listing.ts'
 import { readListing } from './listing.ts'
+import { withRestoreRetries } from './restore-retries.ts'
 import type { SavedObjects } from './manifest.ts'
 
 export type RestoreOptions = {
@@ -63,10 +64,11 @@ const ATTEMPTS = 5
 /** Rejects with `not-found`, before it changes anything, if the backup lacks the bucket, prefix or object. */
 export async function restoreObjects(
   context: BackupContext,
-  calls: ObjectBackupCalls,
+  connection: ObjectBackupCalls,
   saved: SavedObjects,
   options: RestoreOptions,
 ): Promise<RestoreReport> {
+  const calls = withRestoreRetries(context, connection)
   const [listing = []] = saved.listings
   const missingUsers = new Set<string>()
   /** Damaged listing pieces by key range, deduplicated because several readers hit each. */
