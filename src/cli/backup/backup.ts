@@ -52,13 +52,23 @@ export async function backup(parsed: Parsed, output: Output, withClients: WithCl
     refuseMissing(second)
     const { withBackup } = await import('./etcd-source.ts')
     const files = allSpaceFilesIn(second).map(({ file }) => file)
-    for (const path of files) refuseMissing(path)
-    for (const path of files.length > 0 ? files : [second])
-      await withBackup(path, async (file, etcd) => {
+    const verify = async (path: string): Promise<number> => {
+      refuseMissing(path)
+      return withBackup(path, async (file, etcd) => {
         if (etcd === undefined) return tell(output, path, await summaryOf(file), 'is whole')
         return tellEtcd(output, path, `is whole: a ${etcd.kind} of etcd ${etcd.version}`, etcd)
       })
-    return EXIT.ok
+    }
+    if (files.length === 0) return verify(second)
+    let code: number = EXIT.ok
+    for (const path of files)
+      await verify(path).catch((error: unknown) => {
+        if (!(error instanceof SkeinError) || !['backup-damaged', 'not-found'].includes(error.code)) throw error
+        if (output.json) output.object({ file: path, problem: error.message })
+        else output.progress(error.message)
+        code = EXIT.refused
+      })
+    return code
   }
   if (isAll && parsed.text('space') !== undefined) usage('give either --space or --all-spaces, not both')
   if (isForEtcd(parsed) && isAll) usage('--as etcd saves one space: name it with --space')
