@@ -125,3 +125,16 @@ test('a server counts as too old for a history only by its feature level', () =>
     >[0])
   assert.deepEqual([14, 21, undefined].map(knowing), [true, false, false])
 })
+
+clusterTest(
+  'a space without any live replica is named, also if a dead server is an endpoint',
+  { seed: 5 },
+  async (b) => {
+    await withClient(b, (client) => client.spaces.create('orders', { copies: 1 }))
+    await b.simulation.sleep(3_000)
+    await crash(b, holders(b, 'orders'))
+    const client = connectClient(b.simulation.process('client').world, { endpoints: b.cluster.endpoints })
+    await assert.rejects(client.space('orders').get('a'), { code: 'no-leader', message: /the space orders/ })
+    client.close()
+  },
+)

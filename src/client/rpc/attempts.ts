@@ -28,7 +28,7 @@ export const ENDED = 'the call was ended by its AbortSignal'
 type Event =
   | { readonly type: 'ended'; readonly place: number; readonly end: AttemptResult }
   | { readonly type: 'silent'; readonly place: number }
-  | { readonly type: 'slow'; readonly place: number }
+  | { readonly type: 'slow'; readonly place: number; readonly searching: CallResult | undefined }
   /** No response within `LATE_AFTER_MS` of the last attempt's start. */
   | { readonly type: 'late' }
   /** The hedging delay has passed. */
@@ -65,6 +65,8 @@ type RunningCall = {
   hopeless: number
   /** The last rejection by a reachable server, reported in preference to `unreachable`. */
   refusal: Failure | undefined
+  /** A server that was still searching for a replica of the space when the call moved on. Second to `refusal`. */
+  search: { readonly serverIndex: number; readonly error: Failure } | undefined
   /** The last attempt's error. */
   last: Failure | undefined
   pauses: number
@@ -100,6 +102,7 @@ export async function runAttempts(
     tried: new Set(),
     hopeless: 0,
     refusal: undefined,
+    search: undefined,
     last: undefined,
     pauses: 0,
     newSessions: 0,
@@ -144,6 +147,7 @@ function afterEvent(call: RunningCall, event: Event): Uint8Array | undefined {
       parts.balancer.failed(event.place)
       return suspect(call, event.place, 'is silent')
     case 'slow':
+      noteSearch(call, event.place, event.searching)
       return afterSlowness(call, event.place)
     case 'late':
       for (const serverIndex of Array.from(running.keys())) suspect(call, serverIndex, 'has not answered yet')
@@ -217,8 +221,8 @@ function afterFailure(call: RunningCall, serverIndex: number, { error, again, is
 const isPastDeadline = ({ world, asking }: RunningCall): boolean => world.clock.monotonicMs() >= asking.deadlineMs
 
 /** Prefers a reachable server's rejection to `unreachable`. */
-const reasonOf = ({ refusal }: RunningCall, error: Failure): Failure =>
-  error.code === 'unreachable' ? (refusal ?? error) : error
+const reasonOf = ({ refusal, search }: RunningCall, error: Failure): Failure =>
+  error.code === 'unreachable' ? (refusal ?? search?.error ?? error) : error
 
 /** Applies a held-back rejection once all other attempts have failed too. */
 function afterGracePeriod(call: RunningCall): undefined {
@@ -239,6 +243,13 @@ function suspect(call: RunningCall, serverIndex: number, why: string): undefined
   const address = parts.connections[serverIndex]?.address ?? ''
   if (asking.writes) claim.isUnderWay(serverIndex, failure('outcome-unknown', `${address} ${why}`))
   if (!isLive(call) && tried.size < parts.connections.length) retry(call, 'elsewhere', true)
+}
+
+/** Without this, a space that has lost all replicas would be reported as a cluster that does not answer. */
+function noteSearch(call: RunningCall, serverIndex: number, searching: CallResult | undefined): void {
+  const address = call.parts.connections[serverIndex]?.address ?? ''
+  if (searching !== undefined) call.search = { serverIndex, error: classifyFailure(address, searching, false).error }
+  else if (call.search?.serverIndex === serverIndex) call.search = undefined
 }
 
 /** Moves an unsent attempt to another server, because connecting is slow or the connection is at its stream limit. */
@@ -272,7 +283,7 @@ function start(call: RunningCall, serverIndex: number): void {
       message: asking.message,
       deadlineMs: asking.deadlineMs,
       onSilent: () => events.push({ type: 'silent', place: serverIndex }),
-      onSlow: () => events.push({ type: 'slow', place: serverIndex }),
+      onSlow: (searching) => events.push({ type: 'slow', place: serverIndex, searching }),
     },
     (ended) => events.push({ type: 'ended', place: serverIndex, end: endOf(connection, asking, ended) }),
   )

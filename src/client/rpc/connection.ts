@@ -27,8 +27,9 @@ export type UnaryRequest = {
   readonly onSilent?: (() => void) | undefined
   /**
    * Called at most once, if the call is still unsent after `SLOW_AFTER_MS`, waiting for a connection or a free stream.
+   * `searching` is set if the server responds, but has not found a replica of the space yet.
    */
-  readonly onSlow?: (() => void) | undefined
+  readonly onSlow?: ((searching: CallResult | undefined) => void) | undefined
 }
 
 export type StreamRequest = { readonly path: string; readonly metadata: Metadata; readonly deadlineMs: number }
@@ -107,6 +108,12 @@ export function createServerConnection(
   }
 }
 
+/** The result of an unsent call, if the server responds and its handshake still waits for a replica of the space. */
+function stillSearching({ state, address, introduction }: Endpoint): CallResult | undefined {
+  const status = state.type === 'introducing' && !state.isSilent ? notFound(address, introduction.metadata) : undefined
+  return status && { status, outcome: 'answered', message: undefined }
+}
+
 function call(endpoint: Endpoint, asked: UnaryRequest, done: (ended: CallResult) => void): () => boolean {
   const { world, address } = endpoint
   let settled = false
@@ -128,10 +135,8 @@ function call(endpoint: Endpoint, asked: UnaryRequest, done: (ended: CallResult)
     const wasSent = cancel !== undefined
     cancel?.()
     endpoint.waiting = endpoint.waiting.filter((entry) => entry.fail !== fail)
-    const { state: way, introduction } = endpoint
-    const isLooking = !wasSent && way.type === 'introducing' && !way.isSilent
-    const refusal = isLooking ? notFound(address, introduction.metadata) : undefined
-    if (refusal !== undefined) return fail(failure('no-leader', refusal.message), refusal)
+    const searching = wasSent ? undefined : stillSearching(endpoint)
+    if (searching !== undefined) return settle(searching)
     return settle({
       status: { code: GRPC_STATUS.deadlineExceeded, message: 'it did not answer in time' },
       outcome: wasSent ? 'unknown' : 'not-processed',
@@ -161,7 +166,7 @@ function call(endpoint: Endpoint, asked: UnaryRequest, done: (ended: CallResult)
   const wait = (): void => {
     endpoint.waiting.push({ start, fail })
     const { onSlow } = asked
-    if (onSlow !== undefined) slow = world.clock.setTimer(SLOW_AFTER_MS, onSlow)
+    if (onSlow !== undefined) slow = world.clock.setTimer(SLOW_AFTER_MS, () => onSlow(stillSearching(endpoint)))
     if (endpoint.state.type === 'idle') dial(endpoint)
     else pump(endpoint)
   }
