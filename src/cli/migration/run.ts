@@ -28,7 +28,10 @@ export async function runImportBullmq(parsed: Parsed, output: Output): Promise<n
       prefix: parsed.text('prefix') ?? 'bull',
       dryRun,
       lossy: parsed.flag('lossy'),
-      onRenamed: (bullmqId, skeinId) => (output.json ? output.object({ bullmqId, skeinId }) : undefined),
+      onRenamed: (bullmqId, skeinId) =>
+        output.json
+          ? output.object({ bullmqId, skeinId })
+          : reporter.notice(`job ${JSON.stringify(bullmqId)} has the id ${JSON.stringify(skeinId)} in Skein`),
     })
     if (output.json) {
       const listed = schedulers.map(({ key, fields }) => ({ key, ...Object.fromEntries(fields) }))
@@ -38,6 +41,10 @@ export async function runImportBullmq(parsed: Parsed, output: Output): Promise<n
       for (const { key, fields } of schedulers)
         output.print(inOneLine(`begin it with repeat(): ${describeScheduler(key, fields)}`))
     }
+    if (schedulers.length > 0 && !dryRun)
+      reporter.notice(
+        `${schedulers.length} job schedulers stay in Redis, and do not run while the BullMQ queue is paused`,
+      )
     if (reporter.problems > 0 && !dryRun)
       reporter.notice('the BullMQ queue stays paused: queue.resume() lets its workers run what is left')
     return exitCode(reporter)

@@ -140,7 +140,9 @@ async function ensurePushed(state: State, job: BullmqJob): Promise<string | unde
   const problem = state.dryRun ? await predictPush(state, translation) : await push(state, job, translation)
   if (problem !== undefined) return problem
   if (losses !== '') state.reporter.notice(`job ${JSON.stringify(job.id)} loses ${losses}`)
-  if (translation.isPriorityClamped) state.counts.clamped++
+  if (!translation.isPriorityClamped) return undefined
+  state.counts.clamped++
+  state.reporter.notice(`job ${JSON.stringify(job.id)} gets the lowest priority in Skein`)
   return undefined
 }
 
@@ -200,7 +202,7 @@ async function reportRemainder(state: State, settings: ReadonlyMap<string, strin
   const failed = await source.failedCount()
   if (failed > 0)
     reporter.notice(`${failed} failed jobs stay in Redis: to move them, call queue.retryJobs() and import again`)
-  if (counts.renamed > 0) reporter.notice(`${counts.renamed} jobs have another id in Skein; --json lists them`)
+  if (counts.renamed > 0) reporter.notice(`${counts.renamed} jobs have another id in Skein`)
   if (counts.clamped > 0)
     reporter.notice(`${counts.clamped} jobs with a priority above 9 share Skein's lowest priority`)
   if (settings.has('concurrency'))
