@@ -9,11 +9,22 @@ type Overrides = Partial<Record<(typeof CONNECTION)[number], string>>
 
 /** Returns `words`, quoted for a shell, with the connection options of `parsed`. A password is left out. */
 export function followUp(parsed: Parsed, words: readonly string[], overrides: Overrides = {}): string {
-  const options = CONNECTION.flatMap((name) => {
+  return [commandName(), ...[...words, ...optionWords(parsed, CONNECTION, overrides)].map(quote)].join(' ')
+}
+
+/** The options of `parsed` that reach its cluster, to append to a suggested command. Each has a space before it. */
+export function clusterOptions(parsed: Parsed): string {
+  const names = CONNECTION.filter((name) => name !== 'space')
+  return optionWords(parsed, names, {})
+    .map((word) => ` ${quote(word)}`)
+    .join('')
+}
+
+function optionWords(parsed: Parsed, names: readonly (keyof Overrides)[], overrides: Overrides): readonly string[] {
+  return names.flatMap((name) => {
     const value = overrides[name] ?? parsed.text(name)
     if (value === undefined) return []
     const shown = name === 'user' ? value.replace(/:.*/s, '') : value
     return shown.startsWith('--') ? [`--${name}=${shown}`] : [`--${name}`, shown]
   })
-  return [commandName(), ...[...words, ...options].map(quote)].join(' ')
 }

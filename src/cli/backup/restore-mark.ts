@@ -39,29 +39,36 @@ type Marked = {
   readonly content: () => Promise<string | undefined>
 }
 
-const afresh = (name: string): string => `delete the space first: ${commandLine(`space delete ${name}`)}`
+const afresh = (name: string, connection: string): string =>
+  `delete the space first: ${commandLine(`space delete ${name}${connection}`)}`
 
-export function halfOfAnother(name: string): never {
+export function halfOfAnother(name: string, connection: string): never {
   return refuse(
     'already-exists',
     `the space ${name} has half of another backup`,
-    `Repeat the restore from the backup with which it began, for example with --at MOMENT, or ${afresh(name)}`,
+    `Repeat the restore from the backup with which it began, for example with --at MOMENT, or ${afresh(name, connection)}`,
   )
 }
 
 /** `backup` tells one backup from another. */
-export function markOf(client: Client, name: string, kind: SpaceInfo['kind'], backup: string): Mark {
+export function markOf(
+  client: Client,
+  name: string,
+  kind: SpaceInfo['kind'],
+  backup: string,
+  connection: string,
+): Mark {
   const space = markedIn(client, name, kind)
   return {
     async begin(check) {
-      const hint = `Choose another name, or ${afresh(name)}`
+      const hint = `Choose another name, or ${afresh(name, connection)}`
       const found = await space.get().catch(async (error: unknown) => {
         // Logins are the last that comes back. If only this space asks for them, it is whole.
         const isRefused = error instanceof SkeinError && error.code === 'authentication-failed'
         if (!isRefused || name === 'default' || (await asksForLogins(client))) throw error
         throw inUse(`the space ${name} has logins already`, hint)
       })
-      if (found !== undefined && found !== backup) halfOfAnother(name)
+      if (found !== undefined && found !== backup) halfOfAnother(name, connection)
       const content = found === undefined ? await space.content() : undefined
       if (content !== undefined) throw inUse(`the space ${name} has ${content} already`, hint)
       check?.()

@@ -21,6 +21,7 @@ import { restoreWide } from './backup-wide.ts'
 import { withBackup } from './etcd-source.ts'
 import { withClient } from '../client-session.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
+import { clusterOptions } from '../follow-up.ts'
 import { commandLine } from '../command-name.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
@@ -57,6 +58,7 @@ export async function restoreSpaces(
   if (isAll && name !== undefined) usage('give either --space or --all-spaces, not both')
   const copies = parsed.number('replicas', 1, MAX_REPLICATION_FACTOR)
   const sources = isAll ? spaceFilesIn(path, output) : [{ name: name ?? '', file: fileOfSpace(path, name ?? '') }]
+  const connection = clusterOptions(parsed)
   return withDisk((world) =>
     withClient(parsed, async (client) => {
       let code: number = EXIT.ok
@@ -75,7 +77,17 @@ export async function restoreSpaces(
           if (!isAll && bumpRevision > 0 && file.kind !== 'strong')
             usage(`--bump-revision is for strong spaces, and this backup is of a space that is ${file.kind}`)
           const settings = file.settings ?? (await olderSettings(source.name))
-          return restoreSpace({ world, client, output, source, file, copies, settings: settings ?? [], bumpRevision })
+          return restoreSpace({
+            world,
+            client,
+            output,
+            source,
+            file,
+            copies,
+            settings: settings ?? [],
+            bumpRevision,
+            connection,
+          })
         }).catch((error: unknown) => {
           if (isAll && (isDamage(error) || !existsSync(source.file))) {
             code = EXIT.refused
@@ -105,6 +117,8 @@ export type SpaceRestore = {
   readonly copies: number | undefined
   readonly settings: readonly SpaceSettings[]
   readonly bumpRevision: number
+  /** The options that make a suggested command reach this cluster. */
+  readonly connection?: string
 }
 
 export async function restoreSpace(restore: SpaceRestore): Promise<void> {
@@ -113,8 +127,8 @@ export async function restoreSpace(restore: SpaceRestore): Promise<void> {
   return kind === 'available' ? restoreAvailable(restore) : restoreStrong(restore)
 }
 
-const markFor = ({ client, source, file }: SpaceRestore): Mark =>
-  markOf(client, source.name, file.kind, toHex(file.summary.sha256))
+const markFor = ({ client, source, file, connection = '' }: SpaceRestore): Mark =>
+  markOf(client, source.name, file.kind, toHex(file.summary.sha256), connection)
 
 function copiesOf({ copies, settings }: SpaceRestore): { readonly copies?: number } {
   const wanted = copies ?? settingsAt(settings, EMPTY)?.copies
@@ -199,12 +213,12 @@ async function restoreStrong(restore: SpaceRestore): Promise<void> {
     output.print(`${name} has ${what} from ${source.file}${revision === undefined ? '' : `, at revision ${revision}`}`)
   if (name !== 'default' && !hasLogins(file.users) && (await asksForLogins(space)))
     output.progress(
-      `warning: ${name} requires authentication, although it did not in the backup. To open it to all clients: ${commandLine(`auth disable --space ${name}`)}`,
+      `warning: ${name} requires authentication, although it did not in the backup. To open it to all clients: ${commandLine(`auth disable --space ${name}${restore.connection ?? ''}`)}`,
     )
 }
 
 async function beginWithRevisions(restore: SpaceRestore, space: Client): Promise<RestoreProgress | Obstacle> {
-  const { client, source, file, bumpRevision } = restore
+  const { client, source, file, bumpRevision, connection = '' } = restore
   const { name } = source
   if (name === 'default')
     return {
@@ -221,12 +235,12 @@ async function beginWithRevisions(restore: SpaceRestore, space: Client): Promise
   } catch (error) {
     if (isAccessDenied(error) && (await exists(client, name))) return { why: 'only its user root may do that', hint }
     if (!(error instanceof SkeinError)) throw error
-    if (error.code === 'already-exists') halfOfAnother(name)
+    if (error.code === 'already-exists') halfOfAnother(name, connection)
     if (error.code !== 'unimplemented') throw error
   }
   const obstacle = {
     why: 'the upgrade of the cluster to 0.5.0 is not finished',
-    hint: `To keep the revisions, upgrade all servers and finish that before the restore: ${commandLine('upgrade finish')}`,
+    hint: `To keep the revisions, upgrade all servers and finish that before the restore: ${commandLine(`upgrade finish${connection}`)}`,
   }
   if (!(await exists(client, name))) {
     refuseBump(restore, obstacle)
@@ -256,7 +270,7 @@ async function restoreByValue(restore: SpaceRestore, space: Client, obstacle: Ob
   const mark = markFor(restore)
   const goesOn = await beginByValue(restore, mark, () => refuseBump(restore, obstacle)).catch(
     async (error: unknown) => {
-      if (isInUse(error)) await refuseWithoutLogins(space, source.name, file)
+      if (isInUse(error)) await refuseWithoutLogins(space, restore)
       throw error
     },
   )
@@ -283,12 +297,15 @@ async function restoreByValue(restore: SpaceRestore, space: Client, obstacle: Ob
 }
 
 /** An interrupted command may have restored everything but the logins. Such a space must not pass for a whole one, because all can use it. */
-async function refuseWithoutLogins(space: Client, name: string, file: SpaceBackup): Promise<void> {
+async function refuseWithoutLogins(
+  space: Client,
+  { source: { name }, file, connection = '' }: SpaceRestore,
+): Promise<void> {
   if (hasLogins(file.users) && !(await asksForLogins(space)))
     refuse(
       'already-exists',
       `the space ${name} is in use without logins, although it has them in the backup`,
-      `Everybody can use it now. Turn them on: ${commandLine(`auth enable --space ${name}`)}`,
+      `Everybody can use it now. Turn them on: ${commandLine(`auth enable --space ${name}${connection}`)}`,
     )
 }
 

@@ -6,6 +6,9 @@ import type { LiveState } from '../../ops/health/cluster.ts'
 import { examineCluster } from '../../ops/health/cluster.ts'
 import type { Finding } from '../../ops/health/findings.ts'
 import { mergeFindings } from '../../ops/health/findings.ts'
+import { CLIENT_OPTIONS } from '../client-session.ts'
+import { clusterOptions } from '../follow-up.ts'
+import { parseOptions } from '../options.ts'
 import { commandsFor } from './doctor-commands.ts'
 import type { Endpoints } from '../endpoints.ts'
 import { quantileOf } from '../../ops/health/prometheus.ts'
@@ -205,4 +208,12 @@ test('full disks count as servers that cannot store', () => {
   assert.deepEqual(of({}, {}, {}, {}, full), [])
   assert.deepEqual(of({}, {}, full), ['none-to-spare'])
   assert.deepEqual(of({}, full, full), ['too-few-store'])
+})
+
+test('a fix keeps the endpoints, TLS options and user, but not the password', () => {
+  const given = ['--endpoints', 'a:1', '--tls-ca', 'my ca.pem', '--user', 'root:secret']
+  const connection = clusterOptions(parseOptions('doctor', given, CLIENT_OPTIONS))
+  const commands = commandsFor({ ...NOWHERE, from: 'option' }, true, connection)
+  const [finding] = examine(healthy(), { commands, scrapes: [parseMetrics('skein_files_lost_parts 1')] })
+  assert.match(finding?.fix ?? '', /skein bucket check --endpoints a:1 --tls-ca 'my ca.pem' --user root$/)
 })

@@ -1,18 +1,15 @@
 /** Gives the health checks what they need to phrase fixes: the command's name and the endpoints that were probed. */
-import { quote } from '../../platform/base/index.ts'
 import type { Commands } from '../../ops/health/index.ts'
 import { howToReach, describeEndpoints, tlsHint } from '../client-session.ts'
 import type { Endpoints } from '../endpoints.ts'
 import { commandLine, commandName } from '../command-name.ts'
 
-export function commandsFor(endpoints: Endpoints, speaksTls: boolean): Commands {
+/** `connection` has the options that reached the cluster. A local cluster needs only its directory. */
+export function commandsFor(endpoints: Endpoints, speaksTls: boolean, connection = ''): Commands {
   return {
     name: commandName(),
-    // Without --endpoints the command would go to the cluster in ./skein-data.
     line: (words) =>
-      endpoints.from === 'option' && endpoints.directory === undefined
-        ? commandLine(`${words} --endpoints ${quote(endpoints.addresses.join(','))}`)
-        : commandLine(words, endpoints.directory),
+      endpoints.directory === undefined ? commandLine(words) + connection : commandLine(words, endpoints.directory),
     place: describeEndpoints(endpoints),
     howToReach: (problems) =>
       problems.map((problem) => tlsHint(problem, speaksTls)).find((hint) => hint !== undefined) ??

@@ -37,6 +37,7 @@ import { examineLifecycle } from './doctor-lifecycle.ts'
 import type { ServerLog } from './read-logs.ts'
 import { isDirectory, readLogs } from './read-logs.ts'
 import { EXIT, usage } from '../exit.ts'
+import { clusterOptions } from '../follow-up.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { paint } from '../output.ts'
@@ -67,7 +68,7 @@ export async function doctor(parsed: Parsed, output: Output): Promise<number> {
     text: (name) => (name === 'data' && directory !== undefined ? directory : parsed.text(name)),
   }
   return withSession(named, async (session) => {
-    const live = await liveOf(session)
+    const live = await liveOf(session, clusterOptions(parsed))
     const where = directory ?? session.endpoints.directory
     const logs = where === undefined ? [] : readLogs(where)
     const areSilent = live.scrapes.every((one) => one === undefined)
@@ -113,7 +114,7 @@ async function examineHistory(
   }
 }
 
-async function liveOf(session: CommandSession): Promise<LiveState> {
+async function liveOf(session: CommandSession, connection: string): Promise<LiveState> {
   const { options, endpoints } = session
   const { standing, strangers } = await surveyCluster(session)
   const answers = await Promise.all(
@@ -125,7 +126,13 @@ async function liveOf(session: CommandSession): Promise<LiveState> {
   )
   const scrapes = answers.map(({ figures: metrics }) => metrics)
   const clocks = answers.map(({ clock }) => clock)
-  return { standing, scrapes, strangers, clocks, commands: commandsFor(endpoints, options.tls !== undefined) }
+  return {
+    standing,
+    scrapes,
+    strangers,
+    clocks,
+    commands: commandsFor(endpoints, options.tls !== undefined, connection),
+  }
 }
 
 /** Diagnoses a server's log, without the findings that its live metrics supersede. */

@@ -1,4 +1,5 @@
 /** Warns about stale backups, based on the servers' metrics. */
+import type { Commands } from './commands.ts'
 import type { Scrape } from './prometheus.ts'
 import { singleSample } from './prometheus.ts'
 import type { Finding } from './findings.ts'
@@ -8,10 +9,10 @@ const DAY_S = 86_400
 /** Two days, to tolerate one failed nightly backup. */
 const OLD_DAYS = 2
 
-/** Reports nothing for a cluster that was never backed up. `name` is the CLI's command name. */
+/** Reports nothing for a cluster that was never backed up. */
 export function examineBackups(
   scrapes: readonly (Scrape | undefined)[],
-  name: string,
+  line: Commands['line'],
   nowMs: number,
 ): readonly Finding[] {
   // Take the maximum, because a partitioned server reports an older backup.
@@ -24,7 +25,7 @@ export function examineBackups(
       severity: 'warning',
       what: `The last full backup is ${Math.floor(days)} days old.`,
       evidence: [`${LAST} ${lastS}`],
-      fix: `Check the backup job, or run it now: ${name} backup TARGET --all-spaces --files`,
+      fix: `Check the backup job, or run it now: ${line('backup TARGET --all-spaces --files')}`,
     },
   ]
 }

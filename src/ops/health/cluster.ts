@@ -35,8 +35,8 @@ export function examineCluster(live: LiveState, nowMs: number): readonly Finding
     ...unfinishedUpgrade(live),
     ...brokenLinks(live),
     ...peerRejections(live),
-    ...examineObjectStorage({ ...live, name: live.commands.name }),
-    ...examineBackups(scrapes, live.commands.name, nowMs),
+    ...examineObjectStorage({ ...live, line: live.commands.line }),
+    ...examineBackups(scrapes, live.commands.line, nowMs),
     ...examineFollowing(standing, live.commands.line),
     ...examineClocks(
       standing.asked.map(({ name }) => name),
@@ -174,7 +174,7 @@ function unfinishedUpgrade(live: LiveState): Finding[] {
       evidence: [
         `the cluster uses feature level ${levelIn(standing)}, and all servers support ${commonLevelIn(standing)}`,
       ],
-      fix: `Once you no longer need to downgrade: ${commands.name} upgrade finish`,
+      fix: `Once you no longer need to downgrade: ${commands.line('upgrade finish')}`,
     },
   ]
 }

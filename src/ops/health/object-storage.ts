@@ -1,4 +1,5 @@
 /** Object storage health checks: lost data, under-replication, and disks too full for more objects. */
+import type { Commands } from './commands.ts'
 import type { Scrape } from './prometheus.ts'
 import { singleSample } from './prometheus.ts'
 import type { Finding } from './findings.ts'
@@ -8,10 +9,9 @@ import { isUp } from './cluster-state.ts'
 type Read = {
   readonly standing: ClusterState
   readonly scrapes: readonly (Scrape | undefined)[]
-  readonly name: string
+  readonly line: Commands['line']
 }
 
-/** `read.name` is the CLI's command name. */
 export function examineObjectStorage(read: Read): readonly Finding[] {
   return [...lost(read), ...underReplicated(read), ...withoutCapacity(read)]
 }
@@ -30,7 +30,7 @@ function lost(read: Read): readonly Finding[] {
   const evidence = nonZeroSamples(read, ['skein_files_lost_parts'])
   if (evidence.length === 0) return []
   const what = 'Some objects have lost data on all servers.'
-  const fix = `See which: ${read.name} bucket check. If an old disk still has them, start its server again.`
+  const fix = `If an old disk still has them, start its server again. See which: ${read.line('bucket check')}`
   return [{ code: 'files-lost', severity: 'error', what, evidence, fix }]
 }
 
@@ -44,7 +44,7 @@ function underReplicated(read: Read): readonly Finding[] {
   ])
   if (evidence.length === 0) return []
   const what = 'Some objects may be under-replicated.'
-  const fix = `Wait: anti-entropy repairs them automatically. For progress, run ${read.name} bucket check`
+  const fix = `Wait: anti-entropy repairs them automatically. For progress, run ${read.line('bucket check')}`
   return [{ code: 'files-thin', severity: 'warning', what, evidence, fix }]
 }
 

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import type { SpaceCopyInfo, SpaceInfo } from '../../client/index.ts'
 import { examineSpaces } from './spaces.ts'
 
-const SKEIN = { name: 'skein' }
+const SKEIN = { line: (words: string) => `skein ${words}` }
 
 const on = (memberId: bigint, state?: string): SpaceCopyInfo => ({
   memberId,

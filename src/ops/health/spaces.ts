@@ -7,7 +7,7 @@ import type { Commands } from './commands.ts'
 /** Maximum number of spaces named in a warning. An error names all. */
 const MAX_EVIDENCE = 5
 
-export function examineSpaces(all: readonly SpaceInfo[], commands: Pick<Commands, 'name'>): readonly Finding[] {
+export function examineSpaces(all: readonly SpaceInfo[], commands: Pick<Commands, 'line'>): readonly Finding[] {
   // The findings about the cluster cover the space `default`, which is on all members.
   const spaces = all.filter(({ name }) => name !== 'default')
   const leaderless = spaces.filter(
@@ -21,7 +21,7 @@ export function examineSpaces(all: readonly SpaceInfo[], commands: Pick<Commands
       code: 'space-without-leader',
       severity: 'error',
       what: `No server leads ${count(leaderless)}${leaderless.every(lacksQuorum) ? ': too few replicas can be reached for a quorum' : ''}.`,
-      fix: `Bring back the servers that have them: ${commands.name} space list`,
+      fix: `Bring back the servers that have them: ${commands.line('space list')}`,
     }),
     ...finding(unstored, placesOf, {
       code: 'space-not-stored',
@@ -29,7 +29,7 @@ export function examineSpaces(all: readonly SpaceInfo[], commands: Pick<Commands
       what: `Nothing can be written to ${count(unstored)}: too few replicas can persist writes.`,
       fix: unstored.some(({ copies }) => copies.some(({ isFull }) => isFull))
         ? 'Free space on the full disks, or make them larger.'
-        : `Bring back the servers that have them: ${commands.name} space list`,
+        : `Bring back the servers that have them: ${commands.line('space list')}`,
     }),
     ...finding(missing, ({ name, copies, wanted }) => `${name} has ${copies.length} of ${wanted} replicas`, {
       code: 'copies-missing',
