@@ -23,22 +23,19 @@ import { rejectOtherCluster } from './up/other-cluster.ts'
 export const CLIENT_OPTIONS: OptionSpecs = {
   endpoints: option(
     'HOST:PORT,…',
-    'servers to ask, one is enough (default: SKEIN_ENDPOINTS, else the cluster of --data, else ports 7701 to 7705)',
+    'servers to connect to; one is enough (default: SKEIN_ENDPOINTS, else the cluster in --data, else local ports 7701 to 7705)',
   ),
   ...DATA_OPTION,
-  'timeout-ms': option('N', 'how long to wait for an answer (default 10000)'),
+  'timeout-ms': option('MS', 'request timeout (default 10000)'),
   ...USER_OPTION,
-  'tls-ca': option(
-    'FILE',
-    'use TLS, with the certificate of the authority that signed the servers’ certificates (default: SKEIN_TLS_CA)',
-  ),
-  'tls-cert': option('FILE', 'certificate of this client, if the servers ask for one'),
-  'tls-key': option('FILE', 'private key of --tls-cert'),
+  'tls-ca': option('FILE', 'use TLS, and verify the servers with this CA certificate (default: SKEIN_TLS_CA)'),
+  'tls-cert': option('FILE', 'client certificate for mTLS (default: none)'),
+  'tls-key': option('FILE', 'private key (required with --tls-cert)'),
 }
 
 /** The options of commands that read or write the data of one space. */
 export const DATA_OPTIONS: OptionSpecs = {
-  space: option('NAME', 'space to use (default: SKEIN_SPACE, else the space default); see skein help space'),
+  space: option('NAME', 'space to use; see skein help space (default: SKEIN_SPACE, else the space named default)'),
   ...CLIENT_OPTIONS,
 }
 

@@ -16,7 +16,7 @@ export function dataDirectory(parsed: Parsed, otherwise: string = DEFAULT_DATA):
 }
 
 export const DATA_OPTION: OptionSpecs = {
-  data: option('DIR', `directory of a cluster on this machine (default ${DEFAULT_DATA})`),
+  data: option('DIR', `directory of a local cluster (default ${DEFAULT_DATA})`),
 }
 
 export type Endpoints = {

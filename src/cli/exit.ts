@@ -4,6 +4,7 @@ import { failure, FAILURES, SkeinError } from '../platform/base/index.ts'
 import { commandName } from './command-name.ts'
 
 export const EXIT = {
+  /** Success. */
   ok: 0,
   /** The cluster or the operating system rejected the operation. */
   refused: 1,

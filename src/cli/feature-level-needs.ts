@@ -64,7 +64,7 @@ export function levelNeedOf(command: string, parsed: Parsed): LevelNeed | undefi
 /** Adds `--yes` to a command that can raise the level. */
 export function withYesOption(command: Command): Command {
   if (!Object.hasOwn(RULES, command.name)) return command
-  const help = 'do not ask before ending the way back to an older version'
+  const help = 'do not ask before raising the cluster feature level, which rules out a rollback'
   const own = command.options['yes']?.help
   return { ...command, options: { ...command.options, yes: flag(own === undefined ? help : `${help}; ${own}`) } }
 }

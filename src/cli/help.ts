@@ -9,15 +9,15 @@ import { paint } from './output.ts'
 import { wrap } from './wrap.ts'
 
 const GROUPS = [
-  ['cluster', 'The cluster'],
-  ['data', 'Its data, through any server'],
+  ['cluster', 'Cluster'],
+  ['data', 'Data'],
   ['other', 'Other'],
 ] as const
 
 export function overview(output: Output): string[] {
   const skein = commandName()
   const lines = [
-    `${paint(output, 'bold', 'skein')}: several computers that act as one`,
+    `${paint(output, 'bold', 'skein')}: an etcd-compatible distributed store`,
     '',
     `  ${skein} COMMAND [options]`,
   ]
@@ -32,9 +32,9 @@ export function overview(output: Output): string[] {
     ...lines,
     '',
     `Start with: ${skein} up      More: ${skein} help COMMAND`,
-    `Exit codes: ${EXIT.ok} done, ${EXIT.refused} refused, ${EXIT.notFound} no such key, ${EXIT.usage} wrong usage, ${EXIT.unreachable} no server or no leader,`,
+    `Exit codes: ${EXIT.ok} success, ${EXIT.refused} rejected, ${EXIT.notFound} no such key, ${EXIT.usage} usage error, ${EXIT.unreachable} no server or no leader,`,
     `            ${EXIT.unknown} outcome unknown, ${EXIT.removed} removed from its cluster (server),`,
-    `            ${EXIT.withoutFiles} without files (backup, restore), ${EXIT.withoutSome} not all of their content (backup), ${EXIT.internal} a bug`,
+    `            ${EXIT.withoutFiles} objects skipped (backup, restore), ${EXIT.withoutSome} object data missing (backup), ${EXIT.internal} internal error`,
   ]
 }
 
@@ -47,7 +47,7 @@ export function helpFor(command: Omit<Command, 'group'>, output: Output): string
   return [
     `${paint(output, 'bold', `skein ${command.name}`)}: ${command.summary}`,
     '',
-    ...command.usage.split(BETWEEN_FORMS).map((form) => `  ${commandName()} ${command.name} ${form}`.trimEnd()),
+    ...formsOf(command).map((form) => `  ${commandName()} ${command.name} ${form}`.trimEnd()),
     ...(command.details === undefined ? [] : ['', ...command.details.flatMap(paragraph)]),
     '',
     paint(output, 'bold', 'Options'),
@@ -59,6 +59,8 @@ export function helpFor(command: Omit<Command, 'group'>, output: Output): string
 
 /** Matches the bars between the forms of a command, but not those inside brackets. */
 const BETWEEN_FORMS = / \| (?![^[(]*[\])])/
+
+export const formsOf = ({ usage }: Pick<Command, 'usage'>): string[] => usage.split(BETWEEN_FORMS)
 
 function helpForMany(command: Omit<Command, 'group'>, subcommands: readonly Subcommand[], output: Output): string[] {
   const { name, summary } = command

@@ -6,10 +6,7 @@ import type { OptionSpecs, Parsed } from './options.ts'
 import { option } from './options.ts'
 
 export const USER_OPTION: OptionSpecs = {
-  user: option(
-    'NAME[:PASSWORD]',
-    'user for clusters with authentication enabled (default: SKEIN_USER); asks for the password if it is missing',
-  ),
+  user: option('NAME[:PASSWORD]', 'user to authenticate as; prompts for a missing password (default: SKEIN_USER)'),
 }
 
 /**

@@ -2,7 +2,7 @@
 import { durationMs } from './duration.ts'
 import { usage } from './exit.ts'
 
-export const SINCE_HELP = 'of the last 30m, 1h or 2d, or after a time such as 2026-03-01T14:30'
+export const SINCE_HELP = 'in the last 30m, 1h or 2d, or after a time such as 2026-03-01T14:30'
 const DAY_MS = 86_400_000
 
 /** A timestamp without a zone is local time. */

@@ -15,11 +15,11 @@ export type ClientOptions = {
   readonly endpoints: readonly Address[]
   /** The default timeout per call. When it passes, a read fails and a write's outcome is unknown. Default: 10,000. */
   readonly timeoutMs?: number
-  /** TLS settings as PEM: `ca` for a private CA, `cert` and `key` for mTLS. */
+  /** TLS settings as PEM: `ca` for a private CA, `cert` and `key` for mTLS. Default: no TLS. */
   readonly tls?: TlsOptions
   /**
    * User name and password, for clusters with authentication enabled. Give `tls` as well: without it they are sent in
-   * plain text.
+   * plain text. Default: none.
    */
   readonly auth?: UserOptions
   /**
@@ -33,7 +33,7 @@ export type ClientOptions = {
    */
   readonly hedgeReads?: HedgeOptions
   /**
-   * Called after every unary call (not watches or keep-alives), for metrics and logs.
+   * Called after every unary call (not watches or keep-alives), for metrics and logs. Default: none.
    *
    * ```ts
    * onCall: ({ method, durationMs, error }) =>
@@ -46,7 +46,7 @@ export type ClientOptions = {
    * default names the service, the host and the process, for instance `shop-7 (pid 41)`.
    */
   readonly name?: string
-  /** gRPC metadata for every call, such as `skein-space`. */
+  /** gRPC metadata for every call, such as `skein-space`. Default: none. */
   readonly metadata?: Readonly<Record<string, string>>
 }
 

@@ -76,16 +76,19 @@ export function startServer(
       metrics() {
         const metrics = new Metrics()
         const now = vitals()
-        metrics.gauge('skein_info', 'This server’s version and name.', 1, { version: VERSION, name: options.name })
-        metrics.gauge('etcd_server_version', 'The version of etcd’s API that is served.', 1, {
+        metrics.gauge('skein_info', 'This server’s version and name, as labels.', 1, {
+          version: VERSION,
+          name: options.name,
+        })
+        metrics.gauge('etcd_server_version', 'The etcd API version that this server serves, as a label.', 1, {
           server_version: ETCD_VERSION,
         })
-        metrics.gauge('etcd_cluster_version', 'What all members serve of it.', 1, {
+        metrics.gauge('etcd_cluster_version', 'The etcd API version that all members serve, as a label.', 1, {
           cluster_version: clusterVersion(server.requests),
         })
         metrics.gauge(
           'skein_wall_clock_seconds',
-          'This server’s clock, since 1970-01-01 UTC.',
+          'This server’s wall clock, as Unix time.',
           world.clock.wallMs() / 1000,
         )
         if (port !== undefined) {

@@ -30,14 +30,14 @@ export class ProbeResults {
 
   metrics(): readonly Metric[] {
     const to = new Metrics()
-    to.counter('etcd_server_health_success', 'How often /health said that the server is well.', this.#healthy)
-    to.counter('etcd_server_health_failures', 'How often it said that the server is not.', this.#unhealthy)
+    to.counter('etcd_server_health_success', 'Successful /health checks.', this.#healthy)
+    to.counter('etcd_server_health_failures', 'Failed /health checks.', this.#unhealthy)
     for (const { probe, name, didPass } of this.#checks.values())
-      to.gauge('etcd_server_healthcheck', 'Whether the check passed the last time.', didPass ? 1 : 0, {
+      to.gauge('etcd_server_healthcheck', 'Whether the last run of the health check passed.', didPass ? 1 : 0, {
         type: probe,
         name,
       })
-    const help = 'How often the check was made, by how it ended.'
+    const help = 'Runs of the health check, by result.'
     for (const { probe, name, passed, failed } of this.#checks.values())
       for (const [status, count] of Object.entries({ success: passed, error: failed }))
         if (count > 0) to.counter('etcd_server_healthchecks_total', help, count, { type: probe, name, status })

@@ -23,16 +23,14 @@ import { unwritable } from '../write-errors.ts'
 
 export const BACKUP_OPTIONS: OptionSpecs = {
   ...DATA_OPTIONS,
-  'all-spaces': flag('save all spaces in the directory DIR, each in a file of its own'),
-  files: flag('with --all-spaces: save all files, buckets, rights and access keys as well, and send only what is new'),
-  at: option('MOMENT', 'forget, check: this moment alone, as backup list shows it'),
-  'keep-days': option('N', 'forget: everything that is older, but never the newest moment'),
-  as: option('etcd', 'save a snapshot that etcd takes, with everything that an etcd can keep'),
+  'all-spaces': flag('back up every space into DIR, one file each'),
+  files: flag('with --all-spaces: also back up objects, buckets, permissions and access keys, incrementally'),
+  at: option('SNAPSHOT', 'forget, check: only this snapshot, as named by backup list (default: all for check)'),
+  'keep-days': option('DAYS', 'forget: prune older snapshots, except the newest one (required without --at)'),
+  as: option('etcd', 'write an etcd snapshot, with everything that etcd can represent (default: Skein’s format)'),
   ...S3_OPTIONS,
-  force: flag('replace an existing file, once the new backup is complete'),
-  serializable: flag(
-    'save what the asked server has, even if it lacks the latest writes: for a cluster that has lost its majority',
-  ),
+  force: flag('replace an existing file once the new backup is complete'),
+  serializable: flag('back up one server’s local state, which may lack the latest writes; works without a quorum'),
 }
 
 /** `skein backup FILE`, `skein backup status FILE`, and `skein backup DIR --all-spaces`. */

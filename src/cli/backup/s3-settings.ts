@@ -14,14 +14,11 @@ import { option } from '../options.ts'
 import { readOptionFile } from '../client-session.ts'
 
 export const S3_OPTIONS: OptionSpecs = {
-  'endpoint-url': option(
-    'URL',
-    'of backups in s3://BUCKET/PREFIX: the server (default: AWS_ENDPOINT_URL, else AWS itself)',
-  ),
-  region: option('NAME', 'its region (default: AWS_REGION, and us-east-1 for servers that are not AWS)'),
+  'endpoint-url': option('URL', 'S3 endpoint of backups in s3://BUCKET/PREFIX (default: AWS_ENDPOINT_URL, else AWS)'),
+  region: option('NAME', 'S3 region (default: AWS_REGION, else us-east-1 for endpoints other than AWS)'),
   'access-key-file': option(
     'FILE',
-    'access key in the form of ~/.aws/credentials (default: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, else that file)',
+    'S3 credentials in the format of ~/.aws/credentials (default: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, else that file)',
   ),
 }
 

@@ -15,12 +15,12 @@ import { table } from '../table.ts'
 import { listenForStop } from '../stop-signals.ts'
 
 export const BENCH_OPTIONS: OptionSpecs = {
-  requests: option('N', 'number of puts, and number of reads (default 10000)'),
+  requests: option('N', 'number of puts, and of reads (default 10000)'),
   clients: option('N', 'number of clients, each with its own connections (default 4)'),
-  concurrency: option('N', 'number of requests at the same time, over all clients (default 64)'),
-  'value-bytes': option('N', 'size of each value (default 100)'),
-  keys: option('N', 'number of different keys (default 1000)'),
-  serializable: flag('let one server answer each read without asking the others'),
+  concurrency: option('N', 'number of requests in flight, across all clients (default 64)'),
+  'value-bytes': option('BYTES', 'size of each value (default 100)'),
+  keys: option('N', 'number of distinct keys (default 1000)'),
+  serializable: flag('use serializable instead of linearizable reads'),
 }
 
 export type BenchSummary = {

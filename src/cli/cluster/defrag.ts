@@ -11,7 +11,7 @@ import type { Output } from '../output.ts'
 
 export const DEFRAG_OPTIONS: OptionSpecs = {
   ...CLIENT_OPTIONS,
-  cluster: flag('defragment every member of the cluster, also those that --endpoints does not name'),
+  cluster: flag('defragment every member, not only those in --endpoints'),
 }
 
 /** A long timeout, because the server copies its whole database file before it responds. */

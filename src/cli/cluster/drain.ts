@@ -11,7 +11,7 @@ import type { Output } from '../output.ts'
 import { underReplicationWarning, explainStall } from './stuck-drain.ts'
 
 export const DRAIN_OPTIONS: OptionSpecs = {
-  undo: flag('let the server get copies again'),
+  undo: flag('allow replicas on the server again'),
   ...CLIENT_OPTIONS,
 }
 

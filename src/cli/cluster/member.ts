@@ -20,8 +20,8 @@ import { table } from '../table.ts'
 
 export const MEMBER_OPTIONS: OptionSpecs = {
   ...CLIENT_OPTIONS,
-  learner: flag('add: the server gets all data, but does not vote until you promote it'),
-  'disk-lost': flag('remove, replace: nothing on the disk of the old server can be had any more'),
+  learner: flag('add: join as a learner, which replicates but does not vote until it is promoted'),
+  'disk-lost': flag('remove, replace: declare the old server’s disk permanently lost'),
 }
 
 /** The subcommands of `skein member`, with their arguments. */

@@ -26,15 +26,18 @@ export const SPACE_OPTIONS: OptionSpecs = {
     'copies',
     option(
       'N',
-      `create, resize: number of copies, each on another server (default 3, at most ${MAX_REPLICATION_FACTOR})`,
+      `create, resize: number of replicas, each on a different server; at most ${MAX_REPLICATION_FACTOR} (default 3)`,
     ),
   ),
-  zone: option('NAME', 'lead: the zone from which the space is to be led, or any'),
-  available: flag('create: let every copy take writes, also while it is cut off from the others'),
-  sharded: formerly('wide', flag('create: let the space grow beyond one server, in parts')),
-  splits: formerly('cut', option('KEY', 'create --sharded: the first key of another part; may be repeated')),
-  serializable: flag('list: print what one server knows, which also works without a leader'),
-  yes: flag('delete: do not ask for the name again'),
+  zone: option('NAME', 'preferred zone of the leader, or any (required with lead)'),
+  available: flag('create: an eventually consistent space whose replicas accept writes during a partition'),
+  sharded: formerly('wide', flag('create: a sharded space, which can outgrow one server')),
+  splits: formerly(
+    'cut',
+    option('KEY', 'create --sharded: a split point; repeat the option for more (default: one shard)'),
+  ),
+  serializable: flag('list: read from one server, which works without a leader'),
+  yes: flag('delete: do not ask for confirmation'),
   ...CLIENT_OPTIONS,
 }
 

@@ -11,10 +11,10 @@ import { permissionText } from '../permission-text.ts'
 import { newPassword } from '../password.ts'
 
 export const USER_OPTIONS: OptionSpecs = {
-  'no-password': flag('add: the user logs in by a certificate that has the common name NAME'),
+  'no-password': flag('add: the user authenticates with a client certificate whose common name is NAME'),
 }
 export const ROLE_OPTIONS: OptionSpecs = {
-  prefix: flag('allow, disallow: take every key that begins with KEY'),
+  prefix: flag('allow, disallow: all keys with the prefix KEY'),
 }
 
 export const AUTH_FORMS = { status: '', enable: '', disable: '' } as const

@@ -22,11 +22,11 @@ import { requireBucket } from './require-bucket.ts'
 export const ACCESS_KEY_OPTIONS: OptionSpecs = CLIENT_OPTIONS
 export const BUCKET_OPTIONS: OptionSpecs = {
   ...CLIENT_OPTIONS,
-  since: option('TIME', `undelete: put back what was deleted ${SINCE_HELP}`),
-  'dry-run': flag('undelete: only say what would come back'),
-  expired: flag('undelete: also what a rule of the bucket has deleted'),
-  recursive: flag('ls, rm: everything below the folder'),
-  without: option('S1,S2', 'check: say what would be lost if these servers and their disks were'),
+  since: option('TIME', `restore objects deleted ${SINCE_HELP} (required with undelete)`),
+  'dry-run': flag('undelete: only report what would be restored'),
+  expired: flag('undelete: include objects that a lifecycle rule expired'),
+  recursive: flag('ls, rm: all objects below the folder'),
+  without: option('S1,S2', 'check: report what would be lost with these servers and their disks (default: none)'),
 }
 
 type Forms<Form extends string> = Readonly<Record<Form, string>>

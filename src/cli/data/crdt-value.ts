@@ -32,7 +32,7 @@ function writing(parsed: Parsed): AvailableWriteOptions {
 }
 
 export const VALUE_OPTIONS: OptionSpecs = {
-  map: option('NAME', 'use the value of this name inside the map NAME'),
+  map: option('NAME', 'the map that contains the value (default: none)'),
   ...STALE_OPTION,
   ...WRITTEN_OPTIONS,
 }

@@ -14,39 +14,45 @@ import { prefixEnd } from '../../client/index.ts'
 import { printable } from '../printable.ts'
 import { parseTxn } from './txn-input.ts'
 
-const HEX_OPTION: OptionSpecs = { hex: flag('read KEY and END as hex digits, for keys that are not text') }
+const HEX_OPTION: OptionSpecs = { hex: flag('KEY and END are hexadecimal, for binary keys') }
 /** For available spaces only: reads in strong spaces are linearizable unless `--serializable` is given. */
 export const STALE_OPTION: OptionSpecs = {
-  'at-most-stale-ms': option('N', 'available spaces: fail if the answer may lack a write that is older than N ms'),
+  'at-most-stale-ms': option(
+    'MS',
+    'available spaces: bounded staleness; fail if the result may lack an older write (default: unbounded)',
+  ),
 }
 export const WRITTEN_OPTIONS: OptionSpecs = {
   replicas: formerly(
     'copies',
-    option('N', 'available spaces: wait up to a second until N copies have the write, and print how many do'),
+    option(
+      'N',
+      'available spaces: wait up to a second for this number of replicas, and print how many have the write (default 1)',
+    ),
   ),
-  ttl: option('SECONDS', 'available spaces: delete the value after this time'),
+  ttl: option('SECONDS', 'available spaces: time until the value expires (default: never)'),
 }
 export const RANGE_OPTIONS: OptionSpecs = {
-  prefix: flag('take every key that begins with KEY'),
-  'from-key': flag('take KEY and every key after it'),
+  prefix: flag('all keys with the prefix KEY'),
+  'from-key': flag('KEY and all keys after it'),
   ...HEX_OPTION,
 }
 export const GET_OPTIONS: OptionSpecs = {
   ...RANGE_OPTIONS,
-  limit: option('N', 'print at most N keys'),
-  rev: option('R', 'read the data as it was at revision R'),
-  order: option('ORDER', 'sort the keys: ascend or descend'),
-  'sort-by': option('TARGET', `sort by ${Object.keys(SORT_TARGET).join(', ')}`),
-  'keys-only': flag('print no values'),
-  'value-only': flag('print no keys; a single value is written to a file or a pipe unchanged, without a newline'),
+  limit: option('N', 'maximum number of keys (default: no limit)'),
+  rev: option('REVISION', 'read at this revision (default: the latest)'),
+  order: option('ORDER', 'sort order: ascend or descend (default ascend)'),
+  'sort-by': option('TARGET', `sort by ${Object.keys(SORT_TARGET).join(', ')} (default key)`),
+  'keys-only': flag('print only keys'),
+  'value-only': flag('print only values; a single value is written to a file or pipe verbatim, without a newline'),
   'count-only': flag('print only the number of keys'),
-  serializable: flag('let the asked server answer alone: this works without a majority, but may be out of date'),
+  serializable: flag('read from one server: works without a quorum, but may be stale'),
   ...STALE_OPTION,
 }
 export const PUT_OPTIONS: OptionSpecs = {
   prev: flag('also print the previous value'),
-  lease: option('ID', 'delete the key when this lease ends; see skein help lease'),
-  hex: flag('read KEY as hex digits, for keys that are not text'),
+  lease: option('ID', 'attach the key to this lease; see skein help lease (default: none)'),
+  hex: flag('KEY is hexadecimal, for binary keys'),
   ...WRITTEN_OPTIONS,
 }
 export const DEL_OPTIONS: OptionSpecs = { ...RANGE_OPTIONS, prev: flag('also print the deleted keys and values') }

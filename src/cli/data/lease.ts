@@ -12,9 +12,9 @@ import { inOneLine } from '../printable.ts'
 import { listenForStop } from '../stop-signals.ts'
 
 export const LEASE_OPTIONS: OptionSpecs = {
-  id: option('ID', 'grant: use this id, instead of one that the server chooses'),
-  keys: flag('timetolive: also print the keys that have this lease'),
-  once: flag('keep-alive: renew the lease once, and not until Ctrl-C'),
+  id: option('ID', 'grant: the lease id, in hexadecimal (default: chosen by the server)'),
+  keys: flag('timetolive: also print the attached keys'),
+  once: flag('keep-alive: renew once instead of until Ctrl-C'),
 }
 
 const FORMS = 'grant SECONDS | revoke ID | keep-alive ID | timetolive ID | list'

@@ -13,13 +13,13 @@ import { onStdoutClosed } from '../output.ts'
 import { listenForStop, type StopSignals } from '../stop-signals.ts'
 
 const HOLD_OPTIONS: OptionSpecs = {
-  ttl: option('SECONDS', 'how long others must wait if this command dies without releasing it (default 15)'),
-  'wait-ms': option('N', 'how long to wait for the lock or the leadership (default: without end)'),
+  ttl: option('SECONDS', 'lease TTL: how long others wait if this command crashes (default 15)'),
+  'wait-ms': option('MS', 'timeout for acquiring the lock or the leadership (default: no limit)'),
 }
 export const LOCK_OPTIONS: OptionSpecs = HOLD_OPTIONS
 export const ELECT_OPTIONS: OptionSpecs = {
   ...HOLD_OPTIONS,
-  listen: flag('do not take part, but print the leader each time it changes'),
+  listen: flag('observe the election, and print each new leader'),
 }
 
 const MAX_TTL_SECONDS = 9_000_000_000

@@ -12,7 +12,7 @@ import { SINCE_HELP, sinceOf } from '../since.ts'
 
 export const LOG_OPTIONS: OptionSpecs = {
   ...RANGE_OPTIONS,
-  since: option('TIME', `only changes ${SINCE_HELP}`),
+  since: option('TIME', `only changes ${SINCE_HELP} (default: all retained history)`),
 }
 
 /** Longer values are truncated to keep each change on one line. `--json` prints them in full. */

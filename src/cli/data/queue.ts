@@ -12,12 +12,12 @@ import type { Column } from '../table.ts'
 import { table } from '../table.ts'
 
 export const QUEUE_OPTIONS: OptionSpecs = {
-  retry: option('ID', 'let a dead job be tried again, or every dead job: --retry all'),
-  value: option('TEXT', 'with --retry ID: give the job this value'),
-  forget: option('ID', 'delete a dead job, or every dead job: --forget all'),
-  cancel: option('ID', 'take back a job that waits or comes later'),
-  pause: flag('hand out no more jobs; those at work go on'),
-  resume: flag('hand out jobs again'),
+  retry: option('ID', 'requeue a job from the dead-letter queue, or every job with --retry all (default: none)'),
+  value: option('TEXT', 'with --retry ID: replace the job’s value (default: unchanged)'),
+  forget: option('ID', 'delete a job from the dead-letter queue, or every job with --forget all (default: none)'),
+  cancel: option('ID', 'cancel a waiting or delayed job (default: none)'),
+  pause: flag('stop delivering jobs; active jobs continue'),
+  resume: flag('resume delivering jobs'),
 }
 
 const LISTED = 20

@@ -11,12 +11,15 @@ import { listenForStop } from '../stop-signals.ts'
 
 export const WATCH_OPTIONS: OptionSpecs = {
   ...RANGE_OPTIONS,
-  rev: option('R', 'begin with the changes of revision R, and not with the next change'),
+  rev: option('REVISION', 'start at this revision (default: the next change)'),
   prev: flag('also print the previous value'),
-  'no-put': flag('print only deletions'),
+  'no-put': flag('print only deletes'),
   'no-delete': flag('print only puts'),
-  existing: flag('available spaces: first print all values that exist'),
-  after: option('TOKEN', 'available spaces: continue after the change that had this token; --json prints the tokens'),
+  existing: flag('available spaces: first print all existing values'),
+  after: option(
+    'TOKEN',
+    'available spaces: resume after the change with this token, which --json prints (default: the next change)',
+  ),
 }
 
 /** Warn if the watch is not established within this time, which is enough even on a busy machine. */

@@ -4,15 +4,15 @@ import type { OptionSpecs } from '../options.ts'
 import { flag, option } from '../options.ts'
 
 export const FOLLOW_OPTIONS: OptionSpecs = {
-  'etcd-ca': option('FILE', 'use TLS to the etcd, with the certificate of its authority'),
-  'etcd-cert': option('FILE', 'certificate to show to the etcd'),
-  'etcd-key': option('FILE', 'private key of --etcd-cert'),
+  'etcd-ca': option('FILE', 'connect to etcd over TLS, and verify it with this CA certificate (default: no TLS)'),
+  'etcd-cert': option('FILE', 'client certificate for etcd (default: none)'),
+  'etcd-key': option('FILE', 'private key (required with --etcd-cert)'),
   'stop-writes': flag(
-    'with finish: stop the etcd’s writes by an alarm; they come back if the cluster does not open within 30 seconds',
+    'finish: block etcd’s writes with an alarm; they resume if the cutover does not complete within 30 seconds',
   ),
   'while-etcd-answers': flag(
-    'with finish: open although clients can still reach the etcd; they would go on reading old values there',
+    'finish: cut over although clients can still reach etcd, where they would read stale values',
   ),
-  yes: flag('with finish: do not ask'),
+  yes: flag('finish: do not ask for confirmation'),
   ...CLIENT_OPTIONS,
 }

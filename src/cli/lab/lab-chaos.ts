@@ -14,9 +14,9 @@ import { paint } from '../output.ts'
 import { makeDirectoryFor } from '../write-errors.ts'
 
 export const LAB_CHAOS_OPTIONS: OptionSpecs = {
-  target: option('NAME', `what to test: ${TARGETS.join(', ')} (default skein)`),
-  servers: option('N', 'number of servers, 3 or 5 (default 3; redis-lock always has one)'),
-  clients: option('N', 'number of clients that use the servers meanwhile (default 10)'),
+  target: option('NAME', `system under test: ${TARGETS.join(', ')} (default skein)`),
+  servers: option('N', 'number of servers, 3 or 5; redis-lock always has one (default 3)'),
+  clients: option('N', 'number of concurrent clients (default 10)'),
 }
 
 const EXITS = { yes: 0, no: 1, unknown: 2 } as const

@@ -23,15 +23,13 @@ import { inOneLine } from '../printable.ts'
 const VERDICT_EXIT = { yes: EXIT.ok, no: 1, unknown: 2 } as const
 
 export const LAB_CHECK_OPTIONS: OptionSpecs = {
-  model: option('MODEL', `kind of object that the clients used: ${MODELS.join(', ')} (default: guessed from the file)`),
-  format: option('FORMAT', `format of the file: ${FORMATS.join(', ')} (default: guessed from the file)`),
-  initial: option('VALUE', 'value of a register at the beginning (default: nil, in EDN files 0)'),
-  'linearizable-keys': flag(
-    'rw-register: assume that each key by itself is linearizable, so that real time orders its versions',
-  ),
-  strict: flag('transactions: check that they are strictly serializable, so that they also respect real time'),
-  late: option('MS', 'lease: how long after its time a lease may still exist (default 10000)'),
-  'max-steps': option('N', 'give up after so many steps, with the verdict unknown (default 10000000)'),
+  model: option('MODEL', `model to check against: ${MODELS.join(', ')} (default: detected from the file)`),
+  format: option('FORMAT', `format of the file: ${FORMATS.join(', ')} (default: detected from the file)`),
+  initial: option('VALUE', 'initial value of a register (default: nil, or 0 in EDN files)'),
+  'linearizable-keys': flag('rw-register: assume that each key is linearizable, so that real time orders its versions'),
+  strict: flag('transactions: check strict serializability, which includes real-time order'),
+  late: option('MS', 'lease: how long a lease may outlive its TTL (default 10000)'),
+  'max-steps': option('N', 'number of search steps after which the verdict is unknown (default 10000000)'),
 }
 
 /** Throws an error that says what is wrong with the file or the options. */

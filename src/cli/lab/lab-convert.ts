@@ -34,10 +34,13 @@ export const LAB_CONVERT_OPTIONS: OptionSpecs = {
   ...(format && { format }),
   ...(model && { model }),
   ...(initial && { initial }),
-  to: option('FORMAT', `the new format: ${FORMATS.join(', ')}`),
-  key: option('KEY', 'take only the operations on this key, and leave out its name, for checkers of one register'),
-  absent: option('VALUE', 'edn and jepsen-log: value that stands for a missing one, such as :none'),
-  weaker: flag('simplify what FORMAT cannot express; a wrong history may then pass'),
+  to: option('FORMAT', `output format: ${FORMATS.join(', ')} (required)`),
+  key: option(
+    'KEY',
+    'keep only this key’s operations and omit its name, for single-register checkers (default: all keys)',
+  ),
+  absent: option('VALUE', 'edn, jepsen-log: placeholder for a missing value, such as :none (default nil)'),
+  weaker: flag('simplify what FORMAT cannot express; an invalid history may then pass'),
 }
 
 /** Output is buffered in chunks of this many characters. */

@@ -16,9 +16,9 @@ import { paint } from '../output.ts'
 import { textOf } from './reproducer-file.ts'
 
 export const LAB_MUTANTS_OPTIONS: OptionSpecs = {
-  only: option('NAMES', 'try only the mistakes whose name contains one of these words, with commas between them'),
-  seeds: option('N', 'run at most N seeds for each mistake, instead of its own number'),
-  table: option('FILE', 'run nothing, and print a table of results from FILE, which --json has printed'),
+  only: option('NAMES', 'only mutants whose name contains one of these comma-separated words (default: all)'),
+  seeds: option('N', 'maximum number of seeds per mutant (default: each mutant’s own budget)'),
+  table: option('FILE', 'print a table from the --json results in FILE, and run nothing (default: none)'),
 }
 
 const ROOT = fileURLToPath(new URL('../../../../', import.meta.url))

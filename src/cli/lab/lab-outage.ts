@@ -9,7 +9,7 @@ import { paint } from '../output.ts'
 import { wrap } from '../wrap.ts'
 
 export const LAB_OUTAGE_OPTIONS: OptionSpecs = {
-  seed: option('S', 'seed that decides delays and when clients write (default 1)'),
+  seed: option('SEED', 'seed for delays and the timing of writes (default 1)'),
 }
 
 export const OUTAGE_NAMES: string = OUTAGES.map(({ name }) => name).join(', ')

@@ -13,7 +13,7 @@ import { inOneLine } from '../printable.ts'
 import { readRun } from './reproducer-file.ts'
 
 export const LAB_REPLAY_OPTIONS: OptionSpecs = {
-  anyway: flag('accept a run that another build recorded; it may run differently'),
+  anyway: flag('accept a run recorded by another build, which may replay differently'),
 }
 
 const SHOWN_PROBLEMS = 10

@@ -19,23 +19,20 @@ import { inOneLine } from '../printable.ts'
 import { makeDirectoryFor } from '../write-errors.ts'
 
 export const LAB_RUN_OPTIONS: OptionSpecs = {
-  scenario: option(
-    'NAME',
-    `scenarios to run, with commas between them: ${SCENARIOS.map(({ name }) => name).join(', ')} (default all)`,
-  ),
+  scenario: option('NAME', `comma-separated scenarios: ${SCENARIOS.map(({ name }) => name).join(', ')} (default all)`),
   seeds: option(
     'N',
-    'number of runs over all scenarios (default about 20, the same for each; no limit with --minutes)',
+    'number of runs, divided evenly among the scenarios (default: about 20, or no limit with --minutes)',
   ),
-  seed: option('S', 'first seed (default 1); each further scenario begins a million later'),
-  workers: option('W', 'number of threads (default: one for each processor)'),
-  shard: option('I/N', 'run only part I of N equal parts, counted from 0: for one campaign on several machines'),
+  seed: option('SEED', 'first seed; each further scenario starts a million higher (default 1)'),
+  workers: option('N', 'number of worker threads (default: one per CPU)'),
+  shard: option('I/N', 'run only shard I of N, counted from 0, to spread a campaign over machines (default 0/1)'),
   results: option(
     'FILE',
-    'add a line to FILE after each run, for skein lab merge; runs that are already in FILE are not repeated',
+    'append each run’s result to FILE for skein lab merge, and skip runs that it already has (default: none)',
   ),
-  keep: flag('save every run as a file, not only failures, so that skein lab show can show it'),
-  verify: flag('run every seed twice and compare the traces, not only every tenth seed'),
+  keep: flag('save every run, not only failures, for skein lab show'),
+  verify: flag('check determinism by running every seed twice, instead of every tenth'),
 }
 
 const MIN_DEFAULT_RUNS = 20

@@ -26,7 +26,7 @@ import { paint } from '../output.ts'
 import { readRun, textOf, writeRun } from './reproducer-file.ts'
 
 export const LAB_SHRINK_OPTIONS: OptionSpecs = {
-  check: option('NAME', 'check that must still fail (default: the one that failed when the run was recorded)'),
+  check: option('NAME', 'check that must still fail (default: the one that failed in the recorded run)'),
 }
 
 const DEFAULT_MS = 300_000

@@ -16,72 +16,76 @@ import { LAB_SHRINK_OPTIONS, labShrink } from './lab-shrink.ts'
 import { flag, option } from '../options.ts'
 import { guarded, type Output } from '../output.ts'
 
-const OF_FAILURES = option('DIR', 'directory for failures, each in a file of its own (default ./skein-failures)')
+const OF_FAILURES = option('DIR', 'directory for reproducers, one file per failure (default ./skein-failures)')
 
-const LIMIT_OF_RUN = limitOptions('end a run that takes more than so many minutes (default 15)')
+const LIMIT_OF_RUN = limitOptions('time limit of the run (default 15)')
 
 const COMMANDS: readonly Subcommand[] = [
   {
     name: 'run',
-    summary: 'run clusters in the simulator, with faults that are drawn from seeds',
-    usage: '[--scenario NAME] [--seeds N | --minutes M]',
-    options: { ...LAB_RUN_OPTIONS, ...limitOptions('begin no new run after so many minutes'), out: OF_FAILURES },
+    summary: 'run a campaign of deterministic simulations with fault injection',
+    usage: '[--scenario NAME] [--seeds N | --minutes MINUTES]',
+    options: {
+      ...LAB_RUN_OPTIONS,
+      ...limitOptions('start no new run after this time (default: no limit)'),
+      out: OF_FAILURES,
+    },
     details: [
-      'Runs the code of the real servers in simulated time. The faults are crashes, partitions, slow and full disks, wrong clocks and more.',
-      'Each failure is saved as a file in --out, and printed with the command that repeats it. Exits with 1 if a run failed. Ctrl-C ends the campaign, and prints the results so far.',
+      'Runs the real server code in simulated time. Each seed determines the faults: crashes, partitions, slow and full disks, clock skew and more.',
+      'Each failure is saved as a reproducer in --out, and printed with the command that replays it. Exits with 1 if a run failed. Ctrl-C stops the campaign and prints the results so far.',
     ],
     examples: ['run --seeds 50', 'run --scenario kv --seed 17 --seeds 1 --keep'],
     run: withCheckerExitCodes('run', labRun),
   },
   {
     name: 'replay',
-    summary: 'repeat a recorded run',
+    summary: 'replay a recorded run',
     usage: 'FILE [--anyway]',
     options: { ...LAB_REPLAY_OPTIONS, ...LIMIT_OF_RUN },
     details: [
-      'Repeats the run exactly if the same build recorded it. Exits with 1 if the run fails again and with 0 if it does not, as git bisect run expects.',
-      'FILE is JSON, so you can change or remove faults before you repeat the run.',
+      'The replay is exact if the same build recorded the run. Exits with 1 if it fails again and with 0 otherwise, as git bisect run expects.',
+      'FILE is JSON, so you can edit or remove faults before replaying.',
     ],
     examples: ['replay skein-failures/kv-17.json'],
     run: withCheckerExitCodes('replay', labReplay),
   },
   {
     name: 'shrink',
-    summary: 'find a smaller run that fails in the same way as a recorded one',
-    usage: 'FILE [--minutes M]',
+    summary: 'minimise a failing run',
+    usage: 'FILE [--minutes MINUTES]',
     options: {
       ...LAB_SHRINK_OPTIONS,
       ...LAB_REPLAY_OPTIONS,
-      ...limitOptions('search for at most so many minutes (default 5)'),
-      out: option('FILE', 'file for the smaller run (default FILE.min.json); its page is written beside it'),
+      ...limitOptions('time limit of the search (default 5)'),
+      out: option('FILE', 'output file; its HTML page is written beside it (default FILE.min.json)'),
     },
     details: [
-      'Makes the run shorter, and leaves out servers, faults and operations, as long as it still fails. Ctrl-C ends the search, and keeps the smallest run so far. The same command goes on from there.',
+      'Shortens the run and removes servers, faults and operations while it still fails. Ctrl-C stops the search and keeps the smallest run so far. The same command resumes from there.',
     ],
     examples: ['shrink skein-failures/kv-17.json --minutes 10'],
     run: withCheckerExitCodes('shrink', labShrink),
   },
   {
     name: 'show',
-    summary: 'make a web page that shows a recorded run step by step',
+    summary: 'render a recorded run as an interactive HTML page',
     usage: 'FILE [--out FILE]',
     options: {
       ...LAB_REPLAY_OPTIONS,
       ...LIMIT_OF_RUN,
-      out: option('FILE', 'file for the page (default: beside the recorded run)'),
-      shiviz: flag('write a log for ShiViz instead of a page'),
-      from: option('MS', 'with --shiviz: leave out what happened before this simulated time'),
-      to: option('MS', 'with --shiviz: leave out what happened from this simulated time on'),
+      out: option('FILE', 'output file (default: beside the recorded run)'),
+      shiviz: flag('write a ShiViz log instead of an HTML page'),
+      from: option('MS', 'with --shiviz: start at this simulated time (default: the start of the run)'),
+      to: option('MS', 'with --shiviz: stop before this simulated time (default: the end of the run)'),
     },
     details: [
-      'Repeats the run, and writes one file that a browser shows without a network. It has the messages between the servers, the faults, the operations that show the problem, and the state of each server at every moment.',
+      'Replays the run and writes one self-contained file. It shows the messages between servers, the faults, the operations that expose the failure, and each server’s state over time.',
     ],
     examples: ['show skein-failures/kv-17.min.json --out kv-17.html'],
     run: withCheckerExitCodes('show', labShow),
   },
   {
     name: 'merge',
-    summary: 'summarise one campaign that ran on several machines',
+    summary: 'summarise a campaign that ran on several machines',
     usage: 'FILE…',
     options: { out: OF_FAILURES },
     details: [
@@ -92,30 +96,30 @@ const COMMANDS: readonly Subcommand[] = [
   },
   {
     name: 'check',
-    summary: 'check whether a correct system could have produced a recorded history',
+    summary: 'check a recorded history against a consistency model',
     usage: 'FILE [--model MODEL]',
     options: LAB_CHECK_OPTIONS,
     details: [
-      'Exits with 0 if a correct system could have given these answers, with 1 if not, with 2 if that could not be decided, and with 3 if the file or an option is wrong.',
-      'Reads histories of Jepsen and Knossos (EDN), Jepsen logs, and JSON objects with the same fields: process, type (invoke, ok, fail, info), f, key, value. docs/guides/history-checking.md shows how to record them.',
-      'For transactions (append, rw-register), it names the anomalies and the weakest isolation level that they rule out.',
+      'Exits with 0 if the history is valid, 1 if it is not, 2 if the result is unknown, and 3 if the file or an option is invalid.',
+      'Reads Jepsen and Knossos histories (EDN), Jepsen logs, and JSON objects with the same fields: process, type (invoke, ok, fail, info), f, key, value. docs/guides/history-checking.md shows how to record them.',
+      'For transactions (append, rw-register), reports the anomalies and the weakest isolation level that they violate.',
     ],
     examples: ['check history.edn', 'check lock.jsonl --model lock'],
     run: withCheckerExitCodes('check', labCheck),
   },
   {
     name: 'convert',
-    summary: 'convert a history to the format of another checker',
+    summary: 'convert a history to another checker’s format',
     usage: 'FILE --to FORMAT [--out FILE]',
     options: {
       ...LAB_CONVERT_OPTIONS,
       ...LAB_REPLAY_OPTIONS,
       ...LIMIT_OF_RUN,
-      out: option('FILE', 'file for the new history (default: standard output)'),
+      out: option('FILE', 'output file (default: standard output)'),
     },
     details: [
-      'FILE is a history as for skein lab check, or a recorded run, of which it takes what the clients saw.',
-      'The new history gets the same verdict. If the new format cannot express an operation, the command fails and names the line.',
+      'FILE is a history, as for skein lab check, or a recorded run, whose client history is used.',
+      'The converted history has the same verdict. If the format cannot express an operation, the command fails and names the line.',
     ],
     examples: [
       'convert history.jsonl --to edn --out history.edn',
@@ -125,41 +129,41 @@ const COMMANDS: readonly Subcommand[] = [
   },
   {
     name: 'chaos',
-    summary: 'kill, pause and cut off real processes, and check what their clients saw',
-    usage: '[--target NAME] [--minutes M]',
+    summary: 'kill, pause and partition real processes, and check the client history',
+    usage: '[--target NAME] [--minutes MINUTES]',
     options: {
       ...LAB_CHAOS_OPTIONS,
-      seed: option('S', 'seed that decides which faults come when (default 1)'),
-      ...limitOptions('length of the run in minutes (default 1)'),
+      seed: option('SEED', 'seed for the fault schedule (default 1)'),
+      ...limitOptions('duration of the run (default 1)'),
       out: option('DIR', 'directory for history.jsonl and report.html (default ./skein-chaos)'),
     },
     details: [
-      'Starts Skein, etcd or a naive lock on Redis on this machine. Has the exit codes of skein lab check. Ctrl-C ends the run early, and checks what was recorded so far.',
+      'Starts Skein, etcd or a naive Redis lock on this machine. Exit codes are those of skein lab check. Ctrl-C stops the run early and checks the history so far.',
     ],
     examples: ['chaos --target etcd --minutes 5'],
     run: withCheckerExitCodes('chaos', labChaos),
   },
   {
     name: 'mutants',
-    summary: 'put known mistakes into the code, and see whether the simulator finds them',
+    summary: 'inject known bugs, and check that the simulator finds them',
     usage: '[--only NAME] [--seeds N]',
     options: LAB_MUTANTS_OPTIONS,
     details: [
-      'Builds each mistake into a copy of this checkout. Prints how many seeds it took until the right check found the mistake.',
-      'Exits with 1 if a mistake was not found.',
+      'Builds each mutant in a copy of this checkout, and prints how many seeds the expected check needed to find it.',
+      'Exits with 1 if a mutant survives.',
     ],
     examples: ['mutants --only stale'],
     run: withCheckerExitCodes('mutants', labMutants),
   },
   {
     name: 'outage',
-    summary: 'play a famous outage, and see what clients of Skein notice of it',
-    usage: 'NAME [--seed S]',
+    summary: 'simulate the fault pattern of a well-known outage',
+    usage: 'NAME [--seed SEED]',
     options: { ...LAB_OUTAGE_OPTIONS, ...LIMIT_OF_RUN },
     details: [
       `NAME is one of ${OUTAGE_NAMES}.`,
-      'Prints what happened, with its source, which part of it is played, and what the run shows. The pattern is that of the outage, but the system is another one. So a run does not say how Skein would have done there.',
-      'Exits with 1 if the run shows a mistake of Skein, such as a lost write.',
+      'Prints the incident, its source, which part is simulated, and the result. Only the fault pattern is reproduced, so a run does not show how Skein would have fared in the real incident.',
+      'Exits with 1 if the run exposes a bug in Skein, such as a lost write.',
     ],
     examples: ['outage cloudflare-2020'],
     run: withCheckerExitCodes('outage', labOutage),

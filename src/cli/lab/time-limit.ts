@@ -4,7 +4,10 @@ import { option } from '../options.ts'
 
 /** `help` is the help text of `--minutes`. */
 export function limitOptions(help: string): OptionSpecs {
-  return { minutes: option('M', help), seconds: option('N', 'the same in seconds, instead of --minutes') }
+  return {
+    minutes: option('MINUTES', help),
+    seconds: option('SECONDS', 'the same limit in seconds (default: see --minutes)'),
+  }
 }
 
 /** About three weeks, because a timer of Node.js takes no more than 2^31 ms. */

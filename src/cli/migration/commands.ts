@@ -38,7 +38,7 @@ const IMPORTS: readonly Subcommand[] = [
       to: option('PREFIX', 'the prefix in Skein (default: PREFIX with / for each :)'),
       encoding: option(
         'NAME',
-        'text (default): JSON; base64: JSON with all strings in base64; raw: as text, but a Redis string keeps its bytes',
+        'text: JSON; base64: JSON with all strings in base64; raw: as text, but a Redis string keeps its bytes (default text)',
       ),
       'keep-existing': flag('exit with 0 although keys have another value in Skein'),
       'single-node': flag('copy the keys of this node of a Redis Cluster'),
@@ -61,7 +61,7 @@ const EXPORTS: readonly Subcommand[] = [
     usage: 'PREFIX --table NAME [--url URL] [--once] [--dry-run]',
     options: {
       url: option('URL', 'postgresql://USER:PASSWORD@HOST/DATABASE (default: DATABASE_URL, else PGHOST and the like)'),
-      table: option('NAME', 'the table, which is created if it is missing; the name is case-sensitive'),
+      table: option('NAME', 'table name, case-sensitive; the table is created if it is missing (required)'),
       schema: option('NAME', 'the schema of the table (default: the search path)'),
       once: flag('exit when the table is up to date, instead of following changes'),
       overwrite: flag('replace the rows of a table that mirrors something else, or that no export has written'),

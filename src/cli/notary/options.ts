@@ -3,14 +3,14 @@ import type { OptionSpecs } from '../options.ts'
 import { flag, option } from '../options.ts'
 
 export const NOTARY_OPTIONS: OptionSpecs = {
-  dir: option('DIR', 'where the notary keeps its key and its tree'),
-  listen: option('HOST:PORT', 'where it answers (default 127.0.0.1:7790)'),
-  name: option('NAME', 'how a new tree’s name begins, best with a domain of yours (default: the name of this machine)'),
+  dir: option('DIR', 'directory of the notary’s signing key and Merkle tree (required to run or check)'),
+  listen: option('HOST:PORT', 'listen address (default 127.0.0.1:7790)'),
+  name: option('NAME', 'prefix of a new log’s origin, ideally a domain that you own (default: the host name)'),
   rev: option(
-    'R',
-    'the revision of the change; for a new tree, the one to begin with (default: the oldest that is left)',
+    'REVISION',
+    'revision of the change, or the first revision of a new log (required with prove and verify; default: the oldest retained)',
   ),
-  url: option('URL', 'the notary to ask (default http://127.0.0.1:7790)'),
-  'notary-key': option('KEY', 'the key of the notary, which it prints when it starts'),
-  deleted: flag('prove that the key was deleted'),
+  url: option('URL', 'address of the notary (default http://127.0.0.1:7790)'),
+  'notary-key': option('KEY', 'the notary’s public key, which it prints at startup (required with prove and verify)'),
+  deleted: flag('prove or verify a deletion'),
 }

@@ -8,7 +8,7 @@ import { option } from '../options.ts'
 export const HOST_OPTIONS: OptionSpecs = {
   'http-host': option(
     'NAME,…',
-    'further names of the cluster: browsers, probes and Prometheus may use them at a loopback address without TLS, and programs for S3 may put a bucket before them',
+    'extra host names: accepted in the Host header on loopback without TLS, and as the domain of virtual-hosted S3 buckets (default: none)',
   ),
 }
 

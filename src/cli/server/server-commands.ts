@@ -8,13 +8,13 @@ export const SERVER_COMMANDS: readonly Command[] = [
   {
     name: 'server',
     group: 'cluster',
-    summary: 'run one server in the foreground, for a cluster on several machines',
+    summary: 'run one server in the foreground',
     usage:
       '--name NAME --cluster S1=HOST:PORT,… --cluster-key-file FILE | --name NAME --join HOST:PORT,… --cluster-key-file FILE',
     options: SERVER_OPTIONS,
     details: [
-      '--cluster begins a new cluster together with the other servers of the list. --join makes this server a member of a running cluster, in which it votes once it has caught up.',
-      'Both options only matter at the first start: afterwards the data directory knows the members and the server’s own address, and they can be left out.',
+      '--cluster bootstraps a new cluster with the listed servers. --join adds this server to a running cluster, where it becomes a voter once it has caught up.',
+      'Both options matter only at first start. Afterwards the data directory records the members and the server’s own address.',
       'Exits with 6 if the cluster has removed this server.',
     ],
     examples: [
@@ -26,13 +26,13 @@ export const SERVER_COMMANDS: readonly Command[] = [
   {
     name: 'etcd',
     group: 'cluster',
-    summary: 'run one server with the flags and variables of an etcd, in its place',
+    summary: 'run one server as a drop-in replacement for etcd, with etcd’s flags',
     usage: '[--data-dir DIR] [--listen-client-urls URL --advertise-client-urls URL]',
     options: ETCD_OPTIONS,
     isForeign: true,
     details: [
-      'Flags begin with one dash or two, and each may also be a variable: ETCD_DATA_DIR for --data-dir. A flag that controls access or data has etcd’s effect, or is refused. Flags that only tune an etcd are named in a warning, and unknown ones end the program.',
-      'The data directory of an etcd is refused and stays as it is. The message has the command that takes its data over.',
+      'Flags take one dash or two, and each has an environment variable: ETCD_DATA_DIR for --data-dir. A flag that controls access or data has the same effect as in etcd, or is rejected. Tuning flags are ignored with a warning, and unknown flags are errors.',
+      'An etcd data directory is rejected and left unchanged. The error names the command that migrates it.',
       'For several servers, use skein server.',
     ],
     examples: [
@@ -44,13 +44,13 @@ export const SERVER_COMMANDS: readonly Command[] = [
   {
     name: 'follow',
     group: 'cluster',
-    summary: 'follow a running etcd, and take its place',
+    summary: 'replicate from a running etcd, then cut over to Skein',
     usage: 'ETCD | finish ETCD | cancel',
     options: FOLLOW_OPTIONS,
     details: [
-      'The cluster must have been made from a snapshot of that etcd: skein restore FILE --up-data DIR --follow. It gets every change with the same revision, and refuses clients meanwhile.',
-      'finish compares keys, leases and users with the etcd, and lets the cluster answer clients if all are equal. No client may reach the etcd any more.',
-      'cancel gives the cluster up. It is possible until finish has ended. The etcd is never changed.',
+      'The cluster must have been restored from a snapshot of that etcd: skein restore FILE --up-data DIR --follow. It applies every change at the same revision, and rejects clients until the cutover.',
+      'finish compares keys, leases and users with etcd, and opens the cluster to clients if they match. Clients must no longer be able to reach etcd.',
+      'cancel abandons the cluster, and is possible until finish completes. The data in etcd is never changed.',
     ],
     examples: [
       'restore monday.db --up-data ./data --follow',

@@ -8,30 +8,30 @@ import { option } from '../options.ts'
 
 export const MAINTENANCE_OPTIONS: OptionSpecs = {
   'quota-bytes': option(
-    'N',
-    'largest size of the database, and of each space, before writes are refused (default 2147483648; -1: no limit)',
+    'BYTES',
+    'storage quota of the database and of each space, above which writes are rejected; -1 disables it (default 2147483648)',
   ),
   'auto-compaction-mode': option(
     'MODE',
-    'what --auto-compaction-retention means: periodic for a time, revision for a number of revisions (default periodic)',
+    'unit of --auto-compaction-retention: periodic for time, revision for revisions (default periodic)',
   ),
   'auto-compaction-retention': option(
     'N',
-    'how much history to keep: a time such as 1h30m, a number of hours, or a number of revisions; 0 keeps all (default: the oldest goes once half of the quota is used)',
+    'history to retain: a duration such as 1h30m, a number of hours, or a number of revisions; 0 keeps all (default: compact at half the quota)',
   ),
   'corrupt-check-interval': option(
-    'TIME',
-    'how often the leader compares the data of the servers, such as 1h (default 0: never)',
+    'DURATION',
+    'interval of the leader’s hash check of all replicas, such as 1h (default 0: never)',
   ),
   'auth-token': option(
     'KIND',
-    'tokens for logins: simple, or jwt,sign-method=RS256,priv-key=FILE,pub-key=FILE,ttl=5m, which other programs can check (default simple)',
+    'type of auth token: simple, or jwt,sign-method=RS256,priv-key=FILE,pub-key=FILE,ttl=5m (default simple)',
   ),
-  'auth-token-ttl': option('N', 'seconds after which a login ends if it is not used (default 300)'),
-  'bcrypt-cost': option('N', 'cost of hashing a password, 4 to 31; each step doubles the time (default 10)'),
+  'auth-token-ttl': option('SECONDS', 'idle time after which an auth token expires (default 300)'),
+  'bcrypt-cost': option('COST', 'bcrypt cost of password hashes, 4 to 31; each step doubles the time (default 10)'),
   'replace-after': option(
-    'TIME',
-    'how long a server may be away before its copies of spaces are made again on others, or never (default 10m)',
+    'DURATION',
+    'how long a server may be unreachable before its replicas are rebuilt elsewhere, or never (default 10m)',
   ),
 }
 

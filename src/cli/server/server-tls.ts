@@ -13,20 +13,32 @@ const CLIENT_NAMES = { hosts: 'client-cert-allowed-hostname', common: 'client-ce
 const PEER_NAMES = { hosts: 'peer-cert-allowed-hostname', common: 'peer-cert-allowed-cn' } as const
 
 export const TLS_OPTIONS: OptionSpecs = {
-  'tls-cert': option('FILE', 'use TLS, with this certificate; it and the files below are read again when they change'),
-  'tls-key': option('FILE', 'private key of --tls-cert'),
+  'tls-cert': option(
+    'FILE',
+    'server certificate, which enables TLS; all TLS files are reloaded when they change (default: no TLS)',
+  ),
+  'tls-key': option('FILE', 'private key (required with --tls-cert)'),
   'tls-ca': option(
     'FILE',
-    'authority that signed the certificates of members and, with --client-cert-auth, of clients',
+    'CA certificate for verifying members and, with --client-cert-auth, clients (default: none)',
   ),
-  'client-cert-auth': flag('refuse clients and members without a certificate that --tls-ca has signed'),
-  'tls-min-version': option('VERSION', 'oldest version of TLS to accept: TLS1.2 or TLS1.3 (default TLS1.2)'),
-  'cipher-suites': option('NAME,…', 'cipher suites to allow in TLS 1.2, such as TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384'),
-  'tls-crl': option('FILE', 'certificate revocation lists (CRL) of the authorities'),
-  [CLIENT_NAMES.hosts]: option('HOST,…', 'accept only clients whose certificate is for one of these hosts'),
-  [CLIENT_NAMES.common]: option('NAME,…', 'the same for common names; a certificate may match either option'),
-  [PEER_NAMES.hosts]: option('HOST,…', 'accept only members whose certificate is for one of these hosts'),
-  [PEER_NAMES.common]: option('NAME,…', 'the same for common names; a certificate may match either option'),
+  'client-cert-auth': flag('mTLS: require clients and members to present a certificate signed by --tls-ca'),
+  'tls-min-version': option('VERSION', 'minimum TLS version: TLS1.2 or TLS1.3 (default TLS1.2)'),
+  'cipher-suites': option(
+    'NAME,…',
+    'allowed TLS 1.2 cipher suites, such as TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384 (default: those of Node.js)',
+  ),
+  'tls-crl': option('FILE', 'certificate revocation lists (default: none)'),
+  [CLIENT_NAMES.hosts]: option('HOST,…', 'allowed host names in client certificates (default: any)'),
+  [CLIENT_NAMES.common]: option(
+    'NAME,…',
+    'allowed common names in client certificates; matching either list is enough (default: any)',
+  ),
+  [PEER_NAMES.hosts]: option('HOST,…', 'allowed host names in member certificates (default: any)'),
+  [PEER_NAMES.common]: option(
+    'NAME,…',
+    'allowed common names in member certificates; matching either list is enough (default: any)',
+  ),
 }
 
 /** OID of extendedKeyUsage's clientAuth (RFC 5280 section 4.2.1.12). */

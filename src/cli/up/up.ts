@@ -44,19 +44,17 @@ import { openNodeWorld, readPageFiles } from '../../platform/world/node/index.ts
 const BREAKABLE_DATA = './skein-breakable'
 
 export const UP_OPTIONS: OptionSpecs = {
-  servers: option('N', 'number of servers of a new cluster (default 5); an odd one survives the most failures'),
-  port: option('P', `port of S1; the others get the next ones (default ${DEFAULT_PORT}, or as at the last start)`),
-  data: option('DIR', `directory for all files of the cluster (default ${DEFAULT_DATA})`),
-  'log-level': option(
-    'LEVEL',
-    `what the servers log to DIR/S1/server.log and so on: ${LOG_LEVELS.join(', ')} (default info)`,
+  servers: option('N', 'number of servers in a new cluster, preferably odd (default 5)'),
+  port: option(
+    'PORT',
+    `port of S1; the others use the following ports (default ${DEFAULT_PORT}, or as at the last start)`,
   ),
+  data: option('DIR', `directory for all files of the cluster (default ${DEFAULT_DATA})`),
+  'log-level': option('LEVEL', `level of each server’s DIR/NAME/server.log: ${LOG_LEVELS.join(', ')} (default info)`),
   ...MAINTENANCE_OPTIONS,
   ...HOST_OPTIONS,
-  breakable: flag(
-    `also serve a page on which you cut links, stop servers and see what happens (default directory ${BREAKABLE_DATA})`,
-  ),
-  welcome: flag('write a value, read it back, and show what to try next'),
+  breakable: flag(`also serve a page for injecting partitions and crashes (default directory ${BREAKABLE_DATA})`),
+  welcome: flag('write a value, read it back, and suggest next steps'),
 }
 
 const NO_LEADER_NOTICE_MS = 5_000

@@ -15,18 +15,20 @@ export type ServerOptions = {
   readonly dataDirectory: string
   /** The listen address, shared by clients and peers. */
   readonly listen: Address
-  /** Extra listen addresses by space name, for clients that cannot send Skein's metadata, such as etcd's. */
+  /**
+   * Extra listen addresses by space name, for clients that cannot send Skein's metadata, such as etcd's. Default: none.
+   */
   readonly listenSpaces?: Readonly<Record<string, Address>>
   /** The address advertised to peers and clients. Default: the listen address. */
   readonly advertise?: Address
   /**
    * Bootstraps a cluster of these servers. Give each the same list, in any order: cluster and member ids derive from
-   * it. Used only at first start.
+   * it. Used only at first start. Default: none.
    */
   readonly cluster?: readonly BootstrapMember[]
   /**
    * Alternative to `cluster`: endpoints of a running cluster to join. The server adds itself unless a member has its
-   * address. Used only at first start.
+   * address. Used only at first start. Default: none.
    */
   readonly join?: readonly Address[]
   /**
@@ -34,8 +36,12 @@ export type ServerOptions = {
    * server generates at first start.
    */
   readonly clusterKey?: Uint8Array
-  /** Distinguishes the ids of clusters with the same server names, like etcd's `--initial-cluster-token`. */
+  /**
+   * Distinguishes the ids of clusters with the same server names, like etcd's `--initial-cluster-token`. Default:
+   * empty.
+   */
   readonly clusterToken?: string
+  /** The storage engine. `memory` holds all data in RAM. Default: `lmdb`. */
   readonly engine?: 'lmdb' | 'memory'
   /** The Raft election timeout. Default: 1000, minimum: 50. */
   readonly electionTimeoutMs?: number
@@ -48,12 +54,12 @@ export type ServerOptions = {
   readonly spareCopyDelayMs?: number
   /**
    * TLS for the listener. `requestClientCert` enables mTLS for clients and peers, except for the health probes
-   * (`/livez`, `/readyz`, `/health`, `/version`).
+   * (`/livez`, `/readyz`, `/health`, `/version`). Default: no TLS.
    */
   readonly tls?: TlsOptions
   /** Peer TLS: this server's certificate and the names allowed in peers' certificates. Default: `tls`. */
   readonly peerTls?: TlsOptions
-  /** Allows listening on a non-loopback address without TLS. */
+  /** Allows listening on a non-loopback address without TLS. Default: false. */
   readonly insecure?: boolean
   /** Time after which a request fails with `timed-out`. Default, as in etcd: 5000 plus two election timeouts. */
   readonly requestTimeoutMs?: number
@@ -61,7 +67,10 @@ export type ServerOptions = {
   readonly quotaBytes?: number
   /** Idle lifetime of an auth token, like etcd's `--auth-token-ttl`. Default: 5 minutes. */
   readonly authTokenTtlMs?: number
-  /** Issues JWTs signed with these keys, like etcd's `--auth-token jwt`. Must match on all servers. */
+  /**
+   * Issues JWTs signed with these keys, like etcd's `--auth-token jwt`. Must match on all servers. Default: simple
+   * tokens.
+   */
   readonly jwt?: JwtOptions
   /** Password hashing cost, like etcd's `--bcrypt-cost`: 4 to 31, each step doubling the time. Default: 10. */
   readonly bcryptCost?: number
@@ -77,24 +86,25 @@ export type ServerOptions = {
    * disables it.
    */
   readonly replaceAfterMs?: number
-  /** This server's failure domains. A space's replicas are spread across zones and machines. */
+  /** This server's zone. A space's replicas are spread across zones. Default: none. */
   readonly zone?: string
+  /** This server's machine, if several servers share one. Replicas are spread across machines. Default: none. */
   readonly machine?: string
   /** Allowed CORS origins. Default: none. etcd's default `['*']` lets any web page read and write the store. */
   readonly cors?: readonly string[]
   /**
    * Extra allowed `Host` names (no ports) on a loopback listener without TLS, which rejects others to prevent DNS
    * rebinding. IP addresses, dotless names, `*.localhost` and members' hosts are always allowed. S3 clients may prefix
-   * these names with a bucket.
+   * these names with a bucket. Default: none.
    */
   readonly httpHosts?: readonly string[]
   /** Restrictions that etcd's flags can ask for. `skein etcd` sets them. */
   readonly access?: AccessRules
-  /** Serves the console to everyone. Otherwise a non-loopback server serves it only with auth or mTLS enabled. */
+  /** Serves the console to everyone. By default a non-loopback server serves it only with auth or mTLS enabled. */
   readonly console?: boolean
   /** Memory and disk limits. The defaults assume a dedicated machine. */
   readonly tuning?: Partial<Tuning>
-  /** Addresses to dial instead of the advertised ones, by member name. Tests use this for proxies. */
+  /** Addresses to dial instead of the advertised ones, by member name. For proxies. Default: none. */
   readonly dialOverrides?: Readonly<Record<string, Address>>
   /** For tests: starts a new cluster without raising its feature level, as if upgraded from an older version. */
   readonly beginsAsOlder?: boolean

@@ -21,30 +21,26 @@ export function spaceMetrics(spaces: readonly MeasuredSpace[]): readonly Metric[
   const counter = (name: string, help: string, of: (space: Measured) => number): void => {
     for (const space of measured) metrics.counter(name, help, of(space), space.labels)
   }
-  gauge('skein_space_has_leader', 'Whether this copy of the space knows a leader.', ({ status }) =>
+  gauge('skein_space_has_leader', 'Whether this replica of the space knows a leader.', ({ status }) =>
     status.leader === undefined ? 0 : 1,
   )
-  gauge('skein_space_is_leader', 'Whether this server leads the space.', ({ status }) =>
+  gauge('skein_space_is_leader', 'Whether this server is the leader of the space.', ({ status }) =>
     status.role === 'leader' ? 1 : 0,
   )
-  gauge(
-    'skein_space_voters',
-    'Copies that the space counts for a majority.',
-    ({ status }) => status.config.voters.length,
-  )
+  gauge('skein_space_voters', 'Voting replicas of the space.', ({ status }) => status.config.voters.length)
   gauge('skein_space_revision', 'Revision of the space.', ({ status }) => status.revision)
   gauge('skein_space_compact_revision', 'Last compacted revision of the space.', (space) => space.compactedRevision)
   gauge(
     'skein_space_apply_backlog',
-    'Committed in the space and not applied here.',
+    'Entries of the space committed but not yet applied on this server.',
     ({ status }) => status.commitIndex - status.appliedIndex,
   )
-  gauge('skein_space_keys', 'Keys that the space has.', ({ stats }) => stats.keys ?? 0)
-  gauge('skein_space_leases', 'Leases that the space has.', ({ stats }) => stats.leases)
-  gauge('skein_space_alarms', 'Alarms that are raised in the space.', ({ stats }) => stats.alarms)
-  gauge('skein_space_watchers', 'Watches of the space that are open here.', ({ stats }) => stats.watches.watchers)
-  counter('skein_space_puts_total', 'Keys of the space written.', ({ stats }) => stats.watches.puts)
-  counter('skein_space_deletes_total', 'Keys of the space deleted.', ({ stats }) => stats.watches.deletes)
+  gauge('skein_space_keys', 'Live keys in the space.', ({ stats }) => stats.keys ?? 0)
+  gauge('skein_space_leases', 'Live leases in the space.', ({ stats }) => stats.leases)
+  gauge('skein_space_alarms', 'Active alarms in the space.', ({ stats }) => stats.alarms)
+  gauge('skein_space_watchers', 'Open watches of the space on this server.', ({ stats }) => stats.watches.watchers)
+  counter('skein_space_puts_total', 'Keys written in the space.', ({ stats }) => stats.watches.puts)
+  counter('skein_space_deletes_total', 'Keys deleted in the space.', ({ stats }) => stats.watches.deletes)
   for (const { labels, status, stats } of measured) if (status.role === 'leader') addQueues(metrics, labels, stats)
   return metrics.list
 }
@@ -54,12 +50,12 @@ function addQueues(metrics: Metrics, labels: { readonly space: string }, { queue
   const { nowMs, figures } = queues()
   const secondsSince = (ms: number): number => Math.max(0, nowMs - ms) / 1_000
   for (const { name, waitsSinceMs = nowMs } of figures) {
-    const help = 'For how long the job that is next has been ready. 0 if no job waits.'
+    const help = 'How long the next job has been ready, or 0. Only the leader reports it.'
     metrics.gauge('skein_queue_waits_seconds', help, secondsSince(waitsSinceMs), { ...labels, queue: name })
   }
   for (const { name: queue, ticks } of figures)
     for (const { name, dueMs } of ticks) {
-      const help = 'For how long the next tick of a repeated job has been due. 0 if it has yet to come.'
+      const help = 'How long the next run of a repeating job is overdue, or 0. Only the leader reports it.'
       metrics.gauge('skein_queue_tick_late_seconds', help, secondsSince(dueMs), { ...labels, queue, tick: name })
     }
 }
@@ -74,9 +70,10 @@ export type MeasuredReplica = {
 export function availableMetrics(spaces: readonly MeasuredReplica[]): readonly Metric[] {
   const metrics = new Metrics()
   for (const { name, writes } of spaces)
-    metrics.gauge('skein_space_writes', 'Writes that this copy of an available space has.', writes, { space: name })
-  const help =
-    'For how long a copy of an available space has lacked a write that another one has, as far as this server knows.'
+    metrics.gauge('skein_space_writes', 'Writes that this replica of an available space has applied.', writes, {
+      space: name,
+    })
+  const help = 'Replication lag of a replica of an available space, as far as this server knows.'
   for (const { name, distances } of spaces)
     for (const { name: copy, behindMs, awayMs, unknown } of distances) {
       // A replica that has never reported counts as lagging for its whole downtime.
