@@ -14,7 +14,7 @@ const shell = (script: string): { code: number | null; stdout: string; stderr: s
 
 test('a closed pipe causes no error or stack trace', () => {
   const { stdout, stderr } = shell('"$1" "$2" explain | head -n 1')
-  assert.match(stdout, /^not-leader +This server does not lead[^\n]*\n$/)
+  assert.match(stdout, /^not-leader +This server is not the leader[^\n]*\n$/)
   assert.equal(stderr, '')
   assert.equal(shell('("$1" "$2" explain no-leader; echo $? >&2) | :').stderr, '0\n')
 })

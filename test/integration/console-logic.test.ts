@@ -333,7 +333,7 @@ test('only a whole command is offered to be copied', () => {
   })
   for (const text of [
     'Pass a reachable address with --endpoints, or run skein doctor where the servers run.',
-    'Nothing to do: skein member list shows who votes.',
+    'Nothing to do: skein member list shows the voters.',
     'replace the server: skein member replace OLD NEW HOST:PORT, then start the new one',
   ])
     assert.deepEqual(parts.adviceIn(text), { advice: text })

@@ -18,6 +18,7 @@ import { createTestCa } from '../support/certificates.testkit.ts'
 import type { TestCluster } from '../support/cluster.testkit.ts'
 import { startCluster } from '../support/cluster.testkit.ts'
 import { missing, startEtcd } from '../compatibility/etcd/etcd.testkit.ts'
+import { METRICS } from '../docs/reference/metrics.ts'
 import type { Family } from '../support/exposition.ts'
 import { parseExposition } from '../support/exposition.ts'
 
@@ -272,6 +273,15 @@ describe('/metrics', () => {
     assert.ok(valueOf(families, 'skein_queue_waits_seconds', labels) < 60)
     const lateSeconds = valueOf(families, 'skein_queue_tick_late_seconds', { ...labels, tick: 'nightly' })
     assert.ok(lateSeconds >= 599 && lateSeconds < 660, `${lateSeconds} s`)
+  })
+
+  test('the reference has every served metric, with its type and labels', async () => {
+    for (const { name, type, samples } of parseExposition(await scrape(cluster.endpoints[0] as string))) {
+      const documented = METRICS.find((family) => family.name === name)
+      assert.equal(documented?.type, type, name)
+      for (const label of samples.flatMap(({ labels }) => Object.keys(labels)))
+        assert.ok(label === 'le' || documented.labels.includes(label), `${name} ${label}`)
+    }
   })
 
   test('the sample rules and dashboard use only existing metrics', { skip: missing('openssl') }, async (t) => {

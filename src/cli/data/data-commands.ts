@@ -8,7 +8,6 @@ import { del, DEL_OPTIONS, get, GET_OPTIONS, put, PUT_OPTIONS, txn } from './kv.
 import { log, LOG_OPTIONS } from './log.ts'
 import { lease, LEASE_OPTIONS } from './lease.ts'
 import { queue, QUEUE_OPTIONS } from './queue.ts'
-import { space } from '../cluster/space.ts'
 import { deleteRegister, getRegister, putRegister, value, VALUE_OPTIONS } from './crdt-value.ts'
 import { watch, WATCH_OPTIONS } from './watch.ts'
 import { watchValues } from './crdt-watch.ts'

@@ -171,5 +171,5 @@ test('serves, persists its data, and leaves an etcd’s data directory untouched
   const { code, stderr } = await skein(['etcd', '--data-dir', old])
   assert.equal(code, 1)
   assert.match(stderr, /old has the data of an etcd, which stays as it is\n {2}Stop that etcd, [^]*skein restore /)
-  assert.match((await skein(['etcd', '-h'])).stdout, /run one server with the flags/)
+  assert.match((await skein(['etcd', '-h'])).stdout, /run one server as a drop-in replacement/)
 })

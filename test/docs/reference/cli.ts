@@ -1,0 +1,78 @@
+/** docs/reference/cli.md, from the command table. */
+import { CLIENT_OPTIONS, DATA_OPTIONS } from '../../../src/cli/client-session.ts'
+import type { Subcommand } from '../../../src/cli/command.ts'
+import { COMMANDS, withSubcommands } from '../../../src/cli/commands.ts'
+import { EXIT } from '../../../src/cli/exit.ts'
+import { formsOf } from '../../../src/cli/help.ts'
+import type { OptionSpecs } from '../../../src/cli/options.ts'
+import { COMMON_OPTIONS } from '../../../src/cli/options.ts'
+import { block, code, page, prose, table } from './markdown.ts'
+import { membersOf } from './source.ts'
+
+const TOP_LEVEL = await Promise.all(COMMANDS.map(withSubcommands))
+
+/** Every runnable command. A subcommand has its full name, such as `lab run`. */
+export const ALL_COMMANDS: readonly Subcommand[] = TOP_LEVEL.flatMap(
+  (command): readonly Subcommand[] =>
+    command.subcommands?.map((subcommand) => ({
+      ...subcommand,
+      name: `${command.name} ${subcommand.name}`,
+      examples: subcommand.examples.map((example) => `${command.name} ${example}`),
+    })) ?? [command],
+)
+
+const sentence = (text: string): string => `${text.charAt(0).toUpperCase()}${prose(text.slice(1))}.`
+
+export function optionTable(options: OptionSpecs): string {
+  const rows = Object.entries(options)
+    .filter(([, { hidden }]) => hidden !== true)
+    .map(([name, { value, help }]) => [code(`--${name} ${value}`.trim()), prose(help)])
+  return table(['Option', 'Description'], rows)
+}
+
+/** Lists a command's own options, and links to the shared ones. */
+function optionsOf({ name, options }: Subcommand): readonly string[] {
+  if (name === 'server') return ['Options: see [Configuration](configuration.md#server-flags).']
+  const isShared = (option: string): boolean => options[option] === DATA_OPTIONS[option]
+  const connects = Object.keys(CLIENT_OPTIONS).every(isShared)
+  const own = Object.entries(options).filter(([option]) => !(connects && isShared(option)))
+  const link = `Takes the [connection options](#connection-options)${isShared('space') ? ' and `--space`' : ''}.`
+  return [...(own.length > 0 ? [optionTable(Object.fromEntries(own))] : []), ...(connects ? [link] : [])]
+}
+
+function sectionOf(command: Subcommand): readonly string[] {
+  const { name, summary, details = [], examples } = command
+  // Indented details are a sample of input, whose empty lines matter.
+  const paragraphs = details
+    .join('\n')
+    .split(/\n\n((?: {2}.*\n\n)+)/)
+    .flatMap((text, i) => (i % 2 === 1 ? [block([text.trimEnd()])] : text.split('\n').filter(Boolean).map(prose)))
+  return [
+    `### skein ${name}`,
+    sentence(summary),
+    block(formsOf(command).map((form) => `skein ${name} ${form}`.trim())),
+    ...paragraphs,
+    ...optionsOf(command),
+    'Examples:',
+    block(examples.map((example) => `skein ${example}`)),
+  ]
+}
+
+export function cliPage(): string {
+  const index = ALL_COMMANDS.map(({ name }) => `[${name}](#skein-${name.replaceAll(' ', '-')})`)
+  const exitCodes = membersOf('cli/exit.ts', 'EXIT').map(({ name, doc }) => [`${EXIT[name as keyof typeof EXIT]}`, doc])
+  return page('Command line', [
+    '`skein help COMMAND` prints the same text. Results go to standard output, progress and errors to standard error.',
+    index.join(' · '),
+    '## Common options',
+    'Options may come before or after arguments, as `--name VALUE` or `--name=VALUE`. Everything after `--` is an argument. `MS` is milliseconds, and a `DURATION` is written like `90s`, `10m` or `1h30m`. See also the [environment variables](configuration.md#environment-variables).',
+    optionTable(COMMON_OPTIONS),
+    '## Connection options',
+    optionTable(DATA_OPTIONS),
+    '## Exit codes',
+    'Exit codes are stable. [Errors](errors.md) has the exit code of each error. `skein lock -- COMMAND` and the `lab` commands have their own.',
+    table(['Code', 'Meaning'], exitCodes),
+    '## Commands',
+    ...ALL_COMMANDS.flatMap(sectionOf),
+  ])
+}

@@ -1,0 +1,71 @@
+/** docs/reference/configuration.md, from the server's flags and the doc comments of the library's option types. */
+import { SERVER_OPTIONS } from '../../../src/cli/server/server.ts'
+import { optionTable } from './cli.ts'
+import { code, page, table } from './markdown.ts'
+import type { Member } from './source.ts'
+import { membersOf } from './source.ts'
+
+/** Options of `Skein.start` that only tests and the lab set. */
+const INTERNAL = new Set(['access', 'beginsAsOlder', 'witness', 'witnessOf', 'createLinks'])
+
+export const START_OPTIONS: readonly Member[] = [
+  ...membersOf('cluster/member/', 'ServerOptions'),
+  ...membersOf('server/embedded/', 'StartOptions'),
+].filter(({ name }) => !INTERNAL.has(name))
+export const CONNECT_OPTIONS: readonly Member[] = membersOf('client/', 'ClientOptions')
+
+/** The code has no table of its variables. `reference.test.ts` checks this one against the source. */
+export const VARIABLES: Readonly<Record<string, string>> = {
+  SKEIN_ENDPOINTS: 'Default of `--endpoints`. `--data` takes precedence.',
+  SKEIN_SPACE: 'Default of `--space`.',
+  SKEIN_USER: 'Default of `--user`: `NAME` or `NAME:PASSWORD`.',
+  SKEIN_TLS_CA: 'Default of a client command’s `--tls-ca`.',
+  SKEIN_COMMAND: 'The command’s name in help and hints. Default: `skein`.',
+  SKEIN_SEED: 'Makes `lab.simulate` run only this seed.',
+  SKEIN_LOCK_KEY: 'Set by `skein lock` for its command: the lock’s key.',
+  SKEIN_LOCK_TOKEN: 'Set by `skein lock` for its command: the fencing token.',
+  ETCD_LOCK_KEY: 'The same as `SKEIN_LOCK_KEY`, for scripts written for `etcdctl lock`.',
+  ETCD_LOCK_REV: 'The same as `SKEIN_LOCK_TOKEN`.',
+  AWS_ACCESS_KEY_ID: 'Access key for backups to S3.',
+  AWS_SECRET_ACCESS_KEY: 'Its secret.',
+  AWS_SESSION_TOKEN: 'Its session token, for temporary credentials.',
+  AWS_SHARED_CREDENTIALS_FILE: 'Credentials file. Default: `~/.aws/credentials`.',
+  AWS_PROFILE: 'Profile in that file. Default: `default`.',
+  AWS_ENDPOINT_URL_S3: 'Default of `--endpoint-url`.',
+  AWS_ENDPOINT_URL: 'The same, with lower precedence.',
+  AWS_REGION: 'Default of `--region`.',
+  AWS_DEFAULT_REGION: 'The same, with lower precedence.',
+  AWS_CA_BUNDLE: 'CA certificates for the S3 endpoint.',
+  REDIS_URL: 'Default of `skein import --url`.',
+  DATABASE_URL: 'Default of `skein export --url`.',
+  OTEL_SERVICE_NAME: 'Service name in a client’s default `name`.',
+  OTEL_SEMCONV_STABILITY_OPT_IN: '`rpc` selects OpenTelemetry’s stable RPC attributes, `rpc/dup` both old and stable.',
+  NO_COLOR: 'Disables coloured output.',
+}
+
+const memberTable = (members: readonly Member[]): string =>
+  table(
+    ['Option', 'Type', 'Description'],
+    members.map(({ name, type, doc, isOptional }) => [code(name), code(type), isOptional ? doc : `${doc} Required.`]),
+  )
+
+export function configurationPage(): string {
+  return page('Configuration', [
+    'Skein has no configuration file. A server takes flags, or options if it is embedded.',
+    '## Server flags',
+    'The flags of [`skein server`](cli.md#skein-server). `MS` is milliseconds, and a `DURATION` is written like `90s`, `10m` or `1h30m`.',
+    optionTable(SERVER_OPTIONS),
+    '## Embedded server options',
+    'The options of `Skein.start`. A name ends in its unit: `Ms` or `Bytes`. A single server needs only `dataDirectory`: its name defaults to `S1`, and its address to `127.0.0.1:7701`.',
+    memberTable(START_OPTIONS),
+    '## Client options',
+    'The options of `Skein.connect`.',
+    memberTable(CONNECT_OPTIONS),
+    '## Environment variables',
+    table(
+      ['Variable', 'Description'],
+      Object.entries(VARIABLES).map(([name, description]) => [code(name), description]),
+    ),
+    '[`skein etcd`](cli.md#skein-etcd) also reads each of its flags from a variable, such as `ETCD_DATA_DIR` for `--data-dir`.',
+  ])
+}

@@ -1,0 +1,27 @@
+/** docs/reference/errors.md, from the table of error codes. */
+import { exitCodeFor } from '../../../src/cli/exit.ts'
+import type { FailureCode } from '../../../src/platform/base/index.ts'
+import { FAILURES } from '../../../src/platform/base/index.ts'
+import { code, page, prose, table } from './markdown.ts'
+
+const WARNINGS = [
+  ['`callback-failed`', 'An application callback threw, such as `onError` or `onCall`. Skein continued.'],
+  ['`value-incomplete`', 'A value contains something that JSON stores as `{}`, such as a Map or a Set.'],
+  ['`unknown-option`', 'A call has no option of this name, and ignored it.'],
+  ['`SKEIN_DEVICES`', 'The application could not issue a token to an offline client.'],
+  ['an error code', 'An error in the background, for example in a worker without `onError`.'],
+]
+
+export function errorsPage(): string {
+  const rows = (Object.keys(FAILURES) as FailureCode[]).sort().map((name) => {
+    const { meaning, hint, retryable } = FAILURES[name]
+    return [code(name), prose(meaning), prose(hint), retryable ? 'yes' : 'no', `${exitCodeFor(name)}`]
+  })
+  return page('Errors', [
+    'The library throws `SkeinError`, with a stable `code`, a `retryable` flag and a `hint`. The command line prints the same fields with `--json`, and `skein explain CODE` prints an entry of this table. An error is retryable if the same request may succeed later.',
+    table(['Code', 'Meaning', 'What to do', 'Retryable', 'Exit code'], rows),
+    '## Warnings',
+    "Problems that no call can report become process warnings, for `process.on('warning', …)`.",
+    table(['Code', 'Meaning'], WARNINGS),
+  ])
+}

@@ -1,0 +1,86 @@
+/** docs/reference/limits.md: the limits that users can reach, with values from the constants that enforce them. */
+import { LIMITS } from '../../../src/cluster/member/limits.ts'
+import { page, table } from './markdown.ts'
+import { constant } from './source.ts'
+
+const count = (value: number): string => value.toLocaleString('en-US')
+
+function bytes(value: number): string {
+  const units = [['GiB', 2 ** 30] as const, ['MiB', 2 ** 20] as const, ['KiB', 2 ** 10] as const]
+  const unit = units.find(([, size]) => value >= size && value % (size / 2) === 0)
+  return unit === undefined ? `${count(value)} bytes` : `${value / unit[1]} ${unit[0]}`
+}
+
+const days = (ms: number): string => (ms === 86_400_000 ? '1 day' : `${count(ms / 86_400_000)} days`)
+
+const SECTIONS: Readonly<Record<string, readonly (readonly [what: string, limit: string])[]>> = {
+  'Keys and transactions': [
+    ['Key (a zero byte counts twice; etcd has no limit)', bytes(constant('storage/mvcc/', 'MAX_KEY_BYTES'))],
+    ['Request, including all keys and values', bytes(LIMITS.maxRequestBytes)],
+    ['Response (`scan` paginates larger ranges)', bytes(constant('storage/mvcc/', 'MAX_RESPONSE_BYTES'))],
+    ['Comparisons, or operations in one branch, of a transaction', count(constant('storage/mvcc/', 'MAX_TXN_OPS'))],
+    ['The same in total, including nested transactions', count(constant('storage/mvcc/', 'MAX_TOTAL_TXN_OPS'))],
+    ['Keys that one write may read', count(constant('storage/mvcc/', 'MAX_PAIRS_PER_WRITE'))],
+    ['Keys held to sort a range other than by ascending key', count(constant('storage/mvcc/', 'MAX_SORTED_PAIRS'))],
+    ['Leases per space', count(constant('storage/mvcc/', 'MAX_LEASES'))],
+    ['Lease TTL', `${count(constant('storage/mvcc/', 'MAX_LEASE_TTL'))} seconds`],
+    ['Watches per replica', count(constant('storage/mvcc/', 'MAX_WATCHERS'))],
+    ['Storage per space, by default (`--quota-bytes`)', bytes(constant('cluster/member/', 'DEFAULT_QUOTA_BYTES'))],
+  ],
+  'Clusters and spaces': [
+    ['Members', count(constant('replication/replica/', 'MAX_MEMBERS'))],
+    ['Permanent learners', count(constant('replication/replica/', 'MAX_LEARNERS'))],
+    ['Members joining at once', count(constant('replication/replica/', 'MAX_JOINING'))],
+    ['Spaces', count(constant('replication/replica/', 'MAX_SPACES'))],
+    ['Replicas per space', count(constant('protocol/wire/', 'MAX_REPLICATION_FACTOR'))],
+    ['Space name', bytes(constant('protocol/wire/', 'MAX_SPACE_NAME_BYTES'))],
+    ['Shards of all sharded spaces together', count(constant('replication/replica/', 'MAX_SHARDS'))],
+    ['Initial shards of a space', count(constant('protocol/wire/', 'MAX_INITIAL_SHARDS'))],
+    ['Concurrent splits', count(constant('replication/replica/', 'MAX_CONCURRENT_SPLITS'))],
+  ],
+  'Available spaces and offline clients': [
+    ['Names of a value, its map and its element together', bytes(constant('replication/crdt/', 'MAX_ENTRY_KEY_BYTES'))],
+    ['Operations per write', count(constant('api/etcd/', 'MAX_OPERATIONS'))],
+    ['Watches per client and space', count(constant('client/available/', 'MAX_WATCHES'))],
+    ['Writes per batch of an offline client', count(constant('client/offline/', 'MAX_BATCH_WRITES'))],
+    ['Lifetime of an offline client’s token', days(constant('api/etcd/', 'MAX_TTL_SECONDS') * 1000)],
+  ],
+  Queues: [
+    ['Delay of a job', days(constant('client/queue/push.ts', 'MAX_DELAY_MS'))],
+    ['`timeLimitMs` of a job', days(constant('client/queue/push.ts', 'MAX_TIME_LIMIT_MS'))],
+    ['Backoff between attempts', days(constant('client/queue/', 'MAX_BACKOFF_MS'))],
+    ['`priority` of a job', count(constant('client/queue/', 'MAX_PRIORITY'))],
+    ['`concurrency` of a worker', count(constant('client/queue/', 'MAX_CONCURRENCY'))],
+    ['Queues per space that have metrics', count(constant('storage/mvcc/', 'MAX_QUEUES'))],
+  ],
+  'Object storage': [
+    ['Object key', bytes(constant('objects/s3/', 'MAX_KEY_BYTES'))],
+    ['Stored headers and user metadata of an object', bytes(constant('objects/s3/', 'MAX_METADATA_BYTES'))],
+    ['Single upload, or one part of a multipart upload', bytes(constant('objects/s3/', 'MAX_PART_BYTES'))],
+    ['Parts per multipart upload', count(constant('objects/s3/', 'MAX_PARTS'))],
+    ['Lifecycle rules per bucket', count(constant('objects/s3/', 'MAX_RULES'))],
+    ['Lifetime of a presigned URL', days(constant('objects/s3/', 'MAX_EXPIRES_S') * 1000)],
+    ['Clock skew of a signed request', `${constant('objects/s3/', 'MAX_SKEW_MS') / 60_000} minutes`],
+  ],
+  Authentication: [
+    ['User or role name', bytes(constant('replication/replica/auth/', 'MAX_NAME_BYTES'))],
+    ['Password (bcrypt)', bytes(constant('cluster/member/', 'MAX_PASSWORD_BYTES'))],
+    ['All users and roles of a space', bytes(constant('replication/replica/auth/', 'MAX_BYTES'))],
+  ],
+  'Load on one server': [
+    ['Client connections', count(LIMITS.maxConnections)],
+    ['Concurrent gRPC calls per connection', count(LIMITS.grpc.maxConcurrentCalls)],
+    ['Pending writes per replica', count(LIMITS.replica.maxPendingProposals)],
+    ['Size of the pending writes per replica', bytes(LIMITS.replica.maxPendingBytes)],
+    ['Pending linearizable reads per replica', count(LIMITS.replica.maxPendingReads)],
+    ['Unread responses, before the slowest client is disconnected', bytes(LIMITS.maxUnreadBytes)],
+    ['Concurrent backups', count(constant('api/etcd/', 'MAX_BACKUPS'))],
+  ],
+}
+
+export function limitsPage(): string {
+  return page('Limits', [
+    'Only the quota has a flag. A request that exceeds a size limit fails with `request-too-large` or `invalid-request`, and changes nothing. An overloaded server returns `too-many-requests`. See [Errors](errors.md).',
+    ...Object.entries(SECTIONS).flatMap(([title, rows]) => [`## ${title}`, table(['What', 'Maximum'], rows)]),
+  ])
+}
