@@ -5,12 +5,12 @@
 import { Redis } from 'ioredis'
 import type { Client } from '../src/index.ts'
 import { Skein } from '../src/index.ts'
-import { measureHealing } from './available-healing.ts'
-import { createSpace } from './available-spaces.ts'
-import { othersShare } from './machine.ts'
+import { measureHealing } from './available-partition.ts'
+import { createSpace } from './create-space.ts'
+import { othersShare } from './cpu-usage.ts'
 import { inParallel, pause, quantile } from './operations/row.ts'
-import type { Cluster } from './processes.ts'
-import { startSkein } from './processes.ts'
+import type { Cluster } from './cluster.ts'
+import { startSkein } from './cluster.ts'
 import { startRedis } from './redis.ts'
 
 const VALUE = 'v'.repeat(100)

@@ -8,7 +8,7 @@ import { cpus } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { registers, transactions, writeHistory } from './histories.ts'
-import { makeDirectory, removeDirectory } from './leftovers.ts'
+import { makeDirectory, removeDirectory } from './cleanup.ts'
 
 const MEBIBYTE = 1024 * 1024
 

@@ -27,7 +27,7 @@ import { startCampaign, traceHashOf } from '../src/cli/lab/lab-campaign.ts'
 import { RUN_LIMIT_MS } from '../src/cli/lab/lab-thread.ts'
 import { connectClient } from '../src/client/index.ts'
 import { yieldMacrotask } from '../src/platform/world/node/index.ts'
-import { processorMs } from './processor.ts'
+import { processorMs } from './thread-cpu-time.ts'
 
 const SERVERS = 5
 const CLIENTS = 10

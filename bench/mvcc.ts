@@ -12,8 +12,8 @@ import { openStore } from '../src/storage/mvcc/index.ts'
 import type { PutRequest, RangeRequest } from '../src/protocol/etcd/index.ts'
 import { PUT_DEFAULTS, RANGE_DEFAULTS } from '../src/protocol/etcd/index.ts'
 import { openNodeWorld } from '../src/platform/world/node/index.ts'
-import { makeDirectory, removeDirectory } from './leftovers.ts'
-import { processorMs } from './processor.ts'
+import { makeDirectory, removeDirectory } from './cleanup.ts'
+import { processorMs } from './thread-cpu-time.ts'
 
 const GROUP = groupId(1)
 const SPACE = spaceId(0)

@@ -6,7 +6,7 @@ import type { ChannelModel } from 'amqplib'
 import { connect } from 'amqplib'
 import { freePorts } from '../src/platform/world/node/index.ts'
 import type { Side } from './applications/side.ts'
-import { makeDirectory, run, startProcess } from './leftovers.ts'
+import { makeDirectory, run, startProcess } from './cleanup.ts'
 import { untilSuccess } from './operations/row.ts'
 
 /** The scripts in /usr/sbin switch to the system's `rabbitmq` user and its directories. */

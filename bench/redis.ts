@@ -1,7 +1,7 @@
 /** Starts one Debian redis-server for benchmarks, with `appendfsync always`. */
 import { Redis } from 'ioredis'
 import { freePorts } from '../src/platform/world/node/index.ts'
-import { killProcess, makeDirectory, removeDirectory, startProcess } from './leftovers.ts'
+import { killProcess, makeDirectory, removeDirectory, startProcess } from './cleanup.ts'
 
 export type RedisServer = { readonly port: number; readonly pid: number; stop(): Promise<void> }
 

@@ -4,9 +4,9 @@
  * Each row alternates between them and reports the median.
  */
 import { join } from 'node:path'
-import { othersShare } from '../machine.ts'
+import { othersShare } from '../cpu-usage.ts'
 import { medianOf } from '../operations/row.ts'
-import { startSkein } from '../processes.ts'
+import { startSkein } from '../cluster.ts'
 import { startRedis } from '../redis.ts'
 import { redisSide } from './redis-side.ts'
 import type { Load, Sides } from './rows.ts'

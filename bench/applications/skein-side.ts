@@ -3,7 +3,7 @@ import { promisify } from 'node:util'
 import session from 'express-session'
 import type { Client } from '../../src/index.ts'
 import { codecs, sessionStore, Skein } from '../../src/index.ts'
-import type { Cluster } from '../processes.ts'
+import type { Cluster } from '../cluster.ts'
 import type { Side } from './side.ts'
 import { LIMIT, LOCK_SECONDS, SESSION_SECONDS } from './side.ts'
 

@@ -4,7 +4,7 @@ import { Skein } from '../../src/index.ts'
 import { createMemoryStore, type Edge, openOn } from '../../src/client/offline/index.ts'
 import { warn } from '../../src/platform/world/node/index.ts'
 import { fetchLines, webClock, webRandom } from '../../src/platform/world/web/index.ts'
-import { startSkein } from '../processes.ts'
+import { startSkein } from '../cluster.ts'
 import type { BenchDevice, Side } from './side.ts'
 import { nameOf, textOf, untilTrue } from './side.ts'
 

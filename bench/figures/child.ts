@@ -1,5 +1,5 @@
 /** Measures one section and sends its block to the parent. Arguments: the effort, then a name or `beside DIRECTORY`. */
-import { othersShare } from '../machine.ts'
+import { othersShare } from '../cpu-usage.ts'
 import { compareBuilds, keys } from './keys.ts'
 import type { Block } from './page.ts'
 import { markdownOf } from './page.ts'

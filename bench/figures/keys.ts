@@ -4,10 +4,10 @@ import { Skein } from '../../src/index.ts'
 import { encodePutRequest, encodeRangeRequest, PUT_DEFAULTS, RANGE_DEFAULTS } from '../../src/protocol/etcd/index.ts'
 import type { GrpcLoad } from '../grpc-load.ts'
 import { openLoad } from '../grpc-load.ts'
-import { run } from '../leftovers.ts'
+import { run } from '../cleanup.ts'
 import { keyOf, leaderOf, load, medianOf, quantile } from '../operations/row.ts'
-import type { Cluster } from '../processes.ts'
-import { cpuMs, etcdVersion, startEtcd, startSkein } from '../processes.ts'
+import type { Cluster } from '../cluster.ts'
+import { cpuMs, etcdVersion, startEtcd, startSkein } from '../cluster.ts'
 import type { Effort, Result, Sample, Section } from './section.ts'
 import {
   CHECKPOINT_WAIT_MS,

@@ -1,11 +1,11 @@
 /** S3 puts and gets against Garage and MinIO. */
 import { randomFillSync } from 'node:crypto'
-import { contentOf, MIB } from '../files/content.ts'
-import { startGarage, startMinio } from '../files/peers.ts'
-import type { S3 } from '../files/s3.ts'
-import { connectS3 } from '../files/s3.ts'
-import type { ObjectStore } from '../files/side.ts'
-import { startSkeinSide } from '../files/skein-side.ts'
+import { contentOf, MIB } from '../objects/content.ts'
+import { startGarage, startMinio } from '../objects/peers.ts'
+import type { S3 } from '../objects/s3.ts'
+import { connectS3 } from '../objects/s3.ts'
+import type { ObjectStore } from '../objects/side.ts'
+import { startSkeinSide } from '../objects/skein-side.ts'
 import type { Sample, Section } from './section.ts'
 import { CHECKPOINT_WAIT_MS, inTurns, RATE_LEGEND, rateCells, ROUNDS, sample, WRITE_ROUND_MS } from './section.ts'
 

@@ -13,7 +13,7 @@ export type Result = {
   readonly table: readonly (readonly string[])[]
 }
 
-/** A section runs in its own process, whose exit kills the servers that it started (`leftovers.ts`). */
+/** A section runs in its own process, whose exit kills the servers that it started (`cleanup.ts`). */
 export type Section = {
   readonly name: string
   readonly title: string

@@ -1,6 +1,6 @@
 /** Measures failover time: kills the leader repeatedly, and times the next acknowledged write. */
 import type { Client } from '../../src/client/index.ts'
-import type { Cluster } from '../processes.ts'
+import type { Cluster } from '../cluster.ts'
 import type { Bench, Row } from './row.ts'
 import { leaderOf, pause, quantile, untilSuccess } from './row.ts'
 

@@ -3,8 +3,8 @@
  * installed, Debian's etcd, with the same client. Each row has its own servers and time limit. Exits with 1 if a row
  * fails or Skein misses a target.
  */
-import { etcdVersion, startEtcd, startSkein } from '../processes.ts'
-import { clocks } from './clocks.ts'
+import { etcdVersion, startEtcd, startSkein } from '../cluster.ts'
+import { clocks } from './lease-reads.ts'
 import { embedded } from './embedded.ts'
 import { failover } from './failover.ts'
 import { idle, idleSpaces, idleThousand } from './idle.ts'
@@ -13,8 +13,8 @@ import { leases } from './leases.ts'
 import { restart } from './restart.ts'
 import type { Figure, Row } from './row.ts'
 import { runRow } from './run-row.ts'
-import { snapshots } from './snapshots.ts'
-import { spares, sparesOfFive } from './spares.ts'
+import { snapshots } from './backup-restore.ts'
+import { spares, sparesOfFive } from './lazy-replication.ts'
 import { watchers } from './watchers.ts'
 
 const ROWS: readonly Row[] = [

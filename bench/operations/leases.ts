@@ -1,5 +1,5 @@
 /** Measures the servers' CPU use while one client keeps many leases alive. */
-import { cpuMs } from '../processes.ts'
+import { cpuMs } from '../cluster.ts'
 import type { Row } from './row.ts'
 import { inParallel, pause } from './row.ts'
 

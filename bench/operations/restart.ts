@@ -1,6 +1,6 @@
 /** Measures restart time and memory of a killed server with many keys. */
-import type { Cluster } from '../processes.ts'
-import { cpuMs } from '../processes.ts'
+import type { Cluster } from '../cluster.ts'
+import { cpuMs } from '../cluster.ts'
 import type { Bench, Row } from './row.ts'
 import { keyOf, load, memoryMib, VALUE } from './row.ts'
 

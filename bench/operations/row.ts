@@ -4,7 +4,7 @@ import type { Client } from '../../src/client/index.ts'
 import type { EmbeddedServer, StartOptions } from '../../src/index.ts'
 import type { RequestOp } from '../../src/protocol/etcd/index.ts'
 import { PUT_DEFAULTS } from '../../src/protocol/etcd/index.ts'
-import type { Cluster } from '../processes.ts'
+import type { Cluster } from '../cluster.ts'
 
 export type Figure = {
   readonly what: string

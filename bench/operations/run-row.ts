@@ -3,9 +3,9 @@ import type { Client } from '../../src/client/index.ts'
 import { connectClient } from '../../src/client/index.ts'
 import { Skein } from '../../src/index.ts'
 import { openNodeWorld } from '../../src/platform/world/node/index.ts'
-import { makeDirectory, removeDirectory } from '../leftovers.ts'
-import { othersShare } from '../machine.ts'
-import type { Cluster } from '../processes.ts'
+import { makeDirectory, removeDirectory } from '../cleanup.ts'
+import { othersShare } from '../cpu-usage.ts'
+import type { Cluster } from '../cluster.ts'
 import type { Bench, Figure, Row } from './row.ts'
 
 /** How often the CPU use of other programs is sampled. */

@@ -2,10 +2,10 @@
  * `npm run bench -- files [PART...] [NAMES]` measures object storage on four servers with three replicas. By default all
  * parts run: `listing`, `others` and `loss`. `figures objects` compares puts and gets with Garage and MinIO.
  */
-import { othersShare } from '../machine.ts'
+import { othersShare } from '../cpu-usage.ts'
 import type { Figure } from './loads.ts'
 import { measureListing, measureLoss } from './loads.ts'
-import { measureOthers } from './others.ts'
+import { measureOthers } from './interference.ts'
 import type { S3 } from './s3.ts'
 import { connectS3 } from './s3.ts'
 import type { Side } from './side.ts'

@@ -1,7 +1,7 @@
 /** Measures write latency in another space while objects are put and read at full speed. */
 import { fileURLToPath } from 'node:url'
 import { Skein } from '../../src/index.ts'
-import { killProcess, startProcess } from '../leftovers.ts'
+import { killProcess, startProcess } from '../cleanup.ts'
 import { putsDuring } from '../operations/latency.ts'
 import { inParallel, pause, quantile } from '../operations/row.ts'
 import { MIB, TRAFFIC_BYTES } from './content.ts'

@@ -4,8 +4,8 @@ import { randomBytes } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { killProcess, makeDirectory, removeDirectory, run, startProcess } from './leftovers.ts'
-import { spentMs } from './machine.ts'
+import { killProcess, makeDirectory, removeDirectory, run, startProcess } from './cleanup.ts'
+import { spentMs } from './cpu-usage.ts'
 import { freePorts } from '../src/platform/world/node/index.ts'
 
 export type Cluster = {

@@ -1,8 +1,8 @@
 /** Four Skein servers for the object storage benchmark. */
 import { join } from 'node:path'
 import { Skein } from '../../src/index.ts'
-import { cpuMs, startSkein } from '../processes.ts'
-import { fillNames } from './names.ts'
+import { cpuMs, startSkein } from '../cluster.ts'
+import { fillNames } from './bulk-metadata.ts'
 import { BUCKET } from './s3.ts'
 import { SERVERS, type Side } from './side.ts'
 

@@ -5,7 +5,7 @@
 import { WIDE } from '../layouts.ts'
 import { benchScaling, SIZES } from '../scaling.ts'
 import { compare } from './compare.ts'
-import { benchLargeCut } from './large-cut.ts'
+import { benchLargeCut } from './large-split.ts'
 import { startTheirs } from './redis-side.ts'
 import { benchScans } from './scans.ts'
 import { startOurs } from './skein-side.ts'

@@ -2,8 +2,8 @@
 import { once } from 'node:events'
 import { statSync } from 'node:fs'
 import { join } from 'node:path'
-import { startProcess } from '../leftovers.ts'
-import { SKEIN } from '../processes.ts'
+import { startProcess } from '../cleanup.ts'
+import { SKEIN } from '../cluster.ts'
 import type { Row } from './row.ts'
 import { load, memoryMib } from './row.ts'
 

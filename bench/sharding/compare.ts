@@ -1,5 +1,5 @@
 /** Runs one load on a sharded space and a Redis Cluster: throughput, the pause during resharding, and failover. */
-import { othersShare, spentMs } from '../machine.ts'
+import { othersShare, spentMs } from '../cpu-usage.ts'
 import { inParallel, pause, quantile, untilSuccess } from '../operations/row.ts'
 import type { Share, Side } from './side.ts'
 import { keyOf } from './side.ts'

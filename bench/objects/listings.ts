@@ -3,11 +3,11 @@
  * delimiters. It also reports peak server memory and the longest event-loop stall.
  */
 import { Skein } from '../../src/index.ts'
-import { othersShare } from '../machine.ts'
+import { othersShare } from '../cpu-usage.ts'
 import { memoryMib, quantile } from '../operations/row.ts'
-import type { Cluster } from '../processes.ts'
-import { cpuMs, startSkein } from '../processes.ts'
-import { fillNames } from './names.ts'
+import type { Cluster } from '../cluster.ts'
+import { cpuMs, startSkein } from '../cluster.ts'
+import { fillNames } from './bulk-metadata.ts'
 import { BUCKET, connectS3 } from './s3.ts'
 
 const SERVERS = 3

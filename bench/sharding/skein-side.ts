@@ -3,7 +3,7 @@ import type { Client, SpaceInfo } from '../../src/client/index.ts'
 import { connectClient } from '../../src/client/index.ts'
 import { openNodeWorld } from '../../src/platform/world/node/index.ts'
 import { inParallel, pause, untilSuccess } from '../operations/row.ts'
-import { startSkein } from '../processes.ts'
+import { startSkein } from '../cluster.ts'
 import type { Side } from './side.ts'
 import { folderOf, FOLDERS, FOLDERS_PER_PART, MOST_MOVES, PARTS, SERVERS, VALUE } from './side.ts'
 

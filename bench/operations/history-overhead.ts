@@ -5,7 +5,7 @@
 import { httpGetText } from '../../src/client/index.ts'
 import { parseMetrics } from '../../src/ops/health/index.ts'
 import { openNodeWorld } from '../../src/platform/world/node/index.ts'
-import type { Cluster } from '../processes.ts'
+import type { Cluster } from '../cluster.ts'
 
 const TASKS: ReadonlySet<string> = new Set(['keep-figures', 'count-outages', 'compare-past'])
 

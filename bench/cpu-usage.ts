@@ -1,6 +1,6 @@
 /** Reads from Linux's /proc how much CPU time a benchmark and other programs have used. */
 import { readFileSync } from 'node:fs'
-import { childPids } from './leftovers.ts'
+import { childPids } from './cleanup.ts'
 
 /** The kernel counts CPU time in ticks of 10 ms. */
 const TICK_MS = 10

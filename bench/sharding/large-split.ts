@@ -1,5 +1,5 @@
 /** Measures the duration and network traffic of splitting a large shard. */
-import { othersShare } from '../machine.ts'
+import { othersShare } from '../cpu-usage.ts'
 import { inParallel, pause } from '../operations/row.ts'
 import { costsOf, sum } from '../scaling.ts'
 import { connectOurs, cut } from './skein-side.ts'

@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import { Cluster, Redis } from 'ioredis'
 import { freePorts } from '../../src/platform/world/node/index.ts'
-import { killProcess, makeDirectory, removeDirectory, run, startProcess } from '../leftovers.ts'
+import { killProcess, makeDirectory, removeDirectory, run, startProcess } from '../cleanup.ts'
 
 const SERVERS = 6
 const MASTERS = 3

@@ -3,8 +3,8 @@
  * noise affects both alike.
  */
 import type { Client } from '../../src/client/index.ts'
-import type { Cluster } from '../processes.ts'
-import { cpuMs } from '../processes.ts'
+import type { Cluster } from '../cluster.ts'
+import { cpuMs } from '../cluster.ts'
 import { loseLeader } from './failover.ts'
 import type { Bench, Figure, Row } from './row.ts'
 import { inParallel, medianOf, pause } from './row.ts'

@@ -18,8 +18,8 @@ import {
 } from '../src/protocol/wire/index.ts'
 import type { World } from '../src/platform/world/index.ts'
 import { openNodeWorld } from '../src/platform/world/node/index.ts'
-import { createSpace } from './available-spaces.ts'
-import { makeDirectory, removeDirectory } from './leftovers.ts'
+import { createSpace } from './create-space.ts'
+import { makeDirectory, removeDirectory } from './cleanup.ts'
 import { inParallel, pause } from './operations/row.ts'
 
 const SERVERS = 3
