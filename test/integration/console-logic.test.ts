@@ -24,19 +24,19 @@ type Parts = {
     client: { readonly range: Range },
     asked: { readonly prefix: Uint8Array; readonly most: number; readonly serializable: boolean },
   ): Promise<Listing>
-  filesIn(
+  listObjects(
     buckets: Pick<Client['buckets'], 'files'>,
     place: { readonly bucket: string; readonly folder: string },
     most: number,
     signal: AbortSignal,
   ): ReturnType<Client['buckets']['files']>
-  addressOf(buckets: Pick<Client['buckets'], 'address'>, bucket: string, key: string): Promise<string>
-  layOut(json: string): string
+  downloadPath(buckets: Pick<Client['buckets'], 'address'>, bucket: string, key: string): Promise<string>
+  prettyPrintJson(json: string): string
   editableText(bytes: Uint8Array): string | undefined
   diffLines(before: string, after: string): readonly Line[]
   hrefOf(route: Route): string
   readRoute(hash: string): Route
-  readPast(
+  readKeyHistory(
     client: { readonly history: (asked: { readonly withinMs: number }) => AsyncIterable<{ readonly kv: KeyValue }> },
     asked: { readonly prefix: Uint8Array; readonly isKey: boolean; readonly most: number },
     signal: AbortSignal,
@@ -56,15 +56,15 @@ let parts: Parts
 before(async () => {
   const names = [
     'advice.ts',
-    'folders.ts',
-    'listing.ts',
+    'key-listing.ts',
+    'object-listing.ts',
     'format.ts',
     'diff.ts',
-    'past.ts',
+    'key-history.ts',
     'route.ts',
     'command.tsx',
-    'saving.ts',
-    'restoring.ts',
+    'compare-and-swap.ts',
+    'restore.ts',
   ]
   const { outputFiles } = await build({
     stdin: {
@@ -140,7 +140,7 @@ test('all objects of a folder can be shown despite the server’s page limit', a
   }
   for (const most of [100, 1_600, 3_200]) {
     const place = { bucket: 'photos', folder: '2026/' }
-    const { entries, next } = await parts.filesIn(buckets, place, most, new AbortController().signal)
+    const { entries, next } = await parts.listObjects(buckets, place, most, new AbortController().signal)
     assert.deepEqual([entries, next !== undefined], [all.slice(0, most), most < all.length])
   }
 })
@@ -148,7 +148,7 @@ test('all objects of a folder can be shown despite the server’s page limit', a
 test('an object whose path browsers would normalise is not downloaded, and a command is suggested', async () => {
   const buckets = { address: () => assert.fail('it would be the address of another file') }
   for (const key of ['..', './a', 'a/../b', 'a/.'])
-    await assert.rejects(parts.addressOf(buckets, 'photos', key), (error: Error) =>
+    await assert.rejects(parts.downloadPath(buckets, 'photos', key), (error: Error) =>
       error.message.startsWith(`type skein bucket get photos/${key} FILE instead, because`),
     )
 })
@@ -185,7 +185,7 @@ test('the newest changes are found without reading an hour of a busy store', asy
       },
     }
     const asked = { prefix: utf8(''), isKey: false, most: 20 }
-    const { changes, hasMore } = await parts.readPast(client, asked, new AbortController().signal)
+    const { changes, hasMore } = await parts.readKeyHistory(client, asked, new AbortController().signal)
     const expected = Array.from({ length: 20 }, (_, i) => newest - i * everyMs)
     assert.deepEqual([changes.map(({ kv }) => kv.modRevision), hasMore], [expected, true])
     assert.ok(read <= 4_000, `${read} changes were read, one each ${everyMs} ms`)
@@ -207,7 +207,7 @@ test('the newest of many changes that came at once are found without reading all
     },
   }
   const asked = { prefix: utf8(''), isKey: false, most: 100 }
-  const { changes, hasMore } = await parts.readPast(client, asked, new AbortController().signal)
+  const { changes, hasMore } = await parts.readKeyHistory(client, asked, new AbortController().signal)
   assert.deepEqual([changes.length, changes[0]?.kv.modRevision, hasMore], [100, count, true])
   assert.ok(read < count / 3, `${read} changes were read`)
 })
@@ -223,19 +223,22 @@ test('simultaneous changes are found although they age during the search', async
     },
   }
   const asked = { prefix: utf8(''), isKey: false, most: 100 }
-  const { changes, hasMore } = await parts.readPast(client, asked, new AbortController().signal)
+  const { changes, hasMore } = await parts.readKeyHistory(client, asked, new AbortController().signal)
   assert.deepEqual([changes.length, changes[0]?.kv.modRevision, hasMore], [100, count, true])
 })
 
 test('reformatted JSON keeps its strings and numbers', () => {
   fc.assert(
     fc.property(fc.json(), (json) => {
-      const laidOut = parts.layOut(json)
+      const laidOut = parts.prettyPrintJson(json)
       assert.deepEqual(JSON.parse(laidOut), JSON.parse(json))
       assert.equal(laidOut.replaceAll(/\s/g, ''), json.replaceAll(/\s/g, ''))
     }),
   )
-  assert.equal(parts.layOut('{"id":1234567890123456789,"none":[]}'), '{\n  "id": 1234567890123456789,\n  "none": []\n}')
+  assert.equal(
+    parts.prettyPrintJson('{"id":1234567890123456789,"none":[]}'),
+    '{\n  "id": 1234567890123456789,\n  "none": []\n}',
+  )
 })
 
 test('a value is editable as text only if it round-trips through the page', () => {
