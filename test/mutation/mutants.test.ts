@@ -27,7 +27,11 @@ test('each mutant has a unique name, and an existing scenario with seeds or an e
   for (const mutant of MUTANTS) {
     const { name, edits } = mutant
     if (mutant.test === undefined) assert.ok(scenarios.has(mutant.scenario) && mutant.seeds > 0, name)
-    else assert.ok(readFileSync(`${ROOT}${mutant.test.file}`, 'utf8').includes(`('${mutant.test.name}'`), name)
+    else {
+      // The formatter moves a long title to its own line.
+      const source = readFileSync(`${ROOT}${mutant.test.file}`, 'utf8').replaceAll(/\(\s+/g, '(')
+      assert.ok(source.includes(`('${mutant.test.name}'`), name)
+    }
     assert.ok(edits.length > 0 && /^[a-z][a-z-]*$/.test(name), name)
     for (const { text, replacement } of edits) assert.notEqual(text, replacement, name)
   }
