@@ -21,7 +21,14 @@ const REFERENCE = Object.values(PAGES).join('')
 const isUndocumented = (name: string): boolean => !REFERENCE.includes(`| \`${name}\` |`)
 
 const OPTIONS = ALL_COMMANDS.flatMap(({ name: command, options }) =>
-  Object.entries(options).map(([name, spec]) => ({ ...spec, name, where: `skein ${command} --${name}` })),
+  Object.entries(options).map(([name, { kind, hidden, value, help }]) => ({
+    kind,
+    hidden,
+    value,
+    help,
+    name,
+    where: `skein ${command} --${name}`,
+  })),
 ).filter(({ kind, hidden }) => kind === 'text' && hidden !== true)
 
 test('the generated pages are up to date', () => {
