@@ -74,7 +74,9 @@ function levelsOf({ connect, endpoints: { addresses }, options }: CommandSession
   const client = connect({ ...options, endpoints: addresses })
   const timeoutMs = Math.min(options.timeoutMs ?? STATUS_MS, STATUS_MS)
   return addresses.map(async (address) => {
-    const { level = 0, knownLevel } = await client.status(address, { timeoutMs })
-    return knownLevel === undefined ? MAX_SUPPORTED_LEVEL : level
+    const { level = 0, knownLevel, header } = await client.status(address, { timeoutMs })
+    // A new cluster is at level 0 for a moment, until its first leader raises it.
+    const isNew = level === 0 && header?.revision === 1
+    return knownLevel === undefined || isNew ? MAX_SUPPORTED_LEVEL : level
   })
 }

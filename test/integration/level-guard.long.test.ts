@@ -7,7 +7,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { test } from 'node:test'
 import { LEVELS, quote } from '../../src/platform/base/index.ts'
-import { MAIN, within } from '../../src/cli/cli.testkit.ts'
+import { runHere, MAIN, within } from '../../src/cli/cli.testkit.ts'
 import { startCluster } from '../support/cluster.testkit.ts'
 import { missing } from '../compatibility/etcd/etcd.testkit.ts'
 
@@ -16,6 +16,7 @@ const skip = process.platform === 'linux' ? missing('script') : 'script has othe
 test('on a terminal the command asks, unless it has --yes', { skip }, async (t) => {
   const cluster = await startCluster(1, { beginsAsOlder: true })
   t.after(() => cluster.close())
+  assert.equal((await runHere(['put', 'old', 'data', '--endpoints', cluster.endpoints.join()])).code, 0)
   /** Returns the exit code, whether the command prompted, and the resulting feature level. */
   const type = async (line: string, answer: string): Promise<readonly unknown[]> => {
     const words = [process.execPath, MAIN, ...line.split(' '), '--endpoints', cluster.endpoints.join(',')]

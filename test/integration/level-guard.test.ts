@@ -21,6 +21,7 @@ async function upgradedCluster(t: TestContext): Promise<{ at: readonly string[];
   const cluster = await startCluster(1, { beginsAsOlder: true })
   t.after(() => cluster.close())
   const at = ['--endpoints', cluster.endpoints.join(','), '--timeout-ms', '120000']
+  assert.equal((await runHere(['put', 'old', 'data', ...at])).code, 0)
   return { at, level: () => cluster.servers[0]?.running.status().level ?? -1 }
 }
 
@@ -59,6 +60,21 @@ test('the table knows the level that a command needs, and a script is told when 
     else assert.match(stderr, new RegExp(`ends the way back to ${lost.version}[^]*risen from ${before} to ${level()}:`))
   }
   assert.equal(level(), MAX_SUPPORTED_LEVEL)
+})
+
+test('an empty cluster that has not raised its initial level yet gets no warning', async (t) => {
+  const cluster = await startCluster(1, { beginsAsOlder: true })
+  t.after(() => cluster.close())
+  const { code, stderr } = await runHere([
+    'role',
+    'add',
+    'reader',
+    '--endpoints',
+    cluster.endpoints.join(),
+    '--timeout-ms',
+    '120000',
+  ])
+  assert.deepEqual([code, stderr], [0, ''])
 })
 
 test('with --json the notice is an object', async (t) => {
