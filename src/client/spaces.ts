@@ -248,7 +248,7 @@ export function createSpaceCalls(call: Call): SpaceCalls['spaces'] {
     async allow(name, user, right, options) {
       const number = permissionToNumber(right)
       if (number > 0) return setRight({ name, user, right: number }, options)
-      const rights = 'the right to a space is read, write or readwrite'
+      const rights = 'the permission on a space is read, write or readwrite'
       throw new SkeinError(failure('invalid-request', `${rights}, not ${JSON.stringify(right)}`))
     },
     disallow: async (name, user, options) => setRight({ name, user, right: permissionToNumber(undefined) }, options),

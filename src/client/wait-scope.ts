@@ -79,7 +79,9 @@ export function createScope(world: ClientEnvironment, what: string, options: Wai
   }
   const onSignal = (): void =>
     stop(
-      new SkeinError(failure('cancelled', `${what} was ended by its AbortSignal`), { cause: options.signal?.reason }),
+      new SkeinError(failure('cancelled', `${what} was cancelled by its AbortSignal`), {
+        cause: options.signal?.reason,
+      }),
     )
   const { timeoutMs } = options
   const timer =

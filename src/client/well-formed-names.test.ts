@@ -6,7 +6,7 @@ import { clusterTest } from './simulated.testkit.ts'
 const [ANN, BOB] = ['Ann 🎉', 'Ann 🚀'].map((name) => name.slice(0, 5)) as [string, string]
 /** Both names encode to this. */
 const STORED = 'Ann \uFFFD'
-const REFUSED = { code: 'invalid-request', message: /half a character.*UTF-8 cannot hold it/ }
+const REFUSED = { code: 'invalid-request', message: /lone surrogate.*UTF-8 cannot encode it/ }
 
 clusterTest('rejects writes, locks and limits whose names have a lone surrogate', async ({ clients: [client] }) => {
   const texts = client.with({ codec: codecs.text })

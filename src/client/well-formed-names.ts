@@ -15,8 +15,8 @@ export function encodeWritableName(what: string, name: unknown): Uint8Array {
 
 function problemOf(what: string, name: unknown): SkeinError | undefined {
   if (typeof name !== 'string' || isWellFormedText(name)) return undefined
-  const message = `${what} ${JSON.stringify(name)} has half a character, as after a cut in the middle of an emoji: UTF-8 cannot hold it`
-  const hint = 'Cut texts between characters, as in Array.from(text).slice(0, 20).join("").'
+  const message = `${what} ${JSON.stringify(name)} has a lone surrogate, such as half of an emoji: UTF-8 cannot encode it`
+  const hint = 'Slice strings by code point, as in Array.from(text).slice(0, 20).join("").'
   return new SkeinError({ ...failure('invalid-request', message), hint })
 }
 

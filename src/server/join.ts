@@ -57,7 +57,7 @@ export function askToJoin(world: World, tls: TlsOptions | undefined, warn: (mess
         world.diagnostics.log('warn', 'not-joined-yet', { endpoint, message })
         // Warn only after every endpoint was tried once.
         if (at + 1 === endpoints.length)
-          warn(`it has not joined yet, and goes on for ${JOIN_TIMEOUT_MS / 1_000} s: ${message}`)
+          warn(`it has not joined yet, and keeps trying for ${JOIN_TIMEOUT_MS / 1_000} s: ${message}`)
         if (world.clock.monotonicMs() - startMs >= JOIN_TIMEOUT_MS) return done(err(answer.again))
         world.clock.setTimer(at + 1 < endpoints.length ? 0 : PAUSE_MS, () => ask(at + 1))
         return undefined
@@ -119,7 +119,7 @@ function joinVia(world: World, connection: ServerConnection, asked: JoinRequest,
       const decoded = decodeMemberAddResponse(bytes)
       if (!decoded.ok) return done(decoded)
       const { member, members } = decoded.value
-      if (member === undefined) return done(err(failure('protocol-error', `${endpoint} has added nobody`)))
+      if (member === undefined) return done(err(failure('protocol-error', `${endpoint} has added no member`)))
       begin(cluster, member, members)
       return undefined
     })

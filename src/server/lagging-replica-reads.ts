@@ -16,7 +16,7 @@ const WATCHES: ReadonlySet<string> = new Set(['/etcdserverpb.Watch/Watch', AVAIL
 
 const FAR_BEHIND = failure(
   'stale',
-  'this server has no space left on its disk, and its copy is far behind: watch at another one',
+  'this server has no space left on its disk, and its replica is far behind: watch at another one',
 )
 
 export interface LaggingReplicaReads {

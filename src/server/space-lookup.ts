@@ -62,7 +62,7 @@ export function createSpaceLookup({ server, servicesOf, availableServicesOf }: L
       return { type: 'here', services }
     }
     if (place.type === 'wide') return { type: 'refused', why: shardedSpaceError(name) }
-    if (wasPassedOn) return { type: 'refused', why: failure('space-elsewhere', `no copy of ${name} is served here`) }
+    if (wasPassedOn) return { type: 'refused', why: failure('space-elsewhere', `no replica of ${name} is served here`) }
     if (place.type === 'elsewhere') return place
     return catalogue === 'confirmed' ? { type: 'refused', why: unknownSpace(name, place.names) } : undefined
   }

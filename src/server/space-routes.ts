@@ -168,12 +168,12 @@ const onlyAvailable: ReadonlyMap<string, UnaryHandler> = new Map(
 function otherKind(name: string, path: string): Failure {
   const wide = shardedSpaceNameOf(name)
   if (wide !== undefined)
-    return failure('space-kind', `the space ${wide} is wide, and has keys, transactions and watches only`)
+    return failure('space-kind', `the space ${wide} is sharded, and has keys, transactions and watches only`)
   if (FOR_AVAILABLE.includes(path))
     return failure('space-kind', `the space ${name} is strong, and this needs an available one`)
   return failure('space-kind', `the space ${name} is available, and this needs a strong one`)
 }
 
 function noReplicaReachable(name: string): Failure {
-  return failure('no-leader', `no server that has a copy of the space ${name} answers`)
+  return failure('no-leader', `no server that has a replica of the space ${name} answers`)
 }

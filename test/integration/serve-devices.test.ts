@@ -101,7 +101,10 @@ for (const [name, start] of Object.entries(APPLICATIONS))
     await phone.forget()
 
     const nobody = await fetch(`${url}/token`)
-    assert.deepEqual([nobody.status, await nobody.text()], [403, 'Nobody is logged in who may use a device.'])
+    assert.deepEqual(
+      [nobody.status, await nobody.text()],
+      [403, 'The request has no user who may sync an offline client.'],
+    )
     for (const call of ['push', 'pull']) {
       const stranger = await fetch(`${url}/${call}`, {
         method: 'POST',

@@ -53,7 +53,7 @@ export function clusterHandlers(requests: Requests): ReadonlyMap<string, UnaryHa
         const urls = validateUrls(peerUrls)
         if (!urls.ok) return urls
         if (isLearner && replaces !== 0n)
-          return err(failure('invalid-request', 'a learner that stays one takes nobody’s place'))
+          return err(failure('invalid-request', 'a permanent learner cannot replace a member'))
         const replaced = replaces === 0n ? undefined : memberId(replaces)
         return ok({ type: 'add', peerUrls: urls.value, isLearner, replaces: replaced })
       }),

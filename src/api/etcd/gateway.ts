@@ -112,7 +112,7 @@ export function deviceRoute(path: string): GatewayRoute | undefined {
   }
 }
 
-const NOT_JSON = failure('invalid-request', 'the body is no JSON, or is cut off')
+const NOT_JSON = failure('invalid-request', 'the body is not JSON, or is truncated')
 
 /** Whether the path is under a gateway prefix, even if no method matches. */
 export function isGatewayPath(path: string): boolean {

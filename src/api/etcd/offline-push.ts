@@ -95,7 +95,7 @@ export function refusalOfToken(
   nowMs: number,
 ): Failure | undefined {
   if (life !== copy.clusterId) return failure('authentication-failed', 'the token is for another space')
-  if (nowMs >= endsMs) return failure('authentication-failed', 'the token has ended')
+  if (nowMs >= endsMs) return failure('authentication-failed', 'the token has expired')
   const caller = user === '' ? undefined : { name: user, passwordRevision, revision: passwordRevision }
   return users.refusalLater('read', caller) ?? (write.length > 0 ? users.refusalLater('write', caller) : undefined)
 }

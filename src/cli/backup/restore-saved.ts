@@ -43,7 +43,7 @@ export function chooseMoment(parsed: Parsed, output: Output, open: OpenTarget): 
     const found = all.findLast(({ name }) => name.startsWith(wanted ?? ''))
     if (found === undefined) {
       if (wanted === undefined) return refuse('not-found', 'there is no backup yet')
-      return refuse('not-found', `there is no moment ${wanted}`, 'See all: skein backup list TARGET')
+      return refuse('not-found', `there is no snapshot ${wanted}`, 'See all: skein backup list TARGET')
     }
     const { name, moment, problem } = found
     if (problem !== undefined) {

@@ -71,7 +71,7 @@ test('backup targets', async (t) => {
       [/--at selects nothing/, 'restore', all, '--space', 'orders', '--at', '2020'],
       [/no bucket "nowhere"/, 'restore', target, '--bucket', 'photos', '--to', 'nowhere'],
       [/takes no --space/, 'backup', 'forget', target, '--keep-days', '0', '--space', 'orders'],
-      [/no moment 2020/, 'backup', 'check', target, '--at', '2020'],
+      [/no snapshot 2020/, 'backup', 'check', target, '--at', '2020'],
     ] as const) {
       const { code, stderr } = await skein([...words, ...at])
       assert.notEqual(code, 0)

@@ -13,18 +13,18 @@ const describeResult = (check: Partial<FilesCheck>, without: readonly bigint[] =
   describeCheck({ ...whole, ...check }, without, nameOf).join('\n')
 
 test('one sentence says whether every object is fully replicated', () => {
-  assert.equal(describeResult({}), 'Every file has all its copies.')
+  assert.equal(describeResult({}), 'Every object is fully replicated.')
   const servers = [
     { ...server, isAway: true },
     { ...server, memberId: 2n, late: 4 },
   ]
   assert.equal(
     describeResult({ servers }),
-    'Every file can be read, but not all have all their copies: S1 is away and 4 copies are being made again on S2.',
+    'Every object can be read, but some are under-replicated: S1 is away and 4 replicas are being rebuilt on S2.',
   )
   assert.equal(
     describeResult({ files: [{ ...file, lostBytes: 1024 }] }),
-    'One file cannot be read whole:\n  photos/cat.raw  1 KiB of 2 KiB lost',
+    'One object cannot be read whole:\n  photos/cat.raw  1 KiB of 2 KiB lost',
   )
 })
 
@@ -32,9 +32,9 @@ test('replicas that are not being repaired are reported with reason and fix', ()
   const full = { ...server, memberId: 2n, late: 4, isFull: true }
   assert.equal(
     describeResult({ servers: [server, full], missing: 2 }),
-    'Every file can be read, but not all have all their copies: 6 copies are missing because the disk of S2 takes no more files (free space there, or add a server).',
+    'Every object can be read, but some are under-replicated: 6 replicas are missing because the disk of S2 takes no more files (free space there, or add a server).',
   )
-  assert.equal(describeResult({ servers: [server, { ...full, late: 0 }] }), 'Every file has all its copies.')
+  assert.equal(describeResult({ servers: [server, { ...full, late: 0 }] }), 'Every object is fully replicated.')
 })
 
 test('control characters in object keys are escaped', () => {
@@ -43,26 +43,26 @@ test('control characters in object keys are escaped', () => {
 })
 
 test('--without reports the object data and metadata that would be lost', () => {
-  assert.equal(describeResult({}, [1n]), 'Without S1 no file would be lost.')
+  assert.equal(describeResult({}, [1n]), 'Without S1 no object would be lost.')
   assert.equal(
     describeResult({ files: [file], hasMore: true }, [1n, 2n]),
-    'Without S1 and S2 the content of more than 1 files would be lost:\n  photos/cat.raw  2 KiB\n  and more',
+    'Without S1 and S2 the content of more than 1 objects would be lost:\n  photos/cat.raw  2 KiB\n  and more',
   )
   const starting = { ...server, memberId: 3n, unchecked: 4 }
   assert.match(
     describeResult({ files: [file], servers: [server, starting] }, [1n]),
-    /^Without S1 the content of one file may be lost, as S3 did not compare all files yet:\n/,
+    /^Without S1 the content of one object may be lost, as S3 did not check all objects yet:\n/,
   )
-  assert.match(describeResult({ nameCopiesLeft: 1 }, [1n, 2n]), /^Without S1 and S2 no file could be read/)
-  assert.match(describeResult({ nameCopiesLeft: 0 }, [1n, 2n, 3n]), /^Without S1, S2 and S3 every file would be lost/)
+  assert.match(describeResult({ nameCopiesLeft: 1 }, [1n, 2n]), /^Without S1 and S2 no object could be read/)
+  assert.match(describeResult({ nameCopiesLeft: 0 }, [1n, 2n, 3n]), /^Without S1, S2 and S3 every object would be lost/)
   // A server that is down may never return.
   const away = { ...server, memberId: 2n, isAway: true }
   assert.equal(
     describeResult({ servers: [server, away], nameCopiesLeft: 1 }, [1n]),
-    'Without S1 no file could be read, because most copies of their names are there or away with S2.',
+    'Without S1 no object could be read, because a quorum of the metadata replicas is there or away with S2.',
   )
   assert.match(
     describeResult({ servers: [away], nameCopiesLeft: 0 }, [1n, 3n]),
-    /^Without S1 and S3 no file could be read/,
+    /^Without S1 and S3 no object could be read/,
   )
 })

@@ -73,17 +73,17 @@ type WhatIfServers = { readonly servers: string; readonly unchecked: string; rea
 function describeWhatIf(check: FilesCheck, { servers, unchecked, away }: WhatIfServers): string {
   const { files, nameCopies, nameCopiesLeft } = check
   if (nameCopies > 0 && nameCopiesLeft === 0 && away === '')
-    return `Without ${servers} every file would be lost, because no other server knows their names.`
+    return `Without ${servers} every object would be lost, because no other server has their metadata.`
   const where = away === '' ? 'there' : `there or away with ${away}`
   const stops = lacksMetadataQuorum(check)
-    ? `Without ${servers} no file could be read, because most copies of their names are ${where}`
+    ? `Without ${servers} no object could be read, because a quorum of the metadata replicas is ${where}`
     : undefined
-  if (files.length === 0) return stops === undefined ? `Without ${servers} no file would be lost.` : `${stops}.`
+  if (files.length === 0) return stops === undefined ? `Without ${servers} no object would be lost.` : `${stops}.`
   const content = `the content of ${count(check)}`
   const lost =
     unchecked === ''
       ? `${content} would be lost`
-      : `${content} may be lost, as ${unchecked} did not compare all files yet`
+      : `${content} may be lost, as ${unchecked} did not check all objects yet`
   return stops === undefined ? `Without ${servers} ${lost}:` : `${stops}, and ${lost}:`
 }
 
@@ -97,15 +97,15 @@ function present(check: FilesCheck, nameOf: Names): string {
   const reasons = [
     ...(away.length > 0 ? [`${names(away, nameOf)} ${away.length === 1 ? 'is' : 'are'} away`] : []),
     ...(filled.length > 0
-      ? [`${copies} ${copies === 1 ? 'copy is' : 'copies are'} being made again on ${names(filled, nameOf)}`]
+      ? [`${copies} ${copies === 1 ? 'replica is' : 'replicas are'} being rebuilt on ${names(filled, nameOf)}`]
       : []),
     ...(unchecked.length > 0
-      ? [`${names(unchecked, nameOf)} still ${unchecked.length === 1 ? 'compares its' : 'compare their'} files`]
+      ? [`${names(unchecked, nameOf)} still ${unchecked.length === 1 ? 'checks its' : 'check their'} objects`]
       : []),
     ...lacking(check, nameOf),
   ]
-  if (whole === undefined && reasons.length === 0) return 'Every file has all its copies.'
-  if (whole === undefined) return `Every file can be read, but not all have all their copies: ${listed(reasons)}.`
+  if (whole === undefined && reasons.length === 0) return 'Every object is fully replicated.'
+  if (whole === undefined) return `Every object can be read, but some are under-replicated: ${listed(reasons)}.`
   return reasons.length === 0 ? `${whole}:` : `${whole}, and ${listed(reasons)}:`
 }
 
@@ -114,7 +114,7 @@ function lacking({ servers, missing }: FilesCheck, nameOf: Names): readonly stri
   const full = servers.filter(({ isAway, isFull }) => !isAway && isFull)
   const copies = full.reduce((sum, { late }) => sum + late, missing)
   if (copies === 0) return []
-  const what = `${copies} ${copies === 1 ? 'copy is' : 'copies are'} missing`
+  const what = `${copies} ${copies === 1 ? 'replica is' : 'replicas are'} missing`
   if (full.length === 0) return [what]
   return [`${what} because ${describeFullDisks(full.map(({ memberId }) => nameOf(memberId)))}`]
 }
@@ -134,7 +134,7 @@ const listed = (words: readonly string[]): string =>
   words.length < 2 ? words.join('') : `${words.slice(0, -1).join(', ')} and ${words.at(-1)}`
 
 const count = ({ files, hasMore }: FilesCheck): string =>
-  hasMore ? `more than ${files.length} files` : files.length === 1 ? 'one file' : `${files.length} files`
+  hasMore ? `more than ${files.length} objects` : files.length === 1 ? 'one object' : `${files.length} objects`
 
 /** Object keys are untrusted, so terminal control characters are escaped. */
 const lineOf = ({ bucket, key, sizeBytes, lostBytes, version }: LostFileInfo): string =>

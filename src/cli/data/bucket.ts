@@ -122,7 +122,7 @@ async function openRestored(
     const { isNew } = await calls.restoreBucket({ bucket: name, ...nobody, opens: true })
     if (!isNew) refuse('not-found', `no bucket ${name} waits for the end of a restore`, 'See all: skein bucket list')
     if (output.json) output.object({ event: 'opened', name })
-    else output.print(`${name} can be used, with the files that have come back.`)
+    else output.print(`${name} can be used, with the objects that were restored.`)
     return EXIT.ok
   } finally {
     calls.close()

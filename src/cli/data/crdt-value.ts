@@ -139,6 +139,6 @@ function changeOf(
 function printWritten({ copies }: Written, parsed: Parsed, output: Output): number {
   if (output.json) output.object({ ok: true, copies })
   else if (parsed.text('replicas') === undefined) output.print('OK')
-  else output.print(`OK on ${copies === 1 ? '1 copy' : `${copies} copies`}`)
+  else output.print(`OK on ${copies === 1 ? '1 replica' : `${copies} replicas`}`)
   return EXIT.ok
 }

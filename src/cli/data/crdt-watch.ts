@@ -32,7 +32,7 @@ export async function watchValues(space: AvailableSpace, parsed: Parsed, output:
   void signals.asked.then(() => watched.close())
   onStdoutClosed(() => watched.close())
   try {
-    watched.started.then(() => output.progress('skein: watching; Ctrl-C ends it')).catch(() => undefined)
+    watched.started.then(() => output.progress('skein: watching; Ctrl-C stops it')).catch(() => undefined)
     for await (const change of watched) {
       if (output.json) output.object({ ...plain(change), token: watched.token })
       else output.print(line(change, output))

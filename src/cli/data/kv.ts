@@ -107,7 +107,7 @@ export async function put(client: Client, parsed: Parsed, output: Output): Promi
   const leaseId = parsed.text('lease')
   if (parsed.text('ttl') !== undefined) usage('--ttl is for available spaces; in a strong space, use --lease ID')
   if (parsed.text('replicas') !== undefined)
-    usage('--replicas is for available spaces; in a strong space, a majority of the copies has each write')
+    usage('--replicas is for available spaces; in a strong space, a quorum of the replicas has each write')
   const response = await client.put(keyOf(key, parsed), value, {
     prevKv: parsed.flag('prev'),
     ...(leaseId !== undefined && { lease: leaseIdOf(leaseId) }),

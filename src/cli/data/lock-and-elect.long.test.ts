@@ -34,7 +34,7 @@ describe('skein lock and skein elect', () => {
   })
 
   test('lock list shows holders and waiters', async () => {
-    assert.match((await skein(['lock', 'list', 'listed', ...at])).stdout, /nobody holds a lock/)
+    assert.match((await skein(['lock', 'list', 'listed', ...at])).stdout, /no locks are held/)
     const first = startSkein(['lock', 'listed', ...at])
     await first.line(/^listed\//)
     const second = startSkein(['lock', 'listed', ...at])

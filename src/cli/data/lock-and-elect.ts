@@ -178,7 +178,7 @@ async function listen(election: ReturnType<Client['election']>, output: Output):
   try {
     for await (const leader of election.observe({ signal: stopped.signal })) {
       if (output.json) output.object({ key: leader?.key, leader: leader?.text, token: leader?.token })
-      else if (leader === undefined) output.progress('skein: nobody leads')
+      else if (leader === undefined) output.progress('skein: no leader')
       else {
         output.print(leader.key)
         output.print(leader.text)

@@ -24,7 +24,7 @@ export async function listLocks(client: Client, words: readonly string[], output
       for (const one of waiting) output.object({ ...plain(one), state: 'waits' })
     } else output.print(inOneLine(`${text(name)}: ${sentence(holders, waiting)}`))
   }
-  if (lines.length === 0 && !output.json) output.print('nobody holds a lock')
+  if (lines.length === 0 && !output.json) output.print('no locks are held')
   if (hidden > 0) output.progress(`skein: ${hidden} leases have keys that this user may not read`)
   return EXIT.ok
 }

@@ -20,7 +20,7 @@ function rejectUnsupportedOptions(parsed: Parsed): void {
   const strange =
     ONLY_STRONG.flags.find((name) => parsed.flag(name)) ??
     ONLY_STRONG.texts.find((name) => parsed.text(name) !== undefined)
-  if (strange !== undefined) usage(`--${strange} is for spaces of other kinds, and ${parsed.text('space')} is wide`)
+  if (strange !== undefined) usage(`--${strange} is for spaces of other kinds, and ${parsed.text('space')} is sharded`)
 }
 
 export async function getSharded(space: Space, parsed: Parsed, output: Output): Promise<number> {

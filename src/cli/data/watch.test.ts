@@ -43,7 +43,7 @@ describe('skein watch', () => {
     assert.deepEqual(await running.ended(), { code: 0, signal: null })
     assert.equal(running.stdout(), 'PUT\na1\none\nPUT\na1\none\na1\ntwo\nDELETE\na1\ntwo\na1\n\n')
     // On a busy machine stderr may also have the warning that no server has responded yet.
-    assert.match(running.stderr(), /^skein: watching from revision \d+; Ctrl-C ends it\n$/m)
+    assert.match(running.stderr(), /^skein: watching from revision \d+; Ctrl-C stops it\n$/m)
   })
 
   test('exits when stdout is closed, as under `| head`', async () => {

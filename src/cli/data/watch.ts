@@ -46,7 +46,7 @@ export async function watch(client: Client, parsed: Parsed, output: Output): Pro
     // An error is ignored here, because the loop below throws it as well.
     watched.started
       .then((revision) =>
-        output.progress(`skein: watching from revision ${startRevision ?? revision + 1}; Ctrl-C ends it`),
+        output.progress(`skein: watching from revision ${startRevision ?? revision + 1}; Ctrl-C stops it`),
       )
       .catch(() => undefined)
       .finally(() => clearTimeout(silence))

@@ -45,7 +45,7 @@ export async function runPartitionDemo(
   }) as unknown as CapServers
   const client = connect({ endpoints: places.map(({ address }) => address), timeoutMs: LIMIT_MS })
 
-  narrator.chapter('Five servers keep two spaces, each with a copy on every server.')
+  narrator.chapter('Five servers keep two spaces, each with a replica on every server.')
   await begin(client, places, narrator)
 
   narrator.chapter('The network breaks in two.')
@@ -74,12 +74,12 @@ async function begin(client: Client, places: CapServers, { say: tell }: Narrator
   await first.carts.counter('views').add(10)
   const left = await last.stock.get('book')
   expect(left !== undefined && text(left.value) === '7', 'S5 should have 7 books in stock')
-  await until('all copies have the cart', async () => {
+  await until('all replicas have the cart', async () => {
     const views = await Promise.all(places.map(async ({ carts }) => carts.counter('views').get()))
     return views.every((one) => one === 10)
   })
-  tell('stock is strong: most of its copies agree on each write, in one order.', { strong: 'stock' })
-  tell('carts is available: one copy is enough to write, and the others get it afterwards.', { available: 'carts' })
+  tell('stock is strong: a quorum of its replicas agrees on each write, in one order.', { strong: 'stock' })
+  tell('carts is available: one replica is enough to write, and the others get it afterwards.', { available: 'carts' })
   tell('Written through S1 and read through S5: 7 books in stock, and a book in Ann’s cart.', {})
 }
 
@@ -115,8 +115,8 @@ async function writeOnBothSides(places: CapServers, { say: tell, show }: Narrato
       { cells: [{ text: 'carts (available)' }, done, done] },
     ],
   )
-  tell('This is the CAP theorem: while the network is cut, a space can be consistent or available, but not both.', {})
-  tell('stock stays consistent. Two of five copies refuse, because the other three may decide otherwise.', {})
+  tell('This is the CAP theorem: during a network partition, a space can be consistent or available, but not both.', {})
+  tell('stock stays consistent. Two of five replicas refuse, because the other three may decide otherwise.', {})
   tell('carts stays available. So for now S1 shows a book and a pen in Ann’s cart, and S3 shows a lamp.', {})
 }
 
@@ -127,11 +127,11 @@ async function compareAll(places: CapServers, { say: tell }: Narrator): Promise<
     return JSON.stringify([items, notes, await carts.counter('views').get()])
   }
   const agreed = JSON.stringify([['lamp', 'pen'], ['ring at S3', 'ring at S1'], 12])
-  await until('all copies of the cart agree', async () =>
+  await until('all replicas of the cart agree', async () =>
     (await Promise.all(places.map(all))).every((one) => one === agreed),
   )
   const seconds = ((performance.now() - began) / 1000).toFixed(1)
-  tell(`After ${seconds} s all five copies of carts are equal, and nobody had to decide anything.`, {
+  tell(`After ${seconds} s all five replicas of carts have converged, without coordination.`, {
     seconds: Number(seconds),
     agreed: JSON.parse(agreed) as unknown,
   })

@@ -73,11 +73,11 @@ export async function runFailoverDemo(
   await expectBalance(to(server(first + 3)), '80', false)
   const second = await leaderNow()
   tell(
-    `SIGKILL ends ${dead.map((one) => one.name).join(' and ')}. The other ${quorum} first elect ${server(second).name}, and then save User_Balance=80, after ${(nextMs / 1000).toFixed(1)} s.`,
+    `SIGKILL stops ${dead.map((one) => one.name).join(' and ')}. The other ${quorum} first elect ${server(second).name}, and then save User_Balance=80, after ${(nextMs / 1000).toFixed(1)} s.`,
     { killed: dead.map((one) => one.name), leader: server(second).name, tookMs: Number(nextMs.toFixed(1)) },
   )
 
-  chapter('A third is killed: two of five are no majority.')
+  chapter('A third is killed: two of five are not a quorum.')
   dead.push(server(second))
   await supervisor.kill(server(second).name)
   const left = servers.filter((one) => dead.every((other) => other.name !== one.name))
@@ -129,7 +129,7 @@ async function untilLeaderless(client: Client, left: readonly ServerView[]): Pro
     if (statuses.every((status) => status?.leader === 0n)) return
     expect(
       performance.now() < end,
-      `${LIMIT_MS / 1000} s after the majority was lost a server still believes in a leader`,
+      `${LIMIT_MS / 1000} s after the quorum was lost a server still believes in a leader`,
     )
     await pause(20)
   }

@@ -57,7 +57,7 @@ async function makeSpaces(client: Client, servers: readonly ServerView[], narrat
   const spaces = await untilTrue(client, `each of ${namesOf(servers)} leads ${each} spaces`, (now) =>
     servers.every(({ name }) => ledBy(now, name).length === each),
   )
-  narrator.say(`Each space has a copy on ${namesOf(servers)}, and each server leads ${each} of them:`, {
+  narrator.say(`Each space has a replica on ${namesOf(servers)}, and each server leads ${each} of them:`, {
     leads: leadsOf(spaces, servers),
   })
   showPlaces(spaces, servers, narrator)
@@ -71,12 +71,12 @@ async function untilSpread(
   const began = performance.now()
   load.longestMs()
   const fair = (SPACES.length * REPLICATION_FACTOR) / servers.length
-  const spaces = await untilTrue(client, 'copies and leaders are spread over six servers', (now) =>
+  const spaces = await untilTrue(client, 'replicas and leaders are spread over six servers', (now) =>
     servers.every(({ name }) => ledBy(now, name).length === 1 && Math.abs(replicasOn(now, name).length - fair) <= 1),
   )
   const seconds = secondsSince(began)
   narrator.say(
-    `${namesOf(joined)} were only given the addresses of the first three. After ${seconds} s copies have moved to them, and each of the six servers leads one space:`,
+    `${namesOf(joined)} were only given the addresses of the first three. After ${seconds} s replicas have moved to them, and each of the six servers leads one space:`,
     { joined: joined.map(({ name }) => name), seconds: Number(seconds), leads: leadsOf(spaces, servers) },
   )
   showPlaces(spaces, servers, narrator)
@@ -92,12 +92,12 @@ async function untilHealed(
   const began = performance.now()
   load.longestMs()
   const had = replicasOn(before, lost.name)
-  const spaces = await untilTrue(client, `the copies on ${lost.name} are made again`, (now) =>
+  const spaces = await untilTrue(client, `the replicas on ${lost.name} are rebuilt`, (now) =>
     now.every(({ copies }) => copies.length === REPLICATION_FACTOR && copies.every(({ name }) => name !== lost.name)),
   )
   const seconds = secondsSince(began)
   narrator.say(
-    `SIGKILL ends ${lost.name}, which led ${ledBy(before, lost.name).join(' and ')} and had copies of ${list(had)}. Another server leads at once. The copies are made again on other servers after 3 s; without --replace-after it would be 10 minutes. After ${seconds} s each space has its ${REPLICATION_FACTOR} copies:`,
+    `SIGKILL stops ${lost.name}, which led ${ledBy(before, lost.name).join(' and ')} and had replicas of ${list(had)}. Another server leads at once. The replicas are rebuilt on other servers after 3 s; without --replace-after it would be 10 minutes. After ${seconds} s each space has its ${REPLICATION_FACTOR} copies:`,
     { killed: lost.name, copies: had, seconds: Number(seconds) },
   )
   showPlaces(spaces, left, narrator)
@@ -115,7 +115,7 @@ async function compareAll(
     expect(missing.length === 0, `${name} lacks ${missing.length} acknowledged writes, for instance ${missing[0]}`)
   }
   narrator.say(
-    `Asked one by one, ${namesOf(servers)} answer with all ${load.acknowledged} writes that were acknowledged, whether they have a copy of the space or not.`,
+    `Asked one by one, ${namesOf(servers)} answer with all ${load.acknowledged} writes that were acknowledged, whether they have a replica of the space or not.`,
     { acknowledged: load.acknowledged, failed: load.failed },
   )
 }

@@ -34,12 +34,12 @@ export async function runShardedDemo(
   expect(leader !== undefined, 'the servers have found no leader')
   const users = client.space('users', { kind: 'wide' })
 
-  chapter(`Six servers make one space of ${SPLIT_KEYS.length + 1} parts.`)
+  chapter(`Six servers make one space of ${SPLIT_KEYS.length + 1} shards.`)
   await client.spaces.createWide('users', { cuts: SPLIT_KEYS })
   const shards = await untilLed(client)
   const most = Math.max(...cluster.servers.map(({ name }) => replicasOn(shards, name).length))
-  expect(most < shards.length, `one server has a copy of each of the ${shards.length} parts`)
-  tell(`Each part has its own keys, and copies on three servers. No server has more than ${most} of them.`, {
+  expect(most < shards.length, `one server has a replica of each of the ${shards.length} shards`)
+  tell(`Each shard has its own keys, and replicas on three servers. No server has more than ${most} of them.`, {
     parts: shards.length,
     most,
   })
@@ -71,7 +71,7 @@ export async function runShardedDemo(
     before = key
   }
   expect(found.size === written.size, `${written.size - found.size} users are missing`)
-  tell(`One scan reads all ${found.size} of them, in the order of their keys, from every part.`, { found: found.size })
+  tell(`One scan reads all ${found.size} of them, in the order of their keys, from every shard.`, { found: found.size })
 }
 
 /** Retries during a failover, which takes seconds on a busy machine. */
@@ -113,7 +113,7 @@ async function untilLed(client: Client): Promise<readonly SpaceInfo[]> {
   for (;;) {
     const shards = (await client.spaces.list()).filter(({ part }) => part?.of === 'users')
     if (shards.every(({ leader }) => leader !== undefined)) return shards
-    expect(performance.now() < end, 'a part of the space has no leader')
+    expect(performance.now() < end, 'a shard has no leader')
     await pause(POLL_MS)
   }
 }

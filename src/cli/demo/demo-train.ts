@@ -55,7 +55,7 @@ export async function runTrainDemo(
   if (stage.isWatched) {
     narrator.chapter('Two phones have the same notes, and each can go into a tunnel.')
     narrator.say(`Open this page in a browser: ${page.url}`, { page: page.url })
-    narrator.say('Ctrl-C ends it.', {})
+    narrator.say('Ctrl-C stops it.', {})
     stage.isOpen = true
     await new Promise<never>(() => undefined)
   }

@@ -49,9 +49,7 @@ export function createAvailableBackup(call: Call, all: AvailableWatches['all']):
         // A reset before the first change is harmless.
         if (change === undefined && changes.length === 0) continue
         if (change === undefined)
-          throw new SkeinError(
-            failure('connection-lost', 'the copy that was being saved is lost: begin the backup again'),
-          )
+          throw new SkeinError(failure('connection-lost', 'the replica being backed up is lost: restart the backup'))
         const moreBytes = change.values.reduce((sum, { value }) => sum + value.length, change.element.length)
         if (changes.length === RECORD_CHANGES || (changes.length > 0 && sizeBytes + moreBytes > RECORD_BYTES)) {
           yield encodeAvailableWatchResponse({ changes, token: EMPTY, reset: false })

@@ -120,7 +120,7 @@ function openAvailableWatch<Shown>(
     slot.release()
     unsubscribe()
     open.delete(close)
-    start?.reject(error ?? new SkeinError(failure('connection-lost', 'the watch was closed before it stood')))
+    start?.reject(error ?? new SkeinError(failure('connection-lost', 'the watch was closed before it was established')))
     start = undefined
     wake()
   }

@@ -136,7 +136,7 @@ async function sign(
   try {
     const allowed = await allow()
     if (typeof allowed !== 'object' || allowed === null)
-      return answer(outgoing, 403, 'Nobody is logged in who may use a device.')
+      return answer(outgoing, 403, 'The request has no user who may sync an offline client.')
     return answer(outgoing, 200, await space.deviceToken(allowed))
   } catch (error) {
     const [status] = error instanceof SkeinError ? (STATUS[error.code] ?? UNAVAILABLE) : [500]

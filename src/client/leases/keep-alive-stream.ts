@@ -200,7 +200,7 @@ function check(kept: KeepAliveState): void {
   let isSilent = false
   for (const lease of Array.from(all.values())) {
     if (lease.validUntilMs <= nowMs) {
-      const why = `nobody has confirmed lease ${lease.id.toString(16)} within its time`
+      const why = `no server has renewed lease ${lease.id.toString(16)} within its TTL`
       lose(all, lease, failure('lease-not-found', why))
     } else if (stream.isOpen) {
       const timeoutMs = Math.max(MIN_TIMEOUT_MS, lease.ttlMs * RENEWAL_FRACTION)

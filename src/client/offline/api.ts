@@ -99,7 +99,7 @@ const decoded = (value: string): string => text(fromBase64(value) ?? new Uint8Ar
 /** UTF-8 turns lone surrogates into U+FFFD, so distinct names would collide. */
 function rejectLoneSurrogate(name: string): void {
   if (isWellFormedText(name)) return
-  const why = `the name ${JSON.stringify(name)} has half a character, as after a cut in the middle of an emoji`
+  const why = `the name ${JSON.stringify(name)} has a lone surrogate, such as half of an emoji`
   throw new SkeinError(failure('invalid-request', why))
 }
 

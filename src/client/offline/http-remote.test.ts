@@ -116,7 +116,7 @@ test('a pull closes once with a reason, and refreshes the token only if it may b
     [({ onEnd }) => onEnd(200, 'over'), 'over', 'old'],
     [({ onEnd }) => onEnd(503, 'busy'), '503: busy', 'old'],
     [({ onEnd }) => onEnd(401, 'who?'), '401: who?', 'new'],
-    [({ onLine }) => onLine('{"error":{"message":"the token has ended"}}'), 'the token has ended', 'new'],
+    [({ onLine }) => onLine('{"error":{"message":"the token has expired"}}'), 'the token has expired', 'new'],
     [({ onLine }) => onLine('<html>'), 'the answer is not from a server of Skein', 'new'],
   ]
   for (const [end, why, token] of ends) {

@@ -13,10 +13,10 @@ const MAX_FORMER_NAMES = 1_000
 
 /** Rejection reasons shown to the application. */
 export const REJECTION_REASONS = {
-  unknown: 'outcome-unknown: it may have been added, and nobody can tell',
+  unknown: 'outcome-unknown: it may or may not have been added',
   replaced: 'outcome-unknown: the storage had failed, and something newer may have been sent since',
   deleted: 'the counter was deleted meanwhile',
-  otherLife: 'the space was deleted and made anew',
+  otherLife: 'the space was deleted and recreated',
 } as const
 
 /** Applies a push response to the client's state. */

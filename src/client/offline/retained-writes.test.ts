@@ -80,7 +80,7 @@ test('a recreated space resets the cache and batch numbers, whether a push or pu
     put(stage, 'dHdv')
     if (isAnswered) stage.answer({ type: 'other-life' })
     else stage.hear({ life: '2' })
-    assert.deepEqual(refusals(stage), ['put dHdv the space was deleted and made anew'])
+    assert.deepEqual(refusals(stage), ['put dHdv the space was deleted and recreated'])
     if (isAnswered) stage.hear({ life: '2' })
     else stage.answer(taken('5/3'))
     assert.deepEqual([stage.device.cellsOf(''), [...stage.streams][0]?.seen], [[], []])

@@ -145,7 +145,7 @@ function broadcastStatus(tabs: Tabs, { term, stored, device }: Leadership): void
 function unreadable(tabs: Tabs, now: Leadership): void {
   tabs.lead = undefined
   endLeadership(now)
-  const trouble = 'the browser does not open the storage of this page. Load the page anew if that stays so'
+  const trouble = 'the browser does not open the storage of this page. Reload the page if this persists'
   Object.assign(tabs.status, { isOnline: false, trouble })
   tabs.context.clock.setTimer(LEADER_CHECK_INTERVAL_MS, () => requestLeaderLock(tabs))
   // A closing tab cannot wait for the retry.

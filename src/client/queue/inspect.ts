@@ -178,7 +178,7 @@ export async function retryDeadJob(
     )
     .commit(options)
   if (!succeeded) {
-    const message = `the job ${id} was added again, or revived by somebody else, at the same time`
+    const message = `the job ${id} was added again, or revived by another client, at the same time`
     throw new SkeinError(failure('already-exists', message))
   }
 }

@@ -22,7 +22,7 @@ const IN_FLIGHT_GRACE_MS = 500
 const BACKOFF = { firstMs: 10, longestMs: 500 } as const
 /** How often a call replaces a stale session before it fails. */
 const MAX_NEW_SESSIONS = 3
-export const ENDED = 'the call was ended by its AbortSignal'
+export const ENDED = 'the call was cancelled by its AbortSignal'
 
 /** An event in a call's life cycle. `serverIndex` is the server's index in `InvokerDependencies.connections`. */
 type Event =

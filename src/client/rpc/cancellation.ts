@@ -11,5 +11,5 @@ export const CLOSED: Failure = {
 
 /** The error for an aborted operation that had no effect. Its `cause` is the signal's reason. */
 export function cancelled(what: string, signal: AbortSignal | undefined): SkeinError {
-  return new SkeinError(failure('cancelled', `${what} was ended by its AbortSignal`), { cause: signal?.reason })
+  return new SkeinError(failure('cancelled', `${what} was cancelled by its AbortSignal`), { cause: signal?.reason })
 }

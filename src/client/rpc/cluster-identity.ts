@@ -58,7 +58,7 @@ export function isOtherCluster(expected: bigint, found: bigint): boolean {
 }
 
 const HINT =
-  'Read anew what you need, and begin again from there: revisions, leases and locks of the old cluster mean nothing in this one.'
+  'Read what you need again, and resume from there: revisions, leases and locks of the old cluster mean nothing in this one.'
 
 /** The error for an operation (`what`) whose cluster id has changed. */
 export function otherCluster(what: string, expected: bigint, found: bigint): Failure {
@@ -68,6 +68,6 @@ export function otherCluster(what: string, expected: bigint, found: bigint): Fai
 
 /** The error for a revision that has gone backwards. A cluster recreated with the same names keeps its id. */
 export function earlierRevision(what: string, reached: number, found: number): Failure {
-  const text = `${what} has reached revision ${reached}, and the cluster that answers now is only at ${found}: it was restored from a backup or created anew`
+  const text = `${what} has reached revision ${reached}, and the cluster that answers now is only at ${found}: it was restored from a backup or recreated`
   return { ...failure('wrong-cluster', text, { told: reached, found }), hint: HINT }
 }

@@ -27,12 +27,12 @@ const HINTS: readonly (readonly [said: RegExp, way: string])[] = [
   [/the key has \d+ bytes/, 'Give it a shorter name, and keep what is long in the value.'],
   [/the watched names have \d+ bytes/, 'Watch a shorter prefix: no value has a name that is so long.'],
   [/user name not found/, 'See which users there are: skein user list.'],
-  [/has no right in the space/, 'See who may use it: skein space users.'],
+  [/has no permission on the space/, 'See who may use it: skein space users.'],
   [/is no name of a space/, 'Choose a name like `orders` or `orders-2`.'],
 ]
 
 /** Matches the quota error of an available space. Strong spaces raise an alarm instead, which must be disarmed. */
-const FULL_REPLICA = /the copy at this server has \d+ bytes/
+const FULL_REPLICA = /the replica on this server has \d+ bytes/
 
 const USERS_OF_STRONG = /is strong, and has users/
 

@@ -89,7 +89,7 @@ export function handshake(
 export function notFound(address: Address, metadata: Metadata): GrpcStatus | undefined {
   const space = metadata.get(SPACE_METADATA)
   if (space === undefined) return undefined
-  const message = `${address} has found no server in time that has a copy of the space ${space}`
+  const message = `${address} has found no server in time that has a replica of the space ${space}`
   return { code: GRPC_STATUS.unavailable, message, metadata: new Map([['skein-code', 'no-leader']]) }
 }
 

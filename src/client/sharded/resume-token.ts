@@ -87,10 +87,12 @@ export function readToken(token: string): readonly ShardPosition[] {
     start = end
   }
   if (places.length > 0 && places.length === items.length) return places
-  throw new SkeinError(failure('invalid-request', 'the option after is no token of a watch of a wide space'))
+  throw new SkeinError(
+    failure('invalid-request', 'the option after is not a resume token of a watch on a sharded space'),
+  )
 }
 
 const TOKEN_MISMATCH: Failure = {
   ...failure('wrong-cluster', 'the token is of other keys, of an earlier space, or of another cluster'),
-  hint: 'Read the keys anew, and watch from there without a token.',
+  hint: 'Read the keys again, and watch from there without a token.',
 }

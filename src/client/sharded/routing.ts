@@ -119,7 +119,7 @@ export function createRouting(calls: Calls, map: ShardMap, onCall: ClientOptions
   }
 }
 
-const WITHOUT_LEASES = failure('space-kind', 'a wide space has no leases, so its keys do not end by themselves')
+const WITHOUT_LEASES = failure('space-kind', 'a sharded space has no leases, so its keys cannot expire')
 
 const rejectLease = async (): Promise<never> => Promise.reject(new SkeinError(WITHOUT_LEASES))
 const NO_LEASES: Parameters<typeof createKeyCalls>[1] = {

@@ -202,5 +202,5 @@ function withChildren(listed: readonly Shard[], children: Map<string, ChildShard
 }
 
 function nothing(space: string): never {
-  throw new SkeinError(failure('protocol-error', `the servers name no parts of the space ${space}`))
+  throw new SkeinError(failure('protocol-error', `the servers report no shards of the space ${space}`))
 }

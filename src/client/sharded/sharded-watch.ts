@@ -83,7 +83,7 @@ export function openShardedWatch<Batch>(
     failed = error
     waiting.length = 0
     for (const { watch } of watches) watch.close()
-    begun.reject(error ?? new SkeinError(failure('connection-lost', 'the watch was closed before it stood')))
+    begun.reject(error ?? new SkeinError(failure('connection-lost', 'the watch was closed before it was established')))
     wake()
   }
 

@@ -267,7 +267,7 @@ function rejectionOf(address: string, response: WatchResponse, next: number): Fa
   if (move !== undefined) {
     // An established watch has delivered everything up to the header's revision.
     const details = { moved: encodeShardRedirect(move), next: created ? next : (header?.revision ?? 0) + 1 }
-    return failure('part-moved', `${address}: the keys are in the part ${move.part.name} now`, details)
+    return failure('part-moved', `${address}: the keys have moved to the shard ${move.part.name}`, details)
   }
   const why = cancelReason === '' ? 'the server cancelled the watch' : cancelReason
   return failure(rejectionCode(cancelReason), `${address}: ${why}`)

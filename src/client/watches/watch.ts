@@ -59,7 +59,7 @@ export function openWatch(streams: WatchStreams, host: WatchHost, options: Watch
     isClosed = true
     subscription?.close()
     unsubscribe?.()
-    const why = error ?? new SkeinError(failure('connection-lost', 'the watch was closed before it stood'))
+    const why = error ?? new SkeinError(failure('connection-lost', 'the watch was closed before it was established'))
     start?.reject(why)
     start = undefined
     ahead.end(error)

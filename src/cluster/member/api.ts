@@ -240,9 +240,9 @@ function openQuota(
 }
 
 const shardFull = (name: string, sizes: string): Failure =>
-  failure('part-full', `the part ${name} grows faster than it is cut: ${sizes}`)
+  failure('part-full', `the shard ${name} grows faster than it can be split: ${sizes}`)
 const partitionKeyFull = (name: string, sizes: string): Failure =>
-  failure('folder-full', `one folder has nearly everything of the part ${name}: ${sizes}`)
+  failure('folder-full', `one partition key holds nearly all of the shard ${name}: ${sizes}`)
 
 /**
  * Revisions kept in the object metadata space. With this many tombstones under a prefix, a list page takes about 200

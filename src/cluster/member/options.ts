@@ -117,7 +117,7 @@ function loginProblem({ bcryptCost = BCRYPT_COST.usual, authTokenTtlMs = 1 }: Se
       `the cost of bcrypt is a whole number from ${least} to ${most}, not ${bcryptCost}`,
     )
   if (authTokenTtlMs > 0) return undefined
-  return failure('invalid-request', `a login must last for more than 0 ms, not ${authTokenTtlMs}`)
+  return failure('invalid-request', `an auth token must last for more than 0 ms, not ${authTokenTtlMs}`)
 }
 
 function problem(options: ServerOptions): Failure | undefined {

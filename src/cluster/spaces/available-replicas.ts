@@ -258,11 +258,11 @@ function recordStall(
 
 function overQuota(sizeBytes: number, addedBytes: number, quotaBytes: number): Failure | undefined {
   if (sizeBytes + addedBytes < quotaBytes) return undefined
-  const text = `the copy at this server has ${sizeBytes} bytes, the write may add ${addedBytes}`
+  const text = `the replica on this server has ${sizeBytes} bytes, the write may add ${addedBytes}`
   return failure('quota-exceeded', `${text}, and the quota of a space is ${quotaBytes}`)
 }
 
 function stale(ms: number, servers: readonly string[]): Failure {
-  const text = `this copy may lack what ${servers.join(' and ')} had ${ms} ms ago, and cannot ask`
+  const text = `this replica may lack what ${servers.join(' and ')} had ${ms} ms ago, and cannot ask`
   return failure('stale', text, { servers: servers.join(',') })
 }

@@ -73,7 +73,10 @@ clusterTest('leadership returns to the preferred zone after each failure, in one
   await restsAfter(1, before)
   assert.equal(it.count('copy-moves'), copyMoves)
 
-  assert.match(await messageOf(client.spaces.lead('orders', 'mars')), /^invalid-request: .* no copy .* in eu, us, ap; /)
+  assert.match(
+    await messageOf(client.spaces.lead('orders', 'mars')),
+    /^invalid-request: .* no replica .* in eu, us, ap; /,
+  )
   assert.match(await messageOf(client.spaces.lead('default', 'eu')), /^invalid-request: .*MoveLeader/)
   assert.match(await messageOf(client.spaces.lead('carts', 'eu')), /^space-unknown/)
   assert.equal((await client.spaces.lead('orders')).leadZone, undefined)

@@ -43,9 +43,9 @@ export function createSpaceZones({ home, served, levels, limit, change }: SpaceZ
     if (zone === '' || zones.includes(zone) || !servers.every(served.hasSite)) return ok(space)
     const known = [...new Set(zones)].filter((one) => one !== '')
     const where = known.length === 0 ? 'their servers were started without --zone' : `they are in ${known.join(', ')}`
-    const way = 'a copy gets there with skein space move'
+    const way = 'move a replica there with skein space move'
     return err(
-      failure('invalid-request', `no copy of ${name} is in the zone ${JSON.stringify(zone)}: ${where}; ${way}`),
+      failure('invalid-request', `no replica of ${name} is in the zone ${JSON.stringify(zone)}: ${where}; ${way}`),
     )
   }
 

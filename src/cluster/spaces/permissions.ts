@@ -50,7 +50,7 @@ export function createSpacePermissions({ home, levels, limit, change }: SpacePer
   return {
     allow({ name, user, right: asked }, session, deadlineMs, done) {
       const right = permissionFromNumber(asked)
-      if (right === 'unknown') return done(err(failure('invalid-request', `there is no right ${asked}`)))
+      if (right === 'unknown') return done(err(failure('invalid-request', `there is no permission ${asked}`)))
       return home.linearizable(limit(deadlineMs), (fresh) => {
         const space = fresh.ok ? find(name) : fresh
         if (!space.ok) return done(space)

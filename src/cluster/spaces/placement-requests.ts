@@ -94,16 +94,17 @@ export function createSpaceMoves({ member, home, sites, change, list }: SpaceMov
   const planMove = ({ wanted, copies, name }: SpaceRecord, from: MemberId, to: MemberId): Result<AskedPlan> => {
     const [old, next] = [from, to].map((id) => directory.nameOf(id))
     const site = sites().find(({ server }) => server === to)
-    if (site === undefined) return err(failure('member-not-found', `${next} is no member that can have copies`))
+    if (site === undefined) return err(failure('member-not-found', `${next} is not a member that can host replicas`))
     if (site.isDrained) return err(failure('invalid-request', `${next} is drained: skein drain ${next} --undo`))
-    if (site.awayMs > 0) return err(failure('invalid-request', `${next} cannot be reached, so no copy can move there`))
+    if (site.awayMs > 0)
+      return err(failure('invalid-request', `${next} cannot be reached, so no replica can move there`))
     const isDone = (copy: SpaceReplica): boolean => copy.server === to && copy.state !== 'leaving'
     if (copies.some(isDone) && copies.every(({ server, state }) => server !== from || state === 'leaving'))
       return ok({ wanted, copies })
     const planned = planRequestedMove(copies, from, to, () => randomReplicaId(world))
     if (planned !== undefined) return ok({ wanted, copies: planned })
     const why = copies.some(({ server }) => server === to) ? `one on ${next} already` : `none on ${old} that stays`
-    return err(failure('invalid-request', `space ${name} has ${why}: skein space list shows its copies`))
+    return err(failure('invalid-request', `space ${name} has ${why}: skein space list shows its replicas`))
   }
 
   return {
@@ -122,7 +123,7 @@ export function createSpaceMoves({ member, home, sites, change, list }: SpaceMov
       if (!isMember) return done(err(failure('member-not-found', `there is no member ${id.toString(16)}`)))
       if (diskLost && (undo || isConnected(member, memberId(id)))) {
         const why = undo
-          ? 'a server whose disk is lost gets no copies'
+          ? 'a server whose disk is lost gets no replicas'
           : `${directory.nameOf(memberId(id))} answers, so its disk is there`
         return done(err(failure('invalid-request', why)))
       }
@@ -151,7 +152,7 @@ type AskedPlan = Pick<SpaceRecord, 'wanted' | 'copies'>
 export function shardRequiredError(name: string, spaces: readonly SpaceRecord[]): Failure | undefined {
   const part = spaces.find((one) => one.part !== undefined && spaceNameOf(one) === name)
   if (part === undefined) return undefined
-  return failure('space-kind', `the space ${name} is wide: name one of its parts, such as ${part.name}`)
+  return failure('space-kind', `the space ${name} is sharded: name one of its shards, such as ${part.name}`)
 }
 
 function unplaced(name: string): ReturnType<typeof failure> {
@@ -161,5 +162,5 @@ function unplaced(name: string): ReturnType<typeof failure> {
 
 export function validateReplicationFactor(copies: number): Result<never> | undefined {
   if (copies >= 1 && copies <= MAX_REPLICATION_FACTOR) return undefined
-  return err(failure('invalid-request', `a space has 1 to ${MAX_REPLICATION_FACTOR} copies, not ${copies}`))
+  return err(failure('invalid-request', `a space has 1 to ${MAX_REPLICATION_FACTOR} replicas, not ${copies}`))
 }

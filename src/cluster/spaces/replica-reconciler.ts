@@ -144,7 +144,7 @@ function reopen(reconciler: ReconcilerState, one: AssignedReplica): void {
   reconciler.busy.add(number)
   if (groups.has(number)) return open(reconciler, one)
   // The space stays in `busy`, so the replica is never recreated empty, which would lose acknowledged writes.
-  const message = `the log holds nothing of this server's copy of space ${name}: its files are missing`
+  const message = `the log holds nothing of this server's replica of space ${name}: its files are missing`
   return world.diagnostics.log('error', 'copy-lost', { space: name, message })
 }
 

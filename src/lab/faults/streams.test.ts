@@ -117,7 +117,7 @@ test('members detect tampered streams, and the cluster stays available', async (
   assert.deepEqual(run.faults, { 'changed-bytes': 1, 'replayed-bytes': 1, 'broken-frames': 1 })
   assert.ok(run.answered > 40, `${run.answered} answers`)
   assert.ok(
-    [...found].some((why) => why.includes('a record was changed on its way')),
+    [...found].some((why) => why.includes('a record was modified in transit')),
     [...found].join('; '),
   )
 })

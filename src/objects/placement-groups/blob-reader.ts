@@ -32,7 +32,7 @@ export function readReplicas(blob: BlobName, from: number, to: number, sources: 
   const read = (done: Done<Uint8Array>): void => {
     current ??= open()
     if (current === undefined)
-      return done(err(why ?? failure('not-found', `no server that has the part ${blob.id} can be reached`)))
+      return done(err(why ?? failure('not-found', `no server that has the blob ${blob.id} can be reached`)))
     const { source, reading } = current
     return reading.next((result) => {
       if (result.ok) {

@@ -194,5 +194,5 @@ export function createBlobUpload(
   }
 }
 
-const TOO_FEW = failure('no-leader', 'too few servers with a copy of the shard can be reached')
+const TOO_FEW = failure('no-leader', 'too few servers with a replica of the placement group can be reached')
 const STALLED = failure('connection-lost', 'a server takes no more of the content')

@@ -30,7 +30,7 @@ export type ServingContext = {
   readonly onMissing: (blob: BlobName) => void
 }
 
-const NOT_A_PEER = failure('permission-denied', 'only servers of this cluster may ask for parts of files')
+const NOT_A_PEER = failure('permission-denied', 'only servers of this cluster may request blobs')
 /** The final response, sent once the blob is on disk. Earlier, empty messages are acks. */
 const DONE: Readonly<Uint8Array> = Uint8Array.of(1)
 const CLOSED = failure('no-leader', 'this server does not know yet which files it has')
@@ -39,7 +39,7 @@ const CLOSED = failure('no-leader', 'this server does not know yet which files i
 function rangeIn(message: Uint8Array): Result<BlobRange> {
   const range = decodeBlobRange(message)
   if (!range.ok || (range.value.shard < PLACEMENT_GROUPS && /^[0-9a-f]{32}$/.test(range.value.id))) return range
-  return err(failure('invalid-request', 'there is no part with such a name'))
+  return err(failure('invalid-request', 'there is no such blob'))
 }
 
 export function chunkServices({ world, isServer, open, ownTallies, ...found }: ServingContext): ChunkServices {

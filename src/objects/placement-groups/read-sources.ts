@@ -87,7 +87,7 @@ const failureAsNotFound =
     }
   }
 
-const ABSENT = err(failure('not-found', 'this server has no copy of the shard'))
+const ABSENT = err(failure('not-found', 'this server has no replica of the placement group'))
 
 function unreachableReader({ endOfTurn }: Pick<World, 'endOfTurn'>, server: MemberId): BlobReader {
   let isClosed = false

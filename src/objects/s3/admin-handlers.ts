@@ -165,10 +165,13 @@ const allow: AdminOperation = (
 ) => {
   const grant = permissionFromNumber(right)
   if (grant === 'unknown' || grant === 'write')
-    return done(err(failure('invalid-request', 'the right to a bucket is read or readwrite')))
+    return done(err(failure('invalid-request', 'the permission on a bucket is read or readwrite')))
   if (grant === undefined) {
     const user = users.numberOf(name)
-    const missing = failure('invalid-request', `the user ${JSON.stringify(name)} has no right to the bucket ${bucket}`)
+    const missing = failure(
+      'invalid-request',
+      `the user ${JSON.stringify(name)} has no permission on the bucket ${bucket}`,
+    )
     if (user === undefined) return done(err(missing))
     return removeGrant(store, { bucket, user }, untilMs, (removed) => {
       if (!removed.ok) done(err(failureOf(removed.error)))

@@ -50,7 +50,7 @@ const USER_NOT_YET_KNOWN = s3Error(
   'This server has not heard of the user of this access key yet: try again.',
 )
 const USERS_STALE = s3Error('ServiceUnavailable', 'This server has not heard of the newest users yet: try again.')
-const CHANGED = s3Error('ServiceUnavailable', 'The rights of this access key have changed just now: try again.')
+const CHANGED = s3Error('ServiceUnavailable', 'The permissions of this access key have just changed: try again.')
 
 /** Wraps the store for one request, to reauthorize the user on every read and write: an upload may take hours. */
 export function authorizedStore(store: Store, users: S3Users, accessKey: string, user: number | undefined): Store {

@@ -292,7 +292,7 @@ export const CHANGED: Result<never, S3Error> = {
 /** Sentinel: the bucket is versioned, so use the versioned write path. */
 export const VERSIONED: Result<never, S3Error> = {
   ok: false,
-  error: { code: 'SlowDown', message: 'The bucket keeps versions since a moment ago: try again.' },
+  error: { code: 'SlowDown', message: 'Versioning has just been enabled on the bucket: try again.' },
 }
 /** Sentinel: an extra compare failed, for example because the new blob has expired. */
 export const OUTDATED: Result<never, S3Error> = {

@@ -66,7 +66,7 @@ export async function checkTarget(context: BackupContext, only?: string): Promis
       const { spaces, files } = manifest
       for (const { name, pieces } of spaces) await verifyPieces(moment, `the space ${name}`, pieces)
       const listings = files?.listings ?? []
-      await verifyPieces(moment, 'the names of the files', Array.from(new Set(listings.flat().map(({ id }) => id))))
+      await verifyPieces(moment, 'the object metadata', Array.from(new Set(listings.flat().map(({ id }) => id))))
       // Damaged listing pieces were reported above. Check the objects in the remaining ones.
       await forEach(
         mergeObjects(context, listings, '', () => {}),

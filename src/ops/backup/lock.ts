@@ -155,6 +155,6 @@ function recordIn(json: string): LockRecord | undefined {
 
 function inUse(why: string): SkeinError {
   const hint =
-    'One command at a time writes to a target or forgets backups there. Try again when the other one has ended.'
+    'One command at a time writes to a target or forgets backups there. Try again when the other one has finished.'
   return new SkeinError({ ...failure('data-in-use', `the backups are in use: ${why}`), hint })
 }

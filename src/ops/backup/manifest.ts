@@ -109,12 +109,12 @@ export const nextSequence = async (context: BackupContext): Promise<number> =>
   (await readManifests(context)).reduce((highest, { moment }) => Math.max(highest, moment?.sequence ?? 0), 0) + 1
 
 export const noSuchSnapshot = (name: string): SkeinError =>
-  new SkeinError({ ...failure('not-found', `there is no moment ${name}`), hint: 'See all: skein backup list TARGET' })
+  new SkeinError({ ...failure('not-found', `there is no snapshot ${name}`), hint: 'See all: skein backup list TARGET' })
 
 export async function readManifest({ target }: BackupContext, name: string): Promise<Manifest> {
   const bytes = await target.get(pathOf(name))
   if (bytes === undefined) throw noSuchSnapshot(name)
-  const damaged = (): SkeinError => new SkeinError(failure('backup-damaged', `the moment ${name} is damaged`))
+  const damaged = (): SkeinError => new SkeinError(failure('backup-damaged', `the snapshot ${name} is damaged`))
   let moment: Manifest
   try {
     moment = JSON.parse(text(bytes)) as Manifest
@@ -124,7 +124,7 @@ export async function readManifest({ target }: BackupContext, name: string): Pro
   }
   if (!(moment.format > FORMAT)) throw damaged()
   throw new SkeinError(
-    failure('data-newer', `the moment ${name} has format ${moment.format}; this version knows ${FORMAT}`),
+    failure('data-newer', `the snapshot ${name} has format ${moment.format}; this version knows ${FORMAT}`),
   )
 }
 

@@ -96,6 +96,6 @@ export async function pinBlobs(
 
 const PIN_EXPIRED = (): SkeinError =>
   new SkeinError({
-    ...failure('lease-lost', 'the cluster no longer keeps the files that were deleted meanwhile'),
+    ...failure('lease-lost', 'the cluster no longer keeps the objects that were deleted meanwhile'),
     hint: 'Its disks are nearly full, or it has heard nothing from this command for minutes. Begin again: what was sent is not sent again.',
   })

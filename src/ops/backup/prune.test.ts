@@ -128,7 +128,7 @@ test(
     const { damage, notRecorded } = await checkTarget({ ...context, target: { ...context.target, put } })
     assert.deepEqual(
       damage.map(({ what }) => what),
-      ['the names of the files', 'photos/b', 'photos/c'],
+      ['the object metadata', 'photos/b', 'photos/c'],
     )
     assert.equal(notRecorded, 'read-only')
   }),

@@ -262,7 +262,7 @@ async function restoreObject(
     if (!wanted.isNew) return { isNew: false, isLeftOut: wanted.isLeftOut === true, bytes: 0 }
   }
   const list = decodeBlobList(content.list)
-  if (!list.ok) throw new SkeinError(failure('backup-damaged', `the parts of ${saved.name} cannot be read`))
+  if (!list.ok) throw new SkeinError(failure('backup-damaged', `the blobs of ${saved.name} cannot be read`))
   const blobs: StoredBlob[] = []
   for (const blob of list.value.blobs) blobs.push(await restoreBlob(context, hold, file, blob))
   const response = await calls.restoreFile({

@@ -66,7 +66,11 @@ export function errorFor(
   const withHint = (kind: Parameters<typeof failure>[0], what: string, hint: string): SkeinError =>
     new SkeinError({ ...failure(kind, `${what}: ${message}`), hint, retryable: false })
   if (status === 507 || FULL.test(code))
-    return withHint('disk-full', `${where} is full`, 'Remove old moments with skein backup forget, or make room there.')
+    return withHint(
+      'disk-full',
+      `${where} is full`,
+      'Remove old snapshots with skein backup forget, or free space there.',
+    )
   if (isRetryable(answer))
     return withHint('unreachable', `${where} cannot do it now`, 'Begin again later: what was sent is not sent again.')
   if (code === 'NoSuchBucket') return withHint('not-found', `there is no ${where.slice(4)}`, 'Make the bucket first.')

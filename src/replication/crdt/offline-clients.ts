@@ -115,7 +115,7 @@ export function createOfflineClients(
 }
 
 function uncertain(late: readonly MemberId[]): Failure {
-  return failure('stale', `${late.length} other copies are away, and one of them may have taken these writes`)
+  return failure('stale', `${late.length} other replicas are unreachable, and one of them may have taken these writes`)
 }
 
 const sizeOf = (operation: Operation): number =>

@@ -87,7 +87,7 @@ function assembleReplica(state: CrdtState): CrdtReplica {
   const watches = createWatches(state, () => fullSyncReceiver.isReplacing)
   const settled = <T>(read: () => T, done: (result: Result<T>) => void): void =>
     fullSyncReceiver.whenWhole(() =>
-      done(state.isClosed ? err(failure('stopping', 'this copy is closing')) : ok(read())),
+      done(state.isClosed ? err(failure('stopping', 'this replica is closing')) : ok(read())),
     )
   /** Queues a write. The replica cannot be deleted until the write is durable. */
   const add = (write: LocalWrite): void => {
@@ -112,7 +112,7 @@ function assembleReplica(state: CrdtState): CrdtReplica {
     read: (cell, done) => settled(() => readEntry(engine, options, cell), done),
     list: (ask, done) => settled(() => list(state, ask), done),
     watch: (spec, sink) =>
-      state.isClosed ? err(failure('stopping', 'this copy is closing')) : watches.open(spec, sink),
+      state.isClosed ? err(failure('stopping', 'this replica is closing')) : watches.open(spec, sink),
     waitFor: arrivals.wait,
     within: freshness.within,
     confirm: confirmations.wait,

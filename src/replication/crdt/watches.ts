@@ -86,7 +86,7 @@ export function createWatches(state: CrdtState, isReplacing: () => boolean): Wat
   return {
     open(spec, sink) {
       if (all.size >= MAX_WATCHERS)
-        return err(failure('too-many-requests', `this copy has ${MAX_WATCHERS} watches, and takes no more`))
+        return err(failure('too-many-requests', `this replica has ${MAX_WATCHERS} watches, and takes no more`))
       const watcher: Watcher = {
         spec,
         sink,
@@ -138,7 +138,7 @@ export function createWatches(state: CrdtState, isReplacing: () => boolean): Wat
       steps.goOn()
     },
     close() {
-      const why = failure('stopping', 'this copy is closing')
+      const why = failure('stopping', 'this replica is closing')
       for (const watcher of all) {
         watcher.timer?.cancel()
         watcher.isClosed = true

@@ -122,7 +122,7 @@ export function createWrites(state: CrdtState, stored: (entry: Stored) => void):
   }
 
   const refusal = (sizeBytes: number): Result<never> | undefined => {
-    if (state.isClosed) return err(failure('stopping', 'this copy is closing'))
+    if (state.isClosed) return err(failure('stopping', 'this replica is closing'))
     if (isLogFull) return err(failure('disk-full', 'the disk of this server is full'))
     if (waiting.length < MAX_WAITING && waitingBytes + sizeBytes <= MAX_WAITING_BYTES) return undefined
     return err(failure('too-many-requests', `${waiting.length} writes wait for the disk of this server`))
@@ -156,8 +156,9 @@ export function createWrites(state: CrdtState, stored: (entry: Stored) => void):
       writing = []
       waiting = []
       stalls.close()
-      for (const { done } of begun) done(err(failure('outcome-unknown', 'this copy closed while it wrote to its disk')))
-      for (const { done } of unsent) done(err(failure('stopping', 'this copy is closing')))
+      for (const { done } of begun)
+        done(err(failure('outcome-unknown', 'this replica closed while it wrote to its disk')))
+      for (const { done } of unsent) done(err(failure('stopping', 'this replica is closing')))
       notifyIdle()
     },
   }

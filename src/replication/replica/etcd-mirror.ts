@@ -118,7 +118,7 @@ function checkPhaseChange(follow: FollowRecord, revision: number, wanted: Follow
   if (!ALLOWED_FROM[wanted.phase].includes(phase))
     return failure('invalid-request', `the cluster is ${phase} already, and cannot become ${wanted.phase}`)
   if (turn !== wanted.after)
-    return failure('invalid-request', `somebody else has decided meanwhile that the cluster is ${phase}`)
+    return failure('invalid-request', `another client has decided meanwhile that the cluster is ${phase}`)
   if (etcd !== 0n && etcd !== wanted.etcd)
     return failure(
       'wrong-cluster',

@@ -161,7 +161,7 @@ export function createFrameReader(tag: Tagger, maxFrameBytes: number): FrameRead
     partial = undefined
     partialBytes = 0
     if (!equalProofs(tag(sequence++, whole), sentTag)) {
-      fail('a record was changed on its way, or comes from somebody else')
+      fail('a record was modified in transit, or comes from another sender')
       return false
     }
     body = whole

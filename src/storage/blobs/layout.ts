@@ -103,5 +103,5 @@ export function verifyBlocks(
 }
 
 export function damaged({ blob, number }: ChunkName, why: string): Result<never> {
-  return err(failure('data-corrupt', `chunk ${number} of the part ${blob.id} is damaged: ${why}`, { id: blob.id }))
+  return err(failure('data-corrupt', `chunk ${number} of the blob ${blob.id} is damaged: ${why}`, { id: blob.id }))
 }

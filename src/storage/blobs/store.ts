@@ -127,7 +127,7 @@ export function createChunkStore(
     stateOf: (blob) => (writersOf(blob).length > 0 ? 'coming' : known.has(blob.id) ? 'here' : undefined),
     restore({ blob, number }, events) {
       if (writing.has(blob.id) || writing.has(`${blob.id}-${number}`))
-        return rejectWrite(events, failure('already-exists', `the part ${blob.id} is being written`))
+        return rejectWrite(events, failure('already-exists', `the blob ${blob.id} is being written`))
       return write(blob, events, number)
     },
     read: (blob, from, to) => readBlob(context, blob, from, to),
@@ -164,5 +164,5 @@ export function createChunkStore(
   return store
 }
 
-const REMOVED = failure('not-found', 'the part was removed while it was being written')
-const TOO_SLOW = failure('too-many-requests', 'the disk does not keep up with the parts that come')
+const REMOVED = failure('not-found', 'the blob was removed while it was being written')
+const TOO_SLOW = failure('too-many-requests', 'the disk does not keep up with incoming blobs')

@@ -349,5 +349,5 @@ export function keyNotFound(): Failure {
 const responseTooLarge = (): Failure => tooLarge(`answer has more than ${MAX_RESPONSE_BYTES} bytes`)
 
 function tooLarge(what: string): Failure {
-  return failure('request-too-large', `the ${what}: do it in parts`)
+  return failure('request-too-large', `the ${what}: do it in batches`)
 }

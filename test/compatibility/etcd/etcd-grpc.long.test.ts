@@ -423,7 +423,7 @@ describe("etcd's calls through gRPC", { skip }, () => {
     assert.deepEqual([kv?.version, kv?.value.toString()], ['1', 'once'])
     // A different write with the same sequence number is another client's, so it is rejected instead of deduplicated.
     const other = await ask(ours, ['KV', 'Put', put('twice', 'again'), { metadata }])
-    assert.deepEqual([other.code, other.details.includes('somebody else uses the session')], [9, true])
+    assert.deepEqual([other.code, other.details.includes('another client uses the session')], [9, true])
   })
 
   test('hasleader: without a leader the call is refused at once, as by etcd', async () => {

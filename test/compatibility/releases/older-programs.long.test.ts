@@ -135,7 +135,7 @@ const WITH_SPACES: readonly (readonly string[])[] = [
 async function backUpWithoutSharded(older: string, all: string, to: readonly string[], client: Client): Promise<void> {
   const partly = await run(older, 'backup', all, '--all-spaces', ...to)
   assert.notEqual(partly.code, 0)
-  assert.match(partly.said, /the space users is wide/)
+  assert.match(partly.said, /the space users is sharded/)
   assert.deepEqual(readdirSync(all).sort(), ['carts.skein', 'default.skein', 'orders.skein'])
   await client.spaces.delete('users')
   await works(older, 'backup', all, '--all-spaces', '--force', ...to)

@@ -103,7 +103,10 @@ test('an access key has its user’s permissions on each bucket, through every s
   assert.deepEqual(await answers(s3, others), [200, 200, denied, denied])
   await root.buckets.disallow('films', 'ann')
   assert.deepEqual(await answers(s3, others), [denied, denied, denied, denied])
-  await assert.rejects(root.buckets.disallow('films', 'ann'), { code: 'invalid-request', message: /ann.* no right/ })
+  await assert.rejects(root.buckets.disallow('films', 'ann'), {
+    code: 'invalid-request',
+    message: /ann.* no permission/,
+  })
   await assert.rejects(root.buckets.allow('films', 'eve', 'read'), { code: 'invalid-request', message: /eve/ })
   await assert.rejects(root.buckets.allow('nothing', 'ann', 'read'), { code: 'invalid-request' })
   ann.close()

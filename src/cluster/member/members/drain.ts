@@ -58,7 +58,7 @@ export function drainMember(
     const member = directory.nameOf(id)
     const more = names.length > MAX_NAMES ? ` and ${names.length - MAX_NAMES} more` : ''
     const which = `${names.slice(0, MAX_NAMES).join(', ')}${more}`
-    const why = `the copies of ${which} still have to leave ${member}. They go on moving: ask again to wait for them`
+    const why = `the replicas of ${which} still have to leave ${member}. They keep moving: repeat the request to wait for them`
     return done(err(failure('config-change-refused', isWaitedFor() ? `${why}. ${ifLost(member, id)}` : why)))
   }
 

@@ -68,7 +68,7 @@ export type ExpectedIdentity = { readonly name: string; readonly address: Addres
 
 const FILE = 'identity.json'
 /** The identity file's content until a restore completes. */
-const RESTORING = 'a restore that has not ended'
+const RESTORING = 'an unfinished restore'
 const FORMAT = 2
 /** Versions that predate feature levels reject this format as too new. */
 const FORMAT_WITH_LEVEL = 3
@@ -172,11 +172,15 @@ export function removedFailure(identity: Identity, directory: string): ReturnTyp
 /** The error of a server that lost its disk and then bootstrapped a second cluster. */
 export function lostDiskFailure(identity: Identity, directory: string): ReturnType<typeof failure> {
   const { name, member, address } = identity
-  const why = `${name} (member ${member.toString(16)}) has lost its disk: the cluster that it once began goes on without it`
+  const why = `${name} (member ${member.toString(16)}) has lost its disk: the cluster that it bootstrapped continues without it`
   return {
-    ...failure('wrong-instance', `${why}, and what it has begun anew in ${directory} is another one; it stops`, {
-      member,
-    }),
+    ...failure(
+      'wrong-instance',
+      `${why}, and the cluster that it has bootstrapped in ${directory} is a different one; it stops`,
+      {
+        member,
+      },
+    ),
     hint: `Start it on its old directory where that still exists. Else ${replaceMemberHint(name, address)}`,
   }
 }

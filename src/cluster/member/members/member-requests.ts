@@ -45,7 +45,7 @@ export function createMemberRequests(
         ask.type === 'promote' &&
         home.status().membership.members.some(({ id, leaves }) => id === ask.id && leaves)
       ) {
-        const text = `another member has the vote of ${directory.nameOf(ask.id)}, which leaves once its copies have moved`
+        const text = `another member has the vote of ${directory.nameOf(ask.id)}, which leaves once its replicas have moved`
         return done(err(failure('config-change-refused', text)))
       }
       if (ask.type !== 'remove') return change(done)

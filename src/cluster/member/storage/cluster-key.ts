@@ -72,6 +72,6 @@ function asGiven(key: Uint8Array, file?: { readonly path: string; readonly kept:
 function damaged(path: string): Failure {
   return {
     ...failure('identity-damaged', `${path} must have the cluster key, which is ${2 * CLUSTER_KEY_BYTES} hex digits`),
-    hint: 'Restore that file from a copy. Or delete it: the server draws a new key, and access keys, logins and tokens of devices have to be made anew.',
+    hint: 'Restore that file from a backup. Or delete it: the server generates a new key, and access keys, auth tokens and tokens of offline clients must be reissued.',
   }
 }

@@ -86,12 +86,12 @@ function parse(world: World, bytes: Uint8Array, path: string): Result<readonly H
   if (typeof format === 'number' && format > FORMAT)
     return err(failure('data-newer', `${path} has format ${format}; this version knows up to ${FORMAT}`))
   if (checksum !== world.checksum(utf8(JSON.stringify(fields)))) return damaged('its checksum is wrong')
-  if (!Array.isArray(copies)) return damaged('it has no list of copies')
+  if (!Array.isArray(copies)) return damaged('it has no list of replicas')
   const list: HostedReplica[] = []
   for (const one of copies as unknown[]) {
     const { space, copy, isLeaving } = Object(one) as Partial<Record<string, unknown>>
     const isSound = Number.isSafeInteger(space) && typeof copy === 'string' && /^[1-9a-f][0-9a-f]{0,15}$/.test(copy)
-    if (!isSound || typeof isLeaving !== 'boolean') return damaged('a copy in it is malformed')
+    if (!isSound || typeof isLeaving !== 'boolean') return damaged('a replica in it is malformed')
     list.push({ space: groupId(Number(space)), copy: memberId(BigInt(`0x${copy}`)), isLeaving })
   }
   return ok(list)

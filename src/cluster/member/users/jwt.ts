@@ -33,7 +33,7 @@ export function openJwtSigner(
   { signMethod, privateKey, publicKey, ttlMs = TTL_MS }: JwtOptions,
 ): Result<JwtSigner> {
   if (openSigner === undefined) return err(failure('invalid-request', 'tokens cannot be signed with keys here'))
-  if (!(ttlMs > 0)) return err(failure('invalid-request', `a login must last for more than 0 ms, not ${ttlMs}`))
+  if (!(ttlMs > 0)) return err(failure('invalid-request', `an auth token must last for more than 0 ms, not ${ttlMs}`))
   const keys = { ...(privateKey && { privateKey }), ...(publicKey && { publicKey }) }
   const signer = openSigner({ method: signMethod, ...keys })
   return signer.ok ? ok({ ...signer.value, method: signMethod, ttlMs }) : signer

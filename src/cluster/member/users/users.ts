@@ -71,7 +71,7 @@ export type UsersContext = {
 }
 
 const ANONYMOUS: Result<undefined> = { ok: true, value: undefined }
-const INVALID_TOKEN = failure('authentication-failed', 'the token has ended: log in again', {
+const INVALID_TOKEN = failure('authentication-failed', 'the token has expired: log in again', {
   etcd: 'ErrInvalidAuthToken',
 })
 const OLD_TOKEN = failure('authentication-failed', 'the password has changed since the login: log in again', {

@@ -62,7 +62,7 @@ export function startAutoSplit(keeping: SpacesContext, cuts: Pick<ShardSplits, '
     if (full.has(part.number) === isFull) return
     if (isFull) {
       full.add(part.number)
-      const message = 'nearly everything is in one folder, which stays in one part: divide it into several folders'
+      const message = 'nearly all data has one partition key, which cannot span shards: use several partition keys'
       world.diagnostics.log('warn', 'folder-full', { part: part.name, message })
     } else full.delete(part.number)
     served.setFullFolders(Array.from(full))

@@ -112,7 +112,7 @@ export function shardedSpaceError(name: string): Failure {
   const way = `client.space(${JSON.stringify(name)}, { kind: 'wide' })`
   return failure(
     'space-kind',
-    `the space ${name} is wide, which this call does not know; ${firstVersionWith(LEVELS.wide)} and newer use it as ${way}, and their skein backup saves it`,
+    `the space ${name} is sharded, which this call does not support; ${firstVersionWith(LEVELS.wide)} and newer use it as ${way}, and their skein backup saves it`,
   )
 }
 
@@ -137,19 +137,19 @@ function place(
 }
 
 export const NO_SERVER =
-  'no server can take a copy: each is drained or about to leave (skein drain NAME --undo lets a server take copies again)'
+  'no server can take a replica: each is drained or about to leave (skein drain NAME --undo lets a server take replicas again)'
 
 function validateSplitKeys(cuts: readonly Uint8Array[]): Result<never> | undefined {
   const refuse = (message: string): Result<never> => err(failure('invalid-request', message))
   if (cuts.length >= MAX_INITIAL_SHARDS)
-    return refuse(`a wide space begins with at most ${MAX_INITIAL_SHARDS} parts, not ${cuts.length + 1}`)
+    return refuse(`a sharded space begins with at most ${MAX_INITIAL_SHARDS} shards, not ${cuts.length + 1}`)
   for (const [at, cut] of cuts.entries()) {
     const named = JSON.stringify(text(cut))
-    if (cut.length === 0) return refuse('a part cannot begin at an empty key')
-    if (cut.length > MAX_SPLIT_KEY_BYTES) return refuse(`a part cannot begin at a key of ${cut.length} bytes`)
+    if (cut.length === 0) return refuse('a shard cannot begin at an empty key')
+    if (cut.length > MAX_SPLIT_KEY_BYTES) return refuse(`a shard cannot begin at a key of ${cut.length} bytes`)
     if (!isValidSplitKey(cut))
       return refuse(
-        `${named} is inside the folder ${JSON.stringify(text(partitionKeyOf(cut)))}, which must stay in one part`,
+        `${named} is inside the partition key ${JSON.stringify(text(partitionKeyOf(cut)))}, which must stay in one shard`,
       )
     const before = cuts[at - 1]
     if (before !== undefined && compareBytes(before, cut) >= 0) return refuse(`${named} is not in the order of keys`)

@@ -41,7 +41,7 @@ export function createShardSplits({ home, levels, limit, change, drawCopyId }: S
   return {
     cut({ name, at, why }, session, deadlineMs, done) {
       if (at.length === 0 || at.length > MAX_SPLIT_KEY_BYTES)
-        return done(err(failure('invalid-request', `a part cannot begin at a key of ${at.length} bytes`)))
+        return done(err(failure('invalid-request', `a shard cannot begin at a key of ${at.length} bytes`)))
       return levels.need('cuts', deadlineMs, (allowed) => {
         if (!allowed.ok) return done(allowed)
         const attempt = (told: typeof done): void =>
@@ -75,6 +75,6 @@ function shardContaining(spaces: readonly SpaceRecord[], name: string, key: Uint
 /** The error for a name that is not a sharded space. */
 export function notShardedError(name: string, spaces: readonly SpaceRecord[]): ReturnType<typeof failure> {
   const isOther = name === 'default' || spaces.some((one) => one.name === name)
-  if (isOther) return failure('space-kind', `the space ${name} is not wide`)
+  if (isOther) return failure('space-kind', `the space ${name} is not sharded`)
   return failure('space-unknown', `there is no space ${JSON.stringify(name)}`)
 }

@@ -116,4 +116,4 @@ export function backupHandlers(context: BackupRpcContext): ReadonlyMap<string, U
   ])
 }
 
-const NO_SUCH_BLOB = failure('invalid-request', 'there is no part with such a name')
+const NO_SUCH_BLOB = failure('invalid-request', 'there is no such blob')

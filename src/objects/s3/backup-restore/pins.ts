@@ -45,4 +45,7 @@ export function changePin(
   })
 }
 
-export const PIN_EXPIRED: Failure = failure('lease-lost', 'the hold has ended, so the content may be gone: begin again')
+export const PIN_EXPIRED: Failure = failure(
+  'lease-lost',
+  'the pin has expired, so the content may be gone: start again',
+)

@@ -109,5 +109,5 @@ export function restoringError(
 
 const CLOSED = s3Error(
   'ServiceUnavailable',
-  'The bucket is being restored from a backup, and can be used once it has all its files. If the restore was interrupted, it goes on when it is repeated; skein bucket open opens the bucket as it is.',
+  'The bucket is being restored from a backup, and can be used once it has all its objects. If the restore was interrupted, repeat it to resume; skein bucket open opens the bucket as it is.',
 )

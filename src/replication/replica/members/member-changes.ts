@@ -151,7 +151,7 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
         return notYet('this leader has yet to apply what is in its log')
       const plan = planChange(change.value, applier.members, healthOf(status, askedMs))
       if (plan.ok && change.value.type === 'remove' && hasReplicas(change.value.id))
-        return notYet('copies of spaces on this member have to move first')
+        return notYet('replicas on this member have to move first')
       if (plan.ok) return step({ type: 'changeConfig', change: plan.value, context: bytes })
       const { code } = plan.error
       const mayPass = code === 'unhealthy-cluster' || code === 'learner-not-ready' || code === 'not-enough-started'
@@ -178,7 +178,7 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
       const listed = new Set(applier.catalogue.spaces.flatMap(({ copies }) => copies.map(({ id }) => id)))
       const gone = replicasIn(change.value).find(({ id, server }) => !listed.has(id) && !staying.has(server))
       if (gone === undefined) return undefined
-      return failure('member-not-found', `member ${gone.server.toString(16)} was to get a copy, and has just left`)
+      return failure('member-not-found', `member ${gone.server.toString(16)} was to get a replica, and has just left`)
     },
     catalogueChanges(index) {
       lastCatalogueIndex = index

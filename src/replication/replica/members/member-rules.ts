@@ -151,7 +151,7 @@ function checkAdd(
       return err(failure('member-not-found', `there is no member ${hex(replaces)}`))
     if (isLeaving(replaces, known, health.config))
       return err(
-        failure('member-exists', `${hex(replaces)} has been replaced already, and leaves once its copies have moved`),
+        failure('member-exists', `${hex(replaces)} has been replaced already, and leaves once its replicas have moved`),
       )
     if (all.some((record) => record.replaces === replaces))
       return err(failure('member-exists', `another member is about to take the place of ${hex(replaces)}`))
@@ -225,7 +225,7 @@ function checkRemove(
   return err(
     failure(
       'unhealthy-cluster',
-      `only ${active} of the ${staying.length} voters that stay answer: that is no majority`,
+      `only ${active} of the ${staying.length} voters that stay answer: that is not a quorum`,
     ),
   )
 }
@@ -265,7 +265,7 @@ function promote(id: MemberId, record: MemberRecord, known: KnownMembers, health
   const { config } = health
   const { replaces } = record
   if (isLeaving(id, known, config)) {
-    const text = `another member has the vote of ${hex(id)}, which leaves once its copies have moved`
+    const text = `another member has the vote of ${hex(id)}, which leaves once its replicas have moved`
     return err(failure('config-change-refused', text))
   }
   const votes = config.voters.includes(id)
@@ -275,7 +275,7 @@ function promote(id: MemberId, record: MemberRecord, known: KnownMembers, health
   const next = afterPromotion(id, record, config)
   if (replaces === undefined || !isMember(config, replaces) || !health.holdsData(replaces)) return ok(next)
   if (isOnlyVoter(replaces, config))
-    return err(failure('config-change-refused', `${hex(replaces)} votes alone until its copies have moved`))
+    return err(failure('config-change-refused', `${hex(replaces)} votes alone until its replicas have moved`))
   if (knowsLeaves(config)) return ok({ ...next, learners: [...next.learners, replaces] })
   if (votes) return err(failure('not-a-learner', `member ${hex(id)} votes already`))
   return err(failure('config-change-refused', `${hex(id)} is about to get the vote of ${hex(replaces)}`))

@@ -60,7 +60,7 @@ export function earlierResult(
     )
   }
   if (known.print !== print) {
-    const message = `request ${session.sequence} of this session was another one: somebody else uses the session`
+    const message = `request ${session.sequence} of this session was another one: another client uses the session`
     return err(failure('session-stale', message))
   }
   const body = known.body === 'apart' ? reader.get(bodyKey(space, session.id, known.sequence)) : known.body

@@ -31,7 +31,7 @@ export function applySplitChange(
   const { spaces, last } = records
   const found = spaces.find(({ number }) => number === change.number)
   if (change.type === 'settle') return ok(settle(records, found, change.isOpen, writer))
-  if (found === undefined) return err(failure('space-unknown', `there is no part with the number ${change.number}`))
+  if (found === undefined) return err(failure('space-unknown', `there is no shard with the number ${change.number}`))
   const rejection = checkSplit(spaces, found, change, last + 1)
   if (rejection !== undefined) return err(rejection)
   // Bump the parent's version, so that a duplicate of this change is rejected.
@@ -56,20 +56,20 @@ function checkSplit(
   number: number,
 ): Failure | undefined {
   const { name, part } = parent
-  if (part === undefined) return failure('space-kind', `the space ${name} is not wide, so it is not cut`)
-  if (version !== parent.version) return failure('config-change-refused', `the part ${name} has changed meanwhile`)
+  if (part === undefined) return failure('space-kind', `the space ${name} is not sharded, so it cannot be split`)
+  if (version !== parent.version) return failure('config-change-refused', `the shard ${name} has changed meanwhile`)
   const splitting = splittingShards(spaces)
   if (splitting.has(parent.number))
-    return failure('config-change-refused', `the part ${name} is being cut already: skein space list shows it`)
+    return failure('config-change-refused', `the shard ${name} is already being split: skein space list shows it`)
   if (splitting.size >= 2 * MAX_CONCURRENT_SPLITS)
     return failure(
       'config-change-refused',
-      `${MAX_CONCURRENT_SPLITS} parts are being cut, which is the limit: cut this one later`,
+      `${MAX_CONCURRENT_SPLITS} shards are being split, which is the limit: split this one later`,
     )
   const moving = parent.copies.find(({ state }) => state !== 'stays')
   // The child shard copies its keys from co-located parent replicas, so those must not be moving.
   if (moving !== undefined || !isOnSameServers(parent, copies))
-    return failure('config-change-refused', `copies of the part ${name} are moving: cut it once they have`)
+    return failure('config-change-refused', `replicas of the shard ${name} are moving: split it afterwards`)
   return checkSplitKey(at, keysOfShard(spaces, part), name) ?? checkShardLimit(spaces, 1) ?? checkSpaceNumber(number)
 }
 
@@ -77,10 +77,10 @@ function checkSplitKey(at: Uint8Array, keys: ReturnType<typeof keysOfShard>, nam
   const named = JSON.stringify(text(at))
   if (!isValidSplitKey(at)) {
     const folder = JSON.stringify(text(partitionKeyOf(at)))
-    return failure('invalid-request', `${named} is inside the folder ${folder}, which must stay in one part`)
+    return failure('invalid-request', `${named} is inside the partition key ${folder}, which must stay in one shard`)
   }
-  if (compareBytes(at, keys.start) === 0) return failure('invalid-request', `a part begins at ${named} already`)
-  return covers(keys, at, EMPTY) ? undefined : failure('part-moved', `the part ${name} does not have ${named}`)
+  if (compareBytes(at, keys.start) === 0) return failure('invalid-request', `a shard begins at ${named} already`)
+  return covers(keys, at, EMPTY) ? undefined : failure('part-moved', `the shard ${name} does not have ${named}`)
 }
 
 function isOnSameServers({ copies }: SpaceRecord, others: SpaceRecord['copies']): boolean {

@@ -219,9 +219,11 @@ function checkPlacementChange(
   change: ChangeOf<'place'>,
 ): Result<never> | undefined {
   if (version !== change.version || !isValidTransition(copies, change.copies))
-    return err(failure('config-change-refused', `the copies of space ${name} have changed meanwhile`))
+    return err(failure('config-change-refused', `the replicas of space ${name} have changed meanwhile`))
   if (!splittingShards(spaces).has(number)) return undefined
-  return err(failure('config-change-refused', `${name} is being cut, and its copies stay until that is done`))
+  return err(
+    failure('config-change-refused', `${name} is being split, and its replicas cannot move until that is done`),
+  )
 }
 
 /** Validates a permission change and returns the space that it applies to. */
@@ -237,7 +239,9 @@ function spaceFor(
   if (right !== undefined && users.user(user) === undefined) return unknownUser(user)
   // Fail rather than no-op: after a mistyped user name, the caller must learn that nothing was revoked.
   if (right === undefined && !rights.has(user))
-    return err(failure('invalid-request', `the user ${JSON.stringify(user)} has no right in the space ${found.name}`))
+    return err(
+      failure('invalid-request', `the user ${JSON.stringify(user)} has no permission on the space ${found.name}`),
+    )
   return ok(found)
 }
 

@@ -21,5 +21,5 @@ export function checkPlacement(
   const copies = 'parts' in change ? change.parts.flatMap((part) => part.copies) : change.copies
   const gone = copies.find((copy) => isNew(copy) && (drained.has(copy.server) || !records.has(copy.server)))
   if (gone === undefined) return undefined
-  return failure('config-change-refused', `a server that is to have a copy is leaving: ${gone.server.toString(16)}`)
+  return failure('config-change-refused', `a server that is to host a replica is leaving: ${gone.server.toString(16)}`)
 }

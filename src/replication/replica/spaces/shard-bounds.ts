@@ -69,7 +69,7 @@ const CLIENT_OPERATIONS: ReadonlySet<Operation['type']> = new Set([
 /** The error if this is a child shard that is still receiving its keys, otherwise undefined. */
 export function checkShardOpen(cuts: ShardSplits | undefined): Failure | undefined {
   if (cuts?.receiving === undefined) return undefined
-  return failure('transfer-in-progress', 'this part of the space is being made, and gets its keys from another one')
+  return failure('transfer-in-progress', 'this shard is being created, and is receiving its keys from its parent')
 }
 
 /** The error if this shard cannot serve the read. A range may span partition keys; a transaction may not. */
@@ -90,7 +90,7 @@ function checkKeysInShard(part: ShardKeys, keys: readonly KeyInterval[]): Failur
 
 /** Builds a `part-moved` error. Its details name the child shard that took the keys, if any. */
 function shardMovedError({ cuts }: ShardKeys, keys: KeyInterval): Failure {
-  const message = `the part that was asked does not have the key ${JSON.stringify(text(keys.key))}`
+  const message = `the requested shard does not have the key ${JSON.stringify(text(keys.key))}`
   const handoff = cuts.gifts.find((one) => intersectBounds(one, keys) !== undefined)
   return failure('part-moved', message, handoff && { heir: handoff.heir, revision: handoff.revision })
 }

@@ -29,13 +29,16 @@ export function checkNewSpace(spaces: readonly SpaceRecord[], name: string, high
 
 export function checkSpaceNumber(highest: number): Failure | undefined {
   if (highest <= LAST_NUMBER) return undefined
-  return failure('too-many-spaces', `the cluster has made ${LAST_NUMBER} spaces and parts in its life`)
+  return failure('too-many-spaces', `the cluster has made ${LAST_NUMBER} spaces and shards in its lifetime`)
 }
 
 export function checkShardLimit(spaces: readonly SpaceRecord[], more: number): Failure | undefined {
   const count = spaces.filter(({ part }) => part !== undefined).length
   if (count + more <= MAX_SHARDS) return undefined
-  return failure('too-many-spaces', `wide spaces have ${count} parts, and all of them together at most ${MAX_SHARDS}`)
+  return failure(
+    'too-many-spaces',
+    `sharded spaces have ${count} shards, and all of them together at most ${MAX_SHARDS}`,
+  )
 }
 
 /** A space's records: one, or one per shard. `number` is the first's, which distinguishes generations of a name. */

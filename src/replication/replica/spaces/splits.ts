@@ -50,7 +50,7 @@ export type SplitState = { bounds: ShardBounds | undefined; cuts: ShardSplits; r
 /** Applies a split entry. Call inside the engine's `applyBatch`. */
 export function applySplit(state: SplitState, space: SpaceId, entry: SplitEntry, writer: EngineWriter): Result<Answer> {
   const { bounds, cuts, store } = state
-  if (bounds === undefined) return err(failure('space-kind', 'only parts of wide spaces are cut'))
+  if (bounds === undefined) return err(failure('space-kind', 'only shards of sharded spaces can be split'))
   const next = nextSplits(bounds, cuts, store, entry)
   if (next !== undefined) {
     if (entry.type === 'take') store.handover.take(entry.pairs, writer)
