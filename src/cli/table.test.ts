@@ -162,7 +162,7 @@ test('if no server responds, the advice depends on the supervisor’s process st
   assert.equal(told('starting', 'starting', 'starting'), `0 of 3 servers are up and 3 are starting: ${wait}`)
   assert.equal(told('down', 'starting', 'starting'), `0 of 3 servers are up and 2 are starting: ${wait}`)
   assert.equal(told('down', 'down'), 'No server answers. Bring them back with: skein restart S1 S2')
-  assert.equal(told('down', 'paused'), 'No server answers. Let them go on with: skein resume S2')
+  assert.equal(told('down', 'paused'), 'No server answers. Resume them with: skein resume S2')
   assert.match(told(undefined, undefined), /^No server answers. Start one with: skein up/)
   const remote = { ...HERE, from: 'option' } as const
   assert.match(summary(cluster(undefined), remote), /^No server answers. Start it there, name other servers/)
@@ -174,7 +174,7 @@ test('servers that only time out are shown as slow, and no restart is advised', 
     summary(clusterStateOf(servers.map((server, i) => asked(`S${i + 1}`, server))), HERE)
   assert.match(told(late, late), /^No answer in time from S1, S2 \(no answer within 5 s\)\. Do not restart them/)
   assert.match(told(late, { problem: 'nothing listens there' }), /^No answer in time from S1 /)
-  assert.match(told({ ...late, process: 'paused' }), /^No server answers\. Let them go on/)
+  assert.match(told({ ...late, process: 'paused' }), /^No server answers\. Resume them/)
   const [leader] = cluster([1n, 3]).asked as [ServerProbe]
   const [seen, lost] = [asked('S2', { ...late, seenBy: 'S1' }), asked('S3', late)]
   const running = { ...late, process: 'up' } as const

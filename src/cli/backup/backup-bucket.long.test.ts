@@ -50,12 +50,12 @@ async function story(
   const listed = await run('backup', 'list', place)
   assert.equal(listed.stdout.trim().split('\n').length, 3, listed.stderr)
   const [, moment = ''] = /\n(\S+)/.exec(listed.stdout) ?? []
-  assert.match((await run('backup', 'check', place)).stdout, /2 moments and 2 chunks are whole/)
+  assert.match((await run('backup', 'check', place)).stdout, /2 snapshots and 2 chunks are intact/)
   const restored = await run('restore', place, '--bucket', 'photos', '--at', moment, ...at)
   assert.match(restored.stdout, /1 file with 8\.6 MiB is back/, restored.stderr)
   assert.deepEqual((await s3('GET', '/photos/cat')).bytes, LARGE)
   const forgotten = await run('backup', 'forget', place, '--keep-days', '0')
-  assert.match(forgotten.stdout, /1 moment forgotten, 1 kept, 8\.\d MiB freed/, forgotten.stderr)
+  assert.match(forgotten.stdout, /1 snapshot forgotten, 1 kept, 8\.\d MiB freed/, forgotten.stderr)
   return first.stderr
 }
 

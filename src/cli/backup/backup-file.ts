@@ -37,7 +37,7 @@ export function tell(output: Output, what: string, summary: BackupSummary, how: 
   }
   output.print(`${what} ${how}`)
   if (isOfValues(summary)) output.print('  values of an available space')
-  else if (isOfWide(summary)) output.print('  keys of a wide space')
+  else if (isOfWide(summary)) output.print('  keys of a sharded space')
   else output.print(`  revision ${revision}${compactedRevision < 0 ? '' : `, compacted at ${compactedRevision}`}`)
   output.print(`  ${pairs} records, ${sizeBytes} bytes in the backup`)
   const position = isOfValues(summary) || isOfWide(summary) ? '' : ` at index ${index} of its log`

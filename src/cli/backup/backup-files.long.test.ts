@@ -35,7 +35,7 @@ test('what is damaged in a backup is found, never restored, and sent again by th
   const save = ['backup', target, '--all-spaces', '--files', ...at]
   const check = ['backup', 'check', target]
   assert.equal((await skein(save)).code, 0)
-  assert.match((await skein(check)).stdout, /1 moment and 1 chunk are whole/)
+  assert.match((await skein(check)).stdout, /1 snapshot and 1 chunk are intact/)
 
   const spoilt: readonly ((path: string, bytes: Buffer) => void)[] = [
     (path, bytes) => {
@@ -67,7 +67,7 @@ test('what is damaged in a backup is found, never restored, and sent again by th
   assert.equal((await s3('GET', '/photos/note')).body, 'newer')
 
   assert.equal((await skein(['backup', 'list', target])).stdout.trim().split('\n').length, 5)
-  assert.match((await skein(['backup', 'forget', target, '--keep-days', '0'])).stdout, /3 moments forgotten, 1 kept/)
+  assert.match((await skein(['backup', 'forget', target, '--keep-days', '0'])).stdout, /3 snapshots forgotten, 1 kept/)
   assert.equal((await skein(check)).code, 0)
 
   // The only server loses a file. The rest is saved all the same, and the command does not call that a whole backup.

@@ -46,7 +46,7 @@ test('a wide space is backed up as one file, and made again with its parts', asy
     // The new part is the last one in the list of spaces, but not in the order of keys.
     await run('space cut users c/')
     const file = join(directory.path, 'users.one')
-    assert.match(await run(`backup ${file} --space users`), /keys of a wide space/)
+    assert.match(await run(`backup ${file} --space users`), /keys of a sharded space/)
     await run(`backup ${join(directory.path, 'all')} --all-spaces`)
     assert.deepEqual(readdirSync(join(directory.path, 'all')).toSorted(), [
       '.skein-spaces.json',

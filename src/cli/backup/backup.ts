@@ -72,7 +72,7 @@ export async function backup(parsed: Parsed, output: Output, withClients: WithCl
   if (isForEtcd(parsed) && isAll) usage('--as etcd saves one space: name it with --space')
   if (!isBucket(first)) warnInsideDataDirectory(first, output)
   if (parsed.flag('files')) {
-    if (!isAll) usage('--files goes with --all-spaces, because files and what names them belong together')
+    if (!isAll) usage('--files goes with --all-spaces, because objects and their metadata belong together')
     const { saveWithFiles } = await import('./save-files.ts')
     return saveWithFiles(parsed, output, first)
   }
@@ -184,7 +184,7 @@ function onDisk<T>(path: string, act: () => T): T {
 }
 
 const WHY_NOT_ETCD =
-  'Available and wide spaces have no revisions: save them without --as. Older servers must be upgraded first: skein upgrade finish'
+  'Available and sharded spaces have no revisions: save them without --as. Older servers must be upgraded first: skein upgrade finish'
 
 /** Calls `use` with the client of the cluster, and with the client of the chosen space. */
 export type WithClients = (use: (client: Client, chosen: Client) => Promise<number>) => Promise<number>

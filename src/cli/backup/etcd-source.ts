@@ -79,7 +79,7 @@ async function convert(file: number, dataDirectory: string | undefined, target: 
   const db = openBolt(source)
   if (dataDirectory !== undefined) refuseMissingChanges(dataDirectory, db)
   else if (!hasDigest)
-    damaged('it has no checksum at its end: it is cut off, or the database of an etcd and no snapshot', SAVE_HINT)
+    damaged('it has no checksum at its end: it is truncated, or is an etcd database rather than a snapshot', SAVE_HINT)
   else await checkDigest(source)
 
   const directory = join(target, '..')
@@ -127,7 +127,7 @@ async function checkDigest(source: BoltSource): Promise<void> {
 /** An etcd that was killed may have acknowledged changes that only its log has. */
 function refuseMissingChanges(dataDirectory: string, db: ReturnType<typeof openBolt>): void {
   const log = join(dataDirectory, 'member', 'wal')
-  if (!existsSync(log)) damaged(`there is no ${log}, so nobody can tell whether the database has everything`, SAVE_HINT)
+  if (!existsSync(log)) damaged(`there is no ${log}, so the database may be incomplete`, SAVE_HINT)
   const leases = new Set<bigint>()
   for (const { value } of db.pairs('lease')) {
     const lease = decodeEtcdLease(value)

@@ -65,7 +65,7 @@ async function list(context: BackupContext, output: Output): Promise<number> {
     ],
   }))
   const columns = [
-    { title: 'MOMENT', leaveOut: 0 },
+    { title: 'SNAPSHOT', leaveOut: 0 },
     { title: 'FILES', leaveOut: 0 },
     { title: 'SPACES', leaveOut: 1 },
   ]
@@ -78,7 +78,7 @@ async function check(context: BackupContext, parsed: Parsed, output: Output): Pr
   const { moments, chunks, damage, notRecorded } = report
   if (output.json) output.object(report)
   else if (damage.length === 0)
-    output.print(`${count(moments.length, 'moment')} and ${count(chunks, 'chunk')} are whole`)
+    output.print(`${count(moments.length, 'snapshot')} and ${count(chunks, 'chunk')} are intact`)
   else {
     for (const { moment, what, reason } of damage) output.print(`${moment} ${inOneLine(what)}: ${inOneLine(reason)}`)
     output.print(
@@ -93,7 +93,7 @@ async function check(context: BackupContext, parsed: Parsed, output: Output): Pr
 async function forgetSome(context: BackupContext, parsed: Parsed, output: Output): Promise<number> {
   const days = parsed.number('keep-days', 0, 100_000)
   const moment = parsed.text('at')
-  if ((days === undefined) === (moment === undefined)) usage('skein backup forget needs --keep-days N or --at MOMENT')
+  if ((days === undefined) === (moment === undefined)) usage('skein backup forget needs --keep-days N or --at SNAPSHOT')
   if (parsed.text('space') !== undefined) usage('skein backup forget deletes whole backups, so it takes no --space')
   const report = await prune(context, {
     owner: `${hostname()} (process ${process.pid})`,
@@ -104,7 +104,9 @@ async function forgetSome(context: BackupContext, parsed: Parsed, output: Output
   if (output.json) output.object(report)
   else {
     const { forgotten, kept, removedBytes } = report
-    output.print(`${count(forgotten.length, 'moment')} forgotten, ${kept.length} kept, ${sizeText(removedBytes)} freed`)
+    output.print(
+      `${count(forgotten.length, 'snapshot')} forgotten, ${kept.length} kept, ${sizeText(removedBytes)} freed`,
+    )
   }
   if (report.unreadable.length === 0) return EXIT.ok
   output.progress(

@@ -121,7 +121,7 @@ test('half of a space never passes for a whole one', async (t) => {
     await client.spaces.create('orders')
     const half = client.space('orders')
     await half.put('skein/restoring', 'the digest of another moment')
-    assert.match(await run(`restore ${all} --all-spaces`, 1), /has half of another backup[^]*--at MOMENT/)
+    assert.match(await run(`restore ${all} --all-spaces`, 1), /has half of another backup[^]*--at SNAPSHOT/)
 
     // Everything is back but the logins.
     await half.delete('skein/restoring')

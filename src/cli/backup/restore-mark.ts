@@ -46,7 +46,7 @@ export function halfOfAnother(name: string, connection: string): never {
   return refuse(
     'already-exists',
     `the space ${name} has half of another backup`,
-    `Repeat the restore from the backup with which it began, for example with --at MOMENT, or ${afresh(name, connection)}`,
+    `Repeat the restore from the backup with which it began, for example with --at SNAPSHOT, or ${afresh(name, connection)}`,
   )
 }
 

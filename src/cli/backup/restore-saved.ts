@@ -62,8 +62,8 @@ export function chooseMoment(parsed: Parsed, output: Output, open: OpenTarget): 
         if (earlier.moment?.files !== undefined)
           refuse(
             'not-found',
-            `the newest moment, ${name}, has no files`,
-            `The newest with files: --at ${earlier.name}. To do without files: --at ${name}.`,
+            `the newest snapshot, ${name}, has no objects`,
+            `The newest with objects: --at ${earlier.name}. To restore without objects: --at ${name}.`,
           )
     return { name, moment }
   })
@@ -122,9 +122,8 @@ export async function restoreSavedFiles(
     const context = { world, target: open(world) }
     const { files } = chosen.moment
     if (files === undefined) {
-      if (wish.start !== '')
-        refuse('not-found', 'the files were not saved at this moment', 'Choose another one with --at.')
-      if (!output.json) output.print('No files came back: they were not saved at this moment.')
+      if (wish.start !== '') refuse('not-found', 'this snapshot has no objects', 'Choose another one with --at.')
+      if (!output.json) output.print('No objects were restored: this snapshot has none.')
       return EXIT.withoutFiles
     }
     // An empty bucket has no object whose restore would notice the wrong name.

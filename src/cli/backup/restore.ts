@@ -92,7 +92,7 @@ export async function restore(parsed: Parsed, output: Output): Promise<number> {
   // The old cluster may go on making backups, so that the newest one is soon another.
   const chosen = await chooseMoment(parsed, output, open)
   const from = { open, chosen, output }
-  if (!output.json) output.print(`from the moment ${chosen.name}:`)
+  if (!output.json) output.print(`from the snapshot ${chosen.name}:`)
   if (parsed.text('bucket') !== undefined) return restoreSavedFiles(parsed, output, from)
   const only = (name: string) => (space: string) => space === name
   if (!isIntoSpaces)

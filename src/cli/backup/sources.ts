@@ -66,4 +66,4 @@ async function revisionNow(client: Client): Promise<number> {
 }
 
 export const WHERE_LOST =
-  'Use servers that have a leader. If the majority is lost for good, add --serializable to save what this server has.'
+  'Use servers that have a leader. If the quorum is lost for good, add --serializable to save what this server has.'

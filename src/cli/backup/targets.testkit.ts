@@ -123,7 +123,7 @@ export async function roundTrip({ at, s3 }: Source, address: string): Promise<st
   await run('restore', place, '--bucket', 'photos', '--at', moment, ...at)
   assert.deepEqual((await s3('GET', '/photos/cat')).bytes, LARGE.subarray(0, 200_000))
   const pruned = await run('backup', 'forget', place, '--at', moment)
-  assert.match(pruned.stdout, /1 moment forgotten, 1 kept, \d+ KiB freed/)
-  assert.match((await run('backup', 'check', place)).stdout, /1 moment and 0 chunks are whole/)
+  assert.match(pruned.stdout, /1 snapshot forgotten, 1 kept, \d+ KiB freed/)
+  assert.match((await run('backup', 'check', place)).stdout, /1 snapshot and 0 chunks are intact/)
   return pruned.stderr
 }

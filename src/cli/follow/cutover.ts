@@ -48,7 +48,7 @@ export async function cutOver(sides: Sides, etcd: Side, skein: Side, known: Foll
   }
   return refuse(
     'invalid-request',
-    'somebody still writes to the etcd',
+    'a client still writes to the etcd',
     'Stop everything that writes there, and try again.',
   )
 }

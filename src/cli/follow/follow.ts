@@ -61,7 +61,7 @@ async function run(sides: Sides, output: Output): Promise<number> {
     const { revision } = await begin()
     // An unreachable address is fatal only on the first attempt. Later ones retry.
     begin = async () => retry(sides, async () => beginToFollow(sides))
-    output.progress(`follows the etcd from revision ${revision} on; stop with Ctrl-C, and go on with the same command`)
+    output.progress(`follows the etcd from revision ${revision} on; stop with Ctrl-C, and resume with the same command`)
     try {
       await follow({ ...sides, onProgress }, () => false)
     } catch (error) {
@@ -92,6 +92,6 @@ async function cancel(sides: Sides, knowsEtcd: boolean, parsed: Parsed, output: 
       `Name an address of the etcd, so that it gets them back: ${followUp(parsed, ['follow', 'cancel', 'ADDRESS'])}`,
     )
   await transition(sides, known.alarm === 0n ? known : await unblockWrites(sides), { phase: 'cancelled' })
-  output.print('given up: the cluster refuses clients. The etcd goes on as it is.')
+  output.print('given up: the cluster refuses clients. The etcd is unchanged.')
   return EXIT.ok
 }

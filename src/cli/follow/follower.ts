@@ -63,7 +63,7 @@ export async function beginToFollow(sides: Sides): Promise<FollowState> {
     }
     if (state.nowMs - state.heardMs > MAX_WRITE_BLOCK_MS) await unblockWrites(sides)
     else {
-      onTrouble?.('skein follow finish is under way, or was broken off a moment ago')
+      onTrouble?.('skein follow finish is under way, or was just interrupted')
       await pause(BUSY_MS)
     }
   }

@@ -39,7 +39,7 @@ export async function startWatchdog(settings: WatchdogSettings): Promise<Watchdo
   const endMs = performance.now() + MAX_WRITE_BLOCK_MS
   return {
     whyOver() {
-      if (hasEnded) return 'the process that watches over this one has ended'
+      if (hasEnded) return 'the watchdog process has exited'
       return performance.now() > endMs ? `it took longer than ${MAX_WRITE_BLOCK_MS / 1_000} s` : undefined
     },
     async end() {

@@ -49,9 +49,9 @@ function resultMessage(command: Exclude<ControlCommand, 'list'>, server: ServerV
     case 'kill':
       return `${server.name} was killed. Bring it back with: ${then('restart')}`
     case 'pause':
-      return `${server.name} is paused: it keeps its connections and answers nothing. Let it go on with: ${then('resume')}`
+      return `${server.name} is paused: it keeps its connections and answers nothing. Resume it with: ${then('resume')}`
     case 'resume':
-      return `${server.name} goes on.`
+      return `${server.name} is resumed.`
     case 'restart':
       return `${server.name} serves again at ${server.address} as process ${server.pid}.`
     default:

@@ -9,7 +9,7 @@ export function restartHint(servers: readonly Process[], directory: string | und
   const namesOf = (wanted: ServerState): string =>
     servers.flatMap(({ name, state }) => (state === wanted ? [name] : [])).join(' ')
   const [paused, down] = [namesOf('paused'), namesOf('down')]
-  if (paused !== '') return `Let them go on with: ${commandLine(`resume ${paused}`, directory)}`
+  if (paused !== '') return `Resume them with: ${commandLine(`resume ${paused}`, directory)}`
   // Suggest `restart`: a second `skein up` would fail on the directory lock.
   if (down !== '') return `Bring them back with: ${commandLine(`restart ${down}`, directory)}`
   return undefined

@@ -139,7 +139,7 @@ export function createSupervisor(options: SupervisorOptions): Supervisor {
     pause: async (name) =>
       inTurn(name, async (slot) => {
         const child = needsProcess(slot)
-        if (slot.state === 'paused') alreadySo(slot, 'is paused already', 'Let it go on with', 'resume')
+        if (slot.state === 'paused') alreadySo(slot, 'is paused already', 'Resume it with', 'resume')
         child.pause()
         slot.state = 'paused'
       }),

@@ -105,7 +105,7 @@ export async function up(parsed: Parsed, output: Output): Promise<number> {
         if (output.json) output.object({ event: 'server-down', server: name, how })
         else {
           const next = isRemoved ? '.' : `; start it with: ${commandLine(`restart ${name}`, directory)}`
-          output.progress(`${name} is down: ${how}. The others go on${next}`)
+          output.progress(`${name} is down: ${how}. The others continue${next}`)
         }
       },
       // Ctrl-C reaches the servers too, and one of them may report it before this process gets the signal.
@@ -174,7 +174,7 @@ function settingsOf(parsed: Parsed): Settings {
   if (port !== undefined && port + count - 1 > 65_535)
     usage(`--port ${port} is too high: ${count} servers need ports up to ${port + count - 1}, and 65535 is the last`)
   if (isBreakable && count > MAX_REPLICATION_FACTOR)
-    usage(`--breakable takes at most ${MAX_REPLICATION_FACTOR} servers, because its spaces have a copy on each`)
+    usage(`--breakable takes at most ${MAX_REPLICATION_FACTOR} servers, because its spaces have a replica on each`)
   const logLevel = parsed.text('log-level') ?? 'info'
   if (!LOG_LEVELS.includes(logLevel))
     usage(`--log-level must be one of ${LOG_LEVELS.join(', ')}, not ${JSON.stringify(logLevel)}`)
@@ -222,7 +222,7 @@ function reportNotStarted(
     if (servers === 1) throw first.error
     const { code, message, hint } = first.error
     const others = more.length === 0 ? '' : `; ${more.map(({ name }) => name).join(', ')} did not start either`
-    const told = `${first.name} did not start: ${message}${others}. ${started} of ${servers} servers are no majority`
+    const told = `${first.name} did not start: ${message}${others}. ${started} of ${servers} servers are not a quorum`
     refuse(code, told, hint)
   }
   for (const { name, error } of missing) {
@@ -230,7 +230,7 @@ function reportNotStarted(
     if (output.json) output.object({ event: 'server-not-started', server: name, code, message, hint })
     else {
       output.progress(
-        `skein: WARNING: ${name} did not start, and the others go on without it: ${message}\n  ${hint}\n` +
+        `skein: WARNING: ${name} did not start, and the others continue without it: ${message}\n  ${hint}\n` +
           `  (${code}; once that is repaired: ${commandLine(`restart ${name}`, directory)})`,
       )
     }
