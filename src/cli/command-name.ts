@@ -1,21 +1,7 @@
-/** The command's name for hints: `skein` if it is installed, `./skein` in a checkout. */
-import { existsSync } from 'node:fs'
-import { quote } from '../platform/base/index.ts'
+/** Commands for hints, ready to paste. */
+import { commandLine } from '../ops/node/index.ts'
 
-export function commandName(): string {
-  const { env } = process
-  const given = env['SKEIN_COMMAND']
-  if (given !== undefined && given !== '') return given
-  return env['npm_lifecycle_event'] !== undefined && existsSync('skein') ? './skein' : 'skein'
-}
-
-/** The directory of a cluster on this machine, unless `--data` names another one. */
-export const DEFAULT_DATA = './skein-data'
-
-/** Returns a command that a person can paste, for the cluster in `directory`. */
-export function commandLine(words: string, directory: string = DEFAULT_DATA): string {
-  return `${commandName()} ${words}${directory === DEFAULT_DATA ? '' : ` --data ${quote(directory)}`}`
-}
+export { commandLine, commandName, DEFAULT_DATA } from '../ops/node/index.ts'
 
 /** The hint for starting a cluster. Without a directory, it also explains how to select a running one. */
 export function howToStart(directory: string | undefined): string {

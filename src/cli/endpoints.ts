@@ -3,7 +3,7 @@
  * directory, the default ports.
  */
 import { join } from 'node:path'
-import { addressesOf, DEFAULT_PORT, DEFAULT_SERVERS, readClusterFile } from './up/cluster-directory.ts'
+import { addressesOf, DEFAULT_PORT, DEFAULT_SERVERS, readClusterFile } from '../ops/node/supervisor/index.ts'
 import { usage } from './exit.ts'
 import { DEFAULT_DATA } from './command-name.ts'
 import type { OptionSpecs, Parsed } from './options.ts'

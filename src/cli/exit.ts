@@ -1,7 +1,9 @@
 /** The command's exit codes, which are never renumbered, and the error that ends a command. */
 import type { FailureCode } from '../platform/base/index.ts'
 import { failure, FAILURES, SkeinError } from '../platform/base/index.ts'
-import { commandName } from './command-name.ts'
+import { commandName, EXIT_REMOVED } from '../ops/node/index.ts'
+
+export { refuse } from '../platform/base/index.ts'
 
 export const EXIT = {
   /** Success. */
@@ -17,7 +19,7 @@ export const EXIT = {
   /** A write may or may not have taken effect. */
   unknown: 5,
   /** `skein server` ends with this code if its cluster has removed it. */
-  removed: 6,
+  removed: EXIT_REMOVED as number,
   /**
    * `skein backup --files` saved the spaces but no objects because an upgrade is unfinished, or a restore found none.
    */
@@ -71,11 +73,6 @@ export function exitCodeFor(code: FailureCode): number {
 /** Throws an error about the command line. */
 export function usage(message: string): never {
   throw new SkeinError(failure('usage', message))
-}
-
-/** Throws a `SkeinError`. `hint` overrides the code's default hint. */
-export function refuse(code: FailureCode, message: string, hint?: string): never {
-  throw new SkeinError({ ...failure(code, message), ...(hint !== undefined && { hint }) })
 }
 
 /** Matches etcd API error messages, which are terse enough to need the code's meaning alongside. */

@@ -23,7 +23,19 @@ function loadedBy(start: URL): ReadonlySet<string> {
 test('client commands load neither the server nor the lab', () => {
   const source = new URL('../../../src/', import.meta.url).href
   const paths = [...loadedBy(new URL('cli/main.ts', source))].map((url) => url.slice(source.length))
-  const modules = new Set(paths.map((path) => /^(?:cli|client(?!\/offline))(?=\/)|^[^/]+\/[^/]+/.exec(path)?.[0]))
+  const modules = new Set(
+    paths.map(
+      (path) => /^(?:cli|client(?!\/offline))(?=\/)|^ops\/(?:node|backup)\/[^/]+(?=\/)|^[^/]+\/[^/]+/.exec(path)?.[0],
+    ),
+  )
   const protocol = ['protocol/etcd', 'protocol/http', 'protocol/wire']
-  assert.deepEqual(modules, new Set(['cli', 'client', 'ops/health', 'platform/base', 'platform/world', ...protocol]))
+  const ops = [
+    'ops/health',
+    'ops/backup/formats',
+    'ops/node',
+    'ops/node/backup-files',
+    'ops/node/doctor',
+    'ops/node/supervisor',
+  ]
+  assert.deepEqual(modules, new Set(['cli', 'client', ...ops, 'platform/base', 'platform/world', ...protocol]))
 })

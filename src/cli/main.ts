@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 // Runs the command line of this process, and ends with its exit code once all output is written.
-import { OUTLIVES_TERMINAL } from './server/nohup.ts'
+import { OUTLIVES_TERMINAL } from '../ops/node/index.ts'
 import { runCommandLine } from './dispatch.ts'
 import { flushed, ignoreClosedPipes } from './output.ts'
 

@@ -5,14 +5,14 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { STOP_SIGNALS } from './stop-signals.ts'
+import { STOP_SIGNALS } from '../ops/node/stop-signals.ts'
 
 /** Runs a program that has a temporary directory with data and a temporary file, and then does `last`. */
 function runWithData(last: string): { readonly ended: unknown; readonly left: readonly string[] } {
   const directory = mkdtempSync(join(tmpdir(), 'skein-temporary-'))
   const program = `
     import { existsSync, writeFileSync } from 'node:fs'
-    import { temporaryAt, temporaryDirectory } from ${JSON.stringify(new URL('temporary.js', import.meta.url).href)}
+    import { temporaryAt, temporaryDirectory } from ${JSON.stringify(new URL('../ops/node/temporary.js', import.meta.url).href)}
     const data = temporaryDirectory('skein-').path + '/data'
     writeFileSync(data, 'secret')
     writeFileSync(temporaryAt(process.env.TMPDIR + '/file.part').path, 'secret')
@@ -38,9 +38,11 @@ test('a command that handles the signal keeps its data until it exits', () => {
 })
 
 test('no command creates a temporary directory that a signal would leave behind', () => {
-  const root = fileURLToPath(new URL('../../../src/cli', import.meta.url))
+  const root = fileURLToPath(new URL('../../../src', import.meta.url))
   const creators = readdirSync(root, { recursive: true, encoding: 'utf8' }).filter(
-    (name) => /(?<!\.test|\.testkit)\.ts$/.test(name) && readFileSync(join(root, name), 'utf8').includes('mkdtemp'),
+    (name) =>
+      /^(?:cli|ops)\b.*(?<!\.test|\.testkit)\.ts$/.test(name) &&
+      readFileSync(join(root, name), 'utf8').includes('mkdtemp'),
   )
-  assert.deepEqual(creators, ['temporary.ts'])
+  assert.deepEqual(creators, [join('ops', 'node', 'temporary.ts')])
 })

@@ -25,6 +25,7 @@ const REPLICATION = ['replication/replica', 'replication/crdt', 'replication/tra
 const API = ['api/listener', 'api/etcd'] as const
 export const NODE_WORLD = 'platform/world/node'
 export const WEB_WORLD = 'platform/world/web'
+const ON_NODE = [NODE_WORLD, 'ops/node', 'client', ...PROTOCOL] as const
 
 /** What each module may import besides `platform/base` and `platform/world`. `any` is whatever the layers allow. */
 export const MODULES: Readonly<Record<string, readonly string[] | 'any'>> = {
@@ -75,9 +76,26 @@ export const MODULES: Readonly<Record<string, readonly string[] | 'any'>> = {
     'objects/s3',
     ...PROTOCOL,
   ],
+  'ops/backup/formats': ['client', ...PROTOCOL],
   'ops/proof': [],
   'ops/notary': ['client', 'ops/proof'],
   'ops/migration': ['client'],
+  'ops/follow': ['client', ...PROTOCOL],
+  // Only `cli` imports these. They are separate modules so that a command loads only what it uses.
+  'ops/node': [],
+  'ops/node/supervisor': [...ON_NODE, 'ops/health'],
+  'ops/node/doctor': [...ON_NODE, 'ops/health'],
+  'ops/node/follow': [...ON_NODE, 'ops/follow'],
+  'ops/node/backup-files': [...ON_NODE, 'ops/node/supervisor', 'cluster/member'],
+  'ops/node/backup': [
+    ...ON_NODE,
+    'ops/backup',
+    'ops/backup/formats',
+    'ops/node/backup-files',
+    'cluster/member',
+    'replication/replica',
+    'storage/mvcc',
+  ],
   server: [
     TASKS,
     'ops/health',
@@ -111,7 +129,14 @@ export const MODULES: Readonly<Record<string, readonly string[] | 'any'>> = {
 }
 
 /** These may use Node.js or the browser directly. Everything else goes through `World`. */
-export const IMPURE_MODULES: readonly string[] = [NODE_WORLD, WEB_WORLD, 'lab/real', 'lab/sandbox', 'cli']
+export const IMPURE_MODULES: readonly string[] = [
+  NODE_WORLD,
+  WEB_WORLD,
+  'lab/real',
+  'lab/sandbox',
+  'cli',
+  ...Object.keys(MODULES).filter((name) => name.startsWith('ops/node')),
+]
 
 /** Returns the innermost module that contains a file, `''` for an entry point, and undefined outside `src/`. */
 export function moduleOf(path: string): string | undefined {

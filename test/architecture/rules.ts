@@ -226,7 +226,7 @@ export const RULES: readonly Rule[] = [
   },
   {
     name: 'node:* only where the world is touched (rule 1)',
-    fix: 'go through an interface of World, or move the code to world/node, cli, bench, a test, lab/real or lab/sandbox',
+    fix: 'go through an interface of World, or move the code to world/node, ops/node, cli, bench, a test, lab/real or lab/sandbox',
     check: (sources) =>
       sources.flatMap((source) =>
         touchesWorld(source.path)
@@ -269,7 +269,7 @@ export const RULES: readonly Rule[] = [
     fix: 'hold it in what createX() returns; a constant says so: `as const`, readonly T[], ReadonlyMap, ReadonlySet',
     // Signals reach the whole process, so the files to remove on one are listed once for it.
     check: (sources) =>
-      sources.filter(({ path }) => isSource(path) && path !== 'src/cli/temporary.ts').flatMap(mutableModuleState),
+      sources.filter(({ path }) => isSource(path) && path !== 'src/ops/node/temporary.ts').flatMap(mutableModuleState),
   },
   {
     name: 'servers complete by callback (rule 3)',
@@ -298,7 +298,7 @@ export const RULES: readonly Rule[] = [
     check: (sources) =>
       scan(
         sources,
-        (path) => isSource(path) && moduleOf(path) !== 'cli' && path !== THREADS,
+        (path) => isSource(path) && moduleOf(path) !== 'cli' && moduleOf(path) !== 'ops/node' && path !== THREADS,
         /(?<![.\w])process\.(?:exit|abort|exitCode|on|once|addListener|prependListener)\b/g,
       ),
   },

@@ -1,4 +1,4 @@
-/** Saves a real cluster into the bucket of another one, and into that of a server which nobody here wrote. */
+/** Backs up a real cluster to a bucket of another cluster, and to a third-party S3 server. */
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -31,7 +31,7 @@ const variables = (address: string, { id, secret }: Key): Readonly<Record<string
   AWS_SECRET_ACCESS_KEY: secret,
 })
 
-/** Saves, changes, saves again, checks, forgets, and brings back what was deleted. */
+/** Backs up twice, checks, prunes, and restores a deleted object. */
 async function story(
   { address, key }: { readonly address: string; readonly key: Key },
   place: string,
@@ -59,7 +59,7 @@ async function story(
   return first.stderr
 }
 
-test('a cluster is saved into a bucket, and what its server refuses is told', async (t) => {
+test('a cluster is backed up to a bucket, and S3 errors are reported', async (t) => {
   const directory = temporaryDirectory()
   t.after(() => directory.remove())
   const own = await begin(t, join(directory.path, 'one'), 'photos')
@@ -92,7 +92,7 @@ test('a cluster is saved into a bucket, and what its server refuses is told', as
   assert.equal(listed.code, 0, listed.stderr)
 })
 
-/** A server for tests of programs that use S3, which ignores conditions. */
+/** Finds a mock S3 server that ignores conditional writes. */
 function findPeer(): string | undefined {
   try {
     return join(fileURLToPath(import.meta.resolve('s3rver')), '../../bin/s3rver.js')

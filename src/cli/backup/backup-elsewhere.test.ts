@@ -1,4 +1,4 @@
-/** A server whose disk is full lacks the latest writes, and a backup must have them. */
+/** A backup must include the latest writes even if the first server asked lags. */
 import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
@@ -20,7 +20,7 @@ async function* again(parts: readonly SnapshotPart[]): AsyncGenerator<SnapshotPa
   for (const part of parts) yield Promise.resolve(part)
 }
 
-/** The same client, but servers without a name answer with `old`, and so do those in `late`. */
+/** Wraps a client so that the default server, and those in `late`, return the stale snapshot `old`. */
 function behind(client: Client, old: readonly SnapshotPart[], late: readonly string[]): Client {
   const maintenance: Client['maintenance'] = {
     ...client.maintenance,
@@ -32,7 +32,7 @@ function behind(client: Client, old: readonly SnapshotPart[], late: readonly str
   })
 }
 
-test('a backup without the latest writes is asked of another server, and refused if all lack them', async (t) => {
+test('a stale backup is retried on other servers, and rejected if all are stale', async (t) => {
   const directory = temporaryDirectory()
   t.after(() => directory.remove())
   const port = await freePortRange(1)

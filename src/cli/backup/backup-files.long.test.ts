@@ -1,4 +1,4 @@
-/** Saves real clusters with their files, and makes them again. */
+/** Backs up and restores real clusters with their objects. */
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -7,7 +7,7 @@ import { filesBelow } from '../data/walk-directory.ts'
 import { freePortRange, skein, startCluster, temporaryDirectory } from '../cli.testkit.ts'
 import { fill, LARGE, ROOT, s3Client, seen, withClient } from './backup-files.testkit.ts'
 
-/** Changes the first chunk that was saved, and returns its path. */
+/** Corrupts the first saved chunk, and returns its path. */
 function spoil(target: string, change: (path: string, bytes: Buffer) => void): string {
   const chunks = join(target, 'chunks')
   const [shard = ''] = readdirSync(chunks).toSorted()
@@ -17,7 +17,7 @@ function spoil(target: string, change: (path: string, bytes: Buffer) => void): s
   return path
 }
 
-test('what is damaged in a backup is found, never restored, and sent again by the next backup', async (t) => {
+test('corruption in a backup is detected, never restored, and repaired by the next backup', async (t) => {
   const directory = temporaryDirectory()
   t.after(() => directory.remove())
   const port = await freePortRange(1)
@@ -57,7 +57,7 @@ test('what is damaged in a backup is found, never restored, and sent again by th
     assert.equal((await skein(check)).code, 0)
   }
 
-  // One file comes back alone, and what exists is kept.
+  // Restore a single object; existing objects are kept.
   assert.equal((await s3('DELETE', '/photos/cat')).status, 204)
   const one = await skein(['restore', target, '--bucket', 'photos', '--file', 'cat', ...at])
   assert.match(one.stdout, /1 file with 195 KiB is back/, one.stderr)
@@ -70,7 +70,7 @@ test('what is damaged in a backup is found, never restored, and sent again by th
   assert.match((await skein(['backup', 'forget', target, '--keep-days', '0'])).stdout, /3 snapshots forgotten, 1 kept/)
   assert.equal((await skein(check)).code, 0)
 
-  // The only server loses a file. The rest is saved all the same, and the command does not call that a whole backup.
+  // The only replica of an object is lost. The rest is backed up, and the backup is reported as incomplete.
   assert.equal((await s3('PUT', '/photos/lost', { body: LARGE.subarray(200_000, 400_000) })).status, 200)
   const disk = join(directory.path, 'one', 'S1', 'files')
   const files = readdirSync(disk, { recursive: true, encoding: 'utf8' })
@@ -92,7 +92,7 @@ test('what is damaged in a backup is found, never restored, and sent again by th
 
 const AS_ROOT = ['--user', `${ROOT.username}:${ROOT.password}`]
 
-test('a cluster is made again with its files, rights and access keys, and programs go on with the keys that they have', async (t) => {
+test('a cluster is restored with its objects, permissions and working access keys', async (t) => {
   const directory = temporaryDirectory()
   t.after(() => directory.remove())
   const port = await freePortRange(3)
@@ -170,7 +170,7 @@ test('a cluster is made again with its files, rights and access keys, and progra
   assert.equal(filled.code, 0, filled.stderr)
   assert.match(filled.stdout, /5 files with 13\.6 MiB are back in closed, photos\n.*\n?.*access keys open files again/)
 
-  // Dates, ETags and metadata are those of before, and so are the keys.
+  // Dates, ETags, metadata and access keys are unchanged.
   const [at = ''] = fresh
   assert.deepEqual(await seen(s3Client(at, own), 'photos'), before)
   assert.deepEqual(await seen(s3Client(at, reader), 'photos'), before)
@@ -183,7 +183,7 @@ test('a cluster is made again with its files, rights and access keys, and progra
         { name: 'ann', right: 'readwrite' },
         { name: 'bob', right: 'read' },
       ])
-      // The next user must not get the number, and with it the key, of one who was deleted.
+      // A new user must not reuse a deleted user's id, and with it that user's access key.
       await client.users.add('eve', 'secret')
       await client.buckets.allow('photos', 'eve', 'read')
     },

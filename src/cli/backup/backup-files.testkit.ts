@@ -1,4 +1,4 @@
-/** A cluster with files of every kind, for tests that save and restore them. */
+/** Test helpers that fill a bucket with objects of every kind, and compare buckets. */
 import assert from 'node:assert/strict'
 import { createHash, randomBytes } from 'node:crypto'
 import type { S3Client } from '../../../test/support/s3.testkit.ts'
@@ -29,7 +29,7 @@ export async function withClient<T>(
   }
 }
 
-/** Uploads a file in two parts, as programs do with large ones. Its ETag is not the MD5 of its content. */
+/** A multipart upload, whose ETag is not the MD5 of the content. */
 async function uploadInParts(s3: S3Client, path: string, parts: readonly Buffer[]): Promise<void> {
   const begun = await s3('POST', `${path}?uploads`, { fields: { 'x-amz-meta-kind': 'in parts' } })
   const [, id = ''] = /<UploadId>([^<]*)/.exec(begun.body) ?? []
@@ -44,7 +44,7 @@ async function uploadInParts(s3: S3Client, path: string, parts: readonly Buffer[
 
 export const LARGE: Buffer = randomBytes(9_000_000)
 
-/** Makes a bucket with small and large files, and one that was uploaded in parts. */
+/** Fills a bucket with small, large and multipart objects. */
 export async function fill(s3: S3Client, bucket: string): Promise<void> {
   const fields = { 'content-type': 'text/plain', 'cache-control': 'max-age=60', 'x-amz-meta-owner': 'ann' }
   const puts = [
@@ -57,7 +57,7 @@ export async function fill(s3: S3Client, bucket: string): Promise<void> {
   await uploadInParts(s3, `/${bucket}/2026/parts.bin`, [randomBytes(5_242_880), randomBytes(70_000)])
 }
 
-/** What a program sees of every file of a bucket: all header fields that the file has, and a digest of its content. */
+/** The headers and content hash of every object in a bucket. */
 export async function seen(s3: S3Client, bucket: string): Promise<readonly string[]> {
   const listed = await s3('GET', `/${bucket}?list-type=2`)
   assert.equal(listed.status, 200, listed.body)

@@ -8,7 +8,7 @@ import { codecs } from '../../client/index.ts'
 import { temporaryDirectory, skein } from '../cli.testkit.ts'
 import { withWorld } from '../client-session.ts'
 
-test('an available space is backed up and made again, alone and with all others', async (t) => {
+test('an available space is backed up and restored, alone and with all spaces', async (t) => {
   const cluster = await startCluster(1)
   const directory = temporaryDirectory()
   t.after(async () => {

@@ -1,4 +1,4 @@
-/** Tests the command with wide spaces: they are made, listed, backed up and made again. */
+/** Creates, lists, backs up and restores sharded spaces with the CLI. */
 import assert from 'node:assert/strict'
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
@@ -9,7 +9,7 @@ import { codecs } from '../../client/index.ts'
 import { temporaryDirectory, skein } from '../cli.testkit.ts'
 import { withWorld } from '../client-session.ts'
 
-test('a wide space is backed up as one file, and made again with its parts', async (t) => {
+test('a sharded space is backed up to one file and restored with its shards', async (t) => {
   const cluster = await startCluster(1)
   const directory = temporaryDirectory()
   t.after(async () => {
@@ -43,7 +43,7 @@ test('a wide space is backed up as one file, and made again with its parts', asy
     await client.users.add('ann', 'pa55')
     await client.spaces.allow('users', 'ann', 'read')
 
-    // The new part is the last one in the list of spaces, but not in the order of keys.
+    // The child shard is last in the list of spaces, but not in key order.
     await run('space cut users c/')
     const file = join(directory.path, 'users.one')
     assert.match(await run(`backup ${file} --space users`), /keys of a sharded space/)
@@ -76,7 +76,7 @@ test('a wide space is backed up as one file, and made again with its parts', asy
     await run(`restore ${join(directory.path, 'all')} --all-spaces`)
     assert.equal((await users.scan().all()).length, names.length)
 
-    // The parts have the users of `default`, so they are not named as spaces that everybody can still use.
+    // Shards share the users of `default`, so they are not reported as unprotected spaces.
     await client.users.add('root', 'pa55')
     await client.users.grant('root', 'root')
     assert.equal(await run('auth enable'), 'Authentication is enabled. Every request needs a user: --user NAME\n')

@@ -53,7 +53,7 @@ async function dump(endpoints: readonly string[]): Promise<Dump> {
   })
 }
 
-test('a cluster is backed up while it works, and made again with every key, revision and lease', async (t) => {
+test('a live cluster is backed up and restored with every key, revision and lease', async (t) => {
   const directory = temporaryDirectory()
   t.after(() => directory.remove())
   const firstPort = await freePortRange(3)
@@ -156,7 +156,7 @@ test('one server, with the revision bumped: what was before is compacted', async
   await server.ended()
 })
 
-test('a server that is cut off gives what it has only where that is wanted', async (t) => {
+test('a partitioned server is backed up only with --serializable', async (t) => {
   const directory = temporaryDirectory()
   t.after(() => directory.remove())
   const port = await freePortRange(2)
@@ -198,7 +198,7 @@ test('a server that is cut off gives what it has only where that is wanted', asy
   await cluster.ended()
 })
 
-test('what is no whole backup is refused, with the place', async (t) => {
+test('a damaged backup is rejected with the position of the damage', async (t) => {
   const directory = temporaryDirectory()
   t.after(() => directory.remove())
   const port = await freePortRange(1)

@@ -1,25 +1,24 @@
-/** `skein backup`. A backup gets its name only once it is complete, checked and on disk. */
+/** `skein backup`. The file is renamed into place only when it is complete, verified and fsynced. */
 import { closeSync, fsyncSync, lstatSync, mkdirSync, openSync, renameSync, writeSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import type { SpaceSource } from '../../ops/backup/index.ts'
 import { quote, SkeinError } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
 import type { BackupSummary } from '../../cluster/member/index.ts'
-import { refuseMissing, SUFFIX, summaryOf, tell, tellEtcd } from './backup-file.ts'
+import { allSpaceFilesIn, requireFile, SUFFIX, summaryOf, writeManifest } from '../../ops/node/backup-files/index.ts'
+import { printSummary, printEtcdSummary } from './print-summary.ts'
 import { warnInsideDataDirectory } from './data-directory-warning.ts'
-import type { FromEtcd } from './etcd-source.ts'
+import type { EtcdFileSummary } from '../../ops/node/backup/index.ts'
 import { isTarget } from './known-target.ts'
 import { isBucket, S3_OPTIONS } from './s3-settings.ts'
-import { isForEtcd, sourcesOf, stateOf, WHERE_LOST } from './sources.ts'
-import { allSpaceFilesIn, writeManifest } from './space-files.ts'
+import { isForEtcd, sourcesOf, stateOf, NO_QUORUM_HINT } from './sources.ts'
 import { DATA_OPTIONS, spaceName } from '../client-session.ts'
 import { EXIT, exitCodeOf, refuse, usage } from '../exit.ts'
 import { commandLine } from '../command-name.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
 import { flag, option } from '../options.ts'
 import type { Output } from '../output.ts'
-import { temporaryAt } from '../temporary.ts'
-import { unwritable } from '../write-errors.ts'
+import { temporaryAt, unwritable } from '../../ops/node/index.ts'
 
 export const BACKUP_OPTIONS: OptionSpecs = {
   ...DATA_OPTIONS,
@@ -33,7 +32,6 @@ export const BACKUP_OPTIONS: OptionSpecs = {
   serializable: flag('back up one server’s local state, which may lack the latest writes; works without a quorum'),
 }
 
-/** `skein backup FILE`, `skein backup status FILE`, and `skein backup DIR --all-spaces`. */
 export async function backup(parsed: Parsed, output: Output, withClients: WithClients): Promise<number> {
   const [first, second, ...more] = parsed.positionals
   const isAll = parsed.flag('all-spaces')
@@ -47,14 +45,14 @@ export async function backup(parsed: Parsed, output: Output, withClients: WithCl
     if (first !== 'status') usage(`skein backup takes one file, not also ${JSON.stringify(second)}`)
     if (isTarget(second))
       usage(`${second} holds many backups. Verify them: ${commandLine(`backup check ${quote(second)}`)}`)
-    refuseMissing(second)
-    const { withBackup } = await import('./etcd-source.ts')
+    requireFile(second)
+    const { withBackup } = await import('../../ops/node/backup/index.ts')
     const files = allSpaceFilesIn(second).map(({ file }) => file)
     const verify = async (path: string): Promise<number> => {
-      refuseMissing(path)
+      requireFile(path)
       return withBackup(path, async (file, etcd) => {
-        if (etcd === undefined) return tell(output, path, await summaryOf(file), 'is whole')
-        return tellEtcd(output, path, `is whole: a ${etcd.kind} of etcd ${etcd.version}`, etcd)
+        if (etcd === undefined) return printSummary(output, path, await summaryOf(file), 'is whole')
+        return printEtcdSummary(output, path, `is whole: a ${etcd.kind} of etcd ${etcd.version}`, etcd)
       })
     }
     if (files.length === 0) return verify(second)
@@ -73,11 +71,11 @@ export async function backup(parsed: Parsed, output: Output, withClients: WithCl
   if (!isBucket(first)) warnInsideDataDirectory(first, output)
   if (parsed.flag('files')) {
     if (!isAll) usage('--files goes with --all-spaces, because objects and their metadata belong together')
-    const { saveWithFiles } = await import('./save-files.ts')
-    return saveWithFiles(parsed, output, first)
+    const { saveWithObjects } = await import('./save-files.ts')
+    return saveWithObjects(parsed, output, first)
   }
   if (isBucket(first)) usage('backups in s3://BUCKET need --all-spaces --files')
-  if (!isAll) refuseToReplace(first, parsed)
+  if (!isAll) rejectExisting(first, parsed)
   return withClients(async (client, chosen) => {
     if (!isAll) {
       const name = spaceName(parsed)
@@ -87,9 +85,9 @@ export async function backup(parsed: Parsed, output: Output, withClients: WithCl
     mkdirSync(first, { recursive: true })
     const sources = sourcesOf(client, await client.spaces.list({ serializable: parsed.flag('serializable') }), parsed)
     const files = Array.from(sources, ([name, source]) => [source, join(first, `${name}${SUFFIX}`)] as const)
-    for (const [, file] of files) refuseToReplace(file, parsed)
+    for (const [, file] of files) rejectExisting(file, parsed)
     writeManifest(first, Array.from(sources.keys()))
-    // A space without a quorum must not keep the others from being saved.
+    // A space without a quorum must not block the backup of the others.
     let firstError: unknown
     for (const [source, file] of files)
       await save(source, file, parsed, output).catch((error: unknown) => {
@@ -108,12 +106,11 @@ function isAboutTarget(word: string): word is AboutTarget {
   return word === 'list' || word === 'check' || word === 'forget'
 }
 
-function refuseToReplace(file: string, parsed: Parsed): void {
+function rejectExisting(file: string, parsed: Parsed): void {
   if (parsed.flag('force') || lstatSync(file, { throwIfNoEntry: false }) === undefined) return
   refuse('already-exists', `${file} exists already`, 'Choose another name, or replace it with --force.')
 }
 
-/** Writes the backup to a temporary file beside `file`, and renames it once it is complete. */
 async function save(source: SpaceSource, file: string, parsed: Parsed, output: Output): Promise<number> {
   const least = await source.least()
   const path = resolve(file)
@@ -122,34 +119,34 @@ async function save(source: SpaceSource, file: string, parsed: Parsed, output: O
     const { summary, etcd } = await receiveSince(least, source, path, unfinished)
     if (isForEtcd(parsed) && etcd === undefined)
       refuse('unimplemented', `${file} was not written, because no etcd could take it`, WHY_NOT_ETCD)
-    // The backup lacks writes that a majority had confirmed: the server that made it was cut off from the others.
+    // The backup lacks committed writes: its server was partitioned from the quorum.
     if (summary.revision < least)
       refuse(
         'no-leader',
         `the backup ends at revision ${summary.revision}, but revision ${least} was written before it`,
-        WHERE_LOST,
+        NO_QUORUM_HINT,
       )
     // Another program may have created the file in the meantime.
-    refuseToReplace(file, parsed)
+    rejectExisting(file, parsed)
     onDisk(path, () => renameSync(unfinished, path))
     syncDirectory(dirname(path))
-    if (etcd !== undefined) return tellEtcd(output, file, 'written for etcd', etcd)
-    return tell(output, file, summary as BackupSummary, 'written')
+    if (etcd !== undefined) return printEtcdSummary(output, file, 'written for etcd', etcd)
+    return printSummary(output, file, summary as BackupSummary, 'written')
   } finally {
     remove()
   }
 }
 
-type Received = { readonly summary: BackupSummary | FromEtcd; readonly etcd: FromEtcd | undefined }
+type Received = { readonly summary: BackupSummary | EtcdFileSummary; readonly etcd: EtcdFileSummary | undefined }
 
 /**
- * Receives a backup with this revision, if a server has it. One whose disk is full, or that is cut off from the others,
- * lacks writes that a majority has confirmed. So the others are asked as well.
+ * Downloads a backup at revision `least` or later. Tries the other servers if the first one lags, for example because
+ * it is partitioned or its disk is full.
  */
 async function receiveSince(least: number, source: SpaceSource, path: string, unfinished: string): Promise<Received> {
   const from = async (server?: string): Promise<Received> => {
     await receive(source.parts(server), path, unfinished)
-    const { withBackup } = await import('./etcd-source.ts')
+    const { withBackup } = await import('../../ops/node/backup/index.ts')
     return withBackup(unfinished, async (backup, etcd) => ({ summary: etcd ?? (await summaryOf(backup)), etcd }))
   }
   const first = await from()
@@ -186,7 +183,7 @@ function onDisk<T>(path: string, act: () => T): T {
 const WHY_NOT_ETCD =
   'Available and sharded spaces have no revisions: save them without --as. Older servers must be upgraded first: skein upgrade finish'
 
-/** Calls `use` with the client of the cluster, and with the client of the chosen space. */
+/** Calls `use` with the cluster's client and the selected space's client. */
 export type WithClients = (use: (client: Client, chosen: Client) => Promise<number>) => Promise<number>
 
 function syncDirectory(path: string): void {

@@ -1,4 +1,4 @@
-/** Warns of a backup that would be lost together with the data that it saves. */
+/** Warns if a backup is written inside the data directory that it protects. */
 import { existsSync, realpathSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import type { Output } from '../output.ts'

@@ -1,6 +1,4 @@
-/**
- * `skein backup list`, `check` and `prune`: looks after a place that has many backups with files. They ask no server.
- */
+/** `skein backup list`, `check` and `prune`. They read the backup target and contact no Skein server. */
 import { hostname } from 'node:os'
 import type { BackupContext } from '../../ops/backup/index.ts'
 import { checkTarget, prune, readManifests, requireTarget } from '../../ops/backup/index.ts'
@@ -10,7 +8,7 @@ import type { Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
 import { sizeText } from '../size.ts'
 import { table } from '../table.ts'
-import { count, withDisk } from './backup-file.ts'
+import { count, withDisk } from '../../ops/node/backup-files/index.ts'
 import { targetAt } from './targets.ts'
 
 const DAY_MS = 86_400_000
@@ -26,14 +24,14 @@ export function useTarget(
     const context = { world, target: open(world) }
     await requireTarget(context)
     if (what === 'list') return list(context, output)
-    return what === 'check' ? check(context, parsed, output) : forgetSome(context, parsed, output)
+    return what === 'check' ? check(context, parsed, output) : pruneSnapshots(context, parsed, output)
   })
 }
 
 type Shown = {
   readonly moment: string
   readonly spaces: readonly string[]
-  /** Undefined if the files were not saved. */
+  /** Undefined if the snapshot has no objects. */
   readonly files: number | undefined
   readonly bytes: number | undefined
   /** Why the manifest cannot be read. */
@@ -90,7 +88,7 @@ async function check(context: BackupContext, parsed: Parsed, output: Output): Pr
   return damage.length === 0 ? EXIT.ok : EXIT.refused
 }
 
-async function forgetSome(context: BackupContext, parsed: Parsed, output: Output): Promise<number> {
+async function pruneSnapshots(context: BackupContext, parsed: Parsed, output: Output): Promise<number> {
   const days = parsed.number('keep-days', 0, 100_000)
   const moment = parsed.text('at')
   if ((days === undefined) === (moment === undefined)) usage('skein backup forget needs --keep-days N or --at SNAPSHOT')

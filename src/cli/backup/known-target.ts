@@ -1,19 +1,17 @@
-/** Finds out what a person names without the code that reads and writes it, which every command would load otherwise. */
+/** Recognises a backup target without loading the code that reads it. */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { refuse, usage } from '../exit.ts'
 import type { Parsed } from '../options.ts'
 import { isBucket } from './s3-settings.ts'
 
-/**
- * Whether `skein backup --files` has written there. Other backups are files, or directories with a file for each space.
- */
+/** Whether `place` is a target of `skein backup --files`, rather than a backup file or a directory of them. */
 export function isTarget(place: string): boolean {
   const has = (name: string): boolean => existsSync(join(place, name))
   return isBucket(place) || (has('moments') && (has('cluster') || has('pieces')))
 }
 
-/** Refuses options that select something the backup cannot have. Ignoring them would restore something else. */
+/** Rejects selection options that do not apply to this backup: ignoring them would restore the wrong data. */
 export function checkSelection(parsed: Parsed, place: string): void {
   const given = (names: readonly string[]): string | undefined => names.find((name) => parsed.text(name) !== undefined)
   const ofBucket = given(['prefix', 'file', 'to'])

@@ -1,16 +1,16 @@
-/** The commands that follow the creation of a cluster from a backup. Each runs as it is printed. */
+/** Prints the next commands to run after a cluster is restored, ready to paste. */
 import { LEVELS, quote } from '../../platform/base/index.ts'
 import { commandLine } from '../command-name.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { S3_OPTIONS } from './s3-settings.ts'
 
-/** A backup with more than the space `default`. `at` names one of a target's. */
+/** A backup with more to restore than `default`. `at` names the snapshot in a backup target. */
 export type Rest = { readonly place: string; readonly at?: string }
 
 export type NewCluster = {
   readonly addresses: readonly string[]
-  /** Its directory, if `skein up` runs it. */
+  /** The cluster's directory, if `skein up` runs it. */
   readonly directory?: string
   readonly level: number
   readonly hasAuth: boolean
@@ -54,10 +54,7 @@ function connectionTo(parsed: Parsed, { addresses, directory, hasAuth }: NewClus
   return [...where, ...user, ...given(parsed, ['tls-ca', 'tls-cert', 'tls-key'])]
 }
 
-/**
- * etcd's clients do not notice that the cluster is another one. Their watches would wait silently until it reaches the
- * old revision again.
- */
+/** etcd clients cannot detect a restore: their watches stall silently until the old revision is reached again. */
 export function adviseBump(output: Output): void {
   output.print('if programs still watch or cache data of the old cluster, restore into another directory with')
   output.print('--bump-revision 1000000000 and start that one: the programs then notice that they must read again')

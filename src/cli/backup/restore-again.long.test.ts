@@ -1,4 +1,4 @@
-/** A restore of spaces was interrupted, and programs have used the half spaces before it is repeated. */
+/** Resumes interrupted restores after clients have written to the partly restored spaces. */
 import assert from 'node:assert/strict'
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
@@ -16,9 +16,9 @@ type Stage = {
   readonly client: Client
   /** The directory for backups. */
   readonly all: string
-  /** Runs a command that has to end with this code, and returns what it prints. */
+  /** Runs a command, asserts its exit code, and returns its output. */
   readonly run: (line: string, code?: number) => Promise<string>
-  /** Makes a space look as an interrupted restore of its file leaves it. */
+  /** The SHA-256 of a space's backup, which is the value of its restore marker. */
   readonly digestOf: (space: string) => Promise<string>
 }
 
@@ -44,11 +44,11 @@ async function withCluster(t: TestContext, use: (stage: Stage) => Promise<void>)
   })
 }
 
-/** Clients of strong spaces give bytes, and those of wide ones texts. */
+/** Strong spaces return bytes, and sharded spaces strings. */
 const shown = (value: unknown): string =>
   value instanceof Uint8Array ? text(value) : typeof value === 'string' ? value : ''
 
-test('a repeated restore keeps what programs have written since, and brings back the rest', async (t) => {
+test('a resumed restore keeps newer writes and restores the rest', async (t) => {
   await withCluster(t, async ({ client, all, run, digestOf }) => {
     await client.spaces.create('orders')
     await client.spaces.createWide('users', { copies: 1 })
@@ -104,7 +104,7 @@ test('a repeated restore keeps what programs have written since, and brings back
   })
 })
 
-test('half of a space never passes for a whole one', async (t) => {
+test('a partly restored space is never taken for a complete one', async (t) => {
   await withCluster(t, async ({ client, all, run, digestOf }) => {
     await client.spaces.create('orders')
     const orders = client.space('orders')
@@ -123,18 +123,18 @@ test('half of a space never passes for a whole one', async (t) => {
     await half.put('skein/restoring', 'the digest of another moment')
     assert.match(await run(`restore ${all} --all-spaces`, 1), /has half of another backup[^]*--at SNAPSHOT/)
 
-    // Everything is back but the logins.
+    // Everything is restored, but authentication is still off.
     await half.delete('skein/restoring')
     await half.put('ann/1', 'one')
     assert.match(await run(`restore ${all} --all-spaces`, 1), /without logins[^]*auth enable --space orders/)
 
-    // The command was ended right after it had made a user, who has no rights yet.
+    // The restore was interrupted between creating a user and granting its roles.
     await half.users.add('ann', 'pa55')
     await half.put('skein/restoring', await digestOf('orders'))
     await run(`restore ${all} --all-spaces`)
     await assert.rejects(half.get('ann/1'), { code: 'authentication-failed' })
     assert.match(await run('get ann/1 --space orders --user ann:pa55'), /one/)
-    // It is whole, so the other spaces have their turn.
+    // The space is complete, so the restore continues with the others.
     assert.match(await run(`restore ${all} --all-spaces`), /orders stays as it is: the space orders has logins already/)
   })
 })

@@ -1,16 +1,16 @@
-/** `skein restore` from what `skein backup TARGET --all-spaces --files` has saved. */
+/** `skein restore` from a backup target written by `skein backup TARGET --all-spaces --files`. */
 import { createWriteStream, openSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
-import type { Manifest, RestoreReport, RestoreOptions, SavedObjects } from '../../ops/backup/index.ts'
+import type { Manifest, RestoreOptions, RestoreReport, SavedObjects } from '../../ops/backup/index.ts'
 import {
   isDamage,
+  mayRestoreAccessKeys,
   readManifests,
   readSpace,
   restoreObjects,
   storedName,
-  mayRestoreAccessKeys,
 } from '../../ops/backup/index.ts'
 import { connectObjectBackup } from '../../client/index.ts'
 import type { SpaceSettings } from '../../protocol/wire/index.ts'
@@ -22,20 +22,18 @@ import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
 import { sizeText } from '../size.ts'
-import { temporaryDirectory } from '../temporary.ts'
-import { count, SUFFIX, withDisk } from './backup-file.ts'
-import { claimScratchPrefix } from './scratch-directory.ts'
-import { withMetadataSettings } from './restore-settings.ts'
+import { temporaryDirectory } from '../../ops/node/index.ts'
+import { count, SUFFIX, withDisk } from '../../ops/node/backup-files/index.ts'
+import { claimScratchPrefix, withMetadataSettings } from '../../ops/node/backup/index.ts'
 import type { OpenTarget } from './targets.ts'
 
 export type Chosen = { readonly name: string; readonly moment: Manifest }
 type From = { readonly open: OpenTarget; readonly chosen: Chosen; readonly output: Output }
 
 /**
- * Finds the moment that `--at` names, or the newest. Refuses the newest if files are wanted, and only an earlier one
- * has them.
+ * Selects the snapshot named by `--at`, or the newest. Rejects the newest if only earlier ones have the wanted objects.
  */
-export function chooseMoment(parsed: Parsed, output: Output, open: OpenTarget): Promise<Chosen> {
+export function chooseSnapshot(parsed: Parsed, output: Output, open: OpenTarget): Promise<Chosen> {
   return withDisk(async (world) => {
     const context = { world, target: open(world) }
     const all = await readManifests(context)
@@ -70,8 +68,8 @@ export function chooseMoment(parsed: Parsed, output: Output, open: OpenTarget): 
 }
 
 /**
- * Calls `use` with a directory that has the files of these spaces, as `skein backup --all-spaces` writes them, or with
- * that of `default` alone. One damaged space among several is reported and left out.
+ * Downloads the selected spaces to a temporary directory for `use`. If there are several, a damaged one is reported and
+ * skipped.
  */
 export async function withSavedSpaces(
   { open, chosen, output }: From,
@@ -110,14 +108,14 @@ export async function withSavedSpaces(
   }
 }
 
-/** Brings files back into a running cluster. Without `--bucket` they are all, with the access keys. */
-export async function restoreSavedFiles(
+/** Restores objects into a running cluster: all of them and the access keys, unless `--bucket` is given. */
+export async function restoreSavedObjects(
   parsed: Parsed,
   output: Output,
   { open, chosen }: From,
   metadata?: SpaceSettings,
 ): Promise<number> {
-  const wish = wishOf(parsed)
+  const wish = restoreOptionsOf(parsed)
   return withClient(parsed, async (client, { world, endpoints, options }) => {
     const context = { world, target: open(world) }
     const { files } = chosen.moment
@@ -126,7 +124,7 @@ export async function restoreSavedFiles(
       if (!output.json) output.print('No objects were restored: this snapshot has none.')
       return EXIT.withoutFiles
     }
-    // An empty bucket has no object whose restore would notice the wrong name.
+    // Check the destination now: restoring an empty bucket would never notice a wrong name.
     if (wish.to !== undefined) await requireBucket(client, wish.to)
     const isWhole = wish.start === ''
     const withKeys = isWhole && (await mayRestoreAccessKeys(context, files, client))
@@ -135,7 +133,7 @@ export async function restoreSavedFiles(
       const report = await withMetadataSettings(client, metadata, output, async () =>
         restoreObjects(context, calls, files, { ...wish, withKeys }),
       )
-      tellRestored(output, report, { files, isWhole, withKeys })
+      printRestored(output, report, { files, isWhole, withKeys })
       return report.damaged.length === 0 && !report.wasDeleted ? EXIT.ok : EXIT.refused
     } finally {
       calls.close()
@@ -143,7 +141,7 @@ export async function restoreSavedFiles(
   })
 }
 
-function wishOf(parsed: Parsed): RestoreOptions {
+function restoreOptionsOf(parsed: Parsed): RestoreOptions {
   const [bucket, prefix, file, to] = ['bucket', 'prefix', 'file', 'to'].map((name) => parsed.text(name))
   if (bucket === undefined) return { start: '', replaces: parsed.flag('force') }
   if (prefix !== undefined && file !== undefined) usage('give either --prefix or --file, not both')
@@ -155,12 +153,12 @@ function wishOf(parsed: Parsed): RestoreOptions {
   }
 }
 
-/** The latest time that a Date can hold. A rule may count more days than that. */
+/** The maximum time of a `Date`, which a lifecycle rule's expiration can exceed. */
 const LAST_DATE_MS = 8.64e15
 
 type About = { readonly files: SavedObjects; readonly isWhole: boolean; readonly withKeys: boolean }
 
-function tellRestored(output: Output, report: RestoreReport, { files: saved, isWhole, withKeys }: About): void {
+function printRestored(output: Output, report: RestoreReport, { files: saved, isWhole, withKeys }: About): void {
   const { files, bytes, kept, lackOldVersions, damaged, buckets, staysClosed, missingUsers, accessKeys } = report
   if (output.json) return output.object(report)
   const where = buckets.length === 0 ? '' : ` in ${buckets.join(', ')}`

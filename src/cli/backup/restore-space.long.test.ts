@@ -7,7 +7,7 @@ import { codecs } from '../../client/index.ts'
 import { skein, statusWith, temporaryDirectory } from '../cli.testkit.ts'
 import { withWorld } from '../client-session.ts'
 
-test('a space is backed up and made again from its file, and all spaces from a directory', async (t) => {
+test('a space is restored from its file, and all spaces from a directory', async (t) => {
   const cluster = await startCluster(3)
   const directory = temporaryDirectory()
   t.after(async () => {
@@ -66,7 +66,7 @@ test('a space is backed up and made again from its file, and all spaces from a d
     assert.deepEqual(await all(), before)
     assert.equal(await run('get', 'cart', '--space', 'carts'), 'cart\n1\n')
 
-    // The last restore was interrupted in the middle of orders, and people use carts already.
+    // The last restore was interrupted in `orders`, and `carts` is already in use.
     const { sha256 } = JSON.parse(await run('backup', 'status', join(everything, 'orders.skein'), '--json')) as {
       readonly sha256: string
     }
@@ -91,7 +91,7 @@ test('a space is backed up and made again from its file, and all spaces from a d
   })
 })
 
-test('users, roles and passwords come with a space, and it asks for them as before', async (t) => {
+test('a space is restored with its users, roles, passwords and authentication', async (t) => {
   const cluster = await startCluster(1, { bcryptCost: 4 })
   const directory = temporaryDirectory()
   t.after(async () => {

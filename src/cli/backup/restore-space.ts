@@ -1,39 +1,17 @@
-/**
- * `skein restore FILE --space NAME` and `--all-spaces` fill empty spaces of a running cluster. A strong space gets the
- * revisions of its backup if it can. Sharded and available spaces are restored by value.
- */
+/** `skein restore FILE --space NAME` and `--all-spaces`: restores spaces into a running cluster. */
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { isDamage } from '../../ops/backup/index.ts'
-import { EMPTY, SkeinError, toHex } from '../../platform/base/index.ts'
-import type { Client } from '../../client/index.ts'
-import { codecs } from '../../client/index.ts'
-import type { Lease } from '../../storage/mvcc/index.ts'
-import { liveRecordOf } from '../../storage/mvcc/index.ts'
-import type { RestoreProgress, SpaceSettings } from '../../protocol/wire/index.ts'
 import { MAX_REPLICATION_FACTOR } from '../../protocol/wire/index.ts'
-import type { World } from '../../platform/world/index.ts'
-import type { SpaceFile } from './space-files.ts'
-import { fileOfSpace, spaceFilesIn } from './space-files.ts'
-import { count, withDisk } from './backup-file.ts'
-import { loadValues } from './backup-values.ts'
-import { restoreWide } from './backup-wide.ts'
-import { withBackup } from './etcd-source.ts'
+import { fileOfSpace, spaceFilesIn, withDisk } from '../../ops/node/backup-files/index.ts'
+import { describeBackup, isInUse, restoreSpace, withBackup } from '../../ops/node/backup/index.ts'
 import { withClient } from '../client-session.ts'
-import { EXIT, refuse, usage } from '../exit.ts'
+import { EXIT, usage } from '../exit.ts'
 import { clusterOptions } from '../follow-up.ts'
-import { commandLine } from '../command-name.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
-import { putMissing } from './missing-keys.ts'
-import { missingValuesOf } from './missing-values.ts'
-import type { Mark } from './restore-mark.ts'
-import { asksForLogins, halfOfAnother, isInUse, markOf } from './restore-mark.ts'
-import { beginRestore, completeRestore, isAccessDenied } from './restore-revisions.ts'
-import { restoreSettings, settingsAt } from './restore-settings.ts'
-import { hasLogins, restoreUsers } from './restore-users.ts'
-import type { Catalogue, SpaceBackup } from './space-backup.ts'
-import { describeBackup, readPairs } from './space-backup.ts'
+import { inOneLine } from '../printable.ts'
+import type { Catalogue, SpaceBackup } from '../../ops/node/backup/index.ts'
 
 export type SpacesSource = {
   /** A backup of one space, or a directory of `--all-spaces`. */
@@ -57,7 +35,9 @@ export async function restoreSpaces(
   const isAll = parsed.flag('all-spaces')
   if (isAll && name !== undefined) usage('give either --space or --all-spaces, not both')
   const copies = parsed.number('replicas', 1, MAX_REPLICATION_FACTOR)
-  const sources = isAll ? spaceFilesIn(path, output) : [{ name: name ?? '', file: fileOfSpace(path, name ?? '') }]
+  const sources = isAll
+    ? spaceFilesIn(path, (line) => output.progress(inOneLine(line)))
+    : [{ name: name ?? '', file: fileOfSpace(path, name ?? '') }]
   const connection = clusterOptions(parsed)
   return withDisk((world) =>
     withClient(parsed, async (client) => {
@@ -95,7 +75,7 @@ export async function restoreSpaces(
               `${source.name} was not restored: ${isDamage(error) ? error.message : `${source.file} is missing`}`,
             )
           }
-          // An earlier attempt may have restored this one whole, and people use it.
+          // An earlier attempt may have completed this space, which is now in use.
           if (!isAll || !isInUse(error)) throw error
           if (output.json) output.object({ space: source.name, file: source.file, kept: error.message })
           else output.print(`${source.name} stays as it is: ${error.message}`)
@@ -104,216 +84,4 @@ export async function restoreSpaces(
       return code
     }),
   )
-}
-
-export type SpaceRestore = {
-  readonly world: World
-  readonly client: Client
-  readonly output: Output
-  /** The space to fill, and the file as the operator named it. */
-  readonly source: SpaceFile
-  readonly file: SpaceBackup
-  /** Overrides the replication factors in `settings`. */
-  readonly copies: number | undefined
-  readonly settings: readonly SpaceSettings[]
-  readonly bumpRevision: number
-  /** The options that make a suggested command reach this cluster. */
-  readonly connection?: string
-}
-
-export async function restoreSpace(restore: SpaceRestore): Promise<void> {
-  const { kind } = restore.file
-  if (kind === 'wide') return restoreSharded(restore)
-  return kind === 'available' ? restoreAvailable(restore) : restoreStrong(restore)
-}
-
-const markFor = ({ client, source, file, connection = '' }: SpaceRestore): Mark =>
-  markOf(client, source.name, file.kind, toHex(file.summary.sha256), connection)
-
-function copiesOf({ copies, settings }: SpaceRestore): { readonly copies?: number } {
-  const wanted = copies ?? settingsAt(settings, EMPTY)?.copies
-  return wanted === undefined ? {} : { copies: wanted }
-}
-
-const applySettings = ({ client, source, settings, copies, output }: SpaceRestore): Promise<void> =>
-  restoreSettings(client, source.name, { saved: settings, keepsCopies: copies !== undefined }, output)
-
-function ignoreExisting(error: unknown): void {
-  if (!(error instanceof SkeinError) || error.code !== 'space-exists') throw error
-}
-
-/** Resolves with whether an interrupted restore is resumed. */
-async function beginByValue(restore: SpaceRestore, mark: Mark, check?: () => void): Promise<boolean> {
-  const { source, output } = restore
-  const goesOn = await mark.begin(check)
-  if (goesOn && !output.json)
-    output.print(
-      `${source.name} was restored in part: what is there now stays, and what was deleted since then comes back`,
-    )
-  await applySettings(restore)
-  return goesOn
-}
-
-async function restoreSharded(restore: SpaceRestore): Promise<void> {
-  const { world, client, output, source, file } = restore
-  const mark = markFor(restore)
-  const wide = restoreWide(
-    client,
-    source.name,
-    copiesOf(restore).copies,
-    async () => void (await beginByValue(restore, mark)),
-  )
-  await readPairs(world, file.path, async (page) => wide.take(page))
-  await mark.end()
-  const { keys, strangers } = wide.restored
-  if (output.json) output.object({ space: source.name, file: source.file, keys, missingUsers: strangers })
-  else output.print(`${source.name} has ${count(keys, 'key')} from ${source.file}`)
-  tellStrangers(strangers, output)
-}
-
-async function restoreAvailable(restore: SpaceRestore): Promise<void> {
-  const { world, client, output, source, file } = restore
-  const { name } = source
-  const mark = markFor(restore)
-  // If an existing space is of another kind, the servers reject the writes that follow.
-  if (name !== 'default')
-    await client.spaces.create(name, { ...copiesOf(restore), kind: 'available' }).catch(ignoreExisting)
-  const goesOn = await beginByValue(restore, mark)
-  const missing = goesOn ? missingValuesOf(client.space(name, { kind: 'available' })) : undefined
-  const strangers: string[] = []
-  await readPairs(world, file.path, async (pairs) => {
-    strangers.push(...(await loadValues(client, name, pairs, missing)))
-  })
-  await mark.end()
-  if (output.json) output.object({ space: name, file: source.file, missingUsers: strangers })
-  else output.print(`${name} has all values from ${source.file}`)
-  tellStrangers(strangers, output)
-}
-
-function tellStrangers(strangers: readonly string[], output: Output): void {
-  if (strangers.length > 0 && !output.json)
-    output.print(`  These users of the backup do not exist in this cluster: ${strangers.join(', ')}`)
-}
-
-/** Why a strong space cannot get the revisions of its backup, and what to do about it. */
-type Obstacle = { readonly why: string; readonly hint: string }
-
-async function restoreStrong(restore: SpaceRestore): Promise<void> {
-  const { client, output, source, file } = restore
-  const { name } = source
-  const space = name === 'default' ? client : client.space(name)
-  const begun = await beginWithRevisions(restore, space)
-  const revision =
-    'why' in begun ? await restoreByValue(restore, space, begun) : await restoreWithRevisions(restore, space, begun)
-  const { keys } = file
-  const users = file.users.filter(({ type }) => type === 'user').length
-  const what = `${count(keys, 'key')}${users === 0 ? '' : ` and ${count(users, 'user')}`}`
-  if (output.json) output.object({ space: name, file: source.file, keys, users, revision })
-  else
-    output.print(`${name} has ${what} from ${source.file}${revision === undefined ? '' : `, at revision ${revision}`}`)
-  if (name !== 'default' && !hasLogins(file.users) && (await asksForLogins(space)))
-    output.progress(
-      `warning: ${name} requires authentication, although it did not in the backup. To open it to all clients: ${commandLine(`auth disable --space ${name}${restore.connection ?? ''}`)}`,
-    )
-}
-
-async function beginWithRevisions(restore: SpaceRestore, space: Client): Promise<RestoreProgress | Obstacle> {
-  const { client, source, file, bumpRevision, connection = '' } = restore
-  const { name } = source
-  if (name === 'default')
-    return {
-      why: 'the cluster is running',
-      hint: 'To keep the revisions, create a new cluster with --up-data or --data.',
-    }
-  const hint = `To keep the revisions, restore into a space that does not exist yet.`
-  try {
-    await client.spaces.reserve(name, copiesOf(restore)).catch(ignoreExisting)
-    const begun = await beginRestore(space, file)
-    const isRepeated =
-      begun.phase === 'restored' && (file.keys > 0 || begun.revision !== file.summary.revision + bumpRevision)
-    return begun.phase === 'in-use' || isRepeated ? { why: 'the space has been used before', hint } : begun
-  } catch (error) {
-    if (isAccessDenied(error) && (await exists(client, name))) return { why: 'only its user root may do that', hint }
-    if (!(error instanceof SkeinError)) throw error
-    if (error.code === 'already-exists') halfOfAnother(name, connection)
-    if (error.code !== 'unimplemented') throw error
-  }
-  const obstacle = {
-    why: 'the upgrade of the cluster to 0.5.0 is not finished',
-    hint: `To keep the revisions, upgrade all servers and finish that before the restore: ${commandLine(`upgrade finish${connection}`)}`,
-  }
-  if (!(await exists(client, name))) {
-    refuseBump(restore, obstacle)
-    await client.spaces.create(name, copiesOf(restore)).catch(ignoreExisting)
-  }
-  return obstacle
-}
-
-const exists = async (client: Client, name: string): Promise<boolean> =>
-  (await client.spaces.list()).some((space) => space.name === name)
-
-function refuseBump({ source, bumpRevision }: SpaceRestore, { why, hint }: Obstacle): void {
-  if (bumpRevision > 0) usage(`--bump-revision cannot set the revision of ${source.name}, because ${why}. ${hint}`)
-}
-
-async function restoreWithRevisions(restore: SpaceRestore, space: Client, begun: RestoreProgress): Promise<number> {
-  const { world, output, source, file, bumpRevision } = restore
-  if (begun.phase === 'restored') return begun.revision
-  if (begun.last.length > 0 && !output.json) output.print(`${source.name} was restored in part: resuming`)
-  await applySettings(restore)
-  return completeRestore(world, space, file, { begun, bumpRevision })
-}
-
-/** Writes the newest value of each key, the leases and the users, as a client. */
-async function restoreByValue(restore: SpaceRestore, space: Client, obstacle: Obstacle): Promise<undefined> {
-  const { world, output, source, file } = restore
-  const mark = markFor(restore)
-  const goesOn = await beginByValue(restore, mark, () => refuseBump(restore, obstacle)).catch(
-    async (error: unknown) => {
-      if (isInUse(error)) await refuseWithoutLogins(space, restore)
-      throw error
-    },
-  )
-  output.progress(
-    `warning: ${source.name} is restored by value, because ${obstacle.why}. Its revisions and versions start over: fencing tokens fall, and jobs lose their order and attempt counts. It accepts clients during the restore. ${obstacle.hint}`,
-  )
-  // The file is read twice, because keys come before the leases that they need.
-  await readPairs(world, file.path, async (pairs) => {
-    for (const { key, value } of pairs) {
-      const found = liveRecordOf(key, value)
-      if (found?.type === 'lease') await grant(space, found.lease)
-    }
-  })
-  const view = space.with({ codec: codecs.bytes })
-  await readPairs(world, file.path, async (pairs) => {
-    const saved = pairs.flatMap(({ key, value }) => {
-      const found = liveRecordOf(key, value)
-      return found?.type === 'pair' ? found.pair : []
-    })
-    await putMissing(view, saved, async (operations) => space.writeMany(operations))
-  })
-  await restoreUsers(space, file.users, mark, goesOn)
-  return undefined
-}
-
-/** An interrupted command may have restored everything but the logins. Such a space must not pass for a whole one, because all can use it. */
-async function refuseWithoutLogins(
-  space: Client,
-  { source: { name }, file, connection = '' }: SpaceRestore,
-): Promise<void> {
-  if (hasLogins(file.users) && !(await asksForLogins(space)))
-    refuse(
-      'already-exists',
-      `the space ${name} is in use without logins, although it has them in the backup`,
-      `Everybody can use it now. Turn them on: ${commandLine(`auth enable --space ${name}${connection}`)}`,
-    )
-}
-
-async function grant(space: Client, { id, ttl, remaining }: Lease): Promise<void> {
-  try {
-    await space.grantLease(remaining === 0 ? ttl : remaining, { id, keepAlive: false })
-  } catch (error) {
-    // An earlier attempt to restore the file has already granted this lease.
-    if (!(error instanceof SkeinError) || error.code !== 'lease-exists') throw error
-  }
 }

@@ -1,18 +1,28 @@
-/**
- * `skein restore` makes the servers of a new cluster from a backup, or fills a space of a running
- * one (restore-space.ts).
- */
+/** `skein restore`: creates a new cluster from a backup, or restores spaces and objects into a running one. */
 import { readdirSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import type { BackupSummary } from '../../cluster/member/index.ts'
 import { SkeinError } from '../../platform/base/index.ts'
 import { OBJECT_METADATA_SPACE } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import { allSpaceFilesIn, fileOfSpace } from './space-files.ts'
-import { count, refuseMissing, summaryOf, tell, tellEtcd, withDisk } from './backup-file.ts'
-import type { FromEtcd } from './etcd-source.ts'
+import {
+  allSpaceFilesIn,
+  count,
+  fileOfSpace,
+  requireFile,
+  summaryOf,
+  withDisk,
+} from '../../ops/node/backup-files/index.ts'
+import { printSummary, printEtcdSummary } from './print-summary.ts'
+import type { Catalogue, EtcdFileSummary } from '../../ops/node/backup/index.ts'
 import { CLIENT_OPTIONS } from '../client-session.ts'
-import { addressesOf, completed, openClusterDirectory, serverAddress, serverName } from '../up/cluster-directory.ts'
+import {
+  addressesOf,
+  completed,
+  openClusterDirectory,
+  serverAddress,
+  serverName,
+} from '../../ops/node/supervisor/index.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
 import { commandLine } from '../command-name.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
@@ -22,7 +32,6 @@ import { checkSelection, isTarget } from './known-target.ts'
 import type { NewCluster, Rest } from './restore-advice.ts'
 import { adviseBump, adviseRest, adviseStart } from './restore-advice.ts'
 import type { SpacesSource } from './restore-space.ts'
-import type { Catalogue } from './space-backup.ts'
 import { S3_OPTIONS } from './s3-settings.ts'
 import { parseCluster, readClusterKey } from '../server/server.ts'
 
@@ -81,25 +90,26 @@ export async function restore(parsed: Parsed, output: Output): Promise<number> {
   checkSelection(parsed, file)
   const isIntoSpaces = parsed.flag('all-spaces') || parsed.text('space') !== undefined
   if (!isTarget(file)) {
-    const readCatalogue = async (): Promise<Catalogue> => (await import('./space-backup.ts')).catalogueIn(file)
+    const readCatalogue = async (): Promise<Catalogue> =>
+      (await import('../../ops/node/backup/index.ts')).catalogueIn(file)
     if (isIntoSpaces) return restoreIntoSpaces(parsed, output, { path: file, readCatalogue })
     const hasOthers = allSpaceFilesIn(file).some(({ name }) => name !== 'default')
     return createCluster(parsed, output, fileOfSpace(file, 'default'), hasOthers ? { place: file } : undefined)
   }
-  const { chooseMoment, restoreSavedFiles, withSavedSpaces } = await import('./restore-saved.ts')
+  const { chooseSnapshot, restoreSavedObjects, withSavedSpaces } = await import('./restore-saved.ts')
   const { targetAt } = await import('./targets.ts')
   const open = targetAt(file, parsed, output)
-  // The old cluster may go on making backups, so that the newest one is soon another.
-  const chosen = await chooseMoment(parsed, output, open)
+  // Choose the snapshot once: the old cluster may still be adding newer ones.
+  const chosen = await chooseSnapshot(parsed, output, open)
   const from = { open, chosen, output }
   if (!output.json) output.print(`from the snapshot ${chosen.name}:`)
-  if (parsed.text('bucket') !== undefined) return restoreSavedFiles(parsed, output, from)
+  if (parsed.text('bucket') !== undefined) return restoreSavedObjects(parsed, output, from)
   const only = (name: string) => (space: string) => space === name
   if (!isIntoSpaces)
     return withSavedSpaces(from, only('default'), async (directory) =>
       createCluster(parsed, output, fileOfSpace(directory, 'default'), { place: file, at: chosen.name }),
     )
-  const { catalogueIn } = await import('./space-backup.ts')
+  const { catalogueIn } = await import('../../ops/node/backup/index.ts')
   if (!parsed.flag('all-spaces')) {
     const readCatalogue = async (): Promise<Catalogue> => {
       let catalogue: Catalogue = new Map()
@@ -122,14 +132,14 @@ export async function restore(parsed: Parsed, output: Output): Promise<number> {
       return restoreIntoSpaces(parsed, output, { path, readCatalogue: async () => Promise.resolve(catalogue) })
     },
   )
-  // A damaged space does not keep the objects from being restored.
-  const files = await restoreSavedFiles(parsed, output, from, catalogue.get(OBJECT_METADATA_SPACE)?.[0])
+  // Objects are restored even if a space is damaged.
+  const files = await restoreSavedObjects(parsed, output, from, catalogue.get(OBJECT_METADATA_SPACE)?.[0])
   return spaces === EXIT.ok ? files : spaces
 }
 
 async function restoreIntoSpaces(parsed: Parsed, output: Output, source: SpacesSource): Promise<number> {
   const { restoreSpaces } = await import('./restore-space.ts')
-  refuseMissing(source.path)
+  requireFile(source.path)
   return restoreSpaces(parsed, output, source, bumpOf(parsed))
 }
 
@@ -138,7 +148,7 @@ async function createCluster(parsed: Parsed, output: Output, file: string, rest:
   const upData = parsed.text('up-data')
   if (upData === undefined && parsed.text('cluster-key-file') !== undefined)
     usage('--cluster-key-file goes with --up-data; skein server takes it as well')
-  const { withBackup } = await import('./etcd-source.ts')
+  const { withBackup } = await import('../../ops/node/backup/index.ts')
   return withDisk(async (world) => {
     const advise = async (cluster: Omit<NewCluster, 'hasAuth'>): Promise<number> => {
       if (output.json) return EXIT.ok
@@ -146,7 +156,7 @@ async function createCluster(parsed: Parsed, output: Output, file: string, rest:
       else output.print(`start it with: ${commandLine('up', upData)}`)
       if (bumpRevision === 0) adviseBump(output)
       if (rest === undefined) return EXIT.ok
-      const { describeBackup } = await import('./space-backup.ts')
+      const { describeBackup } = await import('../../ops/node/backup/index.ts')
       const { users } = await describeBackup(world, resolve(file))
       const hasAuth = users.some((one) => one.type === 'auth' && one.auth.isEnabled)
       adviseRest(parsed, output, rest, { ...cluster, hasAuth })
@@ -155,7 +165,7 @@ async function createCluster(parsed: Parsed, output: Output, file: string, rest:
     if (upData !== undefined) {
       for (const name of ['data', 'name', 'cluster', 'cluster-token'])
         if (parsed.text(name) !== undefined) usage(`--${name} cannot be used with --up-data`)
-      refuseMissing(file)
+      requireFile(file)
       return advise(
         await withBackup(file, async (backup, etcd) =>
           restoreCluster(world, parsed, output, { backup, etcd, directory: upData }),
@@ -174,31 +184,33 @@ async function createCluster(parsed: Parsed, output: Output, file: string, rest:
       bumpRevision,
       follows: parsed.flag('follow'),
     }
-    refuseMissing(file)
+    requireFile(file)
     const before = isThere(dataDirectory)
     const { level } = await withBackup(file, async (backup, etcd) => {
       const given = { ...options, file: resolve(backup) }
       const summary = await completed<BackupSummary>((done) => restoreServer(world, given, done)).catch(
         (error: unknown) => {
-          if (!before && !isAnothers(error)) rmSync(dataDirectory, { recursive: true, force: true })
+          if (!before && !belongsToAnotherServer(error)) rmSync(dataDirectory, { recursive: true, force: true })
           throw error
         },
       )
-      tellRestored(output, need('data'), `made: ${options.name} of a new cluster`, summary, etcd)
+      printRestored(output, need('data'), `made: ${options.name} of a new cluster`, summary, etcd)
       return summary
     })
     return advise({ addresses: options.cluster.map(({ address }) => address), level })
   })
 }
 
-function tellRestored(
+function printRestored(
   output: Output,
   what: string,
   how: string,
   summary: BackupSummary,
-  etcd: FromEtcd | undefined,
+  etcd: EtcdFileSummary | undefined,
 ): number {
-  return etcd === undefined ? tell(output, what, summary, how) : tellEtcd(output, what, how, etcd, summary)
+  return etcd === undefined
+    ? printSummary(output, what, summary, how)
+    : printEtcdSummary(output, what, how, etcd, summary)
 }
 
 function bumpOf(parsed: Parsed): number {
@@ -213,10 +225,10 @@ async function restoreCluster(
     backup,
     etcd,
     directory,
-  }: { readonly backup: string; readonly etcd?: FromEtcd | undefined; readonly directory: string },
+  }: { readonly backup: string; readonly etcd?: EtcdFileSummary | undefined; readonly directory: string },
 ): Promise<Omit<NewCluster, 'hasAuth'>> {
   const bumpRevision = bumpOf(parsed)
-  // The file is checked before anything is created, because a wrong file is the most common mistake.
+  // Verify the backup before creating anything: a wrong file is the most common error.
   if (etcd === undefined) await summaryOf(backup)
   const keyFile = parsed.text('cluster-key-file')
   const wanted = {
@@ -252,18 +264,15 @@ async function restoreCluster(
     }
     const how = `made: ${count(members.length, 'server')} of a new cluster`
     const restored = summary as BackupSummary
-    tellRestored(output, directory, how, restored, etcd)
+    printRestored(output, directory, how, restored, etcd)
     return { addresses: members.map(({ address }) => address), directory, level: restored.level }
   } finally {
     cluster.release()
   }
 }
 
-/**
- * Returns whether the restore failed because the directory belongs to somebody else, so that its files must not
- * be deleted.
- */
-function isAnothers(error: unknown): boolean {
+/** Whether the data directory belongs to another server, and so must not be cleaned up. */
+function belongsToAnotherServer(error: unknown): boolean {
   return error instanceof SkeinError && (error.code === 'data-in-use' || error.code === 'already-exists')
 }
 

@@ -1,7 +1,6 @@
 /**
- * Finds out how to reach the bucket that a person names as the place of backups. The address, the region and the keys
- * come from the variables that AWS' own programs know. A secret is never an option, because everybody on the machine
- * can read the options of a running command.
+ * Resolves the endpoint, region and credentials of an S3 backup target, from options and AWS's environment variables.
+ * Secrets are never options, because `ps` shows those.
  */
 import { readFileSync } from 'node:fs'
 import { homedir } from 'node:os'
@@ -31,7 +30,7 @@ export type S3Settings = {
   readonly bucket: string
   readonly prefix: string
   readonly signer: Signer
-  /** Authorities that are trusted instead of the usual ones. */
+  /** A CA bundle that replaces the default trust store. */
   readonly ca: string | undefined
 }
 
@@ -49,7 +48,7 @@ export function settingsOf(
   const prefix = path.replace(/\/*$/, '')
   const address = parsed.text('endpoint-url') ?? named('AWS_ENDPOINT_URL_S3', 'AWS_ENDPOINT_URL')
   const region = parsed.text('region') ?? named('AWS_REGION', 'AWS_DEFAULT_REGION')
-  // Without any of both, a typing error would send a backup to somebody else's bucket at AWS.
+  // Require an endpoint or region, or a typo could send the backup to a stranger's bucket on AWS.
   if (address === undefined && region === undefined)
     usage('where is the bucket? Give --endpoint-url URL or AWS_ENDPOINT_URL, or for AWS --region or AWS_REGION')
   const bundle = named('AWS_CA_BUNDLE')
@@ -75,7 +74,7 @@ function keyOf(file: string | undefined, named: (...names: readonly string[]) =>
   )
   if (file === undefined && id !== undefined && secret !== undefined) return { id, secret, ...(token && { token }) }
   const path = file ?? named('AWS_SHARED_CREDENTIALS_FILE')
-  const text = path === undefined ? usualFile() : readOptionFile(path, '--access-key-file')
+  const text = path === undefined ? defaultCredentials() : readOptionFile(path, '--access-key-file')
   const profile = named('AWS_PROFILE') ?? 'default'
   const found = sectionOf(text, profile)
   const [ownId, ownSecret, ownToken] = ['id', 'secret', 'token'].map((name) => found.get(FIELDS[name] ?? ''))
@@ -95,7 +94,7 @@ const FIELDS: Readonly<Record<string, string>> = {
   token: 'aws_session_token',
 }
 
-function usualFile(): string {
+function defaultCredentials(): string {
   try {
     return fileText(readFileSync(join(homedir(), '.aws', 'credentials')))
   } catch {
@@ -103,7 +102,7 @@ function usualFile(): string {
   }
 }
 
-/** Returns the settings below `[name]`. */
+/** Parses the INI section `[name]`. */
 function sectionOf(text: string, name: string): ReadonlyMap<string, string> {
   const found = new Map<string, string>()
   let section = ''

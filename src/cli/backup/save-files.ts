@@ -1,4 +1,4 @@
-/** `skein backup TARGET --all-spaces --files`: saves the whole cluster with its files, and sends only what is new. */
+/** `skein backup TARGET --all-spaces --files`: an incremental backup of all spaces and objects. */
 import { hostname } from 'node:os'
 import type { SaveReport } from '../../ops/backup/index.ts'
 import { saveCluster, storedName } from '../../ops/backup/index.ts'
@@ -8,12 +8,12 @@ import { EXIT } from '../exit.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { sizeText } from '../size.ts'
-import { count } from './backup-file.ts'
+import { count } from '../../ops/node/backup-files/index.ts'
 import { isBucket, settingsOf } from './s3-settings.ts'
 import { sourcesOf } from './sources.ts'
 import { targetAt } from './targets.ts'
 
-export async function saveWithFiles(parsed: Parsed, output: Output, place: string): Promise<number> {
+export async function saveWithObjects(parsed: Parsed, output: Output, place: string): Promise<number> {
   const open = targetAt(place, parsed, output)
   const s3 = isBucket(place) ? settingsOf(place, parsed) : undefined
   const inS3 = s3 && { s3Prefix: storedName(`${s3.bucket}/${s3.prefix}`) }
@@ -27,15 +27,15 @@ export async function saveWithFiles(parsed: Parsed, output: Output, place: strin
       const owner = `${hostname()} (process ${process.pid})`
       const onWait = (): void => output.progress('another command may be writing there: looking for three minutes')
       const report = await saveCluster({ world, target }, { cluster, spaces, files, owner, onWait, ...inS3 })
-      tellReport(output, report)
+      printReport(output, report)
       if (report.isInsideCluster)
         output.progress(
           `warning: ${place} is a bucket of the cluster itself. The backup would be lost with the cluster, and each one also saves the earlier ones. Use a bucket elsewhere.`,
         )
       if (report.lacksFiles !== undefined) return EXIT.withoutFiles
-      // The cluster is told of whole backups only.
+      // Only complete backups are recorded in the cluster.
       if (report.lostChunks > 0) return EXIT.withoutSome
-      // The backup is whole, whatever comes of this.
+      // Failing to record the backup's time does not fail the backup.
       await files.noteBackup().catch(({ message }: Error) => {
         output.progress(`The cluster could not note the time of this backup, and may call the last one old: ${message}`)
       })
@@ -46,7 +46,7 @@ export async function saveWithFiles(parsed: Parsed, output: Output, place: strin
   })
 }
 
-function tellReport(
+function printReport(
   output: Output,
   { name, moment, chunks, sentChunks, sentBytes, lostChunks, lacksFiles }: SaveReport,
 ): void {

@@ -1,13 +1,13 @@
-/** Says how each space is read for a backup. */
+/** Builds the source from which each kind of space is backed up. */
 import type { SpaceSource } from '../../ops/backup/index.ts'
 import { SkeinError } from '../../platform/base/index.ts'
 import type { Client, SpaceInfo } from '../../client/index.ts'
+import { nodeChecksums } from '../../platform/world/node/index.ts'
 import { addressesFromHere } from '../cluster/survey.ts'
 import { findEndpoints } from '../endpoints.ts'
 import { refuse, usage } from '../exit.ts'
 import type { Parsed } from '../options.ts'
-import { saveValues } from './backup-values.ts'
-import { saveWide, wideSpacesIn } from './backup-wide.ts'
+import { saveAvailableSpace, saveShardedSpace, shardedSpacesIn } from '../../ops/backup/formats/index.ts'
 
 export function isForEtcd(parsed: Parsed): boolean {
   const format = parsed.text('as')
@@ -15,19 +15,19 @@ export function isForEtcd(parsed: Parsed): boolean {
   return format !== undefined
 }
 
-const nobodyElse: SpaceSource['servers'] = async () => Promise.resolve([])
+const noOtherServers: SpaceSource['servers'] = async () => Promise.resolve([])
 
-/** How each of these spaces is saved, by its name. */
+/** The backup source of each space, by name. */
 export function sourcesOf(
   client: Client,
   spaces: readonly SpaceInfo[],
   parsed: Parsed,
 ): ReadonlyMap<string, SpaceSource> {
-  const wide = Array.from(wideSpacesIn(spaces), ([name, parts]) => {
+  const wide = Array.from(shardedSpacesIn(spaces), ([name, parts]) => {
     const source = {
       least: async () => Promise.resolve(0),
-      parts: () => saveWide(client, name, parts),
-      servers: nobodyElse,
+      parts: () => saveShardedSpace(nodeChecksums, client, name, parts),
+      servers: noOtherServers,
     }
     return [name, source] as const
   })
@@ -49,21 +49,19 @@ export const stateOf = (client: Client, parsed: Parsed): SpaceSource => ({
 })
 const valuesOf = (client: Client, space: SpaceInfo): SpaceSource => ({
   least: async () => Promise.resolve(0),
-  parts: () => saveValues(client, space),
-  servers: nobodyElse,
+  parts: () => saveAvailableSpace(nodeChecksums, client, space),
+  servers: noOtherServers,
 })
 
-/**
- * A revision that a majority has confirmed, so that the backup contains every write acknowledged before the command.
- */
+/** The current revision, by a linearizable read. The backup must reach it to include all acknowledged writes. */
 async function revisionNow(client: Client): Promise<number> {
   try {
     return (await client.range({ key: '/', countOnly: true })).header?.revision ?? 0
   } catch (error) {
     if (!(error instanceof SkeinError) || error.code !== 'no-leader') throw error
-    return refuse('no-leader', error.message, WHERE_LOST)
+    return refuse('no-leader', error.message, NO_QUORUM_HINT)
   }
 }
 
-export const WHERE_LOST =
+export const NO_QUORUM_HINT =
   'Use servers that have a leader. If the quorum is lost for good, add --serializable to save what this server has.'

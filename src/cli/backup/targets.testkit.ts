@@ -1,4 +1,4 @@
-/** A real server with one bucket, and the S3 servers of others to back it up to. */
+/** Test helpers: a real Skein server with one bucket, and third-party S3 servers as backup targets. */
 import assert from 'node:assert/strict'
 import { execFile, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'

@@ -1,16 +1,15 @@
-/** Opens the place that a person names for backups with files: a directory, or a bucket of an S3 server. */
+/** Opens a backup target: a directory or an S3 bucket. */
 import type { Target } from '../../ops/backup/index.ts'
 import { openBucket, withDeadlines } from '../../ops/backup/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
-import { openDirectory } from './directory-target.ts'
-import { s3Sender } from './s3-sender.ts'
+import { openDirectory, s3Sender } from '../../ops/node/backup/index.ts'
 import { isBucket, settingsOf } from './s3-settings.ts'
 
 export type OpenTarget = (world: World) => Target
 
-/** Refuses a bucket that the command line does not describe whole. */
+/** Throws if the S3 endpoint or credentials are missing. */
 export function targetAt(place: string, parsed: Parsed, output: Output): OpenTarget {
   if (!isBucket(place)) return (world) => withDeadlines(world, openDirectory(place))
   const { url, ca, ...settings } = settingsOf(place, parsed)

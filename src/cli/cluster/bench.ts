@@ -12,7 +12,7 @@ import type { OptionSpecs, Parsed } from '../options.ts'
 import { flag, option } from '../options.ts'
 import type { Output } from '../output.ts'
 import { table } from '../table.ts'
-import { listenForStop } from '../stop-signals.ts'
+import { listenForStop } from '../../ops/node/index.ts'
 
 export const BENCH_OPTIONS: OptionSpecs = {
   requests: option('N', 'number of puts, and of reads (default 10000)'),

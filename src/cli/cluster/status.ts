@@ -1,17 +1,17 @@
 /** `skein status`: shows which servers are up, the leader, and each server's log position. */
 import {
   aboutFollowing,
-  slowServersIn,
   describeGroup,
   followingIn,
   fullVoters,
   isFull,
   isUp,
   isWritable,
-  SLOW_SERVER_ADVICE,
   levelIn,
   majorityOf,
   marginOf,
+  SLOW_SERVER_ADVICE,
+  slowServersIn,
   storing,
   takingPart,
   versionsIn,
@@ -23,15 +23,15 @@ import { surveyCluster } from './survey.ts'
 import { restartHint } from '../up/restart-hint.ts'
 import type { CommandSession } from '../client-session.ts'
 import { howToReach, tlsHint } from '../client-session.ts'
-import { scrape } from '../doctor/scrape.ts'
+import { scrape } from '../../ops/node/doctor/index.ts'
 import type { Endpoints } from '../endpoints.ts'
 import { EXIT } from '../exit.ts'
 import { commandLine, commandName } from '../command-name.ts'
 import type { Output, Style } from '../output.ts'
 import { paint } from '../output.ts'
 import { sizeText } from '../size.ts'
-import type { ServerProbe, Margin, ServerState, ClusterState } from '../../ops/health/index.ts'
-import { ongoingIncidents, incidentJson, incidentLine } from './status-history.ts'
+import type { ClusterState, Margin, ServerProbe, ServerState } from '../../ops/health/index.ts'
+import { incidentJson, incidentLine, ongoingIncidents } from './status-history.ts'
 import { plainSpace, spaceLines, surveySpaces } from './status-spaces.ts'
 import { taskLines } from './status-tasks.ts'
 import type { Cell, Column, Row } from '../table.ts'

@@ -5,20 +5,19 @@ import type { Member, StatusResponse } from '../../protocol/etcd/index.ts'
 import type { TlsOptions } from '../../platform/world/index.ts'
 import { addressOfUrl } from '../../platform/world/index.ts'
 import { pause } from './wait-for-leader.ts'
-import type { Connect, CommandSession } from '../client-session.ts'
+import type { CommandSession, Connect } from '../client-session.ts'
 import { shortReason } from '../client-session.ts'
-import { serverName } from '../up/cluster-directory.ts'
-import { sendControlRequest } from '../up/control-socket.ts'
-import type { ServerProbe, ServerState, ClusterState } from '../../ops/health/index.ts'
-import { scrape } from '../doctor/scrape.ts'
+import { sendControlRequest, serverName } from '../../ops/node/supervisor/index.ts'
+import type { ClusterState, ServerProbe, ServerState } from '../../ops/health/index.ts'
+import { scrape } from '../../ops/node/doctor/index.ts'
 import {
   aboutMember,
+  clusterStateOf,
   isInDoubt,
+  isSettled,
+  isTimeout,
   majorityOf,
   votersIn,
-  isTimeout,
-  isSettled,
-  clusterStateOf,
   withPeerConnections,
 } from '../../ops/health/index.ts'
 

@@ -8,7 +8,7 @@ import { commandName } from '../command-name.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { onStdoutClosed } from '../output.ts'
-import { listenForStop } from '../stop-signals.ts'
+import { listenForStop } from '../../ops/node/index.ts'
 
 const ONLY_STRONG = { flags: ['from-key', 'hex', 'prev', 'no-put', 'no-delete'], texts: ['rev'] } as const
 

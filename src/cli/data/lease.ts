@@ -9,7 +9,7 @@ import type { OptionSpecs, Parsed } from '../options.ts'
 import { flag, option } from '../options.ts'
 import type { Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
-import { listenForStop } from '../stop-signals.ts'
+import { listenForStop } from '../../ops/node/index.ts'
 
 export const LEASE_OPTIONS: OptionSpecs = {
   id: option('ID', 'grant: the lease id, in hexadecimal (default: chosen by the server)'),

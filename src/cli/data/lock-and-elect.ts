@@ -10,7 +10,7 @@ import type { OptionSpecs, Parsed } from '../options.ts'
 import { flag, option } from '../options.ts'
 import type { Output } from '../output.ts'
 import { onStdoutClosed } from '../output.ts'
-import { listenForStop, type StopSignals } from '../stop-signals.ts'
+import { listenForStop, type StopSignals } from '../../ops/node/index.ts'
 
 const HOLD_OPTIONS: OptionSpecs = {
   ttl: option('SECONDS', 'lease TTL: how long others wait if this command crashes (default 15)'),

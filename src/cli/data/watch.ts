@@ -7,7 +7,7 @@ import type { OptionSpecs, Parsed } from '../options.ts'
 import { flag, option } from '../options.ts'
 import type { Output } from '../output.ts'
 import { onStdoutClosed } from '../output.ts'
-import { listenForStop } from '../stop-signals.ts'
+import { listenForStop } from '../../ops/node/index.ts'
 
 export const WATCH_OPTIONS: OptionSpecs = {
   ...RANGE_OPTIONS,

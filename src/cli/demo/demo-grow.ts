@@ -7,7 +7,7 @@ import { startLoad } from './demo-load.ts'
 import type { DemoServers } from './demo-servers.ts'
 import type { Narrator } from './demo-failover.ts'
 import { expect } from './demo-failover.ts'
-import type { ServerView } from '../up/supervisor.ts'
+import type { ServerView } from '../../ops/node/supervisor/index.ts'
 
 const SPACES = ['carts', 'mail', 'orders', 'prices', 'stock', 'users'] as const
 const REPLICATION_FACTOR = 3

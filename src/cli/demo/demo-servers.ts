@@ -1,11 +1,9 @@
 /** Starts the server processes of `skein demo`: the initial cluster, and servers that join later. */
 import { SkeinError } from '../../platform/base/index.ts'
 import { freePorts } from '../../platform/world/node/index.ts'
-import type { ClusterDirectory } from '../up/cluster-directory.ts'
-import { serverName } from '../up/cluster-directory.ts'
+import type { ClusterDirectory, ServerView, Supervisor } from '../../ops/node/supervisor/index.ts'
+import { createSupervisor, serverName } from '../../ops/node/supervisor/index.ts'
 import type { Output } from '../output.ts'
-import type { ServerView, Supervisor } from '../up/supervisor.ts'
-import { createSupervisor } from '../up/supervisor.ts'
 import { SCRIPT } from '../up/up.ts'
 
 /** Retries, because another process may take a free port before a server binds it. */

@@ -7,7 +7,7 @@ import type { DemoServers } from './demo-servers.ts'
 import type { Narrator } from './demo-failover.ts'
 import { expect } from './demo-failover.ts'
 import { sizeText } from '../size.ts'
-import type { ServerView } from '../up/supervisor.ts'
+import type { ServerView } from '../../ops/node/supervisor/index.ts'
 
 /** Each server's `--quota-bytes`. */
 export const QUOTA_BYTES = 4_000_000

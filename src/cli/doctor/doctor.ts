@@ -9,21 +9,21 @@ import { fetchHistory } from '../cluster/fetch-history.ts'
 import { secondOf } from '../cluster/status-history.ts'
 import type { CommandSession } from '../client-session.ts'
 import { CLIENT_OPTIONS, withSession } from '../client-session.ts'
-import { readClusterFile } from '../up/cluster-directory.ts'
+import { readClusterFile } from '../../ops/node/supervisor/index.ts'
 import {
-  rootCausesOf,
+  errorsFirst,
   examineCluster,
   examineGrowth,
   examineLeaving,
   examineObjectGroups,
   examineSlowWrites,
   examineSpaces,
-  SLOW_WRITE_METRICS,
-  isClusterUnreachable,
-  errorsFirst,
-  readClock,
   incidentReportOf,
+  isClusterUnreachable,
   mergeFindings,
+  readClock,
+  rootCausesOf,
+  SLOW_WRITE_METRICS,
   unreadMetrics,
   unreadSpaces,
   withSince,
@@ -31,17 +31,22 @@ import {
 import { commandsFor } from './doctor-commands.ts'
 import type { Finding, KnownHistory, LiveState } from '../../ops/health/index.ts'
 import { diskSpaceOf } from '../../platform/world/node/index.ts'
-import { examineFileSystem, examineSpace } from './doctor-disk.ts'
-import { examineLog, isSupersededByMetrics } from './log-checks.ts'
+import {
+  examineFileSystem,
+  examineLog,
+  examineSpace,
+  isDirectory,
+  isSupersededByMetrics,
+  readLogs,
+  scrape,
+} from '../../ops/node/doctor/index.ts'
 import { examineLifecycle } from './doctor-lifecycle.ts'
-import type { ServerLog } from './read-logs.ts'
-import { isDirectory, readLogs } from './read-logs.ts'
+import type { ServerLog } from '../../ops/node/doctor/index.ts'
 import { EXIT, usage } from '../exit.ts'
 import { clusterOptions } from '../follow-up.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { paint } from '../output.ts'
-import { scrape } from './scrape.ts'
 
 export const DOCTOR_OPTIONS: OptionSpecs = CLIENT_OPTIONS
 

@@ -5,8 +5,8 @@ import type { Client } from '../../client/index.ts'
 import { createSimulation } from '../../lab/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import { codeOf, makePair } from './follow.testkit.ts'
-import { beginToFollow, follow } from './follower.ts'
-import { cutOver } from './cutover.ts'
+import { beginToFollow, follow } from '../../ops/follow/follower.ts'
+import { cutOver } from '../../ops/node/follow/cutover.ts'
 
 type Work = (etcd: Client) => Promise<unknown>
 

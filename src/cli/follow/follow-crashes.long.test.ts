@@ -8,9 +8,9 @@ import { codecs } from '../../client/index.ts'
 import { createSimulation } from '../../lab/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import { codeOf, makePair } from './follow.testkit.ts'
-import { beginToFollow, follow } from './follower.ts'
-import { transition } from './phases.ts'
-import { cutOver } from './cutover.ts'
+import { beginToFollow, follow } from '../../ops/follow/follower.ts'
+import { transition } from '../../ops/follow/phases.ts'
+import { cutOver } from '../../ops/node/follow/cutover.ts'
 
 const SEED = Number(process.env['SKEIN_SEED'] ?? 1)
 const SEEDS = Number(process.env['SKEIN_SEEDS'] ?? 1)

@@ -7,8 +7,8 @@ import { startServer } from '../../server/index.ts'
 import type { SimCluster, Simulation } from '../../lab/index.ts'
 import { createSimCluster } from '../../lab/index.ts'
 import { restoreServer } from '../../cluster/member/index.ts'
-import { sidesOf } from './sides.ts'
-import type { Sides } from './phases.ts'
+import { sidesOf } from '../../ops/node/follow/sides.ts'
+import type { Sides } from '../../ops/follow/phases.ts'
 
 export type Pair = {
   readonly old: SimCluster

@@ -8,11 +8,9 @@ import { followUp } from '../follow-up.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { finish, withoutToken } from './finish.ts'
-import type { Progress } from './follower.ts'
-import { beginToFollow, follow } from './follower.ts'
-import { sidesOf } from './sides.ts'
-import type { Sides } from './phases.ts'
-import { unblockWrites, retry, transition } from './phases.ts'
+import type { Progress, Sides } from '../../ops/follow/index.ts'
+import { beginToFollow, follow, retry, transition, unblockWrites } from '../../ops/follow/index.ts'
+import { sidesOf } from '../../ops/node/follow/index.ts'
 
 const PROGRESS_INTERVAL_MS = 5_000
 

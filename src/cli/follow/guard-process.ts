@@ -4,8 +4,8 @@
  */
 import { withWorld } from '../client-session.ts'
 import type { WatchdogSettings } from './start-watchdog.ts'
-import { runWatchdog } from './watchdog.ts'
-import { sidesOf } from './sides.ts'
+import { runWatchdog } from '../../ops/follow/index.ts'
+import { sidesOf } from '../../ops/node/follow/index.ts'
 
 const gone = new Promise<void>((resolve) => process.once('disconnect', resolve))
 

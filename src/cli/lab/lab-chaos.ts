@@ -9,9 +9,8 @@ import { commandName } from '../command-name.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
 import { option } from '../options.ts'
 import type { Output } from '../output.ts'
-import { STOP_SIGNALS } from '../stop-signals.ts'
+import { makeDirectoryFor, STOP_SIGNALS } from '../../ops/node/index.ts'
 import { paint } from '../output.ts'
-import { makeDirectoryFor } from '../write-errors.ts'
 
 export const LAB_CHAOS_OPTIONS: OptionSpecs = {
   target: option('NAME', `system under test: ${TARGETS.join(', ')} (default skein)`),

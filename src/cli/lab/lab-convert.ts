@@ -5,14 +5,14 @@
 import { closeSync, fstatSync, ftruncateSync, openSync, writeSync } from 'node:fs'
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import {
-  type Converted,
   convertHistory,
-  type ConvertOptions,
-  type Format,
   FORMATS,
   guessFormat,
   guessModel,
   historyLines,
+  type Converted,
+  type ConvertOptions,
+  type Format,
   type ModelName,
 } from '../../lab/checkers/index.ts'
 import { buildOf } from './build-id.ts'
@@ -26,7 +26,7 @@ import { flag, option } from '../options.ts'
 import type { Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
 import { readRun } from './reproducer-file.ts'
-import { unwritable } from '../write-errors.ts'
+import { unwritable } from '../../ops/node/index.ts'
 
 const { format, model, initial } = LAB_CHECK_OPTIONS
 

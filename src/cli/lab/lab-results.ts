@@ -5,10 +5,10 @@
 import { appendFileSync, lstatSync } from 'node:fs'
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import { refuse } from '../exit.ts'
-import { type Campaign, type FailedSeed, inOrder, isOutcome } from './lab-campaign.ts'
+import { inOrder, isOutcome, type Campaign, type FailedSeed } from './lab-campaign.ts'
 import type { Outcome } from './lab-worker.ts'
 import { textOf } from './reproducer-file.ts'
-import { unwritable } from '../write-errors.ts'
+import { unwritable } from '../../ops/node/index.ts'
 
 /** The prefix of a result line, which sets it apart from other log lines. */
 const MARK = '{"skein-run":1,'

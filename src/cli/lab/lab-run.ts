@@ -16,7 +16,7 @@ import type { OptionSpecs, Parsed } from '../options.ts'
 import { flag, option } from '../options.ts'
 import type { Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
-import { makeDirectoryFor } from '../write-errors.ts'
+import { makeDirectoryFor } from '../../ops/node/index.ts'
 
 export const LAB_RUN_OPTIONS: OptionSpecs = {
   scenario: option('NAME', `comma-separated scenarios: ${SCENARIOS.map(({ name }) => name).join(', ')} (default all)`),

@@ -8,7 +8,7 @@ import { commandName } from '../command-name.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { readRun } from './reproducer-file.ts'
-import { unwritable } from '../write-errors.ts'
+import { unwritable } from '../../ops/node/index.ts'
 
 /** Exits with 1 if the run does not finish, because there is nothing to show then. */
 export async function labShow(parsed: Parsed, output: Output): Promise<number> {

@@ -9,7 +9,7 @@ import { spawnSync } from 'node:child_process'
 import { copyFileSync, cpSync, existsSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { temporaryDirectory } from '../temporary.ts'
+import { temporaryDirectory } from '../../ops/node/index.ts'
 import type { NamedTest } from './mutant-tests.ts'
 
 /** `text` must occur exactly once in `file`, which is relative to the repository root. */

@@ -6,7 +6,7 @@ import { formatReproducer, parseReproducer, type Reproducer } from '../../lab/in
 import { fileText } from '../../platform/world/node/index.ts'
 import { refuse } from '../exit.ts'
 import { inOneLine } from '../printable.ts'
-import { unwritable } from '../write-errors.ts'
+import { unwritable } from '../../ops/node/index.ts'
 
 /** Size limit for a reproducer file. Even a run with thousands of faults is smaller. */
 const MAX_FILE_BYTES = 64 * 1024 * 1024

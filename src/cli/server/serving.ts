@@ -9,7 +9,7 @@ import { openNodeWorld, readPageFiles } from '../../platform/world/node/index.ts
 import { shortReason, tlsHint } from '../client-session.ts'
 import { EXIT } from '../exit.ts'
 import type { Output } from '../output.ts'
-import { STOP_SIGNALS } from '../stop-signals.ts'
+import { STOP_SIGNALS } from '../../ops/node/index.ts'
 import { collectLessOften } from './garbage.ts'
 
 /** Exit after this long even if shutdown is unfinished, to meet the supervisor's two-second guarantee. */

@@ -5,7 +5,7 @@ import type { ServerState } from '../../ops/health/index.ts'
 import type { BreakResponse, BreakState } from '../../protocol/wire/index.ts'
 import { BREAK_PATH } from '../../protocol/wire/index.ts'
 import { openBreakable } from './break.ts'
-import type { Supervisor } from './supervisor.ts'
+import type { Supervisor } from '../../ops/node/supervisor/supervisor.ts'
 
 const SERVERS = ['S1', 'S2', 'S3'].map((name, i) => ({ name, address: `127.0.0.1:${i + 1}` }))
 

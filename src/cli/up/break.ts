@@ -14,11 +14,11 @@ import type { Output } from '../output.ts'
 import type { BreakPage } from './break-page.ts'
 import { openBreakPage } from './break-page.ts'
 import type { BreakCommand, BreakState } from '../../protocol/wire/index.ts'
-import { BREAK_SPACES, BREAK_FAULT_MS } from '../../protocol/wire/index.ts'
+import { BREAK_FAULT_MS, BREAK_SPACES } from '../../protocol/wire/index.ts'
 import type { Links } from './break-links.ts'
 import { openLinks } from './break-links.ts'
 import { asOwner } from './root-auth.ts'
-import type { Supervisor } from './supervisor.ts'
+import type { Supervisor } from '../../ops/node/supervisor/index.ts'
 
 export interface Breakable {
   /** The page's URL, with the secret in its fragment. */

@@ -2,15 +2,14 @@
 import { fetchStatuses } from '../cluster/wait-for-leader.ts'
 import { leaderAmong } from '../../ops/health/index.ts'
 import { withWorld } from '../client-session.ts'
-import type { ControlAnswer, ControlCommand } from './control-socket.ts'
-import { sendControlRequest } from './control-socket.ts'
+import type { ControlAnswer, ControlCommand, ServerView } from '../../ops/node/supervisor/index.ts'
+import { sendControlRequest } from '../../ops/node/supervisor/index.ts'
 import { DATA_OPTION, dataDirectory } from '../endpoints.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
 import { commandLine, commandName } from '../command-name.ts'
 import { asOwner } from './root-auth.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
-import type { ServerView } from './supervisor.ts'
 
 export const CONTROL_OPTIONS: OptionSpecs = DATA_OPTION
 

@@ -3,8 +3,13 @@
  */
 import type { Client } from '../../client/index.ts'
 import type { Endpoints } from '../endpoints.ts'
-import { addressesOf, otherPort, readClusterFile, serverName } from './cluster-directory.ts'
-import { sendControlRequest } from './control-socket.ts'
+import {
+  addressesOf,
+  otherPort,
+  readClusterFile,
+  sendControlRequest,
+  serverName,
+} from '../../ops/node/supervisor/index.ts'
 import { refuse } from '../exit.ts'
 import { commandLine } from '../command-name.ts'
 

@@ -11,19 +11,27 @@ import { majorityOf } from '../../ops/health/index.ts'
 import { withWorld } from '../client-session.ts'
 import { MAX_REPLICATION_FACTOR } from '../../protocol/wire/index.ts'
 import type { Breakable } from './break.ts'
-import type { ClusterDirectory } from './cluster-directory.ts'
+import type {
+  ClusterDirectory,
+  Control,
+  ControlAnswer,
+  ControlRequest,
+  NotStarted,
+  Supervisor,
+} from '../../ops/node/supervisor/index.ts'
 import {
+  createSupervisor,
   DEFAULT_PORT,
   DEFAULT_SERVERS,
   MAX_SERVERS,
   openClusterDirectory,
+  openControl,
   otherPort,
   readClusterFile,
+  sendControlRequest,
   serverAddress,
   serverName,
-} from './cluster-directory.ts'
-import type { Control, ControlAnswer, ControlRequest } from './control-socket.ts'
-import { sendControlRequest, openControl } from './control-socket.ts'
+} from '../../ops/node/supervisor/index.ts'
 import { brief, dataDirectory } from '../endpoints.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
 import { commandLine, commandName, DEFAULT_DATA } from '../command-name.ts'
@@ -33,9 +41,7 @@ import type { Output } from '../output.ts'
 import { HOST_OPTIONS, httpHostsOf } from '../server/http-hosts.ts'
 import { LOG_LEVELS } from '../server/server.ts'
 import { MAINTENANCE_OPTIONS, maintenanceOf } from '../server/server-maintenance.ts'
-import type { NotStarted, Supervisor } from './supervisor.ts'
-import { createSupervisor } from './supervisor.ts'
-import { listenForStop } from '../stop-signals.ts'
+import { listenForStop } from '../../ops/node/index.ts'
 import { asOwner } from './root-auth.ts'
 import { prove, welcome } from './welcome.ts'
 import { openNodeWorld, readPageFiles } from '../../platform/world/node/index.ts'

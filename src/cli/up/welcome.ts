@@ -7,7 +7,7 @@ import { refuse } from '../exit.ts'
 import { commandLine } from '../command-name.ts'
 import type { Output } from '../output.ts'
 import { paint } from '../output.ts'
-import type { ServerView } from './supervisor.ts'
+import type { ServerView } from '../../ops/node/supervisor/index.ts'
 
 const KEY = 'User_Balance'
 const VALUE = '100'

@@ -10,7 +10,7 @@ export async function claimTarget({ target }: Pick<BackupContext, 'target'>, clu
   if (await target.put(NAME, own, 'new')) return
   const found = text((await target.get(NAME)) ?? own).trim()
   if (found === cluster) return
-  // A crash left the file empty (`cli/backup/directory-target.ts`).
+  // A crash left the file empty (`ops/node/backup/directory-target.ts`).
   if (found === '') return void (await target.put(NAME, own))
   const hint = 'Give each cluster a directory or a prefix of its own.'
   throw new SkeinError({

@@ -247,3 +247,8 @@ export class SkeinError extends Error {
     this.details = from.details ?? {}
   }
 }
+
+/** Throws a `SkeinError`. `hint` overrides the code's default hint. */
+export function refuse(code: FailureCode, message: string, hint?: string): never {
+  throw new SkeinError({ ...failure(code, message), ...(hint !== undefined && { hint }) })
+}

@@ -39,7 +39,7 @@ export {
   MIN_SAFE_REPLICAS,
 } from './defaults.ts'
 export type { AnyFailure, Failure, FailureCode } from './failure.ts'
-export { failure, KINDS as FAILURE_KINDS, SkeinError } from './failure.ts'
+export { failure, KINDS as FAILURE_KINDS, refuse, SkeinError } from './failure.ts'
 export { FAILURES } from './failure-meanings.ts'
 export type { HistogramReader } from './histogram.ts'
 export { exponentialBounds, Histogram } from './histogram.ts'

@@ -151,7 +151,7 @@ export const USERS_MUTANTS: readonly Mutant[] = [
     mistake: 'a cluster takes the place of an etcd although the permissions of a role have changed there',
     edits: [
       {
-        file: 'src/cli/follow/comparison.ts',
+        file: 'src/ops/node/follow/comparison.ts',
         text: 'map(({ key, value }) => [toHex(key), toHex(value)])',
         replacement: 'map(({ key }) => [toHex(key)])',
       },

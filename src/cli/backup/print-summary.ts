@@ -1,0 +1,49 @@
+/** Prints the summary of a backup file. */
+import type { BackupSummary } from '../../cluster/member/index.ts'
+import { toHex } from '../../platform/base/index.ts'
+import { isAvailableBackup, isShardedBackup } from '../../ops/backup/formats/index.ts'
+import { EXIT } from '../exit.ts'
+import type { Output } from '../output.ts'
+import type { EtcdFileSummary } from '../../ops/node/backup/index.ts'
+
+import { count } from '../../ops/node/backup-files/index.ts'
+
+/** Prints the summary of a backup. `how` completes the first line, as in "written". */
+export function printSummary(output: Output, what: string, summary: BackupSummary, how: string): number {
+  const { revision, compactedRevision, pairs, sizeBytes, sha256, clusterId, index, term } = summary
+  if (output.json) {
+    const fields = { revision, compactedRevision, records: pairs, sizeBytes, sha256: toHex(sha256) }
+    output.object({ file: what, ...fields, cluster: clusterId, index, term })
+    return EXIT.ok
+  }
+  output.print(`${what} ${how}`)
+  if (isAvailableBackup(summary)) output.print('  values of an available space')
+  else if (isShardedBackup(summary)) output.print('  keys of a sharded space')
+  else output.print(`  revision ${revision}${compactedRevision < 0 ? '' : `, compacted at ${compactedRevision}`}`)
+  output.print(`  ${pairs} records, ${sizeBytes} bytes in the backup`)
+  const position = isAvailableBackup(summary) || isShardedBackup(summary) ? '' : ` at index ${index} of its log`
+  output.print(`  of cluster ${clusterId.toString(16)}${position}`)
+  output.print(`  sha256 ${toHex(sha256)}`)
+  return EXIT.ok
+}
+
+/** Prints the summary of an etcd file. A restore passes the new cluster's revisions, which may be bumped. */
+export function printEtcdSummary(
+  output: Output,
+  what: string,
+  how: string,
+  etcd: EtcdFileSummary,
+  { revision, compactedRevision }: Pick<BackupSummary, 'revision' | 'compactedRevision'> = etcd,
+): number {
+  const { version, kind: _kind, ...found } = etcd
+  if (output.json) {
+    output.object({ file: what, ...found, revision, compactedRevision, etcd: version })
+    return EXIT.ok
+  }
+  const { keys, versions, leases, users } = found
+  output.print(`${what} ${how}`)
+  output.print(`  revision ${revision}${compactedRevision < 0 ? '' : `, compacted at ${compactedRevision}`}`)
+  const others = `${count(leases, 'lease')}, ${count(users, 'user')}`
+  output.print(`  ${count(keys, 'key')} in ${count(versions, 'version')}, ${others}`)
+  return EXIT.ok
+}

@@ -1,0 +1,106 @@
+/**
+ * Backups of available spaces, in the same container format as those of strong spaces: the records of
+ * `AvailableSpace.backup` keyed by sequence number, then the settings, then any non-root users.
+ */
+import type { Result } from '../../../platform/base/index.ts'
+import { concatBytes, EMPTY, equalBytes, LEVELS, SkeinError, startsWith, utf8 } from '../../../platform/base/index.ts'
+import type { Client, SpaceInfo } from '../../../client/index.ts'
+import type { BackupPair, HashFunctions, SpaceSettings, SpaceUserView } from '../../../protocol/wire/index.ts'
+import {
+  createBackupEncoder,
+  decodeSpaceSettings,
+  decodeSpaceUsersResponse,
+  encodeSpaceSettings,
+  encodeSpaceUsersResponse,
+  permissionFromNumber,
+  permissionToNumber,
+} from '../../../protocol/wire/index.ts'
+import type { MissingValues } from './missing-values.ts'
+
+/** The space id that marks a backup of an available space. No strong space has this id. */
+const SPACE = 0xffff
+
+const USERS = utf8('users')
+/** Settings are stored in a key after this prefix, with an empty value, which versions before 0.5.0 ignore. */
+const SETTINGS = utf8('settings')
+
+export function settingsInAvailable({ key }: BackupPair): Result<readonly SpaceSettings[]> | undefined {
+  return startsWith(key, SETTINGS) ? decodeSpaceSettings(key.subarray(SETTINGS.length)) : undefined
+}
+
+export function settingsOfInfo({ part, wanted, leadZone = '' }: SpaceInfo): SpaceSettings {
+  return { start: part?.from ?? EMPTY, copies: wanted, leadZone }
+}
+
+export const isAvailableBackup = ({ space, group }: { readonly space: number; readonly group: number }): boolean =>
+  space === SPACE && group === 0
+
+export async function* saveAvailableSpace(
+  checksums: HashFunctions,
+  client: Client,
+  space: SpaceInfo,
+): AsyncGenerator<Uint8Array> {
+  const { name, clusterId } = space
+  const encoder = createBackupEncoder(checksums)
+  const users = await usersOf(client, name)
+  // The higher feature level makes older versions reject the file instead of dropping its users.
+  const level = users.length === 0 ? LEVELS.available : LEVELS.rights
+  const position = { index: 0, term: 0, revision: 0, compactedRevision: -1 }
+  yield encoder.header({ clusterId, memberId: 0n, group: 0, space: SPACE, ...position, level })
+  let number = 0
+  for await (const value of client.space(name, { kind: 'available' }).backup.save()) {
+    const key = new Uint8Array(8)
+    new DataView(key.buffer).setBigUint64(0, BigInt(++number))
+    yield encoder.block([{ key, value }])
+  }
+  yield encoder.block([{ key: concatBytes([SETTINGS, encodeSpaceSettings([settingsOfInfo(space)])]), value: EMPTY }])
+  if (users.length > 0) yield encoder.block([{ key: USERS, value: encodeSpaceUsersResponse({ users }) }])
+  yield encoder.end()
+}
+
+export async function usersOf(client: Client, name: string): Promise<readonly SpaceUserView[]> {
+  try {
+    const users = await client.spaces.users(name, { serializable: true })
+    return users.map((user) => ({ name: user.name, right: permissionToNumber(user.right) }))
+  } catch (error) {
+    // Older servers have no per-space users.
+    if (error instanceof SkeinError && error.code === 'unimplemented') return []
+    throw error
+  }
+}
+
+/** Returns the backup's users that this cluster lacks. With `missing`, writes only values absent from the space. */
+export async function loadValues(
+  client: Client,
+  name: string,
+  pairs: readonly BackupPair[],
+  missing?: MissingValues,
+): Promise<readonly string[]> {
+  const space = client.space(name, { kind: 'available' })
+  const missingUsers: string[] = []
+  for (const { key, value } of pairs) {
+    if (equalBytes(key, USERS)) missingUsers.push(...(await restorePermissions(client, name, value)))
+    else if (!startsWith(key, SETTINGS)) {
+      const record = missing === undefined ? value : await missing(value)
+      if (record !== undefined) await space.backup.load(record)
+    }
+  }
+  return missingUsers
+}
+
+/** Grants the saved permissions, but keeps existing ones, which are newer. Returns the users that do not exist. */
+export async function restorePermissions(client: Client, name: string, record: Uint8Array): Promise<readonly string[]> {
+  const decoded = decodeSpaceUsersResponse(record)
+  if (!decoded.ok) throw new SkeinError(decoded.error)
+  const missingUsers: string[] = []
+  const known = new Set((await usersOf(client, name)).map((user) => user.name))
+  for (const { name: user, right: number } of decoded.value.users) {
+    const right = permissionFromNumber(number)
+    if (right === undefined || right === 'unknown' || known.has(user)) continue
+    await client.spaces.allow(name, user, right).catch((error: unknown) => {
+      if (!(error instanceof SkeinError) || !error.message.includes('there is no user')) throw error
+      missingUsers.push(user)
+    })
+  }
+  return missingUsers
+}

@@ -1,0 +1,46 @@
+/** Filters the backup of an available space, so that a resumed restore keeps what clients have written. */
+import { EMPTY, SkeinError, toHex } from '../../../platform/base/index.ts'
+import type { AvailableSpace } from '../../../client/index.ts'
+import { codecs } from '../../../client/index.ts'
+import type { AvailableChange } from '../../../protocol/wire/index.ts'
+import { decodeAvailableWatchResponse, encodeAvailableWatchResponse, VALUE_TYPE } from '../../../protocol/wire/index.ts'
+
+/** Drops the values that the space already has from a record. Returns undefined if none remain. */
+export type MissingValues = (record: Uint8Array) => Promise<Uint8Array | undefined>
+
+export function missingValuesOf(space: AvailableSpace): MissingValues {
+  /** A value that changed during the backup appears in several records, and the last must win. */
+  const restored = new Set<string>()
+  return async (record) => {
+    const decoded = decodeAvailableWatchResponse(record)
+    if (!decoded.ok) throw new SkeinError(decoded.error)
+    const { changes } = decoded.value
+    const isWanted = await Promise.all(
+      changes.map(async (change) => restored.has(nameOf(change)) || !(await exists(space, change))),
+    )
+    const wanted = changes.filter((_, at) => isWanted[at])
+    for (const change of wanted) restored.add(nameOf(change))
+    return wanted.length === 0
+      ? undefined
+      : encodeAvailableWatchResponse({ changes: wanted, token: EMPTY, reset: false })
+  }
+}
+
+const nameOf = ({ type, map, name, element }: AvailableChange): string =>
+  [String(type), ...[map, name, element].map((part) => toHex(part))].join('/')
+
+/** Reads must see writes acknowledged by any replica. */
+const ALL = { atMostStaleMs: 0 } as const
+
+async function exists(space: AvailableSpace, { type, map, name, element }: AvailableChange): Promise<boolean> {
+  const values = map.length === 0 ? space : space.map(map)
+  if (type === VALUE_TYPE.set) return values.set(name, codecs.bytes).has(element, ALL)
+  if (type === VALUE_TYPE.register) return (await values.register(name, codecs.bytes).all(ALL)).length > 0
+  try {
+    return (await values.counter(name).get(ALL)) !== 0
+  } catch (error) {
+    // A counter too large for a number exists too.
+    if (error instanceof SkeinError && error.code === 'invalid-request') return true
+    throw error
+  }
+}

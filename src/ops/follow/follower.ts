@@ -1,0 +1,216 @@
+/**
+ * Replicates an etcd's changes into the cluster that will replace it (see `replica/etcd-mirror.ts`). The follower is
+ * stateless: the cluster stores the position, so it can be restarted at any time, and running two is safe.
+ */
+import { failure, SkeinError } from '../../platform/base/index.ts'
+import type { Client, Watch } from '../../client/index.ts'
+import type {
+  FollowedChange,
+  FollowedLease,
+  FollowedRevision,
+  FollowEntry,
+  FollowState,
+} from '../../protocol/wire/index.ts'
+import type { Sides } from './phases.ts'
+import { MAX_WRITE_BLOCK_MS, retry, transition, unblockWrites } from './phases.ts'
+
+export type Follower = Sides & {
+  /** Called with the replication position after each poll of the etcd. */
+  readonly onProgress?: (at: Progress) => void
+}
+
+/** The cluster's revision, and the etcd's revision at the last poll. */
+export type Progress = { readonly revision: number; readonly etcd: number }
+
+/** Batch size, below the 2 MiB request limit. A revision is never split across batches. */
+const ENTRY_BYTES = 1_000_000
+const MAX_BATCH_REVISIONS = 2_000
+const MAX_BUFFERED_BYTES = 8_000_000
+/** Maximum number of entries sent between two polls of the etcd's revision and leases. */
+const ENTRIES_PER_POLL = 20
+const LEASES_AT_ONCE = 50
+const POLL_MS = 200
+/** After this many idle polls, the follower sends the cluster a heartbeat. */
+const HEARTBEAT_POLLS = 10
+const BUSY_MS = 1_000
+const IDLE_MS = 5
+/** After this many waits for expected watch events, the follower checks whether they were compacted. */
+const STALLED_PAUSES = 1_000
+const CHANGE_BYTES = 32
+
+type Waiting = { readonly main: number; readonly changes: FollowedChange[]; sizeBytes: number }
+
+/**
+ * Starts or resumes following, and returns the cluster's state. Throws if the snapshot cannot be from this etcd.
+ *
+ * Waits for a `skein follow finish` that runs elsewhere. If that was interrupted, re-enables the etcd's writes.
+ */
+export async function beginToFollow(sides: Sides): Promise<FollowState> {
+  const { etcd, skein, pause, onTrouble } = sides
+  for (;;) {
+    const state = await skein.maintenance.follow({ type: 'look' })
+    if (state.phase === 'open') refuse('the cluster answers clients already, and follows no etcd any more')
+    const { header } = await etcd.range({ key: 'x', countOnly: true })
+    const { clusterId = 0n, revision = 0 } = header ?? {}
+    if (revision < state.revision)
+      refuse(
+        `the etcd is at revision ${revision}, and the cluster at ${state.revision}: the snapshot was not one of this etcd`,
+      )
+    const isFinishing = state.phase === 'equal' || state.alarm !== 0n
+    if (!isFinishing) {
+      const isGoing = state.phase === 'following' && state.etcd === clusterId
+      return isGoing ? state : transition(sides, state, { phase: 'following', etcd: clusterId })
+    }
+    if (state.nowMs - state.heardMs > MAX_WRITE_BLOCK_MS) await unblockWrites(sides)
+    else {
+      onTrouble?.('skein follow finish is under way, or was just interrupted')
+      await pause(BUSY_MS)
+    }
+  }
+}
+
+/** Replicates until `isEnough` returns true. It is called after each poll of the etcd. */
+export async function follow(follower: Follower, isEnough: (at: Progress) => boolean): Promise<Progress> {
+  const { etcd, skein, pause, onProgress } = follower
+  const again = <T>(ask: () => Promise<T>): Promise<T> => retry(follower, ask)
+  let quietLooks = 0
+  const state = await again(async () => skein.maintenance.follow({ type: 'look' }))
+  const leases = new Set(state.leases.map(({ id }) => id))
+  let { revision } = state
+  const watch = etcd.watch({ prefix: '', startRevision: revision + 1 })
+  const news = bufferWatch(watch, pause)
+  const propose = async (entry: Omit<Extract<FollowEntry, { type: 'news' }>, 'type'>): Promise<void> => {
+    ;({ revision } = await again(async () => skein.maintenance.follow({ type: 'news', ...entry })))
+    quietLooks = 0
+  }
+  try {
+    for (;;) {
+      const { header } = await again(async () => etcd.range({ key: 'x', countOnly: true }))
+      if (header?.clusterId !== state.etcd) refuse('another etcd answers than before')
+      const at = header.revision
+      const isBehind = (): boolean => revision < at
+      for (let entries = 0, idle = 0; isBehind() && entries < ENTRIES_PER_POLL;) {
+        if (news.problem !== undefined) throw explained(news.problem)
+        const revisions = news.take()
+        const [first] = revisions
+        // etcd 3.4 accepts a watch from its compacted revision, but skips the deletions of that revision.
+        const mayHaveSkipped = first === undefined ? ++idle % STALLED_PAUSES === 0 : first.main > revision + 1
+        if (mayHaveSkipped) await throwIfCompacted(follower, revision)
+        if (first === undefined) await pause(IDLE_MS)
+        else {
+          idle = 0
+          await propose({ seen: at, revisions, granted: [], gone: [] })
+          entries++
+        }
+      }
+      const changed = await again(async () => changedLeases(etcd, leases))
+      if (changed.granted.length + changed.gone.length > 0 || ++quietLooks >= HEARTBEAT_POLLS) {
+        await propose({ seen: at, revisions: [], ...changed })
+        for (const { id } of changed.granted) leases.add(id)
+        for (const id of changed.gone) leases.delete(id)
+      }
+      onProgress?.({ revision, etcd: at })
+      if (isEnough({ revision, etcd: at })) return { revision, etcd: at }
+      if (revision >= at) await pause(POLL_MS)
+    }
+  } finally {
+    watch.close()
+  }
+}
+
+type WatchBuffer = {
+  /** The error that closed the watch, if any. */
+  readonly problem: unknown
+  /** Takes the next revisions that fit into one entry. */
+  take(): readonly FollowedRevision[]
+}
+
+/** Buffers the watch's events, so that revisions can be sent in batches. */
+function bufferWatch(watch: Watch, pause: Follower['pause']): WatchBuffer {
+  let waiting: Waiting[] = []
+  let waitingBytes = 0
+  let problem: unknown
+  const isFull = (): boolean => waitingBytes > MAX_BUFFERED_BYTES
+  const read = async (): Promise<void> => {
+    for await (const { events } of watch) {
+      for (const { type, kv } of events) {
+        const { key, value, lease, modRevision: main } = kv
+        const change: FollowedChange = { key, value: type === 'put' ? value : undefined, lease }
+        const sizeBytes = key.length + value.length + CHANGE_BYTES
+        const last = waiting.at(-1)
+        // Group events by revision, so that a batch never ends within one.
+        if (last?.main === main) {
+          last.changes.push(change)
+          last.sizeBytes += sizeBytes
+        } else waiting.push({ main, changes: [change], sizeBytes })
+        waitingBytes += sizeBytes
+      }
+      while (isFull()) await pause(IDLE_MS)
+    }
+  }
+  read().catch((error: unknown) => (problem = error))
+  return {
+    get problem() {
+      return problem
+    },
+    take() {
+      let [count, sizeBytes] = [0, 0]
+      for (const one of waiting) {
+        if (count > 0 && (count >= MAX_BATCH_REVISIONS || sizeBytes + one.sizeBytes > ENTRY_BYTES)) break
+        count++
+        sizeBytes += one.sizeBytes
+      }
+      const taken = waiting.slice(0, count)
+      waiting = waiting.slice(count)
+      waitingBytes -= sizeBytes
+      return taken
+    },
+  }
+}
+
+/**
+ * Diffs the lease sets, because etcd has no lease watch. A lease that expires meanwhile shows only as key deletions.
+ */
+async function changedLeases(
+  etcd: Client,
+  known: ReadonlySet<bigint>,
+): Promise<{ readonly granted: readonly FollowedLease[]; readonly gone: readonly bigint[] }> {
+  const there = new Set(await etcd.leases())
+  const granted = await leaseTimes(
+    etcd,
+    [...there].filter((id) => !known.has(id)),
+  )
+  return { granted, gone: [...known].filter((id) => !there.has(id)) }
+}
+
+/** Returns the granted TTL of each lease that still exists. */
+export async function leaseTimes(etcd: Client, ids: readonly bigint[]): Promise<readonly FollowedLease[]> {
+  const found: FollowedLease[] = []
+  for (let at = 0; at < ids.length; at += LEASES_AT_ONCE) {
+    const some = ids.slice(at, at + LEASES_AT_ONCE)
+    const times = await Promise.all(some.map(async (id) => etcd.leaseTimeToLive(id)))
+    for (const [i, id] of some.entries()) {
+      const time = times[i]
+      if (time !== undefined) found.push({ id, ttl: time.grantedSeconds })
+    }
+  }
+  return found
+}
+
+/** Throws if the etcd has compacted changes that came after `revision`. */
+async function throwIfCompacted(sides: Sides, revision: number): Promise<void> {
+  await retry(sides, async () => sides.etcd.range({ key: 'x', countOnly: true, revision })).catch((error: unknown) => {
+    throw explained(error)
+  })
+}
+
+function explained(error: unknown): unknown {
+  if (!(error instanceof SkeinError) || error.code !== 'compacted') return error
+  const hint =
+    'Make a new cluster from a new snapshot. Let the etcd keep its history for longer meanwhile: --auto-compaction-retention.'
+  return new SkeinError({ ...failure('compacted', 'the etcd has cleared changes that the cluster still needs'), hint })
+}
+
+function refuse(message: string): never {
+  throw new SkeinError(failure('wrong-cluster', message))
+}

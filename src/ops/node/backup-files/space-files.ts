@@ -1,0 +1,101 @@
+/** The manifest of an `--all-spaces` directory, which may also hold unrelated files and backups of deleted spaces. */
+import {
+  closeSync,
+  existsSync,
+  fsyncSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
+import { join } from 'node:path'
+import { isSpaceName } from '../../../protocol/wire/index.ts'
+import { refuse } from '../../../platform/base/index.ts'
+import { temporaryAt, unwritable } from '../index.ts'
+import { SUFFIX } from './backup-file.ts'
+
+/** Hidden, so that `DIR/*` in scripts still matches backup files only. */
+const MANIFEST = '.skein-spaces.json'
+
+/** Call it before the spaces are saved, so that a restore notices what an interrupted backup lacks. */
+export function writeManifest(directory: string, spaces: readonly string[]): void {
+  const path = join(directory, MANIFEST)
+  const { path: unfinished, remove } = temporaryAt(`${path}.unfinished`)
+  try {
+    const file = openSync(unfinished, 'w', 0o600)
+    try {
+      writeFileSync(file, `${JSON.stringify({ spaces })}\n`)
+      fsyncSync(file)
+    } finally {
+      closeSync(file)
+    }
+    renameSync(unfinished, path)
+  } catch (error) {
+    unwritable(path, error)
+  } finally {
+    remove()
+  }
+}
+
+/** Returns undefined for a backup of a version before 0.5.0, which has no manifest. */
+function readManifest(directory: string): readonly string[] | undefined {
+  const path = join(directory, MANIFEST)
+  if (!existsSync(path)) return undefined
+  const json = readFileSync(path, 'utf8')
+  try {
+    const { spaces } = JSON.parse(json) as { readonly spaces: readonly unknown[] }
+    if (spaces.every((name): name is string => typeof name === 'string' && isSpaceName(name))) return spaces.toSorted()
+  } catch {
+    // Reported below.
+  }
+  return refuse('backup-damaged', `${path} is damaged`, `Delete it to restore every ${SUFFIX} file in the directory.`)
+}
+
+export type SpaceFile = { readonly name: string; readonly file: string }
+
+/** All spaces of the backup, `default` too. Empty if `path` is not such a directory. */
+export function allSpaceFilesIn(path: string): readonly SpaceFile[] {
+  if (statSync(path, { throwIfNoEntry: false })?.isDirectory() !== true) return []
+  const names = readManifest(path) ?? namesIn(path).filter((name) => isSpaceName(name))
+  return names.map((name) => ({ name, file: join(path, `${name}${SUFFIX}`) }))
+}
+
+/** Returns the file of this space if `path` is a directory with backups, and otherwise `path`. */
+export function fileOfSpace(path: string, name: string): string {
+  if (statSync(path, { throwIfNoEntry: false })?.isDirectory() !== true) return path
+  const names = namesIn(path).filter((one) => isSpaceName(one))
+  if (names.length === 0) return path
+  if (!names.includes(name)) refuse('not-found', `${path} has no ${name}${SUFFIX}`, `It has ${names.join(', ')}.`)
+  return join(path, `${name}${SUFFIX}`)
+}
+
+function namesIn(directory: string): readonly string[] {
+  return readdirSync(directory)
+    .filter((name) => name.endsWith(SUFFIX))
+    .map((name) => name.slice(0, -SUFFIX.length))
+}
+
+/**
+ * Lists the files to restore, missing ones last, and warns of unlisted ones. Omits `default`, from which the new
+ * cluster was created.
+ */
+export function spaceFilesIn(directory: string, warn: (line: string) => void): readonly SpaceFile[] {
+  const fileOf = (name: string): string => join(directory, `${name}${SUFFIX}`)
+  if (!statSync(directory).isDirectory())
+    refuse('not-found', `${directory} is one file, and --all-spaces takes a directory`, 'Restore it with --space NAME.')
+  const found = namesIn(directory)
+  const isPresent = (name: string): boolean => statSync(fileOf(name), { throwIfNoEntry: false })?.isFile() === true
+  const spaces = readManifest(directory) ?? found.filter((name) => isSpaceName(name) && isPresent(name))
+  if (!spaces.some(isPresent))
+    refuse('not-found', `${directory} has no backups`, 'Name a directory that skein backup --all-spaces has written.')
+  for (const name of found)
+    if (!spaces.includes(name) && !name.startsWith('.'))
+      warn(
+        `warning: ${fileOf(name)} is skipped, because it is not part of this backup. --space NAME restores a single file.`,
+      )
+  return [...spaces.filter(isPresent), ...spaces.filter((name) => !isPresent(name))]
+    .filter((name) => name !== 'default')
+    .map((name) => ({ name, file: fileOf(name) }))
+}

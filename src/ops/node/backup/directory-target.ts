@@ -1,0 +1,129 @@
+/** A backup target in a directory, which may be on a shared file system. */
+import { randomBytes } from 'node:crypto'
+import type { Dirent } from 'node:fs'
+import { link, mkdir, open, readdir, readFile, rename, rm, stat } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import type { Backend, Stored } from '../../backup/index.ts'
+import { refuse } from '../../../platform/base/index.ts'
+import { temporaryAt, unwritable } from '../index.ts'
+import { processesAt } from './local-processes.ts'
+
+/** Temporary files: in progress, or left by a crash. */
+const UNFINISHED = /\.[0-9a-f]{16}\.new$/
+
+/** Tests replace `hardLink` to simulate file systems without hard links. */
+export function openDirectory(root: string, hardLink: typeof link = link): Backend {
+  const pathOf = (name: string): string => join(root, ...name.split('/'))
+  return {
+    processes: processesAt(root),
+    get: (name) => readFile(pathOf(name)).catch((error: unknown) => unreadable(pathOf(name), error)),
+    async put(name, bytes, only, limit) {
+      const path = pathOf(name)
+      const { path: unfinished, remove } = temporaryAt(`${path}.${randomBytes(8).toString('hex')}.new`)
+      try {
+        await mkdir(dirname(path), { recursive: true })
+        await writeDurably(unfinished, bytes)
+        limit.check()
+        if (only === 'new' && !(await claim(unfinished, path, hardLink))) return false
+        if (only !== 'new') await rename(unfinished, path)
+        await syncDirectory(dirname(path))
+        return true
+      } catch (error) {
+        return unwritable(path, error)
+      } finally {
+        remove()
+      }
+    },
+    async list(prefix) {
+      const found: Stored[] = []
+      for await (const name of namesBelow(root, prefix.replace(/\/$/, ''))) {
+        // A concurrent command may have deleted the file.
+        const stats = UNFINISHED.test(name) ? undefined : await stat(pathOf(name)).catch(unlessMissing)
+        if (stats !== undefined) found.push({ name, sizeBytes: stats.size })
+      }
+      return found
+    },
+    async removeUnfinished(isOwn) {
+      for (const directory of ['chunks', 'pieces', 'moments'])
+        for await (const name of namesBelow(root, directory))
+          if (UNFINISHED.test(name) && isOwn(name.replace(UNFINISHED, ''))) await rm(pathOf(name), { force: true })
+    },
+    async delete(name, limit) {
+      limit.check()
+      await rm(pathOf(name), { force: true })
+    },
+  }
+}
+
+function unlessMissing(error: unknown): undefined {
+  const { code } = error as NodeJS.ErrnoException
+  if (code !== 'ENOENT' && code !== 'ENOTDIR') throw error
+}
+
+/** Reports an I/O error as damage to one file, so that a check or restore continues with the others. */
+function unreadable(path: string, error: unknown): undefined {
+  const { code = '', message } = error as NodeJS.ErrnoException
+  if (['EIO', 'EBADMSG', 'EUCLEAN', 'EISDIR'].includes(code))
+    refuse('backup-damaged', `${path} cannot be read: ${message}`)
+  if (code === 'EACCES')
+    refuse('permission-denied', `${path} cannot be read: ${message}`, 'See its owner and its mode.')
+  return unlessMissing(error)
+}
+
+async function writeDurably(path: string, bytes: Uint8Array): Promise<void> {
+  const file = await open(path, 'wx', 0o600)
+  try {
+    await file.writeFile(bytes)
+    await file.sync()
+  } finally {
+    await file.close()
+  }
+}
+
+/** Publishes the file unless `path` exists. Only link(2) does that atomically. */
+async function claim(unfinished: string, path: string, hardLink: typeof link): Promise<boolean> {
+  try {
+    await hardLink(unfinished, path)
+    return true
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException
+    if (code === 'EEXIST') return false
+    if (code !== 'EPERM' && code !== 'ENOTSUP' && code !== 'ENOSYS' && code !== 'EMLINK') throw error
+  }
+  // Without hard links, reserve the name with an empty file (O_EXCL), then rename over it. Readers tolerate the empty
+  // file that a crash can leave.
+  try {
+    await (await open(path, 'wx', 0o600)).close()
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error
+    return false
+  }
+  try {
+    await rename(unfinished, path)
+    return true
+  } catch (error) {
+    await rm(path, { force: true })
+    throw error
+  }
+}
+
+async function syncDirectory(path: string): Promise<void> {
+  const directory = await open(path, 'r')
+  try {
+    await directory.sync()
+  } finally {
+    await directory.close()
+  }
+}
+
+/** Skein's subdirectories. Others, such as `lost+found`, may be unreadable or huge. */
+const SUBDIRECTORY = /^[0-9a-f]{2}$/
+
+async function* namesBelow(root: string, name: string): AsyncGenerator<string> {
+  const entries: readonly Dirent[] =
+    (await readdir(join(root, name), { withFileTypes: true }).catch(unlessMissing)) ?? []
+  for (const entry of entries) {
+    if (!entry.isDirectory()) yield `${name}/${entry.name}`
+    else if (SUBDIRECTORY.test(entry.name)) yield* namesBelow(root, `${name}/${entry.name}`)
+  }
+}

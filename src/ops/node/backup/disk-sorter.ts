@@ -1,0 +1,128 @@
+/** External merge sort of key-value pairs. The file of sorted runs is unlinked at once, so a crash leaves nothing. */
+import { closeSync, openSync, readSync, rmSync, writeSync } from 'node:fs'
+import { join } from 'node:path'
+import type { PairSorter } from '../../../storage/mvcc/index.ts'
+import { unwritable } from '../index.ts'
+
+/** Each pair of a run: key length u32, value length u32, key, value. */
+const HEAD_BYTES = 8
+const RUN_BYTES = 24 * 1024 * 1024
+const WRITE_BYTES = 1024 * 1024
+/** The read-ahead budget, shared by all runs. */
+const READ_BYTES = 16 * 1024 * 1024
+
+export type DiskSorter = PairSorter & { close(): void }
+
+type Run = { at: number; readonly end: number; bytes: Buffer; from: number }
+
+export function createDiskSorter(directory: string, runBytes: number = RUN_BYTES): DiskSorter {
+  const path = join(directory, 'sorted')
+  const file = openSync(path, 'wx+', 0o600)
+  rmSync(path)
+  const runs: { readonly start: number; readonly end: number }[] = []
+  let fileBytes = 0
+  let arena = Buffer.allocUnsafeSlow(runBytes)
+  let used = 0
+  let pairs: number[] = []
+
+  const write = (bytes: Buffer): void => {
+    try {
+      for (let at = 0; at < bytes.length;) at += writeSync(file, bytes, at, bytes.length - at, fileBytes + at)
+    } catch (error) {
+      unwritable(directory, error, ', or set TMPDIR')
+    }
+    fileBytes += bytes.length
+  }
+  const keyEnd = (at: number): number => at + HEAD_BYTES + arena.readUInt32LE(at)
+  const order = (a: number, b: number): number =>
+    arena.compare(arena, b + HEAD_BYTES, keyEnd(b), a + HEAD_BYTES, keyEnd(a))
+
+  const flush = (): void => {
+    if (pairs.length === 0) return
+    const start = fileBytes
+    let parts: Buffer[] = []
+    let partBytes = 0
+    for (const at of pairs.sort(order)) {
+      const part = arena.subarray(at, keyEnd(at) + arena.readUInt32LE(at + 4))
+      parts.push(part)
+      partBytes += part.length
+      if (partBytes < WRITE_BYTES) continue
+      write(Buffer.concat(parts))
+      parts = []
+      partBytes = 0
+    }
+    write(Buffer.concat(parts))
+    runs.push({ start, end: fileBytes })
+    pairs = []
+    used = 0
+  }
+
+  /** Buffers `needed` bytes, or returns false at the run's end. Never reuses a buffer: callers keep views of it. */
+  const fill = (run: Run, needed: number, aheadBytes: number): boolean => {
+    const left = run.bytes.length - run.from
+    if (left >= needed) return true
+    const more = Math.min(run.end - run.at, Math.max(needed - left, aheadBytes))
+    if (left + more < needed) return false
+    const bytes = Buffer.allocUnsafeSlow(left + more)
+    run.bytes.copy(bytes, 0, run.from)
+    for (let at = left; at < bytes.length;) {
+      const length = readSync(file, bytes, at, bytes.length - at, run.at)
+      if (length === 0) return false
+      run.at += length
+      at += length
+    }
+    run.bytes = bytes
+    run.from = 0
+    return true
+  }
+  const headKey = ({ bytes, from }: Run): Buffer =>
+    bytes.subarray(from + HEAD_BYTES, from + HEAD_BYTES + bytes.readUInt32LE(from))
+
+  return {
+    add(key, value) {
+      const length = HEAD_BYTES + key.length + value.length
+      if (used + length > arena.length) flush()
+      if (length > arena.length) arena = Buffer.allocUnsafeSlow(length)
+      arena.writeUInt32LE(key.length, used)
+      arena.writeUInt32LE(value.length, used + 4)
+      arena.set(key, used + HEAD_BYTES)
+      arena.set(value, used + HEAD_BYTES + key.length)
+      pairs.push(used)
+      used += length
+    },
+    *sorted() {
+      flush()
+      arena = Buffer.alloc(0)
+      const aheadBytes = Math.max(16 * 1024, Math.floor(READ_BYTES / Math.max(1, runs.length)))
+      const load = (run: Run): boolean =>
+        fill(run, HEAD_BYTES, aheadBytes) &&
+        fill(run, HEAD_BYTES + run.bytes.readUInt32LE(run.from) + run.bytes.readUInt32LE(run.from + 4), aheadBytes)
+      /** Unfinished runs, in descending order of their next key. */
+      const open: Run[] = []
+      const place = (run: Run): void => {
+        const key = headKey(run)
+        let low = 0
+        for (let high = open.length; low < high;) {
+          const middle = (low + high) >>> 1
+          if (Buffer.compare(headKey(open[middle] as Run), key) > 0) low = middle + 1
+          else high = middle
+        }
+        open.splice(low, 0, run)
+      }
+      for (const { start, end } of runs) {
+        const run: Run = { at: start, end, bytes: Buffer.alloc(0), from: 0 }
+        if (load(run)) place(run)
+      }
+      for (let run = open.pop(); run !== undefined; run = open.pop()) {
+        const key = headKey(run)
+        const valueFrom = run.from + HEAD_BYTES + key.length
+        const valueEnd = valueFrom + run.bytes.readUInt32LE(run.from + 4)
+        const value = run.bytes.subarray(valueFrom, valueEnd)
+        run.from = valueEnd
+        yield { key, value }
+        if (load(run)) place(run)
+      }
+    },
+    close: () => closeSync(file),
+  }
+}

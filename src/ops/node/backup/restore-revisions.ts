@@ -1,0 +1,69 @@
+/** Sends the records of a backup to a strong space, which keeps their revisions (replication/replica/spaces/restoring.ts). */
+import { compareBytes, equalBytes, refuse, SkeinError, spaceId } from '../../../platform/base/index.ts'
+import type { Client } from '../../../client/index.ts'
+import { recordToRestore } from '../../../replication/replica/index.ts'
+import type { BackupPair, RestoreProgress } from '../../../protocol/wire/index.ts'
+import { MAX_RESTORE_RECORDS } from '../../../protocol/wire/index.ts'
+import type { World } from '../../../platform/world/index.ts'
+import { requiresAuth } from './restore-marker.ts'
+import { hasAuthEnabled } from './restore-users.ts'
+import type { SpaceBackup } from './space-backup.ts'
+import { readPairs } from './space-backup.ts'
+
+/** A larger record is sent alone, and still fits the message size limit. */
+const BATCH_BYTES = 256 * 1024
+
+/** Closes the space to clients, unless it is in use. Resolves with where to resume. */
+export function beginRestore(space: Client, { summary }: SpaceBackup): Promise<RestoreProgress> {
+  return space.maintenance.restore({ type: 'begin', backup: summary.sha256, revision: summary.revision })
+}
+
+/** Sends the records after `begun.last`, opens the space, and resolves with its revision. */
+export async function completeRestore(
+  world: World,
+  space: Client,
+  file: SpaceBackup,
+  { begun, bumpRevision }: { readonly begun: RestoreProgress; readonly bumpRevision: number },
+): Promise<number> {
+  const { summary } = file
+  const backup = summary.sha256
+  let after = begun.last
+  let records: BackupPair[] = []
+  let sizeBytes = 0
+  const flush = async (): Promise<void> => {
+    const last = records.at(-1)
+    if (last === undefined) return
+    await space.maintenance.restore({ type: 'records', backup, after, records })
+    after = last.key
+    records = []
+    sizeBytes = 0
+  }
+  const read = await readPairs(world, file.path, async (pairs) => {
+    for (const pair of pairs) {
+      const record = recordToRestore(spaceId(summary.space), pair)
+      if (record === undefined || compareBytes(record.key, begun.last) <= 0) continue
+      const recordBytes = record.key.length + record.value.length
+      if (records.length === MAX_RESTORE_RECORDS || sizeBytes + recordBytes > BATCH_BYTES) await flush()
+      records.push(record)
+      sizeBytes += recordBytes
+    }
+  })
+  if (!equalBytes(read.sha256, backup))
+    refuse('backup-damaged', `${file.path} was replaced during the restore`, 'Delete the space and restore it again.')
+  await flush()
+
+  const revision = summary.revision + bumpRevision
+  const compacted = bumpRevision > 0 ? revision : summary.compactedRevision
+  const compactedRevision = compacted < 0 ? undefined : compacted
+  const wasOpen = !(await requiresAuth(space))
+  try {
+    return (await space.maintenance.restore({ type: 'finish', backup, after, compactedRevision })).revision
+  } catch (error) {
+    // Only `finish` enables authentication during a restore, so this was a retry after a lost answer.
+    if (isAccessDenied(error) && wasOpen && hasAuthEnabled(file.users)) return revision
+    throw error
+  }
+}
+
+export const isAccessDenied = (error: unknown): boolean =>
+  error instanceof SkeinError && (error.code === 'authentication-failed' || error.code === 'permission-denied')

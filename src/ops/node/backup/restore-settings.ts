@@ -1,0 +1,81 @@
+/** Restores the replication factors and leader zones of a space and its shards. */
+import { compareBytes, DEFAULT_REPLICAS, EMPTY, quote, SkeinError } from '../../../platform/base/index.ts'
+import type { Client, SpaceInfo } from '../../../client/index.ts'
+import type { SpaceSettings } from '../../../protocol/wire/index.ts'
+import { OBJECT_METADATA_SPACE } from '../../../protocol/wire/index.ts'
+import { commandLine } from '../index.ts'
+
+/** Receives the results and warnings of a restore. */
+export type Reporter = {
+  readonly json: boolean
+  print(line: string): void
+  object(value: unknown): void
+  progress(line: string): void
+}
+
+/** The settings of the shard that held `key`. An unsharded space has one entry, starting at the empty key. */
+export function settingsAt(saved: readonly SpaceSettings[], key: Uint8Array): SpaceSettings | undefined {
+  return saved.toSorted((a, b) => compareBytes(a.start, b.start)).findLast(({ start }) => compareBytes(start, key) <= 0)
+}
+
+/**
+ * The space was created with the replication factor of its first shard, so only shards that had another one are
+ * resized, and none if `keepsCopies`. A leader zone that the operator has set meanwhile stays.
+ */
+export async function restoreSettings(
+  client: Client,
+  name: string,
+  { saved, keepsCopies }: { readonly saved: readonly SpaceSettings[]; readonly keepsCopies: boolean },
+  output: Reporter,
+): Promise<void> {
+  const usual = settingsAt(saved, EMPTY)?.copies
+  if (saved.every(({ copies, leadZone }) => copies === usual && leadZone === '')) return
+  for (const group of await client.spaces.list()) {
+    const settings = (group.part?.of ?? group.name) === name ? settingsAt(saved, group.part?.from ?? EMPTY) : undefined
+    if (settings === undefined) continue
+    if (!keepsCopies && settings.copies !== usual && settings.copies !== group.wanted)
+      await client.spaces.resize(group.name, settings.copies)
+    await restoreLeadZone(client, group, settings.leadZone, output)
+  }
+}
+
+/**
+ * Runs `restoreObjects`, which creates the object metadata space, then applies that space's settings. Never lowers the
+ * replication factor of an existing space. The default of three is skipped: five-server clusters raise it.
+ */
+export async function withMetadataSettings<T>(
+  client: Client,
+  saved: SpaceSettings | undefined,
+  output: Reporter,
+  restoreObjects: () => Promise<T>,
+): Promise<T> {
+  if (saved === undefined || (saved.copies === DEFAULT_REPLICAS && saved.leadZone === '')) return restoreObjects()
+  const find = async (): Promise<SpaceInfo | undefined> =>
+    (await client.spaces.drain()).spaces.find(({ name }) => name === OBJECT_METADATA_SPACE)
+  const before = await find()
+  const restored = await restoreObjects()
+  const group = await find()
+  if (group === undefined) return restored
+  if (saved.copies !== DEFAULT_REPLICAS && saved.copies !== group.wanted) {
+    if (before === undefined || saved.copies > group.wanted)
+      await client.spaces.resize(OBJECT_METADATA_SPACE, saved.copies)
+    else
+      output.progress(
+        `warning: object metadata keeps its replication factor of ${group.wanted}; in the backup it is ${saved.copies}`,
+      )
+  }
+  await restoreLeadZone(client, group, saved.leadZone, output)
+  return restored
+}
+
+/** Only warns on failure: the new cluster may have different zones. */
+async function restoreLeadZone(client: Client, group: SpaceInfo, zone: string, output: Reporter): Promise<void> {
+  if (zone === '' || group.leadZone !== undefined) return
+  await client.spaces.lead(group.name, zone).catch((error: unknown) => {
+    if (!(error instanceof SkeinError) || error.code !== 'invalid-request') throw error
+    const later = commandLine(`space lead ${group.name} --zone ${quote(zone)}`)
+    output.progress(
+      `warning: the leader zone of ${group.name} was not restored: ${error.message}. Set it later: ${later}`,
+    )
+  })
+}

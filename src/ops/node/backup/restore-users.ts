@@ -1,0 +1,63 @@
+/** Restores users and roles from a backup into a space of a running cluster. Passwords are restored as hashes. */
+import { SkeinError } from '../../../platform/base/index.ts'
+import type { Client, Right } from '../../../client/index.ts'
+import type { UserOrRole } from '../../../replication/replica/index.ts'
+import { PERMISSION_TYPE } from '../../../protocol/etcd/index.ts'
+import type { RestoreMarker } from './restore-marker.ts'
+
+export const hasAuthEnabled = (found: readonly UserOrRole[]): boolean =>
+  found.some((one) => one.type === 'auth' && one.auth.isEnabled)
+
+/**
+ * Keeps existing users and roles; a new space already has root if `default` has authentication enabled. A resumed
+ * restore repeats the grants, which the interrupted one may have missed.
+ *
+ * Authentication is enabled last, right after the marker is deleted, because later calls would need credentials.
+ */
+export async function restoreUsers(
+  { users }: Client,
+  found: readonly UserOrRole[],
+  mark: Pick<RestoreMarker, 'end' | 'undoEnd'>,
+  isResumed: boolean,
+): Promise<void> {
+  for (const one of found) {
+    if (one.type !== 'role') continue
+    const { name, permissions } = one.role
+    if (!(await isNew(users.roles.add(name))) && !isResumed) continue
+    for (const { type, key, rangeEnd } of permissions)
+      await users.roles.allow(name, PERMISSIONS[type] ?? 'read', { key, rangeEnd })
+  }
+  for (const one of found) {
+    if (one.type !== 'user') continue
+    const { name, passwordHash, roles } = one.user
+    const added = users.add(name, passwordHash === '' ? undefined : { hash: passwordHash })
+    if (!(await isNew(added)) && !isResumed) continue
+    for (const role of roles) await users.grant(name, role)
+  }
+  const needsAuth = hasAuthEnabled(found) && !(await users.status()).enabled
+  await mark.end()
+  if (!needsAuth) return
+  try {
+    await users.enable()
+  } catch (error) {
+    // Lets a repeated restore resume. If this fails too, that restore reports that authentication is off.
+    await mark.undoEnd().catch(() => {})
+    throw error
+  }
+}
+
+const PERMISSIONS: Readonly<Record<number, Right>> = {
+  [PERMISSION_TYPE.read]: 'read',
+  [PERMISSION_TYPE.write]: 'write',
+  [PERMISSION_TYPE.readWrite]: 'readwrite',
+}
+
+async function isNew(added: Promise<void>): Promise<boolean> {
+  try {
+    await added
+    return true
+  } catch (error) {
+    if (error instanceof SkeinError && / already/.test(error.message)) return false
+    throw error
+  }
+}

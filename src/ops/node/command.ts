@@ -1,0 +1,21 @@
+/** The command's name for hints: `skein` if it is installed, `./skein` in a checkout. */
+import { existsSync } from 'node:fs'
+import { quote } from '../../platform/base/index.ts'
+
+export function commandName(): string {
+  const { env } = process
+  const given = env['SKEIN_COMMAND']
+  if (given !== undefined && given !== '') return given
+  return env['npm_lifecycle_event'] !== undefined && existsSync('skein') ? './skein' : 'skein'
+}
+
+/** The directory of a cluster on this machine, unless `--data` names another one. */
+export const DEFAULT_DATA = './skein-data'
+
+/** Returns a command that a person can paste, for the cluster in `directory`. */
+export function commandLine(words: string, directory: string = DEFAULT_DATA): string {
+  return `${commandName()} ${words}${directory === DEFAULT_DATA ? '' : ` --data ${quote(directory)}`}`
+}
+
+/** The exit code of a server that its cluster has removed. */
+export const EXIT_REMOVED = 6

@@ -1,0 +1,228 @@
+/** Pure functions that diagnose server logs: failed starts, rejected peers, slow disks and more. */
+import type { FailureCode } from '../../../platform/base/index.ts'
+import { FAILURES } from '../../../platform/base/index.ts'
+import { isPeerRejection, peerRejection, seconds, WALL_CLOCK_METRIC } from '../../health/index.ts'
+import type { Finding, Scrape } from '../../health/index.ts'
+import type { LogLine, ServerLog } from './read-logs.ts'
+
+/** Events that are normal when rare are reported from this count on. */
+const OFTEN = 3
+const TERMS_PER_HOUR = 10
+const HOUR_MS = 3_600_000
+
+/** For a stopped server `nowMs` defaults to the end of its log. Slowness and elections count only in the last hour. */
+export function examineLog(log: ServerLog, nowMs: number = log.lines.at(-1)?.timeMs ?? 0): readonly Finding[] {
+  const recent = { ...log, lines: log.lines.filter(({ timeMs }) => timeMs > nowMs - HOUR_MS) }
+  return [...crashesOf(log), ...rejectedPeersOf(log), ...fullDiskOf(log), ...slownessOf(recent), ...electionsOf(recent)]
+}
+
+/** True if a running server's live metrics supersede this finding from its log. */
+export function isSupersededByMetrics({ code, peer }: Finding, metrics: Scrape): boolean {
+  if (code === 'disk-full' || code === 'clock-jumps') return true
+  if (!isPeerRejection(code)) return false
+  // Servers new enough to export clock metrics also export metrics on rejected peers.
+  if (metrics.has(WALL_CLOCK_METRIC)) return true
+  const links = metrics.get('skein_link_up') ?? []
+  return links.some(({ labels, value }) => labels['peer'] === peer && labels['lane'] === 'control' && value === 1)
+}
+
+const clock = (timeMs: number): string => new Date(timeMs).toISOString().replace('T', ' ').slice(0, 19)
+
+const at = ({ timeMs }: LogLine, what: string): string => `${clock(timeMs)}  ${what}`
+const textOf = (line: LogLine, field: string): string => {
+  const value = line.fields[field]
+  return typeof value === 'string' ? value : ''
+}
+const numberOf = (line: LogLine, field: string): number => Number(line.fields[field] ?? 0)
+const named = ({ lines }: ServerLog, event: string): LogLine[] => lines.filter((line) => line.event === event)
+const largest = (lines: readonly LogLine[], field: string): number =>
+  lines.reduce((most, line) => Math.max(most, Math.abs(numberOf(line, field))), 0)
+
+/** Finds failed starts, crashes and kills. */
+function crashesOf(log: ServerLog): Finding[] {
+  const { server } = log
+  const findings: Finding[] = []
+  const last = log.lines.findLast(({ event }) => ['serving', 'not-started', 'failed', 'stopped'].includes(event))
+  if (last?.event === 'not-started') {
+    const code = textOf(last, 'code')
+    findings.push({
+      code: code === '' ? 'not-started' : code,
+      severity: 'error',
+      server,
+      what: `${server} did not start.`,
+      evidence: [at(last, textOf(last, 'message'))],
+      fix: hintOf(code) ?? 'Fix the reported error, and start the server again.',
+      endsServer: true,
+    })
+  }
+  const failures = named(log, 'failed')
+  const failure = failures.at(-1)
+  if (failure !== undefined) {
+    const isUp = last !== failure
+    findings.push({
+      code: 'failed',
+      severity: isUp ? 'warning' : 'error',
+      server,
+      what: `${server} exited after an error${failures.length > 1 ? `, ${failures.length} times` : ''}.`,
+      evidence: [at(failure, `${textOf(failure, 'invariant')}: ${textOf(failure, 'message')}`)],
+      fix: fixOfFailure(failure),
+      ...(!isUp && { endsServer: true }),
+    })
+  }
+  const kills = uncleanRestarts(log)
+  const killed = kills.at(-1)
+  if (killed !== undefined && kills.length >= OFTEN) {
+    findings.push({
+      code: 'killed',
+      severity: 'warning',
+      server,
+      what: `${server} was killed ${kills.length} times.`,
+      evidence: [at(killed, 'it started, but the previous run logged no shutdown')],
+      fix: 'Find out from the system’s log what kills it. If it ran out of memory (dmesg | grep -i oom), give it more.',
+    })
+  }
+  return findings
+}
+
+/** Returns the `serving` lines that follow an unclean shutdown: one with no stop or failure logged. */
+function uncleanRestarts({ lines }: ServerLog): LogLine[] {
+  let isUp = false
+  return lines.filter(({ event }) => {
+    const isUnexpected = event === 'serving' && isUp
+    if (event === 'serving') isUp = true
+    else if (['asked-to-stop', 'stopping', 'stopped', 'failed'].includes(event)) isUp = false
+    return isUnexpected
+  })
+}
+
+function fixOfFailure(line: LogLine): string {
+  // These WAL and engine invariants fail on disk I/O errors.
+  if (/^log-(?:write|sync|segment|undo)-failed$|^engine-commits$/.test(textOf(line, 'invariant')))
+    return `The disk failed. ${FAILURES['disk-failed'].hint}`
+  if (textOf(line, 'invariant') === 'engine-value-sound') return FAILURES['engine-damaged'].hint
+  return 'Start it again, and report this line: it is a bug in Skein.'
+}
+
+function hintOf(code: string): string | undefined {
+  return Object.hasOwn(FAILURES, code) ? FAILURES[code as FailureCode].hint : undefined
+}
+
+/** Finds peers that were rejected and have not connected since. */
+function rejectedPeersOf(log: ServerLog): Finding[] {
+  const newest = new Map<string, LogLine>()
+  for (const line of log.lines) {
+    const peer = textOf(line, 'peer')
+    if (line.event === 'peer-refused') newest.set(`${peer} ${textOf(line, 'code')}`, line)
+    // An inbound peer is rejected without a name, and retries every minute. So once any peer connects, forget the
+    // nameless rejections: a persistent one will recur.
+    else if (line.event === 'peer-up')
+      for (const key of newest.keys()) if (key.startsWith(`${peer} `) || key.startsWith(' ')) newest.delete(key)
+  }
+  return [...newest.values()].map((line) => {
+    const code = textOf(line, 'code')
+    const peer = textOf(line, 'peer')
+    const evidence = [at(line, textOf(line, 'message'))]
+    return peerRejection({ server: log.server, peer: peer === '' ? undefined : peer, code, evidence })
+  })
+}
+
+function fullDiskOf(log: ServerLog): Finding[] {
+  const { server } = log
+  const filled = named(log, 'disk-full').at(-1)
+  const relieved = named(log, 'disk-has-space').at(-1)
+  if (filled === undefined || (relieved !== undefined && relieved.timeMs >= filled.timeMs)) return []
+  const { hint: fix } = FAILURES['disk-full']
+  const what = `The disk of ${server} is full.`
+  return [{ code: 'disk-full', severity: 'error', server, what, evidence: [at(filled, 'disk-full')], fix }]
+}
+
+function slownessOf(log: ServerLog): Finding[] {
+  return [...slowDiskOf(log), ...slowLoopOf(log)]
+}
+
+function slowDiskOf(log: ServerLog): Finding[] {
+  const { server } = log
+  const findings: Finding[] = []
+  const slow = named(log, 'slow-sync')
+  const slowest = slow.at(-1)
+  if (slowest !== undefined && slow.length >= OFTEN) {
+    findings.push({
+      code: 'slow-disk',
+      severity: 'warning',
+      server,
+      what: `The disk of ${server} is slow: syncs took more than a second.`,
+      evidence: [
+        at(slowest, `slow-sync ${seconds(numberOf(slowest, 'tookMs'))}`),
+        `${slow.length} in all, the longest ${seconds(largest(slow, 'tookMs'))}`,
+      ],
+      fix: 'Put its data directory on a dedicated SSD.',
+    })
+  }
+  return findings
+}
+
+function slowLoopOf(log: ServerLog): Finding[] {
+  const { server } = log
+  const findings: Finding[] = []
+  const late = named(log, 'loop-delayed')
+  const latest = late.at(-1)
+  if (latest !== undefined && late.length >= OFTEN) {
+    findings.push({
+      code: 'slow-loop',
+      severity: 'warning',
+      server,
+      what: `The event loop of ${server} was often blocked.`,
+      evidence: [
+        at(latest, `loop-delayed ${seconds(numberOf(latest, 'delayMs'))}`),
+        `${late.length} in all, the longest ${seconds(largest(late, 'delayMs'))}`,
+      ],
+      fix: 'Give it more CPU, or more memory if it swaps. If an application embeds it, keep long computations out of its thread.',
+    })
+  }
+  const jumps = named(log, 'clock-jumped')
+  const jumped = jumps.at(-1)
+  if (jumped !== undefined) {
+    findings.push({
+      code: 'clock-jumps',
+      severity: 'warning',
+      server,
+      what: `The wall clock of ${server} was set while it ran.`,
+      evidence: [at(jumped, `clock-jumped by ${seconds(numberOf(jumped, 'byMs'))}, ${jumps.length} in all`)],
+      fix: 'Use an NTP client that slews the clock, such as chrony. Certificates and logs depend on the wall clock, but consensus does not.',
+    })
+  }
+  const failed = named(log, 'snapshot-sent').filter((line) => line.fields['success'] === false)
+  const lost = failed.at(-1)
+  if (lost !== undefined && failed.length >= OFTEN) {
+    findings.push({
+      code: 'snapshots-failing',
+      severity: 'warning',
+      server,
+      what: `${server} failed ${failed.length} times to send a snapshot.`,
+      evidence: [at(lost, textOf(lost, 'why'))],
+      fix: 'See the log of the receiving server. Often its disk is full, or the network drops long-lived connections.',
+    })
+  }
+  return findings
+}
+
+/** Reports frequent elections. */
+function electionsOf(log: ServerLog): Finding[] {
+  const changes = named(log, 'raft-change')
+  const terms = new Set(changes.map((line) => numberOf(line, 'term')))
+  const last = changes.at(-1)
+  if (last === undefined || terms.size <= TERMS_PER_HOUR) return []
+  return [
+    {
+      code: 'leader-changes',
+      severity: 'warning',
+      server: log.server,
+      what: 'Leader elections are frequent.',
+      evidence: [
+        at(last, `term ${numberOf(last, 'term')}, ${textOf(last, 'leader') || 'no server'} leads`),
+        `${terms.size} terms within an hour`,
+      ],
+      fix: 'Look for a slow disk, a busy CPU or an unreliable network. If the servers are far apart, raise --election-timeout-ms.',
+    },
+  ]
+}

@@ -1,0 +1,102 @@
+/**
+ * Verifies that a cluster equals the etcd that it follows: keys and history (by HashKV), leases and their TTLs, users,
+ * roles and passwords. The etcd must receive no writes meanwhile.
+ */
+import { closeSync, openSync, readSync, writeSync } from 'node:fs'
+import { join } from 'node:path'
+import type { Client } from '../../../client/index.ts'
+import type { HashKvResponse } from '../../../protocol/etcd/index.ts'
+import type { BoltFile, FollowState } from '../../../protocol/wire/index.ts'
+import { decodeEtcdUser, openBolt } from '../../../protocol/wire/index.ts'
+import { refuse, SkeinError, toHex } from '../../../platform/base/index.ts'
+import { temporaryDirectory } from '../index.ts'
+import { leaseTimes } from '../../follow/index.ts'
+
+export type Side = { readonly client: Client; readonly endpoint: string }
+
+const DIGEST_BYTES = 32
+const SNAPSHOT_HINT = 'Begin again with a new snapshot of the etcd. Until then nothing has changed for its clients.'
+
+/** Compares HashKV at `revision` and returns the hash, or undefined if either side has compacted that revision. */
+export async function compareKeys(
+  etcd: Side,
+  skein: Side,
+  revision: number,
+  { compactedRevision }: Pick<FollowState, 'compactedRevision'>,
+): Promise<number | undefined> {
+  const theirs = await hashAt(etcd, revision)
+  if (theirs === undefined) return undefined
+  // HashKV depends on the compaction revision, so compact to the same one first.
+  if (theirs.compactRevision > compactedRevision)
+    await skein.client.maintenance.follow({ type: 'compact', revision: theirs.compactRevision })
+  const ours = await hashAt(skein, revision)
+  if (ours === undefined) return undefined
+  if (ours.hash === theirs.hash && ours.compactRevision === theirs.compactRevision) return ours.hash
+  const numbers = `${theirs.hash} there and ${ours.hash} here at revision ${revision}`
+  return refuse('data-corrupt', `the keys are not equal: their checksum is ${numbers}`, SNAPSHOT_HINT)
+}
+
+/** HashKV rejects the compacted revision even if it is the newest. Revision 0 means the newest. */
+async function hashAt({ client, endpoint }: Side, revision: number): Promise<HashKvResponse | undefined> {
+  try {
+    return await client.maintenance.hashKv(endpoint, revision)
+  } catch (error) {
+    if (!(error instanceof SkeinError) || error.code !== 'compacted') throw error
+    const newest = await client.maintenance.hashKv(endpoint, 0)
+    return newest.header?.revision === revision ? newest : undefined
+  }
+}
+
+/** Returns the number of leases, or undefined if they differ, as when one has expired since the last poll. */
+export async function compareLeases(etcd: Client, { leases }: FollowState): Promise<number | undefined> {
+  const nameOf = ({ id, ttl }: { readonly id: bigint; readonly ttl: number }): string => `${id.toString(16)} ${ttl}`
+  const theirs = (await leaseTimes(etcd, await etcd.leases())).map(nameOf).toSorted()
+  return theirs.join() === leases.map(nameOf).toSorted().join() ? theirs.length : undefined
+}
+
+/** Compares users and roles and returns the user count. Uses snapshots, the only source of password hashes. */
+export async function compareUsers(etcd: Side, skein: Side): Promise<number> {
+  const names = await Promise.all([etcd, skein].map(async ({ client }) => client.users.list()))
+  const roles = await Promise.all([etcd, skein].map(async ({ client }) => client.users.roles.list()))
+  if ([...names, ...roles].every(({ length }) => length === 0)) return 0
+  const [theirs, ours] = await Promise.all([usersOf(etcd), usersOf(skein)])
+  if (theirs === ours) return names[0]?.length ?? 0
+  return refuse(
+    'data-corrupt',
+    'the users and roles are not equal: they have changed since the snapshot',
+    SNAPSHOT_HINT,
+  )
+}
+
+async function usersOf({ client, endpoint }: Side): Promise<string> {
+  const { path: directory, remove } = temporaryDirectory('skein-')
+  const file = openSync(join(directory, 'snapshot'), 'wx+', 0o600)
+  try {
+    let sizeBytes = 0
+    for await (const { bytes } of client.maintenance.snapshot(endpoint, 'etcd')) sizeBytes += writeSync(file, bytes)
+    const read = (offset: number, length: number): Uint8Array => {
+      const bytes = new Uint8Array(length)
+      readSync(file, bytes, 0, length, offset)
+      return bytes
+    }
+    return textOf(openBolt({ sizeBytes: sizeBytes - DIGEST_BYTES, read }))
+  } finally {
+    closeSync(file)
+    remove()
+  }
+}
+
+/** Serialises auth state, users and roles in a canonical order, for comparison. */
+function textOf(db: BoltFile): string {
+  const enabled = [...db.pairs('auth')].filter(
+    ({ key }) => toHex(key) === toHex(new TextEncoder().encode('authEnabled')),
+  )
+  const users = [...db.pairs('authUsers')].map(({ value }) => {
+    const user = decodeEtcdUser(value)
+    return user.ok ? [user.value.name, user.value.password, user.value.roles.toSorted().join('\0')] : [toHex(value)]
+  })
+  const roles = [...db.pairs('authRoles')].map(({ key, value }) => [toHex(key), toHex(value)])
+  return JSON.stringify([enabled.map(({ value }) => value[0] === 1), users.toSorted(byText), roles.toSorted(byText)])
+}
+
+const byText = (a: readonly string[], b: readonly string[]): number => (a.join('\0') < b.join('\0') ? -1 : 1)

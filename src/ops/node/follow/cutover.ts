@@ -1,0 +1,53 @@
+/**
+ * The cutover from etcd: compares both sides while the etcd receives no writes, then opens the cluster. Leases may
+ * still expire there and delete keys, in which case the comparison is repeated.
+ */
+import type { Side } from './comparison.ts'
+import { compareKeys, compareLeases, compareUsers } from './comparison.ts'
+import { follow, retry, transition } from '../../follow/index.ts'
+import { refuse } from '../../../platform/base/index.ts'
+import type { FollowState } from '../../../protocol/wire/index.ts'
+import type { Sides } from '../../follow/index.ts'
+
+export type Compared = {
+  readonly revision: number
+  readonly hash: number
+  readonly leases: number
+  readonly users: number
+}
+
+const ATTEMPTS = 60
+const PAUSE_MS = 500
+
+/**
+ * Resolves once the cluster is open. Until then it is safe to interrupt and rerun. `known` is the cluster's state when
+ * the etcd's writes were blocked.
+ */
+export async function cutOver(sides: Sides, etcd: Side, skein: Side, known: FollowState): Promise<Compared> {
+  const { pause } = sides
+  let last = known
+  for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+    const { revision } = await follow(sides, (at) => at.revision >= at.etcd)
+    const now = await retry(sides, async () => sides.skein.maintenance.follow({ type: 'look' }))
+    // Compare in parallel, because clients cannot write meanwhile.
+    const [hash, users, leases] = await Promise.all([
+      compareKeys(etcd, skein, revision, now),
+      compareUsers(etcd, skein),
+      compareLeases(sides.etcd, now),
+    ])
+    // Stop accepting replicated changes. The cluster opens only if the etcd's revision has not advanced since.
+    last = await transition(sides, { ...last, revision }, { phase: 'equal' })
+    const { header } = await retry(sides, async () => sides.etcd.range({ key: 'x', countOnly: true }))
+    if (hash !== undefined && leases !== undefined && header?.revision === revision) {
+      await transition(sides, last, { phase: 'open' })
+      return { revision, hash, leases, users }
+    }
+    last = await transition(sides, last, { phase: 'following' })
+    await pause(PAUSE_MS)
+  }
+  return refuse(
+    'invalid-request',
+    'a client still writes to the etcd',
+    'Stop everything that writes there, and try again.',
+  )
+}

@@ -1,0 +1,12 @@
+/**
+ * Process-level helpers of the operational tools: temporary files, stop signals and command hints. Start with
+ * `temporary.ts`.
+ *
+ * Guarantees: (1) temporary files are removed on exit and on stop signals. Never: is loaded by the library.
+ */
+export { commandLine, commandName, DEFAULT_DATA, EXIT_REMOVED } from './command.ts'
+export { hangupEnvironment, OUTLIVES_TERMINAL } from './nohup.ts'
+export { listenForStop, STOP_SIGNALS, type StopSignals } from './stop-signals.ts'
+export { temporaryAt, temporaryDirectory, withTemporaryDirectory } from './temporary.ts'
+export type { Temporary } from './temporary.ts'
+export { makeDirectoryFor, unwritable } from './write-errors.ts'

@@ -1,0 +1,45 @@
+/** Handles the stop signals of long-running foreground commands. */
+import { OUTLIVES_TERMINAL } from './nohup.ts'
+
+const PARENT_CHECK_MS = 200
+
+export interface StopSignals {
+  /** Resolves with the first reason to stop. */
+  readonly asked: Promise<string>
+  /** Asks the command to stop for another reason than a signal. */
+  ask(why: string): void
+  release(): void
+}
+
+/** SIGHUP (terminal closed) stops the command too, except under nohup. */
+export const STOP_SIGNALS: readonly NodeJS.Signals[] = OUTLIVES_TERMINAL
+  ? ['SIGTERM', 'SIGINT']
+  : ['SIGTERM', 'SIGINT', 'SIGHUP']
+
+/**
+ * Listens for stop signals. Under npm it also stops when the parent exits, because npm and its shell do not forward
+ * every signal, and an orphaned cluster would keep its ports.
+ */
+export function listenForStop(): StopSignals {
+  let ask: (why: string) => void = () => undefined
+  const asked = new Promise<string>((resolve) => {
+    ask = resolve
+  })
+  for (const signal of STOP_SIGNALS) process.on(signal, ask)
+  const parent = process.ppid
+  const watch =
+    process.env['npm_lifecycle_event'] === undefined
+      ? undefined
+      : setInterval(() => {
+          if (process.ppid !== parent) ask('the parent ended')
+        }, PARENT_CHECK_MS)
+  watch?.unref()
+  return {
+    asked,
+    ask: (why) => ask(why),
+    release() {
+      clearInterval(watch)
+      for (const signal of STOP_SIGNALS) process.off(signal, ask)
+    },
+  }
+}

@@ -1,0 +1,123 @@
+/**
+ * Runs one server as a child process (`skein server … --supervised`). Its stdin is an idle pipe, whose closing stops
+ * the server if the supervisor dies. The server reports readiness and stop requests on stdout.
+ */
+import type { ChildProcess } from 'node:child_process'
+import { spawn } from 'node:child_process'
+import type { FailureCode } from '../../../platform/base/index.ts'
+import { failure, FAILURES, SkeinError } from '../../../platform/base/index.ts'
+import { hangupEnvironment } from '../index.ts'
+
+export type ChildEvents = {
+  /** Called when the server is ready for clients. */
+  onServing(): void
+  /** Called when the server was asked to stop. `why` is the name of the signal, or says that the pipe has closed. */
+  onStopping(why: unknown): void
+  /** Called with each human-readable line of the server's stderr. */
+  onLine(line: string): void
+  /** Called when the server exits. `end.error` is the last error that it reported, if any. */
+  onExit(end: ChildEnd): void
+}
+
+export type ChildEnd = {
+  readonly code: number | null
+  readonly signal: NodeJS.Signals | null
+  readonly error: SkeinError | undefined
+}
+
+export interface Child {
+  readonly pid: number | undefined
+  signal(signal: NodeJS.Signals): void
+  /** Sends SIGSTOP. If this process dies while the server is paused, the server is woken, so that it can end. */
+  pause(): void
+  resume(): void
+}
+
+const MAX_LINE_LENGTH = 65_536
+
+export function startChild(script: string, args: readonly string[], events: ChildEvents): Child {
+  const env = { ...process.env, ...hangupEnvironment() }
+  const child = spawn(process.execPath, [script, ...args], { stdio: ['pipe', 'pipe', 'pipe'], env })
+  let error: SkeinError | undefined
+  let hasEnded = false
+  const end = (code: number | null, signal: NodeJS.Signals | null): void => {
+    if (hasEnded) return
+    hasEnded = true
+    dismiss()
+    events.onExit({ code, signal, error })
+  }
+  let guard: ChildProcess | undefined
+  /** Kills the guard shell, which could otherwise send SIGCONT to a reused pid. */
+  const dismiss = (): void => {
+    guard?.kill('SIGKILL')
+    guard = undefined
+  }
+  lines(child.stdout, (line) => {
+    const { event, why } = parse(line) ?? {}
+    if (event === 'serving') events.onServing()
+    else if (event === 'stopping') events.onStopping(why)
+  })
+  lines(child.stderr, (line) => {
+    const told = errorOf(parse(line)?.['error'])
+    if (told === undefined) events.onLine(line)
+    else error = told
+  })
+  // Ignore EPIPE if the child exits first: `close` reports the exit.
+  child.stdin.on('error', () => undefined)
+  child.on('error', (cause) => {
+    error = new SkeinError(failure('internal', `a server could not be started: ${cause.message}`))
+    if (child.pid === undefined) end(null, null)
+  })
+  // `exit` is not used, because it may come before the last lines of output have been read.
+  child.on('close', end)
+  return {
+    pid: child.pid,
+    signal: (signal) => void child.kill(signal),
+    pause() {
+      if (child.pid === undefined) return
+      guard ??= guardPaused(child.pid)
+      child.kill('SIGSTOP')
+    },
+    resume() {
+      dismiss()
+      child.kill('SIGCONT')
+    },
+  }
+}
+
+/** Spawns a shell that sends SIGCONT to the paused server if the supervisor dies, so that the server can exit. */
+function guardPaused(pid: number): ChildProcess {
+  const script = 'trap "" INT TERM HUP; read -r nothing; kill -CONT "$1"'
+  const guard = spawn('/bin/sh', ['-c', script, 'skein-guard', String(pid)], { stdio: ['pipe', 'ignore', 'ignore'] })
+  guard.on('error', () => undefined)
+  guard.stdin.on('error', () => undefined)
+  return guard
+}
+
+function lines(stream: NonNullable<ChildProcess['stdout']>, take: (line: string) => void): void {
+  let pending = ''
+  stream.setEncoding('utf8')
+  stream.on('error', () => undefined)
+  stream.on('data', (text: string) => {
+    const parts = (pending + text).split('\n')
+    pending = (parts.pop() as string).slice(-MAX_LINE_LENGTH)
+    for (const part of parts) if (part !== '') take(part)
+  })
+}
+
+function parse(line: string): Readonly<Record<string, unknown>> | undefined {
+  if (!line.startsWith('{')) return undefined
+  try {
+    return Object(JSON.parse(line)) as Readonly<Record<string, unknown>>
+  } catch {
+    return undefined
+  }
+}
+
+function errorOf(value: unknown): SkeinError | undefined {
+  if (typeof value !== 'object' || value === null) return undefined
+  const { code, message, hint } = value as Partial<Record<string, unknown>>
+  if (typeof code !== 'string' || typeof message !== 'string' || !Object.hasOwn(FAILURES, code)) return undefined
+  const base = failure(code as FailureCode, message)
+  return new SkeinError(typeof hint === 'string' ? { ...base, hint } : base)
+}

@@ -1,0 +1,216 @@
+/**
+ * The data directory of `skein up`. It has a description of the cluster (`cluster.json`), the cluster key
+ * (`cluster-key`, mode 0600), the control socket, and a directory for each server. Only one supervisor at a time can
+ * lock it. `cluster.json` is written right before the servers start for the first time. If that start fails, it can be
+ * undone.
+ */
+import { randomBytes } from 'node:crypto'
+import { existsSync, readdirSync, readFileSync, rmdirSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import type { Done, Result } from '../../../platform/base/index.ts'
+import { quote, refuse, SkeinError, toHex, utf8 } from '../../../platform/base/index.ts'
+import type { World } from '../../../platform/world/index.ts'
+import { LOST_AND_FOUND } from '../../../platform/world/index.ts'
+import { fileText, isLockFile } from '../../../platform/world/node/index.ts'
+
+export const DEFAULT_PORT = 7701
+export const DEFAULT_SERVERS = 5
+export const MAX_SERVERS = 15
+
+export type ClusterFile = {
+  readonly servers: number
+  /** Server i listens on port + i - 1. */
+  readonly port: number
+  /** The cluster token, which distinguishes clusters with the same server names. */
+  readonly token: string
+}
+
+export type ClusterDirectory = ClusterFile & {
+  readonly keyFile: string
+  /** Whether the servers have been started before. */
+  readonly found: boolean
+  /**
+   * Durably writes the cluster key and `cluster.json`, which must precede any server start. `lostKey` is true if an
+   * existing cluster's key was missing and has been regenerated.
+   */
+  save(): Promise<{ readonly lostKey: boolean }>
+  /** Deletes a newly created cluster. Safe only if no quorum ever ran, so that no write was acknowledged. */
+  undo(): void
+  release(): void
+}
+
+const FILE = 'cluster.json'
+const KEY_FILE = 'cluster-key'
+const FORMAT = 1
+/** Leftovers of an interrupted first start or of the file system, which do not prevent creating a cluster. */
+const OWN_NAMES: readonly string[] = [KEY_FILE, 'control.sock', LOST_AND_FOUND]
+
+export function serverName(index: number): string {
+  return `S${index + 1}`
+}
+
+export function serverAddress(cluster: { readonly port: number }, index: number): string {
+  return `127.0.0.1:${cluster.port + index}`
+}
+
+export function addressesOf(cluster: { readonly port: number; readonly servers: number }): string[] {
+  return Array.from({ length: cluster.servers }, (_, i) => serverAddress(cluster, i))
+}
+
+/** Returns a first port to suggest if the ports of a cluster are taken. */
+export function otherPort(port: number): number {
+  return port + (port < 60_000 ? 100 : -100)
+}
+
+/**
+ * Returns undefined if the directory has no cluster. Throws `data-mismatch` or `data-newer` if the file cannot
+ * be understood.
+ */
+export function readClusterFile(directory: string): ClusterFile | undefined {
+  const path = join(directory, FILE)
+  let text: string
+  try {
+    text = fileText(readFileSync(path))
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException
+    if (code === 'ENOENT' || code === 'ENOTDIR') return undefined
+    return refuse('permission-denied', `${path} cannot be read: ${(error as Error).message}`)
+  }
+  let fields: Partial<Record<string, unknown>> = {}
+  try {
+    fields = Object(JSON.parse(text)) as Partial<Record<string, unknown>>
+  } catch {
+    refuse('data-mismatch', `${path} is not JSON`, 'Restore it from a backup, or choose another --data.')
+  }
+  const { format, servers, port, token } = fields
+  if (typeof format === 'number' && format > FORMAT) {
+    refuse('data-newer', `${path} has format ${format}; this version knows up to ${FORMAT}`)
+  }
+  const whole = (value: unknown, max: number): value is number =>
+    typeof value === 'number' && Number.isInteger(value) && value >= 1 && value <= max
+  if (!whole(servers, MAX_SERVERS) || !whole(port, 65_535) || typeof token !== 'string') {
+    refuse(
+      'data-mismatch',
+      `${path} lacks servers, port or token, or they are out of range`,
+      'Restore it from a backup, or choose another --data.',
+    )
+  }
+  return { servers, port, token }
+}
+
+/**
+ * Opens and locks the directory, and creates it if it does not exist. Throws `data-in-use`, `permission-denied`, and
+ * `data-mismatch` if it has a cluster with another number of servers, or files that belong to no cluster.
+ */
+export async function openClusterDirectory(
+  world: World,
+  directory: string,
+  wanted: {
+    readonly servers: number | undefined
+    readonly port: number | undefined
+    /** The cluster key for a new cluster. Random if omitted. */
+    readonly key?: Uint8Array | undefined
+  },
+): Promise<ClusterDirectory> {
+  const { disk } = world
+  const wasThere = existsSync(directory)
+  await makeDataDirectory(world, directory)
+  const lock = await completed<{ release(): void }>((done) => disk.lock(directory, done))
+  try {
+    const before = readClusterFile(directory)
+    if (before === undefined) rejectForeignFiles(directory)
+    else if (wanted.servers !== undefined && wanted.servers !== before.servers) {
+      refuse(
+        'data-mismatch',
+        `${directory} holds a cluster of ${before.servers} servers, not of ${wanted.servers}`,
+        `Leave out --servers, or choose another directory: --data ${quote(`${directory.replace(/\/+$/, '')}-${wanted.servers}`)}`,
+      )
+    }
+    const cluster: ClusterFile = {
+      servers: before?.servers ?? wanted.servers ?? DEFAULT_SERVERS,
+      port: wanted.port ?? before?.port ?? DEFAULT_PORT,
+      token: before?.token ?? toHex(randomBytes(16)),
+    }
+    const keyFile = join(directory, KEY_FILE)
+    let madeKey = false
+    const save: ClusterDirectory['save'] = async () => {
+      // `replace` is durable, and creates files with mode 0600.
+      if (!existsSync(keyFile)) {
+        await completed<void>((done) =>
+          disk.replace(keyFile, [utf8(`${toHex(wanted.key ?? randomBytes(32))}\n`)], done),
+        )
+        madeKey = true
+      }
+      if (before?.port !== cluster.port) {
+        const json = `${JSON.stringify({ format: FORMAT, ...cluster }, undefined, 2)}\n`
+        await completed<void>((done) => disk.replace(join(directory, FILE), [utf8(json)], done))
+      }
+      return { lostKey: madeKey && before !== undefined }
+    }
+    const undo = (): void => {
+      if (before !== undefined) return
+      // `cluster.json` is deleted last, so that an interrupted undo leaves a cluster that can be started.
+      for (let i = 0; i < cluster.servers; i++) rmSync(join(directory, serverName(i)), { recursive: true, force: true })
+      if (madeKey) rmSync(keyFile, { force: true })
+      rmSync(join(directory, FILE), { force: true })
+    }
+    const release = (): void => {
+      // This happens under the lock, so that no other process begins a cluster in the directory meanwhile.
+      if (!wasThere) removeIfUnused(directory)
+      lock.release()
+    }
+    return { ...cluster, keyFile, found: before !== undefined, save, undo, release }
+  } catch (error) {
+    lock.release()
+    throw error
+  }
+}
+
+/** Deletes the directory if it is empty but for the lock. */
+function removeIfUnused(directory: string): void {
+  try {
+    const names = readdirSync(directory)
+    if (!names.every(isLockFile)) return
+    for (const name of names) rmSync(join(directory, name), { force: true })
+    rmdirSync(directory)
+  } catch {
+    // An empty directory does no harm: the next start uses it.
+  }
+}
+
+export async function makeDataDirectory(world: World, path: string): Promise<void> {
+  const made = await new Promise<Result<void>>((told) => {
+    world.disk.makeDirectory(path, told)
+  })
+  if (made.ok) return
+  const { code, message } = made.error
+  if (code === 'unsupported-platform') throw new SkeinError(made.error)
+  refuse(
+    code === 'disk-failed' ? 'permission-denied' : code,
+    `the data directory ${path} cannot be created: ${message}`,
+    'Choose a directory where you may write, with --data.',
+  )
+}
+
+function rejectForeignFiles(directory: string): void {
+  const strangers = readdirSync(directory).filter(
+    (name) => !OWN_NAMES.includes(name) && !isLockFile(name) && !name.includes('.unfinished'),
+  )
+  const [first] = strangers
+  if (first === undefined) return
+  refuse(
+    'data-mismatch',
+    `${directory} is not empty, and has no cluster: it has ${first}${strangers.length > 1 ? ` and ${strangers.length - 1} more` : ''}`,
+    'Choose a new directory with --data.',
+  )
+}
+
+/** Promisifies a callback-style operation. */
+export function completed<T>(operation: (done: Done<T>) => void): Promise<T> {
+  return new Promise((resolve, reject) => {
+    operation((result: Result<T>) => {
+      if (result.ok) resolve(result.value)
+      else reject(new SkeinError(result.error))
+    })
+  })
+}

@@ -1,0 +1,153 @@
+/**
+ * The control socket of `skein up`, through which `kill`, `pause`, `resume` and `restart` reach the supervisor. It is a
+ * Unix socket in the data directory, which only its owner can open. Each request and each answer is a JSON object on
+ * one line.
+ */
+import { rmSync, symlinkSync } from 'node:fs'
+import { createConnection, createServer } from 'node:net'
+import { join, resolve } from 'node:path'
+import type { FailureCode } from '../../../platform/base/index.ts'
+import { failure, FAILURES, refuse, SkeinError } from '../../../platform/base/index.ts'
+import { commandLine, withTemporaryDirectory } from '../index.ts'
+import type { ServerView } from './supervisor.ts'
+
+export type ControlCommand = 'kill' | 'pause' | 'resume' | 'restart' | 'list'
+export type ControlRequest = { readonly command: ControlCommand; readonly server?: string }
+/** The state of all servers after the command. */
+export type ControlAnswer = { readonly servers: readonly ServerView[] }
+
+const SOCKET = 'control.sock'
+/** Some Unix systems allow only 104 bytes for the path of a socket, with a zero at its end. */
+const MAX_PATH_BYTES = 100
+const MAX_LINE_BYTES = 65_536
+const MAX_CONNECTIONS = 64
+/** The answer to a restart comes when the server is ready again, and a server with a long log needs time for that. */
+const RESPONSE_TIMEOUT_MS = 120_000
+
+export interface Control {
+  close(): void
+}
+
+/**
+ * The caller must have locked the directory. So a socket that exists was left by a supervisor that died, and
+ * is replaced.
+ */
+export async function openControl(
+  directory: string,
+  handle: (request: ControlRequest) => Promise<ControlAnswer>,
+): Promise<Control> {
+  const path = join(directory, SOCKET)
+  rmSync(path, { force: true })
+  const server = createServer((socket) => {
+    socket.on('error', () => socket.destroy())
+    eachLine(socket, (line) => {
+      answerTo(line, handle)
+        .then((answer) => void socket.write(`${JSON.stringify(answer)}\n`))
+        .catch(() => socket.destroy())
+    })
+  })
+  server.maxConnections = MAX_CONNECTIONS
+  await withShortPath(directory, (short) => {
+    const mask = process.umask(0o177)
+    try {
+      return new Promise<void>((opened, failed) => {
+        server.once('error', failed)
+        // `listen` creates the socket file synchronously, so the umask applies to it.
+        server.listen(short, opened)
+      })
+    } finally {
+      process.umask(mask)
+    }
+  })
+  return {
+    close() {
+      server.close()
+      rmSync(path, { force: true })
+    },
+  }
+}
+
+async function answerTo(
+  line: string,
+  handle: (request: ControlRequest) => Promise<ControlAnswer>,
+): Promise<Record<string, unknown>> {
+  try {
+    return { ok: true, ...(await handle(JSON.parse(line) as ControlRequest)) }
+  } catch (error) {
+    if (error instanceof SkeinError) return { ok: false, code: error.code, message: error.message, hint: error.hint }
+    return { ok: false, code: 'internal', message: error instanceof Error ? error.message : String(error) }
+  }
+}
+
+/** Throws `unreachable` if no supervisor listens, and the supervisor's own error if it refused the request. */
+export async function sendControlRequest(directory: string, request: ControlRequest): Promise<ControlAnswer> {
+  const line = await withShortPath(directory, (short) => exchange(short, `${JSON.stringify(request)}\n`)).catch(
+    (error: NodeJS.ErrnoException) => {
+      if (error.code === 'EACCES' || error.code === 'EPERM') {
+        return refuse(
+          'permission-denied',
+          `${join(directory, SOCKET)} may only be opened by the user who started the cluster`,
+        )
+      }
+      if (error.code === 'ENOENT' || error.code === 'ECONNREFUSED' || error.code === 'ENOTDIR') {
+        return refuse(
+          'unreachable',
+          `no cluster runs on ${directory}`,
+          `Start one with: ${commandLine('up', directory)}`,
+        )
+      }
+      return refuse('connection-lost', `the supervisor of ${directory} gave no answer: ${error.message}`)
+    },
+  )
+  const answer = JSON.parse(line) as ControlAnswer & { ok: boolean; code: FailureCode; message: string; hint?: string }
+  if (answer.ok) return answer
+  const code = Object.hasOwn(FAILURES, answer.code) ? answer.code : 'internal'
+  const base = failure(code, answer.message)
+  throw new SkeinError({ ...base, hint: answer.hint ?? base.hint })
+}
+
+function exchange(path: string, line: string): Promise<string> {
+  return new Promise((answered, failed) => {
+    const socket = createConnection(path)
+    const timer = setTimeout(
+      () => socket.destroy(new Error(`none within ${RESPONSE_TIMEOUT_MS} ms`)),
+      RESPONSE_TIMEOUT_MS,
+    )
+    socket.on('error', failed)
+    socket.on('close', () => {
+      clearTimeout(timer)
+      failed(new Error('it closed the connection'))
+    })
+    eachLine(socket, (answer) => {
+      answered(answer)
+      socket.destroy()
+    })
+    socket.write(line)
+  })
+}
+
+function eachLine(socket: NodeJS.ReadableStream & { destroy(): void }, take: (line: string) => void): void {
+  let pending = ''
+  socket.setEncoding('utf8')
+  socket.on('data', (text: string) => {
+    const lines = (pending + text).split('\n')
+    pending = lines.pop() as string
+    if (pending.length > MAX_LINE_BYTES) return socket.destroy()
+    for (const line of lines) take(line)
+    return undefined
+  })
+}
+
+/**
+ * Calls `use` with a socket path within the length limit, through a temporary symlink if needed. Only bind and connect
+ * need the path, so the link is deleted afterwards.
+ */
+async function withShortPath<T>(directory: string, use: (path: string) => Promise<T>): Promise<T> {
+  const path = join(directory, SOCKET)
+  if (Buffer.byteLength(path) <= MAX_PATH_BYTES) return use(path)
+  return withTemporaryDirectory('skein-', async (temporary) => {
+    const link = join(temporary, 'd')
+    symlinkSync(resolve(directory), link)
+    return use(join(link, SOCKET))
+  })
+}

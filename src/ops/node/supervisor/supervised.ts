@@ -1,0 +1,109 @@
+/** The process lifecycle of one server under `skein up`. */
+import { failure, SkeinError } from '../../../platform/base/index.ts'
+import type { ServerState } from '../../health/index.ts'
+import type { Child, ChildEnd } from './child.ts'
+import { startChild } from './child.ts'
+
+const START_MS = 60_000
+
+export type Supervised = {
+  readonly name: string
+  readonly address: string
+  /** The arguments of the `skein` command that starts the server. */
+  readonly args: readonly string[]
+  state: ServerState
+  child: Child | undefined
+  /** True if the current process was asked to stop, so that its exit is expected. */
+  ordered: boolean
+  /** Callbacks for when the current process is ready, or exits before that. */
+  serving: ((error: SkeinError | undefined) => void)[]
+  /** Callbacks for when the current process exits. */
+  gone: (() => void)[]
+  /** The tail of this server's command queue, which serialises its commands. */
+  queue: Promise<unknown>
+}
+
+export type SupervisedEvents = {
+  /** The server wrote a human-readable line to stderr. */
+  onLine(line: string): void
+  /** The server received a stop signal that the supervisor did not send. */
+  onStopAsked(why: unknown): void
+  /** The server exited unexpectedly after it was ready. */
+  onDown(how: string, end: ChildEnd): void
+}
+
+export function supervised(
+  { name, address }: { readonly name: string; readonly address: string },
+  args: readonly string[],
+): Supervised {
+  return {
+    name,
+    address,
+    args,
+    state: 'down',
+    child: undefined,
+    ordered: false,
+    serving: [],
+    gone: [],
+    queue: Promise.resolve(),
+  }
+}
+
+/** Starts the process, and resolves when it is ready. */
+export async function startServer(slot: Supervised, script: string, events: SupervisedEvents): Promise<void> {
+  slot.state = 'starting'
+  slot.ordered = false
+  return new Promise((resolve, reject) => {
+    const timer = setTimeout(() => {
+      settle(new SkeinError(failure('timed-out', `${slot.name} did not come up within ${START_MS / 1000} s`)))
+    }, START_MS)
+    const settle = (error: SkeinError | undefined): void => {
+      clearTimeout(timer)
+      if (error === undefined) resolve()
+      else reject(error)
+    }
+    slot.serving.push(settle)
+    slot.child = startChild(script, slot.args, {
+      onServing() {
+        if (slot.state === 'starting') slot.state = 'up'
+        for (const notify of slot.serving.splice(0)) notify(undefined)
+      },
+      onStopping(why) {
+        if (slot.ordered) return
+        slot.ordered = true
+        slot.state = 'stopping'
+        events.onStopAsked(why)
+      },
+      onLine: (line) => events.onLine(line),
+      onExit: (end) => ended(slot, end, events),
+    })
+  })
+}
+
+function ended(slot: Supervised, end: ChildEnd, events: SupervisedEvents): void {
+  const isExpected = slot.ordered || slot.serving.length > 0
+  slot.state = 'down'
+  slot.child = undefined
+  const { error, signal, code } = end
+  const how = error?.message ?? (signal === null ? `it ended with exit code ${code}` : `it was ended by ${signal}`)
+  for (const notify of slot.serving.splice(0))
+    notify(error ?? new SkeinError(failure('internal', `${slot.name} did not come up: ${how}`)))
+  for (const notify of slot.gone.splice(0)) notify()
+  if (!isExpected) events.onDown(how, end)
+}
+
+/** Signals the process and waits for it to exit. Sends SIGKILL after `limitMs`. */
+export async function stopServer(slot: Supervised, signal: NodeJS.Signals, limitMs: number): Promise<void> {
+  const { child } = slot
+  if (child === undefined) return
+  const gone = new Promise<void>((resolve) => void slot.gone.push(resolve))
+  const isPaused = slot.state === 'paused'
+  slot.ordered = true
+  slot.state = 'stopping'
+  child.signal(signal)
+  // A stopped process handles the signal only after SIGCONT.
+  if (isPaused) child.resume()
+  const timer = setTimeout(() => child.signal('SIGKILL'), limitMs)
+  await gone
+  clearTimeout(timer)
+}

@@ -1,0 +1,180 @@
+/**
+ * Supervises the server processes of `skein up`.
+ *
+ * Guarantees: (1) A server that exits is not restarted automatically. (2) `stop` terminates every process, even a
+ * paused one, within two seconds. (3) A stop signal to one server stops the whole cluster (`onStopAsked`), but a crash
+ * or SIGKILL does not. (4) Commands for one server are serialised.
+ */
+import { join } from 'node:path'
+import type { SkeinError } from '../../../platform/base/index.ts'
+import type { Child } from './child.ts'
+import { refuse } from '../../../platform/base/index.ts'
+import { commandLine, EXIT_REMOVED } from '../index.ts'
+import type { ServerState } from '../../health/index.ts'
+import type { Supervised } from './supervised.ts'
+import { startServer, stopServer, supervised } from './supervised.ts'
+
+export type ServerView = {
+  readonly name: string
+  readonly address: string
+  readonly state: ServerState
+  readonly pid: number | undefined
+}
+
+export type NotStarted = { readonly name: string; readonly error: SkeinError }
+
+type ServerOptions = {
+  readonly name: string
+  readonly address: string
+  /** Options of this server alone, as `--name=value`. */
+  readonly more?: readonly string[]
+}
+
+export type SupervisorOptions = {
+  /** The script of the `skein` command. */
+  readonly script: string
+  readonly servers: readonly ServerOptions[]
+  /** Addresses of a running cluster to join. If omitted, the servers bootstrap a new cluster. */
+  readonly join?: readonly string[]
+  readonly directory: string
+  readonly keyFile: string
+  readonly token: string
+  readonly logLevel: string
+  /** Further options of each server, as `--name=value`. */
+  readonly more: readonly string[]
+  /** Called when a server exits unexpectedly. `isRemoved` means that it is no longer a member, and cannot restart. */
+  onDown(name: string, how: string, isRemoved: boolean): void
+  /** Called when one server receives a stop signal, which is taken as a request to stop the whole cluster. */
+  onStopAsked(name: string, why: unknown): void
+  /** Called with each human-readable line of a server's stderr. */
+  onLine(line: string): void
+}
+
+export interface Supervisor {
+  readonly servers: readonly ServerView[]
+  /** Starts all servers, waits until each is ready or has exited, and resolves with the failures. */
+  startAll(): Promise<readonly NotStarted[]>
+  /** Sends SIGKILL. */
+  kill(name: string): Promise<void>
+  /** Sends SIGSTOP. The server keeps its connections, but answers nothing. */
+  pause(name: string): Promise<void>
+  resume(name: string): Promise<void>
+  /** Starts a server again. If it runs, it is stopped gracefully first. Resolves when it is ready. */
+  restart(name: string): Promise<void>
+  /** Resolves when every process has exited. Idempotent. */
+  stop(): Promise<void>
+}
+
+/** Shorter than the default, because loopback latency is negligible. */
+const ELECTION_TIMEOUT_MS = 500
+/** A server is killed after this long, to meet the two-second stop guarantee. */
+const STOP_MS = 1_800
+
+export function createSupervisor(options: SupervisorOptions): Supervisor {
+  const { script, directory } = options
+  const slots = options.servers.map((server): Supervised => supervised(server, argsOf(options, server)))
+  let stopping: Promise<void> | undefined
+
+  const start = async (slot: Supervised): Promise<void> => {
+    if (stopping !== undefined) refuse('stopping', 'the cluster is being stopped')
+    await startServer(slot, script, {
+      onLine: (line) => options.onLine(line),
+      onStopAsked: (why) => options.onStopAsked(slot.name, why),
+      onDown(how, { code, signal }) {
+        if (stopping !== undefined) return
+        // A stop signal that the server had no time to report still stops the cluster.
+        if (code === 0 || signal === 'SIGTERM' || signal === 'SIGINT') options.onStopAsked(slot.name, signal)
+        else options.onDown(slot.name, how, code === EXIT_REMOVED)
+      },
+    })
+  }
+
+  const find = (name: string): Supervised => {
+    const found = slots.find((slot) => slot.name.toLowerCase() === name.toLowerCase())
+    const names = slots.map((slot) => slot.name).join(', ')
+    return found ?? refuse('invalid-request', `there is no server ${JSON.stringify(name)}`, `Name one of ${names}.`)
+  }
+
+  const inTurn = (name: string, act: (slot: Supervised) => Promise<void>): Promise<void> => {
+    const slot = find(name)
+    const done = slot.queue.then(async () => {
+      if (stopping !== undefined) refuse('stopping', 'the cluster is being stopped')
+      await act(slot)
+    })
+    slot.queue = done.catch(() => undefined)
+    return done
+  }
+
+  const alreadySo = ({ name }: Supervised, what: string, next: string, command: string): never =>
+    refuse(
+      'invalid-request',
+      `${name} ${what}`,
+      `Nothing to do. ${next}: ${commandLine(`${command} ${name}`, directory)}`,
+    )
+
+  const needsProcess = ({ name, child }: Supervised): Child =>
+    child ??
+    refuse('invalid-request', `${name} does not run`, `Start it with: ${commandLine(`restart ${name}`, directory)}`)
+
+  return {
+    get servers() {
+      return slots.map(({ name, address, state, child }) => ({ name, address, state, pid: child?.pid }))
+    },
+    async startAll() {
+      const ends = await Promise.all(
+        slots.map(async (slot) =>
+          start(slot).then(
+            () => [],
+            (error: unknown): NotStarted[] => [{ name: slot.name, error: error as SkeinError }],
+          ),
+        ),
+      )
+      return ends.flat()
+    },
+    kill: async (name) =>
+      inTurn(name, async (slot) => {
+        needsProcess(slot)
+        await stopServer(slot, 'SIGKILL', STOP_MS)
+      }),
+    pause: async (name) =>
+      inTurn(name, async (slot) => {
+        const child = needsProcess(slot)
+        if (slot.state === 'paused') alreadySo(slot, 'is paused already', 'Resume it with', 'resume')
+        child.pause()
+        slot.state = 'paused'
+      }),
+    resume: async (name) =>
+      inTurn(name, async (slot) => {
+        const child = needsProcess(slot)
+        if (slot.state !== 'paused') alreadySo(slot, 'is not paused', 'Pause it with', 'pause')
+        child.resume()
+        slot.state = 'up'
+      }),
+    restart: async (name) =>
+      inTurn(name, async (slot) => {
+        await stopServer(slot, 'SIGTERM', STOP_MS)
+        await start(slot)
+      }),
+    stop() {
+      stopping ??= Promise.all(slots.map(async (slot) => stopServer(slot, 'SIGTERM', STOP_MS))).then(() => undefined)
+      return stopping
+    },
+  }
+}
+
+function argsOf(options: SupervisorOptions, { name, address, more: own = [] }: ServerOptions): string[] {
+  const { servers, directory, keyFile, token, logLevel, more } = options
+  const cluster = servers.map((server) => `${server.name}=${server.address}`).join(',')
+  const named = {
+    name,
+    data: join(directory, name),
+    listen: address,
+    ...(options.join === undefined ? { cluster } : { join: options.join.join(',') }),
+    'cluster-key-file': keyFile,
+    'cluster-token': token,
+    'log-level': logLevel,
+    'election-timeout-ms': String(ELECTION_TIMEOUT_MS),
+  }
+  const words = Object.entries(named).map(([option, value]) => `--${option}=${value}`)
+  return ['server', ...words, ...more, ...own, '--supervised', '--json']
+}
