@@ -15,8 +15,8 @@ import { broadcastHeartbeat, sendHeartbeats } from './replication.ts'
 const MAX_FORWARDED = 1024
 
 /**
- * How long the chosen quorum may take to confirm reads before all followers are asked, as a share of the heartbeat
- * interval.
+ * The share of a heartbeat interval that a minimal quorum gets to confirm ReadIndex reads, before all followers are
+ * asked.
  */
 const ASK_ALL_AFTER = 0.1
 
@@ -45,7 +45,7 @@ function enqueueRead(core: Core, from: MemberId, context: number): void {
   if (core.reads?.request(from, context) !== true) rejectRead(core, { from, context })
 }
 
-/** Accepts an answer of any term: the index was confirmed after the read was requested, and that stays true. */
+/** Accepts a ReadIndex reply of any term: its index was confirmed after the read was requested, which stays true. */
 export function onReadIndexReply(core: Core, received: MessageOf<'readIndexReply'>): void {
   const context = core.forwarded.get(received.context)
   if (context === undefined) return
@@ -92,8 +92,8 @@ export function startReads(core: Core): void {
 }
 
 /**
- * Sends a heartbeat round to a minimal quorum, the most recently heard followers. If one fails to reply, all are asked
- * shortly after. A joint configuration is short-lived, so it simply asks all.
+ * Confirms leadership for ReadIndex by heartbeats to a minimal quorum, the most recently heard followers. If one fails
+ * to reply, all are asked shortly after. A joint configuration is short-lived, so it asks all.
  */
 function confirmWithQuorum(core: Core): void {
   const { reads, progress, options } = core
@@ -135,7 +135,7 @@ export function confirmReads(core: Core): void {
   for (const read of reads.confirm(quorumRound(core))) releaseRead(core, read, read.index)
 }
 
-/** The newest round that a quorum has answered. */
+/** The newest heartbeat round that a quorum has acknowledged. */
 function quorumRound(core: Core): number {
   const { reads } = core
   if (reads === undefined) return 0

@@ -2,7 +2,7 @@
 
 const TWO_32 = 2 ** 32
 
-/** Writes the lowest 32 bits. */
+/** Writes the lowest 32 bits of `value`, big-endian. */
 export function writeU32(bytes: Uint8Array, at: number, value: number): void {
   bytes[at] = value >>> 24
   bytes[at + 1] = value >>> 16
@@ -10,7 +10,7 @@ export function writeU32(bytes: Uint8Array, at: number, value: number): void {
   bytes[at + 3] = value
 }
 
-// The caller checks bounds, so the `as number` casts are safe.
+// Reads a big-endian uint32. The caller checks bounds, so the `as number` casts are safe.
 export function readU32(bytes: Uint8Array, at: number): number {
   const top = (bytes[at] as number) * 0x100_0000
   return top + (((bytes[at + 1] as number) << 16) | ((bytes[at + 2] as number) << 8) | (bytes[at + 3] as number))

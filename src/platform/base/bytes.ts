@@ -86,7 +86,7 @@ export function fromLatin1(text: string): Uint8Array {
 
 /** Unsigned lexicographic order: negative, zero or positive. */
 export function compareBytes(a: Uint8Array, b: Uint8Array): number {
-  // A native call costs more than a short loop, and most keys are short or differ early.
+  // `Buffer.compare` costs more than a short loop, and most keys are short or differ early.
   const shared = a.length < b.length ? a.length : b.length
   if (native !== undefined && shared > 24) return native.compare(a, b)
   for (let i = 0; i < shared; i++) {

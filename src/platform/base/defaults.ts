@@ -13,5 +13,5 @@ export const DEFAULT_REPLICAS = 3
 /** Minimum number of replicas that survives the loss of any one disk. Only a smaller cluster keeps fewer. */
 export const MIN_SAFE_REPLICAS = 2
 
-/** The replication factor of object metadata on this many servers or more, so that objects survive two failures. */
+/** Replication factor of object metadata in clusters of at least this size, so that objects survive two failures. */
 export const METADATA_REPLICAS = 5

@@ -7,7 +7,7 @@ export type FailureKind = { readonly retryable: boolean; readonly meaning: strin
 
 const kind = (retryable: boolean, hint: string): Omit<FailureKind, 'meaning'> => ({ retryable, hint })
 
-/** Restoring an older copy of the data directory is unsafe: the server would forget acknowledged writes and votes. */
+/** The hint for a server that lost data. An older copy of its directory would forget acknowledged writes and votes. */
 const REPLACE =
   'replace the server: skein member replace OLD NEW HOST:PORT, then start the new one on an empty directory with skein server --join. Never use an older copy of the directory.'
 

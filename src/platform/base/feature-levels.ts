@@ -44,15 +44,15 @@ export const LEVELS: Readonly<Record<GatedFeature, number>> = {
   /** Servers exchange their versions after connecting, whatever the cluster's feature level. */
   versions: 5,
   /**
-   * `do` commands, which assign jobs, and clock exchange between members. Ordinary calls never raise the cluster to
-   * this feature level: new clusters start with it, others need `skein upgrade finish`.
+   * `do` commands, which assign queue jobs to workers, and clock exchange between members. Ordinary calls never raise
+   * the cluster to this feature level: new clusters start with it, others need `skein upgrade finish`.
    */
   commands: 6,
   /** Preferred leader zones of spaces, in the catalogue. */
   zones: 7,
   /** The object metadata space, whose name older versions reject in the catalogue. */
   files: 8,
-  /** `clock` commands, which timestamp revisions, and client names on leases. New clusters start with it. */
+  /** `clock` log commands, which timestamp revisions, and client names on leases. New clusters start at this level. */
   times: 9,
   /** Sharded spaces: shards in the catalogue, and the command that sets a shard's key range. */
   wide: 10,
@@ -95,8 +95,8 @@ export const LEVELS: Readonly<Record<GatedFeature, number>> = {
   /** Heartbeats that request a leader lease. Below this feature level a lease read falls back to ReadIndex. */
   promises: 21,
   /**
-   * The entries that restore a strong space with its revisions, and spaces that are reserved for that. A restore never
-   * raises the cluster to this level: below it, it restores by value.
+   * Log entries that restore a strong space with its revisions, and spaces reserved for such a restore. A restore never
+   * raises the cluster to this feature level: below it, only keys and values are restored.
    */
   restores: 22,
 }
@@ -122,11 +122,10 @@ export function describeLevel(level: number): string {
   return names.length === 0 ? `level ${level}` : `level ${level} (${names.join(', ')})`
 }
 
-/** A server that blocks a feature level. `level` is undefined if it has not reported one. */
+/** A server that keeps the cluster from raising its feature level. `level` is undefined if it has not reported one. */
 export type OldServer = {
   readonly name: string
   readonly level: number | undefined
-  /** The server's reported version. */
   readonly version?: string | undefined
   /** The member id in hex, if the server was replaced and is leaving. Its successor may have the same name. */
   readonly leavesAs?: string | undefined

@@ -26,7 +26,7 @@ export function invariant(condition: boolean, name: string, detail: string | (()
   if (!condition) throw new InvariantViolation(name, typeof detail === 'string' ? detail : detail())
 }
 
-/** Wraps any other exception as the `cause` of a violation named `uncaught`. */
+/** Converts a thrown value to an `InvariantViolation`: other exceptions become the `cause` of one named `uncaught`. */
 export function asViolation(thrown: unknown): InvariantViolation {
   if (isError(thrown) && thrown instanceof InvariantViolation) return thrown
   return Object.assign(new InvariantViolation('uncaught', stackOf(thrown)), { cause: thrown })

@@ -6,12 +6,12 @@ import { failure, SkeinError } from './failure.ts'
 import { handleRejection, isAwaitable } from './thenables.ts'
 
 export type JsonLoss = {
-  /** The kind of the object: `Promise`, `Map`, `Error` and so on. */
+  /** The class of the object that JSON would lose: `Promise`, `Map`, `Error` and so on. */
   readonly name: string
-  /** The field holding the object, or undefined for the top-level value. */
+  /** The field holding the object that JSON would lose, or undefined for the top-level value. */
   readonly field: string | undefined
   readonly found: object
-  /** The fields that JSON does serialize. */
+  /** The fields of the object that `JSON.stringify` does keep. */
   readonly kept: readonly string[]
 }
 
@@ -37,7 +37,7 @@ export function jsonLossIn(value: unknown): JsonLoss | undefined {
   return lost
 }
 
-/** Returns the loss if JSON would lose `found`. Otherwise queues it in `open` for traversal. */
+/** Reports `found` if `JSON.stringify` would drop its content. Otherwise queues it in `open` for traversal. */
 function lossAt(found: unknown, field: string | number | undefined, open: object[]): JsonLoss | undefined {
   if (typeof found !== 'object' || found === null) return undefined
   const at = field === undefined ? undefined : String(field)
@@ -51,7 +51,7 @@ function lossAt(found: unknown, field: string | number | undefined, open: object
   return undefined
 }
 
-/** Builds the warning: what JSON stores, and what to store instead. */
+/** Builds the warning about a value that JSON loses: what gets stored, and what to store instead. */
 export function describeLoss({ name, field, kept }: JsonLoss): string {
   const where = field === undefined ? 'a value is' : `the field ${field} of a value is`
   const stored = kept.length === 0 ? '{}' : `an object with only ${kept.join(', ')}`

@@ -4,9 +4,9 @@
  */
 
 export type SliceLimits = {
-  /** The clock is read after every step, so one step must be much shorter than this. */
+  /** Maximum duration of a time slice. It is checked between units of work, so each must be much shorter. */
   readonly maxMs: number
-  /** A step limit is needed too, because the simulator's clock does not advance during a turn. */
+  /** Maximum units of work per time slice, needed because the simulator's clock does not advance during a turn. */
   readonly maxSteps: number
 }
 

@@ -3,7 +3,7 @@
  * doctor` all give the same advice.
  */
 
-/** Message endings that describe the dialled server. Messages about a client or peer certificate say "shows". */
+/** Causes of TLS failures, worded about the dialled server. Messages about a client or peer certificate say "shows". */
 export const TLS_CAUSES = {
   expired: 'its TLS certificate has expired',
   notYetValid: 'its TLS certificate is not valid yet',
@@ -19,7 +19,7 @@ const SHOW =
   'Show a certificate that the servers accept: --tls-cert FILE --tls-key FILE, or the options `cert` and `key` of `tls`.'
 const CLOCK = 'If it is valid, correct the clock of'
 
-/** The first matching pattern wins. */
+/** Patterns of TLS error messages, with their hints. The first match wins. */
 const HINTS: readonly (readonly [words: string | RegExp, hint: string])[] = [
   [
     TLS_CAUSES.expired,

@@ -29,7 +29,7 @@ const SYNONYMS: Readonly<Record<string, readonly string[]>> = {
 /** Old option names, which still work but are never suggested. */
 const DEPRECATED: ReadonlySet<string> = new Set(['copies', 'cuts'])
 
-/** Returns an error message for the first unknown option, or undefined. `functionName` is the function's name. */
+/** Returns an error message for the first unknown option passed to `functionName`, or undefined. */
 export function unknownOption(functionName: string, given: unknown, names: readonly string[]): string | undefined {
   if (typeof given !== 'object' || given === null) return undefined
   const unknown = Object.keys(given).find((name) => !names.includes(name))

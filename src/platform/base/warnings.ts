@@ -1,9 +1,9 @@
 /** Rate-limited warnings about application code, which may run thousands of times a second. */
 
-/** Reports a problem to the application that no call can return. */
+/** Reports to the application a problem that cannot be returned as the error of any call. */
 export type Warn = (code: string, message: string) => void
 
-/** Maximum number of distinct messages tracked. Further ones share a counter. */
+/** Maximum number of distinct warning messages counted for throttling. Further ones share a counter. */
 const MAX_TRACKED_MESSAGES = 100
 
 /** Emits a warning only on its 1st, 2nd, 4th, 8th, … occurrence. */

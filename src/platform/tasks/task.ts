@@ -7,43 +7,47 @@ import type { AnyFailure, BackoffLimits, Result } from '../base/index.ts'
 import { jitteredBackoffMs, ok } from '../base/index.ts'
 import type { Timer, World } from '../world/index.ts'
 
-/** An interval that means: run only when `wake` is called. */
+/** A task interval that means: run only when `wake` is called. */
 export const UNTIL_WOKEN: number = Number.POSITIVE_INFINITY
 
-/** Default backoff after errors. A shorter interval lowers the minimum, and a longer one raises the maximum. */
+/**
+ * Default backoff of a failing task. A shorter task interval lowers the minimum, and a longer one raises the maximum.
+ */
 const DEFAULT_BACKOFF: BackoffLimits = { firstMs: 1_000, longestMs: 30_000 }
 
-/** Completes a step. An error causes backoff; otherwise the next step runs after `delayMs` (default: `everyMs`). */
+/**
+ * Completes one run of a task. An error causes backoff; otherwise the next run is after `delayMs` (default: `everyMs`).
+ */
 export type StepDone = (result?: Result<unknown, AnyFailure>, delayMs?: number) => void
 
 export type TaskSpec = {
-  /** Shown in the server's status and used as a metric label, so keep it stable. Tasks of one kind share a name. */
+  /** The task's name in the server's status and in metric labels, so keep it stable. Tasks of one kind share a name. */
   readonly name: string
-  /** Delay before the first step and between steps. With `UNTIL_WOKEN`, steps run only on `wake`. */
+  /** Delay before the task's first run and between runs. With `UNTIL_WOKEN`, it runs only on `wake`. */
   readonly everyMs: number
   /** Backoff after errors. Default: 1 s to 30 s. */
   readonly backoff?: BackoffLimits
-  /** Runs one step and calls `ended` once, synchronously or later. */
+  /** Runs the task once and calls `ended` exactly once, synchronously or later. */
   readonly step: (ended: StepDone) => void
 }
 
 export interface Task {
-  /** Runs a step now. If one is running, another follows it unless it fails. */
+  /** Runs the task now. If it is already running, it runs again afterwards, unless the current run fails. */
   readonly wake: () => void
-  /** Stops the task. The result of a running step is ignored. */
+  /** Stops the task. The result of a run in progress is ignored. */
   readonly end: () => void
 }
 
 /** Statistics shared by all tasks of one name. */
 export type TaskCounts = {
   readonly open: Set<Task>
-  /** Start time of each task's running step. */
+  /** For each running task, the monotonic time at which its current run began. */
   readonly running: Map<Task, number>
   /** For each currently failing task, the time of its first failure. */
   readonly failing: Map<Task, number>
   steps: number
   failures: number
-  /** Total duration of completed steps. */
+  /** Total duration of the tasks' completed runs. */
   busyMs: number
   lastFailure: (AnyFailure & { readonly atMs: number }) | undefined
 }

@@ -7,21 +7,21 @@ import { beginTask } from './task.ts'
 /** The status of all tasks with one name. */
 export type TaskStatus = {
   readonly name: string
-  /** Duration so far of the longest-running step, or undefined if none runs. */
+  /** Elapsed time of the oldest run in progress among tasks of this name, or undefined if none is running. */
   readonly runningMs: number | undefined
-  /** The longest time that any of these tasks has been failing, or undefined if none is. */
+  /** The longest time that a task of this name has been failing, or undefined if none is. */
   readonly failingMs: number | undefined
-  /** This and the following counters start at server startup. */
+  /** Completed runs of tasks of this name. Like `failures` and `busyMs`, counted since server startup. */
   readonly steps: number
   readonly failures: number
-  /** Total duration of all steps, including running ones. */
+  /** Total time that tasks of this name have run, including runs in progress. */
   readonly busyMs: number
   readonly lastFailure: (AnyFailure & { readonly agoMs: number }) | undefined
 }
 
 export interface Tasks {
   begin(plan: TaskSpec): Task
-  /** Sorted by name. */
+  /** Returns the status of the background tasks, sorted by name. */
   status(): readonly TaskStatus[]
   /** Stops all tasks. Tasks started afterwards never run. */
   close(): void

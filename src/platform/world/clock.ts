@@ -1,8 +1,7 @@
-/** The interface to time. */
+/** The World's clock interface: monotonic time, wall time and timers. */
 
-/** A pending timer. */
 export interface Timer {
-  /** The callback never runs after this call. Further calls do nothing. */
+  /** Cancels the timer: its callback never runs afterwards. Idempotent. */
   cancel(): void
 }
 

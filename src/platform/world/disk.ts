@@ -33,15 +33,14 @@ export type OpenOptions = {
   /** Creates the file if it does not exist. Its name is durable only after `syncDirectory`. */
   readonly create: boolean
   /**
-   * Every write is durable when it calls back, as if a datasync had followed. If the system can do both in one
-   * operation, it does.
+   * Every write to the file is durable when it calls back, as if fdatasync had followed. Uses O_DSYNC where possible.
    */
   readonly durable?: boolean
 }
 
 export type DirectoryLock = {
   readonly release: () => void
-  /** A warning, with advice, if this file system cannot exclude all other processes. */
+  /** A warning, with advice, if the directory lock cannot exclude all other processes on this file system. */
   readonly weakness?: string
 }
 
@@ -56,13 +55,13 @@ export interface Disk {
    */
   replace(path: string, parts: readonly Uint8Array[], done: Done<void>): void
   /**
-   * Gives a file another name in its directory, and replaces what has that name. It is durable after `syncDirectory`. A
-   * crash before may leave each name as it was or as it is now.
+   * Renames a file within its directory, replacing any file at `to`. Durable after `syncDirectory`; a crash before that
+   * may leave each of the two names in its old or its new state.
    */
   rename(from: string, to: string, done: Done<void>): void
   /** Removes a file. The failure is `not-found` if it does not exist. */
   remove(path: string, done: Done<void>): void
-  /** Returns the sorted names in a directory, without the files of its lock. */
+  /** Returns the sorted names in a directory, without lock files. */
   list(path: string, done: Done<string[]>): void
   /** Creates a directory and its parents durably, with mode 0700. It is no error if the directory exists. */
   makeDirectory(path: string, done: Done<void>): void

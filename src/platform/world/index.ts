@@ -82,13 +82,13 @@ export interface World {
   readonly gzip?: (bytes: Uint8Array, level: number) => Uint8Array
   /** Creates a native hasher. Undefined in the simulator, where callers fall back to TypeScript implementations. */
   readonly hasher?: (name: 'md5' | 'sha1' | 'sha256') => Hasher
-  /** Opens a key for digital signatures. Undefined in the simulator. */
+  /** Loads a key for making digital signatures. Undefined in the simulator. */
   readonly openSigner?: OpenSigner
   /** A one-line description of this process: service, host and pid. Undefined in the simulator. */
   readonly processName?: string
   /** Reports that a coverage probe was hit. Undefined outside the lab. */
   readonly probe?: (name: ProbeName) => void
-  /** Records spans of calls. Undefined if the application does not use OpenTelemetry. */
+  /** Records OpenTelemetry spans of calls. Undefined if the application does not use OpenTelemetry. */
   readonly tracing?: Tracing
   /** Process metrics, and those of the disk holding `directory`, from the first call on. Undefined in the simulator. */
   readonly vitals?: (directory: string) => Vitals

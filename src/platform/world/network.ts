@@ -18,16 +18,16 @@ export type TlsOptions = {
   readonly ca?: string
   /** Certificate revocation lists (CRLs). An expired list stays in force until it is replaced. */
   readonly crl?: string
-  /** File paths instead of strings. Re-read for new connections, so renewing a certificate needs no restart. */
+  /** PEM file paths instead of strings. Re-read for new connections, so renewing a certificate needs no restart. */
   readonly files?: { readonly cert?: string; readonly key?: string; readonly ca?: string; readonly crl?: string }
   /** A listener with this option requires a valid certificate from each client. */
   readonly requestClientCert?: boolean
-  /** If one of these two lists is given, a certificate of the other side must also have one of the names in them. */
+  /** If this or `allowedHostNames` is set, the peer's certificate must have one of the listed names. */
   readonly allowedCommonNames?: readonly string[]
-  /** The certificate must be valid for one of these host names or IP addresses. It may contain wildcards. */
+  /** The peer's certificate must be valid for one of these host names or IP addresses. It may contain wildcards. */
   readonly allowedHostNames?: readonly string[]
   readonly serverName?: string
-  /** The oldest version of TLS that is spoken. The default is 1.2. */
+  /** The minimum TLS version. Default: 1.2. */
   readonly minVersion?: 'TLSv1.2' | 'TLSv1.3'
   /** The cipher suites that are allowed with TLS 1.2, by their standard names. The default is Node.js's choice. */
   readonly cipherSuites?: readonly string[]
@@ -65,7 +65,7 @@ export interface Connection {
   write(bytes: Uint8Array, isFollowed?: boolean): boolean
   /** Returns how many bytes are queued here and not yet given to the operating system. */
   bufferedBytes(): number
-  /** Stops `onData` until `resume`, so that the sender has to wait. */
+  /** Stops `onData` until `resume`, which applies backpressure to the sender. */
   pause(): void
   resume(): void
   /**
@@ -86,7 +86,7 @@ export type Validity = {
 }
 
 export interface Listener {
-  /** The address with the real port, also if port 0 was asked for. */
+  /** The bound address, with the assigned port if port 0 was requested. */
   readonly address: Address
   /** Validity periods of the certificates for new connections. Undefined without TLS and in the simulator. */
   readonly validities?: () => readonly Validity[]
@@ -97,14 +97,14 @@ export interface Listener {
 export type ListenOptions = { readonly tls?: TlsOptions }
 export type DialOptions = {
   readonly tls?: TlsOptions
-  /** After this time the attempt fails with `unreachable`. */
+  /** Connect timeout, after which the dial fails with `unreachable`. */
   readonly timeoutMs: number
 }
 
 export interface Network {
   /**
-   * `accept` is called for each new connection and returns its handlers. Failures: address-in-use, permission-denied,
-   * invalid-request.
+   * Listens on `address`. `accept` gets each new connection and returns its handlers. Failures: address-in-use,
+   * permission-denied, invalid-request.
    */
   listen(
     address: Address,
@@ -113,8 +113,8 @@ export interface Network {
     done: (result: Result<Listener>) => void,
   ): void
   /**
-   * `opened` gets the new connection and returns its handlers, or it gets the failure `unreachable`, and its result is
-   * ignored.
+   * Connects to `address`. `opened` gets the connection and returns its handlers, or gets the failure `unreachable`, in
+   * which case its result is ignored.
    */
   dial(
     address: Address,

@@ -4,7 +4,7 @@ import type { Timer, World } from '../index.ts'
 
 const EVERY_MS = 1_000
 
-/** Calls back whenever the addresses change. Returns a function that stops watching. */
+/** Calls back whenever this machine's IP addresses change. Returns a function that stops watching. */
 export function watchAddresses(
   clock: Pick<World['clock'], 'setTimer'>,
   changed: () => void,

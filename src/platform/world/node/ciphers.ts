@@ -22,7 +22,7 @@ export function opensslCipher(name: string): string | undefined {
   return name.startsWith('TLS_') && known.includes(own.toLowerCase()) ? own : undefined
 }
 
-/** Returns the list in OpenSSL's notation. Throws if OpenSSL does not know a suite. */
+/** Returns an OpenSSL cipher list for standard cipher suite names. Throws if OpenSSL does not know a suite. */
 export function cipherList(names: readonly string[]): string {
   const own = names.map((name) => {
     const cipher = opensslCipher(name)

@@ -1,9 +1,9 @@
 /** Detects wall clock steps, as sudden changes in its offset from the monotonic clock. */
 import { time } from './time.ts'
 
-/** Smaller changes are not steps: NTP slews the clock gradually. */
+/** Smaller changes of the wall clock's offset do not count as clock steps: NTP slews the clock gradually. */
 const JUMP_MS = 250
-/** If more time than this passes between reading one clock and the other, the two readings cannot be compared. */
+/** Readings of the wall clock and the monotonic clock taken further apart than this cannot be compared. */
 const READING_MS = 10
 
 type Clocks = { readonly [Name in 'Date' | 'performance']: { now(): number } }
@@ -15,7 +15,7 @@ export function createClockJumps(clocks: () => Clocks = time): () => number {
     const now = clocks()
     const beforeMs = now.performance.now()
     const offsetMs = now.Date.now() - beforeMs
-    // On a busy machine the process can be held up between the two readings, which looks like a jump. A real jump is
+    // The process can be descheduled between reading the two clocks, which looks like a clock step. A real step is
     // still seen by the next call.
     if (now.performance.now() - beforeMs > READING_MS) return 0
     knownOffsetMs ??= offsetMs

@@ -36,7 +36,7 @@ export function splitSubjectAltNames(text: string): string[] {
     try {
       names.push(JSON.parse(value) as string)
     } catch {
-      // An unparsable name grants no permissions, so skip it.
+      // An unparsable subject alternative name grants no permissions, so skip it.
     }
   }
   return names
@@ -56,8 +56,8 @@ function identityOf(socket: Socket): TlsIdentity | undefined {
 }
 
 /**
- * Wraps an open socket. `own` is called with the Connection in the caller's turn, and returns its handlers. No bytes
- * are read before that.
+ * Wraps an open socket as a `Connection`. The callback `own` receives it in the caller's turn and returns its handlers.
+ * No bytes are read before that.
  */
 export function adoptSocket(
   socket: Socket,
@@ -72,7 +72,7 @@ export function adoptSocket(
   let isPaused = false
   /** Reading is paused until the next event loop iteration, because this one's byte budget is spent. */
   let isThrottled = false
-  /** What is written waits, because more of it follows in this turn. */
+  /** The socket is corked, because more writes follow in this turn. */
   let isCorked = false
   let ending = false
   let reason: Failure | undefined
@@ -107,7 +107,7 @@ export function adoptSocket(
       ending = true
       socket.end()
       socket.resume()
-      // Incoming data also resets the idle timeout, so a total timeout is needed too.
+      // Incoming data resets the socket's idle timeout, so flushing a closed connection also needs a total timeout.
       socket.setTimeout(UNREAD_MS, () => socket.destroy())
       linger = time().setTimeout(() => socket.destroy(), MAX_FLUSH_MS)
       linger.unref()
@@ -131,7 +131,7 @@ export function adoptSocket(
   socket.on('error', (error) => {
     reason ??= connectionFailure(remoteAddress, error)
   })
-  // Because `allowHalfOpen` is off, Node.js ends our side, after what is queued, when the other side has ended.
+  // With `allowHalfOpen` off, Node.js flushes and closes our side of the socket when the peer sends FIN.
   socket.on('finish', () => {
     time().clearTimeout(linger)
     linger = time().setTimeout(() => socket.destroy(), LINGER_MS)

@@ -16,15 +16,15 @@ const GENERALIZED_TIME = 0x18
 const MAX_CHAIN_DEPTH = 10
 
 export type Revocations = {
-  /** Serial numbers, as `serialOf` writes them. */
+  /** Serial numbers of revoked certificates, in lower-case hex without leading zeros. */
   readonly serials: ReadonlySet<string>
-  /** The validity of the list that expires first. */
+  /** The validity period of the CRL that expires first. */
   readonly validities: readonly Validity[]
 }
 
 export const NO_REVOCATIONS: Revocations = { serials: new Set(), validities: [] }
 
-/** Throws if the text contains no list, or a malformed one. */
+/** Parses the CRLs in PEM text. Throws if there is none, or a malformed one. */
 export function readRevocations(text: string): Revocations {
   const lists = Array.from(text.matchAll(LIST), ([, base64 = '']) => readList(Buffer.from(base64, 'base64')))
   if (lists.length === 0) throw new Error('there is no list of revoked certificates (CRL) in PEM or DER')
@@ -32,7 +32,7 @@ export function readRevocations(text: string): Revocations {
   return { serials: new Set(lists.flatMap(({ serials }) => serials)), validities: validities.slice(0, 1) }
 }
 
-/** Tells whether a list names the certificate or one of its issuers. */
+/** Whether a CRL lists the certificate or one of its issuers. */
 export function isRevoked(certificate: X509Certificate, { serials }: Revocations): boolean {
   let next: X509Certificate | undefined = certificate
   for (let i = 0; i < MAX_CHAIN_DEPTH && next !== undefined; i++) {
@@ -42,7 +42,7 @@ export function isRevoked(certificate: X509Certificate, { serials }: Revocations
   return false
 }
 
-/** Removes leading zeros, because encodings differ in them. */
+/** Normalizes a certificate serial number by removing leading zeros, in which encodings differ. */
 function serialOf(hex: string): string {
   return hex.toLowerCase().replace(/^0+/, '')
 }
@@ -62,7 +62,7 @@ function read(bytes: Buffer): Element {
 
 function readList(der: Buffer): { readonly serials: readonly string[]; readonly validity: Validity | undefined } {
   let next = read(read(read(der).content).content)
-  // The order is: version (optional), algorithm, issuer, time of issue, time of expiry (optional), revoked
+  // A CRL's fields are: version (optional), algorithm, issuer, time of issue, time of expiry (optional), revoked
   // certificates.
   if (next.tag === INTEGER) next = read(next.rest)
   const begins = read(read(next.rest).rest)

@@ -8,10 +8,9 @@ import { openLogFile } from './log-file.ts'
 import { time } from './time.ts'
 
 const RANK: Readonly<Record<LogLevel, number>> = { debug: 0, info: 1, warn: 2, error: 3 }
-/** Lines are dropped while more than this is queued in the stream. */
+/** Log lines are dropped while more than this many bytes are queued in the output stream. */
 const MAX_QUEUED_BYTES = 1024 * 1024
 
-/** Logs nothing. */
 export const silentDiagnostics: Diagnostics = { log: () => {}, enabled: () => false }
 
 function line(level: LogLevel, event: string, fields: LogFields | undefined): string {
@@ -53,7 +52,7 @@ export function streamDiagnostics(stream: Writable, level: LogLevel, fields: Log
  */
 const MAX_LOG_BYTES = 8 * 1024 * 1024
 
-/** Appends to the file `path` (mode 0600), whose size is limited. `close` writes what is queued first. */
+/** Appends log events to the file `path` (mode 0600), rotating it at `maxBytes`. `close` flushes queued lines. */
 export function fileDiagnostics(
   path: string,
   level: LogLevel,

@@ -86,8 +86,8 @@ export function readAll(
 
 export type Opened = {
   /**
-   * Writes must be durable when they call back. If `syncsItself` is true, the descriptor was opened so that the system
-   * does this. Otherwise an fdatasync follows each write.
+   * Writes must be durable when they call back. If `syncsItself` is true, the file was opened with O_DSYNC; otherwise
+   * an fdatasync follows each write.
    */
   readonly durable: boolean
   readonly syncsItself: boolean
@@ -126,8 +126,8 @@ export function createDiskFile(path: string, fd: number, opened: Opened, begin: 
   }
 
   /**
-   * Writes and syncs. If the write succeeded and the sync fails, the failure must be that of a sync, because it is
-   * unknown what is on the disk.
+   * Writes, then calls fdatasync. A failed sync must not be reported as a failed write, because it leaves the content
+   * of the disk unknown.
    */
   function writeThenSync(offset: number, parts: readonly Uint8Array[], settled: Settled, done: Done<void>): void {
     writeAll(fd, offset, parts, (error) => {

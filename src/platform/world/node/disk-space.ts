@@ -11,7 +11,7 @@ import { resolve } from 'node:path'
 import type { DiskSpace } from '../index.ts'
 import { time } from './time.ts'
 
-/** How long a sample is cached. */
+/** How long a sample of free disk space is cached. */
 const FRESH_MS = 500
 /** Native Linux file systems use blocks up to this size, with `bsize` equal to `frsize`. */
 const USUAL_BLOCK_BYTES = 4096
@@ -36,7 +36,7 @@ export function createDiskSpace(root: string): (directory: string) => DiskSpace 
     if (last !== undefined && nowMs - last.atMs < FRESH_MS) return last.space
     readings.set(path, { atMs: nowMs, space: last?.space })
     read(path, (space) => {
-      // The directory may not exist yet, or not any more.
+      // Keep the last sample if statfs fails: the directory may not exist yet, or not any more.
       if (space !== undefined) readings.set(path, { atMs: time().performance.now(), space })
     })
     return last?.space
@@ -55,7 +55,7 @@ export function createSpaceReader(sizeOf: SizeOf = sizeByDf): (path: string, don
       const { frsize = 0, bsize, blocks } = stats
       if (frsize > 0) return report(frsize)
       if (process.platform !== 'linux' || bsize <= USUAL_BLOCK_BYTES || blocks === 0) return report(bsize)
-      // Another file system may be mounted there later.
+      // The cache key includes the file system's type and `bsize`: another one may be mounted at this path later.
       const place = `${stats.type} ${bsize} ${path}`
       const blockBytes = known.get(place)
       if (blockBytes !== undefined) return report(blockBytes)

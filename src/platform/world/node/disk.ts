@@ -24,8 +24,8 @@ function isListed(name: string): boolean {
 }
 
 /**
- * On Linux, O_DSYNC makes a write as durable as fdatasync does. Using it saves each batch of the log one operation in
- * another thread. On macOS it would leave the data in the drive's cache, and Windows does not have it.
+ * On Linux, O_DSYNC makes a write as durable as fdatasync does, and saves each WAL batch one thread pool operation. On
+ * macOS it would leave the data in the drive's cache, and Windows does not have it.
  */
 const WRITES_SYNC = process.platform === 'linux'
 
@@ -65,8 +65,8 @@ function replaceFile(path: string, parts: readonly Uint8Array[], settled: Settle
     }
     fs.rename(unfinished, path, (renameError) => {
       if (renameError !== null) return settled(renameError)
-      // The rename has succeeded, and it is unknown whether it survives a crash. A full disk must not be reported here,
-      // because that would promise that nothing has changed.
+      // The rename has succeeded, but may not survive a crash. So a failed directory sync is EIO, never `disk-full`,
+      // which would imply that nothing has changed.
       return syncDirectory(dirname(path), (error) =>
         settled(error === null ? null : Object.assign(error, { code: 'EIO' })),
       )
@@ -122,7 +122,7 @@ function makeDirectories(path: string, settled: Settled): void {
   })
 }
 
-/** Relative paths are relative to `directory`. */
+/** Creates the Node.js `Disk`. Relative paths are resolved against `directory`. */
 export function createDisk(turns: Turns, directory: string): Disk {
   const root = resolve(directory)
   let inFlight = 0

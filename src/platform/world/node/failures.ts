@@ -26,7 +26,7 @@ function diskCode(errno: string): FailureCode {
   }
 }
 
-/** Node.js appends the call and the path to its messages, which ours name already. */
+/** Matches the system call and path that Node.js appends to error messages. Skein's messages already name both. */
 const REPEATED = /, \w+ '[^]*'$/
 
 export function diskFailure(operation: string, path: string, error: unknown): Failure {
@@ -60,7 +60,7 @@ export function listenFailure(address: string, error: unknown): Failure {
   }
 }
 
-/** Says why TLS has failed, or returns undefined if the error is another one. */
+/** Describes the cause of a TLS error, or returns undefined for other errors. */
 export function tlsProblem(error: unknown): string | undefined {
   const errno = errnoOf(error)
   if (errno === 'ERR_TLS_CERT_ALTNAME_INVALID') {
@@ -70,7 +70,7 @@ export function tlsProblem(error: unknown): string | undefined {
   if (errno === 'CERT_HAS_EXPIRED') return TLS_CAUSES.expired
   if (errno === 'CERT_NOT_YET_VALID') return TLS_CAUSES.notYetValid
   if (errno === 'EPROTO' || errno.startsWith('ERR_SSL_')) {
-    // Some versions of Node.js name the reason only in the message.
+    // Some versions of Node.js name the cause of a TLS error only in its message.
     const said = `${errno} ${messageOf(error)}`.toUpperCase().replaceAll(' ', '_')
     // A plaintext reply starts with letters, which OpenSSL parses as a version number.
     if (/WRONG_VERSION_NUMBER|HTTP_REQUEST|PACKET_LENGTH_TOO_LONG/.test(said)) return TLS_CAUSES.speaksNoTls

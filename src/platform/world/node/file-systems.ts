@@ -5,8 +5,8 @@
 import fs from 'node:fs'
 
 /**
- * The types of file systems that Linux's statfs(2) returns. FUSE is missing, because many local file systems use it as
- * well.
+ * The statfs(2) magic numbers of network file systems on Linux. FUSE is left out, because many local file systems use
+ * it as well.
  */
 const NETWORK_TYPES: ReadonlyMap<number, string> = new Map([
   [0x69_69, 'NFS'],
@@ -27,7 +27,7 @@ const NETWORK_TYPES: ReadonlyMap<number, string> = new Map([
 
 /** Returns the name of a network file system by its type from `statfs`, or undefined if it is local or unknown. */
 export function networkFileSystem(type: number): string | undefined {
-  // Other systems number the types differently. On 32-bit systems a high number is returned as a negative one.
+  // The statfs magic numbers are specific to Linux. On 32-bit systems a high one is returned as a negative number.
   return process.platform === 'linux' ? NETWORK_TYPES.get(type >>> 0) : undefined
 }
 

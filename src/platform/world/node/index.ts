@@ -50,9 +50,9 @@ export type NodeWorldOptions = {
   readonly directory?: string
   /** Receives log events. Without it they are dropped. */
   readonly diagnostics?: Diagnostics
-  /** Records spans of calls. Without it nothing is recorded. */
+  /** Records OpenTelemetry spans of calls. Default: no tracing. */
   readonly tracing?: Tracing | undefined
-  /** Called at most once. No other callback runs after it. */
+  /** Reports that the server fail-stopped. Called at most once; no other callback runs after it. */
   readonly onFail: (violation: InvariantViolation) => void
 }
 
@@ -112,7 +112,7 @@ const MACROTASKS_AT_ONCE = 64
  */
 export const yieldMacrotask: () => Promise<void> = createMacrotasks()
 
-/** All callers share one wait list, because the thread has one event loop. */
+/** Implements `yieldMacrotask`. All callers share one wait list, because the thread has one event loop. */
 function createMacrotasks(): () => Promise<void> {
   let coming = 0
   let waiting: (() => void)[] = []

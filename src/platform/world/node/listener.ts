@@ -17,7 +17,7 @@ const TLS_HANDSHAKE_MS = 10_000
 const BACKLOG = 1024
 /** TCP keep-alive. HTTP/1.1 has no pings, so a watch would otherwise stay open forever after its client vanished. */
 const SOCKETS = { noDelay: true, keepAlive: true, keepAliveInitialDelay: 30_000 } as const
-/** How often the files of certificate and key are read again. */
+/** How often the TLS certificate and key files are reloaded. */
 const RENEWAL_MS = 1_000
 
 function makeTlsServer(options: TlsOptions, loaded: Loaded, diagnostics: Diagnostics): tls.Server {

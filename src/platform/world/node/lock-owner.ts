@@ -8,7 +8,7 @@ import { failure, type Failure } from '../../base/index.ts'
 
 const MAX_LENGTH = 512
 
-/** `host` is empty if an older version wrote the file. */
+/** The lock holder, as named in the `LOCK` file. `host` is empty if an older version wrote the file. */
 export type Owner = { readonly processId: number; readonly host: string; readonly text: string }
 
 export function ownerFile(directory: string): string {
@@ -20,7 +20,7 @@ export function describeSelf(): string {
   return `${process.pid} ${Math.round(performance.timeOrigin)} ${hostname()}\n`
 }
 
-/** Undefined if the file is absent or says nothing. */
+/** Reads the lock holder from the `LOCK` file. Undefined if the file is absent or unparsable. */
 export async function readOwner(directory: string): Promise<Owner | undefined> {
   const content = await fs.promises.readFile(ownerFile(directory), 'latin1').catch(() => '')
   const text = content.slice(0, MAX_LENGTH)
@@ -28,14 +28,16 @@ export async function readOwner(directory: string): Promise<Owner | undefined> {
   return processId === undefined ? undefined : { processId: Number(processId), host, text }
 }
 
-/** Names the holder of the lock by its process id, which helps if it runs on this machine or in this container. */
+/** The `data-in-use` error for a lock holder on this machine or in this container, named by its process id. */
 export function usedByProcess(path: string, owner: Owner | undefined): Failure {
   if (owner === undefined) return failure('data-in-use', `${path} is in use by another process`, { path })
   const { processId } = owner
   return failure('data-in-use', `${path} is in use by process ${processId}`, { path, processId })
 }
 
-/** Names the holder of the lock by its host as well, because process ids mean something else in another container. */
+/**
+ * The `data-in-use` error for a lock holder in another container. It names the host too, as process ids differ there.
+ */
 export function usedByContainer(path: string, owner: Owner | undefined): Failure {
   const who = owner === undefined || owner.host === '' ? '' : `: process ${owner.processId} of host ${owner.host}`
   return {

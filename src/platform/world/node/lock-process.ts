@@ -11,10 +11,10 @@ import { majorVersion } from './platform.ts'
 
 export type ProcessLock = { readonly release: () => void }
 
-/** The lock is tried this many times while other processes take and release it. */
+/** Maximum attempts to create the `LOCK` file while other processes take and release it. */
 const MAX_ATTEMPTS = 8
 
-/** The length to which Node.js 20 fills every abstract name with zeros. */
+/** Node.js 20 pads every abstract Unix socket name with zeros to this length. */
 const FILLED_LENGTH = 108
 
 /**
@@ -39,8 +39,8 @@ export async function lockByAbstractName(path: string): Promise<Result<ProcessLo
 }
 
 /**
- * Returns the names to bind. Node.js 20 fills every name with zeros, which the kernel treats as another name. Newer
- * versions can bind both, and so exclude servers on either version.
+ * Returns the abstract socket names to bind. Node.js 20 pads names with zeros, which the kernel treats as another name.
+ * Newer versions can bind both forms, and so exclude servers on either version.
  */
 function abstractNames(name: string): readonly string[] {
   const filled = name.padEnd(FILLED_LENGTH, '\0')
@@ -60,9 +60,9 @@ function bind(name: string): Promise<net.Server> {
 }
 
 /**
- * Locks a directory on other systems, by creating the file `LOCK` exclusively. If its process has ended, the file is
+ * Locks a directory outside Linux, by creating the file `LOCK` exclusively. If its process has exited, the file is
  * replaced. This has two gaps: two processes that replace the file at the same moment may both succeed, and a process
- * id that was given to another program looks alive.
+ * id that was reused by another program looks alive.
  */
 export async function lockByFile(path: string): Promise<Result<ProcessLock>> {
   const file = ownerFile(path)
@@ -76,7 +76,7 @@ export async function lockByFile(path: string): Promise<Result<ProcessLock>> {
     const owner = await readOwner(path)
     if (attempt >= MAX_ATTEMPTS || (owner !== undefined && isAlive(owner.processId, owner.text)))
       return err(usedByProcess(path, owner))
-    // If several processes try to rename the old file, only one succeeds.
+    // If several processes try to rename the stale `LOCK` file, only one succeeds.
     const aside = `${file}.${process.pid}.${attempt}`
     await fs.promises.rename(file, aside).catch(() => undefined)
     await fs.promises.rm(aside, { force: true })

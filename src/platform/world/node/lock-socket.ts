@@ -30,7 +30,9 @@ const NUMBERED = /^LOCK\.(\d{1,15})$/
 const TEMPORARY = /^LOCK-[0-9a-f]{16}$/
 /** The longest Unix socket path that all systems allow; Linux allows four bytes more. */
 const MAX_SOCKET_PATH_BYTES = 103
-/** Each further attempt means that another process took the lock, or ended, in between. */
+/**
+ * Maximum attempts to take the directory lock. Each retry means that another process took it, or exited, in between.
+ */
 const MAX_ATTEMPTS = 100
 
 export function isNameOfLock(name: string): boolean {
@@ -38,8 +40,8 @@ export function isNameOfLock(name: string): boolean {
 }
 
 /**
- * Undefined if another process holds the lock. Rejects with the system's error if the file system does not allow
- * a lock.
+ * Locks `directory`; undefined if another process holds the lock. Rejects with the system's error if the file system
+ * does not support it.
  */
 export async function lockBySocket(directory: string): Promise<SocketLock | undefined> {
   const opened = await fs.promises.open(directory, fs.constants.O_RDONLY)
@@ -69,7 +71,7 @@ function shortPath(directory: string, fd: number): string {
   throw Object.assign(new Error('the path is too long for a socket'), { code: 'ENAMETOOLONG' })
 }
 
-/** Steps 2 and 3; undefined if another process was faster. */
+/** Links a listening socket to `LOCK.<number>` and checks that it is the highest. Undefined if another process won. */
 async function claim(
   directory: string,
   number: number,
@@ -93,10 +95,10 @@ async function claim(
   return { release: () => void socket.close() }
 }
 
-/** Deletes what earlier holders and interrupted attempts have left behind. If that fails, the next holder does it. */
+/** Deletes lock sockets left by earlier holders and interrupted attempts. If that fails, the next holder does it. */
 async function sweep(directory: string, own: number, toSocket: (name: string) => string): Promise<void> {
   for (const name of await fs.promises.readdir(directory).catch(() => [])) {
-    // This may delete a socket that is not listening yet. Its process then retries with another name.
+    // This may delete a temporary lock socket that is not listening yet. Its process then retries with another name.
     const isOver = TEMPORARY.test(name)
       ? !(await accepts(toSocket(name)).catch(() => true))
       : NUMBERED.test(name) && numberOf(name) < own - 1
@@ -112,7 +114,7 @@ function numbered(number: number): string {
   return `LOCK.${number}`
 }
 
-/** Returns the number in the name, or 0 if it has none. */
+/** Returns the N of a file name `LOCK.N`, or 0 for other names. */
 function numberOf(name: string): number {
   return Number(NUMBERED.exec(name)?.[1] ?? 0)
 }
@@ -159,9 +161,9 @@ function accepts(path: string): Promise<boolean> {
     })
     socket.on('error', (error) => {
       const errno = errnoOf(error)
-      // The holder lives but is paused, and its queue of connections is full.
+      // EAGAIN: the lock holder is alive but paused, and its accept backlog is full.
       if (errno === 'EAGAIN') resolve(true)
-      // The holder ended after the kernel had put this connection into its queue.
+      // ECONNRESET: the lock holder exited while this connection was in its accept backlog.
       else if (errno === 'ECONNRESET') resolve(accepts(path))
       // A copy of the directory may contain an ordinary file instead of the socket, for which macOS returns ENOTSOCK.
       else if (['ECONNREFUSED', 'ENOENT', 'ENOTSOCK'].includes(errno)) resolve(false)

@@ -45,7 +45,7 @@ async function lockInFileSystem(path: string): Promise<Result<DirectoryLock>> {
   try {
     const lock = await lockBySocket(path).catch((error: unknown) => withoutSocketLock(path, error))
     if (lock === undefined) return err(usedByContainer(path, await readOwner(path)))
-    // The owner file is only informational, but if it cannot be written the directory is unusable anyway.
+    // The `LOCK` file only names the holder, but if it cannot be written the directory is unusable anyway.
     await fs.promises.writeFile(ownerFile(path), describeSelf(), { mode: 0o600 }).catch((error: unknown) => {
       // Release the lock, or this process would block its own next attempt.
       lock.release()
@@ -57,7 +57,10 @@ async function lockInFileSystem(path: string): Promise<Result<DirectoryLock>> {
   }
 }
 
-/** Falls back to the process lock alone, with a warning: some VM shared folders cannot hold sockets. */
+/**
+ * Falls back to a lock that covers only this machine or container, and warns: some VM shared folders cannot hold
+ * sockets.
+ */
 function withoutSocketLock(path: string, error: unknown): DirectoryLock {
   const errno = errnoOf(error)
   if (!UNSUPPORTED.includes(errno)) throw error

@@ -28,13 +28,13 @@ export function openLogFile(path: string, maxBytes: number): Writable {
     fd = undefined
     return fs.close(closing, settled)
   }
-  /** Rotates the file if `bytes` more would exceed the limit. */
+  /** Rotates the log file if `bytes` more would exceed its size limit. */
   const rotate = (bytes: number, settled: LineWritten): void => {
     if (sizeBytes === 0 || sizeBytes + bytes <= maxBytes) return settled()
     return close(() => {
       fs.rename(path, `${path}.1`, (error) => {
-        // If the rename fails, for example on a full disk, the file is emptied instead, so that it never exceeds its
-        // limit.
+        // If rotation cannot rename the log file, for example on a full disk, the file is emptied, so that it never
+        // exceeds its limit.
         if (error === null) return open(settled)
         return fs.truncate(path, 0, () => open(settled))
       })
