@@ -16,7 +16,7 @@ const days = (ms: number): string => (ms === 86_400_000 ? '1 day' : `${count(ms 
 const SECTIONS: Readonly<Record<string, readonly (readonly [what: string, limit: string])[]>> = {
   'Keys and transactions': [
     ['Key (a zero byte counts twice; etcd has no limit)', bytes(constant('storage/mvcc/', 'MAX_KEY_BYTES'))],
-    ['Request, including all keys and values', bytes(LIMITS.maxRequestBytes)],
+    ['Largest request, and so largest value or transaction', bytes(LIMITS.maxRequestBytes)],
     ['Response (`scan` paginates larger ranges)', bytes(constant('storage/mvcc/', 'MAX_RESPONSE_BYTES'))],
     ['Comparisons, or operations in one branch, of a transaction', count(constant('storage/mvcc/', 'MAX_TXN_OPS'))],
     ['The same in total, including nested transactions', count(constant('storage/mvcc/', 'MAX_TOTAL_TXN_OPS'))],
