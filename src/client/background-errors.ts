@@ -7,16 +7,16 @@ import { type ClientEnvironment, isTransient } from './wait-scope.ts'
 
 export interface ErrorReporter {
   report(error: unknown): void
-  /** Resets the error state after a success. */
+  /** Call after a success: restarts the grace period for transient errors and the rate limit on warnings. */
   isOver(): void
 }
 
 /** Transient errors cause a warning only after this long, which outlasts elections and restarts. */
 const TRANSIENT_GRACE_MS = 60_000
-/** The minimum interval between warnings with the same code. */
+/** The minimum interval between warnings with the same error code. */
 const QUIET_MS = 600_000
 
-/** `what` prefixes each warning, as in "the repeated job a of the queue b cannot be added". */
+/** Creates an error reporter. `what` prefixes each warning and names the background work that failed. */
 export function createErrorReporter(
   { clock, warn }: Pick<ClientEnvironment, 'clock' | 'warn'>,
   what: string,

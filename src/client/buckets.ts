@@ -35,7 +35,7 @@ import type { CallOptions } from './types.ts'
 export type BucketInfo = {
   readonly name: string
   readonly createdMs: number
-  /** Usage from the last nightly count, without delete markers. Absent for newer buckets. */
+  /** The bucket's usage at the last nightly count, without delete markers. Absent if it was created since. */
   readonly counts?: BucketCounts
 }
 export type AccessKeyInfo = {
@@ -48,12 +48,12 @@ export type BucketRight = 'read' | 'readwrite'
 /** A user of the `default` space, and their permission on a bucket. */
 export type BucketUser = { readonly name: string; readonly right: BucketRight }
 
-/** An object that is not fully readable, or would not be without the given servers. */
+/** An object that is not fully readable, or would not be after the simulated loss of some servers. */
 export type LostFileInfo = {
   readonly bucket: string
   readonly key: string
   readonly sizeBytes: number
-  /** Bytes that no server has. 0 if their servers are only unreachable, or listed in `without`. */
+  /** The object's bytes that no server has. 0 if their servers are only unreachable, or their loss is simulated. */
   readonly lostBytes: number
   /** The unreadable version's id. Absent if the object was written without versioning. */
   readonly version?: string
@@ -61,17 +61,17 @@ export type LostFileInfo = {
 
 export type FilesCheck = {
   readonly files: readonly LostFileInfo[]
-  /** More objects are affected than `limit` allowed to list. */
+  /** True if the list of unreadable objects was truncated at `limit`. */
   readonly hasMore: boolean
   /**
    * Each server's blob status. `late` counts blobs of which it has no complete replica yet, and `unchecked` those not
    * checked since it started. `isFull` means that its disk accepts no more.
    */
   readonly servers: readonly ServerBlobStats[]
-  /** The replicas of the object metadata (which includes small objects): now, and after losing `without`. */
+  /** The replica count of the object metadata (which includes small objects): now, and after the simulated loss. */
   readonly nameCopies: number
   readonly nameCopiesLeft: number
-  /** Replicas that no server is creating yet, for lack of space or because the target has not started. */
+  /** Blob replicas that no server is creating yet, for lack of disk space or because the target has not started. */
   readonly missing: number
 }
 
@@ -102,26 +102,26 @@ export type UndeleteOptions = CallOptions & {
   readonly dryRun?: boolean
   /** Also restores objects that a lifecycle rule deleted. */
   readonly expired?: boolean
-  /** Called for each restored object that a lifecycle rule will expire. */
+  /** Called for each restored object that a lifecycle rule will expire again. */
   readonly onExpiration?: (expiration: Expiration) => void
 }
 
 /** An object, or a folder (common prefix) whose key ends with a slash. */
 export type ListedFileInfo = {
   readonly key: string
-  /** Absent for a folder, like `modifiedMs`. */
+  /** The object's size. Absent for a folder, as is `modifiedMs`. */
   readonly sizeBytes?: number
   readonly modifiedMs?: number
 }
 export type FileList = {
   readonly entries: readonly ListedFileInfo[]
-  /** Pass as `after` to get the next page. Absent on the last page. */
+  /** The pagination cursor: pass it as `after` to get the next page. Absent on the last page. */
   readonly next?: string
 }
 export type ListFilesOptions = CallOptions & {
   /** Lists only keys with this prefix, such as `2026/`. */
   readonly prefix?: string
-  /** The previous page's `next`. */
+  /** The pagination cursor, from the previous page's `next`. */
   readonly after?: string
   /** The maximum entries per page. Default: 1,000. */
   readonly limit?: number
@@ -130,13 +130,13 @@ export type ListFilesOptions = CallOptions & {
 export type BucketSize = {
   readonly files: number
   readonly sizeBytes: number
-  /** The count is partial: there are more objects. */
+  /** True if counting stopped early, so the bucket has more objects than reported. */
   readonly hasMore: boolean
 }
 export type BucketSizeOptions = CallOptions & {
   /** Counts only objects whose keys have this prefix. */
   readonly prefix?: string
-  /** Stops after one request, even if the count is incomplete. */
+  /** Stops counting objects after one request, even if the count is incomplete. */
   readonly quick?: boolean
 }
 
@@ -153,11 +153,11 @@ export interface FileCalls {
     /** Lists the users, besides root, who have access to a bucket. */
     users(name: string, options?: CallOptions): Promise<readonly BucketUser[]>
     /**
-     * Sets a `default` user's permission on a bucket, which applies once authentication is enabled. Rejects with
-     * `invalid-request` if the user or bucket does not exist.
+     * Sets the bucket permission of a user of the `default` space; it applies once authentication is enabled. Rejects
+     * with `invalid-request` if the user or bucket does not exist.
      */
     allow(name: string, user: string, right: BucketRight, options?: CallOptions): Promise<void>
-    /** Revokes the user's permission. Rejects with `invalid-request` if there is none. */
+    /** Revokes a user's permission on a bucket. Rejects with `invalid-request` if there is none. */
     disallow(name: string, user: string, options?: CallOptions): Promise<void>
     /** Resolves with a bucket's versioning state and lifecycle rules. */
     versions(name: string, options?: CallOptions): Promise<BucketVersions>
@@ -197,7 +197,7 @@ export interface FileCalls {
     create(options?: CallOptions & { readonly user?: string }): Promise<AccessKeyInfo & { readonly secret: string }>
     /** Revokes an access key. It stops working by the time this resolves. */
     revoke(id: string, options?: CallOptions): Promise<void>
-    /** Lists all keys for root, and for other users their own. */
+    /** Lists access keys: all of them for root, and for other users their own. */
     list(options?: CallOptions): Promise<readonly AccessKeyInfo[]>
   }
 }

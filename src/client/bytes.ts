@@ -35,7 +35,7 @@ export function prefixEnd(prefix: Uint8Array): Uint8Array {
   for (let at = prefix.length - 1; at >= 0; at--) {
     const byte = prefix[at] as number
     if (byte === 0xff) continue
-    // `slice` of a Buffer shares its memory, so it would change the caller's prefix.
+    // Copy explicitly: `slice` of a Buffer shares memory, so the increment would change the caller's prefix.
     const end = Uint8Array.from(prefix.subarray(0, at + 1))
     end[at] = byte + 1
     return end

@@ -17,17 +17,17 @@ const LOST: Readonly<Record<number, FailureCode>> = {
   [GRPC_STATUS.resourceExhausted]: 'too-many-requests',
 }
 
-/** The classification of a failed attempt. */
+/** The classification of a failed RPC attempt. */
 export type Verdict = {
   readonly error: Failure
   readonly mayHaveEffect: boolean
   /** `elsewhere`: retry on another server now. `later`: retry after a backoff. `never`: do not retry. */
   readonly again: 'never' | 'elsewhere' | 'later'
-  /** If every server fails like this, fail fast instead of waiting. */
+  /** If every server returns this kind of error, the call fails fast instead of retrying until its deadline. */
   readonly isHopeless: boolean
   /** The server is healthy, and rejected only this call. */
   readonly isAnswer: boolean
-  /** Every server would reject this too, so watches and leases must fail instead of retrying. */
+  /** Every server would return the same error, so watches and leases must fail instead of retrying. */
   readonly isFinal: boolean
 }
 
@@ -37,7 +37,7 @@ export function classifyFailure(address: string, ended: CallResult, writes: bool
   const details = { endpoint: address, grpcCode: status.code }
   // Strip Skein's message prefix, which is noise after the address.
   const text = status.message.replace(/^skein: /, '')
-  // Connection errors already include the address.
+  // Prefix the server's address, unless the message already has it, as connection errors do.
   const message = text.includes(address) ? text : `${address}: ${text}`
   if (outcome === 'not-processed') {
     const error = withTlsHint(failure('unreachable', `no server answers at ${address}: ${status.message}`, details))
@@ -99,7 +99,7 @@ type Said = {
   readonly writes: boolean
 }
 
-/** Builds the error for a rejection. `said` is the server's code, and `code` the one to report. */
+/** Builds the error for a rejected call. `said` is the server's error code, and `code` the one to report. */
 function rejectionError(
   code: FailureCode,
   said: FailureCode,
@@ -132,7 +132,7 @@ const ELSEWHERE: ReadonlySet<FailureCode> = new Set<FailureCode>([
   'space-elsewhere',
   'stopping',
   'no-leader',
-  // Only that one server's disk is full.
+  // Worth a retry on another server: a full disk affects only the server that reported it.
   'disk-full',
   'timed-out',
   'outcome-unknown',
@@ -140,7 +140,7 @@ const ELSEWHERE: ReadonlySet<FailureCode> = new Set<FailureCode>([
 ])
 
 function againAfter(code: FailureCode, isServers: boolean): Verdict['again'] {
-  // Another endpoint may bypass this proxy. Only `request-too-large` would fail there as well.
+  // Retry a proxy's error at another endpoint, which may bypass the proxy. Only `request-too-large` is final.
   if (!isServers) return code === 'request-too-large' ? 'never' : 'elsewhere'
   if (LATER.has(code)) return 'later'
   return ELSEWHERE.has(code) ? 'elsewhere' : 'never'

@@ -83,7 +83,7 @@ export function connectClient(world: World, options: ClientOptions): Client {
       closed: closing.signal,
       time: createClusterTime(world, calls.connections),
       heard: () => ({ revision: calls.cluster.last.revision, atMs: calls.cluster.lastMs }),
-      // Wait at the leader: each server wakes one worker per job, so spreading out would cause spurious wake-ups.
+      // Workers long-poll the leader: each server wakes one worker per job, so using several would wake too many.
       awaitJob: createJobWaits(streamServersOf(calls, true, true), signals, closing.signal),
     }),
     ...createMemberCalls(call),
@@ -139,7 +139,7 @@ function openOnce<Space>(
   }
 }
 
-/** Replicas of an available space cannot deduplicate each other's writes, so these clients never resend one. */
+/** Replicas of an available space cannot deduplicate each other's writes, so the client never resends a write. */
 function createAvailableSpaces(world: World, options: ClientOptions): OpenedSpaces<AvailableSpace> {
   return openOnce((name) => {
     const own = { ...options, resendWrites: false, staysAtServer: true, metadata: inSpace(options.metadata, name) }
@@ -168,7 +168,7 @@ function createShardedSpaces(calls: Calls, onCall: ClientOptions['onCall']): Ope
   })
 }
 
-/** Uses two streams, with and without `requireLeader`, because a leaderless server rejects the whole stream. */
+/** Watches use two streams, with and without `requireLeader`, because a leaderless server rejects a whole stream. */
 function createWatches(calls: Calls, clientOf: () => Client): { watch: Client['watch']; close: () => void } {
   const led = createWatchStreams(streamServersOf(calls, true))
   const any = createWatchStreams(streamServersOf(calls, false))

@@ -102,7 +102,7 @@ export function checkedCodec<T>(what: string, codec: Codec<T> | undefined, warn:
     encode(value) {
       if (codec.encode === encodeJson) return encodeJson(value, warn)
       const encoded = codec.encode(value)
-      // A custom codec may handle a Map itself, so check for loss only if the output is `{}`.
+      // A custom codec may serialize a Map correctly, so warn of lost data only if its output is `{}`.
       const loss = isEmptyObject(encoded) ? jsonLossIn(value) : undefined
       if (loss !== undefined) warn?.('value-incomplete', describeLoss(loss))
       return encoded
@@ -121,7 +121,7 @@ function codecFailed(what: string, codec: Codec<never>, key: Uint8Array, revisio
   return new SkeinError(failure('codec-failed', message, { key: text(key), codec: codec.name, revision }), { cause })
 }
 
-/** Throws `codec-failed` if the value is a promise, or if the codec throws or returns anything but bytes. */
+/** Encodes a value. Throws `codec-failed` if it is a promise, or if the codec throws or returns anything but bytes. */
 export function encodeValue<T>(codec: Codec<T>, key: Uint8Array, value: T): Uint8Array {
   try {
     assertNotPromise('it', value)
@@ -135,7 +135,7 @@ export function encodeValue<T>(codec: Codec<T>, key: Uint8Array, value: T): Uint
   }
 }
 
-/** Throws `codec-failed` if the codec throws. `revision` is that of the value, for the error. */
+/** Decodes a value. Throws `codec-failed`, with the value's key and `revision`, if the codec throws. */
 export function decodeValue<T>(codec: Codec<T>, key: Uint8Array, revision: number, raw: Uint8Array): T {
   try {
     return codec.decode(raw)

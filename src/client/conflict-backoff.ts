@@ -1,7 +1,7 @@
 /** Jittered backoff for retrying a compare-and-swap after a conflict. */
 import type { World } from '../platform/world/index.ts'
 
-/** The maximum backoff per attempt made so far (linear growth). */
+/** The maximum backoff grows linearly, by this much per attempt. */
 const PAUSE_MS = 4
 
 /** Full jitter, so that conflicting clients do not collide again. */

@@ -111,7 +111,6 @@ export interface CoordinationCalls {
 type CoordinationParts = {
   /** Emits rate-limited warnings about API misuse. */
   readonly warnSparingly: Warn
-  /** Aborted when the client is closed. */
   readonly closed: AbortSignal
   readonly time: ClusterTime
   readonly ttlLeases: TtlLeases
@@ -140,7 +139,7 @@ export function createCoordination(
     return known
   }
   const names = createNames(SECTIONS)
-  /** Checks a name for collisions as a single key (`at`) or as a key prefix (`below`). */
+  /** Checks that a primitive's key (`at`) or key prefix (`below`) does not collide with another primitive's keys. */
   const at = (kind: string, name: Bytes): Bytes => {
     const key = text(toBytes('the name', name))
     names.useKey(`the ${kind} ${key}`, key)

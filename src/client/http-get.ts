@@ -11,11 +11,10 @@ export type HttpTextRequest = {
   readonly path: string
   readonly tls?: TlsOptions | undefined
   readonly timeoutMs: number
-  /** The maximum response size. */
   readonly maxBytes: number
 }
 
-/** Resolves with the body, or undefined on a timeout or any status but 200. */
+/** Sends a GET and resolves with the response body, or undefined on a timeout or any status but 200. */
 export function httpGetText(
   world: Pick<World, 'network' | 'clock'>,
   asked: HttpTextRequest,

@@ -4,7 +4,9 @@ import type { CallOptions } from './types.ts'
 export type GrantOptions = CallOptions & {
   /** The lease id, a non-zero int64. Default: chosen by the server. Rejects with `lease-exists` if it is taken. */
   readonly id?: bigint
-  /** If false, the lease expires unless it is renewed by `renew`. The default is true. */
+  /**
+   * Whether the client renews the lease automatically (default: true). If false, it expires unless `renew` is called.
+   */
   readonly keepAlive?: boolean
 }
 
@@ -13,7 +15,7 @@ export type LeaseTimes = {
   /** The remaining TTL, in whole seconds. */
   readonly ttlSeconds: number
   readonly grantedSeconds: number
-  /** The attached keys, if requested. */
+  /** The keys attached to the lease, if requested with `keys: true`. */
   readonly keys: readonly Uint8Array[]
   /** The name of the client that obtained the lease. Undefined on etcd, or if it gave none. */
   readonly name: string | undefined

@@ -4,7 +4,7 @@ import type { Expiration, RuleSummary } from '../protocol/wire/index.ts'
 const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`
 /** The caller formats dates, because the client does not use `Date`. */
 type FormatDay = (ms: number) => string
-/** Expirations beyond this are skipped: `Date` cannot format one that is millions of days away. */
+/** Later object expirations are not described: `Date` cannot format a day that is millions of days away. */
 const YEAR_10000_MS = 253_402_300_800_000
 
 export function describeRule(rule: RuleSummary, dayOf: FormatDay): string {

@@ -24,10 +24,10 @@ import {
 import type { AvailableWatches } from './available-watch.ts'
 import type { Call } from '../rpc/calls.ts'
 
-/** Restoring a counter takes two operations, and a request has at most 128. */
+/** Values per backup record. Restoring a counter takes two operations, and a request allows at most 128. */
 const RECORD_CHANGES = 60
 const RECORD_BYTES = 524_288
-/** How often a record is written, if outcomes are unknown, until it is verified to be applied exactly once. */
+/** The maximum attempts to restore one backup record when its writes keep failing with `outcome-unknown`. */
 const MAX_ATTEMPTS = 5
 
 export interface AvailableBackup {
@@ -46,7 +46,7 @@ export function createAvailableBackup(call: Call, all: AvailableWatches['all']):
       let changes: WireChange[] = []
       let sizeBytes = 0
       for await (const change of all()) {
-        // A reset before the first change is harmless.
+        // A watch reset is harmless while the backup has not read any value yet.
         if (change === undefined && changes.length === 0) continue
         if (change === undefined)
           throw new SkeinError(failure('connection-lost', 'the replica being backed up is lost: restart the backup'))
@@ -79,7 +79,7 @@ const IN_DOUBT: Failure = {
   hint: 'Delete the space and restore the backup again when all servers are up.',
 }
 
-/** Resolves with true once all connected replicas have the changes, or false if the outcome is unknown. */
+/** Writes restored values. True once all connected replicas have them, false if the outcome is unknown. */
 async function write(call: Call, changes: readonly WireChange[]): Promise<boolean> {
   const message = encodeAvailableWrite({ operations: changes.flatMap(operationsOf), copies: MAX_REPLICATION_FACTOR })
   try {
@@ -92,11 +92,11 @@ async function write(call: Call, changes: readonly WireChange[]): Promise<boolea
 }
 
 /**
- * Verifies on a fully caught-up replica that the changes were applied once. An earlier attempt that arrives later only
- * overwrites the same values, because every replica has them by then.
+ * Verifies on a fully caught-up replica that a backup record was applied once. A delayed earlier write of the record
+ * only overwrites the same values, because every replica has them by then.
  */
 async function isAppliedOnce(call: Call, changes: readonly WireChange[]): Promise<boolean> {
-  // Skip values with a TTL, which may have expired by now.
+  // Do not verify restored values that have a TTL: they may have expired by now.
   const lasting = changes.filter(({ leftMs }) => leftMs === 0)
   const asked = lasting.map(async ({ type, name, map, element, removed, sum, endingSum }) => {
     const message = encodeAvailableRead({ type, name, map, element, after: EMPTY, bounded: true, staleMs: 0 })

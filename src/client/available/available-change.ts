@@ -19,10 +19,10 @@ export type AvailableChange<T = string> =
         }
       /** `value` is undefined if the counter was deleted. From 2^53 it is rounded, and `exact` has the exact sum. */
       | { readonly type: 'counter'; readonly value: number | undefined; readonly exact?: bigint }
-      /** `has` says whether the element is in the set. */
+      /** A set element was added (`has` is true) or removed. */
       | { readonly type: 'set'; readonly element: T; readonly has: boolean; readonly bytes?: Uint8Array }
     ))
-  /** Changes may have been missed: discard all earlier events. All existing values follow. */
+  /** The watch may have missed changes: discard all earlier events. All existing values follow. */
   | { readonly type: 'reset' }
 
 export function isExact(sum: bigint): boolean {
@@ -50,8 +50,8 @@ export function changeOf<T>(codec: Codec<T>, change: WireChange | undefined): Av
 }
 
 /**
- * Adds the decoded field. If decoding fails, the field is a throwing, non-enumerable getter, so the change can still be
- * logged, spread and serialized.
+ * Adds a decoded value to a change event. If decoding fails, the value is a throwing, non-enumerable getter, so the
+ * event can still be logged, spread and serialized.
  */
 function withDecoded<Change extends object, Field extends string, Stored, Decoded>(
   change: Change,

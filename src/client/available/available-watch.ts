@@ -1,6 +1,6 @@
 /**
- * Watches on an available space, as async iterators. Each has its own stream (`failover-stream.ts`), which resumes from
- * the last token after a failover.
+ * Watches on an available space, as async iterators. Each has its own stream (`rpc/failover-stream.ts`), which
+ * continues from the last resume token after a failover.
  *
  * Guarantees: (1) every changed value is reported in its current state, and the newest state is eventually delivered;
  * (2) if changes may have been missed, `reset` is reported, followed by all existing values; (3) a slow consumer causes
@@ -24,13 +24,13 @@ import type { StreamPool } from '../rpc/stream-pool.ts'
 
 const READ_AHEAD_CHANGES = 1_000
 const READ_AHEAD_BYTES = 1024 * 1024
-/** Equals a replica's limit on watches across all its clients. */
+/** The maximum open watches per client and space. Equals a replica's limit across all its clients. */
 const MAX_WATCHES = 10_000
 const TOO_MANY: Failure = {
   ...failure('too-many-requests', `this client has ${MAX_WATCHES} watches of the space, and can open no more`),
   hint: 'Watch the prefix of many names instead of each name.',
 }
-/** Timeout for opening the stream, and for its first response. */
+/** Timeout for opening a watch's stream, and for the server's first response on it. */
 const OPEN_TIMEOUT_MS = 4_000
 
 export type AvailableWatchOptions<T = string> = {
@@ -44,7 +44,7 @@ export type AvailableWatchOptions<T = string> = {
   readonly after?: string
   /** The codec for registers and set elements. Default: `codecs.text`. */
   readonly codec?: Codec<T>
-  /** With `existing`: closes the watch once all existing values are reported. */
+  /** With `existing: true`, closes the watch once all existing values are reported. */
   readonly once?: boolean
   /** Cancels the watch; the iterator throws `cancelled`. */
   readonly signal?: AbortSignal
@@ -53,7 +53,7 @@ export type AvailableWatchOptions<T = string> = {
 type ShownWatch<Shown> = Omit<AvailableWatch, typeof Symbol.asyncIterator> & AsyncIterable<Shown>
 
 export interface AvailableWatch<T = string> extends AsyncIterable<AvailableChange<T>> {
-  /** Resolves once the watch is established. Rejects with the same error as the iterator. */
+  /** Resolves once the watch is established. Rejects if the watch fails or is closed before that. */
   readonly started: Promise<void>
   /** Resume token for the events consumed so far; pass it to a new watch as `after`. Undefined until there is one. */
   readonly token: string | undefined
@@ -69,7 +69,6 @@ export type AvailableWatchHost = {
 }
 
 type Opener = AvailableWatchHost & {
-  /** The `close` functions of the open watches. */
   readonly open: Set<() => void>
   /** Returns why no more watches can be opened, or undefined. */
   readonly refusal: () => Failure | undefined
@@ -88,10 +87,10 @@ function openAvailableWatch<Shown>(
   const wanted = { map, ...wantedOf(options), own: own.names() }
   const buffered: BufferedChange[] = []
   let bufferedBytes = 0
-  /** The resume token for the next stream. */
+  /** The watch's resume token, sent when its stream reconnects. */
   let after = tokenOf(options.after)
   let isExisting = options.existing ?? false
-  /** True once a server has responded. From then on the application may hold state that a reset invalidates. */
+  /** True once a server has responded to the watch. From then on, the application must be notified of watch resets. */
   let hasBegun = after.length > 0
   let handedOut = after
   let isPaused = false
@@ -104,7 +103,7 @@ function openAvailableWatch<Shown>(
   const started = new Promise<void>((resolve, reject) => {
     start = { resolve, reject }
   })
-  // The iterator throws the same error, so avoid an unhandled rejection.
+  // Avoid an unhandled rejection of `started`: the watch's iterator throws the same error.
   started.catch(() => undefined)
 
   const wake = (): void => {
@@ -138,8 +137,8 @@ function openAvailableWatch<Shown>(
     if (reset && hasBegun) keep(undefined, 0)
     hasBegun = true
     for (const change of changes) keep(change, bytesOf(change))
-    // Without a token, the application may have seen unreplicated values that could be lost with this replica. The next
-    // stream must then resend all existing values.
+    // If a response has no resume token, the application may have seen unreplicated values that could be lost with this
+    // replica. After a reconnect, the watch must then request all existing values again.
     after = token
     if (token.length > 0) {
       const last = buffered.at(-1)
@@ -252,7 +251,7 @@ function bytesOf({ name, element, values }: WireChange): number {
 
 export interface AvailableWatches {
   readonly open: <T>(map: Uint8Array, options: AvailableWatchOptions<T>) => AvailableWatch<T>
-  /** Yields all existing values. `undefined` is a reset, which invalidates everything yielded before. */
+  /** Yields all values of the space. `undefined` is a watch reset, which invalidates everything yielded before. */
   readonly all: () => AsyncIterable<WireChange | undefined>
   readonly close: () => void
 }

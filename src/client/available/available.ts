@@ -52,7 +52,7 @@ export type AvailableDeleteOptions = CallOptions & {
   readonly copies?: number
 }
 
-/** `copies` is the number of replicas on which the write is known to be durable. */
+/** A write's result. `copies` is the number of replicas on which the write is known to be durable. */
 export type Written = { readonly copies: number }
 
 export type AvailableWriteOptions = AvailableDeleteOptions & {
@@ -121,7 +121,7 @@ export type DeviceTokenOptions = CallOptions & {
   readonly read?: readonly Bytes[]
   /** Name prefixes that the device may read and write. */
   readonly write?: readonly Bytes[]
-  /** The token's lifetime. Default: 600. Tokens cannot be revoked. */
+  /** The device token's lifetime in seconds. Default: 600. Tokens cannot be revoked. */
   readonly ttlSeconds?: number
 }
 
@@ -225,7 +225,7 @@ export function createAvailableSpace(
   return { ...valuesIn(ask, NONE), backup, distance, map, deviceToken, devices }
 }
 
-/** `maps` holds the map's name as the caller passed it; it is empty at the top level. */
+/** Builds the value accessors of a map, or of the space's top level (then `map` and `maps` are empty). */
 function valuesIn(ask: Ask, map: Uint8Array, maps: readonly Bytes[] = []): AvailableValues {
   const place = (type: keyof typeof VALUE_TYPE, name: Bytes): ValueName => ({
     type: VALUE_TYPE[type],

@@ -12,12 +12,12 @@ import { CLOSED } from '../rpc/cancellation.ts'
 import { createFailoverStream } from '../rpc/failover-stream.ts'
 import type { StreamPool } from '../rpc/stream-pool.ts'
 
-/** Below the ten seconds after which a device retries. */
+/** Timeout of a proxied call. It is below the ten seconds after which an offline client retries. */
 const TIMEOUT_MS = 8_000
 
 export type PullListener = {
   readonly heard: (message: Uint8Array) => void
-  /** The stream has closed and the device must reconnect. `why` is the error, if any. */
+  /** Called when the pull stream closes and the offline client must reconnect. `why` is the error, if any. */
   readonly ended: (why: Failure | undefined) => void
 }
 
@@ -25,9 +25,9 @@ export type DeviceStream = { pause(): void; resume(): void; close(): void }
 
 export interface DeviceCalls {
   readonly warn: World['warn']
-  /** Forwards a batch of writes and resolves with the response. Rejects with `SkeinError`. */
+  /** Forwards an offline client's write batch and resolves with the response. Rejects with `SkeinError`. */
   push(token: string, message: Uint8Array, signal: AbortSignal): Promise<Uint8Array>
-  /** Streams changes from the servers until either side closes. */
+  /** Streams an available space's changes to an offline client until either side closes. */
   pull(token: string, message: Uint8Array, news: PullListener): DeviceStream
 }
 
@@ -37,7 +37,7 @@ export function createDeviceCalls(
 ): DeviceCalls & { close(): void } {
   const open = new Set<(why: Failure) => void>()
   let isClosed = false
-  // A header value must not end in whitespace, so omit the header if the token is empty.
+  // Omit the `authorization` header if the device token is empty: a header value must not end in whitespace.
   const metadataOf = (token: string): Metadata =>
     token === '' ? credentials.open : new Map([...credentials.open, ['authorization', `Bearer ${token}`]])
 
@@ -80,7 +80,7 @@ export function createDeviceCalls(
           heard(news)
         },
         onLost(refusal) {
-          // Only the device knows its resume position, so no failover once data has been delivered.
+          // Only the offline client knows its resume position, so a pull cannot fail over once it has delivered data.
           if (refusal !== undefined || hasBegun) end(refusal)
           else if (++failures > servers.connections.length)
             end(failure('unreachable', 'no server of the cluster has answered'))

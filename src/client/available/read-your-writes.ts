@@ -4,18 +4,18 @@
  */
 import type { AvailableWriteResponse, Dot } from '../../protocol/wire/index.ts'
 
-/** A dot is (actor id, sequence number). The latest dot is kept for at most this many actors. */
+/** The client keeps the dot (actor id, sequence number) of its latest write for at most this many actors. */
 const MAX_ACTORS = 16
 
 export interface OwnWrites {
   /** Returns the latest dot per actor. A replica that has a dot also has that actor's earlier ones. */
   names(): readonly Dot[]
-  /** Updates the dots from a response. */
+  /** Records the dot of this client's write from a server's response. */
   heard(answer: Partial<AvailableWriteResponse>): void
 }
 
 export function createOwnWrites(): OwnWrites {
-  /** The latest sequence number by actor id, least recently written first. */
+  /** The sequence number of this client's latest write, by actor id, least recently written first. */
   const numbers = new Map<bigint, number>()
 
   return {

@@ -8,7 +8,7 @@ import { jsonString, JsonWriter, messageFromJson, parseJson } from '../../protoc
 import type { AvailableSpace, DeviceTokenOptions } from './available.ts'
 import type { DeviceStream } from './device-calls.ts'
 
-/** Fits the largest value, 1.5 MiB, which grows by a third in JSON. */
+/** The request body limit. It fits the largest value, 1.5 MiB, which grows by a third as base64 in JSON. */
 const MAX_BODY_BYTES = 4 * 1_048_576
 
 type HeaderFields = Readonly<Record<string, string | readonly string[] | undefined>>
@@ -19,7 +19,7 @@ export type DeviceRequest = {
   readonly headers: HeaderFields
   readonly method?: string | undefined
   readonly url?: string | undefined
-  /** The body, if the framework has already read it. */
+  /** The request body, if the web framework has already read it. */
   readonly body?: unknown
   readonly raw?: DeviceRequest
   readonly on?: AddListener
@@ -140,7 +140,7 @@ async function sign(
     return answer(outgoing, 200, await space.deviceToken(allowed))
   } catch (error) {
     const [status] = error instanceof SkeinError ? (STATUS[error.code] ?? UNAVAILABLE) : [500]
-    // Log the application's error, but do not leak it to the device.
+    // Log why no device token could be issued, but do not leak the error to the offline client.
     space.devices.warn?.('SKEIN_DEVICES', `a device gets no token: ${messageOf(error)}`)
     return answer(outgoing, status === 503 ? 503 : 500, 'No token can be signed now.')
   }
@@ -181,7 +181,7 @@ function pull(space: AvailableSpace, token: string, message: Uint8Array, outgoin
   outgoing.on('close', () => stream.close())
 }
 
-/** Reads the body unless the framework already has. `done` gets undefined if it exceeds `MAX_BODY_BYTES`. */
+/** Reads the request body unless the web framework has. `done` gets undefined if it exceeds `MAX_BODY_BYTES`. */
 function readBody(request: DeviceRequest, incoming: DeviceRequest, done: (json: string | undefined) => void): void {
   const { body } = request
   if (body !== undefined && body !== null)

@@ -1,6 +1,6 @@
 /** Request batching: calls made while a request is in flight share the next one. A lone call is not delayed. */
 
-/** `run` returns one result per item, in order. If it rejects, every call in the batch rejects. */
+/** Batches calls to `run`, which returns one result per item, in order. If it rejects, so does the whole batch. */
 export function createBatcher<Item, Answer>(
   run: (items: readonly Item[]) => Promise<readonly Answer[]>,
   maxItems: number,

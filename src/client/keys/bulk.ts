@@ -9,7 +9,7 @@ import type { CallOptions } from '../types.ts'
 
 /** Operations per transaction; etcd's default limit is 128. */
 const MAX_OPERATIONS = 100
-/** Batch size limit, with a margin below the 1.5 MiB request limit. */
+/** Bytes per transaction, with a margin below the 1.5 MiB request limit. */
 const MAX_BYTES = 1_000_000
 
 /** Reads all `keys` at one revision and returns the entries in the same order. `read` builds each get operation. */
@@ -41,7 +41,7 @@ function atRevision<T>({ request, read }: Operation<T>, revision: number): Opera
   }
 }
 
-/** Runs the operations in order; each batch is atomic. See `KeyCalls.writeMany` for errors. */
+/** Writes in order, in batches that are each one transaction. See `KeyCalls.writeMany` for errors. */
 export async function writeMany(
   client: KeyCalls,
   operations: Iterable<Operation<unknown>>,

@@ -13,7 +13,7 @@ import type { KeyCalls } from './key-types.ts'
 import type { Operation } from './transaction.ts'
 
 export type Merged = {
-  /** Commits an operation that reads, or writes single keys. Rejects as it would in a transaction of its own. */
+  /** Commits a read or single-key write in a shared transaction. Rejects as it would in a transaction of its own. */
   <T>(operation: Operation<T>): Promise<{ readonly result: T; readonly revision: number }>
 }
 
@@ -53,7 +53,7 @@ type Merging = {
   /** Emits a warning, for helpers that receive only a client. */
   readonly warn?: Warn | undefined
 }
-/** The coalescing state is stored on the `txn` function under this key, so shallow copies of a client share it. */
+/** The property of a client's `txn` function that holds its coalescing state, so shallow copies share the state. */
 const MERGING: unique symbol = Symbol('merging')
 
 /** Enables call coalescing for a client. */
@@ -167,7 +167,7 @@ function onlyWrites(request: RequestOp): boolean {
   return request.type === 'txn' && request.txn.compare.length === 0 && request.txn.success.every(onlyWrites)
 }
 
-/** Commits a batch and settles each call's promise. Never rejects. */
+/** Commits coalesced calls as one transaction and settles each call's promise. Never rejects. */
 async function commit(txn: KeyCalls['txn'], parts: readonly MergedCall[]): Promise<void> {
   const [first] = parts
   if (parts.length === 1 && first !== undefined)

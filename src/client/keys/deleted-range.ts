@@ -30,7 +30,7 @@ export function deletedInterval<Range extends { readonly to?: unknown }>(
 ): Interval {
   checkDeletedRange(range, ['prefix', 'from', 'to'])
   const interval = intervalOf(range)
-  // An empty or "\0" `to` should match nothing, but etcd reads these as "single key" and "no upper bound".
+  // Reject a range end of "" or "\0": etcd reads these as "single key" and "no upper bound", not as an empty range.
   if (range.to !== undefined && interval.rangeEnd.length <= 1 && !interval.rangeEnd[0])
     reject('the end of the range is empty or a zero byte; leave it out to delete up to the last key')
   return interval

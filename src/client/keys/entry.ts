@@ -29,15 +29,15 @@ export interface Entry<T> {
 
 type Shown = { readonly [Field in 'key' | 'value' | 'createRevision' | 'modRevision' | 'version' | 'lease']?: unknown }
 
-/** The fields to show. A deletion (version 0) has no value, and a codec may fail on empty bytes. */
+/** An entry's fields for logs and JSON. Omits the value of a deletion (version 0): a codec may fail on empty bytes. */
 function shown(entry: Entry<unknown>, valueOf: (entry: Entry<unknown>) => unknown): Shown {
   const { key, createRevision, modRevision, version, lease } = entry
   return { key, ...(version > 0 && { value: valueOf(entry) }), createRevision, modRevision, version, lease }
 }
 
 /**
- * Hooks for `JSON.stringify`, which would throw on the bigint, and `console.log`, which would print a getter.
- * Non-enumerable, so that spreading and deep equality ignore them.
+ * An entry's hooks for `JSON.stringify`, which would throw on the bigint lease id, and `console.log`, which would print
+ * `value` as a getter. Non-enumerable, so that spreading and deep equality ignore them.
  */
 const DISPLAY_METHODS: PropertyDescriptorMap = {
   toJSON: {
@@ -52,7 +52,7 @@ const DISPLAY_METHODS: PropertyDescriptorMap = {
         try {
           return entry.value
         } catch (error) {
-          // Print a decoding error instead of throwing it: the entry may be logged to debug exactly that.
+          // Print a decoding error instead of throwing it: the entry may be logged to debug that very error.
           return error
         }
       })

@@ -18,7 +18,7 @@ export type HistoryOptions = Keys &
 
 export type PastChange = {
   readonly type: 'put' | 'delete'
-  /** For a deletion, only the key and `modRevision` (the deleting revision) are set. */
+  /** The changed key and its value. For a deletion, only the key and `modRevision` (the deleting revision) are set. */
   readonly kv: KeyValue
   /**
    * Unix time of the change by the servers' clocks, up to about a second late. Undefined if the cluster did not record

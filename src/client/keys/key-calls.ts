@@ -109,12 +109,12 @@ function checkNewKeys({ success = [], failure = [] }: Partial<TxnRequest>): void
   }
 }
 
-/** Whether the transaction has Skein's `take` extension, which is never nested. */
+/** Whether a transaction has a `take` operation (Skein's extension for claiming jobs), which is never nested. */
 function takesJobs({ success }: TxnRequest): boolean {
   return success.some(({ type }) => type === 'take')
 }
 
 function written<T extends { readonly header?: ResponseHeader }>(response: T): WriteAnswer<T> {
-  // Mutate in place: the response is not shared, and copying it would cost more than the encoding.
+  // Add `revision` in place: the response is not shared, and copying it would cost more than encoding the request.
   return Object.assign(response, { revision: response.header?.revision ?? 0 })
 }

@@ -22,8 +22,8 @@ import type { Operation, Transaction } from './transaction.ts'
 
 export type TouchOptions = CallOptions & {
   /**
-   * A recently read entry for the key. Skips the read, so that most calls need no round trip. Changes since that read
-   * may be missed, but a deleted key is never recreated.
+   * A recently read entry for the key. With it, `touch` skips reading the key and usually needs no round trip. Changes
+   * since that read may be missed, but a deleted key is never recreated.
    */
   readonly known?: Pick<Entry<unknown>, 'keyBytes' | 'lease'> | undefined
 }

@@ -47,7 +47,7 @@ export type Deletion<T> = { readonly deleted: number; readonly previous: readonl
 export type Naming = {
   readonly prefix: Uint8Array
   readonly keyOf: (key: Bytes) => Uint8Array
-  /** Like `keyOf`, for writes: throws `invalid-request` if the key is not well-formed Unicode. */
+  /** Prefixes a key that is to be written. Throws `invalid-request` if it is not well-formed Unicode. */
   readonly newKeyOf: (key: Bytes) => Uint8Array
   readonly intervalOf: (range: ViewRange) => Interval
 }

@@ -56,7 +56,6 @@ export function createScan<E>(
   wrap: (kv: KeyValue) => E,
 ): Scan<E> {
   let { revision } = options
-  /** The cluster id from the first page. */
   let clusterId = 0n
 
   async function* pages(): AsyncGenerator<readonly E[], void, undefined> {

@@ -109,7 +109,7 @@ const KINDS: Readonly<Record<RequestOp['type'], true>> = {
   none: true,
 }
 
-/** Type guard for untrusted input; never throws. Checks more than `request`, which HTTP responses also have. */
+/** Type guard for operations; never throws. A `request` field is not enough, as HTTP responses have one too. */
 export function isOperation(given: unknown): given is Operation<unknown> {
   try {
     const { request, read } = (given ?? {}) as Partial<Operation<unknown>>
@@ -132,7 +132,7 @@ function requestOf(operation: Operation<unknown>): RequestOp {
   throw new SkeinError(failure('invalid-request', message))
 }
 
-/** Narrows a response to the expected kind, or throws `protocol-error`. */
+/** Narrows a transaction operation's response to the expected type, or throws `protocol-error`. */
 export function expected<Kind extends ResponseOp['type']>(
   response: ResponseOp | undefined,
   kind: Kind,
@@ -150,7 +150,7 @@ export interface Relations<V> {
   lessThan(operand: V): Comparison
 }
 
-/** Compares on one key. A missing key has no value, and its version, revisions and lease are 0. */
+/** Builds transaction compares for one key. A missing key has no value, and its version, revisions and lease are 0. */
 export interface When<T> {
   exists(): Comparison
   missing(): Comparison

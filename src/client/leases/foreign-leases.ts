@@ -16,7 +16,6 @@ export interface ForeignLeases {
 /** A lease's granted TTL and its expiry on the monotonic clock; undefined if unknown. */
 type ForeignLeaseTimes = { readonly grantedSeconds: number; readonly endMs: number } | undefined
 
-/** Cache size, in leases. The cache is cleared when full. */
 const MAX_CACHED = 1_000
 
 export function createForeignLeases(

@@ -11,7 +11,7 @@ import type { Signals } from '../rpc/abort-signals.ts'
 import type { CallOptions } from '../types.ts'
 
 const TIMEOUT_MS = 10_000
-/** The TTL assumed until the first response. A server that is silent for a third of it triggers a failover. */
+/** The lease TTL assumed until the first keep-alive response. A third of it without a response triggers a failover. */
 const ASSUMED_TTL_MS = 3_000
 
 type Caller = { readonly sinceMs: number; readonly settle: (result: number | SkeinError) => void }
@@ -20,7 +20,7 @@ type Caller = { readonly sinceMs: number; readonly settle: (result: number | Ske
 export type Renewed = { readonly askedMs: number; readonly ttlMs: number } | Failure
 
 export interface LeaseRenewals {
-  /** Resolves with the lease's TTL in seconds. */
+  /** Renews a lease once and resolves with its TTL in seconds. */
   renew(id: bigint, clusterId: bigint, options: CallOptions | undefined): Promise<number>
 }
 

@@ -1,11 +1,10 @@
 /**
- * Sends the keep-alives of all of a client's leases over one stream with failover (`failover-stream.ts`). A lease is
- * renewed after a third of its TTL; no response within another third triggers a failover.
+ * Sends the keep-alives of all of a client's leases over one stream with failover (`rpc/failover-stream.ts`). A lease
+ * is renewed after a third of its TTL; no response within another third triggers a failover.
  *
  * Guarantees: (1) validity is counted from when the last acknowledged keep-alive was sent, so a lease never lasts
- * longer here than in the cluster; (2) a loss is reported once, on the server's word or on local expiry; (3) one
- * message per renewal, one timer for all leases.
- * Source: etcd 3.4 `clientv3/lease.go`.
+ * longer here than in the cluster; (2) a lost lease is reported once, when a server says so or it expires locally; (3)
+ * one message per renewal, one timer for all leases. Source: etcd 3.4 `clientv3/lease.go`.
  */
 import type { Failure } from '../../platform/base/index.ts'
 import { failure } from '../../platform/base/index.ts'
@@ -27,10 +26,10 @@ const MAX_TIMEOUT_MS = 4_000
 
 export type TrackedLease = {
   readonly id: bigint
-  /** The granting cluster. A lease with the same id in another cluster is a different lease. */
+  /** The cluster that granted the lease. A lease with the same id in another cluster is a different lease. */
   readonly clusterId: bigint
   ttlMs: number
-  /** Local expiry time. All times here are on the client's monotonic clock. */
+  /** When the lease expires, on the client's monotonic clock, as are the other times of a tracked lease. */
   validUntilMs: number
   /** When the next keep-alive is due. */
   dueMs: number
@@ -38,9 +37,7 @@ export type TrackedLease = {
   askedMs: number | undefined
   /** If false, the lease is not renewed, but its expiry is still reported. */
   isKept: boolean
-  /** Called once, when the lease is lost. */
   readonly lose: (why: Failure) => void
-  /** Called after each renewal. */
   readonly onRenewed?: (askedMs: number) => void
 }
 
@@ -63,7 +60,9 @@ type KeepAliveState = {
   readonly all: Map<bigint, TrackedLease>
   /** Leases with an outstanding keep-alive, in send order, which is also response order. */
   readonly unanswered: Set<TrackedLease>
-  /** Outstanding responses for removed leases, by id. They must not renew a lease re-added under that id. */
+  /**
+   * Keep-alive responses still due for removed leases, by lease id. They must not renew a lease re-added under that id.
+   */
   readonly ignored: Map<bigint, number>
   timer: { readonly atMs: number; readonly handle: Timer } | undefined
   isClosed: boolean
@@ -148,7 +147,7 @@ function lose(all: KeepAliveState['all'], lease: TrackedLease, why: Failure): vo
   lease.lose(why)
 }
 
-/** Handles a lost stream: outstanding keep-alives become due at once on the next one. */
+/** Handles a lost keep-alive stream: unanswered keep-alives are resent as soon as it reconnects. */
 function onStreamLost({ clock, stream, all, unanswered, ignored }: KeepAliveState, refusal: Failure | undefined): void {
   const [first] = unanswered
   unanswered.clear()

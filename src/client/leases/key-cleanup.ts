@@ -9,7 +9,9 @@ import type { ClientEnvironment } from '../wait-scope.ts'
 import { createScope } from '../wait-scope.ts'
 
 export interface KeyCleanup {
-  /** Runs the deletion `giveUp`, retrying in the background. Resolves after the first attempt, even a failed one. */
+  /**
+   * Deletes a key by calling `giveUp`, retrying in the background. Resolves after the first attempt, even if it fails.
+   */
   leave(key: Uint8Array, lease: Lease, giveUp: () => Promise<void>): Promise<void>
   /** Resolves once no deletion of this key is pending, or the signal aborts. */
   awaitDeletion(key: Uint8Array, signal: AbortSignal): Promise<void>

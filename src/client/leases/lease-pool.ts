@@ -9,9 +9,9 @@ import type { Lease } from '../lease-types.ts'
 import type { ClientEnvironment } from '../wait-scope.ts'
 
 const IDLE_TIMEOUT_MS = 10_000
-/** Pool size. Leases beyond it are revoked on release. */
+/** The maximum number of pooled leases. Further leases are revoked when their lock is released. */
 const MAX_POOLED = 100
-/** Longer leases are not pooled: they would linger if the client exited before revoking them. */
+/** Leases with a longer TTL are not pooled: they would linger if the client exited before revoking them. */
 const MAX_TTL_SECONDS = 60
 /** A pooled lease with less than this fraction of its TTL left is not reused. */
 const MIN_REMAINING_FRACTION = 0.5
@@ -63,7 +63,7 @@ export function createLeasePool({ clock, signals }: Pick<ClientEnvironment, 'clo
           remove(spare)
           end(lease)
         }),
-        // Closing the client aborts the lease. Cancel the timer then, so that the process can exit.
+        // Closing the client aborts the lease's signal. Cancel its idle timer then, so that the process can exit.
         off: signals.on(lease.signal, () => remove(spare)),
       }
       spares.add(spare)

@@ -77,7 +77,9 @@ export function createLeases(
     }
   }
 
-  /** The response's TTL is negative if the lease does not exist, or (etcd) has expired but is not yet revoked. */
+  /**
+   * Calls LeaseTimeToLive. The TTL is negative if the lease does not exist, or (etcd) expired but is not yet revoked.
+   */
   const timesOf = (
     id: bigint,
     options?: CallOptions & { readonly keys?: boolean },

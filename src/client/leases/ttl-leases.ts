@@ -39,7 +39,7 @@ export function createTtlLeases(grantLease: LeaseCalls['grantLease']): TtlLeases
       throw new SkeinError(failure('invalid-request', message))
     }
     const known = await (leases.get(ttlSeconds) ?? grant(ttlSeconds))
-    // Another call may have replaced the lease meanwhile.
+    // Use the shared lease if it has enough time left. If not, a concurrent call may already have granted a new one.
     if (isEnough(known, ttlSeconds)) return known
     const latest = await leases.get(ttlSeconds)
     return latest !== undefined && isEnough(latest, ttlSeconds) ? latest : grant(ttlSeconds)

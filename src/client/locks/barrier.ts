@@ -122,13 +122,15 @@ export function createDoubleBarrier(
     deleteRange: { key, rangeEnd: EMPTY, prevKv: false },
   })
 
-  /** Deletes a stale `ready` key left by crashed parties, which would let the next round pass without waiting. */
+  /** Deletes a stale `ready` key left by crashed parties, which would open the double barrier's next round at once. */
   const clean = async (signal: AbortSignal): Promise<void> => {
     const compare = [absent(line.key, line.rangeEnd)]
     await client.txn({ compare, success: [remove(ready)], failure: [] }, { signal })
   }
 
-  /** Creates `ready` only while this client's key exists, so that the last party to leave cleans it up. */
+  /**
+   * Opens the barrier by creating its `ready` key, only while this party's key exists, so the last to leave deletes it.
+   */
   const begin = async (place: WaiterKey, signal: AbortSignal): Promise<void> => {
     const success: readonly RequestOp[] = [{ type: 'put', put: { ...PUT_DEFAULTS, key: ready } }]
     const { succeeded } = await client.txn({ compare: [stillExists(place).compare], success, failure: [] }, { signal })
@@ -136,7 +138,7 @@ export function createDoubleBarrier(
       throw new SkeinError(failure('lease-lost', 'the place at the barrier is gone, and its lease with it'))
   }
 
-  /** Deletes this client's key. The last party also deletes `ready`, to reset the barrier. */
+  /** Deletes this party's waiter key. The last party also deletes the `ready` key, to reset the barrier. */
   const withdraw = async (key: Uint8Array): Promise<void> => {
     const others = [absent(line.key, key), absent(keyAfter(key), line.rangeEnd)]
     await client.txn({ compare: others, success: [remove(key), remove(ready)], failure: [remove(key)] })
@@ -148,7 +150,7 @@ export function createDoubleBarrier(
       const { scope, ground } = await startHold(world, client, what, options)
       const key = waiterKey(waiters, ground.lease.id)
       const goAway = async (): Promise<void> => {
-        // The key may exist even if the response to its creation was lost.
+        // Always delete this party's waiter key: it may exist even if the response to its creation was lost.
         await leaving.leave(key, ground.lease, async () => withdraw(key))
         await ground.giveBack()
       }
@@ -163,7 +165,7 @@ export function createDoubleBarrier(
           else await nextChange(client, everything, revision, scope.signal)
         }
       } catch (error) {
-        // Capture the cause first: cleanup revokes the lease, which would mask it.
+        // Determine why entering failed before the cleanup, which revokes the lease and would mask the cause.
         const why = scope.explain(error)
         await goAway()
         throw why
@@ -171,8 +173,8 @@ export function createDoubleBarrier(
         scope.end()
       }
       /**
-       * The revision just before this client left. Later entrants are in the next round and wait for this client, so
-       * waiting for them would deadlock.
+       * The revision just before this client left the barrier. Parties that entered later are in the next round and
+       * wait for this client, so waiting for them would deadlock.
        */
       let lastOfRound: number | undefined
       return {
