@@ -19,10 +19,10 @@ import { createSimServer, MOVED_PORT, PORT, type SharedCluster, type SimServer }
 import { createFaultTriggers, type FaultTriggers } from './fault-triggers.ts'
 import type { Simulation } from './sim/simulation.ts'
 
-/** Name of the simulated non-member process that connects to servers. */
+/** Name of the simulated process, not a cluster member, that sends random bytes to servers in the `nonsense` fault. */
 export const STRANGER = 'stranger'
 
-/** Server addresses after an address change. Clients know them from the start. */
+/** The servers' addresses after a `move` fault. Clients are configured with them from the start of the run. */
 export const movedAddresses = (count: number): readonly string[] =>
   Array.from({ length: count }, (_, i) => `S${i + 1}:${MOVED_PORT}`)
 
@@ -39,7 +39,7 @@ export interface SimCluster {
   join(name: string, options?: Partial<ServerOptions>): SimServer
   /** The server with the highest term among those that consider themselves leader. */
   leader(): SimServer | undefined
-  /** Violations so far, such as two leaders in one term or a failed restart. */
+  /** Invariant violations found so far, such as two leaders in one term or a failed restart. */
   readonly problems: readonly string[]
   readonly elections: number
   /** The Raft configurations currently in use. */
@@ -50,7 +50,7 @@ export interface SimCluster {
   misplacedCopies(): readonly string[]
   /** Reports spaces that lost their quorum through member removal. */
   strandedSpaces(): readonly string[]
-  /** Number of servers eligible for replicas: neither drained nor being replaced. */
+  /** Number of servers eligible to host replicas: neither drained nor being replaced. */
   ableServers(): number
   /** Id of the replica that serves the space on this server, if it is running. */
   copyAt(name: string, space: string): MemberId | undefined
@@ -58,11 +58,17 @@ export interface SimCluster {
   readonly writesAt: (name: string, space: string) => ReadonlyMap<bigint, number> | undefined
   /** Fault trigger points in any Raft group. */
   readonly moments: Pick<FaultTriggers, 'await'>
-  /** Fault trigger points in the home group only, at which `facts` is up to date with the server's status. */
+  /**
+   * Fault trigger points in the home Raft group only. When one fires, the observed Raft state (`facts`) is as recent as
+   * the server's status.
+   */
   readonly homeMoments: Pick<FaultTriggers, 'await'>
 }
 
-/** `first` numbers the first server; it is above 1 if the simulation has other clusters. */
+/**
+ * Starts a simulated cluster of `count` servers. `first` is the number in the first server's name, above 1 if the
+ * simulation has other clusters.
+ */
 export function createSimCluster(
   simulation: Simulation,
   count: number,
@@ -118,7 +124,7 @@ export function createSimCluster(
     const { reason, address } = { ...details }
     const isOther = changed.has(name) || changed.has(String(address).replace(/:\d+$/, ''))
     if (isOther && reason === 'instance') return true
-    // Garbage from the non-member process can look like a handshake from another version.
+    // Random bytes sent by the `nonsense` fault can look like a handshake from another protocol version.
     return String(address).startsWith(`${STRANGER}:`) || simulation.excusesRefusal(name, String(address))
   }
 
@@ -186,7 +192,7 @@ export function createSimCluster(
   }
 }
 
-/** Picks the highest term, because a deposed leader may not have stepped down yet. */
+/** Returns the leader with the highest term, because a deposed leader may not have stepped down yet. */
 function leaderOf(servers: readonly SimServer[]): SimServer | undefined {
   let best: { readonly server: SimServer; readonly term: number } | undefined
   for (const server of servers) {

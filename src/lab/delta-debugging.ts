@@ -5,7 +5,7 @@
  * this skips testing each chunk alone, since one chunk is rarely the whole cause.
  */
 
-/** Returns whether the failure still occurs with only these items. */
+/** Returns whether the test still fails with only these items of its input. */
 export type Fails<Item> = (items: readonly Item[]) => Promise<boolean>
 
 /**

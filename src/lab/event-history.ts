@@ -1,10 +1,13 @@
-/** Summarizes a run as the console would, from its servers' own event histories. */
+/** Builds a simulated run's incident timeline, as the web console shows it, from the servers' own event histories. */
 import { mergeHistories, incidentReportOf, type Incident } from '../ops/health/index.ts'
 import type { EventHistoryResponse } from '../protocol/wire/index.ts'
 import type { SimServer } from './sim-server.ts'
 import { EPOCH_MS } from './sim/clock.ts'
 
-/** Returns events newest first, in simulated time. Sends no requests, so the trace is unaffected. */
+/**
+ * Returns the run's incidents newest first, in simulated time. Sends no requests, so the simulation's trace is
+ * unaffected.
+ */
 export function eventHistoryOf(servers: readonly SimServer[], nowMs: number): readonly Incident[] {
   const answers = servers.flatMap(
     ({ name, running, removed }): readonly [string, EventHistoryResponse | undefined][] => {

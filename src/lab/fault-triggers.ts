@@ -36,7 +36,10 @@ export const MEMBERSHIP_TRIGGERS: readonly Moment[] = ['joint', 'regroups', 'reg
 export interface FaultTriggers {
   /** Returns an observer for one incarnation of a server. */
   observer(server: string): ReplicaObserver
-  /** Calls `hear` once, in the turn in which a server next reaches this trigger point. Returns a cancel function. */
+  /**
+   * Calls `hear` once, synchronously, the next time any server reaches the trigger point `moment`. Returns a cancel
+   * function.
+   */
   await(moment: Moment, hear: (server: string) => void): () => void
 }
 

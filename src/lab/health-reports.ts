@@ -18,7 +18,7 @@ const RECHECK_ELECTION_TIMEOUTS = 6.5
 const HEALTHY_TIMEOUT_MS = 15_000
 
 export interface HealthChecker {
-  /** Stops polling. */
+  /** Stops polling the servers' health endpoints. */
   stop(): void
   /** Waits until these servers report healthy. On timeout, returns what they report instead. */
   awaitHealthy(servers: readonly SimServer[]): Promise<readonly string[]>
@@ -75,8 +75,8 @@ export function createHealthChecker(
   const again = (): void => {
     if (isOver) return
     for (const server of cluster.servers) askServer(server)
-    // A status is most likely wrong mid-write, while entries are not yet durable. Use only the home group's writes:
-    // during a space's, it may know of a commit that its observers have not seen.
+    // A server's status is most likely wrong mid-write, while entries are not yet durable. Check only on the home Raft
+    // group's writes: during another group's, the server may know of a commit that the lab has not observed.
     cluster.homeMoments.await('write', checkStatus)
     simulation.at(simulation.nowMs + POLL_INTERVAL_MS, again)
   }

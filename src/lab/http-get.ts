@@ -6,7 +6,10 @@ const TIMEOUT_MS = 1_000
 
 export type HttpReply = { readonly status: number; readonly body: string }
 
-/** `onReply` gets undefined if no complete response arrives within a second. */
+/**
+ * Sends an HTTP GET over the simulated network. `onReply` gets undefined if no complete response arrives within a
+ * second.
+ */
 export function httpGet(
   { network, clock }: Pick<World, 'network' | 'clock'>,
   address: Address,

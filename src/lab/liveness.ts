@@ -15,7 +15,10 @@ import type { Nemesis } from './faults/nemesis.ts'
 import type { SimCluster, SimServer } from './cluster.ts'
 import type { Simulation } from './sim/simulation.ts'
 
-/** Time limit per write. Allows for an election or two, and for catching up after earlier faults. */
+/**
+ * Time limit for each probe write of the liveness check. Allows for an election or two, and for catching up after
+ * earlier faults.
+ */
 export const PROGRESS_MS = 10_000
 const WRITES = 3
 const CALL_MS = 4_000

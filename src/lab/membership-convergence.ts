@@ -23,7 +23,10 @@ export async function awaitStableMembership(
   let servers: readonly SimServer[] = []
   let problems: readonly string[] = ['members: nobody says who they are']
   const hasAskedOthers = new Set<string>()
-  /** Non-members. Each has been started here, and stays down if the cluster rejected it. */
+  /**
+   * Servers that are not cluster members. This loop has started each once, and leaves it down if the cluster rejected
+   * it.
+   */
   let outside: readonly SimServer[] = []
   while (problems.length > 0 && simulation.nowMs < end) {
     await simulation.sleep(200)
@@ -45,7 +48,7 @@ export async function awaitStableMembership(
     for (const member of members) {
       const name = member.joining === true ? nameOf(member, cluster) : undefined
       if (name === undefined || hasAskedOthers.has(name)) continue
-      // The join was committed, but the response was lost.
+      // The server's join was committed but the response was lost, so make it ask the other members again.
       hasAskedOthers.add(name)
       cluster.servers.find((server) => server.name === name)?.member?.askOthers()
     }

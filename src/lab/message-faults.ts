@@ -34,7 +34,7 @@ export type MessageEffect = {
 export interface SimMessages {
   /** Creates the server's peer transport on each start. */
   readonly createLinks: CreateLinks
-  /** Starts an effect and returns a function that removes it. */
+  /** Starts a fault on the server's inbound Raft messages, and returns a function that heals it. */
   impair(effect: MessageEffect): () => void
 }
 
@@ -52,7 +52,7 @@ const MAX_REPLAY_DELAY_MS = 80
 export function createSimMessages(draws: Draws): SimMessages {
   const effects = new Set<MessageEffect>()
   let items = 0
-  /** Maximum of each parameter over the active effects. */
+  /** Maximum of each probability and delay over the active message faults. */
   let most = { lost: 0, repeated: 0, late: 0, latestMs: 0 }
   const settle = (): void => {
     most = { lost: 0, repeated: 0, late: 0, latestMs: 0 }

@@ -18,7 +18,10 @@ type Kinds = 'cut-client' | 'slow-reader' | 'repeated-requests' | 'stolen-sessio
 /** Client indexes are drawn below this, and wrap around if there are fewer clients. */
 const MAX_CLIENTS = 8
 const EVERY_MS = numberFrom(1, 3_600_000)
-/** Written only by the session thief. It is in the watched range, because watchers must receive every revision. */
+/**
+ * Written only by the `stolen-sessions` fault. The key is in the range that clients watch, because watchers must
+ * receive every revision.
+ */
 const THIEFS_KEY = 'k-thief'
 
 export const CLIENT_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: KindOf<Kind> } = {
@@ -97,7 +100,7 @@ export const CLIENT_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: KindO
 const PREFACES = ['\0skein\r\n', 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n', 'GET /', ''] as const
 const MAX_GARBAGE_BYTES = 2_000
 
-/** Sends a valid preface and random bytes, then closes the connection or leaves it open. */
+/** Sends a server a valid protocol preface followed by random bytes, then closes the connection or leaves it open. */
 function sendGarbage(simulation: Simulation, address: string, draws: Draws, item: number): void {
   const { world } = simulation.process(STRANGER)
   const opening = utf8(PREFACES[draws.integer(item, PREFACES.length)] as string)

@@ -8,7 +8,7 @@ import { DONE, type KindOf, repeat, resolveAll, withTarget } from './kind.ts'
 
 type Kinds = 'clock-drift' | 'clock-leap' | 'clock-freeze' | 'wall-jump' | 'wall-offset' | 'wall-freeze' | 'wall-strobe'
 
-/** About 30 years. */
+/** The largest clock jump that a fault plan may specify: about 30 years. */
 const MAX_SKEW_MS = 1e12
 const HOUR_MS = 3_600_000
 

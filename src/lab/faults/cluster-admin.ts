@@ -14,7 +14,7 @@ export interface ClusterAdmin {
 
 const CALL_MS = 2_000
 
-/** Connects to each cluster lazily. */
+/** Creates the admin client that sends membership changes. It connects to each cluster on first use. */
 export function createClusterAdmin(
   process: string,
   { simulation }: Pick<FaultEnvironment, 'simulation'>,

@@ -11,7 +11,7 @@ import { type KindOf, resolve, resolveAll, type FaultContext, undoAll } from './
 
 type Kinds = 'lost-disk' | 'flipped-bits' | 'misdirected-writes' | 'missing-files' | 'lying-syncs' | 'old-image'
 
-/** The directories of all files of a member, of its log, and of its storage engine. */
+/** A server's data directory, and its subdirectories for the WAL and the storage engine. */
 const PARTS = { all: 'data', log: 'data/log', engine: 'data/engine' } as const
 
 export const LOSS_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: KindOf<Kind> } = {
@@ -66,7 +66,10 @@ export const LOSS_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: KindOf<
   }),
 }
 
-/** Defines an undetectable data-loss fault, which only specific scenarios use. */
+/**
+ * Defines a data-loss fault that servers cannot detect, such as an fsync that persists nothing. Only specific scenarios
+ * use these.
+ */
 function undetectable(happen: (server: SimServer) => () => void): KindOf<'lying-syncs' | 'old-image'> {
   return {
     weight: 0,

@@ -19,7 +19,7 @@ type Failing = { readonly target: Target; readonly chance: number }
 const impair = (stage: FaultContext, target: Target, effect: DiskEffect): (() => void) | undefined =>
   withTarget(stage, target, ({ process }) => process.disk.impair(effect))
 
-/** Defines a fault that makes some of these operations fail, or all of them. */
+/** Defines a fault that makes the given disk operations fail with some probability, up to 1. */
 function failing(...operations: readonly DiskOperation[]): KindOf<'read-errors' | 'write-errors' | 'sync-errors'> {
   return {
     weight: 0.4,

@@ -12,7 +12,7 @@ export type FaultEnvironment = {
   readonly clients: readonly string[]
   /** Returns the current lock holder, if the scenario has a lock. */
   readonly holder?: () => string | undefined
-  /** Called with the name of a server that has just been started to join. */
+  /** Called with the name of each new server that is started to join the cluster. */
   readonly onJoin?: (server: string) => void
   /** Called with the name of each process that a fault hits. */
   readonly onTarget?: (process: string) => void

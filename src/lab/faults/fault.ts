@@ -14,7 +14,10 @@ import type { Moment } from '../fault-triggers.ts'
  */
 export type Target = number | 'leader' | 'there'
 
-/** `readdress` moves the new member to another machine. `remove` removes it and re-adds it as a voter. */
+/**
+ * A membership change to a member that was added but has not started. `readdress` moves it to another machine; `remove`
+ * removes it and re-adds it as a voter.
+ */
 export type NewcomerChange = 'promote' | 'readdress' | 'remove' | 'replace'
 
 type Damage = {
@@ -24,11 +27,11 @@ type Damage = {
   readonly restarts: boolean
 }
 
-/** The parameters of each kind. */
+/** The parameters of each fault kind. */
 export interface FaultParams {
   /**
-   * Kills the processes, and restarts them when the fault ends. Also a power loss unless `keepWrites`. With `silent`,
-   * peers are not notified.
+   * Kills the servers, and restarts them when the fault ends. Unsynced writes may be lost unless `keepWrites`. With
+   * `silent`, peers get no TCP reset.
    */
   readonly crash: { readonly targets: readonly Target[]; readonly keepWrites: boolean; readonly silent: boolean }
   /**
@@ -44,7 +47,7 @@ export interface FaultParams {
   readonly stop: { readonly target: Target }
   /** Pauses the processes (SIGSTOP) until the fault ends. Their kernels keep running. */
   readonly pause: { readonly targets: readonly Target[] }
-  /** Makes each turn of the process take this long. */
+  /** Simulates a slow CPU: each event-loop turn of the server takes `turnMs`. */
   readonly 'slow-processor': { readonly target: Target; readonly turnMs: number }
   /** Restarts the server with different settings, and again with the old ones when the fault ends. */
   readonly reconfigure: {
@@ -54,7 +57,7 @@ export interface FaultParams {
     readonly keepEntries: number
     readonly segmentBytes: number
   }
-  /** Restarts the servers at new addresses, with an updated peer list. Used only by the `moved` scenario. */
+  /** Restarts the servers at new addresses, with an updated peer list. Used only by the address-change scenario. */
   readonly move: { readonly targets: readonly Target[]; readonly downMs: number }
   /** Partitions the targets from all other servers. Traffic is held (`hold`) or connections are reset (`reset`). */
   readonly isolate: {
@@ -94,17 +97,20 @@ export interface FaultParams {
   readonly 'narrow-links': { readonly target: Target; readonly bytesPerMs: number }
   /** Holds all of a server's traffic, and delivers it at once when the fault ends. */
   readonly stall: { readonly target: Target }
-  /** With this probability, truncates a chunk to or from the server and resets its connection. */
+  /** With probability `chance`, truncates a TCP chunk to or from the server and resets its connection. */
   readonly 'broken-frames': { readonly target: Target; readonly chance: number }
-  /** With this probability, flips one bit in a chunk between the server and a peer. */
+  /** With probability `chance`, flips one bit in a TCP chunk between the server and a peer. */
   readonly 'changed-bytes': { readonly target: Target; readonly chance: number }
-  /** With this probability, replays an earlier chunk between the server and a peer, possibly on another connection. */
+  /**
+   * With probability `chance`, replays an earlier TCP chunk between the server and a peer, possibly on another
+   * connection.
+   */
   readonly 'replayed-bytes': { readonly target: Target; readonly chance: number }
-  /** Drops each Raft message with this probability. */
+  /** Drops each Raft message with probability `chance`. */
   readonly 'lost-messages': { readonly chance: number }
-  /** Duplicates each Raft message with this probability. */
+  /** Duplicates each Raft message with probability `chance`. */
   readonly 'repeated-messages': { readonly chance: number }
-  /** With this probability, delays a Raft message by up to `latestMs`, reordering it. */
+  /** With probability `chance`, delays a Raft message by up to `latestMs`, reordering it. */
   readonly 'late-messages': { readonly chance: number; readonly latestMs: number }
   /** A Byzantine server. Never in a generated plan, because Raft does not tolerate one. */
   readonly liar: { readonly target: Target; readonly lie: 'votes-for-all' | 'keeps-nothing' }
@@ -117,15 +123,17 @@ export interface FaultParams {
    * none.
    */
   readonly 'cut-client': { readonly client: number | 'holder'; readonly otherwise: number }
-  /** A client reads its sockets only at this interval. */
+  /** A slow client that reads from its sockets only once every `everyMs`. */
   readonly 'slow-reader': { readonly client: number; readonly everyMs: number }
-  /** Replays the latest write, with the same session and sequence number, to any server. */
+  /**
+   * Resends the latest client write, with the same session and sequence number, to any server, to test deduplication.
+   */
   readonly 'repeated-requests': { readonly everyMs: number }
   /** Sends a different write under another client's session, with its sequence number plus `ahead`. */
   readonly 'stolen-sessions': { readonly everyMs: number; readonly ahead: number }
   /** An unknown client sends a valid protocol preface followed by random bytes. */
   readonly nonsense: { readonly target: Target; readonly everyMs: number }
-  /** The wall and monotonic clocks run at this rate; 1 is correct. */
+  /** Clock drift: the server's wall and monotonic clocks run at `rate` times true speed. */
   readonly 'clock-drift': { readonly target: Target; readonly rate: number }
   /** The wall and monotonic clocks jump forward, firing all due timers at once, election timeouts included. */
   readonly 'clock-leap': { readonly targets: readonly Target[]; readonly byMs: number }
@@ -133,7 +141,7 @@ export interface FaultParams {
   readonly 'clock-freeze': { readonly target: Target }
   /** The wall clock jumps, forward or back, and stays there. */
   readonly 'wall-jump': { readonly target: Target; readonly byMs: number }
-  /** The wall clock shows another time, until the fault ends. */
+  /** The server's wall clock is off by `byMs` until the fault ends. */
   readonly 'wall-offset': { readonly target: Target; readonly byMs: number }
   readonly 'wall-freeze': { readonly target: Target }
   /** The wall clock flips repeatedly between the true time and an offset. */
@@ -141,13 +149,13 @@ export interface FaultParams {
   readonly 'slow-disk': { readonly target: Target; readonly factor: number }
   /** Disk operations hang until the fault ends. */
   readonly 'stalled-disk': { readonly target: Target }
-  /** Each read, write or sync respectively fails with an I/O error with this probability. */
+  /** Disk reads, writes or fsyncs, respectively, fail with an I/O error with probability `chance`. */
   readonly 'read-errors': { readonly target: Target; readonly chance: number }
   readonly 'write-errors': { readonly target: Target; readonly chance: number }
   readonly 'sync-errors': { readonly target: Target; readonly chance: number }
-  /** With this probability a read returns a flipped bit. The error is transient. */
+  /** With probability `chance`, a disk read returns a flipped bit. The stored data stays intact. */
   readonly 'wrong-reads': { readonly target: Target; readonly chance: number }
-  /** The operating system returns fewer bytes than it is asked for. */
+  /** Short reads: a disk read returns fewer bytes than requested. */
   readonly 'short-reads': { readonly target: Target }
   /**
    * fsync succeeds but persists nothing, so a power loss reverts to the fault's start. Servers cannot detect it, so
@@ -163,7 +171,7 @@ export interface FaultParams {
   readonly 'lost-disk': { readonly target: Target }
   /** Flips `count` bits in the server's files. `restarts` also cuts power, so the files are read again. */
   readonly 'flipped-bits': Damage
-  /** `count` earlier writes landed at the wrong offset, overwriting other data. */
+  /** Misdirected writes: `count` earlier disk writes landed at the wrong offset, overwriting other data. */
   readonly 'misdirected-writes': Damage
   /**
    * Cuts power and deletes the files of the WAL, the storage engine or both. The remaining files show that the server
@@ -209,21 +217,24 @@ export type FaultOf<Kind extends FaultKind> = {
   readonly atMs: number
   /** When the fault is healed. Default: when all faults are. Instantaneous faults ignore it. */
   readonly untilMs?: number
-  /** A trigger: from `atMs` on, the fault waits for a server to reach this point, and is injected `afterMs` later. */
+  /**
+   * Optional trigger: from `atMs` on, the fault waits for a server to reach the given Raft state, and is injected
+   * `afterMs` later.
+   */
   readonly when?: FaultTrigger
   readonly params: FaultParams[Kind]
 }
 
 export type Fault = { readonly [Kind in FaultKind]: FaultOf<Kind> }[FaultKind]
 
-/** The faults are sorted by `atMs`. The order in the list decides between equal times. */
+/** A run's faults, sorted by `atMs`. Faults with equal times are injected in list order. */
 export type FaultPlan = readonly Fault[]
 
 /** An injected fault with its actual time instead of a trigger, so it can be replayed in a plan. */
 export type FaultThatCame = Fault & {
-  /** The affected processes. */
+  /** Names of the processes that the fault hit. */
   readonly on: readonly string[]
 }
 
-/** How many faults of each kind there were. */
+/** The number of injected faults of each kind. */
 export type FaultCounts = Partial<Record<FaultKind, number>>

@@ -22,24 +22,27 @@ export type FaultContext = FaultEnvironment & {
 }
 
 export interface KindOf<Kind extends FaultKind> {
-  /** Relative frequency in generated plans; 0 for never. */
+  /** Relative frequency of this fault kind in generated fault plans; 0 for never. */
   readonly weight: number
   /**
-   * Duration, as a multiple of the mean gap between faults: 0 if instantaneous, Infinity if it lasts until all are
-   * healed.
+   * The fault's duration, as a multiple of the mean gap between faults: 0 if instantaneous, Infinity if it lasts until
+   * all faults are healed.
    */
   readonly relativeDuration: number
-  /** Says which values each parameter may have. */
+  /** A validator for each of the fault's parameters. */
   readonly fields: Fields<FaultParams[Kind]>
   draw(chance: FaultRandom): FaultParams[Kind]
   /** Injects the fault and returns a function that heals it, or undefined if there was no target. */
   inject(stage: FaultContext, params: FaultParams[Kind]): (() => void) | undefined
 }
 
-/** The heal function of instantaneous faults. */
+/** The no-op heal function that instantaneous faults return. */
 export const DONE = (): void => {}
 
-/** Resolves a target to a server. Undefined if there is none, for example without a leader. */
+/**
+ * Resolves a fault's target to a server. Undefined if there is none, for example if the target is `leader` and the
+ * cluster has no leader.
+ */
 export function resolve({ cluster, there, onTarget }: FaultContext, target: Target): SimServer | undefined {
   const isThere = target === 'there' && there !== undefined
   const server = isThere
@@ -51,22 +54,25 @@ export function resolve({ cluster, there, onTarget }: FaultContext, target: Targ
   return server
 }
 
-/** Resolves targets to distinct servers. */
+/** Resolves a fault's targets to distinct servers. */
 export function resolveAll(stage: FaultContext, targets: readonly Target[]): readonly SimServer[] {
   const found = targets.map((target) => resolve(stage, target)).filter((server) => server !== undefined)
   return [...new Set(found)]
 }
 
-/** A Skein server, as opposed to a user's process. */
+/** A Skein server, whose Raft messages can be intercepted, as opposed to a process running a user's code. */
 type Member = SimServer & { readonly messages: SimMessages }
 
-/** The servers with peer traffic; empty for a single server. */
+/** Returns the servers that exchange Raft messages; empty for a single-server cluster. */
 export function members({ cluster }: FaultContext): readonly Member[] {
   const found = cluster.servers.filter((server): server is Member => server.messages !== undefined)
   return found.length < 2 ? [] : found
 }
 
-/** Calls `act` with the server that the target means. Returns undefined if there is none. */
+/**
+ * Resolves a fault's target to a server and calls `act` on it. Returns the heal function, or undefined if there is no
+ * such server.
+ */
 export function withTarget(
   stage: FaultContext,
   target: Target,
@@ -76,7 +82,7 @@ export function withTarget(
   return server === undefined ? undefined : (act(server) ?? DONE)
 }
 
-/** Impairs both directions between two processes, which may be servers or clients. */
+/** Applies a network fault to both directions of the link between two processes, which may be servers or clients. */
 export function impairBetween(
   { simulation }: FaultContext,
   one: string,
@@ -151,7 +157,10 @@ export class FaultRandom {
     return u < (this.#isAimed ? 0.8 : 0.4) ? 'leader' : server
   }
 
-  /** Usually one server, sometimes several or all. A cluster-wide power loss exposes data that no server had synced. */
+  /**
+   * Draws a fault's targets: usually one server, sometimes several or all. A cluster-wide power loss exposes data that
+   * no server had synced.
+   */
   targets(): readonly Target[] {
     const first = this.target()
     const u = this.fraction()
@@ -161,14 +170,17 @@ export class FaultRandom {
     return Array.from({ length: count }, (_, i) => (offset + i) % this.servers)
   }
 
-  /** Returns one server, often the leader, or several. It returns all of them only if there is just one. */
+  /**
+   * Draws one side of a partition: one server, often the leader, or several, but never all servers of a multi-server
+   * cluster.
+   */
   some(): readonly Target[] {
     const first = this.target()
     if (this.fraction() < 0.5) return [first]
     return this.order().slice(0, Math.max(1, this.integer(this.servers)))
   }
 
-  /** Returns the positions of all servers in random order (Fisher and Yates). */
+  /** Returns the indexes of all servers in random order (Fisher–Yates shuffle). */
   order(): readonly number[] {
     const places = Array.from({ length: this.servers }, (_, i) => i)
     for (let left = places.length; left > 1; left--) {

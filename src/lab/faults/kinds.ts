@@ -1,4 +1,4 @@
-/** The table of all kinds of fault. If a kind has no entry here, the code does not compile. */
+/** The definition of every fault kind. The mapped type makes a missing entry a compile error. */
 import { CLIENT_KINDS } from './clients.ts'
 import { CLOCK_KINDS } from './clocks.ts'
 import { DISK_KINDS } from './disks.ts'

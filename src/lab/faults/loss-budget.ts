@@ -9,9 +9,11 @@ import type { MemberId } from '../../platform/base/index.ts'
 import type { Config } from '../../raft/index.ts'
 
 export interface LossBudget {
-  /** Reserves a loss for this member. Returns false if the budget does not allow it. */
+  /**
+   * Reserves permission for this member to lose its data. Returns false if too many voters would then have lost data.
+   */
   take(member: MemberId): boolean
-  /** Releases the reservation if the member lost nothing after all. */
+  /** Returns the member's reservation to the data-loss budget, if it lost no data after all. */
   giveBack(member: MemberId): void
 }
 
@@ -40,5 +42,5 @@ export function createLossBudget(
   }
 }
 
-/** Allows any loss, for runs that deliberately exceed the cluster's fault tolerance. */
+/** A budget that allows any data loss, for runs that deliberately exceed the cluster's fault tolerance. */
 export const NO_BUDGET: LossBudget = { take: () => true, giveBack() {} }

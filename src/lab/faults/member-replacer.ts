@@ -10,16 +10,19 @@ import { createClusterAdmin } from './cluster-admin.ts'
 import type { FaultEnvironment } from './environment.ts'
 
 export interface Repairer {
-  /** Starts the replacement, and retries until the new member is a voter or another server has taken over. */
+  /**
+   * Starts replacing a member that lost its disk, and retries until the new member is a voter or another server has
+   * taken over.
+   */
   replace(server: SimServer): void
-  /** Resolves with any problems once all replacements are complete. */
+  /** Resolves with any problems once all member replacements are complete. */
   finished(): Promise<readonly string[]>
 }
 
 const PAUSE_MS = 100
 /** A replacement member that has not started by then is abandoned: its operator never got the response. */
 const ABANDONED_MS = 5_000
-/** How long repairs may take after the end of all faults. */
+/** Time limit for member replacements to complete after all faults have healed. */
 const REPAIR_TIMEOUT_MS = 60_000
 
 /**
@@ -34,7 +37,7 @@ export function createRepairer(setting: Pick<FaultEnvironment, 'simulation'>): R
   const problems: string[] = []
   const admin = createClusterAdmin('repairer', setting)
 
-  /** Takes one step. Returns true when nothing is left to do. */
+  /** Performs the next step of replacing this server's member. Returns true when the replacement is complete. */
   const step = async (server: SimServer, state: State): Promise<boolean> => {
     const ask = async <T>(call: (asked: Client) => Promise<T>): Promise<T | SkeinError> =>
       admin.ask(server.member?.endpoints ?? [], call)
@@ -59,13 +62,13 @@ export function createRepairer(setting: Pick<FaultEnvironment, 'simulation'>): R
       const own = here.find(({ id }) => id === server.running?.memberId)
       return own !== undefined && !own.isLearner && own.joining !== true && own.name !== ''
     }
-    // An unnamed member has not started yet. It is the successor, unless it is the lost member itself.
+    // A member without a name has not started yet. It is the replacement, unless it is the member that lost its disk.
     if (here.some(({ name, id }) => name === '' && id !== server.member?.id)) {
       state.isRenewed = true
       server.member?.renew()
       return false
     }
-    // The successor may have lost its disk too. Remove it before replacing the old member again.
+    // The replacement member may have lost its disk too. Remove it before replacing the old member again.
     const [old] = here
     const successor = here.find(({ joining }) => joining === true) ?? abandoned(members, old, state)
     if (successor !== undefined) await ask(async (asked) => asked.memberRemove(successor.id))

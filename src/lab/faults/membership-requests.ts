@@ -12,7 +12,7 @@ export type MembershipRequests = {
   readonly free: string[]
   /** Members whose removal the cluster has confirmed. */
   readonly removedIds: Set<bigint>
-  /** The new addresses of members that were given another one before they started. */
+  /** New peer URLs, by member id, of members whose address was updated before their first start. */
   readonly newUrls: Map<bigint, string>
 }
 
@@ -45,12 +45,15 @@ export async function announce(
   how: HowAdded,
 ): Promise<bigint | 'refused' | 'unknown'> {
   const answer = await ask(orders, async (asked) => asked.memberAdd({ peerUrls: [urlOf(name)], ...how }))
-  // After an unknown outcome a member may have this address, so reuse it only after a rejection.
+  // If `memberAdd` had an unknown outcome, a member may hold this address, so reuse the machine only after a rejection.
   if (answer === 'refused') orders.free.unshift(name)
   return typeof answer === 'string' ? answer : (answer.member?.id ?? 'unknown')
 }
 
-/** Resolves with the member as the cluster has it after the change, or undefined if the outcome is unknown. */
+/**
+ * Applies a membership change to a member that has not started yet. Resolves with the resulting member, or undefined if
+ * the outcome is unknown.
+ */
 export async function changeNewcomer(
   orders: MembershipRequests,
   newcomer: Newcomer,
@@ -85,7 +88,7 @@ export async function changeNewcomer(
   return { id, name: other }
 }
 
-/** Returns where the list of members differs from what the cluster has confirmed. */
+/** Reports where the cluster's member list contradicts acknowledged removals and address updates. */
 export async function differences(orders: MembershipRequests): Promise<readonly string[]> {
   const { removedIds, newUrls } = orders
   if (removedIds.size + newUrls.size === 0) return []

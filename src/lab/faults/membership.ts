@@ -7,7 +7,7 @@ import type { Operator } from './operator.ts'
 
 type Kinds = 'add-member' | 'change-newcomer' | 'promote-learner' | 'replace-member' | 'remove-member'
 
-/** How many servers that join mid-run can be targets. Fewer may have joined. */
+/** How many servers that join mid-run can be targets of membership faults. Fewer may have joined. */
 const JOINED = 3
 const NEWCOMER_CHANGES: readonly NewcomerChange[] = ['promote', 'readdress', 'remove', 'replace']
 
@@ -72,7 +72,10 @@ function memberFrom(chance: FaultRandom): Target {
   return typeof target === 'number' ? chance.integer(chance.servers + JOINED) : target
 }
 
-/** `about` is the server that the change is about, or undefined if there was nothing to change. */
+/**
+ * Records `about`, the server affected by a membership change, as the fault's target. It is undefined if nothing
+ * changed.
+ */
 function noteTarget({ onTarget }: FaultContext, about: string | undefined): (() => void) | undefined {
   if (about === undefined) return undefined
   onTarget?.(about)

@@ -54,12 +54,12 @@ function everywhere(stage: FaultContext, effect: MessageEffect): (() => void) | 
 }
 
 const LIARS: { readonly [Lie in FaultParams['liar']['lie']]: Listener } = {
-  /** Votes for every candidate, even if the candidate's log is behind. */
+  /** A Byzantine server that votes for every candidate, even one whose log is behind. */
   'votes-for-all'(heard) {
     if (heard.type !== 'vote') return undefined
     return [{ ...answeringTo(heard), type: 'voteReply', preVote: heard.preVote, granted: true }]
   },
-  /** Acknowledges entries without keeping them. */
+  /** A Byzantine follower that acknowledges log entries without storing them. */
   'keeps-nothing'(heard) {
     const answering = answeringTo(heard)
     if (heard.type === 'heartbeat')

@@ -15,7 +15,10 @@ export interface Nemesis {
   readonly came: readonly FaultThatCame[]
   /** Heals all faults permanently and restarts every server that is down. */
   mend(): void
-  /** Injects these faults now, uncounted, until the returned function is called. Only valid after `mend`. */
+  /**
+   * Injects these faults now, without counting them in `injected`, until the returned function is called. Only valid
+   * after `mend` has healed the plan's faults.
+   */
   inflict(faults: FaultPlan): () => void
   /** Counts of the membership changes that the plan caused. */
   readonly changes: Readonly<Changes>
@@ -27,7 +30,10 @@ export interface Nemesis {
 const TRIGGER_TIMEOUT_MS = 400
 const MEMBERSHIP_TRIGGER_TIMEOUT_MS = 1_500
 
-/** Call it before the run starts. `budget` limits data loss, by default to what the cluster tolerates. */
+/**
+ * Schedules the injection of a fault plan; call it before the run starts. `budget` limits data loss, by default to what
+ * the cluster tolerates.
+ */
 export function startNemesis(
   setting: FaultEnvironment,
   plan: FaultPlan,
@@ -109,7 +115,7 @@ function injectFault<Kind extends Fault['kind']>(
   stage: FaultContext,
   fault: Fault & { kind: Kind },
 ): (() => void) | undefined {
-  // The cast is safe because the table pairs each kind with its parameters.
+  // The cast is safe because `KINDS` pairs each fault kind with its parameter type.
   return (KINDS[fault.kind].inject as (stage: FaultContext, params: unknown) => (() => void) | undefined)(
     stage,
     fault.params,

@@ -10,7 +10,7 @@ import { impairBetween, type KindOf, resolve, type FaultContext, withTarget, und
 
 type Kinds = 'slow-links' | 'slow-pair' | 'far-away' | 'narrow-links' | 'stall' | 'reset-connections' | 'reset-clients'
 
-/** One hour. A longer delay would be a partition. */
+/** The largest added link latency, one hour. A longer delay would amount to a partition. */
 const MAX_DELAY_MS = 3_600_000
 /** The time that light takes from Earth to Mars when the two are nearest. */
 const MARS_MS = 182_126

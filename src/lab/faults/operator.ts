@@ -14,7 +14,10 @@ import type { FaultEnvironment } from './environment.ts'
 /** The limit on joins per run. `MAX_SERVERS` limits the cluster's size. */
 const MAX_JOINS = 8
 const MAX_SERVERS = 8
-/** How often the member list is polled after healing, until it matches the acknowledged changes. */
+/**
+ * The maximum number of times the member list is polled, after faults heal, until it matches the acknowledged
+ * membership changes.
+ */
 const MAX_POLLS = 50
 const READ_EVERY_MS = 200
 
@@ -23,10 +26,16 @@ const MACHINES: readonly string[] = Array.from({ length: MAX_JOINS }, (_, i) => 
 /** The addresses of all servers that may join. Clients know them from the start. */
 export const JOINED_ADDRESSES: readonly string[] = MACHINES.map(addressOf)
 
-/** Counts of changes: `joined` counts servers started, the others changes that the cluster acknowledged. */
+/**
+ * Counts of membership changes. `joined` counts servers started; the other fields count changes that the cluster
+ * acknowledged.
+ */
 export type Changes = { joined: number; learners: number; promoted: number; replaced: number; removed: number }
 
-/** Each method starts a change and returns the affected server's name, or undefined if there is nothing to do. */
+/**
+ * The simulated operator. Each method starts a membership change and returns the affected server's name, or undefined
+ * if there is nothing to do.
+ */
 export interface Operator {
   /** Starts a server that joins by itself and is promoted once caught up. */
   join(): string | undefined
@@ -39,7 +48,7 @@ export interface Operator {
   /** Adds a member, and changes it again before its server starts for the first time. */
   changeNewcomer(how: FaultParams['change-newcomer'], replaced: SimServer | undefined): string | undefined
   readonly changes: Readonly<Changes>
-  /** Waits for all changes, then reports where the member list contradicts acknowledged ones. */
+  /** Waits for all membership changes, then reports where the member list contradicts acknowledged ones. */
   finished(): Promise<readonly string[]>
 }
 
@@ -123,7 +132,7 @@ export function createOperator(
     remove(server) {
       const id = server.member?.id
       // Removing a healthy member while another has just failed can lose the quorum. The leader may not know yet, so
-      // ask the budget.
+      // check the data-loss budget.
       if (id === undefined || server.removed || !budget.take(memberId(id))) return undefined
       const work = async (): Promise<void> => {
         const answer = await ask(orders, async (asked) => asked.memberRemove(id), server.member?.endpoints)
@@ -167,7 +176,7 @@ export function createOperator(
     async finished() {
       while (open.size > 0) await Promise.all(open)
       let problems = await differences(orders)
-      // The responding server may be stale.
+      // Retry: the server that returned the member list may be stale.
       for (let asked = 1; problems.length > 0 && asked < MAX_POLLS; asked++) {
         await setting.simulation.sleep(READ_EVERY_MS)
         problems = await differences(orders)

@@ -1,7 +1,7 @@
 /** Validates fault parameters, so that errors in a hand-written plan are reported before the run. */
 
 export interface Field {
-  /** Completes the sentence "must be …". */
+  /** Describes the parameter's valid values, completing the error message "must be …". */
   readonly is: string
   readonly accepts: (value: unknown) => boolean
 }
@@ -9,7 +9,7 @@ export interface Field {
 /** Describes every parameter of one kind of fault. */
 export type Fields<Params> = { readonly [Name in keyof Params]-?: Field }
 
-/** No scenario has this many servers. */
+/** Upper bound on a fault's server indexes and list lengths. No scenario has this many servers. */
 const MAX_TARGETS = 100
 
 export const FLAG: Field = { is: 'true or false', accepts: (value) => typeof value === 'boolean' }
@@ -52,12 +52,12 @@ export function either(one: Field, other: Field): Field {
   return { is: `${one.is}, or ${other.is}`, accepts: (value) => one.accepts(value) || other.accepts(value) }
 }
 
-/** Makes a parameter optional, for plans that predate it. */
+/** Makes a fault parameter optional, so that plans saved before it existed stay valid. */
 export function maybe(field: Field): Field {
   return { is: field.is, accepts: (value) => value === undefined || field.accepts(value) }
 }
 
-/** Returns why `params` do not fit these fields, or undefined if they do. */
+/** Validates a fault's parameters. Returns an error message, or undefined if they are valid. */
 export function validateParams(fields: Readonly<Record<string, Field>>, params: object): string | undefined {
   const given = new Map<string, unknown>(Object.entries(params))
   for (const [name, { is, accepts }] of Object.entries(fields)) {

@@ -14,19 +14,19 @@ import { MEMBER_KINDS } from './membership.ts'
 export type PlanOptions = {
   readonly seed: Seed
   readonly servers: number
-  /** No fault comes before this time. */
+  /** Start of the simulated time range in which faults are injected, inclusive. */
   readonly fromMs: number
-  /** No fault comes at this time or later. */
+  /** End of the simulated time range in which faults are injected, exclusive. */
   readonly untilMs: number
   /** Fault kinds to exclude. */
   readonly without?: ReadonlySet<FaultKind>
   /** Restricts the plan to these kinds, with relative weights. Overrides `without`. */
   readonly weights?: Readonly<Partial<Record<FaultKind, number>>>
-  /** The fraction of kinds to enable, in (0, 1]. Random by default. */
+  /** The fraction of fault kinds to enable, in (0, 1]. Random by default. */
   readonly share?: number
   /** The fraction of faults that wait for a trigger. Default 0. */
   readonly aimed?: number
-  /** The triggers to draw from; duplicates weigh more. By default `write` is the most frequent. */
+  /** The fault trigger points to draw from; duplicates weigh more. By default `write` is the most frequent. */
   readonly moments?: readonly Moment[]
   /** The mean time between two faults is drawn from this range. */
   readonly gapsMs?: readonly [number, number]
@@ -48,13 +48,13 @@ const DEFAULT_TRIGGERS: readonly Moment[] = [
 /** Faults that interrupt a server between the steps of a membership change. */
 const INTERRUPTIONS: readonly FaultKind[] = ['crash', 'crash-in-recovery', 'stop', 'pause', 'isolate']
 const STEPS: readonly Moment[] = ['regroups', 'regrouped', 'regrouped', 'joint']
-/** Scales `aimed` down for membership changes. */
+/** Scales down the fraction of triggered faults (`aimed`) for membership changes. */
 const CHANGES_AIMED = 0.4
-/** The fraction of membership change kinds enabled per seed. It is high because there are few. */
+/** The fraction of membership change kinds enabled per seed. It is high because there are only a few such kinds. */
 const CHANGES_KEPT = 0.85
 const CHANGES = FAULT_KINDS.filter((kind) => kind in MEMBER_KINDS)
 const OTHERS = FAULT_KINDS.filter((kind) => !(kind in MEMBER_KINDS))
-/** A sanity limit on parsed plans; generated ones are smaller. */
+/** A sanity limit on the number of faults in a parsed plan; generated plans are smaller. */
 const MAX_FAULTS = 10_000
 
 export function drawPlan(options: PlanOptions): FaultPlan {
@@ -64,8 +64,8 @@ export function drawPlan(options: PlanOptions): FaultPlan {
   const weightOf = weights === undefined ? usual : given
   const faults = drawKinds(options, OTHERS, weightOf, gapsMs)
   if (changesMs !== undefined) {
-    // Membership changes are drawn separately, so they do not affect other faults. They ignore the given triggers, some
-    // of which only such a change fires.
+    // Membership changes are drawn separately, so they do not affect other faults. They ignore the caller's triggers,
+    // some of which fire only during a membership change.
     const { moments: _, ...rest } = options
     const drawn = { ...rest, aimed: aimed * CHANGES_AIMED, share: CHANGES_KEPT }
     faults.push(...drawKinds(drawn, CHANGES, usual, changesMs))
@@ -75,7 +75,7 @@ export function drawPlan(options: PlanOptions): FaultPlan {
   return faults.sort((a, b) => a.atMs - b.atMs)
 }
 
-/** Draws the faults of these kinds. `weightOf` says how often each kind comes compared with the others. */
+/** Generates the plan's faults of the given kinds. `weightOf` returns each kind's relative frequency. */
 function drawKinds(
   options: PlanOptions,
   kinds: readonly FaultKind[],
@@ -120,7 +120,7 @@ function faultOf(
   // Instantaneous and permanent faults have no `untilMs`.
   const { relativeDuration: lasts } = KINDS[kind]
   const untilMs = lasts === 0 || lasts === Number.POSITIVE_INFINITY ? {} : { untilMs: atMs + lastsMs }
-  // The cast is safe because the table pairs each kind with its parameters.
+  // The cast is safe because `KINDS` pairs each fault kind with its parameter type.
   return { kind, atMs, ...untilMs, ...(when && { when }), params } as Fault
 }
 

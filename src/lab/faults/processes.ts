@@ -1,11 +1,11 @@
-/** Faults of processes. */
+/** Process faults: crashes, graceful stops, pauses, slow CPUs, and restarts with other settings or addresses. */
 import type { FaultParams } from './fault.ts'
 import { FLAG, integerFrom, listOf, numberFrom, TARGET, TARGETS } from './param-validation.ts'
 import { DONE, type KindOf, resolve, resolveAll, withTarget, undoAll } from './kind.ts'
 
 type Kinds = 'crash' | 'crash-in-recovery' | 'stop' | 'pause' | 'slow-processor' | 'reconfigure' | 'move'
 
-/** A recovery takes about this long on a good disk. */
+/** Approximate duration of a server's crash recovery on a healthy disk. */
 const RECOVERY_MS = 12
 
 export const PROCESS_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: KindOf<Kind> } = {

@@ -33,7 +33,7 @@ function tampered(begin: KindOf<Kinds>['inject']): KindOf<Kinds> {
   }
 }
 
-/** Changes the streams between the server and each of the others. */
+/** Tampers with the TCP streams between the target server and each process in `others`. */
 function tamperLinks(
   stage: FaultContext,
   target: Target,
@@ -53,7 +53,7 @@ function betweenMembers(stage: FaultContext, target: Target, create: () => Tampe
   return isMember ? tamperLinks(stage, target, names, create) : undefined
 }
 
-/** Truncates a chunk and resets the connection. */
+/** Returns a stream fault that truncates a TCP chunk and resets the connection. */
 function breaking(chance: number): Tamper {
   return (piece, _opening, draws) => {
     if (piece.length < 2 || draws(0) >= chance) return undefined
@@ -64,7 +64,7 @@ function breaking(chance: number): Tamper {
 const isOfMembers = (opening: Uint8Array): boolean =>
   detectPeer(opening) === 'yes' || detectChecksumPreamble(opening) === 'yes'
 
-/** Flips one bit of a chunk. */
+/** Returns a stream fault that flips one bit in a TCP chunk of a peer connection. */
 function changing(chance: number): Tamper {
   return (piece, opening, draws) => {
     if (piece.length === 0 || !isOfMembers(opening) || draws(0) >= chance) return undefined

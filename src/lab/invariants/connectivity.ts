@@ -12,7 +12,7 @@ export interface Connectivity {
   awayMs(server: MemberId, other: MemberId, withinMs: number): number
 }
 
-/** `fromMs`: when the connection was last lost. `untilMs`: when it was restored. */
+/** A disconnection from a peer. `fromMs`: when the connection was last lost. `untilMs`: when it was restored. */
 type Absence = { readonly fromMs: number; untilMs: number | undefined }
 type ServerLife = { readonly nowMs: () => number; readonly beganMs: number; readonly absences: Map<MemberId, Absence> }
 

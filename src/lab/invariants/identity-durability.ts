@@ -1,6 +1,7 @@
 /**
- * Invariant: a server persists a peer's instance id before answering that peer, and its own participation before
- * sending Raft messages. Checked at send time: a final check would miss a late write, and a crash in between is rare.
+ * Invariant: a server persists a peer's instance id before answering that peer, and records that it has a Raft log
+ * before sending Raft messages. Checked at send time: a final check would miss a late write, and a crash in between is
+ * rare.
  */
 import { toHex } from '../../platform/base/index.ts'
 import type { CreateLinks } from '../../replication/transport/index.ts'

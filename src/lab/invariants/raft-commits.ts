@@ -48,7 +48,7 @@ export function checkStateMachineSafety(
 }
 
 /**
- * Checks the commit rule. The quorum may be that of the configuration before or after this Ready, as either may have
+ * Checks Raft's commit rule. The quorum may be that of the configuration before or after this Ready, as either may have
  * been in force. A leader leaves a joint configuration as soon as it commits, so later entries may need only the new
  * half; the joint entry itself needs both.
  */

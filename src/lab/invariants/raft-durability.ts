@@ -5,7 +5,10 @@
 import type { RaftMessage, RaftStart } from '../../raft/index.ts'
 import type { OnDisk, ServerModel, ReportViolation } from './raft-model.ts'
 
-/** Checks a message as it is sent. `durable` is the last durable index of the log it refers to. */
+/**
+ * Checks that a vote or append acknowledgement is persisted before it is sent. `durable` is the sender's last durable
+ * log index.
+ */
 export function checkPersistedBeforeSend(
   server: ServerModel,
   message: RaftMessage,
@@ -14,7 +17,7 @@ export function checkPersistedBeforeSend(
 ): void {
   const { disk, name } = server
   if (message.type === 'voteReply' && message.granted && !message.preVote) {
-    // If the disk has a later term, the server cannot vote in this one again.
+    // If the server has persisted a later term, it cannot vote in the message's term again.
     if (disk.term > message.term || (disk.term === message.term && disk.vote === message.to)) return
     report('raft promises', `${name} sends a vote in term ${message.term} that is not on its disk`)
   } else if (message.type === 'appendReply' && !message.rejected) {

@@ -35,7 +35,8 @@ function checkVote(facts: RaftModel, server: ServerModel, message: RaftMessage, 
   facts.votes.set(inTerm(term, server.id), to)
   const claim = facts.claims.get(inTerm(term, to))
   if (claim === undefined) return
-  // `server` has the log from before this turn, which can only have grown since, so there are no false positives.
+  // `server` holds the voter's log as of before this Ready. The log can only have grown since, so this check has no
+  // false positives.
   const last = server.log.get(server.last)?.term ?? 0
   if (claim.term < last || (claim.term === last && claim.index < server.last))
     report(

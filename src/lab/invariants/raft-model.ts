@@ -38,7 +38,7 @@ export type ServerModel = {
   readonly log: Map<number, EntryFingerprint>
   base: number
   last: number
-  /** Last durable index of the current log. */
+  /** Last index of the server's current Raft log that is durable on disk. */
   durableLast: number
   disk: OnDisk
   writing: PendingWrite[]

@@ -30,7 +30,7 @@ import { checkPersistedBeforeSend, checkRecovered } from './raft-durability.ts'
 import { observeLostDisk } from './lost-disk.ts'
 import { createStateEquality } from './state-equality.ts'
 
-/** Limit on reports per invariant, since later ones are mostly duplicates. */
+/** Limit on reported violations per invariant, since later ones are mostly duplicates. */
 const MAX_REPORTS = 3
 
 export interface RaftInvariants {
@@ -39,17 +39,17 @@ export interface RaftInvariants {
    * differ from its current one.
    */
   observer(name: string, lost?: bigint): ReplicaObserver
-  /** Returns the latest configuration of each server, committed or not. */
+  /** Returns the latest Raft configuration of each server, committed or not. */
   configs(): Iterable<Config>
   /** Highest commit index on any server. */
   highestCommitted(): number
-  /** Whether the member's latest configuration is joint. */
+  /** Whether the member's latest Raft configuration is a joint consensus configuration. */
   isBetween(member: bigint): boolean
   /** A member's last durable log index; undefined if it was never observed. */
   durableOf(member: bigint): number | undefined
 }
 
-/** `space` selects the group's key range in the engine. */
+/** Creates the safety checker for one Raft group. `space` selects the group's key range in the storage engine. */
 export function createRaftInvariants(
   onProblem: (problem: string) => void,
   space: SpaceId = spaceId(1),

@@ -13,7 +13,10 @@ import { decodeCommand, decodeSpaceChange } from '../../protocol/wire/index.ts'
 import type { Connectivity } from './connectivity.ts'
 
 const HOME = spaceId(1)
-/** A joining replica has little data yet, so it is replaced after this downtime if `replaceAfterMs` is longer. */
+/**
+ * A joining replica has little data yet, so it is replaced after its server is down this long, if `replaceAfterMs` is
+ * longer.
+ */
 const JOINING_AWAY_MS = 15_000
 /** A server with a full disk notices free space only on its next write attempt. */
 const FULL_RETRY_MS = 500
@@ -21,11 +24,11 @@ const FULL_RETRY_MS = 500
 export interface Moves {
   /** Returns a home group observer for one incarnation of a server. */
   observer(): ReplicaObserver
-  /** The catalogue on the server with the highest applied index. */
+  /** The space records in the catalogue of the server with the highest applied index. */
   readonly spaces: readonly SpaceRecord[]
   /** Removed members, according to the server with the highest applied index. */
   readonly removed: ReadonlySet<MemberId>
-  /** Number of servers eligible for replicas: neither drained nor being replaced. Infinity while unknown. */
+  /** Number of servers eligible to host replicas: neither drained nor being replaced. Infinity while unknown. */
   readonly able: number
 }
 
@@ -94,7 +97,7 @@ export function createMoves({
   const written = new Map<number, Placement>()
   /** Membership on the server with the highest applied index. A new leader may lag behind it. */
   let newestKnown: Eligibility | undefined
-  /** When each formerly barred server became eligible for replicas again. */
+  /** When each server that was drained or being replaced became eligible for replicas again. */
   const allowedMs = new Map<MemberId, number>()
 
   /**
@@ -104,7 +107,10 @@ export function createMoves({
   const wasBarredLately = (server: MemberId): boolean =>
     nowMs() - (allowedMs.get(server) ?? Number.NEGATIVE_INFINITY) <= 4 * electionTimeoutMs
 
-  /** Allows for two delays: from the decision to the log append, and between servers' periodic liveness checks. */
+  /**
+   * Whether a replica's server was unreachable long enough to be replaced. Allows for the delays from decision to log
+   * append, and between periodic liveness checks.
+   */
   const isAway = (by: MemberId, { server, state }: SpaceReplica): boolean => {
     const limitMs = state === 'joining' ? Math.min(JOINING_AWAY_MS, replaceAfterMs) : replaceAfterMs
     return reach.awayMs(by, server, 2 * electionTimeoutMs) >= limitMs - 2 * electionTimeoutMs
@@ -142,9 +148,10 @@ export function createMoves({
   const checkPlacement = (placement: Placement, command: Command, engine: EngineReader, config: Config): void => {
     const catalogue = openCatalogue(engine, HOME)
     const before = catalogue.spaces.find(({ number }) => number === placement.number)
-    // A concurrent placement won, so this one is a no-op.
+    // A concurrent replica placement changed the space's record first, so this placement is a no-op.
     if (before?.version !== placement.version || checkedVersions.get(placement.number) === placement.version) return
-    // Also a no-op if a partitioned leader has not yet seen the placement that won.
+    // The placement is also a no-op if its leader is partitioned and has not yet seen a newer version of the space's
+    // record.
     if (spaces.some(({ number, version }) => number === placement.number && version > placement.version)) return
     checkedVersions.set(placement.number, placement.version)
     const stateOf = (id: MemberId): SpaceReplica['state'] | undefined =>

@@ -1,6 +1,6 @@
 /**
- * Tracks which replica of a space serves calls on each server: one that is open and that the server's catalogue lists
- * as staying. Otherwise the server forwards calls, and the serving replica is unknown.
+ * Tracks which replica of a space serves requests on each server: one that is open and, in that server's catalogue,
+ * neither joining nor leaving. Otherwise the server forwards requests, and the serving replica is unknown.
  */
 import type { MemberId } from '../../platform/base/index.ts'
 import { memberId, spaceId } from '../../platform/base/index.ts'

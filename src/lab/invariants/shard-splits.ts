@@ -11,7 +11,7 @@ import { loadSplits } from '../../replication/replica/index.ts'
 import type { ShardBounds } from '../../protocol/wire/index.ts'
 
 export interface SplitInvariant {
-  /** Call whenever a shard's replica has applied entries. */
+  /** Call whenever a shard's replica has applied log entries, to compare the keys of split parent and child shards. */
   applied(server: string, shard: GroupId, engine: EngineReader, store: MvccStore): void
 }
 
@@ -52,7 +52,7 @@ export function createSplitInvariant(onProblem: (problem: string) => void): Spli
   }
 }
 
-/** Returns undefined if the revision is no longer readable. */
+/** Hashes a shard's key range at the split revision. Returns undefined if that revision is no longer readable. */
 function digestOf(store: MvccStore, { start, end, revision }: SplitRange): number | undefined {
   const cursor = store.read({ ...RANGE_DEFAULTS, key: start, rangeEnd: end.length === 0 ? REST : end, revision })
   while (!cursor.step(100_000));

@@ -36,7 +36,10 @@ type Group = {
   readonly deleted: Set<MemberId>
 }
 
-/** `spaces` returns the spaces in the latest catalogue. */
+/**
+ * Creates the invariant checker for the Raft groups of all spaces. `spaces` returns the records in the latest
+ * catalogue.
+ */
 export function createSpaceInvariants(
   onProblem: (problem: string) => void,
   spaces: () => readonly SpaceRecord[],
@@ -55,7 +58,7 @@ export function createSpaceInvariants(
     groups.set(space, group)
     return group
   }
-  /** A replica that never started keeps its own id, so it counts as a healthy voter. */
+  /** Maps replica ids to server ids. A replica that never started keeps its own id, so it counts as a healthy voter. */
   const serversOf = (copies: readonly MemberId[]): readonly MemberId[] => copies.map((id) => servers.get(id) ?? id)
   const named = (space: GroupId): SpaceRecord | undefined => spaces().find(({ number }) => number === space)
 

@@ -12,7 +12,10 @@ import { loadBounds } from '../../replication/replica/index.ts'
 import type { ReportViolation } from './raft-model.ts'
 
 const SAMPLE_EVERY = 24
-/** Record types excluded from the hash: only the applied position, which a snapshot's recipient flags. */
+/**
+ * Record types excluded from the state hash: only the applied index, whose record carries an extra flag on a replica
+ * that received a snapshot.
+ */
 const OWN_KINDS: ReadonlySet<number> = new Set([0])
 
 export interface StateEquality {
@@ -25,7 +28,7 @@ export function createStateEquality(report: ReportViolation, space: SpaceId): St
   let newest = 0
   return {
     applied(name, index, engine, store) {
-      // The next entry is partly applied, so this state is not comparable.
+      // The next log entry is partly applied, so this replica's state cannot be compared with others.
       if (!store.isWhole()) return
       const { revision } = store
       const first = revisions.get(index)
