@@ -1,7 +1,7 @@
 /** Records client operations, with invocations and completions in one total order. This is the checkers' only input. */
 
 /**
- * The request of a client about one key. Each value is written only once in a run, so a read shows which write it saw.
+ * A client request on one key. Each value is written only once in a test run, so a read identifies the write it saw.
  */
 export type Call =
   | { readonly type: 'get' }
@@ -32,7 +32,8 @@ export type Operation = {
   readonly key: string
   readonly call: Call
   /**
-   * Positions in the one order of all invocations and completions. `completed` is infinite if the outcome is unknown.
+   * The operation's positions in the total order of all invocations and completions. `completed` is infinite if the
+   * outcome is unknown.
    */
   readonly invoked: number
   readonly completed: number
@@ -47,7 +48,6 @@ export interface HistoryRecorder {
   invoke(client: string, key: string, call: Call): (outcome: Operation['outcome'] | { readonly type: 'none' }) => void
   /** Returns all operations in the order of their invocations. Those that have not ended have an unknown outcome. */
   operations(): readonly Operation[]
-  /** The number of completed operations. */
   readonly answered: number
   readonly unknown: number
   readonly refused: number

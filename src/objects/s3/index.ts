@@ -56,7 +56,7 @@ export type S3Context = {
   readonly inlineBytes?: number
   readonly secretOf: (accessKey: string) => string
   readonly counts: RequestCounts
-  /** Called when an upload fails with a server error rather than a client error. */
+  /** Called when an S3 upload fails with a server error rather than a client error. */
   readonly onRefusedUpload: (code: string) => void
   /** Creates the object metadata space if it does not exist. */
   readonly prepare: (deadlineMs: number, done: (result: Result<void>) => void) => void

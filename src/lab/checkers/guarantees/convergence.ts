@@ -2,18 +2,20 @@
 
 import type { Evidence } from './evidence.ts'
 
-/** The contents of one replica at the end. */
+/** The contents of one replica at the end of a test run. */
 export type Replica = {
   readonly name: string
   readonly revision: number
-  /** All keys that can be read, each with its value on a line of text. */
+  /** The replica's readable keys, one line per key with its value. */
   readonly contents: string
-  /** The hash of all versions above `compactRevision`. Only hashes above the same revision can be compared. */
+  /** The hash of all key versions above `compactRevision`. Only hashes with equal `compactRevision` are comparable. */
   readonly hash: number
   readonly compactRevision: number
 }
 
-/** Compares each replica with the first one, and each hash with the first one above the same revision. */
+/**
+ * Checks that all replicas have equal contents and revisions, and equal hashes where their `compactRevision` is equal.
+ */
 export function checkConvergence(replicas: readonly Replica[]): readonly Evidence<Replica>[] {
   const found: Evidence<Replica>[] = []
   const hashes = new Map<number, Replica>()
@@ -36,7 +38,7 @@ export function checkConvergence(replicas: readonly Replica[]): readonly Evidenc
   return found
 }
 
-/** How much of a long value a message shows. */
+/** Values in violation messages are truncated to this length. */
 const MAX_SHOWN_CHARACTERS = 100
 
 /** Describes the first key on which two replicas differ; empty if there is none. */

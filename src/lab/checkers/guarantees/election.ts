@@ -3,7 +3,7 @@ import type { Evidence } from './evidence.ts'
 
 export type Leadership = { readonly term: number; readonly leader: string }
 
-/** `leaderships` may have any order, and name the same leader of a term more than once. */
+/** Reports each term with two leaders. `leaderships` may be in any order and contain duplicates. */
 export function checkElections<One extends Leadership>(leaderships: Iterable<One>): readonly Evidence<One>[] {
   const found: Evidence<One>[] = []
   const leaders = new Map<number, One>()

@@ -4,11 +4,14 @@
  * never reappear.
  */
 
-/** The name of one value, one counter, or one element of a set. */
+/** Identifies one register, counter or set element. */
 export type EntryName = string
 
 export type Effect =
-  /** Replaces the replica's values. Register values are unique in a run; a set element's are all equal. */
+  /**
+   * A put overwrites the values on its replica. A test run never repeats a register value; all puts of a set element
+   * are equal.
+   */
   | { readonly type: 'put'; readonly value: string }
   | { readonly type: 'add'; readonly amount: number }
   | { readonly type: 'remove' }
@@ -22,9 +25,9 @@ type ObservedOperation = {
   readonly by: string
   /** The responding replica, if known. Its identity changes when its disk loses data. */
   readonly copy: string | undefined
-  /** Positions in the common order of all beginnings and ends. */
+  /** The operation's position in the total order of all invocations and completions. */
   readonly invoked: number
-  /** Infinity if there was no response: a write may then take effect at any time, or never. */
+  /** Infinity if the operation got no response: a write may then take effect at any time, or never. */
   readonly completed: number
 }
 
@@ -44,11 +47,13 @@ export type Wrote = ObservedOperation & {
 export type Saw = ObservedOperation & {
   /** True if the responding replica must have all previously acknowledged writes. */
   readonly hasAll: boolean
-  /** True if no disk has lost data since replicas last converged, so even a new replica must have that state. */
+  /**
+   * True if no disk has lost data since replicas last converged, so even a new replica must have the converged state.
+   */
   readonly hasCommon?: boolean
   /** True if replicas had converged and writes had stopped at the time of the read. */
   readonly isFinal: boolean
-  /** The values, or the sum of a counter. */
+  /** What the read returned: the concurrent values of a register or set element, or a counter's sum. */
   readonly shown: readonly string[] | number
 }
 
@@ -90,7 +95,10 @@ function checkValues(read: Saw, shown: readonly string[], history: EntryHistory)
   return problems
 }
 
-/** Bounds a counter: each increment counts once, or not at all if it may be missing or deleted. */
+/**
+ * Checks a counter read against its bounds: each increment counts once, or not at all if it may be unreplicated or
+ * deleted.
+ */
 function checkSum(read: Saw, shown: number, { writes }: EntryHistory): readonly string[] {
   const begun = writes.filter(({ invoked }) => invoked < read.completed)
   const deletions = begun.filter(({ effect }) => effect.type === 'remove')
@@ -125,7 +133,7 @@ function isBefore(first: Wrote, second: Wrote): boolean {
   return first.copy !== undefined && first.copy === second.copy && first.completed < second.invoked
 }
 
-/** Whether `other` would overwrite the value of `put` if it had observed it. */
+/** Whether the write `other` would overwrite the value of `put` if it had observed that put. */
 function replaces(other: Wrote, put: Wrote): boolean {
   if (other === put || put.effect.type !== 'put') return false
   return other.effect.type === 'remove' || (other.effect.type === 'put' && other.effect.value !== put.effect.value)

@@ -1,6 +1,6 @@
 /** A checker's result: a description of each violation, with a small witness. */
 
-/** `problem` begins with the name of the check that found it: `lock-order: …`. */
+/** One violation. `problem` begins with the name of the check that found it, such as `lock-order: …`. */
 export type Evidence<Item> = { readonly problem: string; readonly witness: readonly Item[] }
 
 export function problemsOf(found: readonly Evidence<unknown>[]): readonly string[] {

@@ -4,7 +4,7 @@
  */
 import type { Evidence } from './evidence.ts'
 
-/** One client request, successful or not. Times are in milliseconds of true time. */
+/** One client request, successful or not. Times are in milliseconds, by a clock without skew. */
 export type Wait = {
   readonly client: string
   readonly what: string
@@ -12,11 +12,11 @@ export type Wait = {
   readonly untilMs: number
   /** True if one leader had a quorum throughout the request. */
   readonly isLed: boolean
-  /** The code of the error if the call failed. */
+  /** The error code, if the request failed. */
   readonly refusal?: string
 }
 
-/** The latency limit for a client that knows all servers. */
+/** The request latency limit for a client that knows every server's address. */
 const MAX_LATENCY_MS = 2_000
 
 export function checkPatience(waits: readonly Wait[]): readonly Evidence<Wait>[] {

@@ -1,6 +1,6 @@
 /**
- * Checks leases against what holders and watchers observed. A lease must expire neither early nor never, and exactly
- * its keys are deleted with it, in one revision.
+ * Checks leases against what holders and watchers observed. A lease must expire, but not early, and exactly its keys
+ * are deleted with it, in one revision.
  *
  * Guarantees: (1) an expiry before the holder's deadline is found, allowing for the fastest permitted clock; (2) so is
  * a key attached to an expired lease.
@@ -9,7 +9,7 @@ import { strictText } from '../../../platform/base/index.ts'
 import type { WatchEvent } from '../../../client/index.ts'
 import type { Evidence } from './evidence.ts'
 
-/** The times of a lease as its holder knows them, in milliseconds by one true clock. */
+/** A lease as its holder observed it. Times are in milliseconds, by a clock without skew. */
 export type LeaseHold = {
   readonly lease: string
   readonly holder: string
@@ -23,7 +23,7 @@ export type LeaseHold = {
 /** The events of one revision, and when the first watcher received them. */
 export type LeaseRevision = { readonly events: readonly WatchEvent[]; readonly atMs: number }
 
-/** Tolerance for rounded timestamps. */
+/** Tolerance for rounded timestamps when checking a lease's expiry time. */
 const ROUNDING_MS = 2
 
 /**
@@ -37,7 +37,7 @@ export function checkLeaseEnd<One extends LeaseHold>(
   fastestClock: number,
 ): readonly Evidence<One>[] {
   const { lease, holder, ttlMs, validUntilMs, isRevoked } = hold
-  // The server starts the TTL no earlier than the holder's request.
+  // The server starts the lease's TTL no earlier than the holder sent its grant or keep-alive.
   const leastMs = validUntilMs - ttlMs + ttlMs / fastestClock - ROUNDING_MS
   if (isRevoked || atMs >= leastMs) return []
   const early = `${(leastMs - atMs).toFixed(0)} ms early: ${what} at ${atMs.toFixed(0)} ms`

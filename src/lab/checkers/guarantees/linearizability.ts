@@ -8,7 +8,9 @@ export type CheckOptions = SearchLimits
 
 type Translated = Timed<RegisterCall, RegisterAnswer> & { readonly operation: Operation }
 
-/** A `no` has a small non-linearizable witness on one key, sorted by invocation. */
+/**
+ * Checks each key's operations. A `no` verdict has a small non-linearizable witness on one key, sorted by invocation.
+ */
 export function checkLinearizable(
   operations: readonly Operation[],
   options: CheckOptions = {},
@@ -51,7 +53,7 @@ function oneOf(operation: Operation): Translated {
   }
 }
 
-/** Values get a prefix, so that none of them is taken for a missing one. */
+/** Prefixes a value, so that it cannot collide with `ABSENT`, the state of a missing key. */
 function stateOf(value: string | undefined): string {
   return value === undefined ? ABSENT : `=${value}`
 }

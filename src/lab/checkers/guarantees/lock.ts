@@ -19,7 +19,7 @@ export type Holding = { readonly holder: string; readonly from: number; readonly
 /** A change to the lock's wait queue: creating a key joins the queue, deleting it leaves. */
 export type LineChange = { readonly revision: number; readonly key: string; readonly isThere: boolean }
 
-/** A write under the lock, with its holder's token. */
+/** A write made under a lock, with the holder's fencing token. */
 export type FencedWrite = { readonly revision: number; readonly token: number }
 
 /** Checks that fencing tokens are unique, even for the same holder. */
@@ -39,7 +39,9 @@ export function checkTokens<One extends Hold>(holds: readonly One[]): readonly E
   return found
 }
 
-/** Checks that a resource never accepted a lower token after a higher one. `tokens` are in order of acceptance. */
+/**
+ * Checks that a resource never accepted a lower fencing token after a higher one. `tokens` are in order of acceptance.
+ */
 export function checkOrder(what: string, tokens: readonly number[]): readonly Evidence<Taken>[] {
   return checkTaken(
     (token, newest) => `lock-order: ${what} took token ${token} after ${newest}`,
@@ -47,7 +49,10 @@ export function checkOrder(what: string, tokens: readonly number[]): readonly Ev
   )
 }
 
-/** Checks that tokens never decrease in real time; concurrent ones may have any order. `say` formats a violation. */
+/**
+ * Checks that fencing tokens never decrease in real time; concurrent ones may have any order. `say` formats a
+ * violation.
+ */
 export function checkTaken<One extends Taken>(
   say: (token: number, newest: number) => string,
   taken: readonly One[],
@@ -65,7 +70,7 @@ export function checkTaken<One extends Taken>(
   return found
 }
 
-/** Checks mutual exclusion for a lock without tokens. */
+/** Checks mutual exclusion for a lock without fencing tokens. */
 export function checkHoldings<One extends Holding>(holdings: readonly One[]): readonly Evidence<One>[] {
   const found: Evidence<One>[] = []
   let last: One | undefined

@@ -2,7 +2,7 @@
 import type { Operation } from '../history.ts'
 import type { Evidence } from './evidence.ts'
 
-/** Returns the violations. Each client's operations must be sequential. */
+/** Returns the violations of monotonic reads. Each client's operations must be sequential. */
 export function checkMonotonicReads(operations: readonly Operation[]): readonly Evidence<Operation>[] {
   const found: Evidence<Operation>[] = []
   const newest = new Map<string, Seen>()
@@ -30,7 +30,7 @@ export function checkMonotonicReads(operations: readonly Operation[]): readonly 
 
 type Seen = { readonly revision: number; readonly by: Operation }
 
-/** Records an observation. Returns the earlier one if that was newer. */
+/** Records a revision that a client saw. Returns the earlier observation if its revision was higher. */
 function see(newest: Map<string, Seen>, where: string, now: Seen): Seen | undefined {
   const before = newest.get(where)
   if (before !== undefined && now.revision < before.revision) return before

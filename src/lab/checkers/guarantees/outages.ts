@@ -8,18 +8,23 @@ export type Interval = { readonly fromMs: number; readonly toMs: number }
 export type OutageObservations = {
   /** Times of acknowledged writes, ascending. The first and last delimit the checked period. */
   readonly acknowledgedMs: readonly number[]
-  /** Times at which all servers that clients used were down, so a gap need not be an outage. */
+  /**
+   * Times at which every server used by clients was down, so a gap in acknowledged writes need not be a cluster outage.
+   */
   readonly unseenMs: readonly number[]
   readonly told: readonly Interval[]
-  /** The shortest gap that counts as an outage. */
+  /** The shortest gap between acknowledged writes that counts as an outage. */
   readonly leastMs: number
-  /** Gaps within this margin of `leastMs` may count either way, because clients sample coarsely. */
+  /**
+   * A gap between writes within this margin of `leastMs` may count as an outage or not, because clients sample
+   * coarsely.
+   */
   readonly marginMs: number
   /** The allowed error of an outage's reported start and end. */
   readonly toleranceMs: number
 }
 
-/** Returns a description of each violation. */
+/** Describes each real outage that was not reported, and each reported outage that did not happen. */
 export function checkOutages({
   acknowledgedMs,
   unseenMs,
@@ -53,7 +58,7 @@ export function checkOutages({
   const isTrue = (one: Interval, silence: Interval): boolean =>
     isRight(one, silence) ||
     joined.some((whole) => whole.fromMs <= silence.fromMs && whole.toMs >= silence.toMs && isRight(one, whole))
-  /** While clients could reach no server, other servers may have been available. */
+  /** While all servers used by clients were down, the cluster may still have been available through other servers. */
   const isUnseen = (one: Interval): boolean =>
     perhaps.some(
       (silence) =>

@@ -9,7 +9,7 @@ export type LimitedCall = {
   /** When the call began and ended, by a clock that all callers share. */
   readonly beganMs: number
   readonly endedMs: number
-  /** Undefined if the outcome is unknown. */
+  /** Whether the rate limiter admitted the call; undefined if the outcome is unknown. */
   readonly allowed: boolean | undefined
 }
 
@@ -28,7 +28,7 @@ function checkWindows({ kind, limit, windowMs }: Limit, calls: readonly LimitedC
     if (windowOf(call.endedMs) !== window) continue
     if (call.allowed === true) allowed.set(window, (allowed.get(window) ?? 0) + 1)
     if (call.allowed !== false) continue
-    // A sliding window also covers part of the previous one.
+    // A sliding window also covers part of the previous fixed window.
     const firstMs = (kind === 'sliding' ? window - 1 : window) * windowMs
     const possible = countBetween(calls, firstMs, call.endedMs)
     if (possible < limit)
@@ -43,10 +43,13 @@ function checkWindows({ kind, limit, windowMs }: Limit, calls: readonly LimitedC
   return problems
 }
 
-/** Tolerance, as a fraction of the window: callers' clocks agree only to within the response latency. */
+/**
+ * Tolerated clock skew, as a fraction of the rate limit's window: callers' clocks agree only to within the response
+ * latency.
+ */
 const CLOCK_TOLERANCE = 0.1
 
-/** No period as long as a window has more calls than the limit, wherever it begins. */
+/** Checks that no window-length interval, wherever it starts, admits more calls than the limit. */
 function checkSlidingWindow({ limit, windowMs }: Limit, calls: readonly LimitedCall[]): readonly string[] {
   const allowed = calls.filter((call) => call.allowed === true)
   for (const { beganMs } of allowed) {
@@ -68,7 +71,7 @@ function checkTokenBucket({ kind, limit, windowMs }: Limit, calls: readonly Limi
       if (call.beganMs < beganMs) continue
       count++
       const most = limit + ((call.endedMs - beganMs) * limit) / windowMs
-      // Allows for rounding of fractional tokens.
+      // The epsilon allows for floating-point error in the bucket's fractional tokens.
       if (count > most + 1e-6) {
         problems.push(`limit-over: ${count} calls were let through in ${call.endedMs - beganMs} ms of ${kind}`)
         break
@@ -84,7 +87,7 @@ function checkTokenBucket({ kind, limit, windowMs }: Limit, calls: readonly Limi
   return problems
 }
 
-/** An upper bound on the calls admitted in this interval. */
+/** An upper bound on the calls that the rate limiter admitted between `fromMs` and `toMs`. */
 const countBetween = (calls: readonly LimitedCall[], fromMs: number, toMs: number): number =>
   calls.filter((call) => call.allowed !== false && call.endedMs >= fromMs && call.beganMs <= toMs).length
 

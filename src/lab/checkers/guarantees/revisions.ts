@@ -5,7 +5,7 @@
 import type { Operation } from '../history.ts'
 import type { Evidence } from './evidence.ts'
 
-/** Returns the violations, each with the conflicting operations. */
+/** Returns the violations of the revision guarantees, each with the conflicting operations. */
 export function checkRevisions(operations: readonly Operation[]): readonly Evidence<Operation>[] {
   const found: Evidence<Operation>[] = []
   const writerOf = new Map<number, { readonly written: string; readonly by: Operation }>()

@@ -16,12 +16,12 @@ import type { Evidence } from './evidence.ts'
  */
 export type AcknowledgedWrite = { readonly revision: number; readonly changes: ReadonlyMap<string, string | undefined> }
 
-/** A gapless stretch of a watch, possibly across reconnects: all events from revision `from` on. */
+/** A gapless sequence of watch events, possibly across reconnects, starting at revision `from`. */
 export type WatchSegment = {
   readonly watcher: string
   readonly from: number
   readonly events: WatchEvent[]
-  /** The last revision of each batch. */
+  /** The last revision of each batch of events that the watcher received. */
   readonly batchEnds: Set<number>
   /** The event type that the watch filters for. Default: all. */
   readonly only?: WatchEvent['type']
@@ -33,7 +33,7 @@ export type WatchSegment = {
 export type Watched = {
   readonly segments: readonly WatchSegment[]
   readonly acknowledged: readonly AcknowledgedWrite[]
-  /** The highest revision requested for compaction, or 0. Previous values may be missing up to it. */
+  /** The highest revision requested for compaction, or 0. Watch events up to it may lack `prevKv`. */
   readonly compactAsked: number
   /** True if every revision changes a watched key, so watchers must receive each one. */
   readonly isEverything: boolean
@@ -43,7 +43,6 @@ export type Watched = {
 export type WatchWitness = WatchEvent | AcknowledgedWrite
 type WatchEvidence = Evidence<WatchWitness>
 
-/** Returns the violations of the watch guarantees. */
 export function checkWatches({
   segments,
   acknowledged,
@@ -74,7 +73,7 @@ export function checkWatches({
           witness: [...(events.get(revision) ?? []), ...of],
         })
       truth.set(revision, shown)
-      // Prefer events with previous values, which those delivered after a compaction may lack.
+      // Prefer events that carry `prevKv`: events delivered after a compaction may lack it.
       if ((events.get(revision) ?? []).every(({ prevKv }) => prevKv === undefined)) events.set(revision, of)
       found.push(...checkPreviousValues(segment.watcher, revision, of, events, revision <= compactAsked))
     }
@@ -117,7 +116,7 @@ function show({ type, kv }: WatchEvent): string {
 
 /**
  * Checks that a filtered watch delivers exactly the matching events. Where no unfiltered watch covers a revision, only
- * the type is checked.
+ * the event type is checked.
  */
 function checkFilter(
   { watcher, from, only, events: told }: WatchSegment,
@@ -146,7 +145,7 @@ function checkFilter(
   ]
 }
 
-/** Checks that resuming from a bookmark neither skips nor repeats events. */
+/** Checks that resuming a watch from a bookmark (progress notification) neither skips nor repeats events. */
 function checkBookmarks(
   { watcher, from, only, events, bookmarks = [] }: WatchSegment,
   all: ReadonlyMap<number, readonly WatchEvent[]>,
@@ -189,7 +188,7 @@ function checkPreviousValues(
   revision: number,
   events: readonly WatchEvent[],
   all: ReadonlyMap<number, readonly WatchEvent[]>,
-  /** True if previous values may be missing because of a compaction. */
+  /** True if the watch events may lack `prevKv` because of a compaction. */
   mayBeCompacted: boolean,
 ): readonly WatchEvidence[] {
   const found: WatchEvidence[] = []

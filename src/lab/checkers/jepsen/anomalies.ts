@@ -60,9 +60,9 @@ export const RULES_OUT: Readonly<Record<AnomalyName, Level>> = {
   internal: 'read-atomic',
   'lost-update': 'cursor-stability',
   'G-single': 'consistent-view',
-  // Histories have only reads and writes of single keys, so this is the G2 without predicates (G2-item).
+  // Adya's G2-item, because the histories have no predicate reads.
   G2: 'repeatable-read',
-  // Serializable, but in no order that respects real time.
+  // With a `-realtime` anomaly, a history is serializable, but in no order that respects real time.
   'cyclic-versions-realtime': 'strict-serializable',
   'G0-realtime': 'strict-serializable',
   'G1c-realtime': 'strict-serializable',
@@ -73,7 +73,7 @@ export const RULES_OUT: Readonly<Record<AnomalyName, Level>> = {
 export type Anomaly = {
   readonly name: AnomalyName
   readonly explanation: string
-  /** The invocation lines of the transactions involved, in cycle order. */
+  /** The line in the history file at which each transaction of the anomaly was invoked, in cycle order. */
   readonly lines: readonly number[]
 }
 
@@ -121,7 +121,10 @@ function describe(edge: Edge): string {
     : `the former read ${key.name} with ${before?.value ?? 'nothing'} before the latter wrote ${value} to it`
 }
 
-/** Finds one cycle of each kind per strongly connected component. `lineOf` gives a transaction's invocation line. */
+/**
+ * Finds one dependency cycle of each anomaly class per strongly connected component. `lineOf` gives a transaction's
+ * line in the history file.
+ */
 export function cyclesOf(graph: Graph, lineOf: (transaction: number) => number): Anomaly[] {
   return cyclesAmong(PLAIN, graph, lineOf)
 }
@@ -149,7 +152,7 @@ function cyclesAmong(
   for (const component of components(graph, writes)) report(`G0${suffix}`, shortCycle(graph, component, writes))
   for (const component of components(graph, dependencies)) {
     const cycle = shortCycle(graph, component, dependencies)
-    // A cycle without a read has been reported as G0 already.
+    // A cycle without a read dependency (`wr`) has already been reported as G0.
     if (cycle.some(({ edge }) => edge.kind === 'wr')) report(`G1c${suffix}`, cycle)
   }
   for (const component of parts) {

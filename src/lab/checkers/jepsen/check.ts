@@ -32,11 +32,11 @@ export type HistoryVerdict = {
   readonly verdict: 'yes' | 'no' | 'unknown'
   readonly operations: number
   readonly objects: number
-  /** Human-readable explanation; empty if the verdict is yes. */
+  /** A human-readable explanation of the verdict; empty if the verdict is yes. */
   readonly explanation: readonly string[]
-  /** The witness's line numbers; empty unless the verdict is no. */
+  /** The history file's lines that witness the violation; empty unless the verdict is no. */
   readonly lines: readonly number[]
-  /** The anomalies of transactions; empty for other models. */
+  /** The isolation anomalies found; empty for non-transactional models. */
   readonly anomalies: readonly Anomaly[]
   /** The weakest isolation level that the anomalies rule out. All stronger levels are ruled out as well. */
   readonly violates?: Level
@@ -46,8 +46,8 @@ export type HistoryVerdict = {
 const MAX_LISTED_OPERATIONS = 20
 
 /**
- * `text` may be streamed in chunks of any size. Fails with `invalid-request` and a line number if the history is
- * malformed or has operations that the model lacks.
+ * Checks a history, whose `text` may be streamed in chunks of any size. Fails with `invalid-request` and a line number
+ * if the history is malformed or has operations that the model lacks.
  */
 export function checkHistory(text: string | Iterable<string>, options: CheckHistoryOptions): Result<HistoryVerdict> {
   return catchParseError(() => check(typeof text === 'string' ? [text] : text, options))

@@ -18,31 +18,37 @@ import { catchParseError, HistoryParseError } from './parse-error.ts'
 export type ConvertOptions = {
   readonly from: Format
   readonly to: Format
-  /** The history's model. Formats differ only for registers. */
+  /**
+   * The model, such as `register`, that the history is checked against. Formats differ in semantics only for registers.
+   */
   readonly model: ModelName
-  /** A register's initial value, in EDN. The default depends on `from`. */
+  /** A register's initial value, in EDN. The default depends on the source format. */
   readonly initial?: string
-  /** Extracts the single-register history of this key, given by name or in EDN. */
+  /** Converts only the operations on this key, given by name or in EDN, into a single-register history. */
   readonly key?: string
   /**
-   * The EDN value to write for an empty register, because there a `nil` read means unknown. Ignored if `to` is `skein`.
+   * The EDN value that stands for an empty register, since Knossos treats a `nil` read as unknown. Ignored if `to` is
+   * `skein`.
    */
   readonly absent?: string
-  /** Weakens responses that the target format cannot express. This may turn a no into a yes, never the reverse. */
+  /**
+   * Drops the parts of responses that the target format cannot express. This may make an invalid history pass, never
+   * the reverse.
+   */
   readonly isWeaker?: boolean
 }
 
 export type Converted = {
-  /** The number of lines written. */
+  /** The number of events written to the converted history, one per line. */
   readonly events: number
-  /** The number of weakened responses. */
+  /** The number of responses that lost information because the target format cannot express it. */
   readonly weakened: number
 }
 
 /**
- * Calls `read` up to three times (filter, dry run, write), so a rejected history never reaches `write`, which gets
- * lines without line feeds. Drops nemesis events, indices, errors and operations that never happened. Fails with
- * `invalid-request` and the line number.
+ * Converts a history. Calls `read` up to three times (filter, dry run, write), so a rejected history never reaches
+ * `write`, which gets lines without line feeds. Drops nemesis events, indices, errors and operations that never
+ * happened. Fails with `invalid-request` and the line number.
  */
 export function convertHistory(
   read: () => Iterable<string>,
@@ -92,7 +98,7 @@ function convert(
 }
 
 type Translation = {
-  /** Translates one event. For a completion, `begun` is its invocation. */
+  /** Translates one history event to the target format. For a completion, `begun` is its invocation. */
   eventsOf(event: Event, begun: Event | undefined): readonly Event[]
   readonly weakened: number
 }
@@ -100,7 +106,8 @@ type Translation = {
 function translationOf(options: ConvertOptions): Translation {
   const { model } = options
   if (model === 'register' || model === 'cas-register') return translateRegisters(options)
-  // Porcupine skips lines with a timestamp. Other models keep it, since the lease checker needs it.
+  // Key-value histories lose their timestamps, because Porcupine skips lines that have one. Other models keep them: the
+  // lease checker needs them.
   const eventsOf =
     model === 'kv'
       ? (event: Event, begun: Event | undefined) => [{ ...event, value: saidOf(event, begun), timeMs: undefined }]
@@ -113,7 +120,10 @@ function saidOf(event: Event, begun: Event | undefined): Edn {
   return event.f === 'read' || event.f === 'get' ? event.value : askedOf(event, begun)
 }
 
-/** Throws `HistoryParseError` if the argument is only in the completion: other checkers read it from the invocation. */
+/**
+ * An operation's argument. Throws `HistoryParseError` if only the completion has it: other checkers read it from the
+ * invocation.
+ */
 function askedOf({ type, f, value }: Event, begun: Event | undefined): Edn {
   if (begun === undefined) return value
   if (begun.value.kind !== 'nil' || type !== 'ok' || value.kind === 'nil' || f === 'delete') return begun.value

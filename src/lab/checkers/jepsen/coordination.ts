@@ -12,7 +12,7 @@ export type CoordinationResult = {
   readonly undecided: string | undefined
 }
 
-/** Lazily created state per object, keyed by the object's key in EDN, or by the empty string. */
+/** Lazily creates checker state per lock, election or lease, keyed by its key in EDN, or by the empty string. */
 export function byObject<Object>(make: () => Object): {
   of(name: string): Object
   readonly all: ReadonlyMap<string, Object>

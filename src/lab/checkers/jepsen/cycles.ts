@@ -1,6 +1,6 @@
 /**
- * Finds strongly connected components and short cycles in a transaction dependency graph. See `anomalies.ts` for their
- * meaning.
+ * Finds strongly connected components and short cycles in a transaction dependency graph. `anomalies.ts` classifies the
+ * cycles.
  */
 import type { Transaction, Version } from './transactions.ts'
 
@@ -11,14 +11,14 @@ import type { Transaction, Version } from './transactions.ts'
 export type EdgeKind = 'ww' | 'wr' | 'rw' | 'rt' | 'shares'
 export type Dependency = {
   readonly kind: 'ww' | 'wr' | 'rw'
-  /** The version that the later transaction wrote or read. */
+  /** The key version that the edge's target transaction wrote or read. */
   readonly version: Version
-  /** The version before the one that the later transaction wrote; undefined if there was none. */
+  /** The key version that preceded the target transaction's write; undefined if there was none. */
   readonly before: Version | undefined
 }
 type Reason = Dependency | { readonly kind: 'rt' | 'shares' }
 export type Edge = Reason & { readonly to: number }
-/** Adjacency lists: transactions first, then junction nodes. */
+/** The dependency graph as adjacency lists: transactions first, then helper nodes that share anti-dependency edges. */
 export type Graph = readonly (readonly Edge[])[]
 
 /** Adds an edge between two transactions, unless one of them failed or is not known, or both are the same. */
@@ -32,7 +32,10 @@ export function addEdge(
   graph[from.at]?.push({ ...reason, to: to.at })
 }
 
-/** Adds `rw` edges from all readers of `before` to all later writers, through a junction node to avoid n² edges. */
+/**
+ * Adds anti-dependency (`rw`) edges from all readers of version `before` to all later writers, through a helper node to
+ * avoid n² edges.
+ */
 export function addAntiDependencies(
   graph: Edge[][],
   readers: readonly Transaction[],
@@ -54,18 +57,17 @@ export function addAntiDependencies(
       graph[reader.at]?.push({ kind: 'shares', to: junction })
       continue
     }
-    // A reader that also wrote gets direct edges, to avoid a self-cycle. A second one gets none: that is a lost update,
-    // which is reported anyway and is more severe.
+    // A transaction that both read and overwrote the version gets direct edges, to avoid a self-cycle. A second such
+    // transaction gets none: that is a lost update, which is reported anyway and is more severe.
     if (writers.has(reader) && isUpdated) continue
     isUpdated ||= writers.has(reader)
     for (const [writer, edge] of writers) if (writer !== reader) graph[reader.at]?.push(edge)
   }
 }
 
-/** An edge with its source node. */
 export type Hop = { readonly from: number; readonly edge: Edge }
 
-/** Removes junction nodes from a cycle, attributing their edges to the preceding transaction. */
+/** Removes helper (junction) nodes from a dependency cycle, attributing their edges to the preceding transaction. */
 function withoutJunctions(cycle: readonly Hop[]): readonly Hop[] {
   return cycle.flatMap(({ from, edge }, i) => {
     const led = cycle.at(i - 1)
@@ -75,7 +77,7 @@ function withoutJunctions(cycle: readonly Hop[]): readonly Hop[] {
 
 /** Edge budget of one cycle search, after which it returns the shortest cycle so far. */
 const MAX_EDGE_VISITS = 20_000_000
-/** How many start edges to try for a shorter cycle. A witness need not be minimal. */
+/** How many start edges the cycle search tries for a shorter cycle. The reported cycle need not be minimal. */
 const MAX_TRIES = 64
 
 /** Strongly connected components of more than one node, by Tarjan's algorithm (1972), iteratively. */
@@ -119,13 +121,13 @@ export function components(graph: Graph, kinds: ReadonlySet<EdgeKind>): readonly
   return found
 }
 
-/** A search within one strongly connected component. */
+/** The state of a cycle search within one strongly connected component. */
 type Search = {
   readonly graph: Graph
   readonly inside: ReadonlySet<number>
-  /** The kinds of the edges that a path may have. */
+  /** The dependency edge kinds that the cycle search may follow. */
   readonly kinds: ReadonlySet<EdgeKind>
-  /** The remaining edge budget. */
+  /** How many more edges the cycle search may visit. */
   budget: number
 }
 
@@ -166,7 +168,9 @@ export function shortCycle(graph: Graph, inside: ReadonlySet<number>, kinds: Rea
   return withoutJunctions(cycleFrom({ graph, inside, kinds, budget: Number.POSITIVE_INFINITY }, kinds) ?? [])
 }
 
-/** Returns a cycle with exactly one anti-dependency, or undefined if none was found within MAX_LOOKS. */
+/**
+ * Returns a cycle with exactly one anti-dependency (G-single), or undefined if none was found within `MAX_EDGE_VISITS`.
+ */
 export function singleAntiDependencyCycle(
   graph: Graph,
   inside: ReadonlySet<number>,
@@ -176,7 +180,7 @@ export function singleAntiDependencyCycle(
   return cycle && withoutJunctions(cycle)
 }
 
-/** Returns a short cycle that begins with an edge of the kinds `first`. */
+/** Returns a short dependency cycle whose first edge has one of the kinds in `first`. */
 function cycleFrom(search: Search, first: ReadonlySet<EdgeKind>): readonly Hop[] | undefined {
   const { graph, inside } = search
   let best: readonly Hop[] | undefined

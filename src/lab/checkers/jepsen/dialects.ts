@@ -24,6 +24,7 @@ export const DIALECTS: { readonly [Name in Format]: Dialect } = {
 /** Whether a compare-and-set's completion means that its comparison failed. */
 export function isMismatch(end: EventType, said: Edn, asked: Edn, { failedCas }: Dialect): boolean {
   if (end === 'ok') return said.kind === 'boolean' && !said.value
-  // A failure that does not repeat the request carries an error, such as :timed-out.
+  // A failed compare-and-set whose value does not echo the request carries an error, such as `:timed-out`, and is no
+  // mismatch.
   return end === 'fail' && failedCas === 'mismatch' && printEdn(said) === printEdn(asked)
 }

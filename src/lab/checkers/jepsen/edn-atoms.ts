@@ -6,13 +6,13 @@ const NUMBER = /^[+-]?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?[NM]?$/
 const HEXADECIMAL = /^0x[\da-f]+$/i
 const FRACTION = /^[+-]?\d+\/\d+$/
 
-/** Returns the value, or an error message. */
+/** Parses an EDN token. Returns its value, or an error message. */
 export function atomOf(token: string): Edn | string {
   if (token === 'nil') return NIL
   if (token === 'true' || token === 'false') return { kind: 'boolean', value: token === 'true' }
   if (token.startsWith(':'))
     return token === ':' ? 'a keyword without a name' : { kind: 'keyword', text: token.slice(1) }
-  // Ratios stay symbols, because JavaScript cannot represent them.
+  // Clojure ratios such as `1/3` stay symbols, because JavaScript numbers cannot represent them.
   if (!/^[+-]?\d/.test(token) || FRACTION.test(token)) return { kind: 'symbol', text: token }
   if (HEXADECIMAL.test(token)) return { kind: 'number', text: String(BigInt(token)) }
   if (!NUMBER.test(token)) return `${token} is no number`

@@ -17,15 +17,18 @@ const COMMA = 44
 /** A BOM can also appear mid-file if files were concatenated. */
 const BYTE_ORDER_MARK = 0xfeff
 
-/** A form, and the line on which it begins, from 1. */
+/** A top-level EDN value, and the 1-based line on which it begins. */
 export type Form = { readonly value: Edn; readonly line: number }
 
-/** Throws Unreadable. */
+/** Yields each top-level EDN value. Throws `HistoryParseError`. */
 export function ednForms(chunks: Iterable<string>): Generator<Form, void> {
   return new Reader(chunks).forms()
 }
 
-/** Returns the items if the text is a vector or list, and otherwise its forms. Throws Unreadable. */
+/**
+ * Yields the items of an EDN text that is one vector or list, and otherwise its top-level values. Throws
+ * `HistoryParseError`.
+ */
 export function ednItems(chunks: Iterable<string>): Generator<Form, void> {
   return new Reader(chunks).items()
 }
@@ -33,11 +36,12 @@ export function ednItems(chunks: Iterable<string>): Generator<Form, void> {
 class Reader {
   private readonly chunks: Iterator<string, unknown>
   private isWhole = false
-  /** The buffered input, from the current form on. */
+  /** The buffered input, starting at the EDN value being parsed. */
   private text = ''
   private at = 0
   /**
-   * `line` is the line at position `countedTo`. It begins at `lineStart`, which is negative if that text was dropped.
+   * `line` is the line number at buffer offset `countedTo`. That line begins at `lineStart`, which is negative if its
+   * start has left the buffer.
    */
   private line = 1
   private lineStart = 0
@@ -69,7 +73,7 @@ class Reader {
     if (this.next() !== undefined) throw this.malformed(this.at, 'there is more behind the end of the history')
   }
 
-  /** Goes to the next form, and returns its first character; undefined at the end. */
+  /** Skips to the next EDN value, and returns its first character; undefined at the end of the input. */
   private next(): string | undefined {
     this.complete(() => this.skip(0))
     this.count(this.at)
@@ -181,7 +185,10 @@ class Reader {
     return { kind: 'symbol', text: `#${next}${this.token()}` }
   }
 
-  /** A regular expression, such as `#"\d+"`: its escapes are not those of a string, so it is kept as it is written. */
+  /**
+   * Parses a Clojure regular expression, such as `#"\d+"`. It is kept verbatim, since its escapes differ from a
+   * string's.
+   */
   private pattern(start: number): string {
     for (this.at++; this.text[this.at] !== '"'; this.at++) {
       if (this.text[this.at] === '\\') this.at++
@@ -257,7 +264,7 @@ class Reader {
 
   private character(): Edn {
     const start = this.at
-    // The character itself may be a delimiter.
+    // Skip the backslash and the first character of an EDN character literal, which may itself be a delimiter.
     this.at += 2
     this.toTokenEnd()
     const text = this.text.slice(start + 1, this.at)
@@ -292,7 +299,7 @@ class Reader {
   }
 }
 
-/** Whether a character ends a word: white space, or one of `,"()[]{};`. */
+/** Whether a character ends an EDN token: white space, or one of `,"()[]{};`. */
 function endsToken(code: number): boolean {
   return (
     code <= SPACE ||

@@ -8,7 +8,7 @@ import { HistoryParseError } from './parse-error.ts'
 export type Edn =
   | { readonly kind: 'nil' }
   | { readonly kind: 'boolean'; readonly value: boolean }
-  /** As written, without a trailing N or M. */
+  /** A number keeps its source text, without EDN's N or M suffix. */
   | { readonly kind: 'number'; readonly text: string }
   | { readonly kind: 'string' | 'keyword' | 'symbol' | 'character'; readonly text: string }
   | { readonly kind: 'vector' | 'list' | 'set'; readonly items: readonly Edn[] }
@@ -50,14 +50,15 @@ export function printEdn(value: Edn): string {
   }
 }
 
-/** The text of a name: a keyword, symbol, string or number. */
+/** The text of an EDN keyword, symbol, string, character or number; undefined for other values. */
 export function nameOf(value: Edn | undefined): string | undefined {
   if (value === undefined) return undefined
   return 'text' in value ? value.text : undefined
 }
 
 /**
- * Converts a JSON value to EDN; object keys become keywords. `depth` starts at 1, inside an event. Throws `HistoryParseError`.
+ * Converts a JSON value to EDN; object keys become keywords. `depth` starts at 1, because the value is nested in a
+ * history event. Throws `HistoryParseError`.
  */
 export function ednOf(value: unknown, line: number, depth = 1): Edn {
   if (depth > MAX_DEPTH) throw new HistoryParseError(line, TOO_DEEP)

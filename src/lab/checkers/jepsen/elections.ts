@@ -11,7 +11,7 @@ import { HistoryParseError } from './parse-error.ts'
 
 type Election = { readonly led: (CallLines & Leadership)[]; readonly won: (CallLines & Taken)[] }
 
-/** Throws Unreadable. */
+/** Checks that each term has one leader, and that terms never decrease in real time. Throws `HistoryParseError`. */
 export function checkRecordedElections(recorded: Iterable<Recorded>): CoordinationResult {
   const elections = byObject((): Election => ({ led: [], won: [] }))
   for (const { process, f, key, end, response: said, invoked, completed, line, endLine } of recorded) {

@@ -4,10 +4,12 @@ import type { Event, Format } from './events.ts'
 import { createJsonWriter } from './json-writer.ts'
 import { HistoryParseError } from './parse-error.ts'
 
-/** Throws Unreadable. */
+/** Serializes a history event as one line. Throws `HistoryParseError` if the format cannot express it. */
 export type WriteEvent = (event: Event) => string
 
-/** Returns a function that writes the events of one file. Processes keep their numbers in it. */
+/**
+ * Returns a serializer for the events of one history file. It remembers the numbers it assigned to client processes.
+ */
 export function writerOf(format: Format): WriteEvent {
   return WRITERS[format]()
 }
@@ -45,7 +47,7 @@ const WRITERS: { readonly [Name in Format]: () => WriteEvent } = {
   },
 }
 
-/** Gives each name a number of its own. A name that is a number keeps it if it is free. */
+/** Maps strings to unique integers. A numeric string keeps its value if that integer is free. */
 function createNames(): { of(name: string): number; forget(name: string): void } {
   const numbers = new Map<string, number>()
   const taken = new Set<number>()
@@ -69,7 +71,10 @@ function createNames(): { of(name: string): number; forget(name: string): void }
   }
 }
 
-/** Numbers the processes. Other checkers treat a process as crashed after `info`, so its client gets a new number. */
+/**
+ * Numbers a history's client processes. Other checkers treat a process as crashed after an `info` event, so it then
+ * gets a new number.
+ */
 function createNumbers(): (event: Event) => number {
   const names = createNames()
   return ({ process, type }) => {
@@ -98,7 +103,7 @@ function keyword({ f, line }: Event): string {
   throw new HistoryParseError(line, `${JSON.stringify(f)} cannot be the name of an operation in EDN`)
 }
 
-/** A transaction step starts with a keyword in EDN (`[:append x 1]`), and with a string in JSON. */
+/** A transaction's micro-operation starts with a keyword in EDN (`[:append x 1]`), and with a string in JSON. */
 function inKeywords(event: Event): Edn {
   return stepsAs(event, (text) => ({ kind: 'keyword', text }))
 }

@@ -17,13 +17,16 @@ export type Event = {
   readonly f: string
   readonly key: Edn | undefined
   readonly value: Edn
-  /** The time by the recorder's clock; undefined if the history has no times. */
+  /** The event's timestamp; undefined if the history has none. */
   readonly timeMs: number | undefined
-  /** The line in the file, from 1. */
+  /** The event's 1-based line in the history file. */
   readonly line: number
 }
 
-/** An event as parsed. `f` may be missing, and is then inferred from the invocation or the value. */
+/**
+ * A history event as parsed. The operation name `f` may be missing, and is then inferred from the invocation or the
+ * value.
+ */
 export type FileEvent = Omit<Event, 'f'> & { readonly f: string | undefined }
 
 const TYPES: ReadonlySet<string> = new Set<EventType>(['invoke', 'ok', 'fail', 'info'])
@@ -35,12 +38,15 @@ export function isEventType(type: unknown): type is EventType {
 /** The process name for histories without processes, which have one sequential client. */
 export const UNNAMED = 'unnamed'
 
-/** Jepsen's fault injector appears in histories, but is not a client. */
+/** The nemesis, Jepsen's fault injector, appears in histories, but is not a client. */
 export function isNemesis(process: string): boolean {
   return process === 'nemesis' || process === ':nemesis'
 }
 
-/** Fills in missing `f` fields, and drops `info` events that complete no operation. Throws `HistoryParseError`. */
+/**
+ * Fills in missing operation names (`f`), and drops `info` events that complete no operation. Throws
+ * `HistoryParseError`.
+ */
 export function* withOperationNames(events: Iterable<FileEvent>): Generator<Event, void> {
   const open = new Map<string, string>()
   for (const event of events) {
@@ -60,7 +66,7 @@ export function* withOperationNames(events: Iterable<FileEvent>): Generator<Even
   }
 }
 
-/** Avoids copying events that already have `f`: there may be millions. */
+/** Sets an event's operation name `f`, without copying events that already have one: there may be millions. */
 function withName(event: FileEvent, f: string): Event {
   return hasName(event) ? event : { ...event, f }
 }
@@ -69,7 +75,7 @@ function hasName(event: FileEvent): event is Event {
   return event.f !== undefined
 }
 
-/** Elle's own histories leave `:f` out, since only transactions look like `[[:append x 1] [:r y nil]]`. */
+/** Recognizes a transaction by its shape, `[[:append x 1] [:r y nil]]`, because Elle's own histories omit `:f`. */
 export function isTransaction(value: Edn): boolean {
   if ((value.kind !== 'vector' && value.kind !== 'list') || value.items.length === 0) return false
   return value.items.every((step) => {

@@ -7,7 +7,7 @@ import { hasLoggedOperation } from './log-events.ts'
 import { readEvents } from './read-events.ts'
 import { HistoryParseError } from './parse-error.ts'
 
-/** Operation names that are unique to one model. */
+/** Operation names that identify a history's model, because no other model has them. */
 const WORDS: Readonly<Record<string, ModelName>> = {
   acquire: 'lock',
   release: 'lock',
@@ -25,14 +25,14 @@ const WORDS: Readonly<Record<string, ModelName>> = {
   append: 'kv',
 }
 
-/** `text` is the beginning of the history, and may end anywhere. */
+/** Guesses the file format from a prefix of the history, which may be truncated anywhere. */
 export function guessFormat(text: string): Format {
   if (isJson(text)) return 'skein'
-  // A log begins with words or numbers, and EDN with a bracket or a comment.
+  // A Jepsen log begins with words or numbers, and EDN with a bracket or a comment.
   return !/^\s*[[({#;]/.test(text) && (IS_LOG.test(text) || hasLoggedOperation(text)) ? 'jepsen-log' : 'edn'
 }
 
-/** `text` is the beginning of the history, and may end anywhere. */
+/** Guesses the model to check against from a prefix of the history, which may be truncated anywhere. */
 export function guessModel(text: string, format: Format): ModelName {
   const seen = { transactions: 0, others: 0 }
   try {
@@ -47,7 +47,7 @@ export function guessModel(text: string, format: Format): ModelName {
       if (model !== undefined) return model
     }
   } catch (thrown) {
-    // The sample may end mid-event. Real errors are reported by the full check.
+    // The history's prefix may end mid-event. `checkHistory` reports real parse errors later.
     if (!(thrown instanceof HistoryParseError)) throw thrown
   }
   return seen.transactions > 0 && seen.others === 0 ? 'rw-register' : 'cas-register'
@@ -56,7 +56,9 @@ export function guessModel(text: string, format: Format): ModelName {
 /** A line of Jepsen's log. The first operation may come late, because Jepsen first logs how it sets up the test. */
 const IS_LOG = /^\s*(?:INFO|WARN|\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3})\S*\s/
 
-/** The names of a transaction's writes. A read-only transaction has none and fits both models. */
+/**
+ * The types (`append` or `w`) of a transaction's writes. A read-only transaction fits both list-append and rw-register.
+ */
 function stepsOf(value: Edn): readonly string[] {
   const items = 'items' in value ? value.items : []
   return items

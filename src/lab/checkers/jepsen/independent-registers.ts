@@ -7,8 +7,8 @@ import type { Event } from './events.ts'
 import { HistoryParseError } from './parse-error.ts'
 
 /**
- * Extracts keys if every value is a `[KEY VALUE]` pair. Buffers events until one decides the matter: a read of `[KEY
- * nil]`, or a value that is not a pair. Throws `HistoryParseError`.
+ * Splits each event's value into key and value if all are `[KEY VALUE]` pairs. Buffers events until one settles that: a
+ * read of `[KEY nil]`, or a value that is not a pair. Throws `HistoryParseError`.
  */
 export function* withKeys(events: Iterable<Event>): Generator<Event, void> {
   const kept: Event[] = []
@@ -32,7 +32,9 @@ function pairOf(value: Edn): readonly [Edn, Edn] | undefined {
   return first === undefined || second === undefined || more.length > 0 ? undefined : [first, second]
 }
 
-/** Whether the event is consistent with keyed values. Completions other than successful reads may hold anything. */
+/**
+ * Whether an event fits a history of `[KEY VALUE]` pairs. Completions other than successful reads may hold anything.
+ */
 function mayHaveKey({ type, f, key, value }: Event): boolean {
   if (key !== undefined) return false
   if (type !== 'invoke' && (type !== 'ok' || f !== 'read')) return true

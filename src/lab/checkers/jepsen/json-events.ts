@@ -13,7 +13,10 @@ export function isJson(beginning: string): boolean {
   return JSON_BEGINNING.test(beginning)
 }
 
-/** `timesPerMs` is the number of `time` units per millisecond. Throws `HistoryParseError`. */
+/**
+ * Parses JSON history events. `timesPerMs` is the number of units of their `time` field per millisecond. Throws
+ * `HistoryParseError`.
+ */
 export function* readJsonEvents(chunks: Iterable<string>, timesPerMs: number): Generator<FileEvent, void> {
   for (const { text, line } of jsonObjects(chunks)) {
     const fields = fieldsOf(text, line)
@@ -44,7 +47,7 @@ function fieldsOf(text: string, line: number): Readonly<Record<string, unknown>>
   }
 }
 
-/** Some programs write keywords with their colon, such as ":invoke". */
+/** Strips the leading colon that some tools keep when they write EDN keywords as JSON, as in ":invoke". */
 function nameOf(value: unknown): string | undefined {
   return typeof value === 'string' ? value.replace(/^:(?=.)/, '') : undefined
 }

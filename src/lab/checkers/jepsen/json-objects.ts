@@ -10,7 +10,10 @@ export type JsonObject = { readonly text: string; readonly line: number }
 const [QUOTE, BACKSLASH, LINE_FEED] = [34, 92, 10]
 const [OPEN_ARRAY, CLOSE_ARRAY, OPEN_OBJECT, CLOSE_OBJECT] = [91, 93, 123, 125]
 
-/** Objects may be in an array, with or without commas between them. Throws `HistoryParseError`. */
+/**
+ * Yields top-level JSON objects, which may be in an array, with or without commas between them. Throws
+ * `HistoryParseError`.
+ */
 export function* jsonObjects(chunks: Iterable<string>): Generator<JsonObject, void> {
   let line = 1
   let arrayLine: number | undefined

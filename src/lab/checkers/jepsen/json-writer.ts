@@ -2,9 +2,12 @@
 import { type Edn, printEdn } from './edn.ts'
 import { HistoryParseError } from './parse-error.ts'
 
-/** Keywords become strings with a leading colon. The returned function throws `HistoryParseError` for inexpressible values. */
+/**
+ * Returns an EDN-to-JSON serializer, which throws `HistoryParseError` for inexpressible values. Keywords become strings
+ * with a leading colon.
+ */
 export function createJsonWriter(): (value: Edn, line: number) => string {
-  /** For each string that starts with a colon, whether it was a keyword. */
+  /** For each JSON string written with a leading colon, whether it came from an EDN keyword. */
   const colons = new Map<string, boolean>()
   const text = (said: string, isKeyword: boolean, line: number): string => {
     if (said.startsWith(':')) {

@@ -14,7 +14,7 @@ export type LeaseOptions = {
   readonly lateMs?: number
 }
 
-/** An operation with its times. `endedMs` is Infinity if the end is not known. */
+/** A lease operation with timestamps. `endedMs` is Infinity if its outcome is unknown. */
 type TimedOperation = Recorded & { readonly invokedMs: number; readonly endedMs: number }
 type Lease = {
   grant: TimedOperation | undefined
@@ -60,7 +60,10 @@ function timed(one: Recorded): TimedOperation {
   return { ...one, invokedMs, endedMs }
 }
 
-/** Gives each `look` the lease's latest possible expiry. Must be queried in order of completion. */
+/**
+ * Computes a lease's latest possible expiry as of each `look` (a read of whether it exists). Must be queried in order
+ * of completion.
+ */
 function createExpiryBound(
   { renewals, looks }: Lease,
   grant: TimedOperation,
@@ -112,7 +115,7 @@ function checkAbsence(name: string, grant: TimedOperation, ttlMs: number, lease:
   let gone: TimedOperation | undefined
   let at = 0
   for (const look of looks) {
-    // The lease need not have existed before it was certainly granted.
+    // A read may find no lease if it began before the lease was known to exist.
     if (isPositive(look) || look.invoked < proof.completed) continue
     gone ??= look
     for (let next = renewals[at]; next !== undefined && next.invoked < look.completed; next = renewals[++at])

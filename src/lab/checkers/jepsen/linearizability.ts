@@ -19,11 +19,11 @@ import { checkZones } from './zones.ts'
 
 export type LinearizabilityResult<One> =
   | { readonly verdict: 'yes' }
-  /** The witness is sorted by invocation. */
+  /** `witness` is a non-linearizable subset of the operations, sorted by invocation. */
   | { readonly verdict: 'no'; readonly witness: readonly One[] }
   | { readonly verdict: 'unknown'; readonly why: string }
 
-/** The limits of each search for a smaller witness. */
+/** The limits of each linearizability search made while shrinking a counterexample. */
 const WITNESS_LIMITS: SearchLimits = { maxSteps: 10_000 }
 
 export function linearizeRegister<One extends Timed<RegisterCall, RegisterAnswer>>(
@@ -39,7 +39,7 @@ export function linearizeRegister<One extends Timed<RegisterCall, RegisterAnswer
   return conclude(operations, model, limits, decide)
 }
 
-/** Checks a string key that is initially empty. */
+/** Checks get, put and append operations on one string, initially empty, for linearizability. */
 export function linearizeText<One extends Timed<TextCall, TextAnswer>>(
   operations: readonly One[],
   limits: SearchLimits = {},
@@ -67,7 +67,7 @@ function conclude<Call, Answer, One extends Timed<Call, Answer>>(
   return { verdict: 'no', witness: shrinkWitness(operations, found.at as One, model, isWrong) }
 }
 
-/** `key` names the object that the verdict is about. */
+/** The verdict on a multi-key history. Unless it is yes, `key` names the key that failed or was undecided. */
 export type ObjectsResult<One> =
   | Extract<LinearizabilityResult<One>, { verdict: 'yes' }>
   | (Exclude<LinearizabilityResult<One>, { verdict: 'yes' }> & { readonly key: string })

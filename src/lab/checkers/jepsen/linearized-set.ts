@@ -3,9 +3,12 @@
 export interface LinearizedSet<One> {
   take(id: number): void
   giveBack(id: number): void
-  /** The earliest completion among the remaining operations, or Infinity. Nothing invoked later can come next. */
+  /**
+   * The earliest completion among operations not yet linearized, or Infinity. No operation invoked later can be
+   * linearized next.
+   */
   limit(): number
-  /** The remaining operation that completed first. */
+  /** Of the operations not yet linearized, the one that completed first. */
   first(): One | undefined
   /** The candidates to linearize next: remaining operations invoked before `limit`. */
   open(limit: number): readonly number[]
@@ -13,7 +16,7 @@ export interface LinearizedSet<One> {
   text(): string
 }
 
-/** How many 15-bit words are converted to a string at once. */
+/** How many 15-bit words of the linearized-operations bitmap are converted to a string at once. */
 const WORDS = 4_096
 
 export function createLinearizedSet<One extends { readonly invoked: number; readonly completed: number }>(
@@ -64,7 +67,7 @@ export function createLinearizedSet<One extends { readonly invoked: number; read
       for (let id = lowest; id < highest; id += 15) {
         let word = 0
         for (let bit = 0; bit < 15 && id + bit < highest; bit++) if (done[id + bit] === 1) word |= 1 << bit
-        // Concatenate in batches: V8 keeps 32 bytes per concatenation.
+        // Build the memoization key in batches: V8 keeps 32 bytes per string concatenation.
         if (words.push(0x100 + word) === WORDS) flush()
       }
       flush()

@@ -19,7 +19,7 @@ const NOTATION: Notation = {
   seen: (value) => (value.kind === 'nil' ? [] : itemsOf(value)),
 }
 
-/** Throws Unreadable. */
+/** Finds the isolation anomalies of a list-append history. Throws `HistoryParseError`. */
 export function checkAppend(recorded: Iterable<Recorded>, { strict = false }: StrictOptions = {}): FoundAnomalies {
   const { all, undecided } = transactionsOf(recorded, NOTATION)
   const anomalies: Anomaly[] = []
@@ -106,8 +106,8 @@ function firstRepeated(list: readonly Version[]): Version | undefined {
 }
 
 /**
- * Unread appends, which follow all read ones. This is sound for indeterminate transactions: one can be in a cycle only
- * if another of its writes was read.
+ * A key's appends that no read saw; they follow all those that were read. This is sound for indeterminate transactions:
+ * one can be in a cycle only if another of its writes was read.
  */
 function unreadOf({ versions }: Key, order: readonly Version[]): readonly Version[] {
   if (versions.size === order.length) return []
@@ -139,7 +139,7 @@ function graphOf(
       if (step.type !== 'read') continue
       const { key, seen } = step
       const order = orders.get(key)
-      // The list may end with the reader's own appends. The reader depends on the last version before them.
+      // A list read may end with the transaction's own appends. It depends on the last element before them.
       let foreign = seen.length
       while (foreign > 0 && seen[foreign - 1]?.writer === reader) foreign--
       const before = seen[foreign - 1]

@@ -14,10 +14,12 @@ type Lock = {
   readonly had: (CallLines & Holding & { to: number })[]
 }
 
-/** Checks token order for locks with fencing tokens, and mutual exclusion for others. Throws `HistoryParseError`. */
+/**
+ * Checks fencing token order for locks that have tokens, and mutual exclusion for others. Throws `HistoryParseError`.
+ */
 export function checkRecordedLocks(recorded: Iterable<Recorded>): CoordinationResult {
   const locks = byObject((): Lock => ({ given: [], written: [], had: [] }))
-  /** Tokenless locks held by each process. An unreleased lock is held until the history ends. */
+  /** The locks without fencing tokens that each process holds. An unreleased lock is held until the history ends. */
   const having = new Map<string, Map<string, Lock['had'][number]>>()
   for (const one of recorded) {
     const { process, f, key, end, invoked, completed, line, endLine } = one
@@ -52,7 +54,7 @@ export function checkRecordedLocks(recorded: Iterable<Recorded>): CoordinationRe
     const lock = name === '' ? 'the lock' : `lock ${name}`
     const order = (what: string) => (token: number, newest: number) =>
       `lock-order: ${what} token ${token} after ${newest}`
-    // Reacquiring a held lock returns the same token, which counts once.
+    // Reacquiring a held lock returns the same fencing token, which is not a duplicate.
     const once = new Map(given.map((one) => [`${one.token} ${one.holder}`, one]))
     return [
       checkTokens([...once.values()]),

@@ -26,12 +26,12 @@ const BEGINNING = 'INFO  jepsen.util'
  */
 const OPERATION = /(?:\bjepsen\.util(?:\s+-|:)?\s+(\d+|:\S+)\s+|^\s*(\d+|:\S+) *\t\s*):(\S+)(?:\s+:?(\S+)\s+(.*))?$/
 
-/** Whether a line of the text is an operation in a log. */
+/** Whether any line of the text is an operation in Jepsen's log format. */
 export function hasLoggedOperation(text: string): boolean {
   return text.split('\n').some((line) => isEventType(OPERATION.exec(line.trimEnd())?.[3]))
 }
 
-/** Throws Unreadable. */
+/** Parses client events from a Jepsen log, skipping other lines. Throws `HistoryParseError`. */
 export function* readLogEvents(chunks: Iterable<string>): Generator<FileEvent, void> {
   let line = 0
   for (const content of linesOf(chunks)) {

@@ -8,22 +8,25 @@ import { argumentsOf, type Recorded } from './operations.ts'
 import type { Timed } from './search.ts'
 import { HistoryParseError } from './parse-error.ts'
 
-/** An operation with its lines in the file. */
+/** An operation with its process and its line numbers in the history file. */
 export type LocatedOperation<Call, Answer> = Timed<Call, Answer> & Pick<Recorded, 'process' | 'line' | 'endLine'>
-/** Each object's operations in order of completion, by printed key (empty if there is none). */
+/** A history's operations in order of completion, grouped by key in EDN (the empty string if there is no key). */
 export type Objects<Call, Answer> = ReadonlyMap<string, readonly LocatedOperation<Call, Answer>[]>
 
-/** Returns undefined if the operation constrains nothing. Throws `HistoryParseError`. */
+/**
+ * Translates a recorded operation to a model's call and response; undefined if it constrains nothing. Throws
+ * `HistoryParseError`.
+ */
 type Read<Call, Answer> = (
   recorded: Recorded,
 ) => { readonly call: Call; readonly answer: Answer | undefined } | undefined
 
-/** Throws Unreadable. */
+/** Groups register operations by key. Throws `HistoryParseError`. */
 export function registersOf(recorded: Iterable<Recorded>, dialect: Dialect): Objects<RegisterCall, RegisterAnswer> {
   return collect(recorded, (one) => registerOperation(one, dialect))
 }
 
-/** Throws Unreadable. */
+/** Groups get, put and append operations by key. Throws `HistoryParseError`. */
 export function textsOf(recorded: Iterable<Recorded>): Objects<TextCall, TextAnswer> {
   return collect(recorded, textOperation)
 }
@@ -38,7 +41,7 @@ function collect<Call, Answer>(recorded: Iterable<Recorded>, read: Read<Call, An
     const completed = answer === undefined ? Number.POSITIVE_INFINITY : one.completed
     const key = one.key === undefined ? '' : printEdn(one.key)
     const list = objects.get(key)
-    // No extra fields: a history may have a million operations.
+    // Keep each operation's record small: a history may have a million operations.
     const placed = { call, answer, invoked, completed, process, line, endLine }
     if (list === undefined) objects.set(key, [placed])
     else list.push(placed)

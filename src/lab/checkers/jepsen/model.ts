@@ -2,9 +2,12 @@
 
 export interface Model<Call, Answer> {
   readonly initial: string
-  /** The next state, or undefined if the response is impossible here, or if an indeterminate call would be a no-op. */
+  /**
+   * Applies a call to a model state. Undefined if the response is impossible in that state, or if an indeterminate call
+   * would be a no-op.
+   */
   readonly step: (state: string, call: Call, answer: Answer | undefined) => string | undefined
-  /** Whether the call never changes a state. */
+  /** Whether the call is read-only, whatever its response. */
   readonly isRead: (call: Call) => boolean
   /** Whether the call with this response leaves the state unchanged. */
   readonly isPure: (call: Call, answer: Answer) => boolean
@@ -15,8 +18,8 @@ export interface Model<Call, Answer> {
   /** The only state that the call can produce if it changes anything; undefined if there are several. */
   readonly makes: (call: Call) => string | undefined
   /**
-   * The only state that the call distinguishes from all others; undefined if there is none. It is not used if `makes`
-   * is undefined for a call that writes.
+   * The only state in which the call behaves differently than in all others; undefined if there is none. Unused if
+   * `makes` is undefined for any write.
    */
   readonly distinguishes: (call: Call, answer: Answer | undefined) => string | undefined
 }
@@ -24,7 +27,7 @@ export interface Model<Call, Answer> {
 /** The state of an empty register, as EDN prints it. */
 export const ABSENT = 'nil'
 
-/** Values are strings in EDN. `ABSENT` is the empty register. */
+/** An operation on a register. Values are EDN text, and `ABSENT` is the empty register. */
 export type RegisterCall =
   | { readonly type: 'read' }
   | { readonly type: 'write'; readonly value: string }
@@ -90,7 +93,6 @@ export type TextCall =
   | { readonly type: 'put'; readonly value: string }
   | { readonly type: 'append'; readonly value: string }
 
-/** Only a get returns a value. */
 export type TextAnswer = { readonly value?: string }
 
 /** A string key, initially empty, with get, put and append. */

@@ -9,9 +9,15 @@ export interface Needs<Call> {
   giveBack(id: number): void
   takeUnanswered(call: Call): void
   giveBackUnanswered(call: Call): void
-  /** Whether leaving this state is a dead end. */
+  /**
+   * Whether a remaining operation needs this model state and none can produce it again, so the search must not leave
+   * it.
+   */
   isLost(state: string): boolean
-  /** Returns the state itself, or a common name if no operation distinguishes it. */
+  /**
+   * Returns the model state itself, or a shared placeholder if no remaining operation distinguishes it from other
+   * states.
+   */
   nameOf(state: string): string
 }
 
@@ -66,7 +72,10 @@ export function createNeeds<Call, Answer>(
   }
 }
 
-/** Like `nameOf` for the whole history. Used to classify indeterminate calls. */
+/**
+ * Maps model states that no operation of the whole history distinguishes to one placeholder. Used to group equivalent
+ * indeterminate calls.
+ */
 export function namesOf<Call, Answer>(
   operations: readonly { readonly call: Call; readonly answer: Answer | undefined }[],
   model: Model<Call, Answer>,

@@ -7,7 +7,10 @@ import type { ModelName } from './validate-responses.ts'
 import type { Event } from './events.ts'
 import { type Invocation, matchInvocation } from './operations.ts'
 
-/** Returns the positions of their events in the history. Throws Unreadable. */
+/**
+ * Returns the history positions of the events of failed operations and reads without a result. Throws
+ * `HistoryParseError`.
+ */
 export function noOpEvents(events: Iterable<Event>, dialect: Dialect, model: ModelName): ReadonlySet<number> {
   const silent = new Set<number>()
   const open = new Map<string, Invocation>()

@@ -1,4 +1,4 @@
-/** Pairs events into operations. A process has one operation at a time. */
+/** Pairs a history's invocation and completion events into operations. A process runs one operation at a time. */
 import { validateResponse } from './validate-responses.ts'
 import type { ModelName } from './validate-responses.ts'
 import { type Edn, NIL, printEdn } from './edn.ts'
@@ -10,25 +10,25 @@ export type Recorded = {
   readonly process: string
   readonly f: string
   readonly key: Edn | undefined
-  /** The invocation's value. */
+  /** The `:value` of the invocation event. */
   readonly request: Edn
   /**
    * The completion's type. `info` means indeterminate, also at end of file: the operation may take effect at any time,
    * or never.
    */
   readonly end: Exclude<EventType, 'invoke'>
-  /** The completion's value, or nil. */
+  /** The `:value` of the completion event, or nil if there is none. */
   readonly response: Edn
   readonly invoked: number
-  /** Infinity if `end` is `info`. */
+  /** The completion event's position in the history; Infinity if the outcome is unknown. */
   readonly completed: number
   /**
-   * The times by the recorder's clock. Both are undefined if the history has no times, and `endedMs` also if the
-   * operation has no end.
+   * The operation's timestamps. Both are undefined if the history has none, and `endedMs` also if the operation never
+   * completed.
    */
   readonly invokedMs: number | undefined
   readonly endedMs: number | undefined
-  /** The lines on which the operation begins and ends, from 1. */
+  /** The 1-based lines of the operation's invocation and completion in the history file. */
   readonly line: number
   readonly endLine: number
 }
@@ -36,12 +36,12 @@ export type Recorded = {
 /** The line numbers of an invocation and its completion. */
 export type CallLines = Pick<Recorded, 'line' | 'endLine'>
 
-/** An operation's arguments. Some recorders log them only on completion, so they are unknown after an error. */
+/** An operation's arguments. Some tools record them only on completion, so they are unknown after an error. */
 export function argumentsOf({ request: asked, response: said, end }: Recorded): Edn {
   return asked.kind === 'nil' && end === 'ok' ? said : asked
 }
 
-/** An invocation, and its place in the file. */
+/** An invocation event, and its position in the history. */
 export type Invocation = { readonly event: Event; readonly at: number }
 
 /** Yields operations in order of completion, unfinished ones last. Throws `HistoryParseError`. */
@@ -82,7 +82,7 @@ export function matchInvocation(
   if (begun.event.f !== f)
     throw new HistoryParseError(line, `process ${process} ends :${f}, but it invoked :${begun.event.f}`)
   const [from, to] = [begun.event.key, event.key].map((key) => (key === undefined ? undefined : printEdn(key)))
-  // Many recorders log the key only at invocation, and an error may name any key.
+  // Many tools record an operation's key only at invocation, and a failed completion may name any key.
   if (type === 'ok' && to !== undefined && to !== from) {
     const where = from === undefined ? 'without a key' : `on key ${from}`
     throw new HistoryParseError(line, `process ${process} ends :${f} on key ${to}, but it invoked that ${where}`)

@@ -3,7 +3,7 @@ import type { Result } from '../../../platform/base/index.ts'
 import { err, failure, ok } from '../../../platform/base/index.ts'
 
 export class HistoryParseError extends Error {
-  /** The line in the file, from 1. */
+  /** The 1-based line of the error in the history file. */
   readonly line: number
   readonly column: number | undefined
   constructor(line: number, message: string, column?: number) {
@@ -13,7 +13,7 @@ export class HistoryParseError extends Error {
   }
 }
 
-/** Returns what `act` returns. If that throws Unreadable, fails with `invalid-request` and the place. */
+/** Runs `act`, and turns a `HistoryParseError` into an `invalid-request` failure with line and column. */
 export function catchParseError<T>(act: () => T): Result<T> {
   try {
     return ok(act())

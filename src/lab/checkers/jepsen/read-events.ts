@@ -28,7 +28,7 @@ const READERS: { readonly [Name in Format]: (chunks: Iterable<string>) => Genera
   skein: (chunks) => readJsonEvents(chunks, 1),
 }
 
-/** Jepsen histories converted to JSON keep Jepsen's semantics. */
+/** Reads a Jepsen history in EDN or converted to JSON. Both keep Jepsen's semantics. */
 function* readJepsenEvents(chunks: Iterable<string>): Generator<FileEvent, void> {
   const { beginning, all } = peek(chunks)
   yield* isJson(beginning) ? readJsonEvents(all, NS_PER_MS) : readEdnEvents(all)
@@ -53,7 +53,7 @@ function* joined(beginning: string, rest: Iterator<string>): Generator<string, v
     yield beginning
     for (let next = rest.next(); next.done !== true; next = rest.next()) yield next.value
   } finally {
-    // Close the source even if parsing stops early.
+    // Close the underlying chunk iterator even if parsing stops early.
     rest.return?.()
   }
 }

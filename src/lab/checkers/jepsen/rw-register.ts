@@ -29,7 +29,7 @@ const NOTATION: Notation = {
   seen: (value) => (value.kind === 'nil' ? [] : [value]),
 }
 
-/** Throws Unreadable. */
+/** Finds the isolation anomalies of a read-write register history. Throws `HistoryParseError`. */
 export function checkRwRegister(recorded: Iterable<Recorded>, options: RwRegisterOptions = {}): FoundAnomalies {
   const { all, undecided } = transactionsOf(recorded, NOTATION)
   const anomalies: Anomaly[] = []
