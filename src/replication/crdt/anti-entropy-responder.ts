@@ -35,7 +35,7 @@ export interface SyncResponder {
   onNews(from: MemberId, vector: VersionVector): void
   /** Replicates new changes: local writes at once, other replicas' after the relay delay. */
   stored(hasOwn: boolean): void
-  /** Relays the changes gained in a full-state merge, after `RELAY_AFTER_FULL_SYNC_MS`. */
+  /** Relays the changes gained in a full-state merge to other peers, after `RELAY_AFTER_FULL_SYNC_MS`. */
   adopted(): void
   onDown(peer: MemberId): void
   onDrain(peer: MemberId): void
@@ -52,7 +52,7 @@ export function createSyncResponder(
   const { log, engine, send } = environment
   /** Pending sync requests: each peer's version vector. */
   const waiting = new Map<MemberId, VersionVector>()
-  /** Peers with a log read in progress. */
+  /** Peers for which deltas are being read from the local log. */
   const reading = new Set<MemberId>()
   /** Version vector of the changes whose relay delay has elapsed. */
   let relayable = state.vector
@@ -77,7 +77,8 @@ export function createSyncResponder(
     const lacksOwn = (state.vector.get(state.run) ?? 0) > (theirs.get(state.run) ?? 0)
     if (!lacksOwn && covers(theirs, relayable)) return
     const isCompacted = !covers(theirs, state.floor.vector)
-    // Origins send their latest changes themselves. Transfer the full state only if those do not arrive in time.
+    // A replica sends its own new writes directly. Send the full state only if the peer still lacks them after the
+    // relay delay.
     if (isCompacted && covers(theirs, relayable)) return
     if (isCompacted) return startFullSync(peer)
     const start = state.marks.findLast(({ vector }) => covers(theirs, vector)) ?? state.floor
@@ -103,7 +104,7 @@ export function createSyncResponder(
       const changes = entries.value.flatMap(changesOf).filter(({ dot }) => !includes(theirs, dot))
       if (changes.length === 0) return readFrom(peer, logIndex(from + entries.value.length))
       reading.delete(peer)
-      // If the send buffer is full, the request stays pending and is answered on drain.
+      // If the send buffer is full, the peer's sync request stays pending and is answered on drain.
       if (send(peer, { type: 'changes', changes }) !== 'full') waiting.delete(peer)
       return undefined
     })
@@ -113,7 +114,7 @@ export function createSyncResponder(
     onAsk(from, vector) {
       waiting.set(from, vector)
       const wasSending = comparisons.end(from)
-      // The request may predate the peer's receipt of the transfer just cancelled, so restart the transfer.
+      // The sync request may have been sent before the cancelled full-state transfer arrived, so restart that transfer.
       if (wasSending && !covers(vector, relayable)) startFullSync(from)
       else answer(from)
     },
@@ -132,7 +133,8 @@ export function createSyncResponder(
     onDown(peer) {
       waiting.delete(peer)
       comparisons.onDown(peer)
-      // The lost peer's last changes may not have reached every replica, and its clients are failing over: relay now.
+      // The disconnected peer's last writes may not have reached every replica, and its clients are failing over: relay
+      // them now.
       relayable = state.vector
       answerAll()
     },

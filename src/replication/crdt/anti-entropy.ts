@@ -15,7 +15,7 @@ import type { Writes } from './writes.ts'
 
 /** After applying changes, send all peers the new version vector within this time, to avoid duplicates. */
 const REFRESH_MS = 100
-/** Retry delay after a full send buffer or an unusable response. */
+/** Delay before resending a sync request after a full send buffer or an unusable response. */
 const RETRY_MS = 1_000
 /**
  * Grace period before dropping a deleted peer. A new replica on the same server may send a sync request before the
@@ -36,12 +36,14 @@ export interface AntiEntropy {
   onChanges(from: MemberId, changes: readonly Change[]): void
   onUp(peer: MemberId): void
   onDown(peer: MemberId): void
-  /** Whether every listed peer has reported a version vector that covers `vector`. */
+  /** Whether every peer has reported a version vector that covers `vector`. */
   isKnownToAll(vector: VersionVector): boolean
-  /** Sends a sync request to every peer, including unlisted ones that have contacted this replica. */
+  /**
+   * Sends a sync request to every peer, including those that contacted this replica but are not in the catalogue yet.
+   */
   askAll(): void
   hasAllOf(peer: MemberId): boolean
-  /** Whether these peers together have every locally durable write. */
+  /** Whether the given peers together have every write that is durable on this replica. */
   isHeldBy(peers: readonly MemberId[]): boolean
 }
 
@@ -61,15 +63,14 @@ export function createAntiEntropy(context: AntiEntropyContext): AntiEntropy {
   /** Last reported version vector of each connected peer. */
   const known = new Map<MemberId, VersionVector>()
   const asked = new Set<MemberId>()
-  /** Peers whose sync request is deferred because it predates their receipt of our full-state transfer. */
+  /** Peers whose sync request is deferred because they sent it before our full-state transfer reached them. */
   const deferred = new Set<MemberId>()
   /** Peers whose deltas are being written to the local log. */
   const taking = new Set<MemberId>()
-  /** Peers recently removed from the peer list. */
   const gone = new Set<MemberId>()
 
   const ask = (peer: MemberId): void => {
-    // A new request would restart the peer's response, so a long transfer would never complete.
+    // A new sync request would restart the peer's response, so a long full-state transfer would never complete.
     if (taking.has(peer) || isAdopting(peer)) return
     const outcome = send(peer, { type: 'ask', vector: state.vector })
     if (outcome === 'sent') {
@@ -88,7 +89,7 @@ export function createAntiEntropy(context: AntiEntropyContext): AntiEntropy {
     for (const peer of gone) if (!now.has(peer)) answers.forget(peer)
     gone.clear()
   }
-  /** Retries the deferred sync requests of peers that still have not acknowledged our transfer. */
+  /** Retries the deferred sync requests of peers that still have not acknowledged our full-state transfer. */
   const retryDeferred = (): void => {
     for (const peer of Array.from(deferred)) exchange.onAsk(peer, known.get(peer) ?? EMPTY_VECTOR)
   }
@@ -118,7 +119,7 @@ export function createAntiEntropy(context: AntiEntropyContext): AntiEntropy {
     onAsk(from, vector) {
       const before = known.get(from)
       known.set(from, vector)
-      // A new or regressed version vector means a fresh replica, which knows of no earlier request or response.
+      // A first or regressed version vector means that the peer is a fresh replica, unaware of earlier sync messages.
       const isNew = before === undefined || !covers(vector, before)
       if (!isNew && comparisons.isUnheard(from, vector)) {
         deferred.add(from)

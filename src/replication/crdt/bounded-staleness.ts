@@ -20,14 +20,14 @@ export interface Freshness {
    * prevent this, immediately if one is disconnected.
    */
   within(ms: number, done: (late: readonly MemberId[]) => void): void
-  /** Probes all connected peers, and calls back once caught up with them or after a second. */
+  /** Asks all connected peers for their version vectors, and calls back once caught up with them or after a second. */
   survey(done: () => void): void
   /**
    * Latest time as of which this replica is known to have all of the peer's writes. Undefined if none since it opened.
    */
   lastMs(peer: MemberId): number | undefined
   onHave(from: MemberId, number: number, vector: VersionVector): void
-  /** Rechecks waiting reads. Call after storing changes. */
+  /** Rechecks the reads that wait for their staleness bound. Call after storing changes. */
   stored(): void
   onDown(peer: MemberId): void
   onDrain(): void
@@ -36,13 +36,16 @@ export interface Freshness {
 
 type Peer = {
   lastMs: number | undefined
-  /** The probe in flight. */
+  /** The unanswered request for this peer's version vector. */
   asked: { readonly number: number; readonly atMs: number } | undefined
-  /** A probed version vector that this replica does not cover yet. */
+  /** A version vector that the peer reported and this replica does not cover yet. */
   owed: { readonly vector: VersionVector; readonly atMs: number } | undefined
 }
 
-/** `isPatient`: keep waiting for the connected peers even if another is disconnected. */
+/**
+ * A read waiting for its staleness bound. `isPatient`: keep waiting for connected peers even if another is
+ * disconnected.
+ */
 type Waiting = {
   readonly isPatient: boolean
   readonly sinceMs: number
@@ -64,11 +67,11 @@ export function createFreshness(state: CrdtState): Freshness {
   const lateSince = (sinceMs: number): readonly MemberId[] =>
     peers().filter((id) => (known.get(id)?.lastMs ?? Number.NEGATIVE_INFINITY) < sinceMs)
 
-  /** Probes a peer; returns false if it is disconnected. With a full send buffer, the probe is retried on drain. */
+  /** Asks a peer for its version vector; false if it is disconnected. With a full send buffer, retries on drain. */
   const ask = (id: MemberId): boolean => {
     const peer = peerOf(id)
     const atMs = world.clock.monotonicMs()
-    // The peer drops its reply if its send buffer is full, so a probe is repeated after a timeout.
+    // A peer drops its reply if its send buffer is full, so the version vector probe is repeated after a timeout.
     const isAsked = peer.asked !== undefined && atMs < peer.asked.atMs + PROBE_TIMEOUT_MS
     if (isAsked || peer.owed !== undefined) return true
     const number = ++numbers

@@ -7,7 +7,10 @@ import { failure } from '../../platform/base/index.ts'
 import type { Change, Dot, DottedValue, CounterShare, VersionVector } from '../../protocol/wire/index.ts'
 import { compareDots, includes, isSameDot } from './version-vector.ts'
 
-/** Applies a new change. Requires causal delivery: the replica has everything the change's origin had observed. */
+/**
+ * Applies a change to a CRDT entry's values. Requires causal delivery: the replica has all that the writer had
+ * observed.
+ */
 export function applyChange(held: readonly DottedValue[], { dot, replaces, effect }: Change): readonly DottedValue[] {
   const rest = replaces.length === 0 ? held : held.filter((one) => !replaces.some((gone) => isSameDot(gone, one.dot)))
   switch (effect.type) {
@@ -28,7 +31,7 @@ function withExpiry(held: DottedValue, { endsMs }: { readonly endsMs?: number })
 
 const NO_BYTES = new Uint8Array(0)
 
-/** Applies an increment. If its counter generation was deleted concurrently, the increment is dropped. */
+/** Applies a counter increment. It is dropped if the counter it targets was deleted concurrently. */
 function applyIncrement(
   held: readonly DottedValue[],
   dot: Dot,
@@ -77,7 +80,7 @@ function joinShares(a: readonly CounterShare[], b: readonly CounterShare[]): rea
   return sharesInOrder(Array.from(newest.values()))
 }
 
-/** Sorts by dot, so that replicas with the same writes store identical bytes. */
+/** Sorts a CRDT entry's values by dot, so that replicas with the same writes store identical bytes. */
 function inOrder(held: readonly DottedValue[]): readonly DottedValue[] {
   return held.length < 2 ? held : [...held].sort((a, b) => compareDots(a.dot, b.dot))
 }
@@ -91,7 +94,6 @@ export function latestFirst(held: readonly DottedValue[]): readonly DottedValue[
   return [...held].sort((a, b) => b.timeMs - a.timeMs || compareDots(b.dot, a.dot))
 }
 
-/** The int64 range. */
 const MAX_INT64 = 2n ** 63n - 1n
 const MIN_INT64 = -(2n ** 63n)
 
@@ -115,7 +117,7 @@ export function sumOf(held: readonly DottedValue[]): bigint {
 export function checkCounterOverflow(held: readonly DottedValue[], run: bigint, amount: bigint): Failure | undefined {
   const sum = exactSum(held)
   const leadsBack = sum !== 0n && sum > 0n !== amount > 0n
-  // Each actor's subtotal is stored as an int64 too.
+  // Each actor's subtotal of the counter must fit an int64 too.
   const own = held.flatMap(({ shares }) => shares.filter((share) => share.run === run))
   if ((leadsBack || fitsInt64(sum + amount)) && own.every((share) => fitsInt64(share.sum + amount))) return undefined
   return failure('invalid-request', `the counter is at ${sumOf(held)}: with ${amount} more it would pass 64 bits`)

@@ -17,10 +17,10 @@ export type Operation = {
    */
   readonly seen?: readonly Dot[]
 } &
-  /** With `ttlMs`, the value expires no earlier than that. */
+  /** With `ttlMs`, the written value lives at least that long. */
   (
     | { readonly type: 'put'; readonly timeMs: number; readonly bytes: Uint8Array; readonly ttlMs?: number }
-    /** With `ttlMs`, the increment expires after that time, or up to an eighth later. */
+    /** With `ttlMs`, the increment expires after that TTL, or up to an eighth of it later. */
     | { readonly type: 'add'; readonly amount: bigint; readonly ttlMs?: number }
     | { readonly type: 'remove' }
     /** Removes the value with this dot because its TTL has expired. */
@@ -32,15 +32,14 @@ export type DraftEntry = CrdtEntry & { readonly before: readonly DottedValue[] }
 
 export interface Draft {
   readonly vector: VersionVector
-  /** The modified CRDT entries. */
   readonly cells: ReadonlyMap<string, DraftEntry>
-  /** The entry's values, including the draft's changes. */
+  /** A CRDT entry's values, including uncommitted changes. */
   heldIn(cell: Uint8Array): readonly DottedValue[]
   /**
    * Applies a local operation and returns its change, or undefined for a no-op. `nowMs` is on the replica's TTL clock.
    */
   write(run: bigint, operation: Operation, nowMs: number): Change | undefined
-  /** Dry-runs the operations in order. Returns the failure if one would overflow a counter. */
+  /** Dry-runs the operations in order, and returns a failure if one would overflow an int64 counter. */
   refusal(run: bigint, operations: readonly Operation[], nowMs: number): Failure | undefined
   /**
    * Applies a change from a peer or the log. `gap`: a causal dependency, such as the same actor's previous write, is
@@ -90,7 +89,7 @@ export function createDraft(stored: (cell: Uint8Array) => readonly DottedValue[]
         const held = trial.cells.get(latin1(operation.cell))?.held ?? heldIn(operation.cell)
         const why = operation.type === 'add' ? checkCounterOverflow(held, run, operation.amount) : undefined
         if (why !== undefined) return why
-        // Only later operations of the same request can depend on this one.
+        // Apply an operation to the trial overlay only if later operations of the request could depend on it.
         if (operations.length > 1) trial.write(run, operation, nowMs)
       }
       return undefined
@@ -103,7 +102,7 @@ export function createDraft(stored: (cell: Uint8Array) => readonly DottedValue[]
 function concerns(operation: Operation): (held: DottedValue) => boolean {
   const { type, seen } = operation
   if (type === 'end') return ({ dot }) => isSameDot(dot, operation.dot)
-  // An increment that observed no counter applies to the existing one.
+  // An increment with an empty causal context applies to whichever counter exists.
   if (seen === undefined || (type === 'add' && seen.length === 0)) return () => true
   return ({ dot }) => seen.some((one) => isSameDot(one, dot))
 }

@@ -12,7 +12,7 @@ import { concatBytes, EMPTY } from '../../platform/base/index.ts'
 export const TYPES = { register: 1, counter: 2, set: 3 } as const
 export type CrdtType = keyof typeof TYPES
 
-/** Identifies a CRDT value. `map` names the enclosing map, and is empty at the top level. */
+/** Identifies a register, counter or set. `map` names the enclosing map, and is empty at the top level. */
 export type ValueName = { readonly type: CrdtType; readonly name: Uint8Array; readonly map: Uint8Array }
 
 /** Maximum length of a CRDT entry's encoded key, slightly below the engine's key limit. */
@@ -63,7 +63,7 @@ export function decodeEntryKey(key: Uint8Array): (ValueName & { readonly element
   return { type, name: own.name, map: map.name, element: key.subarray(own.end) }
 }
 
-/** Unescapes the name at offset `from`. `end` is the offset after its terminator. */
+/** Unescapes the name at offset `from` of a CRDT entry's key. `end` is the offset after its terminator. */
 function readName(key: Uint8Array, from: number): { readonly name: Uint8Array; readonly end: number } | undefined {
   const bytes: number[] = []
   for (let at = from; at + 1 < key.length; at++) {

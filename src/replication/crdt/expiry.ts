@@ -9,7 +9,7 @@ import type { Writes } from './writes.ts'
 
 /** Maximum expirations per log entry. */
 const MAX_EXPIRATIONS_PER_ENTRY = 500
-/** How often the TTL clock is persisted while any value has a TTL. It resumes from there after a restart. */
+/** How often the replica's TTL clock is persisted while any value has a TTL. A restart resumes from the stored time. */
 const PERSIST_CLOCK_MS = 10_000
 const RETRY_MS = 1_000
 const SLICE = { maxMs: 5, maxSteps: 1_000 } as const
@@ -39,7 +39,8 @@ export function createExpiry(state: CrdtState, writes: Pick<Writes, 'add'>, isRe
     if (state.isClosed || isBusy || isReplacing()) return
     const [first] = nextExpirations(state, 1)
     if (first === undefined) timer?.cancel()
-    // Round up: a timer may fire a fraction of a millisecond early, and the value would never be seen as expired.
+    // Round the delay up: a timer may fire a fraction of a millisecond early, and the value would never be seen as
+    // expired.
     else again(Math.min(PERSIST_CLOCK_MS, Math.max(0, Math.ceil(first.endsMs - state.nowMs()))), end)
   }
 

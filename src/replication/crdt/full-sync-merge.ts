@@ -27,21 +27,20 @@ export type Merge = {
   ownCell: CrdtEntry | undefined
   readonly theirs: VersionVector
   readonly vector: VersionVector
-  /** Stages the merged state until it is installed. */
+  /** Engine restore that stages the merged CRDT entries until they replace the live ones. */
   readonly restore: EngineRestore
   readonly inbox: CellsMessage[]
   /** Number of CRDT entries already merged from the first message in `inbox`. */
   done: number
-  /** Number of fully merged messages. */
+  /** Number of the peer's full-state messages that have been merged completely. */
   taken: number
-  /** Whether the merge loop is running or scheduled. */
   isRunning: boolean
   lastKey: Uint8Array | undefined
   /** Whether any merged value has a TTL. */
   hasEnds: boolean
 }
 
-/** Starts a merge. Returns undefined if the engine cannot open a snapshot or a restore. */
+/** Starts merging a peer's full state. Returns undefined if the engine cannot open a snapshot or a restore. */
 export function beginMerge(
   state: CrdtState,
   from: MemberId,
@@ -82,21 +81,19 @@ export function beginMerge(
   return merge
 }
 
-/** Releases the merge's cursor and snapshot. */
 export function endMerge({ cursor, own }: Merge): void {
   cursor.close()
   own.close()
 }
 
 /**
- * Returns the log floor after a merge. Merged changes are not in the log, so only peers that already cover `theirs` can
- * catch up from it.
+ * The point from which the log is complete after a full-state merge. Merged changes are not in the log, so only peers
+ * that already cover `theirs` can catch up from it.
  */
 export function floorWith({ floor }: CrdtState, theirs: VersionVector): Mark {
   return { index: floor.index, vector: union(floor.vector, theirs) }
 }
 
-/** Advances the cursor over the local CRDT entries. */
 function step({ options }: CrdtState, merge: Merge): void {
   const { cursor } = merge
   merge.ownCell = cursor.next()

@@ -28,10 +28,10 @@ export interface FullSyncReceiver {
   onDown(peer: MemberId): void
   /** Whether a full-state transfer from this peer is in progress. */
   isFrom(peer: MemberId): boolean
-  /** The log must retain all entries after this index, to replay them onto the merged state. */
+  /** The log must retain all entries after this index, to replay them after the full-state merge. */
   readonly neededFrom: number
   readonly isReplacing: boolean
-  /** Runs `read` at once, or after the merged state has been installed. */
+  /** Runs `read` at once or, while the result of a full-state merge is being installed, after that. */
   whenWhole(read: () => void): void
   close(): void
 }
@@ -75,7 +75,10 @@ export function createFullSyncReceiver({ state, writes, onEnd }: FullSyncReceive
     onEnd(false)
   }
 
-  /** Restarts the idle timeout. The sender may drop a transfer silently, for example on a new sync request. */
+  /**
+   * Restarts the transfer's idle timeout. The sender may drop a full-state transfer silently, e.g. on a new sync
+   * request.
+   */
   const resetIdleTimer = (): void => {
     idleTimer?.cancel()
     idleTimer = world.clock.setTimer(idleTimeoutMs, () => {
@@ -141,7 +144,7 @@ export function createFullSyncReceiver({ state, writes, onEnd }: FullSyncReceive
 
   return {
     onCells(from, message) {
-      // Until this ack arrives, the sender assumes that our sync requests predate its transfer.
+      // Acknowledge the start of the transfer. Until then, the sender treats our sync requests as outdated.
       if (message.sequence === 0) send(from, { type: 'more', stream: message.stream, taken: 0 })
       if (isReplacing) return
       if (message.sequence === 0) {
@@ -153,7 +156,8 @@ export function createFullSyncReceiver({ state, writes, onEnd }: FullSyncReceive
       const merge = current
       const isNext = merge?.from === from && merge.stream === message.stream
       if (!isNext || message.sequence !== merge.taken + merge.inbox.length) return
-      // Values are validated against the vector of their own message, but stored with that of the first.
+      // Each message's values are validated against its own version vector, but stored under that of the transfer's
+      // first message.
       if (!covers(merge.theirs, message.vector)) {
         world.diagnostics.log('error', 'copy-not-understood', { from, message: 'the version vector has changed' })
         return giveUp()

@@ -15,11 +15,11 @@ const MESSAGE_BYTES = 262_144
  * If all replicas waited for each other, no transfer would complete.
  */
 const MAX_SNAPSHOTS = 2
-/** Flow-control window, in unacknowledged messages. */
+/** Flow-control window of a full-state transfer, in unacknowledged messages. */
 const WINDOW = 4
 /**
- * Version 0.2.0 does not acknowledge the start of a transfer, and ignores it while busy with another. Its sync requests
- * are served again after this timeout.
+ * Skein 0.2.0 does not acknowledge the start of a full-state transfer, and ignores one while busy with another. Such a
+ * peer's sync requests are served again after this timeout.
  */
 const START_ACK_TIMEOUT_MS = 10_000
 
@@ -31,7 +31,6 @@ type Stream = {
   readonly vector: VersionVector
   sequence: number
   taken: number
-  /** The message to resend once the send buffer drains. */
   unsent: Extract<CrdtMessage, { type: 'cells' }> | undefined
 }
 
@@ -39,19 +38,18 @@ export interface FullSyncSender {
   /** Starts a full-state transfer. Returns false if the engine cannot open another snapshot. */
   start(peer: MemberId): boolean
   onMore(peer: MemberId, stream: number, taken: number): void
-  /** Resumes the transfer after the send buffer has drained. */
+  /** Resumes the full-state transfer to this peer after the send buffer has drained. */
   onDrain(peer: MemberId): void
-  /** Cancels the transfer to this peer. Returns whether one was in progress. */
+  /** Cancels the full-state transfer to this peer. Returns whether one was in progress. */
   end(peer: MemberId): boolean
   /**
-   * Whether this sync request predates the peer's receipt of our transfer. The peer asks again after merging, so a
-   * second transfer would be redundant.
+   * Whether the peer sent this sync request before our full-state transfer reached it. It asks again after merging, so
+   * a second transfer would be redundant.
    */
   isUnheard(peer: MemberId, vector: VersionVector): boolean
   onDown(peer: MemberId): void
   /** The log must retain all entries after this index: peers that received the full state need them next. */
   readonly neededFrom: number
-  /** Whether a full-state transfer is in progress. */
   readonly isBusy: boolean
   close(): void
 }
@@ -63,7 +61,7 @@ export function createFullSyncSender(
   const streams = new Map<MemberId, Stream>()
   /** Applied index of the snapshot sent to each peer, kept until that peer's next sync request. */
   const sentIndexes = new Map<MemberId, LogIndex>()
-  /** Per peer, the latest transfer whose start it has not acknowledged. */
+  /** Per peer, the latest full-state transfer whose start it has not acknowledged. */
   const unacknowledged = new Map<
     MemberId,
     { readonly number: number; readonly vector: VersionVector; readonly untilMs: number }

@@ -30,14 +30,15 @@ export function compactLog(
   state.floor = { index, vector }
   state.cutBytes = writtenBytes
   state.marks = marks.filter((mark) => mark.index > index)
-  // If a crash loses this record, the log counts as incomplete and peers fall back to a full-state transfer.
+  // If a crash loses the stored compaction point, the log counts as incomplete and peers fall back to a full-state
+  // transfer.
   engine.applyBatch(group, engine.appliedIndex(group), (writer) =>
     writer.put(recordKey(options, 'floor'), encodeFloor(state.floor)),
   )
   log.compact(group, { index, term: TERM, config: EMPTY })
 }
 
-/** Returns the latest mark outside the retention limits, if compacting up to it frees enough. */
+/** Returns the latest log position outside the retention limits, if compacting up to it frees enough. */
 function retentionPoint(
   { options: { keepEntries }, lastIndex, floor, writtenBytes, cutBytes }: CrdtState,
   able: readonly LogMark[],
@@ -51,8 +52,8 @@ function retentionPoint(
 }
 
 /**
- * Finds a compaction point for entries from earlier incarnations, which have no marks. Otherwise a server that restarts
- * often would never compact its log.
+ * Finds a compaction point among log entries written before the last restart, whose version vectors are not in memory.
+ * Otherwise a server that restarts often would never compact its log.
  */
 function recoveredLogPoint(
   { options: { keepEntries }, lastIndex, floor }: CrdtState,

@@ -10,7 +10,7 @@ export type OfflineOperation = {
    */
   readonly seen: readonly Dot[]
   readonly own: readonly number[]
-  /** If set, the operation is rejected with this message. */
+  /** If set, the replica rejects this offline write with this message. */
   readonly refusal?: string | undefined
 }
 
@@ -30,18 +30,23 @@ export type OfflineBatchResult =
   | {
       readonly type: 'taken'
       readonly results: readonly { readonly name?: Dot; readonly refusal?: string }[]
-      /** True if the space has other replicas, but none is known to have this batch and its predecessors. */
+      /**
+       * True if the space has other replicas, but none is known to have this write batch and the client's earlier ones.
+       */
       readonly isAlone: boolean
     }
   /**
-   * The replica has not applied this attempt and never will. `known` is the client's last batch number known here;
-   * `isWhole` means that no other replica knows a later one.
+   * The replica has not applied this attempt at the write batch and never will. `known` is the client's last batch
+   * number known here; `isWhole` means that no other replica knows a later one.
    */
   | {
       readonly type: 'behind'
       readonly known: number
       readonly isWhole: boolean
-      /** Dots the client had observed that this replica lacks. If `isWhole`, they were lost with a disk. */
+      /**
+       * Dots of writes that the offline client had observed and this replica lacks. If `isWhole`, they were lost with a
+       * disk.
+       */
       readonly lacking: readonly Dot[]
     }
   /** Another offline client has the same id: one was restored from the other's backup, or belongs to another user. */
@@ -49,10 +54,13 @@ export type OfflineBatchResult =
 
 export interface OfflineClients {
   /**
-   * Incarnation token that requests must carry. A mismatch tells a restarted replica that it may have applied the batch
-   * before.
+   * Random token of this replica's incarnation, sent with each write batch. A mismatch means that the batch may have
+   * been applied before a restart.
    */
   readonly door: bigint
-  /** Failures: `stale` if the replica must consult unreachable peers, and those of `Writes.add`. */
+  /**
+   * Applies an offline client's write batch once. Failures: `stale` if needed peers are unreachable, and those of
+   * `Writes.add`.
+   */
   push(batch: OfflineBatch, deadlineMs: number, done: (answer: Result<OfflineBatchResult>) => void): void
 }

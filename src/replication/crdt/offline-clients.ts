@@ -24,7 +24,10 @@ import type { Writes } from './writes.ts'
 /** Key type of offline clients' records. No CRDT type uses it, so watches and backups skip them. */
 const DEVICE = 4
 const YEAR_MS = 366 * 86_400_000
-/** Limit on fenced offline clients. Beyond it a new incarnation token fences all earlier requests instead. */
+/**
+ * Limit on offline clients whose old attempts are fenced off. Beyond it, a new incarnation token fences all earlier
+ * requests.
+ */
 const MAX_FENCED_CLIENTS = 100_000
 
 type Dependencies = {
@@ -41,7 +44,9 @@ export function createOfflineClients(
   const { world, peers } = state.environment
   const newIncarnationToken = (): bigint => new DataView(world.random.bytes(8).buffer).getBigUint64(0) | 1n
   let door = newIncarnationToken()
-  /** Fencing: each offline client's last attempt answered with `behind`. Attempts up to it are never applied. */
+  /**
+   * Fencing: each offline client's last attempt that was reported as not applied. Attempts up to it are never applied.
+   */
   const fenced = new Map<string, number>()
 
   const fence = (device: string, attempt: number): void => {
@@ -54,7 +59,9 @@ export function createOfflineClients(
   const mayTake = (batch: OfflineBatch): boolean =>
     batch.door === door && batch.attempt > (fenced.get(latin1(batch.device)) ?? 0)
 
-  /** Deduplicates the batch, applies it if allowed, and reports the outcome. */
+  /**
+   * Applies an offline client's write batch unless it is a duplicate, out of order or fenced, and reports the outcome.
+   */
   const decide = (batch: OfflineBatch, isWhole: boolean, done: (answer: Result<OfflineBatchResult>) => void): void => {
     let answer: OfflineBatchResult = { type: 'copied' }
     let record: Dot | undefined
@@ -84,7 +91,8 @@ export function createOfflineClients(
     })
   }
   /**
-   * The client is about to drop the batch, so wait for a second replica. One that has its record has all its batches.
+   * The offline client discards a batch once acknowledged, so wait for a second replica. One that has the client's
+   * record has all its batches.
    */
   const confirm = (
     answer: Extract<OfflineBatchResult, { readonly type: 'taken' }>,
@@ -101,12 +109,13 @@ export function createOfflineClients(
       const seen = batch.operations.flatMap((one) => one.seen)
       const look = (): void =>
         freshness.within(0, (late) => (late.length === 0 ? decide(batch, true, done) : done(err(uncertain(late)))))
-      // This replica, or a deleted one, may have applied the batch and lost it with its disk.
+      // This replica, or a deleted one, may have applied the client's write batch and lost it with its disk.
       if (batch.door !== door) return look()
       return arrivals.wait(seen, deadlineMs, () =>
         decide(batch, false, (answer) => {
           if (!answer.ok || answer.value.type !== 'behind') return done(answer)
-          // A peer may have applied the batch: catch up first, so that the client knows whether it can start over.
+          // A peer may have applied the write batch: catch up first, so that the client learns whether it can safely
+          // start over.
           return freshness.within(0, (late) => (late.length === 0 ? decide(batch, true, done) : done(answer)))
         }),
       )
@@ -158,7 +167,7 @@ function named({ run, results }: DeviceRecord): readonly { readonly name?: Dot; 
   }))
 }
 
-/** Writes the batch's permitted operations and the offline client's record. */
+/** Applies the permitted operations of an offline client's batch, and records it as that client's last batch. */
 function applyBatch(
   state: CrdtState,
   draft: Draft,

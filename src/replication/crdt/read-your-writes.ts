@@ -10,21 +10,21 @@ import type { Timer } from '../../platform/world/index.ts'
 import type { CrdtState } from './state.ts'
 import { includes } from './version-vector.ts'
 
-/** Long enough for a third replica to relay a write (250 ms) whose origin is down. */
+/** Maximum read-your-writes wait: long enough for a third replica to relay (250 ms) a write whose origin is down. */
 const MAX_WAIT_MS = 500
-/** Calls beyond this limit proceed without waiting. */
+/** Limit on calls waiting for their client's earlier writes. Further calls proceed without waiting. */
 const MAX_WAITING = 4_096
 
 export interface ReadYourWrites {
   /** Calls back once this replica has `writes`, or on timeout with the dots still missing. */
   wait(writes: readonly Dot[], deadlineMs: number, done: (lacking: readonly Dot[]) => void): void
-  /** Resumes calls whose writes have arrived. Call after storing changes. */
+  /** Resumes the calls whose client's earlier writes have now been replicated here. Call after storing changes. */
   stored(): void
   close(): void
 }
 
 type ArrivalWait = {
-  /** The first missing dot. The rest are checked only once it has arrived. */
+  /** Dot of the first awaited write that this replica lacks. The others are checked only once it has arrived. */
   next: Dot
   readonly writes: readonly Dot[]
   readonly done: (lacking: readonly Dot[]) => void

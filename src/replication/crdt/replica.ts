@@ -45,7 +45,10 @@ function assembleReplica(state: CrdtState): CrdtReplica {
   /** Number of accepted writes that are not yet durable. */
   let unwritten = 0
   let grownBytes = 0
-  /** Not read from `state.vector`, which is behind while the log is replayed onto a merged state. */
+  /**
+   * Sequence number of this replica's last own write. `state.vector` lags while the log is replayed after a full-state
+   * merge.
+   */
   let ownWrites = 0
 
   const fullSyncSender = createFullSyncSender(options, environment)
@@ -120,7 +123,8 @@ function assembleReplica(state: CrdtState): CrdtReplica {
     distances: lag.known,
     updatePeers: exchange.updatePeers,
     hasAllOf: exchange.hasAllOf,
-    // Stay until local writes are durable and outgoing transfers complete, or a peer would wait forever for the rest.
+    // Keep the replica until local writes are durable and outgoing full-state transfers complete, or a peer would wait
+    // forever.
     canGo: (staying) => unwritten === 0 && !fullSyncSender.isBusy && exchange.isHeldBy(staying),
     askAgain: exchange.askAll,
     onMessage(from, received) {

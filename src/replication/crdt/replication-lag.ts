@@ -15,11 +15,11 @@ const MAX_PENDING_VECTORS = 16
 export interface LagTracker {
   /** Returns the last known lag of each replica, this one first, without polling peers. */
   known(): readonly ReplicaLag[]
-  /** Polls peers and calls back within a second with each replica's lag, this one first. */
+  /** Polls peers for their version vectors and calls back within a second with each replica's lag, this one first. */
   measure(done: (copies: readonly ReplicaLag[]) => void): void
   /** Records a version vector reported by a peer. */
   heard(from: MemberId, vector: VersionVector): void
-  /** Records that the peer has these changes, since it sent them. */
+  /** Records that a peer has the changes that it sent to this replica. */
   sent(from: MemberId, changes: readonly Change[]): void
   onDown(peer: MemberId): void
 }
@@ -41,7 +41,9 @@ export function createLagTracker(state: CrdtState, freshness: Pick<Freshness, 's
   const lackedFor = (vector: VersionVector, nowMs: number): number =>
     nowMs - (state.marks.find((mark) => !covers(vector, mark.vector))?.atMs ?? nowMs)
 
-  /** Current peers only: a deleted replica may have had changes that no other can ever catch up with. */
+  /**
+   * Count lag against current peers only: a deleted replica may have had changes that no other can ever catch up with.
+   */
   const listed = (): readonly (readonly [MemberId, PeerProgress])[] => {
     const ids = new Set(peers())
     return Array.from(others).filter(([id]) => ids.has(id))
@@ -88,7 +90,7 @@ export function createLagTracker(state: CrdtState, freshness: Pick<Freshness, 's
     },
     heard(from, vector) {
       const atMs = world.clock.monotonicMs()
-      // Drop vectors that the peer no longer covers: it may have restarted empty.
+      // Forget the peer's earlier version vectors that its current one does not cover: it may have restarted empty.
       const before = (others.get(from)?.owed ?? []).filter((one) => isMissing(one) && covers(vector, one.vector))
       const owed = isMissing({ vector }) ? [...before, { vector, atMs }] : before
       const kept = owed.length > MAX_PENDING_VECTORS ? owed.filter((_, place) => place % 2 === 0) : owed

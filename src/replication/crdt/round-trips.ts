@@ -10,7 +10,7 @@ const RTT_PROBE_NUMBER = 0
 const PROBE_INTERVAL_MS = 10_000
 
 export interface RoundTrips {
-  /** Probes the peer unless a probe is in flight or the last RTT sample is recent. Safe to call often. */
+  /** Measures the peer's RTT, unless a probe is in flight or the last sample is recent. Safe to call often. */
   measure(peer: MemberId): void
   /** Handles a probe reply. Returns false if it is not for an RTT probe. */
   onHave(peer: MemberId, number: number): boolean

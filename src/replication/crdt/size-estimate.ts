@@ -6,7 +6,7 @@ import type { Draft } from './draft.ts'
 const VALUE_BYTES = 24
 const SHARE_BYTES = 32
 
-/** Net change in stored bytes; negative if the draft shrinks the data. */
+/** Net change in stored bytes from a set of modified CRDT entries; negative if they shrink. */
 export function growthOf({ cells }: Pick<Draft, 'cells'>): number {
   let sizeBytes = 0
   for (const { key, before, held } of cells.values()) sizeBytes += bytesOf(key, held) - bytesOf(key, before)

@@ -15,7 +15,10 @@ const KIND = { vector: 0x20, floor: 0x21, cell: 0x22, time: 0x23, end: 0x24 } as
 
 /** A log index and the replica's version vector after applying it. */
 export type Mark = { readonly index: LogIndex; readonly vector: VersionVector }
-/** `atMs`: when this incarnation applied the entry. `writtenBytes`: the log bytes it had written by then. */
+/**
+ * A log position with its version vector, when this process applied it (`atMs`), and the log bytes it had written by
+ * then.
+ */
 export type LogMark = Mark & { readonly writtenBytes: number; readonly atMs: number }
 
 export type CrdtState = {
@@ -23,26 +26,25 @@ export type CrdtState = {
   readonly environment: CrdtEnvironment
   /** Actor id. Drawn at each start, so that dots stay unique even if the disk was rolled back. */
   readonly run: bigint
-  /** The replica's TTL clock, which pauses while the server is down. */
+  /** Current time on the replica's TTL clock, which pauses while the server is down. */
   readonly nowMs: () => number
   vector: VersionVector
   /** Index of the last log entry submitted for writing. */
   lastIndex: LogIndex
-  /** The log has every change after this mark, and may lack earlier ones. */
+  /** The point from which the log is complete: it has every later change, and may lack earlier ones. */
   floor: Mark
-  /** Marks after `floor`, oldest first. */
+  /** Log indexes after `floor` with their version vectors, oldest first. */
   marks: LogMark[]
   writtenBytes: number
-  /** `writtenBytes` at the floor; 0 if an earlier incarnation wrote that entry. */
+  /** Log bytes that this process had written at the last compaction point; 0 if that point predates the restart. */
   cutBytes: number
-  /** Pending timers by name. */
   readonly timers: Map<TimerName, Timer>
   isClosed: boolean
 }
 
 type TimerName = 'forget' | 'relay' | 'refresh' | 'ask again' | 'answer again' | 'look again'
 
-/** Sets a named timer, unless one with that name is pending. */
+/** Sets a timer, unless one with the same name is already pending. */
 export function scheduleOnce(state: CrdtState, name: TimerName, delayMs: number, run: () => void): void {
   if (state.timers.has(name)) return
   const timer = state.environment.world.clock.setTimer(delayMs, () => {
@@ -81,7 +83,7 @@ export function decodeValues(bytes: Uint8Array): readonly DottedValue[] {
   return held.value
 }
 
-/** Reads the stored version vector. */
+/** Reads a CRDT replica's version vector from the engine. */
 export function readVector(engine: EngineReader, options: Pick<CrdtReplicaOptions, 'interval'>): VersionVector {
   const bytes = engine.get(recordKey(options, 'vector'))
   return bytes === undefined ? new Map() : vectorOf(bytes)
@@ -93,7 +95,7 @@ function vectorOf(bytes: Uint8Array): VersionVector {
   return vector.value
 }
 
-/** Reads the mark up to which the log was compacted; index 0 if it never was. */
+/** Reads the index and version vector up to which the log was compacted; index 0 if it never was. */
 export function readFloor(engine: EngineReader, options: CrdtReplicaOptions): Mark {
   const bytes = engine.get(recordKey(options, 'floor'))
   if (bytes === undefined) return { index: logIndex(0), vector: new Map() }

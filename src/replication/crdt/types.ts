@@ -22,11 +22,11 @@ export type CrdtEnvironment = {
   readonly engine: Engine
   /** This replica's state recovered from the WAL, if any. */
   readonly recovered: RecoveredGroup | undefined
-  /** Called once the replica exists in the WAL. The replica stays idle until `start` is called. */
+  /** Called once the replica exists in the WAL. The replica stays idle until the hook calls `start`. */
   readonly beforeStart?: (start: () => void) => void
-  /** Returns the other servers that have, or may have, a replica. */
+  /** Returns the other servers that have, or may have, a replica of this space. */
   readonly peers: () => readonly MemberId[]
-  /** Sends over an ordered connection. On `full` the message was not sent: retry after `onDrain`. */
+  /** Sends a message to a peer, in order. On `full` it was not sent: retry after `onDrain`. */
   readonly send: (to: MemberId, message: CrdtMessage) => 'sent' | 'full' | 'down'
   /**
    * Called with the monotonic start time of a write stall (disk full or unresponsive) once it has lasted a second, and
@@ -37,18 +37,17 @@ export type CrdtEnvironment = {
 
 /** A replica's replication lag, as known to the reporting replica. */
 export type ReplicaLag = {
-  /** Undefined for the reporting replica. */
+  /** The server that hosts the replica; undefined for the one reporting the lag. */
   readonly server: MemberId | undefined
   /** Number of changes this replica lacks. Undefined if it has never reported its version vector. */
   readonly lacks: number | undefined
-  /** Age of the oldest change that the replica lacks. */
+  /** Age of the oldest write that the lagging replica has not received. */
   readonly behindMs: number
   /** How long the replica has been disconnected; 0 if connected. */
   readonly awayMs: number
 }
 
 export interface CrdtReplica {
-  /** The replica's version vector. */
   readonly vector: VersionVector
   /** Approximate growth of the stored values since the replica opened, excluding full-state merges. */
   readonly grownBytes: number
@@ -82,7 +81,7 @@ export interface CrdtReplica {
   measure(done: (copies: readonly ReplicaLag[]) => void): void
   /** Returns the last known lag of each replica, without polling peers. */
   distances(): readonly ReplicaLag[]
-  /** Call after each change of the peer list. */
+  /** Reconciles anti-entropy with the current set of peers. Call whenever that set changes. */
   updatePeers(): void
   /** Whether this replica covers the peer's last reported version vector. */
   hasAllOf(server: MemberId): boolean
@@ -90,7 +89,7 @@ export interface CrdtReplica {
    * Whether this replica can be deleted: the `staying` peers must have reported that together they have all its writes.
    */
   canGo(staying: readonly MemberId[]): boolean
-  /** Sends every peer a new sync request. A peer that has forgotten this replica responds with its own. */
+  /** Sends every peer a new anti-entropy request. A peer that has forgotten this replica responds with its own. */
   askAgain(): void
   onMessage(from: MemberId, message: CrdtMessage): void
   onUp(peer: MemberId): void

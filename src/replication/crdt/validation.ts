@@ -23,12 +23,13 @@ export function whyInvalid(message: CrdtMessage, lastOwn: Dot): string | undefin
       return firstReason(message.changes, whyInvalidChange)
     case 'cells': {
       const { vector, cells } = message
-      // This replica numbers its next write from the merged vector, so a peer could push it past the limit.
+      // This replica numbers its next write from the merged version vector, so a peer could push that number past
+      // `MAX_NUMBER`.
       if (includes(vector, { run: lastOwn.run, number: lastOwn.number + 1 }))
         return 'the version vector has writes that this replica never made'
       return whyInvalidVector(vector) ?? firstReason(cells, (cell) => whyInvalidCell(cell, vector))
     }
-    // The numbers in these messages are only compared or echoed.
+    // The numbers in probes and flow-control acks need no validation: they are only compared or echoed.
     case 'what':
     case 'more':
       return undefined
@@ -59,7 +60,8 @@ function whyInvalidChange({ dot, cell, effect }: Change): string | undefined {
 function whyInvalidCell({ key, held }: CrdtEntry, vector: VersionVector): string | undefined {
   if (key.length > MAX_ENTRY_KEY_BYTES) return KEY_TOO_LONG
   return firstReason(held, (value) => {
-    // A write that replaces an uncovered dot would be a gap in this replica's own log.
+    // The version vector must cover each value's dot, or overwriting that value would leave a causal gap in this
+    // replica's log.
     const isCovered =
       includes(vector, value.dot) && value.shares.every(({ run, upTo }) => includes(vector, { run, number: upTo }))
     return isCovered ? whyInvalidTimes(value) : 'the version vector does not cover a value'

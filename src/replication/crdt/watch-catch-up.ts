@@ -8,7 +8,7 @@ import { entryRange, entryPrefixBytes, readEntry, recordKey } from './state.ts'
 import { includes } from './version-vector.ts'
 import type { WatchSink, WatchSpec } from './watch-types.ts'
 
-/** Limit on the bytes that one catch-up step reads from the log or sends. */
+/** Limit on the bytes read from the log or sent for a lagging watcher in one turn. */
 const STEP_BYTES = 262_144
 const STEP_ENTRIES = 1_000
 const ZERO: Uint8Array = new Uint8Array(1)
@@ -20,9 +20,9 @@ export type Watcher = {
   readonly dirty: Map<string, Uint8Array>
   /** Position of a full scan in progress: the index of the watched prefix, and the next key. */
   scan: { readonly prefix: number; readonly from: Uint8Array } | undefined
-  /** Set while the watcher catches up from the log after this mark. It gets no live updates until then. */
+  /** Log position after which a lagging watcher is catching up. It gets no live updates until it has. */
   gap: Mark | undefined
-  /** The notification still due: a reset, or progress (the version vector). */
+  /** The notification still to be sent to the watcher: a reset, or progress (the version vector). */
   owes: 'reset' | 'vector' | undefined
   /** True while this replica lacks writes that the watcher saw on another one. `timer` bounds the wait. */
   isWaiting: boolean
@@ -41,18 +41,17 @@ export interface WatchCatchUp {
   tell(watcher: Watcher, cells: readonly CrdtEntry[]): void
   /** Marks these CRDT entries dirty, to be sent when the watcher can accept them. */
   note(watcher: Watcher, cells: readonly CrdtEntry[]): void
-  /** Resets the watcher and resends all existing entries. */
+  /** Resets the watcher and resends all existing CRDT entries under its prefixes. */
   restart(watcher: Watcher): void
-  /** Schedules a catch-up step for the watcher. */
   wake(watcher: Watcher): void
-  /** Resumes catch-up, which pauses while a merged state is installed. */
+  /** Resumes the catch-up of lagging watchers, which pauses while the result of a full-state merge is installed. */
   goOn(): void
 }
 
 type StepsContext = {
   readonly state: CrdtState
   readonly isReplacing: () => boolean
-  /** Returns the mark of the last log entry dispatched to watchers. */
+  /** Returns the index and version vector of the last log entry dispatched to watchers. */
   readonly now: () => Mark
 }
 
@@ -120,11 +119,11 @@ export function createWatchCatchUp({ state, isReplacing, now }: StepsContext): W
   }
 
   const note = ({ dirty }: Watcher, cells: readonly Pick<CrdtEntry, 'key'>[]): void => {
-    // Copy the key: it may be a view that would keep a whole network frame in memory.
+    // Copy the CRDT entry's key: it may be a view that would keep a whole network frame in memory.
     for (const { key } of cells) dirty.set(latin1(key), key.slice())
   }
 
-  /** Advances a watcher's full scan, marking the next CRDT entries dirty. */
+  /** Continues a watcher's scan of all existing CRDT entries, queueing the next ones for delivery. */
   const scanSome = (watcher: Watcher, { prefix, from }: NonNullable<Watcher['scan']>): void => {
     const { prefixes } = watcher.spec
     const wanted = prefixes[prefix]

@@ -5,9 +5,11 @@ import type { CrdtEntry, VersionVector } from '../../protocol/wire/index.ts'
 export type WatchSpec = {
   /** Watched key prefixes. None may be a prefix of another. */
   readonly prefixes: readonly Uint8Array[]
-  /** Resume point: the last version vector received from any replica. If undefined, start at the next change. */
+  /**
+   * Version vector to resume the watch from, as last received from any replica. If undefined, start at the next change.
+   */
   readonly after: VersionVector | undefined
-  /** Whether to send all existing CRDT entries first. */
+  /** Whether the watch first sends all existing CRDT entries under its prefixes. */
   readonly withExisting: boolean
 }
 
@@ -23,14 +25,14 @@ export type WatchUpdate = {
 }
 
 export interface WatchSink {
-  /** Delivers events. Returns false for backpressure: no more are sent until `Watching.resume`. */
+  /** Delivers watch events. Returns false for backpressure: no more are sent until `Watching.resume`. */
   tell(news: WatchUpdate): boolean
   /** Closes the watch because the replica is closing. */
   end(why: Failure): void
 }
 
 export interface Watching {
-  /** Resumes delivery after `tell` returned false. */
+  /** Resumes the delivery of watch events after backpressure (`WatchSink.tell` returned false). */
   resume(): void
   close(): void
 }

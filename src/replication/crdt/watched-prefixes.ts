@@ -11,7 +11,7 @@ export interface WatchedPrefixes<Watcher> {
 
 export function createWatchedPrefixes<Watcher>(): WatchedPrefixes<Watcher> {
   const watchers = new Map<string, Set<Watcher>>()
-  /** Number of distinct prefixes per length. */
+  /** Number of distinct watched prefixes of each length. */
   const lengths = new Map<number, number>()
 
   return {

@@ -32,12 +32,18 @@ export interface Watches {
   open(spec: WatchSpec, sink: WatchSink): Result<Watching>
   /** Notifies watchers of a stored log entry. */
   stored(draft: Pick<Draft, 'cells' | 'vector'>, index: LogIndex): void
-  /** Resumes watches once the state is readable again. `isOther`: a full-state merge replaced it, so all are reset. */
+  /**
+   * Resumes watches after a full-state merge. `isOther`: the merge replaced the replica's state, so all watches are
+   * reset.
+   */
   replaced(isOther: boolean): void
   close(): void
 }
 
-/** The state is unreadable while `isReplacing` returns true; `replaced` must be called afterwards. */
+/**
+ * Watches must not read the replica's state while a full-state merge replaces it (`isReplacing`); call `replaced`
+ * afterwards.
+ */
 export function createWatches(state: CrdtState, isReplacing: () => boolean): Watches {
   const { options, environment } = state
   const { world, engine } = environment

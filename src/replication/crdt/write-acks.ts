@@ -19,7 +19,7 @@ export interface WriteAcks {
 }
 
 type AckWait = {
-  /** The last dot that needs acknowledging. */
+  /** Dot of the last write that peers must acknowledge. */
   readonly write: Dot
   readonly copies: number
   readonly done: (copies: number) => void

@@ -5,20 +5,20 @@ import type { Clock, Timer } from '../../platform/world/index.ts'
 const STALL_MS = 1_000
 
 export interface Stalls {
-  /** Records that a write is waiting or would be rejected. */
+  /** Records that a write is waiting for the disk, or would be rejected because it is full. */
   waits(): void
-  /** Records that writes completed or are no longer blocked. */
+  /** Records that writes are making progress again, which ends a write stall. */
   moved(): void
   close(): void
 }
 
-/** Calls `report` with a stall's monotonic start time, and with undefined when it clears. */
+/** Calls `report` with a write stall's monotonic start time, and with undefined when it clears. */
 export function createStalls(clock: Clock, report: (sinceMs: number | undefined) => void): Stalls {
   let sinceMs: number | undefined
   let isReported = false
   let timer: Timer | undefined
 
-  // One shared timer, because a timer per write would slow writes down.
+  // One shared timer detects stalls, because a timer per write would slow writes down.
   const look = (): void => {
     timer = undefined
     if (sinceMs === undefined || isReported) return

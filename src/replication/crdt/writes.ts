@@ -22,12 +22,12 @@ const ENTRY_BYTES = 1_048_576
 const MAX_WAITING_BYTES = 33_554_432
 const MAX_WAITING = 16_384
 
-/** Limit on log marks. Beyond it, every second one is dropped. */
+/** Limit on log positions whose version vector is kept in memory. Beyond it, every second one is dropped. */
 const MAX_MARKS = 512
 
 export type LocalWrite = {
   readonly sizeBytes: number
-  /** Applies the write to the draft and returns the changes to log. */
+  /** Applies the write to the in-memory overlay (`draft`) and returns the changes to append to the log. */
   readonly make: (draft: Draft) => readonly Change[]
   readonly done: (result: Result<void>) => void
 }
@@ -164,7 +164,10 @@ export function createWrites(state: CrdtState, stored: (entry: Stored) => void):
   }
 }
 
-/** Applies a draft to the engine once its changes are durable in the log at `index`. */
+/**
+ * Writes modified CRDT entries and the version vector to the engine, once their changes are durable in the log at
+ * `index`.
+ */
 export function store(state: CrdtState, draft: Draft, index: LogIndex, sizeBytes: number): void {
   const { options, environment } = state
   environment.engine.applyBatch(options.group, index, (writer) => {

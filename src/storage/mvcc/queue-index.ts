@@ -50,7 +50,7 @@ const SECTION_NAMES = Object.keys(SECTIONS) as readonly Section[]
 /** Exclusive end of the prefix `jobs/`. */
 const AFTER_JOBS = utf8('jobs0')
 
-/** The two lists of a queue's index. Their numbers are in the engine's keys. */
+/** The two lists of a queue's index: unclaimed and delayed jobs. The numbers are stored in engine keys. */
 const LIST = { free: 0, due: 1 } as const
 export type QueueList = keyof typeof LIST
 const ORDER_BYTES = 13
@@ -61,13 +61,13 @@ const NO_PRIORITY = 9
 
 export type IndexedQueue = {
   readonly prefix: Uint8Array
-  /** Replaces the queue's name in index keys. */
+  /** Short numeric id that stands for the queue's name in index keys. */
   readonly number: number
   /** Key at which the index backfill resumes. Undefined once the backfill is complete. */
   readonly restFrom: Uint8Array | undefined
 }
 
-/** Size of the cache of list heads. A miss only slows the next job lookup. */
+/** Size of the cache of scan start keys for job lists. A miss only slows the next job lookup. */
 const MAX_CACHED_HEADS = 10_000
 
 export class QueueIndex {
@@ -75,12 +75,11 @@ export class QueueIndex {
   readonly #space: SpaceId
   readonly #maxIndexed: number
   readonly #onJob: (() => void) | undefined
-  /** Cached scan start for each list, to skip removed entries that the engine still holds briefly. */
+  /** Cached scan start for each job list, to skip removed index entries that the engine still holds briefly. */
   readonly #fronts = new Map<string, Uint8Array>()
   /** Cache of the last queue lookup: a transaction usually touches one queue. */
   #last: IndexedQueue | undefined
 
-  /** `maxIndexed` replaces MAX_INDEXED in tests. */
   constructor(
     reader: EngineReader,
     space: SpaceId,
@@ -92,7 +91,6 @@ export class QueueIndex {
     this.#onJob = onJob
   }
 
-  /** The queue with this name, or undefined if it is not registered. */
   find(name: Uint8Array): IndexedQueue | undefined {
     return this.#findPrefix(concatBytes([name, Uint8Array.of(SLASH)]))
   }
@@ -136,9 +134,7 @@ export class QueueIndex {
     return job && storedLayout(job).createRevision
   }
 
-  /**
-   * Visits the entries of a list in order, until `visit` returns false: ids of free jobs, or `TIME-ID` of delayed ones.
-   */
+  /** Visits a queue's unclaimed jobs (by id) or delayed jobs (by `TIME-ID`) in order, until `visit` returns false. */
   visit({ number }: IndexedQueue, list: QueueList, visit: (item: Uint8Array) => boolean): void {
     const start = readyKey(this.#space, number, LIST[list], 0)
     const end = readyKey(this.#space, number, LIST[list] + 1, 0)
@@ -205,7 +201,7 @@ export class QueueIndex {
     const record = keyFits(prefix) ? this.#reader.get(queueKey(this.#space, prefix)) : undefined
     if (record === undefined) return undefined
     const restFrom = record.length === 4 ? undefined : record.subarray(4)
-    // Copy the prefix, so that the cache does not retain the request's buffer.
+    // Copy the queue's key prefix, so that the lookup cache does not retain the request's buffer.
     return (this.#last = { prefix: prefix.slice(), number: readU32(record, 0), restFrom })
   }
 
@@ -283,7 +279,7 @@ function sectionAt(key: Uint8Array, slash: number): Section | undefined {
   })
 }
 
-/** 0 for the highest priority, and NO_PRIORITY for jobs without one. */
+/** A job's priority rank, from its id: 0 is the highest, and jobs without a priority get NO_PRIORITY. */
 function priorityRank(id: Uint8Array): number {
   const text = latin1(id)
   if (!WITH_PRIORITY.test(text)) return NO_PRIORITY

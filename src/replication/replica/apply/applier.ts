@@ -44,7 +44,10 @@ import { createDedupWindows } from '../proposals/dedup-window.ts'
 const SLICE_MS = 10
 /** Histogram buckets for apply duration: 50 microseconds to 0.2 seconds. */
 const SLICE_BOUNDS = exponentialBounds(0.00005, 2, 13)
-/** The number of entries or bytes after which the clock is read. Reading it for each entry would cost more than the entry. */
+/**
+ * While applying, the clock is read only after this many entries or bytes: a read per entry would cost more than the
+ * entry.
+ */
 const ENTRIES_PER_CLOCK = 32
 const BYTES_PER_CLOCK = 65_536
 /** Maximum bytes per read from the WAL. */
@@ -52,28 +55,28 @@ const READ_BYTES = 1024 * 1024
 const STEPS_PER_SLICE = 5_000
 
 export type ApplierHandlers = {
-  /** Returns entries that the Raft core still holds in memory. */
+  /** Returns log entries that the Raft core still holds in memory. */
   readonly tail: (from: LogIndex, through: LogIndex) => readonly Entry[] | undefined
   readonly onApplied: (index: LogIndex) => void
   readonly onLease: (change: LeaseChange) => void
   readonly onAnswer: (sequence: number, result: Result<Answer>) => void
   readonly onJob: () => void
-  /** Called with all changes of a write. */
+  /** Called with all key changes of an applied write. */
   readonly onWritten: (changes: readonly WrittenChange[]) => void
-  /** Schedules another turn. */
+  /** Schedules another iteration of the replica's loop. */
   readonly wake: () => void
-  /** Called after the slice that may have changed the membership, and after a snapshot. */
+  /** Called after applying entries that may have changed the membership, and after a snapshot install. */
   readonly onMembers: () => void
-  /** Called after the slice that may have changed the catalogue of spaces, and after a snapshot. */
+  /** Called after applying entries that may have changed the catalogue of spaces, and after a snapshot install. */
   readonly onSpaces: () => void
   /**
-   * Called after the slice that may have changed users or roles, and after a snapshot, but before watchers get the
-   * changes of that slice.
+   * Called after applying entries that may have changed users or roles, before watchers see those entries, and after a
+   * snapshot install.
    */
   readonly onAuth: () => void
-  /** Called after a slice that changed this shard's split state, and after a snapshot. */
+  /** Called after applying entries that changed this shard's split state, and after a snapshot install. */
   readonly onCuts: () => void
-  /** Called after the slice that has finished a restore. Its leases were not announced by `onLease`. */
+  /** Called once a restore from backup has been applied. The restored leases were not announced by `onLease`. */
   readonly onRestored: () => void
 }
 
@@ -85,7 +88,7 @@ export interface Applier {
   readonly follow: FollowRecord | undefined
   readonly restoreRecord: RestoreRecord | undefined
   readonly time: ClusterTime
-  /** The group's key range, if it is a shard. */
+  /** The Raft group's key range, if it is a shard. */
   readonly bounds: ShardBounds | undefined
   /** The shard's split state. Immutable: each change creates a new object. */
   readonly cuts: ShardSplits
@@ -95,9 +98,8 @@ export interface Applier {
   notifyWatchers(): void
   readonly members: Members
   readonly appliedIndex: LogIndex
-  /** The term of the entry at `appliedIndex`. */
   readonly appliedTerm: Entry['term']
-  /** Counters since this server's start. */
+  /** Apply duration, transaction and lease metrics since this server started. */
   stats(): Pick<ReplicaStats, 'applySeconds' | 'transactions' | 'leasesGranted' | 'leasesRevoked'>
   /** Whether the command, or a retry of it in the same client session, is already applied. */
   isKnown(command: Command): boolean
@@ -105,12 +107,12 @@ export interface Applier {
   allow(index: LogIndex): void
   /** Applies one time slice of committed entries, if possible; schedules another turn if more remain. */
   slice(): void
-  /** Whether the store is at a revision boundary, with no write in progress. */
+  /** Whether the store is at a revision boundary, with no partly applied write. */
   isWhole(): boolean
-  /** Calls back as soon as no write is in progress; never after `close`. */
+  /** Calls back as soon as no write is partly applied; never after `close`. */
   whenWhole(callback: () => void): void
   readonly oldVersions: Pick<VersionGcScheduler, 'whenRemoved'>
-  /** Installs a staged snapshot. `done` is called once it is durable. */
+  /** Installs a received Raft snapshot. `done` is called once it is durable. */
   restore(staged: EngineRestore, meta: SnapshotMeta, done: () => void): void
   close(): void
   /** Whether the proposal with this sequence number, from this server's current incarnation, has been applied. */
@@ -122,26 +124,24 @@ export interface Applier {
   compactionBase(firstIndex: LogIndex, neededFrom: number): LogBase | undefined
 }
 
-/** The replicated state plus the applier's local state. */
 type ApplierState = AppliedState & {
   readonly handlers: ApplierHandlers
   readonly watches: WatchHub
   readonly oldVersions: VersionGcScheduler
   readonly logCompaction: LogCompaction
   readonly sliceSeconds: Histogram
-  /** The term and configuration at `appliedIndex`. */
+  /** The Raft term and membership configuration at the applied index. */
   position: Position
-  /** The commit index. */
   committed: LogIndex
-  /** Committed entries that were read back from the log, because the core had dropped them from memory. */
+  /** Committed entries read back from the WAL, because the Raft core had dropped them from memory. */
   fetched: readonly Entry[] | undefined
   isFetching: boolean
-  /** True while a received snapshot is replacing the state. */
+  /** True while a snapshot from the leader is replacing the state machine. */
   isRestoring: boolean
   isClosed: boolean
-  /** Whether the rollback of an incomplete write from before the restart has been logged. */
+  /** Whether the rollback of a write interrupted by a crash has been reported in the diagnostic log. */
   hasLoggedRollback: boolean
-  /** Callbacks waiting until no write is in progress. */
+  /** Callbacks waiting until the store has no partly applied write. */
   consistencyWaiters: readonly (() => void)[]
   leasesGranted: number
   leasesRevoked: number
@@ -342,7 +342,7 @@ function slice(state: ApplierState): void {
   if (state.appliedIndex < state.committed || state.store.hasOldVersions()) handlers.wake()
 }
 
-/** The next entries to apply; undefined if they must be read back from the log first. */
+/** The next committed entries to apply; undefined if they must be read back from the WAL first. */
 function nextEntries(state: ApplierState): readonly Entry[] | undefined {
   const from = logIndex(state.appliedIndex + 1)
   if (state.fetched?.[0]?.index === from) return state.fetched
@@ -359,7 +359,7 @@ function fetch(state: ApplierState, from: LogIndex): void {
   environment.log.read(options.group, from, state.committed, READ_BYTES, (result) => {
     state.isFetching = false
     if (state.isClosed) return
-    // A snapshot has superseded these entries during the read.
+    // A Raft snapshot superseded the log entries while they were being read from the WAL.
     if (state.isRestoring || from !== state.appliedIndex + 1) return handlers.wake()
     invariant(result.ok, 'committed-entry-readable', () => `index ${from}: ${result.ok ? '' : result.error.message}`)
     state.fetched = result.value
@@ -377,7 +377,8 @@ function applyEntries(state: ApplierState, entries: readonly Entry[]): void {
   const authBefore = auth.changes
   const cutsBefore = state.cuts
   let batch: Batch = { count: 0, config: configBefore, sizeBytes: 0 }
-  // How many entries fit is known only after they are applied, so the engine asks for the index at the batch's end.
+  // How many log entries fit in a time slice is known only afterwards, so the engine asks for the applied index at the
+  // batch's end.
   const indexAfter = (): LogIndex => entries[batch.count - 1]?.index ?? state.appliedIndex
   environment.engine.applyBatch(options.group, indexAfter, (writer) => {
     batch = applyBatch(state, entries, { writer, left: options.stepsPerSlice ?? STEPS_PER_SLICE }, answers)
@@ -411,7 +412,10 @@ function applyEntries(state: ApplierState, entries: readonly Entry[]): void {
 
 type Batch = { readonly count: number; readonly config: Position['config']; readonly sizeBytes: number }
 
-/** Applies entries until the time or step budget runs out. Returns their count and the resulting configuration. */
+/**
+ * Applies log entries until the time slice's time or work budget runs out. Returns their count and the resulting Raft
+ * configuration.
+ */
 function applyBatch(
   state: ApplierState,
   entries: readonly Entry[],

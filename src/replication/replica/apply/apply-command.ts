@@ -36,7 +36,10 @@ import type { ClusterTime } from '../cluster-time.ts'
 import type { Answer, ReplicaEnvironment, ReplicaOptions } from '../types.ts'
 import type { DedupWindows } from '../proposals/dedup-window.ts'
 
-/** The replicated state as applied so far. A received snapshot replaces store, alarms, catalogue, users and windows. */
+/**
+ * The replicated state as applied so far. A received snapshot replaces store, alarms, catalogue, users and
+ * deduplication state.
+ */
 export type AppliedState = {
   readonly world: World
   readonly options: ReplicaOptions
@@ -50,14 +53,13 @@ export type AppliedState = {
   time: ClusterTime
   /** Migration progress, if this cluster mirrors or has mirrored an etcd. */
   follow: FollowRecord | undefined
-  /** The progress of a restore into this space, if there has been one. */
+  /** Progress of a restore from backup into this space, if there has been one. */
   restore: RestoreRecord | undefined
   readonly reopenStore: () => void
-  /** Which proposals of each server have taken effect. */
+  /** Deduplication state: which proposals of each server have taken effect. */
   windows: DedupWindows
-  /** The group's key range, if it is a shard. */
+  /** The Raft group's key range, if it is a shard. */
   bounds: ShardBounds | undefined
-  /** The shard's split state. */
   cuts: ShardSplits
   readonly members: Members
   appliedIndex: LogIndex
@@ -68,7 +70,9 @@ export type AppliedState = {
 /** Responses to this server's own proposals, sent once the engine batch with their effects is complete. */
 export type Answers = { readonly sequence: number; readonly result: Result<Answer> }[]
 
-/** Returns false if the time slice ran out mid-command; the caller must pass the same entry again. */
+/**
+ * Applies a log entry's command. Returns false if the time slice ran out; the caller must pass the same entry again.
+ */
 export function applyCommand(state: AppliedState, entry: Entry, slice: Slice, answers: Answers): boolean {
   const decoded = decodeCommand(entry.data)
   invariant(decoded.ok, 'log-entry-decodes', () => undecodableEntryMessage(entry, decoded))
@@ -115,7 +119,10 @@ export function applyConfig(state: AppliedState, entry: Entry, writer: EngineWri
   return config
 }
 
-/** Error text for an undecodable entry. The cluster feature level (platform/base/feature-levels.ts) should make this impossible. */
+/**
+ * Error text for an undecodable log entry. The cluster feature level (platform/base/feature-levels.ts) should prevent
+ * such entries.
+ */
 function undecodableEntryMessage({ index }: Entry, decoded: Result<unknown>): string {
   const why = decoded.ok ? '' : decoded.error.message
   return `entry ${index} of the log is not understood: ${why}. If a newer version wrote it, install that version on this server: its data is whole`
@@ -141,7 +148,7 @@ function addAnswer({ options }: AppliedState, command: Command, result: Result<A
   }
 }
 
-/** Returns undefined if the time slice ran out mid-command. */
+/** Executes a command, or returns its cached result if it is a client's retry. Undefined if the time slice ran out. */
 function execute(state: AppliedState, command: Command, entry: Entry, slice: Slice): Result<Answer> | undefined {
   const { world, environment, options } = state
   const { session } = command
@@ -157,7 +164,7 @@ function execute(state: AppliedState, command: Command, entry: Entry, slice: Sli
   // result, so the response can only say that the change was made.
   if (command.kind === 'member') return err(failure('session-stale', 'the membership change was made before'))
   const operation = operationOf(command)
-  // The request was validated before it was proposed, so a failure here is a bug or corruption.
+  // The request was validated before it was proposed, so a decoding failure is a bug or corruption.
   invariant(operation.ok, 'proposed-request-decodes', () => (operation.ok ? '' : operation.error.message))
   const leaderTerm = termOf(operation.value)
   if (leaderTerm !== undefined && leaderTerm !== entry.term) {

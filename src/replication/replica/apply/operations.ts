@@ -108,7 +108,7 @@ function as<Type extends Operation['type']>(type: Type, request: Result<RequestO
   return request.ok ? ok({ type, request: request.value } as Operation) : request
 }
 
-/** Checks the type, because the record of an alarm has only one byte for it. */
+/** Validates the alarm type, because a stored alarm has only one byte for it. */
 function alarmOf(request: Result<AlarmRequest>): Result<Operation> {
   if (!request.ok) return request
   const { alarm } = request.value
