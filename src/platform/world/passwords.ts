@@ -1,6 +1,6 @@
 /** The password hashing interface. Hashing is slow, and never blocks a turn. */
 export interface PasswordHashes {
-  /** Each step of `cost` doubles the time. Each call draws a new salt, so two hashes of one password differ. */
+  /** Hashes a password with a fresh random salt. Each increment of bcrypt's `cost` doubles the time. */
   hash(password: string, cost: number, done: (hash: string) => void): void
   matches(password: string, hash: string, done: (matches: boolean) => void): void
 }

@@ -10,11 +10,11 @@ export type Vitals = {
   readonly heapUsedBytes: number
   readonly heapTotalBytes: number
   readonly externalBytes: number
-  /** Undefined if unavailable. Sampled in the background, so the value is from the previous call. */
+  /** Virtual memory size, or undefined if unavailable. Sampled in the background, so it lags by one call. */
   readonly virtualBytes: number | undefined
   readonly openFiles: number | undefined
   readonly maxFiles: number | undefined
-  /** The space on the file system with the data. The value is from the previous reading, like `virtualBytes`. */
+  /** Free space on the data directory's file system. Sampled in the background, so it lags by one call. */
   readonly diskFreeBytes: number | undefined
   readonly diskSizeBytes: number | undefined
   /** Event loop delay: how late a timer fires. */

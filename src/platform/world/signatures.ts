@@ -9,12 +9,12 @@ export type SignatureKeys = {
 }
 
 export interface Signer {
-  /** Undefined if only the public key is known. */
+  /** Signs data with the private key. Undefined if only the public key is known. */
   readonly sign: ((data: Uint8Array) => Uint8Array) | undefined
   verify(data: Uint8Array, signature: Uint8Array): boolean
 }
 
 /**
- * The failure is `invalid-request` if the method is unknown, or if keys are missing, of the wrong kind, or not a pair.
+ * Loads signature keys. Fails with `invalid-request` for an unknown method, or missing, unsuitable or mismatched keys.
  */
 export type OpenSigner = (keys: SignatureKeys) => Result<Signer>

@@ -22,7 +22,7 @@ import {
 export const AUTHENTICATE_PATH = '/etcdserverpb.Auth/Authenticate'
 
 export type AuthenticateRequest = { readonly name: string; readonly password: string }
-/** Later calls send the token in the metadata `token`. */
+/** The client sends the auth token with later calls, in the gRPC metadata `token`. */
 export type AuthenticateResponse = { readonly header?: ResponseHeader; readonly token: string }
 
 export type UserAddRequest = {
@@ -38,7 +38,7 @@ export const PERMISSION_TYPE = { read: 0, write: 1, readWrite: 2 } as const
 /** `rangeEnd` is empty for one key, and a zero byte for all keys from `key` on, as in a range request. */
 export type Permission = { readonly type: number; readonly key: Uint8Array; readonly rangeEnd: Uint8Array }
 
-/** The names in fields 1 and 2. Which one is the user and which the role depends on the call. */
+/** An Auth request with names in protobuf fields 1 and 2. Which is the user and which the role depends on the RPC. */
 export type NamesRequest = { readonly first: string; readonly second: string }
 export type GrantPermissionRequest = { readonly name: string; readonly permission?: Permission }
 export type RevokePermissionRequest = {
@@ -117,7 +117,7 @@ export const encodeAuthenticateResponse: (response: AuthenticateResponse) => Uin
 export const decodeAuthenticateResponse: (bytes: Uint8Array) => Result<AuthenticateResponse> = AUTHENTICATED.decode
 export const encodeUserAddRequest: (request: UserAddRequest) => Uint8Array = USER_ADD.encode
 export const decodeUserAddRequest: (bytes: Uint8Array) => Result<UserAddRequest> = USER_ADD.decode
-/** Encodes the request of every call that needs only one or two names. */
+/** Encodes the request of any Auth RPC that takes only one or two user or role names. */
 export const encodeNamesRequest: (request: NamesRequest) => Uint8Array = NAMES.encode
 export const decodeNamesRequest: (bytes: Uint8Array) => Result<NamesRequest> = NAMES.decode
 export const encodeGrantPermissionRequest: (request: GrantPermissionRequest) => Uint8Array = GRANT.encode

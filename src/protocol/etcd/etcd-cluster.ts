@@ -36,7 +36,7 @@ const MEMBER: MessageCodec<Member> = message<Member>(
     peerUrls: repeatedField(3, STRING),
     clientUrls: repeatedField(4, STRING),
     isLearner: boolField(5),
-    // Skein's own field, which etcd's clients skip.
+    // Fields from 1000 on are Skein extensions, which etcd's clients skip.
     joining: boolField(1000),
     replaces: bigUint64Field(1001),
     unstarted: boolField(1002),

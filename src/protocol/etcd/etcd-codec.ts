@@ -139,7 +139,7 @@ export const decodeLeaseTimeToLiveResponse: Decode<LeaseTimeToLiveResponse> = LE
 export const encodeLeaseTimeToLiveResponse: Encode<LeaseTimeToLiveResponse> = LEASE_TIME_TO_LIVE_RESPONSE.encode
 export const decodeLeaseLeasesResponse: Decode<LeaseLeasesResponse> = LEASE_LEASES_RESPONSE.decode
 export const encodeLeaseLeasesResponse: Encode<LeaseLeasesResponse> = LEASE_LEASES_RESPONSE.encode
-/** Decoders of requests without fields. */
+/** Codecs of requests without fields. */
 export const decodeStatusRequest: Decode<object> = EMPTY_REQUEST.decode
 export const encodeStatusRequest: Encode<object> = EMPTY_REQUEST.encode
 export const decodeLeaseLeasesRequest: Decode<object> = EMPTY_REQUEST.decode

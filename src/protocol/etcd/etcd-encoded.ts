@@ -1,6 +1,6 @@
 /**
- * Builds responses from pre-encoded parts, for the hot path. A range copies its pairs as stored, and the header (field
- * 1 of every response) is prepended to an encoded body.
+ * Builds etcd responses from pre-encoded parts, for the hot path. A range response copies its KeyValues as stored, and
+ * the header (field 1 of every response) is prepended to an encoded body.
  */
 import { concatBytes, EMPTY } from '../../platform/base/index.ts'
 import { KEY_VALUE, RESPONSE_HEADER } from './etcd-kv.ts'
@@ -12,7 +12,7 @@ const PREV_KV_TAG = 0x12
 const PREV_KVS_TAG = 0x1a
 const DELETED_TAG = 0x10
 
-/** The size of a message field whose body has `length` bytes and whose tag has one. */
+/** The encoded size of a length-delimited protobuf field with a one-byte tag and a body of `length` bytes. */
 function fieldSize(length: number): number {
   return 1 + varintSize(length) + length
 }
@@ -24,7 +24,7 @@ function writeField(target: Uint8Array, at: number, tag: number, body: Uint8Arra
   return offset + body.length
 }
 
-/** Encodes the header as field 1, which goes before the body of any response. */
+/** Encodes a ResponseHeader as protobuf field 1, which precedes the body of any response. */
 export function encodeHeaderField(header: ResponseHeader): Uint8Array {
   const writer = new ProtobufWriter(64)
   writer.tag(1, 2)
@@ -32,7 +32,7 @@ export function encodeHeaderField(header: ResponseHeader): Uint8Array {
   return writer.finish()
 }
 
-/** Returns the whole response. */
+/** Prepends the ResponseHeader to an encoded response body. */
 export function withHeader(header: ResponseHeader, body: Uint8Array): Uint8Array {
   const field = encodeHeaderField(header)
   const whole = new Uint8Array(field.length + body.length)
@@ -49,7 +49,7 @@ export function encodePutBody(prevKv: Uint8Array | undefined): Uint8Array {
   return body
 }
 
-/** Makes fields of a DeleteRangeResponse from encoded KeyValues. */
+/** Encodes the `prev_kvs` fields of a DeleteRangeResponse from encoded KeyValues. */
 export function encodePrevKvs(kvs: readonly Uint8Array[]): Uint8Array {
   let size = 0
   for (const kv of kvs) size += fieldSize(kv.length)
@@ -59,7 +59,7 @@ export function encodePrevKvs(kvs: readonly Uint8Array[]): Uint8Array {
   return fields
 }
 
-/** Encodes a DeleteRangeResponse without its header. `encodePrevKvs` makes the parts `prevKvs`. */
+/** Encodes a DeleteRangeResponse without its header. `prevKvs` are results of `encodePrevKvs`. */
 export function encodeDeleteRangeBody(deleted: number, prevKvs: readonly Uint8Array[]): Uint8Array {
   if (deleted === 0) return concatBytes(prevKvs)
   const head = new Uint8Array(1 + varintSize(deleted))
@@ -68,7 +68,7 @@ export function encodeDeleteRangeBody(deleted: number, prevKvs: readonly Uint8Ar
   return prevKvs.length === 0 ? head : concatBytes([head, ...prevKvs])
 }
 
-/** Encodes a TakeResponse. Each job and its attempt record (`about`) are encoded KeyValues. */
+/** Encodes a TakeResponse (claimed queue jobs). Each job and its attempt record (`about`) are encoded KeyValues. */
 export function encodeTakeBody(
   jobs: readonly { readonly job: Uint8Array; readonly about: Uint8Array | undefined }[],
   rest: Omit<TakeResponse, 'jobs'>,
@@ -85,7 +85,7 @@ export function encodeTakeBody(
 }
 
 export type ResponseKind = 'range' | 'put' | 'deleteRange' | 'txn' | 'take'
-/** The tag of `take` has two bytes, and the first of them is 0x82. */
+/** Protobuf tags of ResponseOp's fields. That of `take` has two bytes: 0x82, then the one listed here. */
 const RESPONSE_TAG: Readonly<Record<ResponseKind, number>> = {
   range: 0x0a,
   put: 0x12,
@@ -163,16 +163,13 @@ export type KeyValueLayout = {
   readonly createRevision: number
   readonly modRevision: number
   readonly version: number
-  /** The whole field with tag and length. It is empty if there is no value. */
+  /** Offset of the value's protobuf field, including tag and length. The field is empty if there is no value. */
   readonly valueFieldFrom: number
   readonly valueFrom: number
   readonly valueEnd: number
 }
 
-/**
- * Reads what `encodeKeyValue` wrote, beginning at `from`. The bytes are not checked, so they must never come from
- * outside.
- */
+/** Parses the output of `encodeKeyValue`, starting at `from`. It does no validation, so never pass untrusted bytes. */
 export function layoutOfKeyValue(bytes: Uint8Array, from: number): KeyValueLayout {
   let at = from
   let keyFrom = from

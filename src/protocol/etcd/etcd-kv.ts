@@ -86,7 +86,7 @@ export const RANGE_REQUEST: MessageCodec<RangeRequest> = message<RangeRequest>('
   maxModRevision: clampedInt64Field(11),
   minCreateRevision: clampedInt64Field(12),
   maxCreateRevision: clampedInt64Field(13),
-  // Skein's own field, which etcd skips.
+  // A Skein extension to RangeRequest, which etcd skips as an unknown field.
   withoutCount: boolField(1000),
 })
 

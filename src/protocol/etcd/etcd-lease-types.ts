@@ -6,7 +6,7 @@ import type { ResponseHeader } from './etcd-types.ts'
  * name, a Skein extension here and in the responses.
  */
 export type LeaseGrantRequest = { readonly ttl: bigint; readonly id: bigint; readonly name?: string }
-/** etcd 3.4 never sets `error`. */
+/** The response of LeaseGrant. etcd 3.4 never sets its `error` field. */
 export type LeaseGrantResponse = {
   readonly header?: ResponseHeader
   readonly id: bigint

@@ -5,9 +5,9 @@ import type { KeyValue, ResponseHeader } from './etcd-types.ts'
 import type { MessageCodec } from './protobuf-message.ts'
 import { bigInt64Field, bytesField, int64Field, message, messageField } from './protobuf-message.ts'
 
-/** Without a lease, the server grants a 60-second one that is never renewed. */
+/** The request of Lock. Without a lease, the server grants a 60-second one that is never renewed. */
 export type LockRequest = { readonly name: Uint8Array; readonly lease: bigint }
-/** The key exists as long as the lock is held. */
+/** `key` is the lock's ownership key, which exists as long as the lock is held. */
 export type LockResponse = { readonly header?: ResponseHeader; readonly key: Uint8Array }
 export type UnlockRequest = { readonly key: Uint8Array }
 

@@ -22,7 +22,7 @@ export const ALARM_ACTION = { get: 0, activate: 1, deactivate: 2 } as const
 export const ALARM_TYPE = { none: 0, nospace: 1, corrupt: 2 } as const
 
 export type AlarmRequest = { readonly action: number; readonly memberId: bigint; readonly alarm: number }
-/** An alarm that a member has raised, or that was raised about it. */
+/** An active alarm, such as NOSPACE or CORRUPT, and the member it concerns. */
 export type AlarmMember = { readonly memberId: bigint; readonly alarm: number }
 export type AlarmResponse = { readonly header?: ResponseHeader; readonly alarms: readonly AlarmMember[] }
 

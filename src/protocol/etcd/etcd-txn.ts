@@ -49,7 +49,7 @@ import type { ProtobufWriter } from './protobuf-writer.ts'
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] }
 
-/** The operand is a oneof, so each of its fields replaces an operand that came before. */
+/** The codec of a transaction's Compare. Its operand is a protobuf oneof, so the last operand field wins. */
 const COMPARE: MessageCodec<Compare> = customMessage<Compare>('Compare', {
   make: () => ({ result: 0, target: 0, key: EMPTY, rangeEnd: EMPTY, operand: undefined }),
   readFields(reader, compare: Mutable<Compare>) {
@@ -103,7 +103,7 @@ const COMPARE_TARGET_FIELD = enumField(2)
 const COMPARE_KEY_FIELD = bytesField(3)
 const COMPARE_RANGE_END_FIELD = bytesField(64)
 
-/** A field of a oneof is written even if it is zero, because it says which operand this is. */
+/** A field of a protobuf oneof is written even if it is zero, because its presence selects the Compare's operand. */
 function writeOperand(writer: ProtobufWriter, operand: NonNullable<Compare['operand']>): void {
   switch (operand.type) {
     case 'version':
@@ -142,11 +142,11 @@ const TAKE_REQUEST: MessageCodec<TakeRequest> = message<TakeRequest>(
     ttl: int64Field(5),
     spare: int64Field(6),
   },
-  // Skipping an unknown option would make replicas diverge.
+  // Reject unknown fields of a `take`: replicas that skipped them would diverge from those that know them.
   { refusesUnknown: true },
 )
 
-/** The number of a `take` in RequestOp and ResponseOp. etcd's own operations have 1 to 4. */
+/** The protobuf field number of Skein's `take` operation in RequestOp and ResponseOp. etcd's own use 1 to 4. */
 export const TAKE_FIELD = 16
 
 /**

@@ -73,7 +73,7 @@ export type Compare = {
   readonly result: number
   readonly key: Uint8Array
   readonly rangeEnd: Uint8Array
-  /** Target and operand are one oneof. A missing operand compares as zero, as in etcd. */
+  /** The field to compare (`COMPARE_TARGET`). A missing `operand` compares as zero, as in etcd. */
   readonly target: number
   readonly operand:
     | { readonly type: 'version' | 'create' | 'mod'; readonly revision: number }
@@ -98,14 +98,17 @@ export type ResponseOp =
   | { readonly type: 'take'; readonly take: TakeResponse }
 
 /**
- * Skein's own operation: claims the next free jobs of a queue. Only the call `Do` and commands of that kind have it.
+ * Skein's own transaction operation: claims a queue's next unclaimed jobs. Allowed only in the `Do` RPC and its log
+ * entries.
  */
 export type TakeRequest = {
   /** The name of the queue. Its keys begin with this name and a slash. */
   readonly queue: Uint8Array
   /** The lease to which the job claims are attached. */
   readonly lease: bigint
-  /** A token without spaces that distinguishes these claims from others under the same lease. */
+  /**
+   * A worker-chosen tag, without spaces, that distinguishes this request's job claims from others under the same lease.
+   */
   readonly mark: string
   /** Maximum number of jobs to claim. */
   readonly most: number
@@ -115,8 +118,8 @@ export type TakeRequest = {
    */
   readonly spare: number
   /**
-   * If nonzero, a missing lease is granted with this TTL in seconds. A full store rejects normal grants, but workers
-   * need a lease to drain it.
+   * If nonzero, the worker's lease is granted with this TTL in seconds if missing. A store at its quota rejects normal
+   * grants, but workers need a lease to drain the queue.
    */
   readonly ttl: number
 }
@@ -126,13 +129,13 @@ export type TakenJob = { readonly job?: KeyValue; readonly about?: KeyValue }
 
 export type TakeResponse = {
   readonly jobs: readonly TakenJob[]
-  /** Nothing was claimed, because the queue's index is being built or the cluster time is not known yet. */
+  /** No job was claimed, because the queue's index is being built or the cluster time is not known yet. */
   readonly isPreparing: boolean
-  /** The number of further free jobs, counted up to a limit. */
+  /** The number of unclaimed jobs left in the queue, counted up to a limit. */
   readonly waiting: number
   /** When the next delayed job is due, in cluster time (ms), or 0. */
   readonly nextDueMs: number
-  /** The cluster time at which the operation was applied. */
+  /** The cluster time (ms) at which the `take` operation was applied. */
   readonly timeMs: number
   /** The settings of the queue, as clients have written them. Empty if there are none. */
   readonly settings: Uint8Array
@@ -162,7 +165,7 @@ export type Member = {
   readonly joining?: boolean
   /** Skein extension: the id of the member that this one replaces. */
   readonly replaces?: bigint
-  /** Skein extension: the member has never started. Unlike later members, founders have a name before they start. */
+  /** Skein extension: the member has never started. Needed because initial members have a name before they start. */
   readonly unstarted?: boolean
   /** Skein extension: the member was replaced, and leaves once it holds no replicas or blobs. */
   readonly leaves?: boolean
@@ -179,12 +182,12 @@ export type MemberAddResponse = {
   readonly members: readonly Member[]
 }
 /**
- * The request of MemberRemove and MemberPromote. Their answer, and that of MemberUpdate, has the fields of
- * MemberList's.
+ * The request of MemberRemove and MemberPromote. Their responses, like MemberUpdate's, have the fields of
+ * MemberListResponse.
  */
 export type MemberIdRequest = { readonly id: bigint }
 export type MemberUpdateRequest = { readonly id: bigint; readonly peerUrls: readonly string[] }
-/** `linearizable` came with etcd 3.5. If it is true, the list is at least as new as the request. */
+/** `linearizable` (since etcd 3.5) requests a linearizable read of the member list. */
 export type MemberListRequest = { readonly linearizable?: boolean }
 export type MemberListResponse = { readonly header?: ResponseHeader; readonly members: readonly Member[] }
 
@@ -212,13 +215,13 @@ export type StatusResponse = {
 
 /** Progress of a live migration from etcd. */
 export type Following = {
-  /** `following`, `equal` or `cancelled`. */
+  /** The migration's phase: `following` (replicating from etcd), `equal` (both hold the same data) or `cancelled`. */
   readonly phase: string
   /** The source etcd's cluster id, or 0n if the migration has not started. */
   readonly etcd: bigint
   /** The latest source etcd revision seen by the `skein follow` process. */
   readonly seen: number
-  /** Time spent in the current phase. */
+  /** Time that the migration has spent in its current phase. */
   readonly lastsMs: number
   /** Time since the `skein follow` process last reported. */
   readonly silentMs: number
@@ -227,9 +230,9 @@ export type Following = {
 }
 
 export type BackgroundTask = {
-  /** A few words, such as `move copies`. */
+  /** The background task's name, such as `move copies`. */
   readonly name: string
-  /** Duration of the current step so far, or 0 if idle. */
+  /** Duration so far of the task's current run, or 0 if idle. */
   readonly runningMs: number
   /** How long the task has been failing; `problem` is its last error. */
   readonly failingMs: number

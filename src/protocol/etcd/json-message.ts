@@ -11,7 +11,7 @@ import { jsonFieldOf, jsonFieldsOf } from './json-schema.ts'
 import { ProtobufReader, WIRE_TYPE } from './protobuf-reader.ts'
 import { ProtobufWriter } from './protobuf-writer.ts'
 
-/** The protobuf decoder, which reads the result, has the same limit. */
+/** Maximum nesting of JSON messages. The protobuf decoder, which reads the converted message, has the same limit. */
 const MAX_DEPTH = 100
 
 /** An invalid JSON value. Thrown and caught only in this file. */
@@ -24,7 +24,7 @@ class InvalidJson {
   }
 }
 
-/** Encodes a value that `parseJson` has returned as a message. `null` is an empty message. */
+/** Converts parsed JSON to the protobuf encoding of the named message. `null` is an empty message. */
 export function messageFromJson(message: string, value: unknown): Result<Uint8Array> {
   const writer = new ProtobufWriter()
   try {
@@ -37,8 +37,8 @@ export function messageFromJson(message: string, value: unknown): Result<Uint8Ar
 }
 
 /**
- * Parses one JSON value, or returns undefined if the text is malformed. An integer that a number cannot hold exactly
- * becomes a string, which every field with such numbers accepts as well.
+ * Parses one JSON value, or returns undefined if the text is malformed. Integers too long for a JavaScript number
+ * become strings, which every 64-bit field accepts as well.
  */
 export function parseJson(text: string): unknown {
   try {
@@ -50,8 +50,8 @@ export function parseJson(text: string): unknown {
 }
 
 /**
- * An unterminated string matches to the end of the input. Otherwise the search would restart at each quote, which takes
- * minutes on a few megabytes.
+ * Matches a JSON string or an integer of 16 digits or more. An unterminated string matches to the end of the input:
+ * restarting at each quote would take minutes on a few megabytes.
  */
 const STRING_OR_LONG_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*(?:"|\\?$)|(?<![\d.eE+-])-?\d{16,}(?![\d.eE])/gs
 
@@ -74,7 +74,7 @@ function writeFields(writer: ProtobufWriter, message: string, value: unknown, de
   }
 }
 
-/** Returns what a null in an array means: the zero of its type. */
+/** Returns the zero value of a field's type, which is what `null` means in a JSON array. */
 function zeroOf({ type }: JsonField): unknown {
   if (type.kind === 'message') return null
   return type.kind === 'bytes' || type.kind === 'string' ? '' : 0
@@ -118,7 +118,7 @@ function writeField(writer: ProtobufWriter, field: JsonField, value: unknown, de
 }
 
 function bytesOf(name: string, value: string): Uint8Array {
-  // Some encoders break long lines.
+  // Some base64 encoders wrap long lines.
   const bytes = fromBase64(/[\r\n]/.test(value) ? value.replaceAll(/[\r\n]/g, '') : value)
   if (bytes === undefined) throw new InvalidJson(name, 'not in base64')
   return bytes
@@ -157,7 +157,7 @@ export class JsonWriter {
     this.#reader = new ProtobufReader(bytes)
   }
 
-  /** Returns about this many characters of the text, or undefined after the end. */
+  /** Returns the next chunk of JSON, of about `characters` characters, or undefined after the end. */
   next(characters: number): Result<string | undefined> {
     if (this.#isOver) return ok(undefined)
     const reader = this.#reader
@@ -171,7 +171,9 @@ export class JsonWriter {
   }
 }
 
-/** `open` is the repeated field whose array is being written. All values of such a field follow each other. */
+/**
+ * JSON writer state. `open` is the repeated field whose array is being written; its values are adjacent in the input.
+ */
 type Progress = { open: JsonField | undefined; isFirst: boolean }
 
 function readFields(reader: ProtobufReader, message: string): string {
@@ -230,10 +232,7 @@ function readValue(reader: ProtobufReader, { name, type }: JsonField): string {
   }
 }
 
-/**
- * Writes a string like Go does, which escapes characters that HTML could take for markup and JavaScript for the end of
- * a line.
- */
+/** Quotes a JSON string as Go's `encoding/json` does, also escaping `<`, `>`, `&`, U+2028 and U+2029. */
 export function jsonString(value: string): string {
   return JSON.stringify(value).replaceAll(
     /[<>&\u2028\u2029]/g,

@@ -134,9 +134,9 @@ const SCALARS = ['bool', 'bytes', 'string', 'int64', 'uint64', 'uint32'] as cons
 export type Scalar = (typeof SCALARS)[number]
 
 export type JsonField = {
-  /** The name in the .proto file, used in responses. */
+  /** The field's name in the .proto file, used in JSON responses. */
   readonly name: string
-  /** The name in camel case, which requests may use as well. */
+  /** The field's name in camel case, which JSON requests may use as well. */
   readonly camelName: string
   readonly number: number
   readonly isRepeated: boolean

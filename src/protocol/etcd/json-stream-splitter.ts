@@ -16,16 +16,16 @@ const OBJECT = 0x7b
 const OBJECT_END = 0x7d
 
 export class JsonStreamSplitter {
-  /** The parts of a value whose end has not arrived yet. */
+  /** The chunks of a JSON value whose end has not arrived yet. */
   #parts: Uint8Array[] = []
   #heldBytes = 0
   #depth = 0
   #isInString = false
   #isEscaped = false
-  /** Whether a value has begun. */
+  /** Whether a JSON value has begun and not yet ended. */
   #isOpen = false
 
-  /** The bytes that are kept of an unfinished value. */
+  /** The buffered size of the incomplete JSON value. */
   get heldBytes(): number {
     return this.#heldBytes
   }
@@ -60,7 +60,7 @@ export class JsonStreamSplitter {
     return value
   }
 
-  /** Returns whether a value ends with this byte. */
+  /** Consumes one byte, and returns whether it ends a top-level JSON value. */
   #step(byte: number): boolean {
     if (this.#isInString) {
       if (this.#isEscaped) this.#isEscaped = false

@@ -24,7 +24,7 @@ export type Field<V> = {
   readonly write: (writer: ProtobufWriter, value: V) => void
 }
 
-/** A message type. As a value it can be a field of other messages. */
+/** The codec of a protobuf message type. It is also a `ValueCodec`, so it can be nested in other messages. */
 export type MessageCodec<T> = ValueCodec<T> & {
   readonly name: string
   /** Fails with `protocol-error` if the bytes are malformed, and with `invalid-request` for numbers beyond ±2^53. */
@@ -207,7 +207,7 @@ function readRepeated(reader: ProtobufReader, codec: ValueCodec<unknown>, where:
 
 export type MessageBody<T> = {
   readonly make: () => T
-  /** Reads fields until the message ends. Returns a value if that replaces the target. */
+  /** Reads fields into `target` until the message ends. May return a new value to use instead of `target`. */
   readonly readFields: (reader: ProtobufReader, target: T) => T | void
   readonly writeFields: (writer: ProtobufWriter, value: T) => void
 }

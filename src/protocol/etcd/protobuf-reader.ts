@@ -41,7 +41,7 @@ export class ProtobufReader {
     return this.#at < this.#end
   }
 
-  /** Records the first error and ends all loops. `where` names message and field. */
+  /** Records the first decoding error and makes `more()` return false. `where` names the message and field. */
   refuse(code: 'protocol-error' | 'invalid-request', where: string, what: string): void {
     if (this.#problem !== undefined) return
     this.#problem = failure(code, `${where}: ${what}, at byte ${this.#at} of ${this.#bytes.length}`, {
@@ -140,7 +140,7 @@ export class ProtobufReader {
     return String(isSigned ? BigInt.asIntN(64, bits) : bits)
   }
 
-  /** Returns a view of the input. */
+  /** Reads a `bytes` field as a view of the input, without copying. */
   bytes(where: string): Uint8Array {
     const length = this.#length(where)
     if (length === 0) return EMPTY
@@ -181,7 +181,7 @@ export class ProtobufReader {
     return 0
   }
 
-  /** Reads a length that fits into the rest. Returns 0 after an error. */
+  /** Reads a field's length prefix and checks it against the remaining bytes. Returns 0 after an error. */
   #length(where: string): number {
     if (!this.#varint(where)) return 0
     if (this.#high !== 0 || this.#low > this.#end - this.#at) {

@@ -30,7 +30,7 @@ export class ProtobufWriter {
   #bytes: Uint8Array
   #at = 0
 
-  /** `expectedBytes` is the size of the first array. */
+  /** `expectedBytes` is the initial buffer size. */
   constructor(expectedBytes: number = 128) {
     this.#bytes = new Uint8Array(expectedBytes)
   }

@@ -24,8 +24,8 @@ type Where = { readonly host: string; readonly port: number }
 
 export function createNetwork(turns: Turns, diagnostics: Diagnostics): Network {
   /**
-   * Credentials by their options. A server's listener and its connections to other members share them, so that each
-   * problem is logged once.
+   * TLS credentials, cached by their options. A server's listener and its peer connections share them, so that each
+   * problem with the files is logged once.
    */
   const known = new Map<string, Credentials>()
   const credentialsOf = (options: TlsOptions): Credentials => {
@@ -66,7 +66,7 @@ export function createNetwork(turns: Turns, diagnostics: Diagnostics): Network {
         time().clearTimeout(timer)
         socket?.destroy()
       })
-      // If this process stalled, the connection may have succeeded in time. Poll for I/O once more before failing.
+      // If this process stalled, the dial may have succeeded before its timeout. Poll for I/O once more before failing.
       const timer = time().setTimeout(
         () => time().setImmediate(() => failDial(new Error(`no answer within ${options.timeoutMs} ms`))),
         Math.min(options.timeoutMs, MAX_TIMEOUT_MS),

@@ -6,8 +6,8 @@ import type { HashRequest } from './passwords.ts'
 import { insideThread } from './threads.ts'
 
 /**
- * When CPU is scarce, this gives other threads about twice the CPU time. Authentication bursts then do not delay other
- * requests, yet still complete in time.
+ * Nice value of the bcrypt thread: when CPU is scarce, other threads get about twice its CPU time. Authentication
+ * bursts then do not delay other requests, yet still complete in time.
  */
 const NICE = 3
 

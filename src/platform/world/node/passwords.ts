@@ -8,7 +8,7 @@ import { startThread } from './threads.ts'
 import { time } from './time.ts'
 import type { Turns } from './turns.ts'
 
-/** A server computes at most two hashes at once. */
+/** Maximum number of bcrypt threads per server. */
 const MAX_THREADS = 2
 const IDLE_MS = 10_000
 
@@ -16,15 +16,15 @@ export type HashRequest =
   | { readonly type: 'hash'; readonly password: string; readonly cost: number }
   | { readonly type: 'matches'; readonly password: string; readonly hash: string }
 
-/** A thread and its current job. If the thread exits without answering, the job is requeued. */
+/** A bcrypt thread and its current hash request, which is requeued if the thread exits without answering. */
 type Worker = { readonly thread: Thread; asked: HashJob | undefined; idle: NodeJS.Timeout | undefined }
 type HashJob = { readonly asked: HashRequest; readonly done: (answer: unknown) => void }
 
 export function createPasswordHashes(turns: Turns): PasswordHashes {
   const workers = new Set<Worker>()
   const waiting: HashJob[] = []
-  // Code that was bundled into an application has no separate file for the thread, and a CommonJS bundle has no
-  // `import.meta` either. Hashes are then computed in this thread.
+  // Code that was bundled into an application has no separate file for the bcrypt thread, and a CommonJS bundle has no
+  // `import.meta` either. Passwords are then hashed in this thread.
   const here = import.meta.url as string | undefined
   let hasNoFile = here === undefined
 

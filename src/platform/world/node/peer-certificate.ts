@@ -6,7 +6,7 @@ import type { CertificateRules } from '../index.ts'
 import type { Revocations } from './crl.ts'
 import { isRevoked } from './crl.ts'
 
-/** Explains OpenSSL's codes. Others are shown as they are. */
+/** Explanations of OpenSSL's certificate verification codes. Other codes are shown verbatim. */
 const REASONS: Readonly<Record<string, string>> = {
   CERT_HAS_EXPIRED: 'has expired',
   CERT_NOT_YET_VALID: 'is not valid yet',
@@ -32,7 +32,7 @@ export function certificateProblem(
   const certificate = (socket as TLSSocket).getPeerX509Certificate()
   if (certificate === undefined) return isDemanded ? 'shows no certificate' : undefined
   const which = `certificate ${JSON.stringify(commonNameOf(certificate))} (serial ${certificate.serialNumber})`
-  // The types say that this is an Error, but it is the name of OpenSSL's code.
+  // Despite its declared type Error, `authorizationError` is the name of an OpenSSL verification code.
   const code = String(authorizationError)
   if (!authorized) return `shows ${which}, which ${REASONS[code] ?? `is not valid (${code})`}`
   if (isRevoked(certificate, revocations)) return `shows ${which}, which was revoked`
@@ -43,15 +43,15 @@ export function certificateProblem(
   return isAllowed ? undefined : `shows ${which}, which has none of the allowed names`
 }
 
-/** Returns the common name, or '' if there is none or several, so that it identifies no user. */
+/** Returns the certificate's common name, or '' if it has none or several, so that it identifies no user. */
 function commonNameOf(certificate: X509Certificate): string {
   const { CN } = certificate.toLegacyObject().subject as { readonly CN?: unknown }
   return typeof CN === 'string' ? CN : ''
 }
 
 /**
- * Whether a subjectAltName matches the host. The common name is ignored: a user CA may issue one that looks like a
- * host.
+ * Whether a subjectAltName matches the host. The common name is ignored, as a user's certificate may have a host-like
+ * one.
  */
 function isFor(certificate: X509Certificate, name: string): boolean {
   const found =

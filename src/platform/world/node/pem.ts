@@ -29,7 +29,7 @@ export function pemOf(part: PemPart, bytes: Uint8Array): string {
   return elements.length === 0 ? text : asPem(right ?? first)
 }
 
-/** Concatenated files can have byte-order marks anywhere. */
+/** Removes all byte-order marks: concatenated PEM files can have them anywhere. */
 export function stripBoms(text: string): string {
   return text.replaceAll('\uFEFF', '')
 }

@@ -8,7 +8,7 @@ export function majorVersion(version: string = process.versions.node): number {
   return Number.parseInt(version, 10)
 }
 
-/** Returns undefined if a server can run here. */
+/** Returns the `unsupported-platform` error, or undefined if a server can run on this OS and Node.js version. */
 export function platformProblem(
   system: NodeJS.Platform = process.platform,
   version: string = process.versions.node,

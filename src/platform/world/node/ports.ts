@@ -7,11 +7,14 @@ import { randomInt } from 'node:crypto'
 import { createServer, type Server } from 'node:net'
 
 /**
- * These ports are above those of well-known services, and below those that systems give to outgoing connections (from
- * 32768 on Linux, from 49152 elsewhere).
+ * The range of `freePorts`: above the ports of well-known services, and below the ephemeral ports (from 32768 on Linux,
+ * from 49152 elsewhere).
  */
 const [FIRST, END] = [10_240, 32_768]
-/** The first port marks the block as taken, and three can be used, because most clusters have three servers. */
+/**
+ * Ports are reserved in blocks of four: one marks the reservation, and three are usable, as most clusters have three
+ * servers.
+ */
 const BLOCK = 4
 const BLOCKS = (END - FIRST) / BLOCK
 
@@ -21,7 +24,7 @@ export async function freePorts(count: number): Promise<number[]> {
   while (found.length < count) {
     const first = await takeBlock()
     for (let port = first + 1; port < first + BLOCK && found.length < count; port++) {
-      // Programs that know nothing of blocks may listen on this port.
+      // An unrelated program may listen on a port inside a reserved block.
       if (await isFree(port)) found.push(port)
     }
   }
@@ -32,8 +35,8 @@ export async function freePorts(count: number): Promise<number[]> {
 const [FIRST_ROW, ROW] = [8_192, 8]
 
 /**
- * Resolves with the first of `count` consecutive free ports, at most seven, for clusters that count their ports on from
- * one. No other call of this function returns one of them.
+ * Resolves with the first of `count` consecutive free ports, at most seven, for clusters that number their ports from a
+ * base port. No other call of this function returns one of them.
  */
 export async function freePortRange(count: number): Promise<number> {
   for (let first = FIRST_ROW; first < FIRST; first += ROW) {
@@ -46,7 +49,7 @@ export async function freePortRange(count: number): Promise<number> {
   throw new Error(`there are no ${count} free ports in a row`)
 }
 
-/** Resolves with the first port of a block, which stays taken until this process ends. */
+/** Reserves a block of ports until this process exits, and resolves with its first port. */
 async function takeBlock(): Promise<number> {
   const start = randomInt(BLOCKS)
   for (let i = 0; i < BLOCKS; i++) {

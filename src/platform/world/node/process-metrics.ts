@@ -15,9 +15,9 @@ import { time } from './time.ts'
 import type { Turns } from './turns.ts'
 
 const SAMPLE_MS = 20
-/** The bounds go from 0.5 ms to 16 s. */
+/** Histogram buckets for event loop delay and turn duration, from 0.5 ms to 16 s. */
 const BOUNDS = exponentialBounds(0.0005, 2, 16)
-/** A longer delay of the event loop is logged, at most once in QUIET_MS. */
+/** An event loop delay above this is logged, at most once per `QUIET_MS`. */
 const LONG_DELAY_MS = 500
 const QUIET_MS = 10_000
 /** The position of `vsize` (bytes) in /proc/self/stat, counted from the field after the name: see proc(5). */
@@ -67,8 +67,8 @@ export function createVitals(turns: Turns, diagnostics: Diagnostics, root: strin
   }
 
   /**
-   * Reads the values in the background. If one cannot be read, it keeps its last value: not every system has /proc, and
-   * the directory may have been deleted.
+   * Samples virtual memory, open files and disk space in the background. A value that cannot be read stays as it was:
+   * not every system has /proc, and the directory may have been deleted.
    */
   const sample = (directory: string): void => {
     if (isSampling) return
@@ -81,7 +81,7 @@ export function createVitals(turns: Turns, diagnostics: Diagnostics, root: strin
     fs.readFile('/proc/self/stat', 'latin1', (error, text) =>
       ended(error === null ? { virtualBytes: virtualBytesOf(text) } : {}),
     )
-    // One of the open files is the directory that is being read here.
+    // Subtract one for the descriptor with which /proc/self/fd itself is being read.
     fs.readdir('/proc/self/fd', (error, names) => ended(error === null ? { openFiles: names.length - 1 } : {}))
     readSpace(resolve(root, directory), (space) =>
       ended(space === undefined ? {} : { diskFreeBytes: space.freeBytes, diskSizeBytes: space.sizeBytes }),

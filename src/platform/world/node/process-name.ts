@@ -6,8 +6,8 @@ import process from 'node:process'
 const MAX_NAME_CHARS = 60
 
 /**
- * Returns for instance `shop-7 (pid 41)`. The service is the one that OpenTelemetry's variable names. It is left out if
- * the host is called after it, as in Kubernetes.
+ * Returns for instance `shop-7 (pid 41)`. The service name from `OTEL_SERVICE_NAME` is prepended, unless the host name
+ * starts with it, as in Kubernetes.
  */
 export function processName(host: string = os.hostname()): string {
   const service = process.env['OTEL_SERVICE_NAME'] ?? ''

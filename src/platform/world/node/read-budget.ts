@@ -4,13 +4,16 @@
  */
 import { time } from './time.ts'
 
-/** Byte budget per event loop iteration: one or two milliseconds of object upload processing. */
+/** Bytes of bulk socket reads allowed per event loop iteration: one or two milliseconds of object upload processing. */
 const BUDGET_BYTES = 262_144
-/** Smaller reads are cheap and exempt from the budget. With TLS, bulk data arrives in records of exactly this size. */
+/**
+ * Smaller socket reads are exempt from the per-iteration read budget. With TLS, bulk data arrives in records of this
+ * size.
+ */
 const LARGE_BYTES = 16_384
 
 export interface ReadBudget {
-  /** Charges a read to the budget. If this returns false, hold the data until `proceed` is called. */
+  /** Charges a socket read to this event loop iteration's budget. On false, hold the data until `proceed` is called. */
   take(sizeBytes: number, proceed: () => void): boolean
 }
 
@@ -30,7 +33,8 @@ export function createReadBudget(): ReadBudget {
         waiting.push(proceed)
         return false
       }
-      // After an immediate, the event loop polls all connections before the budget is used again.
+      // Refill the read budget in `setImmediate`, so that the event loop polls all connections before it is spent
+      // again.
       if (takenBytes === 0) time().setImmediate(next)
       takenBytes += sizeBytes
       return true

@@ -46,7 +46,7 @@ function openPair(family: string, hash: string, signingKey: KeyObject | undefine
     sign:
       signingKey &&
       ((data) => new Uint8Array(sign(hash, data, { key: signingKey, ...settings, ...salted(RSA_PSS_SALTLEN_DIGEST) }))),
-    // Other programs may have signed with a salt of another length.
+    // Accept any RSA-PSS salt length: other programs may have signed with a different one.
     verify: (data, signature) =>
       verify(hash, data, { key: verifyingKey, ...settings, ...salted(RSA_PSS_SALTLEN_AUTO) }, signature),
   }

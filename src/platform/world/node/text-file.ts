@@ -7,12 +7,12 @@ export function encodingOf([first, second]: Uint8Array): 'utf-8' | 'utf-16le' | 
   return (first === 0xfe && second === 0xff) || (first === 0 && second !== 0) ? 'utf-16be' : 'utf-8'
 }
 
-/** Malformed sequences become U+FFFD, so a comment in a legacy encoding does no harm. */
+/** Decodes a text file. Malformed sequences become U+FFFD, so a comment in a legacy encoding does no harm. */
 export function fileText(bytes: Uint8Array): string {
   return decode(bytes, false)
 }
 
-/** For text in which every character matters. Returns undefined if it is malformed, or has NUL, as misread UTF-32 does. */
+/** Decodes a text file strictly. Returns undefined if it is malformed, or contains NUL, as misread UTF-32 does. */
 export function strictFileText(bytes: Uint8Array): string | undefined {
   try {
     const text = decode(bytes, true)

@@ -16,7 +16,7 @@ export type ThreadHandlers = {
   readonly onEnd: (why: Error, hasBegun: boolean) => void
 }
 
-/** A thread sends this first, when its module has been loaded. */
+/** The first message that a worker thread sends, once its module has loaded. */
 const BEGUN = 'skein.thread.begun'
 
 export interface Thread {
@@ -36,7 +36,7 @@ export type ThreadOptions = {
 /** How long a thread that uses an addon may take to finish its turn before it is terminated anyway. */
 const EXIT_TIMEOUT_MS = 5_000
 
-/** `exited` is shared memory, because a process that is exiting receives no more messages. */
+/** The `exited` flag is in shared memory, because an exiting process receives no more messages from its threads. */
 type WorkerData = { readonly data: unknown; readonly exitPort: MessagePort; readonly exited: Int32Array }
 
 /** Starts a thread. `module` is the URL of a compiled module, which gets `data` from `insideThread`. */
@@ -82,7 +82,9 @@ export function startThread(module: URL, data: unknown, handlers: ThreadHandlers
   }
 }
 
-/** Raises the listener limit too: an application with many embedded servers has no leak to be warned about. */
+/**
+ * Adds a process `exit` listener and raises the listener limit, so that many embedded servers cause no leak warning.
+ */
 function onProcessExit(listener: () => void): () => void {
   const adjustLimit = (by: number): void => {
     const limit = process.getMaxListeners()

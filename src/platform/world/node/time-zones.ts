@@ -12,7 +12,7 @@ const FIELDS = {
   second: NUMERIC,
 } as const
 
-/** Returns undefined if the runtime does not know the time zone. */
+/** Returns the UTC offset lookup for a time zone name, or undefined if the runtime does not know the zone. */
 export function zone(name: string): OffsetAt | undefined {
   const format = formatOf(name)
   return (

@@ -20,7 +20,7 @@ type Time = {
 
 const OVERRIDE_KEY = 'skein.time'
 
-// The functions are taken from the module, because jest may have replaced the global ones before it loads any module.
+// Timer functions come from `node:timers`, because jest may have replaced the global ones before it loads any module.
 const { setTimeout, clearTimeout, setInterval, clearInterval, setImmediate, clearImmediate } = timers
 const CAPTURED: Time = {
   setTimeout,
@@ -33,7 +33,7 @@ const CAPTURED: Time = {
   Date: { now: Date.now.bind(Date) },
 }
 
-/** Call this for each use and do not keep the result, because the functions under `OVERRIDE_KEY` can change. */
+/** Returns the clocks and timers to use. Do not cache the result: a simulation may override them at any time. */
 export function time(): Time {
   return (globalThis as { readonly [OVERRIDE_KEY]?: Time })[OVERRIDE_KEY] ?? CAPTURED
 }

@@ -23,8 +23,8 @@ export type Loaded = {
 
 export interface Credentials {
   /**
-   * Yields the credentials for a new connection, synchronously unless files must be read. Fails only if no usable files
-   * were ever loaded.
+   * Yields the TLS credentials for a new connection, synchronously unless files must be read. Fails only if no usable
+   * files were ever loaded.
    */
   load(done: (result: Loaded | Error) => void): void
 }
@@ -37,7 +37,7 @@ export function createCredentials(given: TlsOptions, diagnostics: Diagnostics): 
   }
 
   let good: { readonly key: string; readonly loaded: Loaded } | undefined
-  /** The problem found by the last reading, and whether it was logged. */
+  /** The error from the last load of the TLS files, and whether it was logged. */
   let trouble: { readonly key: string; readonly error: Error; isLogged: boolean } | undefined
   let waiting: ((result: Loaded | Error) => void)[] = []
 
@@ -45,8 +45,8 @@ export function createCredentials(given: TlsOptions, diagnostics: Diagnostics): 
     if (trouble?.key !== key) {
       trouble = { key, error, isLogged: false }
     } else if (!trouble.isLogged) {
-      // A problem is logged only if a second reading finds it too: while files are being renewed, certificate and key
-      // do not match for a moment.
+      // Unusable TLS files are logged only if a second load fails too: during a renewal, certificate and key briefly do
+      // not match.
       trouble.isLogged = true
       diagnostics.log('warn', 'tls-files-not-usable', { reason: error.message, goesOn: good !== undefined })
     }
@@ -93,7 +93,7 @@ function readFiles(
   done: (texts: Texts | Error) => void,
 ): void {
   const texts: { -readonly [Part in keyof Texts]: Texts[Part] } = {}
-  /** Files are read concurrently, but the error reported is always the first in `PARTS` order. */
+  /** TLS files are read concurrently, but the error reported is always the first in the order cert, key, CA, CRL. */
   const problems = new Map<string, Error>()
   let left = PARTS.length
   const ended = (): void => {
@@ -127,8 +127,8 @@ function contextOptions(
     ...(ca === undefined ? {} : { ca }),
     minVersion,
     ...(cipherSuites !== undefined && { ciphers: cipherList(cipherSuites) }),
-    // If clients must show certificates, session tickets are off, because a client could return with one although its
-    // certificate was revoked in the meantime.
+    // With mTLS, session tickets are off, because a client could resume a session with one after its certificate was
+    // revoked.
     ...(requestClientCert === true && { secureOptions: constants.SSL_OP_NO_TICKET }),
   }
 }

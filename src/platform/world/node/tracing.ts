@@ -53,7 +53,7 @@ const PACKAGE = '@opentelemetry/api'
 const KIND_SERVER = 1
 const KIND_CLIENT = 2
 const STATUS_ERROR = 2
-/** The names of gRPC's status codes, beginning with code 0. */
+/** The names of gRPC's status codes, indexed by code. */
 const CODES = [
   'OK',
   'CANCELLED',
@@ -79,7 +79,7 @@ const SERVER_FAULTS: ReadonlySet<number> = new Set([2, 4, 12, 13, 14, 15])
 /** The path of a CommonJS bundle, in which `import.meta` is empty. ES modules do not have it. */
 declare const __filename: string
 
-/** Undefined if the application does not have the package. */
+/** Returns OpenTelemetry tracing, or undefined if the application has not installed `@opentelemetry/api`. */
 export function loadTracing(load?: (name: string) => unknown): Tracing | undefined {
   try {
     const ownFile: string | undefined = import.meta.url

@@ -9,8 +9,9 @@ import { createReadBudget } from './read-budget.ts'
 import { time } from './time.ts'
 
 /**
- * For this long, chained `endOfTurn` callbacks run without yielding to the event loop, because a message takes three
- * hops from replica to link to socket. Then the loop runs, so that time-sliced work does not starve I/O.
+ * For this long, chained `endOfTurn` callbacks run without yielding to the event loop, because a Raft message takes
+ * three of them to get from replica to peer link to socket. Then the loop runs, so that time-sliced work does not
+ * starve I/O.
  */
 const MAX_DRAIN_MS = 1
 
@@ -34,7 +35,7 @@ export interface Turns {
 export function createTurns(onFail: (violation: InvariantViolation) => void): Turns {
   let stopped = false
   let waiting: (() => void)[] = []
-  /** True from the request for an immediate until `drain` has nothing left to do. */
+  /** True from scheduling the `endOfTurn` callbacks until none is left to run. */
   let scheduled = false
   const cleanUps = new Set<() => void>()
   let lengths: Histogram | undefined
@@ -69,7 +70,7 @@ export function createTurns(onFail: (violation: InvariantViolation) => void): Tu
     } catch (thrown) {
       fail(asViolation(thrown))
     }
-    // If an end of turn is scheduled, the turn lasts until its callbacks have run.
+    // If `endOfTurn` callbacks are pending, the measured turn lasts until they have run.
     if (!scheduled) turnEnds()
   }
 

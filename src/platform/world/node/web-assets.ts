@@ -1,13 +1,13 @@
 /** Locates the built assets of Skein's web pages in the installed package. */
 import { readdirSync, readFileSync } from 'node:fs'
 
-/** The modules that serve pages. The folders of the pages are beside `src`. */
+/** Matches the URLs of Skein's modules that serve web pages. The pages' assets are in `dist/`, beside `src`. */
 const CALLER_MODULES =
   /^(file:.*\/dist\/)src\/(?:server\/embedded\/(?:embedded|server-thread)\.js|commonjs\.cjs|cli\/(?:server\/serving|up\/(?:up|break)|demo\/train-page)\.[jt]s)$/
 
 /**
- * Returns a page's files by name, or undefined. `module` is the caller's URL. If a bundler has moved Skein's code,
- * nothing is read, because the adjacent folder may hold the application's own files.
+ * Returns a web page's assets by file name, or undefined. `module` is the caller's URL. If a bundler has moved Skein's
+ * code, nothing is read, because the adjacent folder may hold the application's own files.
  */
 export function readPageFiles(
   module: string | undefined,
@@ -20,7 +20,7 @@ export function readPageFiles(
     const files = readdirSync(folder, { withFileTypes: true }).filter((entry) => entry.isFile())
     return new Map(files.map(({ name }) => [name, readFileSync(new URL(encodeURIComponent(name), folder))]))
   } catch {
-    // The page was not built, or is not part of this installation.
+    // The web page was not built, or is not part of this installation.
     return undefined
   }
 }

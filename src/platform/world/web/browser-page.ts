@@ -20,7 +20,7 @@ const browser = globalThis as unknown as Browser
 
 /** A page hidden for longer may have been suspended, silently losing its connections. */
 const SLEEP_MS = 10_000
-/** Retry interval for a lock request, which fails for a page in the back/forward cache. */
+/** Retry interval for a Web Lock request, which fails for a page in the back/forward cache. */
 const RETRY_MS = 5_000
 
 /**
@@ -60,7 +60,7 @@ export function requestLock(
         resolve()
       })
     })
-  // A browser refuses a signal together with `steal`.
+  // The Web Locks API rejects an abort signal together with `steal`.
   const options = steal ? { steal: true } : { signal }
   const ask = (): void => {
     browser.navigator?.locks?.request(name, options, hold).catch(() => {
@@ -81,13 +81,13 @@ export type PageChannel = {
   close(): void
 }
 
-/** `arrived` is called before each message is delivered. */
+/** Opens a BroadcastChannel to other pages. `arrived` is called before each message is delivered. */
 export function openChannel(name: string, arrived: () => void): PageChannel {
   const channel = new BroadcastChannel(name)
   const send = channel.postMessage.bind(channel)
   let isClosed = false
   return {
-    // A last commit may be confirmed after `close`, and a closed channel throws.
+    // A page may still post the result of its last commit after `close`, and a closed BroadcastChannel throws.
     post(message) {
       if (!isClosed) send(message)
     },

@@ -4,8 +4,8 @@
  */
 
 /**
- * The part of IndexedDB that is used here. The types of browsers are not loaded, because they would also allow what
- * servers lack.
+ * The subset of the IndexedDB API that is used here. The DOM types are not loaded, because they would also allow
+ * browser-only APIs in server code.
  */
 type Target = {
   addEventListener(type: string, listener: (event: { readonly newVersion?: number | null }) => void): void
@@ -27,7 +27,7 @@ type Database = Target & {
 }
 
 const STORE = 'records'
-/** Timeout for opening, which can hang, e.g. while an old page blocks the database's deletion. */
+/** Timeout for opening IndexedDB, which can hang, e.g. while an old page blocks the database's deletion. */
 const OPEN_TIMEOUT_MS = 10_000
 /** Transaction timeout: Safari may never complete one after the page was in the background. */
 const TRANSACTION_TIMEOUT_MS = 20_000
@@ -47,7 +47,9 @@ export interface IndexedConnection {
   close(): void
 }
 
-/** Resolves with undefined if the page has no storage. `deleted` is called when a page deletes the database. */
+/**
+ * Connects to IndexedDB; undefined if the page has no storage. `deleted` is called when a page deletes the database.
+ */
 export async function connectIndexed(name: string, deleted: () => void): Promise<IndexedConnection | undefined> {
   let present: Database | undefined
   let isClosed = false
@@ -131,7 +133,7 @@ export async function connectIndexed(name: string, deleted: () => void): Promise
   })
 }
 
-/** Returns undefined if the connection has closed, which may be before its `close` event. */
+/** Begins an IndexedDB transaction. Undefined if the connection has closed, which may be before its `close` event. */
 function begin(database: Database, mode: 'readonly' | 'readwrite'): Transaction | undefined {
   try {
     return database.transaction(STORE, mode, { durability: 'strict' })

@@ -10,13 +10,13 @@ const TERM = 'term'
 export interface IndexedRecords {
   load(done: (records: ReadonlyMap<string, string> | undefined) => void): void
   /**
-   * `isStored` is undefined if the outcome is unknown. If another page holds a newer term, nothing is stored and
-   * `overtaken` is called instead of `done`.
+   * Stores changes atomically; `isStored` is undefined if the outcome is unknown. If another page holds a newer fencing
+   * term, nothing is stored and the `overtaken` callback of `begin` is called instead of `done`.
    */
   commit(changes: ReadonlyMap<string, string | undefined>, done: (isStored: boolean | undefined) => void): void
   /**
-   * Starts a new term, fencing off earlier pages; on a full disk, with the first successful commit. `done` gets the
-   * term, and `overtaken` is called once another page starts a newer one.
+   * Starts a new fencing term, which locks out earlier pages; on a full disk, with the first successful commit. `done`
+   * gets the term, and `overtaken` is called once another page starts a newer one.
    */
   begin(done: (term: number) => void, overtaken: () => void): void
   /** Deletes all records and fences off every page with an earlier term. */
@@ -25,9 +25,9 @@ export interface IndexedRecords {
 }
 
 type Term = {
-  /** This page's term, or 0 before `begin`. */
+  /** This page's fencing term, or 0 before `begin`. */
   number: number
-  /** Whether this term may not be stored yet. */
+  /** Whether this page's fencing term may not be stored in IndexedDB yet. */
   isPending: boolean
   /** A copy of the stored records, to restore them if site data is cleared while the page is open. */
   records: Map<string, string>
@@ -36,14 +36,16 @@ type Term = {
   overtaken: () => void
 }
 
-/** Resolves with undefined if the page has no storage. */
+/** Opens the IndexedDB record store. Resolves with undefined if the page has no storage. */
 export async function openIndexedRecords(name: string): Promise<IndexedRecords | undefined> {
   const term: Term = { number: 0, isPending: false, records: new Map(), isDeleted: false, overtaken() {} }
   const connection = await connectIndexed(name, () => void (term.isDeleted = true))
   return connection && recordsIn(connection, term)
 }
 
-/** Increments the stored term, fencing off earlier pages. `make` gets the new term before it is stored. */
+/**
+ * Increments the fencing term in IndexedDB, locking out earlier pages. `make` gets the new term before it is stored.
+ */
 function advanceTerm(records: ObjectStore, make: (next: number) => void): void {
   const present = records.get(TERM)
   present.addEventListener('success', () => {

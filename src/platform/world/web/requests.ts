@@ -9,11 +9,13 @@ export type LinesRequest = {
 
 export type Lines = {
   readonly onLine: (line: string) => void
-  /** `status` is undefined if no complete response arrived. */
+  /** Called when the response ends. `status` is the HTTP status, or undefined if no complete response arrived. */
   readonly onEnd: (status: number | undefined, why: string) => void
 }
 
-/** Returns a function that aborts the request, after which no callback runs. */
+/**
+ * POSTs a request and streams the response by line. Returns a function that aborts it, after which no callback runs.
+ */
 export function fetchLines({ url, token, body }: LinesRequest, { onLine, onEnd }: Lines): () => void {
   const controller = new AbortController()
   const { signal } = controller
