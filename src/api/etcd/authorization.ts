@@ -46,7 +46,8 @@ const REQUIRED_ACCESS: ReadonlyMap<string, RequiredAccess> = new Map<string, Req
   ['/etcdserverpb.KV/Compact', 'root'],
   ['/etcdserverpb.Watch/Watch', 'keys'],
   ...each('/etcdserverpb.Lease/', 'keys', ['LeaseRevoke', 'LeaseKeepAlive']),
-  // Attached keys are checked too, but a lease may have none, so these require a user.
+  // Permissions on a lease's attached keys are checked too, but a lease may have no keys, so these RPCs require an
+  // authenticated user.
   ...each('/etcdserverpb.Lease/', 'user', ['LeaseGrant', 'LeaseTimeToLive', 'LeaseLeases']),
   ['/etcdserverpb.Cluster/MemberList', 'user'],
   ...each('/etcdserverpb.Cluster/', 'cluster', ['MemberAdd', 'MemberRemove', 'MemberUpdate', 'MemberPromote']),
@@ -99,7 +100,7 @@ const SELF_SERVICE_PATHS: ReadonlySet<string> = new Set([
   FILES_PATHS.deleteKey,
   FILES_PATHS.listKeys,
   FILES_PATHS.listBuckets,
-  // The object metadata space checks the bucket permission for these.
+  // For the next four RPCs, the space that stores the object metadata checks the caller's bucket permission.
   FILES_PATHS.undelete,
   FILES_PATHS.list,
   FILES_PATHS.measure,
@@ -140,7 +141,7 @@ export function guardedAll(
   return new Map(Array.from(handlers, ([path, handler]) => [path, guarded(path, requests, handler)]))
 }
 
-/** etcd returns raw auth errors (code `unknown`) for these RPCs, and clients expect that. */
+/** For these Maintenance RPCs etcd returns raw auth errors (gRPC code `unknown`), and clients expect that. */
 const UNTRANSLATED = /Maintenance\/(?:Defragment|Hash|HashKV|Snapshot)$/
 
 function statusFor(path: string, refusal: Failure): GrpcStatus {
@@ -151,7 +152,7 @@ function statusFor(path: string, refusal: Failure): GrpcStatus {
 
 const ALARM = '/etcdserverpb.Maintenance/Alarm'
 
-/** Every user may list the alarms. Only changing them needs root. */
+/** Any user may list the alarms. Only raising or clearing one needs root. */
 function isAlarmList(message: Uint8Array): boolean {
   const request = decodeAlarmRequest(message)
   return request.ok && request.value.action === ALARM_ACTION.get
@@ -193,14 +194,14 @@ export function guardedStream(
   const need = REQUIRED_ACCESS.get(path) ?? 'root'
   if (need === 'anybody' || need === 'keys') {
     return (call) => {
-      // Resolve the token now: it may expire before the client sends its first message.
+      // Resolve the auth token now: it may expire before the client sends its first message.
       requests.users.callerOf(call)
       return handler(call)
     }
   }
   return (call) => {
     const refusal = refusalOf(need, requests, call)
-    // A stream must not be finished before its handler returns.
+    // Reject at the end of the turn: a gRPC stream must not be finished before its handler returns.
     if (refusal !== undefined) {
       world.endOfTurn(() => call.finish(statusFor(path, refusal)))
       return NOOP_HANDLERS
@@ -209,10 +210,10 @@ export function guardedStream(
     return {
       ...handlers,
       onMessage(message) {
-        // The permission may have been revoked since the stream opened.
+        // Authorize each message again: the caller's permission may have been revoked since the stream opened.
         const later = refusalOf(need, requests, call)
         if (later === undefined) return handlers.onMessage(message)
-        // Release whatever earlier messages of this stream opened.
+        // Release the resources that the handler acquired for earlier messages of this stream.
         handlers.onCancel()
         return call.finish(statusFor(path, later))
       },
@@ -223,7 +224,7 @@ export function guardedStream(
 /** Cluster, maintenance, auth and health RPCs, which are served even while the cluster mirrors an etcd. */
 const ALWAYS_ANSWERED = /^\/(?:etcdserverpb\.(?:Maintenance|Cluster|Auth)|skein\.v1\.Server|grpc\.health\.v1\.Health)\//
 
-/** During a restore these would reveal the backup's users before authentication is enabled. */
+/** User and role RPCs. During a restore they would reveal the backup's users before authentication is enabled. */
 const ABOUT_USERS = /^\/etcdserverpb\.Auth\/(?:User|Role)/
 
 /**
@@ -248,7 +249,7 @@ export function streamUnlessFollowing(
   return (call) => {
     const refusal = requests.refusalOfClients()
     if (refusal === undefined) return handler(call)
-    // A stream must not be finished before its handler returns.
+    // Reject at the end of the turn: a gRPC stream must not be finished before its handler returns.
     world.endOfTurn(() => call.finish(toStatus(refusal)))
     return NOOP_HANDLERS
   }

@@ -24,7 +24,9 @@ import { MAX_OWN_WRITES, tooManyOwnWrites } from './available.ts'
 import { toStatus } from './errors.ts'
 
 export interface AvailableWatches {
-  /** Permissions can be revoked, so `users` rechecks them before each response. */
+  /**
+   * Creates the Watch handler for a replica. Read permission can be revoked, so it is rechecked before each response.
+   */
   handler(copy: AvailableReplica, users: Pick<ValueUsers, 'reading'>): StreamHandler
   /** Closes all watches at shutdown. */
   stop(): void
@@ -48,7 +50,7 @@ export function createAvailableWatches(): AvailableWatches {
         if (close()) call.finish(toStatus(why))
       }
       open.add(end)
-      // Resolve the token now: it may expire before the client sends its request.
+      // Resolve the auth token now: it may expire before the client sends its watch request.
       users.reading(call)
       return {
         onMessage(message) {
@@ -94,7 +96,7 @@ function specOf(message: Uint8Array): Result<WatchSpec & { readonly own: readonl
   const after = token.length === 0 ? undefined : decodeVector(token)
   if (after?.ok === false) return err(failure('invalid-request', 'the token is none that a watch has given'))
   const prefixes = prefixesOf(request.value)
-  // An oversized prefix matches nothing, yet would stay in memory while the watch is open.
+  // A watched prefix longer than the key size limit matches nothing, yet would stay in memory while the watch is open.
   const sizeBytes = Math.max(...prefixes.map(({ length }) => length))
   if (sizeBytes > MAX_ENTRY_KEY_BYTES)
     return err(

@@ -28,11 +28,14 @@ import {
 } from '../../protocol/wire/index.ts'
 import { rejectCall } from './call.ts'
 
-/** Same limit as for a transaction in a strong space. */
+/** Maximum operations per write request, the same as for a transaction in a strong space. */
 const MAX_OPERATIONS = 128
-/** Read-your-writes: a client sends one dot for each server incarnation that accepted its writes. */
+/**
+ * Maximum dots per request for read-your-writes. A client sends one for each server incarnation that accepted its
+ * writes.
+ */
 export const MAX_OWN_WRITES = 64
-/** A few thousand years. Adding timestamps to it stays within safe integers. */
+/** Maximum TTL, a few thousand years. Adding a timestamp to it stays within safe integers. */
 const MAX_TTL_MS = 2 ** 47
 /** Memory budget for one page of set elements: up to 4,000, read in a few milliseconds. */
 const PAGE_BYTES = 262_144
@@ -72,7 +75,7 @@ export function availableHandlers(copy: AvailableReplica, wallMs: () => number):
     copy.distance((copies) => call.respond([encodeAvailableLag({ copies })]))
   const describe: UnaryHandler = (_bytes, call) => {
     const { clusterId, memberId } = copy
-    // An available space has no Raft log to start a session from, so `appliedIndex` is 0.
+    // An available space has no Raft log, so the `appliedIndex` from which client sessions start is reported as 0.
     const isHere = !call.metadata.has(FORWARDED_METADATA)
     call.respond([encodeDescribeResponse({ clusterId, memberId, appliedIndex: 0, isHere })])
   }
@@ -84,7 +87,10 @@ export function availableHandlers(copy: AvailableReplica, wallMs: () => number):
   ])
 }
 
-/** Read-your-writes: waits until the replica has the client's writes, or passes on the dots still missing. */
+/**
+ * Read-your-writes: waits until the replica has the client's writes. If the wait times out, `proceed` gets the dots
+ * still missing.
+ */
 function afterOwnWrites(
   copy: AvailableReplica,
   own: readonly Dot[] = [],

@@ -9,7 +9,7 @@ import { GRPC_STATUS } from '../../protocol/http/index.ts'
 import type { GrpcStatus } from '../../protocol/http/index.ts'
 import { toStatus } from './errors.ts'
 
-/** Limit on concurrently blocked calls. */
+/** Maximum number of lock, campaign and job-polling calls blocked at once. */
 const MAX_WAITING = 65_536
 
 export type WaitingCall<T> = {
@@ -20,7 +20,10 @@ export type WaitingCall<T> = {
 }
 
 export type WaitingService = {
-  /** `begin` handles the request and returns a cleanup function, called if the client cancels before the response. */
+  /**
+   * Creates the handler of a blocking RPC. `begin` starts the call and returns a cleanup function, run if the client
+   * cancels before the response.
+   */
   handler<T>(decode: (bytes: Uint8Array) => Result<T>, begin: (waiting: WaitingCall<T>) => () => void): StreamHandler
   /** Fails all blocked calls at shutdown. */
   stop(): void

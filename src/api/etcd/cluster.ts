@@ -20,11 +20,13 @@ export function clusterHandlers(requests: Requests): ReadonlyMap<string, UnaryHa
   const memberList: UnaryHandler = (bytes, call) => {
     const request = decodeMemberListRequest(bytes)
     if (!request.ok) return rejectCall(call, request.error)
-    // etcd 3.4 clients do not set `linearizable`. They get the local member list, even without a leader.
+    // etcd 3.4 clients do not set `linearizable` on MemberList, so they get this server's local member list, even
+    // without a leader.
     return requests.members(request.value.linearizable === true, call.deadlineMs, (result) => {
       if (!result.ok) return answer(requests, call, result)
       const { members } = result.value
-      // As in etcd, the header has no revision here, because the membership is not part of the store.
+      // As in etcd, the MemberList response header has revision 0, because the membership is not part of the key-value
+      // store.
       answer(requests, call, { ok: true, value: { body: encodeMemberListResponse({ members }), revision: 0 } })
     })
   }

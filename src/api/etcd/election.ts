@@ -33,7 +33,7 @@ const NO_LEADER_FIELD = unknown('"leader" field must be provided')
 const NOT_LEADER = unknown('election: not leader')
 const NO_LEADER = unknown('election: no leader')
 
-/** Updates or deletes a leader key if its create revision is still `rev`. */
+/** Updates or deletes a candidate's election key, provided that its create revision is still `rev`. */
 function changeKey(
   calls: InnerCalls,
   outer: CallContext,

@@ -63,7 +63,7 @@ const ROUTES: Readonly<Record<string, string>> = {
   'election/resign': 'v3electionpb.Election/Resign ResignRequest HeaderOnly',
 }
 
-/** Client-streaming and server-streaming methods. */
+/** The gateway paths of client-streaming and server-streaming gRPC methods. */
 const CLIENT_STREAMING: readonly string[] = ['watch', 'lease/keepalive']
 const SERVER_STREAMING: readonly string[] = [...CLIENT_STREAMING, 'maintenance/snapshot', 'election/observe']
 
@@ -114,7 +114,7 @@ export function deviceRoute(path: string): GatewayRoute | undefined {
 
 const NOT_JSON = failure('invalid-request', 'the body is not JSON, or is truncated')
 
-/** Whether the path is under a gateway prefix, even if no method matches. */
+/** Whether the URL path starts with a JSON gateway prefix such as `/v3/`, even if no method matches. */
 export function isGatewayPath(path: string): boolean {
   return /^\/v3(?:alpha|beta)?\//.test(path)
 }

@@ -54,14 +54,14 @@ export function etcdServices(
   requests: Requests,
   options: {
     readonly version: string
-    /** Supplies `/metrics`. Default: `requests.metrics()`. */
+    /** Supplies the metrics served at `/metrics`. Default: `requests.metrics()`. */
     readonly metrics?: () => readonly Metric[]
-    /** Shared by all spaces, because the limit on concurrent backups is per server. */
+    /** The backups in progress. Shared by all spaces, because the limit on concurrent backups is per server. */
     readonly backups: OpenBackups
   } & WatchOptions,
 ): Omit<Services, 'peer' | 'streaming'> & {
   readonly streaming: NonNullable<Services['streaming']>
-  /** Closes all streams. Call it before draining the listener. */
+  /** Closes all open gRPC streams. Call it before draining the listener. */
   readonly stop: () => void
 } {
   const etcd = [

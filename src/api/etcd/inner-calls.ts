@@ -30,11 +30,14 @@ export type Handlers = {
   readonly streaming: ReadonlyMap<string, StreamHandler>
 }
 
-/** The client's call, or a substitute with its own deadline for cleanup after the client disconnects. */
+/**
+ * The context of an in-process RPC: the client's own call, or a substitute with its own deadline for cleanup after the
+ * client disconnects.
+ */
 export type CallContext = Pick<StreamCall, 'metadata' | 'commonName' | 'deadlineMs' | 'cancelled'>
 
 export type InnerCalls = {
-  /** Makes a unary call: `done` gets the response, or `fail` the status. */
+  /** Makes an in-process unary RPC: `done` gets the response, or `fail` the gRPC error status. */
   ask<T>(
     outer: CallContext,
     method: string,
@@ -47,7 +50,10 @@ export type InnerCalls = {
   ): void
   range(outer: CallContext, request: RangeRequest, done: (answer: RangeResponse) => void, fail: Fail): void
   txn(outer: CallContext, request: TxnRequest, done: (answer: TxnResponse) => void, fail: Fail): void
-  /** Opens a stream. Responses are delivered asynchronously, so that a listener cannot cancel it in mid-send. */
+  /**
+   * Opens an in-process gRPC stream. Responses are delivered asynchronously, so that a callback cannot cancel the
+   * stream during a send.
+   */
   stream(
     outer: CallContext,
     method: string,
@@ -159,7 +165,7 @@ function asUnknown(status: GrpcStatus): GrpcStatus {
   return status.message.startsWith('etcdserver: ') ? { ...status, code: GRPC_STATUS.unknown } : status
 }
 
-/** Deadline for cleanup after a client disconnects. */
+/** Timeout for deleting the lock or election key of a client that has disconnected. */
 const CLEANUP_TIMEOUT_MS = 5_000
 
 /** Returns a detached call context, for undoing the work of a client that has disconnected. */

@@ -52,7 +52,7 @@ export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler
     <T>(
       kind: WriteKind,
       cost: (request: T) => number = costsNothing,
-      /** Delays the response to an applied request until `answer` is called. */
+      /** Optional hook that delays the response to an applied write until the hook calls `answer`. */
       settle?: (request: T, answer: () => void) => void,
     ): Use<T> =>
     (request, bytes, call) => {
@@ -130,7 +130,7 @@ export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler
   ])
 }
 
-/** Handles a validated request. `bytes` is its original encoding. */
+/** Handles a validated KV request. `bytes` is the request's protobuf encoding as the client sent it. */
 type Use<T> = (request: T, bytes: Uint8Array, call: Call) => void
 
 function checked<T>(

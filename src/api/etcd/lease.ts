@@ -30,7 +30,7 @@ import { toStatus } from './errors.ts'
 const MAX_PENDING_KEEP_ALIVES = 1_000
 /** Maximum length of a lease holder's name. Skein's client enforces it too. */
 const MAX_NAME_LENGTH = 100
-/** Retries after a lease id collision, which is rare with 63 random bits. */
+/** Maximum retries of LeaseGrant after a lease id collision, which is rare with 63 random bits. */
 const MAX_ID_RETRIES = 3
 
 export function leaseHandlers(world: World, requests: Requests): ReadonlyMap<string, UnaryHandler> {
@@ -58,7 +58,8 @@ export function leaseHandlers(world: World, requests: Requests): ReadonlyMap<str
         call,
         failure('invalid-request', `the name of a client has at most ${MAX_NAME_LENGTH} characters`),
       )
-    // An older server would ignore the holder's name at apply time, and its state would diverge.
+    // Store the lease holder's name only if all members support it: an older one would ignore it at apply time and
+    // diverge.
     const named = requests.keepsHolders() ? { name } : {}
     const least = BigInt(requests.minLeaseTtl)
     const ttl = asked.ttl < least ? least : asked.ttl
@@ -149,7 +150,7 @@ function questionOf(call: Call): {
 
 export interface KeepAliveService {
   readonly handler: StreamHandler
-  /** Closes all streams at shutdown, and rejects new ones. */
+  /** Closes all keep-alive streams at shutdown, and rejects new ones. */
   stop(): void
 }
 
@@ -182,7 +183,10 @@ export function createKeepAliveService(world: World, requests: Requests): KeepAl
       ? requests.onLeaderless(() => end(failure('no-leader', 'this server has lost its leader')))
       : undefined
 
-    /** Backpressure: pauses reading while the client is not reading or too many keep-alives are pending. */
+    /**
+     * Backpressure: pauses the keep-alive stream while the client is not reading responses or too many keep-alives are
+     * pending.
+     */
     const pace = (): void => {
       const mustWait = isBlocked || open >= MAX_PENDING_KEEP_ALIVES
       if (mustWait === isPaused) return
@@ -196,7 +200,7 @@ export function createKeepAliveService(world: World, requests: Requests): KeepAl
 
     const isAlone = wantsLeader && requests.status().leader === undefined
     const refusal = isStopped ? STOPPING : isAlone ? failure('no-leader', 'this server knows no leader') : undefined
-    // A stream must not be finished before its handler returns.
+    // Reject at the end of the turn: a gRPC stream must not be finished before its handler returns.
     if (refusal !== undefined) world.endOfTurn(() => end(refusal))
 
     const beat = (id: bigint): void => {

@@ -36,7 +36,10 @@ export function lockStreams(
     const give = (key: Uint8Array, header: ResponseHeader | undefined): void =>
       respond(LOCK_RESPONSE.encode({ ...(header && { header }), key }))
 
-    /** The lease may have expired during the wait and deleted the key, so another client may hold the lock. */
+    /**
+     * Grants the lock only if the waiter's key still exists: if its lease expired during the wait, another client may
+     * hold the lock.
+     */
     const giveIfThere = (key: Uint8Array): void =>
       calls.range(
         call,

@@ -24,7 +24,10 @@ import { answer, rejectCall, sessionOf } from './call.ts'
 import { downgradeHandler } from './downgrade.ts'
 import { ETCD_VERSION } from './version.ts'
 
-/** Threshold for reporting a background task as slow or failing. Most steps and transient errors are shorter. */
+/**
+ * Status reports a background task once it has been running or failing this long. Normal runs and transient errors are
+ * shorter.
+ */
 const SLOW_TASK_MS = 3_000
 
 /** Reports a background task only if it is slow or keeps failing. */
@@ -51,7 +54,7 @@ export function maintenanceHandlers(requests: Requests): ReadonlyMap<string, Una
       version: ETCD_VERSION,
       dbSize: storage.sizeBytes,
       leader: now.leader ?? 0n,
-      // The local durable log index. etcd reports its commit index here.
+      // Skein reports this server's last durable log index as `raftIndex`, whereas etcd reports its commit index.
       raftIndex: now.durableIndex,
       raftTerm: now.term,
       raftAppliedIndex: now.appliedIndex,
@@ -86,7 +89,10 @@ export function maintenanceHandlers(requests: Requests): ReadonlyMap<string, Una
     })
   }
 
-  /** Listing alarms also goes through the log, so that the list includes every earlier alarm. */
+  /**
+   * Handles the Alarm RPC. Even listing goes through the Raft log, so that the list includes every alarm raised
+   * earlier.
+   */
   const alarm: UnaryHandler = (bytes, call) => {
     const request = decodeAlarmRequest(bytes)
     if (!request.ok) return rejectCall(call, request.error)
@@ -102,12 +108,13 @@ export function maintenanceHandlers(requests: Requests): ReadonlyMap<string, Una
     const request = decodeHashKvRequest(bytes)
     if (!request.ok) return rejectCall(call, request.error)
     const asked = request.value.revision
-    // Older servers have only Skein's own hash, and all members must use the same algorithm.
+    // Use etcd's hash algorithm only if all members support it: older servers have only Skein's, and HashKV results
+    // must be comparable.
     const kind = requests.lacks('snapshots') === undefined ? 'etcd' : 'own'
     requests.hashKeys(kind, Math.max(0, asked), (result) => {
       if (!result.ok) return rejectCall(call, result.error)
       const { hash, compactedRevision } = result.value
-      // As in etcd, the compacted revision itself is rejected too.
+      // As in etcd, HashKV also rejects a revision equal to the compacted revision.
       if (asked > 0 && asked <= compactedRevision)
         return rejectCall(call, failure('compacted', `revision ${asked} is compacted`, { etcd: 'ErrCompacted' }))
       const body = encodeHashKvResponse({ hash, compactRevision: compactedRevision })
@@ -125,7 +132,7 @@ export function maintenanceHandlers(requests: Requests): ReadonlyMap<string, Una
   const defragment: UnaryHandler = (_bytes, call) =>
     requests.defragment((result) => {
       if (!result.ok) return rejectCall(call, result.error)
-      // The answer has no header, as in etcd.
+      // As in etcd, the Defragment response has no header.
       return call.respond([encodeDefragmentResponse({})])
     })
 

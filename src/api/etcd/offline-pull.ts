@@ -18,7 +18,7 @@ const MAX_PREFIXES = 64
 
 export interface DevicePulls {
   handler(copy: AvailableReplica, users: DeviceUsers): StreamHandler
-  /** Closes all streams at shutdown. */
+  /** Closes all pull streams at shutdown. */
   stop(): void
 }
 

@@ -148,7 +148,8 @@ function applyBatch(
     ])
   if (life !== copy.clusterId) return respond({ outcome: PUSH_OUTCOME.otherLife })
   const isHere = server === copy.memberId
-  // While the server first sent this batch still has a replica, only it can tell that it did not accept the batch.
+  // While the server that first received this batch still has a replica, only that server can know whether the batch
+  // was accepted.
   if (!isHere && server !== 0n && copy.isAt(memberId(server)))
     return rejectCall(call, failure('space-elsewhere', 'another server was asked to take this batch'))
   const operations = writes.map((write) => allowed(copy, token, write, nowMs))
@@ -166,7 +167,8 @@ const NOTHING: OfflineOperation['operation'] = { type: 'remove', cell: EMPTY }
 /** Validates and authorizes one write. A rejected write does not affect the rest of its batch. */
 function allowed(copy: AvailableReplica, token: DeviceToken, write: DeviceWrite, nowMs: number): OfflineOperation {
   const { name, map, seen, own, timeMs, action, value } = write
-  // Clamp the timestamp: a client clock years ahead would make its values sort first for years.
+  // Clamp the write's timestamp to server time: a client clock years ahead would make its values sort as the newest for
+  // years.
   const operation = operationOf({ ...write, ttlMs: 0 }, Math.min(timeMs, Math.max(0, Math.floor(nowMs))))
   if (!operation.ok) return { operation: NOTHING, seen: [], own: [], refusal: operation.error.message }
   const first = map.length > 0 ? map : name

@@ -18,7 +18,7 @@ export class ProbeResults {
     else this.#unhealthy++
   }
 
-  /** Records the result of one check. `probe` is `livez` or `readyz`. */
+  /** Records the result of one health check. `probe` is `livez` or `readyz`. */
   count(probe: string, name: string, didPass: boolean): void {
     const id = `${probe}/${name}`
     const counted = this.#checks.get(id) ?? { probe, name, didPass, passed: 0, failed: 0 }

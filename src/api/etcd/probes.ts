@@ -14,14 +14,14 @@ type Check = (requests: ProbedRequests) => string | undefined
 
 const CHECKS = {
   data_corruption: (requests) => (alarmsOf(requests).includes('CORRUPT') ? 'alarm activated: CORRUPT' : undefined),
-  // Always passes: a storage engine failure stops the server, so a responding server can read its state.
+  // This check always passes: a storage engine failure stops the server, so a responding server can read its state.
   serializable_read: () => undefined,
   linearizable_read: (requests) => requests.problem('data'),
-  // A permanent learner passes, because Skein's learners serve all RPCs.
+  // A permanent learner passes the `non_learner` check, because Skein's learners serve all RPCs.
   non_learner: (requests) => requests.problem('vote'),
 } as const satisfies Readonly<Record<string, Check>>
 type CheckName = keyof typeof CHECKS
-/** `why` is the reason for a failed check, and undefined for a passed one. */
+/** The result of one health check. `why` is the reason for failure, or undefined if it passed. */
 type Checked = { readonly name: CheckName; readonly why: string | undefined }
 
 const PROBES: ReadonlyMap<string, readonly CheckName[]> = new Map([
@@ -30,7 +30,7 @@ const PROBES: ReadonlyMap<string, readonly CheckName[]> = new Map([
 ])
 
 export type Probes = {
-  /** Returns undefined if the path is not a probe. */
+  /** Answers an HTTP health probe, or returns undefined if the path is not a probe. */
   readonly answer: (path: string, query: string) => HttpResponse | undefined
   readonly metrics: () => readonly Metric[]
 }
@@ -71,7 +71,10 @@ export function createProbes(requests: ProbedRequests): Probes {
   }
 }
 
-/** `exclude=ALARM` ignores an alarm. `serializable=true` checks only this server, so it passes without a leader. */
+/**
+ * Answers `/health`. `exclude=ALARM` ignores an alarm. `serializable=true` checks only this server, so it passes
+ * without a leader.
+ */
 function health(requests: ProbedRequests, parameters: URLSearchParams): HttpResponse {
   const overlooked = parameters.getAll('exclude')
   const alarm = alarmsOf(requests).find((one) => !overlooked.includes(one))

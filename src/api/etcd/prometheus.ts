@@ -1,7 +1,7 @@
 /** Writes metrics in Prometheus' text format 0.0.4. */
 import type { HistogramReader, Labels, Metric } from '../../platform/base/index.ts'
 
-/** Metrics with the same name must be adjacent in the list. */
+/** Formats metrics for Prometheus. Metrics with the same name must be adjacent in `metrics`. */
 export function exposition(metrics: readonly Metric[]): string {
   const lines: string[] = []
   let last = ''
@@ -30,7 +30,7 @@ function pushHistogram(lines: string[], name: string, labels: string, histogram:
 }
 
 function labelsOf(labels: Labels = {}): string {
-  // Prometheus' own libraries sort labels like this, and some scripts compare whole lines.
+  // Sort labels by name, as Prometheus' client libraries do, because some scripts compare whole lines.
   return Object.entries(labels)
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .map(([name, value]) => `${name}="${escaped(value).replaceAll('"', '\\"')}"`)

@@ -5,7 +5,7 @@
 import type { PutRequest, RequestOp, TxnRequest } from '../../protocol/etcd/index.ts'
 
 const PAIR_OVERHEAD_BYTES = 256
-/** Quota cost of a lease. */
+/** Bytes that one lease counts against the storage quota. */
 export const LEASE_BYTES = 64
 
 export function costsNothing(): number {

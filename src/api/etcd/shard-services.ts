@@ -50,11 +50,11 @@ function needOf(request: ReturnType<typeof decodePutRequest | typeof decodeDelet
   return request.ok && request.value.prevKv ? BOTH : WRITES
 }
 
-/** Auth RPCs that a shard delegates to `default`, whose users it shares. */
+/** Auth RPCs that a shard delegates to the space `default`, whose users it shares. */
 const AUTH_PATHS: readonly string[] = [AUTHENTICATE_PATH, '/etcdserverpb.Auth/AuthStatus']
 /**
- * Root-only RPCs. Without them a shard could never recover from a quota full of retained history or from a CORRUPT
- * alarm.
+ * Compact and Alarm, for root only. A shard needs them to recover from a quota filled by retained history or from a
+ * CORRUPT alarm.
  */
 const ROOT_PATHS: readonly string[] = ['/etcdserverpb.KV/Compact', '/etcdserverpb.Maintenance/Alarm']
 
@@ -64,7 +64,9 @@ export type ShardAccess = {
   readonly refusalOfRoot: (by: Credentials) => Failure | undefined
   /** The unary handlers of the space `default`. */
   readonly home: ShardServices['unary']
-  /** Calls back once local users and permissions are up to date, or if no leader is reachable. */
+  /**
+   * Calls back once this server's users and permissions have caught up with the leader, or if no leader is reachable.
+   */
   readonly refresh: (deadlineMs: number, done: () => void) => void
 }
 
@@ -114,7 +116,7 @@ function authorizeWithRefresh(
   done: (refusal: Failure | undefined) => void,
 ): void {
   const refusal = authorize()
-  // `no-leader` already tells the client that the local permissions may be stale.
+  // Do not refresh after a `no-leader` error: it already tells the client that this server's permissions may be stale.
   if (refusal === undefined || refusal.code === 'no-leader') return done(refusal)
   return refresh(call.deadlineMs, () => {
     if (!call.cancelled) done(authorize())
@@ -133,11 +135,11 @@ function refusalOf(users: ValueUsers, needed: readonly Access[], call: Call): Fa
 function guardedWatch(access: ShardAccess, handler: StreamHandler): StreamHandler {
   const { users } = access
   return (call) => {
-    // Resolve the token now: it may expire before the client sends its request.
+    // Resolve the auth token now: it may expire before the client sends its watch request.
     users.reading(call)
     let refusalNow: (() => Failure | undefined) | undefined
     let isOver = false
-    /** Messages buffered while authorization is pending. */
+    /** Watch requests buffered while authorization is pending. */
     let early: Uint8Array[] | undefined
     const end = (why: Failure): void => {
       if (isOver) return

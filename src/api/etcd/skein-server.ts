@@ -28,7 +28,8 @@ export function skeinHandlers(requests: Requests, clockMs: () => number): Readon
     const { clusterId, memberId } = requests
     const wallMs = Math.max(0, Math.floor(clockMs()))
     const { appliedIndex, leader, isLearner } = requests.status()
-    // Every server has a replica of `default`, so the location fields are omitted.
+    // Every server has a replica of the space `default`, so Describe omits the routing hints `isHere` and `leads` for
+    // it.
     if (!call.metadata.has(SPACE_METADATA))
       return call.respond([encodeDescribeResponse({ clusterId, memberId, appliedIndex, wallMs })])
     const isHere = !call.metadata.has(FORWARDED_METADATA) && leader !== undefined && !isLearner

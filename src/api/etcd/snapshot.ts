@@ -15,11 +15,12 @@ import { FORMAT_METADATA } from '../../protocol/wire/index.ts'
 import type { Timer, World } from '../../platform/world/index.ts'
 import { toStatus } from './errors.ts'
 
-/** Time slice for sending a backup. */
+/** Limits on the time and the number of chunks spent sending a backup before yielding to the event loop. */
 const SLICE = { maxMs: 4, maxSteps: 8 } as const
 const STALL_TIMEOUT_MS = 30_000
 /**
- * Each backup holds one of the engine's four snapshots, shared by all spaces. The rest are kept for lagging followers.
+ * Concurrent backups per server. Each holds one of the storage engine's four snapshots; the rest are kept for lagging
+ * followers.
  */
 const MAX_BACKUPS = 2
 const STOPPING = failure('stopping', 'this server is shutting down')
@@ -33,13 +34,13 @@ export type OpenBackups = Set<() => void>
 
 export interface SnapshotService {
   readonly handler: StreamHandler
-  /** Closes all streams at shutdown, before the engine closes. */
+  /** Closes all backup streams at shutdown, before the storage engine closes. */
   stop(): void
 }
 
 /**
- * Picks the format from the metadata, as the request has no fields. gRPC libraries always send `user-agent`; Skein's
- * clients never do, and the earliest ones name no format and accept only Skein's.
+ * Picks the backup format from the gRPC metadata, as the request has no fields. gRPC libraries always send
+ * `user-agent`; Skein's clients never do, and the earliest ones name no format and accept only Skein's.
  */
 function formatFor(metadata: Metadata): BackupFormat {
   const wanted = metadata.get(FORMAT_METADATA)
@@ -90,7 +91,7 @@ export function createSnapshotService(world: World, requests: Requests, all: Ope
       wait()
       if (!workSlice(() => world.clock.monotonicMs(), SLICE, sendPart)) pump()
     }
-    /** Returns true if the stream is blocked by flow control or the backup is complete. */
+    /** Sends the next chunk of the backup. Returns true if flow control blocks the stream or the backup is complete. */
     const sendPart = (): boolean => {
       const part = backup?.next()
       // A backup in etcd's format yields empty chunks during its sizing pass.
@@ -118,7 +119,7 @@ export function createSnapshotService(world: World, requests: Requests, all: Ope
         open.add(giveUp)
         all.add(giveUp)
         requests.backup(lacks === undefined ? format : 'skein', (opened) => {
-          // The client may have disconnected while the server finished a long write.
+          // The client may have disconnected while opening the backup waited for a long write to finish.
           if (isOver) return opened.ok ? opened.value.close() : undefined
           if (!opened.ok) return refuse(opened.error)
           backup = opened.value

@@ -24,7 +24,7 @@ import {
 } from '../../protocol/wire/index.ts'
 import { rejectCall, sessionOf } from './call.ts'
 
-/** Decodes a mutating request and the client's session. */
+/** Wraps the handler of a mutating RPC: decodes the request and the client's session first. */
 function withRequest<Request>(
   decode: (bytes: Uint8Array) => Result<Request>,
   run: (request: Request, session: ClientSession | undefined, call: Call) => void,

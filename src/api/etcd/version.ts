@@ -5,7 +5,7 @@
 import { LEVELS } from '../../platform/base/index.ts'
 import type { Requests } from '../../cluster/member/index.ts'
 
-/** Reported in `Status`, `/version` and `/metrics`. */
+/** The etcd version reported in `Status`, `/version` and `/metrics`. */
 export const ETCD_VERSION = '3.5.33'
 
 /** Servers below this feature level implement the etcd 3.4 API. */

@@ -17,7 +17,7 @@ import { firstPage, isWaiterKey, predecessorOf, nextPage } from '../../protocol/
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
 import type { Fail, InnerCalls, CallContext } from './inner-calls.ts'
 
-/** TTL of the lease granted to a client that supplies none. */
+/** TTL of the lease granted for a Lock or Campaign request that names no lease. */
 const LEASE_SECONDS = 60n
 
 export function keyOf(prefix: Uint8Array, lease: bigint): Uint8Array {
@@ -89,7 +89,9 @@ function readWaiters(
   read(firstPage(prefix))
 }
 
-/** Reads the oldest waiter's key. Fast path: it is usually the oldest key under the prefix. */
+/**
+ * Reads the key of the oldest waiter, which holds the lock. Fast path: it is usually the oldest key under the prefix.
+ */
 export function readOldest(
   calls: InnerCalls,
   outer: CallContext,
@@ -166,7 +168,7 @@ export function awaitPredecessors(
           look()
         },
         onEnd(status: GrpcStatus) {
-          // The watch revision was compacted: reread to see whether the key still exists.
+          // The watch's revision was compacted: reread the waiters to see whether the predecessor's key still exists.
           if (status.code === GRPC_STATUS.outOfRange) return look()
           if (!isOver) fail(status)
           isOver = true

@@ -23,8 +23,8 @@ export function isWithin(events: readonly WatchEvent[], prevKv: boolean, maxByte
 }
 
 /**
- * Returns a generator of fragments. As in etcd, each holds at least one whole event. `emptyBytes` is the size of a
- * response without events.
+ * Returns a function that yields the next watch fragment. As in etcd, each holds at least one whole event. `emptyBytes`
+ * is the size of a response without events.
  */
 export function fragmentsOf(events: readonly WatchEvent[], prevKv: boolean, emptyBytes: number): () => Fragment {
   let from = 0

@@ -15,7 +15,7 @@ import { FRAGMENT_BYTES, isWithin, fragmentsOf } from './watch-fragments.ts'
 const NO_WATCH = -1
 /** etcd 3.5's cancel reason for a negative start revision. */
 const COMPACTED = toStatus(failure('compacted', '')).message
-/** The smallest key, as in etcd. */
+/** The smallest possible key. As in etcd, it replaces an empty key in a watch request. */
 const FIRST_KEY = new Uint8Array(1)
 
 export type Headers = (revision: number) => Uint8Array
@@ -29,10 +29,10 @@ export type OpenWatches = {
   readonly watches: Map<number, Watch>
   /** The store's event source for this stream's watches. */
   readonly source: WatchStream
-  /** Unsubscribes from leader loss. Undefined unless the client set `hasleader`. */
+  /** Stops listening for loss of the Raft leader. Undefined unless the client set the metadata `hasleader`. */
   readonly stopListening: (() => void) | undefined
   readonly onOver: () => void
-  /** Flow control: the client is not reading, so the server stops reading too. */
+  /** Flow control: true while the client is not reading responses. The server then stops reading its requests. */
   isBlocked: boolean
   unsent: Unsent | undefined
   isOver: boolean
@@ -46,7 +46,7 @@ type Watch = {
   readonly progressNotify: boolean
   /** Pre-encoded prefix of this watch's event responses. */
   readonly head: Uint8Array
-  /** No events since the last progress round, so the next round notifies this watch. */
+  /** True if the watch had no events since the last progress interval, so it gets the next progress notification. */
   isDue: boolean
 }
 
@@ -56,7 +56,10 @@ type Unsent = {
   readonly head: Uint8Array
   readonly revision: number
   readonly next: () => Fragment
-  /** The client cancelled the watch. Confirmed after the last fragment, so that it can resume from that revision. */
+  /**
+   * The client cancelled the watch. The cancellation is confirmed after the last fragment, so that the client can
+   * resume from that revision.
+   */
   isCancelled: boolean
 }
 
@@ -88,7 +91,7 @@ export function openWatches(
       onCompaction: () => sendProgressToAll(open),
       onCompacted(watchId, compactRevision) {
         open.watches.delete(watchId)
-        // As in etcd, a compaction cancel has no header revision and no reason.
+        // As in etcd, the response that cancels a compacted watch has no header revision and no cancel reason.
         sendControl(open, 0, { watchId, canceled: true, compactRevision })
       },
       onSynced: (revision) => sendControl(open, revision, { watchId: NO_WATCH }),
@@ -198,7 +201,7 @@ function create(open: OpenWatches, request: WatchCreateRequest): void {
     noPut: filters.includes(WATCH_FILTER.noPut),
     noDelete: filters.includes(WATCH_FILTER.noDelete),
   })
-  // This shard is not serving yet. The client retries on a new stream.
+  // The shard is not serving yet, so close the stream: the client retries its watch on a new one.
   if (!created.ok && created.error.code === 'transfer-in-progress') return closeWatches(open, created.error)
   if (!created.ok) return refuse(reasonOf(created.error))
   const watchId = created.value
@@ -230,7 +233,9 @@ function cancelForbidden(open: OpenWatches, refusal: (watch: Watch) => Failure |
   }
 }
 
-/** Auth errors are formatted as Go prints a gRPC error, because etcd sends them that way. */
+/**
+ * The cancel reason of a watch. Auth errors are formatted as Go prints a gRPC error, because etcd sends them that way.
+ */
 function reasonOf(why: Failure): string {
   const { code, message } = why
   if (code === 'permission-denied' || code === 'authentication-failed') return asGoPrints(toStatus(why))

@@ -35,7 +35,7 @@ const STOPPING = failure('stopping', 'this server is shutting down')
 
 export interface WatchService {
   readonly handler: StreamHandler
-  /** Closes all streams at shutdown, and rejects new ones. */
+  /** Closes all watch streams at shutdown, and rejects new ones. */
   stop(): void
 }
 
@@ -63,7 +63,7 @@ export function createWatchService(world: World, requests: Requests, options: Wa
       const refusal = isStopped ? STOPPING : refusalOf(call, requests)
       const stream = openWatches(requests, headers, bodies, call, () => streams.delete(stream))
       streams.add(stream)
-      // A stream must not be finished before its handler returns.
+      // Reject at the end of the turn: a gRPC stream must not be finished before its handler returns.
       if (refusal !== undefined) world.endOfTurn(() => closeWatches(stream, refusal))
       schedule()
       return handlersOf(stream)

@@ -1,4 +1,4 @@
-/** Wraps a call with overrides, so that a handler can delegate it. */
+/** Wraps a gRPC call with different metadata or response callbacks, so that one handler can delegate it to another. */
 import type { GrpcStatus, Metadata } from '../../protocol/http/index.ts'
 import type { Call, StreamCall } from './types.ts'
 
@@ -53,7 +53,7 @@ class OverriddenCall implements Call {
   }
 }
 
-/** Returns the same stream with other metadata. */
+/** Returns a wrapper of a streaming gRPC call with different metadata. */
 export function overrideStream(call: StreamCall, metadata: Metadata): StreamCall {
   return {
     metadata,

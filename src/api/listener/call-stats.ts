@@ -27,7 +27,7 @@ const FAULTS: ReadonlySet<number> = new Set([
 
 /** Statistics of the calls completed since the last `take`. */
 export type CallStatsSample = {
-  /** The calls that succeeded. */
+  /** Number of calls that succeeded. */
   readonly done: number
   readonly failed: number
   readonly slow: number
@@ -40,7 +40,7 @@ const [DONE, FAILED, SLOW, MS, MAX_MS] = [0, 1, 2, 3, 4] as const
 
 /** Allocation-free call statistics. */
 export class CallStats {
-  /** A typed array, because V8 allocates on each update of a float field. */
+  /** The counters, in a typed array because V8 allocates on each update of a float field. */
   readonly #cells = new Float64Array(5)
 
   ended(code: number, tookMs: number): void {

@@ -9,8 +9,8 @@ import type { Connection, ConnectionHandlers, World } from '../../platform/world
 type WorldDeps = Pick<World, 'checksum' | 'diagnostics'>
 
 /**
- * Passes the checksummed connection to `open`, and returns the handlers for `outer`, which it takes over. `beginning`
- * is sent first.
+ * Wraps the raw connection `outer` in a checksummed one, which is passed to `open`. Returns the handlers for `outer`.
+ * The preamble `beginning` is sent first.
  */
 export function wrapChecksummed(
   { checksum, diagnostics }: WorldDeps,

@@ -26,7 +26,7 @@ export function rejectHost(
 
 const MAX_ORIGIN_CHARS = 100
 
-/** The log message for a rejected origin. */
+/** The log message for a request rejected because of its Origin header. */
 export function describeRejectedOrigin({ fields }: HttpRequest): string {
   const origin = fields.get('origin')?.slice(0, MAX_ORIGIN_CHARS) ?? 'no origin'
   return `it shows a page of ${origin}, which is neither of this cluster nor in --cors`
@@ -42,7 +42,7 @@ export type HttpContext = Pick<
   'world' | 'compressed' | 'services' | 'demandsCertificates' | 'checksHost' | 'connection' | 'tellRefusal'
 >
 
-/** Returns undefined if the request is not for the console. */
+/** Answers an HTTP request for the web console, or returns undefined if the path is not the console's. */
 export function serveConsole(
   { services, demandsCertificates, connection, tellRefusal }: HttpContext,
   version: 1 | 2,

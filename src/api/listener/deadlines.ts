@@ -3,7 +3,7 @@ import type { Clock, Timer } from '../../platform/world/index.ts'
 import type { OpenCall } from './open-call.ts'
 
 export interface Deadlines {
-  /** Must be called when a call with this deadline begins. */
+  /** Arms the timer for a call's deadline. Must be called whenever a call begins. */
   watch(deadlineMs: number): void
   stop(): void
 }
@@ -14,7 +14,7 @@ export function createDeadlines(clock: Clock, calls: ReadonlyMap<number, OpenCal
   let isStopped = false
 
   const watch = (deadlineMs: number): void => {
-    // The timer is not reset when a call completes in time: a spurious firing is cheaper.
+    // The deadline timer is not reset when a call completes in time: letting it fire needlessly is cheaper.
     if (isStopped || deadlineMs >= nextMs) return
     timer?.cancel()
     nextMs = deadlineMs

@@ -12,7 +12,7 @@ import { OpenStream, OpenUnary } from './open-call.ts'
 import type { SessionContext } from './session.ts'
 import type { GatewayRoute, HttpOutput } from './types.ts'
 
-/** Size allowance of JSON over protobuf: base64 adds a third, plus field names and whitespace. */
+/** A JSON body may be this many times the protobuf size limit: base64 adds a third, plus field names and whitespace. */
 const JSON_SIZE = 2
 
 export function openGatewayCall(
@@ -29,7 +29,7 @@ export function openGatewayCall(
   let call: OpenCall | undefined
   const answer = createGatewayResponse(world, route, out)
   /**
-   * True if no further message is accepted: the call takes only one and has it, or the client has sent a malformed
+   * True once no more request messages are accepted: the single request has arrived, or the client sent a malformed
    * message.
    */
   let isInputClosed = false
@@ -49,7 +49,7 @@ export function openGatewayCall(
     hasRoom: (callback) => out.hasRoom(callback),
   }
 
-  /** Returns undefined if the call was answered at once. */
+  /** Starts the gRPC call on first use. Returns undefined if the request was rejected instead. */
   const open = (): OpenCall | undefined => {
     if (call !== undefined || answer.isOver) return call
     if (services.refusal !== undefined || method === undefined) {
@@ -121,7 +121,10 @@ export function openGatewayCall(
   }
 }
 
-/** The header `authorization` holds the token of `authenticate`, and `grpc-metadata-NAME` any other metadata. */
+/**
+ * Builds gRPC metadata from HTTP headers: `authorization` holds the auth token, and `grpc-metadata-NAME` any other
+ * entry.
+ */
 function metadataOf(fields: HttpRequest['fields'], routeMetadata: Metadata = new Map()): Metadata {
   const metadata = new Map(routeMetadata)
   const token = fields.get('authorization')

@@ -9,11 +9,11 @@ import type { GatewayRoute, HttpOutput } from './types.ts'
 
 const JSON_TYPE = 'application/json'
 const LINE_END = utf8('\n')
-/** A larger answer is written in parts of this size, one a turn. */
+/** Larger JSON responses are written in chunks of this size, one per event loop turn. */
 const PART_CHARACTERS = 262_144
 
 export interface GatewayResponse extends CallOutput {
-  /** The response is complete or the request was cancelled. */
+  /** True once the response is complete or the request was cancelled. */
   isOver: boolean
   fail(status: GrpcStatus): void
   /** Continues a large response after backpressure. Returns false if none was waiting. */
@@ -42,7 +42,7 @@ export function createGatewayResponse(
     answer.isOver = true
     out.end()
   }
-  /** Writes a large answer, as fast as the client reads it. */
+  /** Writes a large JSON response in chunks, as fast as the client reads it. */
   const writeOn = (json: ReturnType<GatewayRoute['toJson']>, part: string): void => {
     const proceed = (): void => {
       next = undefined

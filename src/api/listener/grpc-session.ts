@@ -28,7 +28,7 @@ export class GrpcSession implements CallHost, Flushable, BacklogConnection, Port
   private readonly deadlines: Deadlines
   private readonly keepAlive: KeepAlive
   private readonly outputGate: OutputGate
-  /** The socket applies backpressure, so nothing is written or read until it drains. */
+  /** True while the socket applies backpressure: nothing is written or read until it drains. */
   private isHeld = false
   private isEnded = false
   /** Arrival time of the bytes being handled, from which call deadlines are measured. */
@@ -39,7 +39,7 @@ export class GrpcSession implements CallHost, Flushable, BacklogConnection, Port
     this.commonName = context.commonName
     this.tracing = context.world.tracing
     this.machine = createGrpcServer(context.limits, this.receiving())
-    // Count only complete responses: an unread stream must not block other calls.
+    // Only complete responses count toward the unread-output limit: one unread stream must not block other calls.
     this.outputGate = new OutputGate(
       () => this.isEnded || this.machine.queuedAnswerBytes + context.connection.bufferedBytes() <= MAX_UNREAD_BYTES,
     )
@@ -125,7 +125,10 @@ export class GrpcSession implements CallHost, Flushable, BacklogConnection, Port
     }
   }
 
-  /** Begins a call, or answers it at once if it cannot begin. */
+  /**
+   * Dispatches a new gRPC call, or rejects it if the server is not serving, the method is unknown or the deadline has
+   * passed.
+   */
   private begin(call: GrpcCall): void {
     const { machine, arrivedMs } = this
     const { services, methods, counters } = this.context

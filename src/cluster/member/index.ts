@@ -12,7 +12,7 @@ export { LIMITS } from './limits.ts'
 export { advertisedBy, clientTlsOf, peerTlsOf } from './options.ts'
 export type { Caller, Credentials, AuthView, Users } from './users/users.ts'
 export { isRootToken, rootToken, issueToken } from './users/tokens.ts'
-// Permission checks and their errors belong to the replica module.
+// Re-exported: permission checks and their errors are defined in `replication/replica`.
 export { authorizeRoot, unknownRole, unknownUser } from '../../replication/replica/index.ts'
 export type { MemberChangeRequest, Requests, Watching, WriteKind } from './requests.ts'
 export type { Answer, Backup } from '../../replication/replica/index.ts'
