@@ -1,5 +1,5 @@
 /**
- * Connects the clients of a command. With several endpoints it prefers the first that responds and knows a leader, so a
+ * Creates the clients of a CLI command. Of several endpoints, prefers the first that responds and knows a leader, so a
  * paused or partitioned server costs milliseconds instead of a timeout.
  */
 import { readFileSync } from 'node:fs'
@@ -46,16 +46,16 @@ const LEADER_WAIT_MS = 300
 export type Connect = (options: ClientOptions) => Client
 export type CommandSession = {
   readonly connect: Connect
-  /** The Node.js World in which the clients run. */
+  /** The clients' clock, network and disk (the World interface), as implemented on Node.js. */
   readonly world: World
   readonly endpoints: Endpoints
-  /** The options from the command line, without the endpoints. */
+  /** The client options (TLS, credentials, timeout) from the command line. */
   readonly options: Omit<ClientOptions, 'endpoints'>
 }
 
-/** Middleware around a command's work, run once its session is open. */
+/** Middleware that wraps a command's handler once its clients can connect, such as the cluster feature level check. */
 export type SessionGuard = (session: CommandSession, run: () => Promise<number>) => Promise<number>
-/** The dispatcher adds the guard, so that no command can forget it. */
+/** Parsed arguments plus middleware. The dispatcher adds the middleware, so that no command can forget it. */
 export type GuardedParsed = Parsed & { readonly guard?: SessionGuard }
 
 export async function withSession(
@@ -217,7 +217,7 @@ async function throwUnreachable({ endpoints, options }: CommandSession, error: S
     const hint = 'If they are busy, wait longer with --timeout-ms N. skein status says what is known of them.'
     refuse('unreachable', `no server answered ${where}${given}`, hint)
   }
-  // The message below already implies a refused connection.
+  // Omit the reason if the connection was simply refused: "is it running?" already says that.
   const why = reason === NOTHING_LISTENS ? '' : ` (${reason})`
   const { directory } = endpoints
   const supervised =
@@ -232,7 +232,7 @@ export function describeEndpoints({ addresses }: Endpoints): string {
   return addresses.length === 1 ? `at ${addresses[0]}` : `at any of ${brief(addresses)}`
 }
 
-/** The hint for when no server is running. */
+/** Returns the hint on how to start a server, for when no endpoint accepts connections. */
 export function howToReach({ from, directory }: Endpoints): string {
   return from === 'option' || from === 'environment'
     ? `Start it there, name other servers with --endpoints HOST:PORT,… or start a cluster on this machine: ${commandLine('up')}`
@@ -242,7 +242,7 @@ export function howToReach({ from, directory }: Endpoints): string {
 const NOTHING_LISTENS = 'nothing listens there'
 const TIMEOUT_PATTERN = /did not answer in time|does not answer|no answer within/
 
-/** Returns a hint if the port is open and the failure may be a TLS problem. */
+/** Returns a hint if a connection error suggests a TLS misconfiguration. */
 export function tlsHint(reason: string, speaksTls: boolean): string | undefined {
   const known = tlsHintFor(reason)
   if (known !== undefined) return known

@@ -1,4 +1,4 @@
-/** Commands for hints, ready to paste. */
+/** Builds the `skein` command lines that hints suggest, ready to paste. */
 import { commandLine } from '../ops/node/index.ts'
 
 export { commandLine, commandName, DEFAULT_DATA } from '../ops/node/index.ts'

@@ -14,11 +14,11 @@ export type Command = {
   /** Help paragraphs, wrapped when printed. */
   readonly details?: readonly string[]
   readonly examples: readonly string[]
-  /** Subcommands such as `skein lab run`, each with its own help and options. */
+  /** Subcommands, such as `run` in `skein lab run`, each with its own help and options. */
   readonly subcommands?: readonly Subcommand[]
   /** Loads the subcommands lazily; see `withSubcommands`. */
   readonly loadSubcommands?: () => Promise<readonly Subcommand[]>
-  /** The first positional argument of a subcommand is its name. */
+  /** Runs the command and returns its exit code. A subcommand gets its own name as the first positional argument. */
   run(parsed: Parsed, output: Output): Promise<number> | number
 }
 

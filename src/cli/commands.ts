@@ -13,7 +13,7 @@ import { CLUSTER_COMMANDS } from './cluster/cluster-commands.ts'
 import { DATA_COMMANDS } from './data/data-commands.ts'
 import { LOCAL_COMMANDS } from './up/local-commands.ts'
 
-/** Loads subcommands on demand: the lab's are half of all code, and would slow down every other command. */
+/** Loads subcommands on demand: those of `skein lab` import half of all code, which would slow every other command. */
 export async function withSubcommands(command: Command): Promise<Command> {
   return command.loadSubcommands === undefined ? command : { ...command, subcommands: await command.loadSubcommands() }
 }

@@ -1,4 +1,4 @@
-/** `skein backup`. The file is renamed into place only when it is complete, verified and fsynced. */
+/** `skein backup`. The backup file is renamed into place only when it is complete, verified and fsynced. */
 import { closeSync, fsyncSync, lstatSync, mkdirSync, openSync, renameSync, writeSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import type { SpaceSource } from '../../ops/backup/index.ts'
@@ -119,14 +119,14 @@ async function save(source: SpaceSource, file: string, parsed: Parsed, output: O
     const { summary, etcd } = await receiveSince(least, source, path, unfinished)
     if (isForEtcd(parsed) && etcd === undefined)
       refuse('unimplemented', `${file} was not written, because no etcd could take it`, WHY_NOT_ETCD)
-    // The backup lacks committed writes: its server was partitioned from the quorum.
+    // The backup lacks committed writes: the server that sent it was partitioned from the quorum.
     if (summary.revision < least)
       refuse(
         'no-leader',
         `the backup ends at revision ${summary.revision}, but revision ${least} was written before it`,
         NO_QUORUM_HINT,
       )
-    // Another program may have created the file in the meantime.
+    // Check again: another program may have created the destination file during the download.
     rejectExisting(file, parsed)
     onDisk(path, () => renameSync(unfinished, path))
     syncDirectory(dirname(path))

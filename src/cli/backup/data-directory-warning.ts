@@ -4,7 +4,7 @@ import { dirname, join, resolve } from 'node:path'
 import type { Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
 
-/** A server's data directory, or that of `skein up` with its first server. */
+/** Whether `path` is a server's data directory, or the root directory of a local cluster (`skein up`). */
 const isDataDirectory = (path: string): boolean =>
   existsSync(join(path, 'identity.json')) ||
   (existsSync(join(path, 'cluster.json')) && existsSync(join(path, 'S1', 'identity.json')))

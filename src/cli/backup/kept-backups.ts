@@ -1,4 +1,6 @@
-/** `skein backup list`, `check` and `prune`. They read the backup target and contact no Skein server. */
+/**
+ * `skein backup list`, `check` and `forget`. They read the backup directory or S3 bucket, and contact no Skein server.
+ */
 import { hostname } from 'node:os'
 import type { BackupContext } from '../../ops/backup/index.ts'
 import { checkTarget, prune, readManifests, requireTarget } from '../../ops/backup/index.ts'
@@ -31,10 +33,10 @@ export function useTarget(
 type Shown = {
   readonly moment: string
   readonly spaces: readonly string[]
-  /** Undefined if the snapshot has no objects. */
+  /** The number of S3 objects in the backup snapshot. Undefined if it was made without objects. */
   readonly files: number | undefined
   readonly bytes: number | undefined
-  /** Why the manifest cannot be read. */
+  /** Why the snapshot's manifest cannot be read. */
   readonly problem: string | undefined
 }
 

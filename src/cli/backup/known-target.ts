@@ -1,4 +1,4 @@
-/** Recognises a backup target without loading the code that reads it. */
+/** Recognises a backup target (a directory or S3 bucket of incremental backups) without loading the backup code. */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { refuse, usage } from '../exit.ts'
@@ -11,7 +11,10 @@ export function isTarget(place: string): boolean {
   return isBucket(place) || (has('moments') && (has('cluster') || has('pieces')))
 }
 
-/** Rejects selection options that do not apply to this backup: ignoring them would restore the wrong data. */
+/**
+ * Rejects options such as `--at` and `--bucket` if they do not apply to the backup: ignoring them restores the wrong
+ * data.
+ */
 export function checkSelection(parsed: Parsed, place: string): void {
   const given = (names: readonly string[]): string | undefined => names.find((name) => parsed.text(name) !== undefined)
   const ofBucket = given(['prefix', 'file', 'to'])

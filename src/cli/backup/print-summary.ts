@@ -8,7 +8,7 @@ import type { EtcdFileSummary } from '../../ops/node/backup/index.ts'
 
 import { count } from '../../ops/node/backup-files/index.ts'
 
-/** Prints the summary of a backup. `how` completes the first line, as in "written". */
+/** `what` (a path) and `how` (such as "written") form the first line of the printed summary. */
 export function printSummary(output: Output, what: string, summary: BackupSummary, how: string): number {
   const { revision, compactedRevision, pairs, sizeBytes, sha256, clusterId, index, term } = summary
   if (output.json) {
@@ -27,7 +27,7 @@ export function printSummary(output: Output, what: string, summary: BackupSummar
   return EXIT.ok
 }
 
-/** Prints the summary of an etcd file. A restore passes the new cluster's revisions, which may be bumped. */
+/** Prints the summary of an etcd snapshot or data directory. A restore passes its own, possibly bumped, revisions. */
 export function printEtcdSummary(
   output: Output,
   what: string,

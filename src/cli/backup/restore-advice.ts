@@ -5,7 +5,7 @@ import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { S3_OPTIONS } from './s3-settings.ts'
 
-/** A backup with more to restore than `default`. `at` names the snapshot in a backup target. */
+/** The location of a backup that holds more than the space `default`. `at` selects one of its snapshots. */
 export type Rest = { readonly place: string; readonly at?: string }
 
 export type NewCluster = {
@@ -54,7 +54,10 @@ function connectionTo(parsed: Parsed, { addresses, directory, hasAuth }: NewClus
   return [...where, ...user, ...given(parsed, ['tls-ca', 'tls-cert', 'tls-key'])]
 }
 
-/** etcd clients cannot detect a restore: their watches stall silently until the old revision is reached again. */
+/**
+ * Suggests `--bump-revision`. Without it, etcd clients' watches stall until the restored cluster reaches their
+ * revision.
+ */
 export function adviseBump(output: Output): void {
   output.print('if programs still watch or cache data of the old cluster, restore into another directory with')
   output.print('--bump-revision 1000000000 and start that one: the programs then notice that they must read again')

@@ -31,7 +31,8 @@ export type Chosen = { readonly name: string; readonly moment: Manifest }
 type From = { readonly open: OpenTarget; readonly chosen: Chosen; readonly output: Output }
 
 /**
- * Selects the snapshot named by `--at`, or the newest. Rejects the newest if only earlier ones have the wanted objects.
+ * Selects the backup snapshot named by `--at`, or the newest. Throws if objects are wanted and only older ones have
+ * them.
  */
 export function chooseSnapshot(parsed: Parsed, output: Output, open: OpenTarget): Promise<Chosen> {
   return withDisk(async (world) => {
@@ -68,8 +69,8 @@ export function chooseSnapshot(parsed: Parsed, output: Output, open: OpenTarget)
 }
 
 /**
- * Downloads the selected spaces to a temporary directory for `use`. If there are several, a damaged one is reported and
- * skipped.
+ * Downloads the selected spaces' backups to a temporary directory and calls `use` with it. If several spaces are
+ * selected, a damaged backup is reported and skipped.
  */
 export async function withSavedSpaces(
   { open, chosen, output }: From,
@@ -124,7 +125,7 @@ export async function restoreSavedObjects(
       if (!output.json) output.print('No objects were restored: this snapshot has none.')
       return EXIT.withoutFiles
     }
-    // Check the destination now: restoring an empty bucket would never notice a wrong name.
+    // Check now that the destination bucket exists: a restore with no objects to write would not notice a wrong name.
     if (wish.to !== undefined) await requireBucket(client, wish.to)
     const isWhole = wish.start === ''
     const withKeys = isWhole && (await mayRestoreAccessKeys(context, files, client))
@@ -153,7 +154,7 @@ function restoreOptionsOf(parsed: Parsed): RestoreOptions {
   }
 }
 
-/** The maximum time of a `Date`, which a lifecycle rule's expiration can exceed. */
+/** The largest time that a `Date` can hold. An object's expiration time under a lifecycle rule can be later. */
 const LAST_DATE_MS = 8.64e15
 
 type About = { readonly files: SavedObjects; readonly isWhole: boolean; readonly withKeys: boolean }

@@ -14,9 +14,11 @@ import { inOneLine } from '../printable.ts'
 import type { Catalogue, SpaceBackup } from '../../ops/node/backup/index.ts'
 
 export type SpacesSource = {
-  /** A backup of one space, or a directory of `--all-spaces`. */
+  /** The backup file of one space, or a directory written by `skein backup --all-spaces`. */
   readonly path: string
-  /** Reads the catalogue in the backup of `default`. Before 0.5.0, only that had the settings of spaces. */
+  /**
+   * Reads the list of spaces from the backup of the space `default`. Before 0.5.0, only it had the spaces' settings.
+   */
   readonly readCatalogue: () => Promise<Catalogue>
 }
 
@@ -75,7 +77,7 @@ export async function restoreSpaces(
               `${source.name} was not restored: ${isDamage(error) ? error.message : `${source.file} is missing`}`,
             )
           }
-          // An earlier attempt may have completed this space, which is now in use.
+          // An interrupted earlier restore may have completed this space, and clients may be using it: keep it.
           if (!isAll || !isInUse(error)) throw error
           if (output.json) output.object({ space: source.name, file: source.file, kept: error.message })
           else output.print(`${source.name} stays as it is: ${error.message}`)

@@ -99,7 +99,7 @@ export async function restore(parsed: Parsed, output: Output): Promise<number> {
   const { chooseSnapshot, restoreSavedObjects, withSavedSpaces } = await import('./restore-saved.ts')
   const { targetAt } = await import('./targets.ts')
   const open = targetAt(file, parsed, output)
-  // Choose the snapshot once: the old cluster may still be adding newer ones.
+  // Choose the backup snapshot only once: the old cluster may still be writing newer ones to the same target.
   const chosen = await chooseSnapshot(parsed, output, open)
   const from = { open, chosen, output }
   if (!output.json) output.print(`from the snapshot ${chosen.name}:`)
@@ -132,7 +132,7 @@ export async function restore(parsed: Parsed, output: Output): Promise<number> {
       return restoreIntoSpaces(parsed, output, { path, readCatalogue: async () => Promise.resolve(catalogue) })
     },
   )
-  // Objects are restored even if a space is damaged.
+  // S3 objects are restored even if the backup of a space is damaged.
   const files = await restoreSavedObjects(parsed, output, from, catalogue.get(OBJECT_METADATA_SPACE)?.[0])
   return spaces === EXIT.ok ? files : spaces
 }
@@ -256,7 +256,7 @@ async function restoreCluster(
           ),
         )
       }
-      // This comes last: the directory counts as a cluster only once it has `cluster.json`.
+      // Write `cluster.json` last, so that a partly restored directory is not taken for a cluster.
       await cluster.save()
     } catch (error) {
       cluster.undo()

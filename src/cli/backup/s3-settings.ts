@@ -102,7 +102,7 @@ function defaultCredentials(): string {
   }
 }
 
-/** Parses the INI section `[name]`. */
+/** Returns the fields of the section `[name]` of an INI file, such as `~/.aws/credentials`. */
 function sectionOf(text: string, name: string): ReadonlyMap<string, string> {
   const found = new Map<string, string>()
   let section = ''

@@ -33,7 +33,7 @@ export async function saveWithObjects(parsed: Parsed, output: Output, place: str
           `warning: ${place} is a bucket of the cluster itself. The backup would be lost with the cluster, and each one also saves the earlier ones. Use a bucket elsewhere.`,
         )
       if (report.lacksFiles !== undefined) return EXIT.withoutFiles
-      // Only complete backups are recorded in the cluster.
+      // A backup that lacks some object chunks does not update the cluster's last-backup time.
       if (report.lostChunks > 0) return EXIT.withoutSome
       // Failing to record the backup's time does not fail the backup.
       await files.noteBackup().catch(({ message }: Error) => {

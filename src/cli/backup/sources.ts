@@ -1,4 +1,4 @@
-/** Builds the source from which each kind of space is backed up. */
+/** Provides the byte stream from which each kind of space (strong, available, sharded) is backed up. */
 import type { SpaceSource } from '../../ops/backup/index.ts'
 import { SkeinError } from '../../platform/base/index.ts'
 import type { Client, SpaceInfo } from '../../client/index.ts'
@@ -17,7 +17,6 @@ export function isForEtcd(parsed: Parsed): boolean {
 
 const noOtherServers: SpaceSource['servers'] = async () => Promise.resolve([])
 
-/** The backup source of each space, by name. */
 export function sourcesOf(
   client: Client,
   spaces: readonly SpaceInfo[],

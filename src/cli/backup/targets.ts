@@ -9,7 +9,9 @@ import { isBucket, settingsOf } from './s3-settings.ts'
 
 export type OpenTarget = (world: World) => Target
 
-/** Throws if the S3 endpoint or credentials are missing. */
+/**
+ * Returns a function that opens the directory or s3:// URL `place`. Throws if S3's endpoint or credentials are missing.
+ */
 export function targetAt(place: string, parsed: Parsed, output: Output): OpenTarget {
   if (!isBucket(place)) return (world) => withDeadlines(world, openDirectory(place))
   const { url, ca, ...settings } = settingsOf(place, parsed)

@@ -55,7 +55,7 @@ export async function bench(session: CommandSession, parsed: Parsed, output: Out
   const go = async (kind: string, request: Request): Promise<BenchSummary> =>
     measure(kind, { requests, concurrency, clients, isStopped: () => isStopped }, request)
   try {
-    // Fail early, with a clear error, if the cluster is unusable.
+    // One put before measuring, to fail early with a clear error if the cluster is unusable.
     await first.put(key(0), value)
     const summaries = [await go('put', (client, i) => client.put(key(i), value))]
     if (!isStopped) summaries.push(await go(get, (client, i) => client.range({ key: key(i), serializable })))

@@ -17,7 +17,7 @@ export const DEFRAG_OPTIONS: OptionSpecs = {
 /** A long timeout, because the server copies its whole database file before it responds. */
 const DEFRAG_TIMEOUT_MS = 600_000
 
-/** If one server fails, continues with the others and exits with `EXIT.refused`. */
+/** If defragmenting one server fails, continues with the others and returns exit code `EXIT.refused`. */
 export async function defrag(session: CommandSession, parsed: Parsed, output: Output): Promise<number> {
   if (parsed.positionals.length > 0)
     usage(`skein defrag takes options only, not ${JSON.stringify(parsed.positionals[0])}`)

@@ -15,9 +15,9 @@ export const DRAIN_OPTIONS: OptionSpecs = {
   ...CLIENT_OPTIONS,
 }
 
-/** Poll interval for the remaining replicas. */
+/** How often to poll for the replicas that remain on the draining server. */
 const POLL_MS = 500
-/** After this long without progress, print the reason, and again whenever it changes. */
+/** If no replica leaves the server for this long, print why the drain is stalled, and again when the cause changes. */
 const STALL_MS = 15_000
 
 export async function drain(parsed: Parsed, output: Output): Promise<number> {
@@ -95,7 +95,7 @@ async function waitUntilEmpty(
       reason = why
     }
     await new Promise((resolve) => setTimeout(resolve, POLL_MS))
-    // Unlike `spaces.list`, this response includes the object metadata space.
+    // Unlike `spaces.list`, `spaces.drain` also lists the internal space that holds object metadata.
     ;({ spaces, drained } = await client.spaces.drain())
   }
 }

@@ -34,7 +34,7 @@ const FORMS = {
   update: 'SERVER HOST:PORT',
 } as const
 type MemberForm = keyof typeof FORMS
-/** How long `member remove` waits for replicas to move. */
+/** How long `skein member remove` waits for the member's replicas to move to other servers. */
 const REMOVAL_MS = 240_000
 
 type MemberContext = {
@@ -73,7 +73,8 @@ async function run(form: MemberForm, words: readonly string[], context: MemberCo
       if (words.length < 2 || rest.length > 0) wrong()
       const old = await findMember(client, first)
       const [name, address] = third === undefined ? [old.name, second] : [second, third]
-      // Runs first because it is rejected if the server still responds, and then nothing must have changed.
+      // Declare the disk lost before adding the new member: if the old server still responds, this fails with nothing
+      // changed.
       if (parsed.flag('disk-lost')) await client.spaces.drain(old.id, { diskLost: true })
       await add(context, name, address, old, false)
       return EXIT.ok
@@ -146,7 +147,8 @@ async function add(
   const added = response.member
   if (added === undefined) refuse('protocol-error', 'the server did not say which member it has added')
   const called = name === undefined || name === '' ? 'NAME' : name
-  // Use a new directory name: a server started on the old directory would come up as the old member.
+  // A replacement with the old member's name gets a new data directory: on the old one it would start as the old
+  // member.
   const folder = replaces?.name === called ? `${called}-${added.id.toString(16)}` : called
   const command = commandFor(context, called, address, folder, response.members)
   if (output.json) {
@@ -165,7 +167,7 @@ function whatFollows(isLearner: boolean, replaces: Member | undefined): string {
   return `Once it has started and caught up, it votes in the place of ${called(replaces)}, which leaves when its replicas have moved.`
 }
 
-/** Returns the command that starts the server on its machine. */
+/** Returns the `skein server` command line that starts a newly added member. */
 function commandFor(
   { session, parsed }: MemberContext,
   name: string,

@@ -5,10 +5,9 @@ import { spanText } from '../duration.ts'
 export type LagBySpace = ReadonlyMap<string, readonly CopyDistance[]>
 
 const REQUEST_TIMEOUT_MS = 2_000
-/** The number of spaces queried concurrently. */
 const CONCURRENCY = 16
 
-/** Omits spaces with no reachable replica. */
+/** Returns the lag of each replica of each available space. Omits spaces with no reachable replica. */
 export async function fetchLag(client: Client, spaces: readonly SpaceInfo[]): Promise<LagBySpace> {
   const found = new Map<string, readonly CopyDistance[]>()
   const left = spaces.flatMap(({ name, kind }) => (kind === 'available' ? [name] : []))

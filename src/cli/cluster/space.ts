@@ -212,13 +212,13 @@ function describeSplit({ part }: SpaceInfo): string {
   return part?.cutFrom === undefined ? '' : `(splitting from ${part.cutFrom}${SPLIT_REASONS[part.cutWhy ?? ''] ?? ''})`
 }
 
-/** Formats the write rate. A non-zero rate shows as at least `0.1/s`. */
+/** Formats a space's writes per second. A non-zero rate shows as at least `0.1/s`. */
 function rateOf({ writesPerSecond: rate }: SpaceInfo): string {
   if (rate === undefined) return ''
   return rate === 0 ? '0' : `${rate < 10 ? Math.max(0.1, rate).toFixed(1) : rate.toFixed(0)}/s`
 }
 
-/** This column is shown only if the list contains shards. */
+/** The key range column, shown only if there are sharded spaces. */
 const KEYS: Column = { title: 'KEYS', leaveOut: 1 }
 const COLUMNS: readonly Column[] = [
   { title: 'SPACE', leaveOut: 0 },

@@ -18,7 +18,7 @@ import { fetchHistory } from './fetch-history.ts'
 
 const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS
-/** Retention of per-minute metrics. */
+/** How long servers keep their metrics at one-minute resolution. */
 const MINUTE_RETENTION_MS = 48 * HOUR_MS
 
 export async function showHistory(session: CommandSession, output: Output, since: string): Promise<number> {

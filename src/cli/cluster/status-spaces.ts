@@ -10,7 +10,7 @@ import type { Output } from '../output.ts'
 import { paint } from '../output.ts'
 
 const REQUEST_TIMEOUT_MS = 1_000
-/** If more spaces than this have converged, only their count is printed. */
+/** If the replicas of more available spaces than this have converged, the spaces are counted instead of named. */
 const MAX_LISTED_SPACES = 5
 
 export type SpaceSurvey = {
@@ -18,7 +18,7 @@ export type SpaceSurvey = {
   readonly distances: LagBySpace
   /** Server names by zone. Servers without `--zone` are omitted. */
   readonly zones: Zones
-  /** The error, if the spaces could not be listed. */
+  /** Why the spaces could not be listed. */
   readonly problem?: string
 }
 export type Zones = ReadonlyMap<string, readonly string[]>
@@ -29,7 +29,7 @@ export async function surveySpaces({ connect, options, endpoints }: CommandSessi
   const spaces = await client.spaces
     .list({ timeoutMs: REQUEST_TIMEOUT_MS, serializable: true })
     .catch((error: unknown): readonly SpaceInfo[] => {
-      // etcd has no spaces.
+      // `unimplemented` is not reported: the server may be etcd, which has no spaces.
       if (!(error instanceof SkeinError)) problem = String(error)
       else if (error.code !== 'unimplemented') problem = shortReason(error)
       return []
@@ -42,7 +42,7 @@ export async function surveySpaces({ connect, options, endpoints }: CommandSessi
   }
 }
 
-/** Reads the zones from the replicas of `default`, which every member has. */
+/** Groups server names by zone, using the replica list of the space `default`, which includes every member. */
 export function zonesIn(spaces: readonly SpaceInfo[]): Zones {
   const zones = new Map<string, readonly string[]>()
   for (const { name, zone } of spaces.find((space) => space.name === 'default')?.copies ?? [])

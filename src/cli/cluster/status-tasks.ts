@@ -11,7 +11,7 @@ const COLUMNS: readonly Column[] = [
   { title: 'IN THE BACKGROUND', leaveOut: 0 },
 ]
 
-/** Empty if all servers are idle or run only short tasks. */
+/** Returns the table of background tasks, or no lines if all servers are idle or run only short tasks. */
 export function taskLines({ asked }: ClusterState, output: Output): readonly string[] {
   const rows = asked.flatMap(({ name, status }) =>
     (status?.tasks ?? []).map(({ name: task, runningMs, failingMs, problem }): Row => {

@@ -64,7 +64,7 @@ export async function showStatus(session: CommandSession, output: Output): Promi
       output.print(line)
     for (const told of lasting) output.print(incidentLine(told, output))
     for (const stranger of strangers) output.print(`${stranger.address}: ${whatIsThere(stranger)}.`)
-    // If no server responded, the summary above already gives the reason.
+    // If no server responded, do not also report that listing the spaces failed: the cause is already printed.
     const { problem, ...known } = surveyed
     const told = standing.asked.some(({ status }) => status !== undefined) && problem !== undefined
     for (const line of spaceLines(told ? surveyed : known, output)) output.print(line)
@@ -154,7 +154,7 @@ const COLUMNS: readonly Column[] = [
   { title: 'ANSWERS IN', right: true, leaveOut: 3 },
 ]
 
-/** Without `margin`, `default` is taken to be the only group. */
+/** `margin` is how many more servers may fail. Without it, only the Raft group of the space `default` is considered. */
 type SummaryOptions = { readonly speaksTls?: boolean; readonly margin?: Margin }
 
 export function render(
@@ -273,7 +273,7 @@ export function summary(
 const mayFail = (servers: number): string =>
   servers === 0 ? 'no further server may fail' : servers === 1 ? 'one more may fail' : `${servers} more may fail`
 
-/** Completes the quorum sentence with the failure margin. `ofDefault` is the margin of the space `default`. */
+/** Ends the status summary with how many more servers may fail. `ofDefault` is that number for the space `default`. */
 function aboutMargin(ofDefault: number, margin: Margin | undefined): string {
   if (margin === undefined) return `: ${mayFail(ofDefault)}.`
   const { group, servers, groups, isComplete } = margin
@@ -291,7 +291,7 @@ function busyText(busy: readonly ServerProbe[], leader: string | undefined): str
   return `No answer in time from ${names} (${late}).${known} ${SLOW_SERVER_ADVICE}`
 }
 
-/** The hint for when no server responds. */
+/** Suggests how to restart or reach the servers when none responds. */
 function recoveryHint(asked: readonly ServerProbe[], endpoints: Endpoints, speaksTls: boolean): string {
   const processes = asked.map(({ name, process }) => ({ name, state: process }))
   const hints = asked.map(({ problem }) => (problem === undefined ? undefined : tlsHint(problem, speaksTls)))

@@ -4,10 +4,9 @@ import { OBJECT_METADATA_SPACE } from '../../protocol/wire/index.ts'
 import { describeFullDisks } from '../data/bucket-check.ts'
 import { commandName } from '../command-name.ts'
 
-/** True for the object metadata space, as named in the drain response. */
 const isObjectMetadataSpace = ({ name }: SpaceInfo): boolean => name === OBJECT_METADATA_SPACE
 
-/** Explains the stall in one sentence. `left` are the spaces that still have a replica on the server. */
+/** Explains in one sentence why a drain is stalled. `left` are the spaces that still have a replica on the server. */
 export async function explainStall(
   client: Client,
   server: string,

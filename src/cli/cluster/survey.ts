@@ -22,7 +22,10 @@ import {
 } from '../../ops/health/index.ts'
 
 const STATUS_TIMEOUT_MS = 1_000
-/** The longer timeout if too few servers respond: they may be overloaded. A closed port still fails at once. */
+/**
+ * The status timeout of a second try if fewer than a quorum respond, as under overload. A closed port still fails at
+ * once.
+ */
 const SLOW_TIMEOUT_MS = 5_000
 /** How long to wait for the end of an election or a restart, so that `kill leader ; status` shows the new leader. */
 const SETTLE_MS = 1_500
@@ -143,7 +146,7 @@ async function withConnections(
   return withPeerConnections(asked, await Promise.all(scrapes))
 }
 
-/** The server name for an endpoint. In a local cluster it follows from the endpoint's index. */
+/** Guesses the name of the server at an endpoint: in a local cluster, S1, S2, … by the endpoint's position. */
 function knownName({ from }: CommandSession['endpoints'], index: number): string {
   return from === 'data' || from === 'default' ? serverName(index) : '?'
 }
@@ -191,7 +194,7 @@ export async function probeServer(
   try {
     return toProbe(await client.status(address, { timeoutMs }), undefined)
   } catch (error) {
-    // The server is up, but the command has no valid credentials.
+    // An authentication failure is the user's error, and must not be reported as a server that is down.
     if (error instanceof SkeinError && error.code === 'authentication-failed') throw error
     return toProbe(undefined, problemOf(error, timeoutMs), isTimeout(error))
   }

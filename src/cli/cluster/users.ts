@@ -51,11 +51,11 @@ function formOf<Forms extends Readonly<Record<string, string>>>(
   return { form, words: rest }
 }
 
-/** `client` addresses the space `default`, and `space` the selected space. */
+/** `skein auth`. `client` is connected to the space `default`, and `space` to the one selected with `--space`. */
 export async function auth(client: Client, space: Client, parsed: Parsed, output: Output): Promise<number> {
   const { form } = formOf('auth', AUTH_FORMS, parsed.positionals)
   if (form === 'enable') {
-    // List them first: a client without credentials is rejected once authentication is enabled.
+    // List the unprotected spaces before enabling authentication, which would lock out this client.
     const open = client === space ? await openSpaces(client) : []
     await space.users.enable()
     if (output.json) output.object({ enabled: true, openSpaces: open })
@@ -76,7 +76,7 @@ export async function auth(client: Client, space: Client, parsed: Parsed, output
   return EXIT.ok
 }
 
-/** Returns the other strong spaces without authentication. Available and sharded spaces use the users of `default`. */
+/** Lists the strong spaces besides `default` that have authentication off. Other kinds use the users of `default`. */
 async function openSpaces(client: Client): Promise<readonly string[]> {
   const open: string[] = []
   for (const { name, kind } of await client.spaces.list()) {
@@ -85,7 +85,7 @@ async function openSpaces(client: Client): Promise<readonly string[]> {
       .space(name)
       .users.status()
       .catch((error: unknown) => {
-        // Being rejected shows that the space has authentication enabled.
+        // If the status request is denied, the space has authentication enabled.
         if (error instanceof SkeinError && REFUSED.has(error.code)) return { enabled: true }
         throw error
       })
