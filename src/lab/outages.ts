@@ -8,7 +8,7 @@ import type { Workload } from './scenario.ts'
 export type Outage = {
   readonly name: string
   readonly title: string
-  /** What happened, according to the postmortem at `source`. */
+  /** What happened in the original outage, according to the postmortem at `source`. */
   readonly happened: string
   readonly source: string
   readonly played: string
@@ -18,7 +18,7 @@ export type Outage = {
   readonly workload: Workload
 }
 
-/** When the fault starts. The time before it gives a baseline for write latency. */
+/** When the replayed outage's network partition starts. The time before it gives a baseline for write latency. */
 const FAULT_MS = 10_000
 const SECOND_MS = 1_000
 const MINUTE_MS = 60_000

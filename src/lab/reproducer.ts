@@ -10,7 +10,7 @@ import type { Case, Workload } from './scenario.ts'
 import { scenarioOf } from './scenario-registry.ts'
 
 export type Reproducer = {
-  /** The build that ran the case; another may behave differently. */
+  /** The Skein build that recorded the run; another build may behave differently. */
   readonly build: string
   readonly scenario: string
   readonly given: Case
@@ -18,7 +18,7 @@ export type Reproducer = {
   readonly problem: string
   /** Hash of the run's trace; undefined if the run did not complete. */
   readonly traceHash: string | undefined
-  /** True if `given` was edited in the file, so the trace will differ. Undefined if unknown. */
+  /** True if the test case (`given`) was edited by hand in the file, so the trace will differ. Undefined if unknown. */
   readonly isEdited?: boolean
   /** Progress of the shrinking that produced this case, if any. */
   readonly search?: ShrinkProgress
@@ -30,7 +30,7 @@ export type ShrinkProgress = {
   /** Number of operations in the original case. */
   readonly operations: number
   readonly runs: number
-  /** Hashes of the cases already tried. */
+  /** Hashes of the smaller test cases that the shrinker has already tried. */
   readonly tried: readonly string[]
 }
 
@@ -70,7 +70,10 @@ export function hashOf(...given: readonly unknown[]): string {
     .padStart(8, '0')
 }
 
-/** Failures: `invalid-request` for a malformed file, `version-mismatch` for another format version. */
+/**
+ * Parses a reproducer file. Fails with `invalid-request` if it is malformed, or `version-mismatch` for another format
+ * version.
+ */
 export function parseReproducer(text: string): Result<Reproducer> {
   const refuse = (why: string): Result<Reproducer> => err(failure('invalid-request', `no recorded run: ${why}`))
   let json: unknown

@@ -33,7 +33,7 @@ export interface Stage {
    * leader, so later latencies say nothing about the plan.
    */
   readonly workloadEndMs: number
-  /** False as soon as clients should finish. */
+  /** Turns false when the scenario's clients should finish. */
   readonly running: boolean
   /**
    * Whether the client performs this operation; a shrunk case may skip it. Call before each operation, and keep the
@@ -69,7 +69,10 @@ export type ScenarioHooks = {
 /** Simulated time allowed after the workload before a run counts as hung. */
 const MAX_SETTLE_MS = 300_000
 const MAX_EVENTS = 20_000_000
-/** Lazy replication delays, one drawn per seed. The longest makes faults likely to hit while entries are held back. */
+/**
+ * Candidate delays for replication to followers outside the quorum, one drawn per seed. The longest makes faults likely
+ * to hit while entries are held back.
+ */
 const LAZY_REPLICATION_DELAYS_MS = [0, 5, 0, 40] as const
 
 export async function runCase(
@@ -122,7 +125,8 @@ export async function runCase(
     budget,
   )
 
-  // Skip health report checks if servers cannot detect what they have lost.
+  // Skip checking the servers' health reports if the faults include ones that servers cannot detect, such as a lying
+  // fsync.
   const reporter = isHonest(plan, workload)
     ? createHealthChecker(simulation, cluster, server.electionTimeoutMs ?? 1_000, (told) => problems.push(told))
     : undefined
@@ -159,7 +163,7 @@ export async function runCase(
   const tally = { ...counted, ...(mayJoin && nemesis.changes) }
   return {
     traceHash: simulation.traceHash(),
-    // Ordered so that causes precede their effects.
+    // Problems are listed so that likely causes precede their effects.
     problems: [...new Set([...cluster.problems, ...judged, ...unexpectedCrashes(simulation), ...met])],
     operations,
     faults: nemesis.injected,

@@ -4,28 +4,28 @@ import type { WholeRun } from './run-summary.ts'
 export type ShownFailure = {
   readonly scenario: string
   readonly seed: number
-  /** The check that found the first problem. */
+  /** Name of the check that found the failed run's first problem. */
   readonly check: string
   readonly problems: readonly string[]
   /** The command that replays the run. */
   readonly replay: string
   /** The path of the run's full diagram, relative to this page. */
   readonly page?: string
-  /** Present only for some failures of each kind, because it requires a rerun. */
+  /** The failed run's timeline summary. Present only for a few failures per check, because it requires a rerun. */
   readonly whole?: WholeRun
 }
 
 export type ShownScenario = {
   readonly name: string
   readonly summary: string
-  /** The columns have one value for each run, in the order of seeds. */
+  /** This array and the following ones have one value per run of the scenario, in seed order. */
   readonly seeds: readonly number[]
   readonly answered: readonly number[]
   readonly elections: readonly number[]
   readonly seconds: readonly number[]
-  /** Pairs of an index into `kinds` and the number of faults of that kind. */
+  /** Per run, pairs of an index into the campaign's `kinds` and the number of injected faults of that kind. */
   readonly faults: readonly (readonly number[])[]
-  /** The positions of the runs that have failed. */
+  /** Indexes into `seeds` of the runs that failed. */
   readonly failed: readonly number[]
 }
 
@@ -40,6 +40,6 @@ export type CampaignPicture = {
   readonly scenarios: readonly ShownScenario[]
   /** How many runs failed each check. */
   readonly checks: readonly (readonly [check: string, failed: number])[]
-  /** The failures shown, grouped by check. May be fewer than `failed`. */
+  /** The failed runs shown on the report page, grouped by check. May be fewer than `failed`. */
   readonly failures: readonly ShownFailure[]
 }

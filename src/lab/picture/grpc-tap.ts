@@ -5,7 +5,7 @@
 import { createGrpcClient, createGrpcServer, GRPC_STATUS, type GrpcLimits } from '../../protocol/http/index.ts'
 import { nameOf, type MessageLabel, describeResponse, describeRequest } from './labels.ts'
 
-/** High enough that the decoders accept everything that the real endpoints did. */
+/** gRPC limits high enough that the passive decoders accept everything that the real client and server did. */
 const LIMITS: GrpcLimits = {
   maxMessageBytes: 2 ** 30,
   maxConcurrentCalls: 100_000,
@@ -15,7 +15,10 @@ const LIMITS: GrpcLimits = {
   maxOutputBytes: 2 ** 30,
 }
 
-/** Each function consumes one side's bytes and returns the messages that they complete. */
+/**
+ * A passive gRPC decoder for one connection. Each function consumes one side's bytes and returns labels for the
+ * messages they complete.
+ */
 export type CallTap = {
   readonly fromClient: (bytes: Uint8Array) => readonly MessageLabel[]
   readonly fromServer: (bytes: Uint8Array) => readonly MessageLabel[]

@@ -25,16 +25,16 @@ import {
   type WatchRequest,
 } from '../../protocol/etcd/index.ts'
 
-/** The subjects of messages. The page colours messages by them, and can leave some out. */
+/** Message categories. The run viewer colours and filters messages by category. */
 export const TOPICS = ['log', 'vote', 'heartbeat', 'read', 'snapshot', 'call', 'other'] as const
 export type Topic = (typeof TOPICS)[number]
 export type MessageLabel = { readonly topic: Topic; readonly text: string }
 
-/** Longer keys and values are truncated. */
+/** Keys and values longer than this are truncated in message labels. */
 const MAX_TEXT_LENGTH = 40
 const MAX_OPERATIONS = 4
 
-/** Returns the messages in one frame between members, which may be several. */
+/** Returns a label for each message in one peer protocol frame. */
 export function describeFrame(bytes: Uint8Array): readonly MessageLabel[] {
   const frame = decodePeerFrame(bytes)
   if (!frame.ok) return [{ topic: 'other', text: `${bytes.length} bytes` }]
@@ -157,7 +157,7 @@ function describeCrdtMessage(message: Extract<PeerFrame, { type: 'causal' }>['me
   return message.type === 'have' ? 'says what its copy has' : 'what do I lack of the available space?'
 }
 
-/** Describes an entry of the log, as its proposer asked for it. */
+/** Returns a short label for a Raft log entry: the proposed command or configuration. */
 export function describeEntry({ type, data }: Pick<Entry, 'type' | 'data'>): string {
   if (type === 'config') {
     const decoded = decodeConfigEntry(data)
@@ -184,7 +184,7 @@ function describeCommand(data: Uint8Array): string {
 
 type Words = (bytes: Uint8Array) => string | undefined
 
-/** Formatters for the calls whose arguments are shown. */
+/** Label formatters, by gRPC method path, for the requests whose arguments the viewer shows. */
 const REQUESTS: ReadonlyMap<string, Words> = new Map<string, Words>([
   [
     '/etcdserverpb.KV/Range',
@@ -322,7 +322,7 @@ function keys({ key, rangeEnd }: { readonly key: Uint8Array; readonly rangeEnd: 
 const at = (revision: number | undefined): string => (revision === undefined ? '' : ` at revision ${revision}`)
 const hex = (id: bigint): string => id.toString(16)
 
-/** Shows a key or a value, without the dots with which some scenarios pad values. */
+/** Formats a key or value for a label, without the trailing dots with which some scenarios pad values. */
 function show(bytes: Uint8Array): string {
   const whole = strictText(bytes)?.replace(/\.+$/, '')
   if (whole === undefined) return `${bytes.length} bytes`

@@ -15,9 +15,9 @@ export type Picture = {
   readonly mendedMs: number
   readonly problems: readonly {
     readonly text: string
-    /** The time at which a check found the problem. Undefined if that was at the end of the run. */
+    /** When a check found the problem; undefined if it was found at the end of the run. */
     readonly atMs?: number
-    /** Indexes of the witness operations. */
+    /** Indexes into `operations` of the client operations that demonstrate the problem. */
     readonly operations: readonly number[]
   }[]
   /** The names of all processes. The servers come first. */
@@ -29,17 +29,17 @@ export type Picture = {
     readonly from: readonly number[]
     readonly to: readonly number[]
     readonly sentMs: readonly number[]
-    /** -1 if the message never arrived. */
+    /** Each message's arrival time, or -1 if it never arrived. */
     readonly arrivedMs: readonly number[]
-    /** The position in `topics`. */
+    /** Each message's category, as an index into `topics`. */
     readonly topic: readonly number[]
     readonly text: readonly number[]
   }
   readonly topics: readonly string[]
-  /** The states of each server, in the order of time. */
+  /** Each server's Raft states, in chronological order. */
   readonly states: readonly {
     readonly atMs: readonly number[]
-    /** The position in `roles`. */
+    /** The server's Raft role, as an index into `roles`. */
     readonly role: readonly number[]
     readonly term: readonly number[]
     readonly commit: readonly number[]
@@ -50,7 +50,7 @@ export type Picture = {
     readonly runs: readonly number[]
   }[]
   readonly roles: readonly string[]
-  /** A description of each entry of the log, by `index/term`. */
+  /** For each Raft log entry, keyed by `index/term`, the index of its label in `texts`. */
   readonly entries: Readonly<Record<string, number>>
   readonly faults: readonly {
     readonly kind: string
@@ -66,7 +66,7 @@ export type Picture = {
     readonly lane: number
     readonly text: string
     readonly fromMs: number
-    /** -1 if the operation never ended. */
+    /** When the client operation completed, or -1 if it never did. */
     readonly toMs: number
     readonly outcome: ShownOutcome
   }[]

@@ -5,7 +5,7 @@ import { describeEntry } from './labels.ts'
 
 export type ServerPicture = {
   readonly atMs: number
-  /** The role is `down` if the server's process does not run. */
+  /** The server's Raft role, or `down` if its process is not running. */
   readonly role: Role | 'down'
   readonly term: number
   readonly commit: number
@@ -17,9 +17,9 @@ export type ServerPicture = {
 }
 
 export interface ServerStates {
-  /** The states of each server, in the order of time. */
+  /** Each server's Raft states, in chronological order. */
   readonly states: ReadonlyMap<string, readonly ServerPicture[]>
-  /** A description of each entry, by `index/term`. */
+  /** A label for each Raft log entry, keyed by `index/term`. */
   readonly entries: ReadonlyMap<string, string>
   observer(server: string): ReplicaObserver
   down(server: string): void
@@ -41,7 +41,7 @@ export function createServerStates(nowMs: () => number): ServerStates {
     const next = { ...before, ...changes, atMs: nowMs() }
     const isSame = (Object.keys(changes) as (keyof ServerPicture)[]).every((name) => before[name] === next[name])
     if (isSame && list.length > 0) return
-    // A state that lasted no time cannot be seen, so it is dropped.
+    // Drop a server state of zero duration, which the viewer could not show.
     if (before.atMs === next.atMs && list.length > 0) list.pop()
     list.push(next)
   }

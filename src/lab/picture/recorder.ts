@@ -142,7 +142,7 @@ function develop(
       fromMs: rounded(operation.invokedMs ?? 0),
       toMs: operation.completedMs === undefined ? -1 : rounded(operation.completedMs),
     })),
-    // `texts` comes last, because the fields above add texts to it.
+    // `texts` must come last, because evaluating the fields above interns strings into it.
     texts: [...texts.keys()],
   }
 }

@@ -17,7 +17,7 @@ export type WholeRun = {
   /** The servers' event history. */
   readonly told: Picture['told']
   readonly servers: readonly { readonly name: string; readonly stretches: readonly StretchOfRun[] }[]
-  /** Client operations per fixed-width time bucket, by completion time. */
+  /** Client operations that got a response, per fixed-width time bucket, by completion time. */
   readonly answered: readonly number[]
   readonly unanswered: readonly number[]
   readonly waitMs: readonly number[]
@@ -44,7 +44,7 @@ function happenedIn({ faults, problems, operations }: Picture): WholeRun['happen
     const ms = atMs ?? operations[shown.at(-1) ?? -1]?.fromMs
     return ms === undefined ? [] : { fromMs: ms, toMs: ms, text: text.slice(0, MAX_CHARS) }
   })
-  // Truncates random parameters to two decimals.
+  // Truncate randomly drawn fault parameters to two decimals.
   const short = faults.map(({ text, fromMs, toMs }) => ({ fromMs, toMs, text: text.replaceAll(/(\.\d\d)\d+/g, '$1') }))
   return [...short, ...broken.slice(0, MAX_VIOLATIONS)].toSorted((one, other) => one.fromMs - other.fromMs)
 }

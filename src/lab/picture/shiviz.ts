@@ -15,17 +15,17 @@ type LaneEvent = {
   readonly order: number
   readonly lane: number
   readonly text: string
-  /** The position of the message, or undefined if this is a fault. */
+  /** The message's index in the run's message list, or undefined if the event is a fault. */
   readonly message: number | undefined
 }
 
-/** The part of the run that is written, in milliseconds from its beginning. The end is not included. */
+/** The time range of a run to export to ShiViz, in milliseconds from its start. The end is exclusive. */
 export type Span = { readonly fromMs: number; readonly toMs: number }
 
 export function* shivizLines(picture: Picture, span: Span): Generator<string, void> {
   const { lanes } = picture
   const clocks = lanes.map(() => new Map<number, number>())
-  /** The sender's vector clock for each message on its way. */
+  /** The sender's vector clock for each message in flight. */
   const carried = new Map<number, ReadonlyMap<number, number>>()
   yield ''
   yield ''

@@ -10,7 +10,7 @@ export type Message = MessageLabel & {
   readonly from: string
   readonly to: string
   readonly sentMs: number
-  /** Undefined if the message never arrived. */
+  /** The message's arrival time; undefined if it never arrived. */
   arrivedMs: number | undefined
 }
 
@@ -27,7 +27,7 @@ type StreamDirection = {
 export interface Wiretap {
   /** All messages, in the order in which they were sent. */
   readonly messages: readonly Message[]
-  /** Returns a world that behaves like the given one, and records its connections. */
+  /** Wraps a process's `World` so that the messages on its network connections are recorded. */
   listenIn(process: string, world: World): World
 }
 
@@ -102,7 +102,9 @@ export function createWiretap(nowMs: () => number): Wiretap {
 
 const nameOf = (address: string): string => address.slice(0, address.lastIndexOf(':'))
 
-/** The first two bytes distinguish the peer protocol from gRPC. */
+/**
+ * Creates decoders for both directions of a connection. Its first two bytes distinguish the peer protocol from gRPC.
+ */
 function waysBetween(
   dialler: string,
   acceptor: string,

@@ -17,7 +17,7 @@ export type ChaosOptions = {
   readonly clients: number
   readonly durationMs: number
   readonly seed: number
-  /** The directory for history.jsonl and report.html. It is made if it does not exist. */
+  /** The output directory for history.jsonl and report.html. It is created if missing. */
   readonly directory: string
   readonly tell: (line: string) => void
 }
@@ -27,8 +27,8 @@ const START_LIMIT_MS = 30_000
 const RECOVERY_LIMIT_MS = 5_000
 
 /**
- * `stop` heals all faults and checks the history so far. `done` rejects with a `SkeinError` if the cluster does not
- * start.
+ * Starts a chaos run. `stop` heals all faults and checks the history so far. `done` rejects with a `SkeinError` if the
+ * cluster does not start.
  */
 export function startChaos(options: ChaosOptions): { readonly stop: () => void; readonly done: Promise<ChaosResult> } {
   const stopping = new AbortController()
@@ -157,14 +157,14 @@ async function listening(
 type Breaking = {
   readonly deployment: Deployment
   readonly recorder: Recorder
-  /** The time until which each client sends nothing. */
+  /** Per client, the time until which a `client-pause` fault stops it from sending. */
   readonly closed: readonly { until: number }[]
   /** Once true, no more faults are injected and active ones are healed. */
   readonly isEnded: () => boolean
   readonly tell: (line: string) => void
 }
 
-/** Executes the plan, and heals everything at its end or when stopped. */
+/** Injects the planned faults, and heals them all when the plan ends or the run is stopped. */
 async function executePlan(
   { deployment, recorder, closed, isEnded, tell }: Breaking,
   plan: readonly PlannedFault[],
@@ -187,7 +187,7 @@ async function executePlan(
   }
   await Promise.all(plan.map(one))
   for (const gate of closed) gate.until = 0
-  // Overlapping faults may leave residue, so heal everything again.
+  // Overlapping faults may leave a proxy impaired or a process down, so heal everything again.
   for (const proxy of deployment.clientProxies) proxy.set(undefined)
   for (const [i, process] of deployment.processes.entries()) {
     for (const { proxy } of deployment.member(i)) proxy.set(undefined)

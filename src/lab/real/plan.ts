@@ -6,8 +6,8 @@ import { drawsOf } from '../index.ts'
 import type { Direction } from './proxy.ts'
 
 /**
- * `singleLinks` is true if the link between two members can be broken alone. Otherwise a fault breaks everything that
- * comes to a server.
+ * The cluster's shape. `singleLinks` is true if a fault can hit the link between just two members; otherwise it hits
+ * all of a server's inbound peer traffic.
  */
 export type Shape = { readonly servers: readonly string[]; readonly singleLinks: boolean; readonly clients: number }
 
@@ -47,7 +47,7 @@ export function drawPlan(seed: number, shape: Shape, durationMs: number): readon
   const drawn = possible.filter((_, i) => on.fraction(i) < 0.75)
   const kinds = drawn.length < 2 ? possible : drawn
   const endMs = durationMs - Math.min(MAX_CALM_END_MS, durationMs * CALM_END)
-  // A short run has short faults.
+  // Scale down fault durations and the gaps between faults for runs shorter than 30 s.
   const scale = Math.min(1, durationMs / 30_000)
   const draws = drawsOf(seed, 'chaos', 'plan')
   const planned: PlannedFault[] = []
@@ -58,7 +58,7 @@ export function drawPlan(seed: number, shape: Shape, durationMs: number): readon
     if (atMs + forMs > endMs) return planned
     const kind = kinds[draw(2, kinds.length)] as (typeof KINDS)[number]
     planned.push({ atMs, forMs, fault: faultOf(kind, shape, draw) })
-    // Some faults overlap with the next one.
+    // Start the next fault after this one ends two times in three; otherwise the two may overlap.
     if (draw(3, 3) > 0) atMs += forMs
   }
 }
@@ -74,7 +74,7 @@ function faultOf(
   switch (kind) {
     case 'kill':
     case 'pause': {
-      // Mostly a minority is hit, and now and then all of them.
+      // Usually kill or pause a minority of the servers, and one time in eight all of them.
       const count = draw(5, 8) === 0 ? members : 1 + draw(6, Math.max(1, (members - 1) >> 1))
       return { type: kind, servers: Array.from({ length: count }, (_, i) => (server + i) % members) }
     }

@@ -1,6 +1,4 @@
-/**
- * Runs one server as a process of its own. It is killed, paused and started again only by the handle that started it.
- */
+/** Runs one server as a child process. It is killed, paused and restarted only through its own process handle. */
 import { type ChildProcess, spawn } from 'node:child_process'
 
 export interface RealProcess {
@@ -21,7 +19,9 @@ const KEPT_TEXT = 4_000
 /** A watchdog shell: its stdin closes when this process dies, and it then kills the server. */
 const WATCHDOG = 'trap "" INT TERM HUP; read -r nothing; kill -KILL "$1"'
 
-/** The server runs in its own session, so Ctrl-C reaches only this process, which shuts it down. */
+/**
+ * Creates a server process. It runs in its own session, so Ctrl-C reaches only the parent process, which shuts it down.
+ */
 export function createProcess(program: string, args: readonly string[]): RealProcess {
   let child: ChildProcess | undefined
   let guard: ChildProcess | undefined

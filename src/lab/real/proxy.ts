@@ -7,7 +7,10 @@
 import { createServer, connect, type Server, type Socket } from 'node:net'
 
 export type Direction = 'up' | 'down'
-/** `up` is from the dialler to the listener. A `cut` without a direction blocks both. */
+/**
+ * A network fault that the proxy applies. `up` is from the dialler to the listener. A `cut` without a direction blocks
+ * both.
+ */
 export type Effect =
   | { readonly type: 'cut'; readonly direction?: Direction }
   | { readonly type: 'delay'; readonly ms: number }
@@ -15,7 +18,7 @@ export type Effect =
 
 export interface Proxy {
   readonly port: number
-  /** Replaces the current effect. Undefined removes it. */
+  /** Replaces the network fault that the proxy applies. Undefined removes it. */
   set(effect: Effect | undefined): void
   /** Resets every open connection. */
   reset(): void
@@ -25,7 +28,10 @@ export interface Proxy {
 const MAX_HELD_BYTES = 256 * 1024
 const THROTTLE_SLICE_MS = 20
 
-/** Listens on `port`, or on any free port if that is 0. Dials `target` on 127.0.0.1 for each connection. */
+/**
+ * Starts a TCP proxy on `port`, or on any free port if that is 0. It forwards each connection to port `target` on
+ * 127.0.0.1.
+ */
 export async function openProxy(target: number, port = 0): Promise<Proxy> {
   let effect: Effect | undefined
   const pipes = new Set<Pipe>()

@@ -19,7 +19,9 @@ export interface Recorder {
   close(): void
 }
 
-/** Bounds the history, which is checked as a whole. An event takes about 100 bytes. */
+/**
+ * Limit on operations in a chaos run's history, which is checked in memory as a whole. An event takes about 100 bytes.
+ */
 export const MAX_OPERATIONS = 500_000
 const BUFFERED_LINES = 500
 const BINS = 64

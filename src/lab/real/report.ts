@@ -36,7 +36,7 @@ const LATENCY_HEIGHT = 200
 const ANSWER_HEIGHT = 120
 const LANE = 12
 const MAX_LANES = 8
-/** The axis of latency goes from 0.1 ms to 10 s. */
+/** The latency axis is logarithmic, from 0.1 ms to 10 s. */
 const DECADES = 5
 const COLOURS: Readonly<Record<string, string>> = {
   kill: '#c0392b',
@@ -157,7 +157,7 @@ function n(value: number): string {
   return value.toFixed(1)
 }
 
-/** Draws a line, with gaps for buckets without successful operations. */
+/** Returns the SVG path of a latency curve, with gaps for time buckets without successful operations. */
 function pathOf(buckets: readonly Bucket[], at: (bucket: Bucket, i: number) => readonly [number, number]): string {
   let path = ''
   let isDown = false
@@ -168,7 +168,7 @@ function pathOf(buckets: readonly Bucket[], at: (bucket: Bucket, i: number) => r
     }
     const [x, y] = at(bucket, i)
     path += `${isDown ? 'L' : 'M'}${n(x)} ${n(y)}`
-    // A short line makes a single point visible.
+    // A tiny horizontal segment makes an isolated data point visible.
     if (!isDown) path += `h0.1`
     isDown = true
   }
@@ -184,7 +184,7 @@ function quantile({ latencies, ok, maxMs }: Bucket, q: number): number {
   return 0
 }
 
-/** Puts faults that overlap into different lanes. */
+/** Assigns each fault a row of the chart, so that overlapping faults get different rows. */
 function lanesOf(faults: readonly InjectedFault[]): readonly number[] {
   const ends: number[] = []
   return faults.map(({ fromMs, toMs }) => {

@@ -1,11 +1,11 @@
-/** Speaks the protocol of Redis (RESP2), as far as one lock and one counter need it: one command, then its reply. */
+/** A minimal Redis client (RESP2) for the chaos lock workload: one command at a time, then its reply. */
 import { connect, type Socket } from 'node:net'
 
 export type Reply = string | number | null | { readonly error: string }
 
 /**
- * Returns the reply that begins at `at` and where it ends, or undefined if it is not complete. Throws if the bytes are
- * no reply.
+ * Parses the RESP reply that starts at offset `at`. Returns it and its end offset, or undefined if incomplete. Throws
+ * on invalid bytes.
  */
 export function readReply(bytes: Buffer, at = 0): { readonly reply: Reply; readonly end: number } | undefined {
   const line = bytes.indexOf('\r\n', at, 'latin1')
@@ -40,18 +40,18 @@ export function writeCommand(args: readonly string[]): string {
 }
 
 /**
- * Sends one command at a time. `ask` rejects with NotSent if nothing was sent. After any other error the outcome is
- * unknown.
+ * A Redis client that sends one command at a time. `ask` rejects with `NotSent` if nothing was sent; after any other
+ * error the outcome is unknown.
  */
 export interface Redis {
   ask(args: readonly string[], timeoutMs: number): Promise<Reply>
   close(): void
 }
 
-/** Thrown if nothing of the command can have arrived. */
+/** Thrown if a Redis command was never sent, and so certainly had no effect. */
 export class NotSent extends Error {}
 
-/** Connects at the first command, and again after a failure. */
+/** Creates a Redis client that connects on the first command, and reconnects after a failure. */
 export function createRedis(port: number): Redis {
   let socket: Socket | undefined
   const drop = (): void => {

@@ -34,7 +34,7 @@ const LOCK_MS = 150
 
 const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms))
 
-/** Resolves when all clients have ended. */
+/** Runs the register workload (reads, writes, compare-and-sets). Resolves when all clients have finished. */
 export async function runRegisters(context: WorkloadContext): Promise<void> {
   const world = openNodeWorld({
     onFail: (violation) => {
@@ -86,7 +86,7 @@ async function registerClient(context: WorkloadContext, client: Client, id: numb
         const swapped = await compareAndSet(client, key, expected ?? null, value)
         if (swapped) seen.set(key, value)
         else seen.delete(key)
-        // A failed comparison is information: the key held another value.
+        // Record a failed compare-and-set as a completed operation: it shows that the key held another value.
         end({ type: 'ok', value: swapped ? asked : false })
       }
       await pause(draws.integer(n * 4 + 3, 2 * THINK_MS))
@@ -121,7 +121,7 @@ async function compareAndSet(client: Client, key: string, expected: string | nul
 
 const RELEASE = 'if redis.call("get",KEYS[1])==ARGV[1] then return redis.call("del",KEYS[1]) else return 0 end'
 
-/** Resolves when all clients have ended. */
+/** Runs the Redis lock workload. Resolves when all clients have finished. */
 export async function runLock(context: WorkloadContext): Promise<void> {
   await Promise.all(
     Array.from({ length: context.clients }, async (_, id) => {
@@ -147,13 +147,16 @@ async function lockClient(context: WorkloadContext, redis: Redis, id: number): P
       if (got === 'OK') await redis.ask(['EVAL', RELEASE, '1', 'lock', token], TIMEOUT_MS)
       await pause(draws.integer(n + 0x100000, THINK_MS))
     } catch {
-      // The outcome is already recorded, and the lock will expire.
+      // Ignore the error: any attempted increment is already in the history, and the Redis lock will expire.
       await pause(AFTER_FAILURE_MS)
     }
   }
 }
 
-/** With `stalls`, the client pauses between read and write, as in a GC pause or a VM migration. */
+/**
+ * Increments the counter with GET, then SET. With `stalls`, the client pauses in between, as in a GC pause or a VM
+ * migration.
+ */
 async function increment(
   context: WorkloadContext,
   redis: Redis,

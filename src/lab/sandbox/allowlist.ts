@@ -17,7 +17,7 @@ import workerThreads from 'node:worker_threads'
 import zlib from 'node:zlib'
 
 export type Allowed = {
-  /** The name without `node:`. */
+  /** The Node.js module's name, without the `node:` prefix. */
   readonly name: string
   readonly module: object
   readonly allows: (key: string) => boolean
@@ -112,7 +112,7 @@ export const MODULES: readonly Allowed[] = [
     module: v8,
     allows: (key) => /[sS]erialize|^cachedDataVersionTag$|^isStringOneByteRepresentation$/.test(key),
   },
-  // Code in another context would have a real clock, so only the functions that make no context are allowed.
+  // Code in another V8 context would see the real clock, so only `vm` functions that create no context are allowed.
   {
     name: 'vm',
     module: vm,

@@ -6,7 +6,10 @@ import { createHook } from 'node:async_hooks'
 import type { Guest } from './guest.ts'
 import { IMMEDIATE_MS, type PresentClock, SimulatedTimeout } from './timeout.ts'
 
-/** The fields of Node.js's timers. They have been the same since Node.js 11, and other tools rely on them as well. */
+/**
+ * Private fields of Node.js's `Timeout` objects. They are unchanged since Node.js 11, and other tools also rely on
+ * them.
+ */
 export type RealTimeout = {
   _onTimeout: ((this: void, ...args: readonly unknown[]) => void) | null
   _idleTimeout: number
@@ -17,7 +20,7 @@ export type RealTimeout = {
 }
 type RealImmediate = { _onImmediate: (...args: readonly unknown[]) => void; readonly _argv?: readonly unknown[] }
 
-/** The delay given to the real timer so that it never fires. */
+/** The delay given to a real timer that was moved to the simulated clock, so that it never fires in real time. */
 const NEVER_MS = 2 ** 31 - 1
 
 /** Callbacks that stay on real time: Node.js's process-wide cache of the HTTP `Date` header. */
@@ -28,12 +31,15 @@ export interface CapturedTimers {
   readonly prototype: object
   /** Moves a real timer to the simulated clock, until it is refreshed outside a simulation. */
   readonly move: (timer: RealTimeout) => void
-  /** Clears the simulated stand-in of a real timer, if any. */
+  /** Clears the simulated timer that replaced a real one, if any. */
   readonly clear: (timer: object) => void
   readonly stop: () => void
 }
 
-/** Must be called before timers are replaced. */
+/**
+ * Starts moving real timers set by sandboxed code to the simulated clock. Must be called before the timer functions are
+ * patched.
+ */
 export function interceptCapturedTimers(inside: () => Guest | undefined, clock: PresentClock): CapturedTimers {
   const { clearTimeout } = globalThis
   const clear = (timer: RealTimeout): void => clearTimeout(timer as NodeJS.Timeout & RealTimeout)
@@ -52,7 +58,7 @@ export function interceptCapturedTimers(inside: () => Guest | undefined, clock: 
       if (repeat === null) {
         clear(timer)
         moved.delete(timer)
-        // The callback is kept, because `refresh` may start the timer again.
+        // Restore the timer's callback after clearing it, because `refresh` may restart the timer.
         timer._onTimeout = run
       }
       Reflect.apply(run, timer, args)
@@ -75,7 +81,8 @@ export function interceptCapturedTimers(inside: () => Guest | undefined, clock: 
     init(_id, type, _trigger, resource) {
       if (type !== 'Timeout' && type !== 'Immediate') return
       const guest = inside()
-      // Strict code is rejected by the timer functions instead: throwing in an async hook would kill the process.
+      // Code restricted to its `World` is rejected by the patched timer functions instead: throwing in an async hook
+      // would kill the process.
       if (guest === undefined || guest.isStrict) return
       if (type === 'Timeout') move(resource as RealTimeout, (resource as RealTimeout)._idleTimeout)
       else moveImmediate(resource as RealImmediate)

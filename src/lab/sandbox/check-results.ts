@@ -6,7 +6,7 @@ import { type Problem, messageWithCause } from './failure.ts'
 /** A three-valued checker result, as from `checkLinearizable` and `checkHistory`. */
 type Verdict = { readonly verdict: unknown; readonly explanation?: readonly string[] }
 
-/** Runs a check, and awaits what it returns. */
+/** Runs and awaits a user's check. Returns the problem if it fails or throws. */
 export async function runCheck(check: string, checker: () => unknown): Promise<Problem | undefined> {
   try {
     const why = problemIn(await checker())
@@ -16,7 +16,7 @@ export async function runCheck(check: string, checker: () => unknown): Promise<P
   }
 }
 
-/** What a check may return without a promise. */
+/** The values that a user's check may return synchronously. */
 export type CheckResult =
   | (boolean | string | undefined | readonly unknown[])
   | { readonly verdict: unknown }
@@ -46,8 +46,7 @@ function problemIn(said: unknown): string | undefined {
   // The lab's checkers return a list of violations.
   if (Array.isArray(said)) return said.length === 0 ? undefined : said.map(wordsOf).join('\n    ')
   if (isObjectWith('verdict', said)) return problemOfVerdict(said)
-  // The lab's own functions return results with `ok`. If a history cannot be read, the result has an error and no
-  // verdict.
+  // The lab's own functions return a `Result`. If a history cannot be parsed, the result has an error and no verdict.
   if (isObjectWith('ok', said)) return said.ok === true && 'value' in said ? problemIn(said.value) : wordsOf(said)
   return wordsOf(said)
 }

@@ -29,7 +29,7 @@ export function replaceClocks(replacer: Replacer, inside: () => Guest | undefine
   // client uses the simulated clock.
   put(globalThis, 'skein.time', globalThis)
 
-  // An own property shadows the prototype's method.
+  // Patch `performance.now` as an own property, which shadows the prototype's method.
   replace(performance, 'now', (guest) => guest.clock('performance.now()').monotonicMs())
   value(performance, 'timeOrigin', (guest) => {
     const clock = guest.clock('performance.timeOrigin')
@@ -57,7 +57,7 @@ export function replaceClocks(replacer: Replacer, inside: () => Guest | undefine
   })
 }
 
-/** Replaces functions that take the present time if they are given none. */
+/** Patches APIs that default to the current time: `Intl.DateTimeFormat`, `File` and `Event.timeStamp`. */
 function replaceStamps({ replace, getter }: Replacer): void {
   const wallMs = (guest: Guest, what: string): number => Math.floor(guest.clock(what).wallMs())
   const format = Intl.DateTimeFormat.prototype

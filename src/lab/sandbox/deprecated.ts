@@ -1,4 +1,4 @@
-/** The old names of the checkers in `skein/lab`. */
+/** Deprecated aliases of the checkers that `skein/lab` exports. */
 import * as checkers from '../checkers/index.ts'
 
 /** @deprecated Use `checkAvailable`. */

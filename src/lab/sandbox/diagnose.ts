@@ -14,12 +14,12 @@ import { watchWaits } from './pending-awaits.ts'
 const SHRINKING_MS = 30_000
 const WAITING_MS = 10_000
 
-/** Runs the seed again with these faults. */
+/** Reruns the failed simulation's seed with the given faults. */
 export type Rerun = (faults: Faults, isLate: () => boolean) => Promise<Run>
 
 type Failure = {
   readonly seed: number
-  /** The file of the test that asked for the simulation. */
+  /** The test file that called `lab.simulate`. */
   readonly file: string | undefined
   readonly run: Run
   readonly faults: Faults
@@ -54,7 +54,7 @@ function deadline(redirect: Redirect, ms: number): () => boolean {
   return () => now() > end
 }
 
-/** Returns one line for each process that still waits, with what it waits for. */
+/** Reruns a hung simulation, and returns one line per pending await: the process and what it waits for. */
 async function waitsOf(redirect: Redirect, run: () => Promise<Run>): Promise<readonly string[]> {
   const waits = watchWaits(() => redirect.guest()?.name)
   try {

@@ -17,7 +17,7 @@ export class SimulationFailed extends Error {
   /** The shell command that reruns this seed. */
   readonly again: string
 
-  /** `file` is the test that asked for the simulation. */
+  /** `file` is the test file that called `lab.simulate`. */
   constructor(seed: number, { check, why, cause }: Problem, file: string | undefined, run: Ended) {
     const again = commandFor(seed, file)
     const search = run.search === undefined ? [] : [`  ${run.search}`]
@@ -35,7 +35,7 @@ type Ended = { readonly simulatedMs: number; readonly came: readonly FaultThatCa
 /** The message shows only the last faults; the error's `faults` has all. */
 const MAX_SHOWN_FAULTS = 10
 
-/** Returns a line for each of the last faults. */
+/** Formats the most recently injected faults for the failure message, one per line. */
 function linesOf({ simulatedMs, came }: Ended): string[] {
   if (came.length === 0) return []
   const lines = came.slice(-MAX_SHOWN_FAULTS).map(({ kind, atMs, untilMs = atMs, on }) => {
@@ -88,7 +88,7 @@ export function fileOfCaller(from: (...args: never[]) => unknown): string | unde
 }
 
 /**
- * Returns the message of what was thrown, with that of its cause, because only the cause says why a `fetch` has failed.
+ * Returns an error's message together with its cause's, because a failed `fetch` gives the reason only in the cause.
  */
 export function messageWithCause(thrown: unknown): string {
   const cause = isError(thrown) ? thrown.cause : undefined

@@ -14,8 +14,8 @@ import {
 } from '../index.ts'
 
 /**
- * `true` allows all kinds, drawn from the seed. A list of names allows only these kinds. A list of faults makes exactly
- * these happen.
+ * The `faults` option. `true` generates faults of all kinds from the seed; a list of kind names restricts the kinds; a
+ * list of faults injects exactly those.
  */
 export type Faults = boolean | readonly FaultKind[] | FaultPlan
 
@@ -30,9 +30,12 @@ export interface FaultInjection {
   readonly mended: Promise<void>
 }
 
-/** Faults are drawn at this time, for the processes that exist by then. None comes earlier. */
+/**
+ * The fault plan is generated at this simulated time, for the processes that exist by then. No generated fault starts
+ * earlier.
+ */
 const FIRST_FAULT_MS = 1_000
-/** When all faults are healed. */
+/** The simulated time at which all faults are healed. */
 const HEALED_MS = 10_000
 
 export function startFaultInjection(simulation: Simulation, seed: number, faults: Faults): FaultInjection {
@@ -81,7 +84,7 @@ function untilHealed(fault: FaultThatCame): FaultThatCame {
   return untilMs <= HEALED_MS ? fault : { ...fault, untilMs: HEALED_MS }
 }
 
-/** A mistyped kind would never be injected, and the test would pass vacuously. */
+/** Throws on an unknown fault kind. A mistyped kind would never be injected, and the test would pass vacuously. */
 function rejectUnknownKinds(faults: Exclude<Faults, false>): void {
   if (faults === true) return
   const kinds: readonly string[] = faults.map((one) => (typeof one === 'object' ? one.kind : one))

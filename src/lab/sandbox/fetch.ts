@@ -8,7 +8,7 @@ const REDIRECTS: ReadonlySet<number> = new Set([301, 302, 303, 307, 308])
 const MAX_REDIRECTS = 20
 /** Buffers this much of an unread body, as Node.js does. */
 const UNREAD_BYTES = 65_536
-/** Node.js sends these headers if the program does not set them. */
+/** The request headers that Node.js's `fetch` sends by default. */
 const HEADERS = { accept: '*/*', 'accept-language': '*', 'sec-fetch-mode': 'cors', 'user-agent': 'node' } as const
 
 /** Rejects with the TypeError `fetch failed`, whose cause says why, as Node.js's own `fetch` does. */
@@ -40,7 +40,7 @@ const failed = (cause: Error): TypeError => new TypeError('fetch failed', { caus
 
 type Sending = Pick<Request, 'url' | 'method' | 'headers' | 'signal'> & { readonly body: Buffer }
 
-/** Resolves when the response headers have arrived. */
+/** Sends one HTTP request, and resolves when the response headers have arrived. */
 function send({
   url,
   method,
@@ -77,7 +77,7 @@ function send({
   })
 }
 
-/** `more` has the properties that the `Response` constructor cannot set. */
+/** Converts an HTTP response to a fetch `Response`. `more` has the properties that its constructor cannot set. */
 function responseOf(
   call: ClientRequest,
   answer: IncomingMessage,

@@ -10,7 +10,7 @@ import type { Replacer } from './monkey-patch.ts'
 const NODE_ITSELF = /\bnode:internal\/(?:bootstrap|modules|process|source_map|fs\/sync_write_stream)\b/
 
 /**
- * Matches a function of Node.js that makes a context to look up its globals, when the first reader of a web stream is
+ * Matches a Node.js internal that creates a `vm` context to look up globals, when the first reader of a web stream is
  * released.
  */
 const UTIL_ITSELF = /\bgetInternalGlobal\b/
@@ -18,7 +18,7 @@ const UTIL_ITSELF = /\bgetInternalGlobal\b/
 /** Matches undici, which compiles its HTTP parser on the first `Response`. Sandboxed code never awaits that. */
 const FETCH_ITSELF = /\bnode:internal\/deps\/undici\b/
 
-/** These functions modify or exit the real process. */
+/** Methods of `process` that the sandbox rejects, because they modify or exit the real process. */
 const PROCESS = [
   'exit',
   'reallyExit',
@@ -49,7 +49,10 @@ const GLOBALS = [
   'PerformanceMark',
 ] as const
 
-/** Call it after all simulated APIs are installed. `leave` runs a function outside the sandbox. */
+/**
+ * Makes the remaining nondeterministic APIs throw; call it after all simulated APIs are installed. `leave` runs a
+ * function outside the sandbox.
+ */
 export function forbidRemainingApis({ replace, value, has }: Replacer, leave: <T>(body: () => T) => T): void {
   const refuse = (name: string, holder: object, keys: readonly string[], allowed = NODE_ITSELF): void => {
     for (const key of keys)
@@ -71,7 +74,7 @@ export function forbidRemainingApis({ replace, value, has }: Replacer, leave: <T
   const ofSubtle = Object.getOwnPropertyNames(subtle).filter((key) => key !== 'constructor' && !has(subtle, key))
   refuse('crypto.subtle', subtle, ofSubtle)
   refuse('globalThis', globalThis, GLOBALS)
-  // Object URLs are random.
+  // Rejected because object URLs contain a random UUID.
   refuse('URL', URL, ['createObjectURL'])
   refuse('performance', performance, ['eventLoopUtilization', 'timerify'])
   // `nodeTiming` exposes the real process's timings, also through `performance.toJSON`.

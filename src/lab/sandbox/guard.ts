@@ -2,11 +2,14 @@
 import { type RealWorldTouched, strictGuest } from './guest.ts'
 import { redirected } from './redirect.ts'
 
-/** A problem shows the first frames of the stack, so that it names the culprit. */
+/** Stack frames shown per reported use of a real API, enough to identify the caller. */
 const SHOWN_FRAMES = 4
 const MAX_REPORTED = 5
 
-/** Runs `body`. `problems` is empty if it used only its `World`. See `redirected` for `isAlone`. */
+/**
+ * Runs `body` and reports its uses of real time, randomness or I/O in `problems`. `isAlone` asserts that nothing else
+ * runs in this thread meanwhile.
+ */
 export async function guarded<T>(
   body: () => Promise<T>,
   isAlone = false,

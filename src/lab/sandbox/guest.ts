@@ -11,13 +11,16 @@ export interface Guest {
   readonly name: string
   /** Unique per incarnation, like `process.pid`. */
   readonly pid: number
-  /** True if the code may use only its `World`, and no Node.js globals. */
+  /** True if the sandboxed code may use only its `World`, and not Node.js's clock, randomness, timers or I/O. */
   readonly isStrict: boolean
-  /** Returns the `World` that implements the API `what`. Throws for a strict guest. */
+  /** Returns the `World` that implements the Node.js API named `what`. Throws if `isStrict`. */
   worldFor(what: string): World
-  /** Like `worldFor` for the clock. Also throws on a busy-wait for the time to change. */
+  /**
+   * Returns the simulated clock for the API named `what`. Throws if `isStrict`, or on a busy-wait for the time to
+   * change.
+   */
   clock(what: string): Clock
-  /** Throws, because `what` has no simulated counterpart. */
+  /** Rejects a call of the Node.js API named `what`, which has no simulated counterpart. */
   reject(what: string): never
   /** Reports an uncaught exception. */
   fail(thrown: unknown): void
@@ -44,7 +47,7 @@ export function blaming<T>(from: (...args: never[]) => unknown, act: () => T): T
   }
 }
 
-/** Called for each rejected API use. */
+/** Called whenever sandboxed code uses a forbidden, nondeterministic API. */
 export type Refused = (touched: RealWorldTouched) => void
 
 /** More clock reads than this between two events indicate a busy-wait, which would never finish in simulated time. */
@@ -58,7 +61,7 @@ function refuser(onRefused: Refused): (what: string) => never {
   }
 }
 
-/** Creates the guest for user code. `events` returns the simulation's event count. */
+/** Creates the sandbox context for a process that runs user code. `events` returns the simulation's event count. */
 export function guestOf(
   world: World,
   process: Pick<Guest, 'name' | 'pid'>,
@@ -86,7 +89,7 @@ export function guestOf(
   }
 }
 
-/** Creates the guest for code that may use only its `World`. */
+/** Creates the sandbox context for code that may use only its `World`. */
 export function strictGuest(onRefused: Refused): Guest {
   const refuse = refuser(onRefused)
   const fail = (thrown: unknown): never => {

@@ -2,41 +2,41 @@
 import { syncBuiltinESMExports } from 'node:module'
 import { blaming, type Guest } from './guest.ts'
 
-/** A function that runs for a guest instead of the original one. */
+/** A function that runs instead of a patched Node.js function when sandboxed code calls it. */
 export type Replacement<Args> = (guest: Guest, args: Args, call: Call) => unknown
 
 export type Call = {
-  /** The object on which the function was called. */
+  /** The `this` of the call to the patched function. */
   readonly self: unknown
   /** Calls the original function, with the same arguments unless others are given. */
   readonly real: (instead?: readonly unknown[]) => unknown
-  /** Returns the line of the stack that called the function. */
+  /** Returns the stack frame of the patched function's caller. */
   readonly caller: () => string
 }
 
 export interface Replacer {
   /**
-   * Replaces a function. If there is none of this name, it does nothing, because not every version of Node.js has all
-   * of them. `Args` are the arguments of the original.
+   * Patches a function for sandboxed code. Does nothing if it does not exist, as in some Node.js versions. `Args` are
+   * the original's arguments.
    */
   readonly replace: <Args extends readonly unknown[]>(
     holder: object,
     key: string,
     replacement: Replacement<Args>,
   ) => void
-  /** Replaces a value for guests. */
+  /** Patches a property's value for sandboxed code only. */
   readonly value: (holder: object, key: string, replacement: (guest: Guest) => unknown) => void
-  /** Replaces what a class's getter returns for guests. `real` is what it returns otherwise. */
+  /** Patches a class's getter for sandboxed code only. `real` is the original getter's result. */
   readonly getter: (
     holder: object,
     key: string,
     replacement: (guest: Guest, real: unknown, self: object) => unknown,
   ) => void
-  /** Returns whether this function or value was replaced. */
+  /** Returns whether this property of `holder` is already patched. */
   readonly has: (holder: object, key: string) => boolean
-  /** Replaces a value for all code. */
+  /** Patches a property's value for all code, sandboxed or not. */
   readonly put: (holder: object, key: string, value: unknown) => void
-  /** Makes the replacements visible to `import { name } from 'node:…'` as well. */
+  /** Makes the patches visible to `import { name } from 'node:…'` as well. */
   readonly publish: () => void
   readonly restore: () => void
 }
@@ -79,7 +79,7 @@ export function createReplacer(inside: () => Guest | undefined): Replacer {
       const call = { self: undefined, real: original, caller: () => callerOf(construct) }
       return blaming(construct, () => standIn(guest, args, call)) as object
     }
-    // The proxy keeps everything that belongs to the function, such as `hrtime.bigint` or a prototype.
+    // A `Proxy` preserves the patched function's properties, such as `hrtime.bigint` or its prototype.
     const replaced = new Proxy(real, { apply, construct })
     put(holder, key, replaced)
   }
@@ -118,7 +118,7 @@ export function createReplacer(inside: () => Guest | undefined): Replacer {
   }
 }
 
-/** Returns the line of the stack that called `from`. */
+/** Returns the stack frame of the code that called `from`. */
 function callerOf(from: (...args: never[]) => unknown): string {
   const place = { stack: '' }
   Error.captureStackTrace(place, from)

@@ -10,10 +10,10 @@ import type { Guest } from './guest.ts'
 import type { Replacer } from './monkey-patch.ts'
 import { SimulatedSocket, split } from './socket.ts'
 
-/** The state of a server that listens in a simulation, or has listened. */
+/** The state of a `net.Server` that is or was listening on the simulated network. */
 type Listening = { listener: Listener | undefined; isClosed: boolean; open: number }
 
-/** `listen` and `connect` take such an object, or a port and perhaps a host. */
+/** The options object of `server.listen` and `net.connect`, which also accept a port and an optional host. */
 type Where = { readonly host?: string; readonly port?: number | string; readonly path?: string | null }
 
 export function replaceNetwork({ replace }: Replacer): void {
@@ -108,9 +108,7 @@ function closeIfDone(server: net.Server, { isClosed, open }: Listening): void {
   if (isClosed && open === 0) server.emit('close')
 }
 
-/**
- * Removes from an HTTP server what depends on real time: a timer that looks for slow clients, and the header `Date`.
- */
+/** Removes an HTTP server's uses of real time: the timer that detects slow clients, and the cached `Date` header. */
 function prepare(server: http.Server): void {
   for (const listener of server.listeners('listening') as (() => void)[])
     if (listener.name === 'setupConnectionsTracking') server.off('listening', listener)

@@ -91,7 +91,7 @@ export function observe(options: ObserveOptions = {}): Observed {
 
 const SHOWN = 6
 
-/** Returns a value as the history keeps it, and as people read it. */
+/** Converts a key's value to the readable string that the history stores and compares. */
 function textOf(value: Held | undefined): string | undefined {
   if (value === undefined) return undefined
   if (typeof value === 'string') return JSON.stringify(value)

@@ -2,7 +2,7 @@
 import type { OptionNames } from '../../platform/base/index.ts'
 import { unknownOption } from '../../platform/base/index.ts'
 
-/** `whose` is the name of the function that takes the options. */
+/** Throws a `TypeError` on an unknown option. `whose` names the function that takes the options, for the message. */
 export function rejectUnknownOptions<Options extends object>(
   whose: string,
   given: Options | undefined,

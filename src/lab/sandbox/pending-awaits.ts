@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url'
 import { promiseHooks } from 'node:v8'
 
 type CallSite = { readonly stack: string }
-/** `by` is the process that created the promise, and `awaited` where it was last awaited. */
+/** A pending promise. `by` is the process that created it, and `awaited` where it was last awaited. */
 type Made = { readonly by: string; readonly at: CallSite; awaited: CallSite | undefined }
 
 export interface Waits {
@@ -26,7 +26,10 @@ const FRAMES = 40
 const OUTSIDE: CallSite = { stack: '' }
 const MAX_CODE_LENGTH = 100
 
-/** Matches promises that were made by the constructor or its equivalent. Every other promise waits for one of these. */
+/**
+ * Matches the stack frame of a promise created by `new Promise` or `Promise.withResolvers`. Every other promise waits
+ * for such a promise.
+ */
 const MADE_BY_HAND = /^at (?:new Promise|(?:Function|Promise)\.withResolvers) \(<anonymous>\)/
 /** Classifies a promise by its creation stack. The first match wins. */
 const KINDS: readonly (readonly [RegExp, string])[] = [
@@ -40,7 +43,10 @@ const KINDS: readonly (readonly [RegExp, string])[] = [
 const COMPILED = fileURLToPath(new URL('../../', import.meta.url))
 const OWN: readonly string[] = [COMPILED, COMPILED.replace(/\/dist\/src\/$/, '/src/')]
 
-/** `who` returns the name of the process whose code runs, or undefined outside of the simulation. */
+/**
+ * Starts tracking pending promises. `who` returns the name of the currently running simulated process, or undefined
+ * outside the simulation.
+ */
 export function watchWaits(who: () => string | undefined): Waits {
   const pending = new Map<object, Made>()
   const { stackTraceLimit } = Error
@@ -76,7 +82,10 @@ function placeOf(from: (...args: never[]) => unknown): CallSite {
   return place
 }
 
-/** Undefined if the promise is not awaited, or itself awaits another. */
+/**
+ * Describes what a pending promise waits for, and where. Undefined if it is not awaited, or itself awaits another
+ * promise.
+ */
 function sentenceOf({ by, at, awaited }: Made): string | undefined {
   const frames = framesOf(at)
   if (awaited === undefined || !MADE_BY_HAND.test(frames[0] ?? '')) return undefined
@@ -93,19 +102,19 @@ function framesOf({ stack }: CallSite): readonly string[] {
   return frames.map((frame) => frame.trim()).filter((frame) => !frame.includes('node:internal/promise_hooks'))
 }
 
-/** Returns the first line of the user's own code, or of a library if there is none. */
+/** Returns the first stack frame in the user's own code, or else the first in a library. */
 function usersFrame(frames: readonly string[]): string | undefined {
   const foreign = frames.filter(isForeign)
   return foreign.find((frame) => !frame.includes('/node_modules/')) ?? foreign[0]
 }
 
-/** Returns whether a line of the stack belongs neither to Node.js nor to Skein. */
+/** Returns whether a stack frame belongs neither to Node.js nor to Skein. */
 function isForeign(frame: string): boolean {
   if (!/:\d+:\d+\)?$/.test(frame) || frame.includes('node:')) return false
   return !OWN.some((folder) => frame.includes(folder)) || /\.test\.[jt]s/.test(frame)
 }
 
-/** Returns the place, with the code on that line if the file can be read. */
+/** Formats a stack frame as `file:line`, plus that line's source code if the file can be read. */
 function lineIn(frame: string): string {
   const [, url = '', line = ''] = /((?:file:\/\/)?\/[^()]*?):(\d+):\d+\)?$/.exec(frame) ?? []
   if (url === '') return frame.replace(/^at /, '')

@@ -3,12 +3,12 @@ import crypto, { type KeyObject } from 'node:crypto'
 import type { Guest } from './guest.ts'
 import type { Replacer } from './monkey-patch.ts'
 
-/** `randomInt` draws a whole number below this one. */
+/** Exclusive upper bound of the 48-bit number that the simulated `crypto.randomInt` draws and scales to its range. */
 const RANDOM_INT_RANGE = 2 ** 48
 
 type Fillable = ArrayBufferView | ArrayBufferLike
 
-/** `length` is a number of bits. */
+/** Options of `crypto.generateKey`. `length` is in bits. */
 type KeyOptions = { readonly length: number }
 const BITS = 8
 
@@ -41,7 +41,7 @@ export function replaceRandom({ replace }: Replacer): void {
   )
   for (const holder of [crypto, crypto.webcrypto])
     replace(holder, 'randomUUID', (guest) => uuidOf(bytesOf(guest, 'randomUUID', 16)))
-  // The function of the same name in the module `crypto` calls this one.
+  // `getRandomValues` of `node:crypto` delegates to `webcrypto`, so this patch covers both.
   replace(crypto.webcrypto, 'getRandomValues', (guest, [target]: readonly [ArrayBufferView]) => fill(guest, target))
 }
 
@@ -58,7 +58,7 @@ function bytesOf(guest: Guest, what: string, count: number): Uint8Array {
   return guest.worldFor(`crypto.${what}()`).random.bytes(count)
 }
 
-/** `offset` and `size` count elements of `target`. */
+/** Fills `target` with seeded random bytes. `offset` and `size` count elements, not bytes. */
 function fill<Target extends Fillable>(guest: Guest, target: Target, offset = 0, size?: number): Target {
   const unit = 'BYTES_PER_ELEMENT' in target ? Number(target.BYTES_PER_ELEMENT) : 1
   const bytes = ArrayBuffer.isView(target)

@@ -22,15 +22,15 @@ import { replaceTimers } from './timers.ts'
 import { catchUncaught } from './uncaught.ts'
 
 export interface Redirect {
-  /** Runs `body` and all its asynchronous continuations as `guest`. */
+  /** Runs `body` and all its asynchronous continuations as the sandboxed process `guest`. */
   enter<T>(guest: Guest, body: () => T): T
-  /** Returns the guest whose code runs, or undefined outside of a simulation. */
+  /** Returns the sandboxed process whose code is running, or undefined outside a simulation. */
   guest(): Guest | undefined
   /** Runs `body` with the real clock, timers and so on. */
   leave<T>(body: () => T): T
 }
 
-/** Tracks the current guest: an `AsyncLocalStorage`, or the cheaper `createThreadsGuest`. */
+/** Tracks which sandboxed process is running: an `AsyncLocalStorage`, or the cheaper `createThreadsGuest`. */
 type GuestContext = Pick<AsyncLocalStorage<Guest | undefined>, 'getStore'> & {
   run<T>(guest: Guest | undefined, body: () => T): T
 }
@@ -59,7 +59,10 @@ export async function redirected<T>(body: (redirect: Redirect) => Promise<T>, is
   }
 }
 
-/** Allows one guest at a time, from the call of `body` until the promise that it returns has settled. */
+/**
+ * A cheap substitute for `AsyncLocalStorage`. It holds one sandboxed process at a time, from the call of `body` until
+ * its promise settles.
+ */
 function createThreadsGuest(): GuestContext {
   let present: Guest | undefined
   return {
@@ -102,7 +105,7 @@ function install(isAlone: boolean): Installed {
   const leave = <T>(body: () => T): T => context.run(undefined, body)
   const realClock = createRealClock()
   const clock = (): ReturnType<PresentClock> => inside()?.worldFor('a timer').clock ?? realClock
-  // Only Skein's own code runs alone, and it sets timers through its `World`.
+  // With `isAlone`, only Skein's own code runs, and it sets timers through its `World`, so none need intercepting.
   const earlier = isAlone ? undefined : interceptCapturedTimers(inside, clock)
   const replacer = createReplacer(inside)
   replaceClocks(replacer, inside)

@@ -1,4 +1,4 @@
-/** Runs a scenario once with one seed. Returns what happened, and what was wrong with it. */
+/** Runs a user's scenario once with one seed. Returns the run's statistics and its first problem, if any. */
 import { InvariantViolation } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
@@ -19,7 +19,10 @@ import { createScene, SCENARIO, type Scene } from './scene.ts'
 
 const LIMIT_MS = 3_600_000
 const LIMIT_EVENTS = 1_000_000
-/** Reading the real clock takes longer than a short turn, so it is read only once in this many turns. */
+/**
+ * Reading the real clock costs more than a short simulation step, so the real-time deadline is polled only once in this
+ * many steps.
+ */
 const TURNS_PER_CLOCK_READ = 100
 
 /** The options of `lab.simulate` that each run needs. */
@@ -50,7 +53,7 @@ export type Run = {
   readonly search?: string
 }
 
-/** Options of a run that its caller adds to the user's options. */
+/** Internal options for observing a simulation run, in addition to the user's options. */
 export type Watching = {
   /** Called with each event of the trace. */
   readonly onEvent?: (event: TraceEvent) => void
@@ -123,7 +126,7 @@ export async function runSeed<Result>(
     let result: Result | undefined
     within(SCENARIO, world, () => (result = scenario(scene)))
     const ended = await Promise.race([result, givenUp])
-    // Conditions are checked at the beginning of each step, so they are checked once more after the last one.
+    // The `always` invariants are checked before each simulation step, so check them once more after the last step.
     checkConditions()
     for (const [check, checker] of Object.entries(checks)) {
       if (broken !== undefined) return

@@ -35,7 +35,7 @@ export interface Process {
 
 export interface Scene extends ProcessWorld {
   readonly seed: number
-  /** Simulated milliseconds since the beginning. They do not depend on any machine's clock. */
+  /** Simulated milliseconds since the start of the simulation, unaffected by clock faults. */
   readonly nowMs: number
   /** Resolves when all faults are healed, after 10 simulated seconds, or at once without the `faults` option. */
   readonly mended: Promise<void>

@@ -6,9 +6,9 @@ import { hashOf, type ProgressFile } from './shrink-progress.ts'
 
 export type Search = {
   readonly run: Run
-  /** Runs the seed again with these faults. */
+  /** Reruns the failed simulation's seed with the given faults. */
   readonly again: (faults: Faults, isLate: () => boolean) => Promise<Run>
-  /** Returns true once the time for the search is over. */
+  /** Returns true once the real-time limit for shrinking has passed. */
   readonly isLate: () => boolean
   readonly seconds: number
   readonly notebook: ProgressFile

@@ -16,7 +16,7 @@ export type ShrinkProgress = {
 export interface ProgressFile {
   /** Undefined if there is no readable saved progress. */
   read(): ShrinkProgress | undefined
-  /** Returns false if the notes cannot be written. */
+  /** Saves the shrinking progress. Returns false if the file cannot be written. */
   write(notes: ShrinkProgress): boolean
 }
 

@@ -23,7 +23,7 @@ const REPEATABLE: ReadonlySet<string> = new Set(['rsa', 'ed25519', 'ed448'])
 
 export function replaceSignatures({ replace }: Replacer): void {
   const { sign, verify } = crypto
-  // Called after signing, when the key is known to be valid.
+  // Rejects a key whose signatures are randomized. Called after signing, when the key is known to be valid.
   const rejectRandomized = (guest: Guest, key: SigningKey): void => {
     const kind = kindOf(key)
     if (!REPEATABLE.has(kind)) guest.reject(`crypto.sign() by ${kind}`)
