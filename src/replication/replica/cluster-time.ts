@@ -11,13 +11,13 @@ export type Clocks = { readonly voters: number; readonly known: readonly number[
 
 export const NO_CLOCKS: Clocks = { voters: 1, known: [] }
 
-/** 1 January 2025. An earlier clock was never set, as on a machine without an RTC battery. */
+/** 1 January 2025. A wall clock that reads earlier was never set, as on a machine without an RTC battery. */
 const MIN_VALID_TIME_MS = 1_735_689_600_000
 const SLEW_RATE = 0.5
 
 /**
- * The median of the clocks, or undefined if fewer than a majority are known. Of two middle ones the nearer to `nearMs`
- * counts, so that one of two servers cannot move the time by itself.
+ * The median of the voters' wall clocks, or undefined if fewer than a majority are known. Of two middle ones the nearer
+ * to `nearMs` counts, so that one of two servers cannot move cluster time by itself.
  */
 export function medianOf({ voters, known }: Clocks, nearMs: number): number | undefined {
   const clocks = known.filter((clockMs) => clockMs >= MIN_VALID_TIME_MS).toSorted((a, b) => a - b)
@@ -33,13 +33,13 @@ export interface ClusterTime {
   now(nowMs: number, clocks: Clocks): number
   /** Returns the timestamp for a command appended now. Later commands never get a lower one. */
   take(nowMs: number, clocks: Clocks): number
-  /** Notes that a command with this time was applied. */
+  /** Records the timestamp of an applied command, below which cluster time never falls. */
   applied(timeMs: number, nowMs: number): void
 }
 
-/** `appliedMs` is the highest time that was applied, or 0. */
+/** `appliedMs` is the highest timestamp of any applied command, or 0. */
 export function createClusterTime(appliedMs: number, startMs: number): ClusterTime {
-  /** The highest time that was applied or taken, and when that was, by the monotonic clock. */
+  /** The highest cluster time applied or stamped on a command, and the monotonic clock at that moment. */
   let last = { timeMs: appliedMs, atMs: startMs }
 
   const exactly = (nowMs: number, clocks: Clocks): number => {
@@ -52,7 +52,7 @@ export function createClusterTime(appliedMs: number, startMs: number): ClusterTi
   return {
     now: (nowMs, clocks) => Math.floor(exactly(nowMs, clocks)),
     take(nowMs, clocks) {
-      // Keep the fraction, or rounding would stop the time under a rapid stream of commands.
+      // Keep fractions of a millisecond, or rounding would stop cluster time under a rapid stream of commands.
       last = { timeMs: exactly(nowMs, clocks), atMs: nowMs }
       return Math.floor(last.timeMs)
     },

@@ -13,7 +13,7 @@ import type { Operation } from './apply/operations.ts'
 import { recordKey } from './metadata-records.ts'
 import type { Answer } from './types.ts'
 
-/** Undefined if this cluster was not made to follow an etcd. */
+/** Loads the etcd mirroring state; undefined if this cluster was not created to mirror an etcd. */
 export function loadFollow(engine: EngineReader, space: SpaceId): FollowRecord | undefined {
   const stored = engine.get(recordKey(space, 'follow', EMPTY))
   if (stored === undefined) return undefined
@@ -41,7 +41,7 @@ export function firstFollow(space: SpaceId): { readonly key: Uint8Array; readonl
 export const isBeforeCutover = (record: FollowRecord | undefined): boolean =>
   record !== undefined && record.phase !== 'open'
 
-/** The error for clients before cutover from etcd, or undefined if the cluster is open. */
+/** The error returned to clients before cutover from etcd; undefined once the cluster serves clients. */
 export function checkClientsAllowed(record: FollowRecord | undefined): Failure | undefined {
   if (record === undefined || record.phase === 'open') return undefined
   const why = record.phase === 'cancelled' ? 'was to take the place of an etcd, and was given up' : 'follows an etcd'
@@ -76,7 +76,7 @@ const ALLOWED_FROM: Readonly<Record<FollowPhase, readonly FollowPhase[]>> = {
 
 type Following = { readonly store: MvccStore; follow: FollowRecord | undefined }
 
-/** Returns undefined if the time slice ran out mid-entry. */
+/** Applies an etcd mirroring command. Returns undefined if the time slice ran out before it completed. */
 export function applyFollow(
   state: Following,
   space: SpaceId,
@@ -101,7 +101,7 @@ export function applyFollow(
     if (applied?.ok !== true) return applied
     if (entry.type === 'news') remember({ ...follow, seen: Math.max(follow.seen, entry.seen), heardMs: timeMs })
   }
-  // An equal `turn` marks a retry of a phase change that is already applied.
+  // `turn` is a phase change's idempotency token: an equal one marks a retry that is already applied.
   if (entry.type === 'phase' && entry.turn !== follow.turn) {
     const problem = checkPhaseChange(follow, store.revision, entry)
     if (problem !== undefined) return err(problem)

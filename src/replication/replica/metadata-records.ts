@@ -1,8 +1,8 @@
 /**
  * A replica's metadata records, stored in the space's key interval so that snapshots include them: deduplication
- * windows (`window.ts`), client sessions (`sessions.ts`), term and configuration at the applied index, cluster time
- * (`cluster-time.ts`), members, users and roles, shard bounds and splits, etcd mirroring progress and, in the home group, the
- * catalogue.
+ * windows (`dedup-window.ts`), client sessions (`sessions.ts`), term and configuration at the applied index, cluster
+ * time (`cluster-time.ts`), members, users and roles, shard bounds and splits, etcd mirroring progress and, in the home
+ * group, the catalogue.
  */
 import type { SpaceId, Term } from '../../platform/base/index.ts'
 import {
@@ -48,22 +48,22 @@ const KIND = {
   authRole: 66,
   bounds: 80,
   cuts: 81,
-  /** Only backups have this kind: the catalogue's settings for the space. */
+  /** Record type that appears only in backups: the space's settings from the catalogue. */
   settings: 95,
-  /** Only backups have this kind: see snapshots/backup-compat.ts. */
+  /** Record type that appears only in backups, for compatibility between versions: see snapshots/backup-compat.ts. */
   later: 96,
 } as const
 
 export type RecordKind = keyof typeof KIND
 
-/** Returns the key of a record. With an empty `rest` it is the start of all records of this kind. */
+/** Returns the engine key of a metadata record. With an empty `rest` it is the first key of that record type. */
 export function recordKey(space: SpaceId, kind: RecordKind, rest: Uint8Array): Uint8Array {
   const key = startOf(space, kind, rest.length)
   key.set(rest, key.length - rest.length)
   return key
 }
 
-/** Key of a record identified by a number. */
+/** Engine key of a metadata record that is identified by a number. */
 export function numberKey(space: SpaceId, kind: RecordKind, number: number): Uint8Array {
   const key = startOf(space, kind, 8)
   writeU53(key, key.length - 8, number)
@@ -78,7 +78,7 @@ function startOf(space: SpaceId, kind: RecordKind, moreBytes: number): Uint8Arra
   return key
 }
 
-/** Returns the first key after all records of this kind. */
+/** Exclusive end of the key range of one type of metadata record. */
 export function recordEnd(space: SpaceId, kind: RecordKind): Uint8Array {
   return concatBytes([replicaPrefix(space), new Uint8Array([KIND[kind] + 1])])
 }
@@ -88,13 +88,13 @@ const KINDS: ReadonlyMap<number | undefined, RecordKind> = new Map(
   Object.entries(KIND).map(([kind, number]) => [number, kind as RecordKind]),
 )
 
-/** Returns the kind of a record, or undefined if the key is not one of a replica's own records. */
+/** Returns a metadata record's type from its engine key, or undefined for any other key. */
 export function kindOfRecord(key: Uint8Array): RecordKind | undefined {
   const at = ANY_SPACE.length
   return key[at - 1] === ANY_SPACE[at - 1] ? KINDS.get(key[at]) : undefined
 }
 
-/** The record key's suffix after its kind byte. */
+/** The part of a metadata record's key after its type byte. */
 export const recordKeySuffix = (key: Uint8Array): Uint8Array => key.subarray(ANY_SPACE.length + 1)
 
 /** Whether the record holds users, roles, or the user numbers that access keys refer to. */
@@ -115,11 +115,14 @@ export function readU64(bytes: Uint8Array, offset: number): bigint {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength).getBigUint64(offset)
 }
 
-/** The term of the last applied entry, and the configuration at it. */
+/** The Raft term and membership configuration at the last applied entry. */
 export type Position = {
   readonly term: Term
   readonly config: Config
-  /** The state came by snapshot and nothing has been applied since, so the log may not have been reset to it yet. */
+  /**
+   * True if a snapshot was installed and nothing applied since, so the Raft log may not have been reset to the snapshot
+   * yet.
+   */
   readonly restored: boolean
 }
 
@@ -133,7 +136,7 @@ export function positionKey(space: SpaceId): Uint8Array {
   return recordKey(space, 'position', NOTHING)
 }
 
-/** The format is: `restored` (u8), term (u64), configuration. */
+/** Encodes the applied term and Raft configuration: `restored` (u8), term (u64), configuration. */
 export function encodePosition(position: Position): Uint8Array {
   const flag = new Uint8Array([position.restored ? 1 : 0])
   return concatBytes([flag, u64(BigInt(position.term)), encodeConfig(position.config)])
@@ -146,7 +149,7 @@ export function decodePosition(bytes: Uint8Array): Position {
   return { restored: bytes[0] === 1, term: makeTerm(Number(readU64(bytes, 1))), config: config.value }
 }
 
-/** The feature level in a position record, possibly written by another version; 0 if unreadable. */
+/** The feature level in a stored Raft configuration, possibly written by another Skein version; 0 if unreadable. */
 export function levelInPosition(bytes: Uint8Array): number {
   const config = decodeConfig(bytes.subarray(9))
   return config.ok ? (config.value.level ?? 0) : 0

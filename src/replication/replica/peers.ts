@@ -56,7 +56,7 @@ export function onFrame(replica: ReplicaState, from: MemberId, frame: PeerFrame)
     case 'pastKnown':
     case 'pastEvents':
     case 'stopping':
-      // These frames belong to no group; the server handles them.
+      // These frame types are not addressed to a replica; the server handles them.
       return undefined
     default:
       return frame satisfies never
@@ -114,8 +114,8 @@ export function neededByFollowers(replica: ReplicaState, { progress }: RaftStatu
   let needed = neededForSnapshots(replica.snapshotSender)
   for (const peer of progress) {
     if (peer.id === replica.options.self || peer.state === 'snapshot' || !isReachable(replica, peer)) continue
-    // A follower in state `probe` may have received everything before `next` by snapshot. In the other states, entries
-    // after `match` may have to be sent again.
+    // A follower in Raft's `probe` state may have received everything before `next` by snapshot. In the other states,
+    // entries after `match` may have to be sent again.
     needed = Math.min(needed, peer.state === 'probe' ? peer.next - 1 : peer.match)
   }
   return needed

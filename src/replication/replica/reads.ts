@@ -21,9 +21,9 @@ const MAX_CONTEXTS = 2
 
 export interface Reads extends PendingRequests {
   size(): number
-  /** How many reads have failed since the start, for the metrics. */
+  /** Number of failed reads since the server started, for metrics. */
   failed(): number
-  /** Adds a read. With `index` (a lease read) it skips the ReadIndex round. */
+  /** Queues a linearizable read. With `index` (a lease read) it skips the ReadIndex round. */
   add(read: PendingRead, index?: LogIndex): Failure | undefined
   /**
    * Whether a ReadIndex request should be sent: new reads are waiting and a round is free, or a response is overdue.
@@ -36,11 +36,11 @@ export interface Reads extends PendingRequests {
   /** Records the confirmed read index of a context. Its reads complete once `index` is applied. */
   confirmed(context: number, index: LogIndex): void
   refused(context: number): void
-  /** Notes that `index` is applied, so that its reads can be answered. */
+  /** Records the applied index, so that reads whose read index it has reached can be answered. */
   applied(index: LogIndex): void
   /** Fails reads whose read index is beyond `last`, which a server with a full disk cannot reach. */
   rejectAfter(last: LogIndex, error: Failure): void
-  /** Answers up to `most` reads that are due. Returns whether there are more. */
+  /** Answers up to `most` reads whose read index is applied. Returns whether there are more. */
   release(most: number): boolean
 }
 
@@ -182,7 +182,8 @@ export function createReads(maxReads: number, retryAfterMs: number, space = 'def
       answer(unapplied, err(failure('timed-out', NOT_APPLIED)))
     },
     failWithoutLeader(error) {
-      // Confirmed reads wait only for this server to apply what it has.
+      // Fail only unconfirmed reads: those that have a read index need no leader, only for this server to apply up to
+      // it.
       answer(takeUnconfirmed(), err(error))
     },
     failAll(error) {

@@ -62,7 +62,7 @@ function persist(replica: ReplicaState, ready: Ready): void {
   if (replica.isClosed) return
   const { snapshot, entries, hardState } = ready
   const isEmpty = snapshot === undefined && entries.length === 0 && hardState === undefined
-  // Do not report an empty Ready as persisted: the core would take earlier, in-flight writes for durable.
+  // Do not report an empty Ready as persisted: the Raft core would take earlier, in-flight WAL writes for durable.
   if (isEmpty && ready.messagesAfterPersist.length === 0) return
   const write: Writable<LogWrite> = { group: replica.options.group }
   if (snapshot !== undefined) {
@@ -72,7 +72,8 @@ function persist(replica: ReplicaState, ready: Ready): void {
   if (hardState !== undefined) write.hardState = hardState
   const last = entries.at(-1) ?? snapshot
   replica.logWrites.begin()
-  // An empty append is a barrier: it completes after earlier Readies' writes, which these messages may depend on.
+  // An empty WAL append is a barrier: it completes after earlier Readies' writes, which `messagesAfterPersist` may
+  // depend on.
   replica.environment.log.append(isEmpty ? [] : [write], () => {
     if (replica.isClosed) return
     replica.logWrites.end()
@@ -90,7 +91,7 @@ export function send(replica: ReplicaState, message: RaftMessage): void {
   else replica.environment.transport.sendRaft(message.to, message)
 }
 
-/** Reads entries that a follower needs and that the core no longer has in memory. */
+/** Reads from the WAL the entries that a follower needs and that the Raft core no longer has in memory. */
 function readEntries(replica: ReplicaState, wanted: Ready['entriesWanted'][number]): void {
   const { logReads, world, options } = replica
   const { from, through, to, maxBytes } = wanted

@@ -9,9 +9,9 @@ import { encodeAuthRecord, encodeRoleRecord, encodeUserRecord } from '../../../p
 import { recordKey } from '../metadata-records.ts'
 import type { RangePermissions } from './permissions.ts'
 
-/** The user and the role with this name may do everything. */
+/** Name of the superuser and of the role that grants every permission. */
 export const ROOT = 'root'
-/** Names are part of the engine's keys, whose length is limited. */
+/** Maximum length of a user or role name, which is part of an engine key. */
 const MAX_NAME_BYTES = 256
 /** Maximum total size of a space's users and roles, because they are held in memory. */
 const MAX_BYTES = 4_194_304
@@ -20,10 +20,10 @@ export type AuthState = {
   readonly space: SpaceId
   readonly users: Map<string, UserRecord>
   readonly roles: Map<string, RoleRecord>
-  /** Cache of each user's permissions, cleared on every change. */
+  /** Cache of each user's merged permissions, cleared whenever users or roles change. */
   readonly rights: Map<string, RangePermissions>
   isEnabled: boolean
-  /** Increases with each change of users and roles. */
+  /** The auth revision, which increases with each change of users and roles. */
   revision: number
   /** Number of auth changes since the state was loaded. */
   changes: number
@@ -131,7 +131,9 @@ export const AUTH_CHANGES: Readonly<Record<AuthChange['type'], Change>> = {
   },
 }
 
-/** Must be called at the end of every successful change. */
+/**
+ * Persists the auth revision and clears the permission cache. Every successful change of users or roles must call it.
+ */
 function changed(auth: AuthState, writer: EngineWriter, isNewRevision = true): Result<void> {
   if (isNewRevision) auth.revision++
   auth.changes++
@@ -140,7 +142,10 @@ function changed(auth: AuthState, writer: EngineWriter, isNewRevision = true): R
   return ok()
 }
 
-/** Stores a record unless that would exceed `MAX_BYTES`. `before` is the size of the record it replaces. */
+/**
+ * Stores a user or role record unless the total would exceed `MAX_BYTES`. `before` is the size of the record it
+ * replaces.
+ */
 function put(auth: AuthState, writer: EngineWriter, key: Uint8Array, before: number, record: Uint8Array): boolean {
   const grown = record.length - before
   if (grown > 0 && auth.sizeBytes + grown > MAX_BYTES) return false
@@ -181,7 +186,7 @@ function reject(etcd: string, message: string): Result<never> {
   return err(failure('invalid-request', message, { etcd }))
 }
 
-/** etcd gives this error also to a call without credentials. */
+/** etcd's ErrUserEmpty, which etcd also returns for a request without credentials. */
 export const NO_USER_NAMED: Failure = failure('authentication-failed', 'the call names no user', {
   etcd: 'ErrUserEmpty',
 })

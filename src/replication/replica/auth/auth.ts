@@ -24,19 +24,19 @@ import { mergePermissions } from './permissions.ts'
 
 export interface Auth {
   readonly isEnabled: boolean
-  /** Increases with each change of users and roles. */
+  /** The auth revision, which increases with each change of users and roles. */
   readonly revision: number
-  /** Number of auth changes since this object was created. */
+  /** Number of changes to users and roles since they were loaded from the engine. */
   readonly changes: number
   user(name: string): UserRecord | undefined
   role(name: string): RoleRecord | undefined
-  /** Names are sorted by their bytes. */
+  /** User names, sorted bytewise. */
   userNames(): readonly string[]
   roleNames(): readonly string[]
   permissionsOf(user: UserRecord): RangePermissions
   /** The hash of root's password, which is empty if root has none. Undefined if authentication is not enabled. */
   rootPasswordHash(): string | undefined
-  /** Applies a change atomically or rejects it. Call inside the engine's `applyBatch`. */
+  /** Applies a change of users or roles atomically, or rejects it. Call inside the engine's `applyBatch`. */
   apply(change: AuthChange, writer: EngineWriter): Result<void>
 }
 

@@ -44,7 +44,8 @@ export function authorizeWrite(
       return authorizeRoot(state.auth, user)
     case 'restore':
       return operation.request.type === 'reserve' ? undefined : authorizeRoot(state.auth, user)
-    // Servers propose these themselves, or have already checked the caller's permissions.
+    // No permission check at apply time: servers propose these commands themselves, or have already authorized the
+    // caller.
     case 'leaseGrant':
     case 'leaseExpiry':
     case 'leaseCheckpoints':
@@ -165,7 +166,7 @@ function authorizePut(principal: Principal, { key, lease, prevKv }: PutRequest):
   )
 }
 
-/** Taking jobs reads and writes any key of the queue. */
+/** Dequeuing jobs needs read and write permission on all keys of the queue. */
 function authorizeTake(principal: Principal, { queue, lease }: TakeRequest): Failure | undefined {
   // '0' follows '/' in ASCII, so this range is the prefix `QUEUE/`.
   const keys = { key: concatBytes([queue, utf8('/')]), rangeEnd: concatBytes([queue, utf8('0')]) }

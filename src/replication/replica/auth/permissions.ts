@@ -9,7 +9,7 @@ import { PERMISSION_TYPE } from '../../../protocol/etcd/index.ts'
 /** The key range `[start, end)`; unbounded if `end` is undefined. */
 type KeyRange = { readonly start: Uint8Array; readonly end: Uint8Array | undefined }
 
-/** The ranges are sorted, and no two of them touch. */
+/** Sorted key ranges that neither overlap nor touch. */
 export type KeyRanges = readonly KeyRange[]
 
 export type RangePermissions = { readonly read: KeyRanges; readonly write: KeyRanges }
@@ -50,7 +50,7 @@ function endsBefore(a: KeyRange, b: KeyRange): boolean {
   return b.end === undefined || compareBytes(a.end, b.end) < 0
 }
 
-/** Returns the range that contains `key`, or undefined. */
+/** Binary search for the permitted key range that contains `key`; undefined if there is none. */
 export function rangeWith(ranges: KeyRanges, key: Uint8Array): KeyRange | undefined {
   let low = 0
   let high = ranges.length

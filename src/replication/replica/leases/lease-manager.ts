@@ -26,9 +26,11 @@ const MAX_CHECKPOINTS = 500
 const LOAD_PER_TURN = 2_000
 /** The most leases that one turn checks for expiry. */
 const MAX_SCANNED_PER_TURN = 2_000
-/** How long to wait after a failed proposal. */
+/** Delay before the leader retries after a failed lease proposal. */
 const RETRY_MS = 500
-/** Maximum renewals of one lease waiting on a log entry. Beyond that the oldest is rejected; its sender retries. */
+/**
+ * Maximum keep-alives of one lease that wait for a log entry to commit. Beyond that the oldest is rejected and retried.
+ */
 export const MAX_WAITING = 64
 /** Timeout for confirming leadership before answering lease requests. The sender has its own deadline. */
 const CONFIRM_MS = 5_000
@@ -65,7 +67,7 @@ export interface LeaseManager extends PendingRequests {
   ): void
   onAsks(from: MemberId, frame: Extract<PeerFrame, { type: 'leaseAsks' }>): void
   onAnswers(frame: Extract<PeerFrame, { type: 'leaseAnswers' }>): void
-  /** Resets leader state and resends pending lease requests. Call when the leader or term changes. */
+  /** Drops the leader's lease state and resends pending lease requests. Call when the leader or term changes. */
   onLeadership(): void
   /** Resends lease requests that may have been lost on the way to the leader. */
   rewind(): void
@@ -84,12 +86,15 @@ export interface LeaseManager extends PendingRequests {
 type LeadingLeases = {
   readonly term: Term
   readonly lessor: Lessor
-  /** Where loading of stored leases resumes next turn. Undefined once all are loaded. */
+  /** The lease id after which a new leader continues loading stored leases. Undefined once all are loaded. */
   loadFrom: { readonly after: bigint | undefined } | undefined
   isExpiring: boolean
   isCheckpointing: boolean
   retryMs: number
-  /** Renewals waiting for their lease's checkpoint to be cleared. The ids in `toClear` are not yet proposed. */
+  /**
+   * Keep-alives waiting for their lease's TTL checkpoint to be cleared. Clearing is not yet proposed for the ids in
+   * `toClear`.
+   */
   readonly clearing: Map<bigint, ((answer: LeaseReply) => void)[]>
   toClear: bigint[]
   /** Renewals of expired leases, which are answered once the lease is revoked. */
@@ -102,7 +107,7 @@ const UNKNOWN: LeaseReply = { knowledge: 'unknown', grantedTtl: 0, remainingMs: 
 const REFUSED: LeaseReply = { knowledge: 'refused', grantedTtl: 0, remainingMs: 0 }
 
 type ManagerState = LeaseManagerEnvironment & {
-  /** Undefined while another server leads. */
+  /** Lease expiry state; undefined unless this server is the leader. */
   leading: LeadingLeases | undefined
 }
 
@@ -123,7 +128,7 @@ export function createLeaseManager(environment: LeaseManagerEnvironment): LeaseM
     onAsks(from, frame) {
       const { incarnation } = frame
       answerAll(manager, frame.asks, (answers) => {
-        // If the response is lost, the member retries.
+        // If the response is lost, the follower resends its lease requests.
         transport.sendControl(from, { type: 'leaseAnswers', group, incarnation, answers })
       })
     },
@@ -210,7 +215,7 @@ function resign(manager: ManagerState): void {
   for (const waiting of [...clearing.values(), ...ending.values()]) for (const respond of waiting) respond(REFUSED)
 }
 
-/** Loads the next batch of stored leases into the lessor. */
+/** Loads the next batch of stored leases into the leader's expiry tracking. */
 function load(manager: ManagerState, of: LeadingLeases): void {
   if (of.loadFrom === undefined) return
   let { after } = of.loadFrom
@@ -223,7 +228,7 @@ function load(manager: ManagerState, of: LeadingLeases): void {
   if (mayBeMore) manager.wake()
 }
 
-/** Loads a lease on demand if it is requested before its batch is loaded. */
+/** Loads a lease on demand, if a request for it arrives while a new leader is still loading leases. */
 function ensureLoaded(manager: ManagerState, of: LeadingLeases, id: bigint, nowMs: number): void {
   if (of.loadFrom === undefined || of.lessor.find(id) !== undefined) return
   const lease = manager.store().leases.get(id)
@@ -240,7 +245,7 @@ function timesOf(manager: ManagerState, of: LeadingLeases, id: bigint): LeaseRep
   }
 }
 
-/** Queues a renewal under its lease id. Returns whether it is the first in that queue. */
+/** Adds a keep-alive to those waiting on its lease. Returns whether it is the first. */
 function waitIn(
   waiting: Map<bigint, ((answer: LeaseReply) => void)[]>,
   id: bigint,
@@ -293,7 +298,7 @@ function answerAll(
   manager.confirm(manager.now() + CONFIRM_MS, (confirmed) => {
     const at = manager.leading
     if (!confirmed.ok || at === undefined) return respond(asked.map(({ number }) => ({ number, ...REFUSED })))
-    // Answers that are known at once are sent in one frame.
+    // Lease responses that are available immediately are batched into one frame.
     let together: LeaseAnswer[] | undefined = []
     for (const ask of asked) {
       answerRequest(manager, at, ask, (answer) => {
@@ -306,7 +311,7 @@ function answerAll(
   })
 }
 
-/** Proposes as the leader of this term. If the term ends first, `done` is never called. */
+/** Proposes a lease expiry or checkpoint as leader. If the term ends first, `done` is never called. */
 function propose(
   manager: ManagerState,
   of: LeadingLeases,
@@ -356,10 +361,10 @@ function checkpoint(manager: ManagerState, of: LeadingLeases): void {
   })
 }
 
-/** Proposes clearing lease checkpoints, so that the waiting renewals can be acknowledged. */
+/** Proposes clearing leases' TTL checkpoints, so that the keep-alives waiting for that can be acknowledged. */
 function clear(manager: ManagerState, of: LeadingLeases): void {
   const ids = of.toClear
-  // Wait for any checkpoint in flight: it could land after this entry and restore the remaining TTL.
+  // Wait for any TTL checkpoint in flight: it could commit after the clearing entry and undo it.
   if (ids.length === 0 || of.isCheckpointing) return
   of.toClear = []
   const checkpoints = ids.map((id) => ({ id, remaining: 0 }))

@@ -45,7 +45,10 @@ export function createLeaseRequests(retryAfterMs: number): LeaseRequests {
   let waiting: PendingLeaseRequest[] = []
   let paused: PendingLeaseRequest[] = []
   let next = 1
-  /** Both are lower bounds: the requests that set them may have been answered since. */
+  /**
+   * The earliest deadline and send time of pending lease requests. Lower bounds: those requests may have been answered
+   * since.
+   */
   let nextDeadline = Number.POSITIVE_INFINITY
   let oldestSent = Number.POSITIVE_INFINITY
 

@@ -17,7 +17,7 @@ const MS_PER_SECOND = 1_000
 
 type Entry = {
   readonly ttl: number
-  /** Remaining TTL in seconds that may have been checkpointed; 0 if none. */
+  /** The lease's remaining TTL in seconds, as last checkpointed to the log (or proposed); 0 if none. */
   remaining: number
   expiryMs: number
   /** When the lease was last renewed, or granted. */
@@ -30,19 +30,18 @@ type Entry = {
 }
 
 /**
- * `wait`: the lease has expired and is about to be revoked. `clear`: renewed, but its checkpoint must be cleared before
- * acknowledging, or a new leader would expire it early.
+ * Outcome of a keep-alive. `wait`: the lease has expired and is about to be revoked. `clear`: renewed, but its TTL
+ * checkpoint must be cleared before acknowledging, or a new leader would expire it early.
  */
 export type Renewal = 'renewed' | 'unknown' | 'wait' | 'clear'
 
 export interface Lessor {
   size(): number
-  /** Adds a stored lease. A lease that is known already stays as it is. */
+  /** Starts tracking the expiry of a stored lease, unless it is tracked already. */
   add(lease: Lease, nowMs: number): void
   /** Updates expiry tracking after the store changes a lease. */
   onChange(change: LeaseChange, nowMs: number): void
   renew(id: bigint, nowMs: number): Renewal
-  /** Undefined if there is no such lease. */
   find(id: bigint): { readonly ttl: number; readonly expiryMs: number } | undefined
   /** The earliest time at which a lease may have expired, or needs a checkpoint. */
   nextExpiry(): number
@@ -55,7 +54,8 @@ export interface Lessor {
   /** Offers the lease to `takeExpired` again after this time, because its revocation may have failed. */
   retry(id: bigint, atMs: number): void
   /**
-   * Returns up to `most` long, recently unrenewed leases to checkpoint. Leases that are kept alive need no log entries.
+   * Returns up to `most` long, idle leases whose remaining TTL should be checkpointed. Leases kept alive need no log
+   * entries.
    */
   takeCheckpoints(
     nowMs: number,
@@ -65,7 +65,7 @@ export interface Lessor {
   ): readonly LeaseCheckpoint[]
 }
 
-/** Make one for each term in which this server leads, after it has applied all entries of earlier terms. */
+/** Create one lessor per term as leader, after applying all entries of earlier terms. */
 export function createLessor(extendMs: number): Lessor {
   const entries = new Map<bigint, Entry>()
   const expiries = createDeadlines()
@@ -102,7 +102,7 @@ export function createLessor(extendMs: number): Lessor {
           return
         }
         case 'revoked':
-          // The revoked lease's queued deadlines are skipped when they fire.
+          // The revoked lease's deadlines stay in the expiry heap and are skipped when due.
           entries.delete(change.id)
           return
         default:
@@ -149,7 +149,7 @@ export function createLessor(extendMs: number): Lessor {
         const isIdle = nowMs - entry.renewedMs >= CHECKPOINT_INTERVAL_MS
         const remaining = Math.ceil((entry.expiryMs - nowMs) / MS_PER_SECOND)
         if (isIdle && remaining < entry.ttl && !mayNot(id)) {
-          // Assume that the checkpoint is logged: a proposal may commit even if it appears to fail.
+          // Assume that the TTL checkpoint reaches the log: a proposal may commit even if it appears to fail.
           entry.remaining = remaining
           taken.push({ id, remaining })
         }

@@ -53,7 +53,7 @@ export function openAlarms(engine: EngineReader, space: SpaceId): Alarms {
           alarms = alarms.filter((one) => !same.includes(one))
           return encodeAlarmResponse({ alarms: same })
         default:
-          // etcd ignores an action that it does not know.
+          // Unknown alarm actions are ignored, as in etcd.
           return encodeAlarmResponse({ alarms: [] })
       }
     },
@@ -85,8 +85,8 @@ const ALWAYS_ALLOWED: ReadonlySet<Operation['type']> = new Set([
   'cut',
 ])
 /**
- * Split steps that alarms do block: if replicas diverge the child may get wrong data, so no split starts or cuts over,
- * and the parent keeps the keys it handed off.
+ * Shard split steps that alarms do block: if replicas diverge the child shard may get wrong data, so no split starts or
+ * cuts over, and the parent keeps the keys it handed off.
  */
 const BLOCKED_SPLIT_STEPS: ReadonlySet<SplitEntry['type']> = new Set(['begin', 'give', 'discard'])
 

@@ -14,7 +14,7 @@ export type ConsistencyHost = {
   readonly tasks: Tasks | undefined
   readonly transport: Pick<Transport, 'sendControl'>
   readonly store: () => MvccStore
-  /** The keys and revisions that a hash may cover after a shard split; undefined for all. */
+  /** The keys and revisions that a consistency hash may cover after a shard split; undefined for all. */
   readonly scope: () => HashScope | undefined
   readonly leads: () => boolean
   readonly config: () => Config

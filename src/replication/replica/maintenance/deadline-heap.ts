@@ -5,7 +5,7 @@
 
 export interface Deadlines {
   size(): number
-  /** Infinity if the heap is empty. */
+  /** The earliest deadline, or Infinity if the heap is empty. */
   next(): number
   add(atMs: number, id: bigint): void
   /** Removes and returns the id that is due next. The heap must not be empty. */

@@ -1,4 +1,4 @@
-/** Detects a stalled disk, so that its leader can transfer leadership. */
+/** Detects a stalled disk, so that a Raft leader running on it can transfer leadership. */
 import type { Clock } from '../../../platform/world/index.ts'
 
 /** Tracks in-flight disk operations of one kind, such as WAL writes. */
@@ -6,13 +6,13 @@ export interface DiskStalls {
   begin(): void
   end(): void
   readonly areUnderWay: boolean
-  /** Whether operations are in flight and none has completed within the limit. */
+  /** Whether disk operations are in flight and none has completed within `limitMs`. */
   isStalled(): boolean
 }
 
 export function createDiskStalls(clock: Clock, limitMs: number): DiskStalls {
   let underWay = 0
-  /** When an operation last completed, or the first one started. */
+  /** When a disk operation last completed, or one started on an idle disk. */
   let movedMs = 0
   return {
     begin() {

@@ -7,7 +7,7 @@ import { err, failure, workSlice } from '../../../platform/base/index.ts'
 import type { HashCursor, HashKind, HashScope, KeysHash, MvccStore } from '../../../storage/mvcc/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 
-/** How long one turn may spend on hashing. */
+/** Time budget for hashing keys in one event loop turn. */
 const SLICE = { maxMs: 4, maxSteps: 8 } as const
 const RECORDS_PER_STEP = 250
 /** Maximum queued hash requests; more are rejected. */

@@ -14,7 +14,7 @@ const SPACING_FRACTION = 1 / 8
 type CompactionPoint = { readonly index: LogIndex; readonly term: Entry['term']; readonly config: Config }
 
 export type CompactionLimits = {
-  /** The engine's durable index. */
+  /** The applied index up to which the engine's state is durable. */
   readonly durableIndex: number
   /** Followers still need the entries after this index. */
   readonly neededFrom: number
@@ -27,13 +27,13 @@ export interface LogCompaction {
   onApplied(place: CompactionPoint, sizeBytes: number): void
   /** Drops all compaction candidates after a snapshot install. */
   clear(): void
-  /** The best index at which to compact the log now; undefined if that would free too little. */
+  /** The best index at which to compact the Raft log now; undefined if that would free too little. */
   take(limits: CompactionLimits): LogBase | undefined
 }
 
 export function createLogCompaction(options: Pick<ReplicaOptions, 'keepEntries' | 'maxHeldLogBytes'>): LogCompaction {
   const { keepEntries, maxHeldLogBytes } = options
-  /** Compaction candidates, oldest first. */
+  /** Log positions at which the Raft log could be compacted, oldest first. */
   let places: CompactionPoint[] = []
   let bytesSinceLast = 0
 

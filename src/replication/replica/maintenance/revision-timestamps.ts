@@ -20,7 +20,10 @@ export type RevisionTimestampsContext = {
 }
 
 export interface RevisionTimestamps {
-  /** `leads` is the term in which this server leads, or undefined until everything from before that term is applied. */
+  /**
+   * Proposes a timestamp if due. `leads` is this server's term as leader, or undefined until all earlier terms are
+   * applied.
+   */
   turn(leads: Term | undefined): void
   close(): void
 }
@@ -54,8 +57,8 @@ export function createRevisionTimestamps({
     turn(leads) {
       term = leads
       if (leads === undefined || timer !== undefined || isUnderWay || !isMissing()) return
-      // Propose the first timestamp at once: only later revisions get a time. After a rejection wait for the timer, or
-      // a leader with a hung disk would retry in a tight loop.
+      // Propose a space's first timestamp at once: only later revisions get a time. After a rejection wait for the
+      // timer, or a leader with a hung disk would retry in a tight loop.
       if (store().notes.newest === undefined && !hasFailed) return note()
       timer = clock.setTimer(NOTE_EVERY_MS, () => {
         timer = undefined

@@ -11,18 +11,21 @@ import type { MvccStore } from '../../../storage/mvcc/index.ts'
 import type { Timer, World } from '../../../platform/world/index.ts'
 import type { ReplicaOptions } from '../types.ts'
 
-/** How many records are examined between two readings of the clock. */
+/** Records that version garbage collection examines between two clock readings. */
 const RECORDS_PER_STEP = 250
-/** Slices are short, because writes wait while one runs. */
+/** Garbage collection runs in short time slices, because writes wait while one runs. */
 const SLICE = { maxMs: 2, maxSteps: 4 } as const
 /**
- * For this long after a write, removal is throttled: each slice is followed by a pause proportional to its duration.
+ * For this long after a write, garbage collection is throttled: it pauses in proportion to each time slice's duration.
  */
 const CLIENTS_WRITE_MS = 100
 const PAUSE_FACTOR = 6
-/** Maximum pause between removal slices, so that removal finishes even on an overloaded machine. */
+/** Maximum pause between garbage collection slices, so that collection finishes even on an overloaded machine. */
 const MAX_PAUSE_MS = 25
-/** Prevents starvation: one removal slice runs after this many apply slices, even if more entries wait. */
+/**
+ * Prevents starvation: garbage collection gets one time slice after this many spent applying entries, even if more
+ * wait.
+ */
 const SLICES_OF_ENTRIES = 8
 
 export type VersionGcContext = {
@@ -33,18 +36,20 @@ export type VersionGcContext = {
   readonly appliedIndex: () => LogIndex
   /** Whether lagging watchers still need old versions; true only briefly. */
   readonly isNeeded: () => boolean
-  /** Whether a shard split needs old versions kept. Applying the end of the split triggers another turn. */
+  /**
+   * Whether a shard split needs old key versions kept. Garbage collection resumes once the end of the split is applied.
+   */
   readonly isHeld: () => boolean
-  /** Schedules another turn. */
+  /** Schedules another iteration of the replica's loop. */
   readonly wake: () => void
 }
 
 export interface VersionGcScheduler {
-  /** Throttles removal in favour of clients. Call when entries are applied. */
+  /** Throttles garbage collection in favour of client writes. Call when log entries are applied. */
   onWrite(): void
-  /** Whether removal is due a time slice even though entries are waiting. */
+  /** Whether garbage collection is due a time slice even though committed entries are waiting. */
   isDue(): boolean
-  /** Removes some versions, unless removal is pausing. Asks for another turn if more are left. */
+  /** Removes compacted key versions for one time slice, unless throttled. Schedules another turn if more are left. */
   slice(): void
   /** Calls back once the versions compacted at `revision` are durably removed, or when the replica closes. */
   whenRemoved(revision: number, callback: () => void): void

@@ -8,7 +8,7 @@ import type { Clock } from '../../../platform/world/index.ts'
 /** Why an alarm blocks writes: the quota is exceeded, or a replica is corrupt. */
 export type WriteBlockReason = 'quota' | 'damage'
 
-/** A change in write availability. Times are monotonic. */
+/** A change in whether a Raft group can commit writes. Times are on the monotonic clock. */
 export type WriteAvailabilityEvent =
   /** The leader's first entry of this term is committed and applied. */
   | { readonly type: 'leads'; readonly term: Term }
@@ -30,7 +30,10 @@ export type Leading = {
 }
 
 export interface Writability {
-  /** Call it at the end of each turn in which the replica leads and has applied an entry of its term. */
+  /**
+   * Updates write availability. Call at the end of each turn in which the replica leads and has applied an entry of its
+   * term.
+   */
   turn(leading: Leading): void
   /** Call when leadership ends. `ledUntilMs` is when a quorum last responded. */
   ended(ledUntilMs: number): void
@@ -70,7 +73,7 @@ export function createWritability(
         const limitMs = isWaiting ? STALL_MS : Math.max(STALL_MS, MISSED_BEATS * beatMs)
         if (!isStalled && nowMs - movedMs >= limitMs) stall(term, rejection)
         isWaiting = appliedIndex < lastIndex || isFull || rejection !== undefined
-        // Deletes still commit under an alarm, but that does not end the outage.
+        // Deletes still commit under an alarm, but that does not end the write outage.
         if (isWaiting && (rejection !== undefined || appliedIndex === applied)) return
         if (isStalled) report({ type: 'goes-on', term })
         isStalled = false

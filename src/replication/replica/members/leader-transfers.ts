@@ -5,7 +5,10 @@ import type { PendingRequests } from '../proposals/pending-requests.ts'
 
 export interface Transfers extends PendingRequests {
   add(to: MemberId, deadlineMs: number, done: (result: Result<void>) => void): void
-  /** Settles pending transfers after a leader change: success if the target leads, failure if a third server does. */
+  /**
+   * Settles pending leader transfers after a leader change: success if the target leads, failure if a third server
+   * does.
+   */
   leaderIs(self: MemberId, leader: MemberId | undefined): void
 }
 

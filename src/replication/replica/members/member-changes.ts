@@ -26,7 +26,7 @@ import type { PendingRequests } from '../proposals/pending-requests.ts'
 
 /** Interval for checking whether a joining member has caught up, as a fraction of the election timeout. */
 const JOIN_CHECK_FRACTION = 1 / 4
-/** A waiting command is forgotten if it is not proposed again for this many election timeouts. */
+/** A waiting membership change is forgotten after this many election timeouts. */
 const FORGET_TIMEOUTS = 10
 /** Election timeouts for which raising the feature level waits for members that have not connected yet. */
 const HEAR_TIMEOUTS = 5
@@ -44,13 +44,15 @@ export type MemberChangesContext = {
   readonly isSpaceGroup: boolean
   readonly mayHaveFiles: NonNullable<ReplicaEnvironment['mayHaveFiles']>
   readonly step: (input: RaftInput) => Result<Proposed | undefined>
-  /** Proposes a change of this server's own. `done` is called once its outcome is known, whatever it is. */
+  /** Proposes a membership change initiated by the leader itself. `done` is called on success or failure. */
   readonly proposeOwn: (change: Uint8Array, deadlineMs: number, done: () => void) => void
 }
 
 /** The leader's membership logic. `nextDeadline` is the next check for a joining member to promote. */
 export interface MemberChanges extends PendingRequests {
-  /** After `config-change-refused`, or a failure about the leader, the same command can be proposed again later. */
+  /**
+   * Validates and proposes a membership change. It may be retried after `config-change-refused` or a leadership error.
+   */
   propose(command: Uint8Array): Result<Proposed | undefined>
   onLeadership(isLeader: boolean, nowMs: number): void
   /** Rejects a catalogue change that places a new replica on a departing server. The sender must choose again. */
@@ -75,7 +77,7 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
   /** When each membership command that is waiting on other members was first requested. */
   const waiting = new Map<string, number>()
 
-  /** A member that was not heard since `sinceMs` does not count as healthy. */
+  /** The leader's view of member health. A member that has not responded since `sinceMs` counts as down. */
   const healthOf = (status: RaftStatus, sinceMs = now() - electionTimeoutMs): Health => {
     const progress = new Map(status.progress.map((peer) => [peer.id, peer]))
     return {
@@ -102,11 +104,14 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
     return askedMs
   }
 
-  /** Whether waiting may help: every member supports `level` or has not reported yet, as just after cluster start. */
+  /**
+   * Whether a feature level raise should wait: every member supports `level` or has not reported yet, as after cluster
+   * start.
+   */
   const mayBeHeard = ({ config }: RaftStatus, level: number): boolean =>
     membersOf(config).every((id) => id === self || (context.levelOf(id) ?? 0) >= level || !context.hasReportedLevel(id))
 
-  /** Whether all entries in this leader's log that may place replicas are applied. */
+  /** Whether this leader has applied every catalogue change in its log, and so knows where all replicas are placed. */
   const knowsCatalogue = (): boolean =>
     applier.appliedTerm === raft.status().term && applier.appliedIndex >= lastCatalogueIndex
 

@@ -21,11 +21,11 @@ const READY_FRACTION = 0.9
 
 export type KnownMembers = {
   readonly records: ReadonlyMap<MemberId, MemberRecord>
-  /** Ids of removed members, which are never used again. */
+  /** Ids of removed members; a member id is never reused. */
   readonly removed: ReadonlySet<MemberId>
 }
 
-/** What the leader knows about the group's members at this moment. */
+/** The leader's current view of the Raft configuration and of each member's health. */
 export type Health = {
   readonly self: MemberId
   readonly config: Config
@@ -47,7 +47,9 @@ const majorityOf = (count: number): number => Math.floor(count / 2) + 1
 const without = (ids: readonly MemberId[], id: MemberId | undefined): readonly MemberId[] =>
   ids.filter((one) => one !== id)
 
-/** Returns the configuration that the change makes. The failures are the codes about members in platform/base/failure.ts. */
+/**
+ * Validates a membership change and returns the resulting Raft configuration. Error codes: platform/base/failure.ts.
+ */
 export function planChange(change: MemberChange, known: KnownMembers, health: Health): Result<ConfigChange> {
   const { voters, learners } = health.config
   const same: ConfigChange = { voters, learners }
@@ -62,8 +64,7 @@ export function planChange(change: MemberChange, known: KnownMembers, health: He
   }
   const { id } = change
   const record = known.records.get(id)
-  // The replica is removed before it was added. Record its id as removed: a delayed proposal to add it may still
-  // arrive.
+  // Removal of a replica that was never added. Record its id as removed: a delayed proposal to add it may still arrive.
   if (change.type === 'remove' && record === undefined && health.isOfCopies && !known.removed.has(id)) return ok(same)
   if (record === undefined || !isMember(health.config, id))
     return err(failure('member-not-found', `there is no member ${hex(id)}`))
@@ -87,7 +88,7 @@ export function planChange(change: MemberChange, known: KnownMembers, health: He
   }
 }
 
-/** A step that the leader takes on its own for a joining or leaving member. */
+/** A membership change that the leader makes automatically for a joining or leaving member. */
 export type MemberStep =
   | { readonly type: 'propose'; readonly change: Extract<MemberChange, { type: 'promote' | 'remove' }> }
   /** Changes only the Raft voters, not the member list. */
@@ -105,14 +106,14 @@ export function nextMemberStep(known: KnownMembers, health: Health): MemberStep 
   return undefined
 }
 
-/** Whether this member's replacement already has its vote, so that it leaves once drained. */
+/** Whether this member's replacement has already become a voter in its place, so that it is removed once drained. */
 export function isLeaving(id: MemberId, { records }: Pick<KnownMembers, 'records'>, config: Config): boolean {
   if (records.get(id)?.leaves === true) return true
   for (const [successor, { replaces }] of records) if (replaces === id && config.voters.includes(successor)) return true
   return false
 }
 
-/** Whether the quorum rules forbid removing this member. A follower can evaluate this too, from its own view. */
+/** Whether removing this member would endanger the quorum. A follower can evaluate this too, from its own view. */
 export function isRemovalRejected(
   id: MemberId,
   members: readonly { readonly id: MemberId; readonly name: string }[],
@@ -160,7 +161,7 @@ function checkAdd(
   return checkGrowth(known, health)
 }
 
-/** A pending replacement cannot itself be replaced, or the original member would keep its vote for ever. */
+/** A member that is still replacing another cannot itself be replaced, or the original would stay a voter for ever. */
 function checkReplaceable(successor: MemberId, known: KnownMembers, config: Config): Result<never> | undefined {
   const first = known.records.get(successor)?.replaces
   if (first === undefined) return undefined
@@ -173,8 +174,8 @@ function checkReplaceable(successor: MemberId, known: KnownMembers, config: Conf
 }
 
 /**
- * Below feature level `leaves`, only the replacement's record marks a member as leaving, so the replacement must stay
- * until that member is gone.
+ * Before the feature level `leaves`, a replaced member is marked as leaving only in its replacement's record, so the
+ * replacement must stay until that member is gone.
  */
 function checkPredecessorLeft(
   successor: MemberId,
@@ -188,8 +189,8 @@ function checkPredecessorLeft(
 }
 
 /**
- * Applies the rules of etcd's IsReadyToAddVotingMember and isConnectedFullySince. A joining member counts as a future
- * voter.
+ * Whether a voter may be added, by etcd's IsReadyToAddVotingMember and isConnectedFullySince. Joining members count as
+ * voters.
  */
 function checkGrowth({ records }: KnownMembers, { config, isActive, isOfCopies }: Health): Result<never> | undefined {
   const voting = [...records].filter(([id, record]) => record.joining || config.voters.includes(id))
@@ -198,14 +199,14 @@ function checkGrowth({ records }: KnownMembers, { config, isActive, isOfCopies }
   if (!isAlone && started < majorityOf(voting.length + 1))
     return err(failure('not-enough-started', `${started} of ${voting.length} members have started`))
   const silent = config.voters.filter((id) => !isActive(id))
-  // The cluster replaces unreachable replicas automatically, so adding is allowed. Promotion still needs a quorum.
+  // A space's group may add a replica while another is unreachable: that is how it gets replaced. Promotion still needs
+  // a quorum.
   if (silent.length === 0 || isOfCopies) return undefined
   return err(failure('unhealthy-cluster', `${silent.map(hex).join(', ')} does not answer: replace it rather than add`))
 }
 
 /**
- * Applies the rule of etcd's IsReadyToRemoveVotingMember. In addition, a majority of the remaining voters must be
- * healthy.
+ * Whether a voter may be removed, by etcd's IsReadyToRemoveVotingMember. Also, most remaining voters must be healthy.
  */
 function checkRemove(
   id: MemberId,
@@ -215,7 +216,8 @@ function checkRemove(
   const { config, isActive } = health
   if (!config.voters.includes(id)) return undefined
   const staying = without(config.voters, id)
-  // Replicas have no names to show that they started, but a voting replica has: it had to catch up.
+  // Servers publish a name once started; a space's replicas do not. A voting replica counts as started: it had to catch
+  // up.
   const started = health.isOfCopies ? staying.length : staying.filter((one) => records.get(one)?.name !== '').length
   if (staying.length === 0) return err(failure('not-enough-started', 'the last voter cannot be removed'))
   if (started < majorityOf(staying.length))
@@ -282,8 +284,8 @@ function promote(id: MemberId, record: MemberRecord, known: KnownMembers, health
 }
 
 /**
- * Below feature level `leaves`, no record can mark a member as leaving. So only the vote moves, and the replacement
- * stays `joining` until the old member has left.
+ * Before the feature level `leaves`, a member record cannot be marked as leaving. So only the Raft voters change, and
+ * the replacement stays `joining` until the replaced member has left.
  */
 function takeVote(id: MemberId, record: MemberRecord, health: Health): ConfigChange | undefined {
   const { config } = health
@@ -297,7 +299,10 @@ function takeVote(id: MemberId, record: MemberRecord, health: Health): ConfigCha
 
 const knowsLeaves = ({ level = 0 }: Config): boolean => level >= LEVELS.leaves
 
-/** A sole voter gives up its vote last: moving it earlier would make the cluster depend on two servers for no gain. */
+/**
+ * A sole voter that is being replaced keeps its vote until drained: otherwise the cluster would depend on two servers
+ * for no gain.
+ */
 const isOnlyVoter = (id: MemberId, { voters }: Config): boolean => voters.length === 1 && voters[0] === id
 
 function afterPromotion(id: MemberId, { replaces }: MemberRecord, { voters, learners }: Config): ConfigChange {

@@ -21,25 +21,28 @@ export type MemberRole = 'voter' | 'learner' | 'joining' | 'leaving'
 export type MemberView = MemberRecord & {
   readonly id: MemberId
   readonly role: MemberRole
-  /** Whether a replacement has taken this member's vote. It leaves once it holds no replicas or objects. */
+  /**
+   * Whether a replacement has become a voter in this member's place. The member is removed once it holds no replicas or
+   * objects.
+   */
   readonly leaves: boolean
 }
 
-/** Immutable: each change creates a new object. */
+/** The cluster's members, removed ids and feature level. Immutable: each change creates a new object. */
 export type Membership = {
   readonly members: readonly MemberView[]
   readonly removed: ReadonlySet<MemberId>
-  /** The cluster feature level: see base/feature-levels.ts. */
+  /** The cluster feature level: see platform/base/feature-levels.ts. */
   readonly level: number
 }
 
 export interface Members extends KnownMembers {
   readonly membership: Membership
   /**
-   * Applies a configuration entry and returns the response. `change` is undefined if only the configuration changes.
+   * Applies a Raft configuration entry and returns etcd's response. `change` is undefined if no member record changes.
    */
   apply(change: MemberChange | undefined, config: Config, writer: EngineWriter): Uint8Array
-  /** Loads everything from the engine, at the start and after a snapshot has replaced the state. */
+  /** Loads the members and removed ids from the engine, at startup and after a snapshot install. */
   load(reader: EngineReader, config: Config): void
 }
 
@@ -94,7 +97,7 @@ export function createMembers(space: SpaceId): Members {
         writer.put(recordKey(space, 'memberRemoved', u64(id)), PRESENT)
       }
       if (change?.type === 'remove' && !present.has(change.id) && !gone.has(change.id)) {
-        // A replica that is removed before it was ever added: see `member-rules.ts`.
+        // Record the id of a replica removed before it was ever added: a delayed proposal to add it may still arrive.
         gone.add(change.id)
         writer.put(recordKey(space, 'memberRemoved', u64(change.id)), PRESENT)
       }
@@ -134,7 +137,7 @@ export function firstMembers(
     }))
 }
 
-/** Applies the change to the member's record. The configuration decides whether the member exists. */
+/** Applies a membership change to the member records. The Raft configuration decides which members exist. */
 function merge(records: Map<MemberId, MemberRecord>, change: MemberChange, config: Config): void {
   switch (change.type) {
     case 'bootstrap':
@@ -151,7 +154,7 @@ function merge(records: Map<MemberId, MemberRecord>, change: MemberChange, confi
     case 'update':
     case 'promote':
     case 'publish': {
-      // A change that reached the log twice may be applied after its member was removed.
+      // A membership change that reached the log twice may be applied after its member was removed.
       const before = records.get(change.id)
       if (before === undefined) return
       records.set(change.id, changed(before, change))
@@ -199,7 +202,7 @@ function roleOf(id: MemberId, { joining }: MemberRecord, { voters, learners, lea
   return joining ? 'joining' : 'learner'
 }
 
-/** Sorts by the first peer URL, like the lists of etcd. */
+/** Sorts members by their first peer URL, as in etcd's member list. */
 function byAddress(a: MemberView, b: MemberView): number {
   const [one, other] = [a.peerUrls[0] ?? '', b.peerUrls[0] ?? '']
   if (one !== other) return one < other ? -1 : 1

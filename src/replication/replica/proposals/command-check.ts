@@ -8,7 +8,7 @@ import type { PeerFrame } from '../../../protocol/wire/index.ts'
 import { decodeCommand, decodeMemberChange } from '../../../protocol/wire/index.ts'
 import { operationOf, termOf } from '../apply/operations.ts'
 
-/** Says what is wrong with a proposal, or returns undefined if its sender may propose it. */
+/** Returns why a forwarded proposal is invalid, or undefined if its sender may propose it. */
 export function checkCommand(
   frame: Extract<PeerFrame, { type: 'proposal' }>,
   from: MemberId,

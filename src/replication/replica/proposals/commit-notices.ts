@@ -13,7 +13,7 @@ export const NOTICE_DELAY_MS = 2
 type Notice = Extract<RaftMessage, { type: 'commit' }>
 
 export interface CommitNotices {
-  /** Queues a notice, which is sent by `flush` or up to 2 ms later. */
+  /** Queues a commit index message to a follower. It is sent by `flush` or up to 2 ms later. */
   add(notice: Notice): void
   /** Drops a queued commit notice if this append to the same follower already carries its commit index. */
   onAppend(append: Extract<RaftMessage, { type: 'append' }>): void
@@ -37,7 +37,7 @@ export function createCommitNotices(clock: Clock, send: (notice: Notice) => void
     if (sinceMs === undefined) return
     const restMs = sinceMs + NOTICE_DELAY_MS - clock.monotonicMs()
     if (restMs > 0) {
-      // Appends have superseded the notices that armed this timer; re-arm it for the newer ones.
+      // Appends have superseded the commit notices that armed this timer; re-arm it for the newer ones.
       timer = clock.setTimer(restMs, sendAll)
       return
     }
@@ -63,7 +63,8 @@ export function createCommitNotices(clock: Clock, send: (notice: Notice) => void
         waiting.delete(to)
         send(notice)
       }
-      // The timer keeps running even if appends supersede all notices, so that many writes share one timer.
+      // The delay timer keeps running even if appends supersede all commit notices, so that many writes share one
+      // timer.
       if (waiting.size === 0) {
         sinceMs = undefined
         return

@@ -5,15 +5,18 @@
  */
 import { invariant } from '../../../platform/base/index.ts'
 
-/** A server's in-flight proposals must span fewer sequences than this, which limits the bitmap to 8 KiB. */
+/**
+ * A server's in-flight proposals must span fewer sequence numbers than this, which limits its deduplication bitmap to 8
+ * KiB.
+ */
 export const WINDOW_SIZE = 65_536
 
 type ServerWindow = {
   incarnation: bigint
   completedBelow: number
-  /** The sequence after the highest applied one. */
+  /** One past the server's highest applied proposal sequence number. */
   end: number
-  /** The bit `sequence % WINDOW_SIZE` stands for a sequence in [completedBelow, end). */
+  /** Ring bitmap of applied proposals: bit `sequence % WINDOW_SIZE`, for sequence numbers in [completedBelow, end). */
   bits: Uint8Array
 }
 
@@ -31,13 +34,15 @@ export interface DedupWindows {
    * Records the command as applied. Returns false for a duplicate or an outdated incarnation, which must be skipped.
    */
   admit(origin: Origin): boolean
-  /** Whether `admit` would record the command if it were applied now. */
+  /**
+   * Whether the command would take effect if applied now: it is neither a duplicate nor from an outdated incarnation.
+   */
   isOpen(origin: Origin): boolean
   /** Whether this proposal of the server's current incarnation has been applied. */
   applied(server: bigint, incarnation: bigint, sequence: number): boolean
   /**
-   * Returns the encoded windows that have changed since the last call. They must be stored in the same batch as the
-   * commands' effects.
+   * Returns the encoded deduplication windows that changed since the last call. They must be stored in the same batch
+   * as the commands' effects.
    */
   takeChanged(): { readonly server: bigint; readonly bytes: Uint8Array }[]
   load(server: bigint, bytes: Uint8Array): void
@@ -48,7 +53,7 @@ const HEADER_BYTES = 24
 export function createDedupWindows(): DedupWindows {
   const windows = new Map<bigint, ServerWindow>()
   const changed = new Set<bigint>()
-  /** One view for all encodings, because making a view for each would cost more than the encoding itself. */
+  /** Reuse one DataView for all window headers: allocating one each time would cost more than the encoding itself. */
   const head = new DataView(new ArrayBuffer(HEADER_BYTES))
 
   const has = (window: ServerWindow, sequence: number): boolean => {
@@ -126,8 +131,8 @@ export function createDedupWindows(): DedupWindows {
 }
 
 /**
- * The format is: incarnation (u64), completedBelow (f64), end (f64), then the bits of [completedBelow, end), packed
- * from bit 0.
+ * Encodes a deduplication window: incarnation (u64), completedBelow (f64), end (f64), then the bits of [completedBelow,
+ * end) from bit 0.
  */
 function encode(head: DataView<ArrayBuffer>, window: ServerWindow): Uint8Array {
   const count = window.end - window.completedBelow

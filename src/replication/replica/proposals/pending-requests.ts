@@ -7,7 +7,7 @@ import type { Failure } from '../../../platform/base/index.ts'
 export interface PendingRequests {
   /** Number of pending requests that cannot complete without a leader. */
   needLeader(): number
-  /** The earliest time at which `expire` has something to do; Infinity if nothing waits. */
+  /** The earliest time at which a request times out or must be resent; Infinity if none is pending. */
   nextDeadline(): number
   /** Fails requests past their deadline, and resends those whose response seems lost. */
   expire(nowMs: number): void
@@ -17,13 +17,13 @@ export interface PendingRequests {
   failAll(error: Failure): void
   /** Whether any rejected or unsent requests are waiting to be retried after a pause. */
   hasPaused(): boolean
-  /** Retries the paused requests. */
+  /** Retries the requests that were rejected or could not be sent. */
   resume(): void
 }
 
 /**
- * Copies the functions into an object of one shared shape. Every turn calls every queue, and V8's inline caches turn
- * megamorphic beyond four shapes.
+ * Copies a request queue's methods into an object of one shared shape. Every turn calls every queue, and V8's inline
+ * caches turn megamorphic beyond four shapes.
  */
 export function withSharedShape(requests: PendingRequests): PendingRequests {
   const { needLeader, nextDeadline, expire, failWithoutLeader, failAll, hasPaused, resume } = requests

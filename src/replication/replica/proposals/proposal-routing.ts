@@ -20,7 +20,7 @@ export interface ProposalRouting {
   toOwnCore(): void
   /** Sends this server's waiting proposals to the leader. */
   toLeader(leader: MemberId): void
-  /** Handles a forwarded proposal. `rejection`, if set, is why this server accepts none now. */
+  /** Handles a proposal forwarded by a follower. `rejection`, if set, is why this server accepts no proposals now. */
   onProposal(from: MemberId, frame: Frame<'proposal'>, rejection: Failure | undefined): void
   onRejection(frame: Frame<'proposalRefused'>): void
 }
@@ -30,7 +30,9 @@ export type ProposalRoutingContext = {
   readonly transport: Pick<Transport, 'sendControl'>
   readonly proposals: Proposals
   readonly memberChanges: Pick<MemberChanges, 'propose' | 'refuseCopies' | 'catalogueChanges'>
-  /** Steps the Raft core. Called within a turn, so it must not schedule another. */
+  /**
+   * Feeds an input to the Raft core. Called from within the replica's loop, so it must not schedule another iteration.
+   */
   readonly step: (input: RaftInput) => Result<Proposed | undefined>
   /** The cluster time for a command that this leader appends now. */
   readonly takeTime: () => number

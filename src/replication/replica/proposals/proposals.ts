@@ -21,11 +21,11 @@ export type NewProposal = {
 }
 
 export type Pending = NewProposal & {
-  /** Number of attempts not known to be rejected. While it is above 0, the proposal may take effect. */
+  /** Number of sends of this proposal not known to be rejected. While it is above 0, the proposal may take effect. */
   open: number
   /** True until the proposal is sent to the current leader. */
   waiting: boolean
-  /** The last rejection, for the error returned at the deadline. */
+  /** Why the proposal was last rejected, for the error returned at its deadline. */
   rejection: Failure | undefined
 }
 
@@ -34,8 +34,8 @@ export interface Proposals extends PendingRequests {
   /** Number of failed proposals since start, excluding errors from the store itself. */
   failed(): number
   /**
-   * Every sequence below this one has been answered. Do not call this between `nextSequence` and `add`: the result
-   * would be wrong.
+   * All proposals with a lower sequence number have been answered. The result is wrong between `nextSequence` and
+   * `add`.
    */
   completedBelow(): number
   /** Admission control: the error if a proposal of this size would exceed the limits, otherwise undefined. */
@@ -50,9 +50,9 @@ export interface Proposals extends PendingRequests {
   pause(entry: Pending): void
   /** Requeues all proposals after a leader change or reconnect. */
   rewind(): void
-  /** Answers the proposal with this sequence, whose entry was applied. */
+  /** Answers the proposal with this sequence number, once its log entry is applied. */
   complete(sequence: number, result: Result<Answer>): void
-  /** Records that one attempt was rejected. `lasting` means that a retry would be rejected too. */
+  /** Records that one send of a proposal was rejected. `lasting` means that a retry would be rejected too. */
   refused(sequence: number, error: Failure, lasting: boolean): void
   sequences(): readonly number[]
 }
@@ -63,13 +63,13 @@ export function createProposals(
 ): Proposals {
   const pending = new Map<number, Pending>()
   let next = 1
-  /** Every sequence below this one has been answered. */
+  /** All proposals with a lower sequence number have been answered. */
   let lowest = 1
   let sizeBytes = 0
   let failed = 0
   let unsent: Pending[] = []
   let paused: Pending[] = []
-  /** A lower bound, because the proposal with this deadline may have been answered since. */
+  /** Lower bound on the deadlines of pending proposals: the earliest one may have been answered since. */
   let nextDeadline = Number.POSITIVE_INFINITY
 
   const remove = (entry: Pending): void => {

@@ -12,18 +12,18 @@ import { RESULTS_PER_SESSION } from '../../../protocol/wire/index.ts'
 /** A cached session result. `body` is undefined if too large to keep, or 'apart' if stored in its own record. */
 export type SessionResult = {
   readonly sequence: number
-  /** The checksum of the request: see `fingerprintOf` in sessions.ts. */
+  /** Checksum of the request that produced this result: see `fingerprintOf` in sessions.ts. */
   readonly print: number
   readonly revision: number
   readonly body: Uint8Array | 'apart' | undefined
 }
 
-/** Sentinel lengths for a body that was dropped or is stored in its own record. */
+/** Sentinel lengths for a cached response body that was too large to keep, or is stored in its own record. */
 const NOT_KEPT = 0xffffffff
 const STORED_SEPARATELY = 0xfffffffe
 
 const FIRST_AT = 8
-/** The size of a result without its body. */
+/** Size of a cached result's fixed header in the session record. */
 const HEAD_BYTES = 24
 const LENGTH_AT = 20
 
@@ -31,7 +31,7 @@ export function lastUseOf(record: Uint8Array): number {
   return readU53(record, 0)
 }
 
-/** Returns the position after the result at `at`. */
+/** Returns the end offset of the cached result that starts at offset `at` of a session record. */
 function endOf(record: Uint8Array, at: number): number {
   invariant(at + HEAD_BYTES <= record.length, 'session-record', 'a session record ends in the middle')
   const length = readU32(record, at + LENGTH_AT)
@@ -92,7 +92,8 @@ export function withResult(
     at = end
   }
   const isFull = count > RESULTS_PER_SESSION
-  // If the new result is older than all others, it is the one to drop.
+  // If the session's cache is full and the new result has the lowest sequence number, the new result is the one
+  // evicted.
   if (isFull && place === FIRST_AT) {
     const same = before.slice()
     writeU53(same, 0, lastUse)

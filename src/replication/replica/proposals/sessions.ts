@@ -30,8 +30,8 @@ export const MAX_RESULT_BYTES = 16_384
 const INLINE_BYTES = 256
 
 /**
- * Servers add data to these commands, so a retry through another server has different bytes. Their bodies are excluded
- * from the request checksum.
+ * Command kinds to which servers add data, so that a retry through another server has different bytes. Their bodies are
+ * excluded from the request checksum.
  */
 const SERVER_AMENDED: ReadonlySet<CommandKind> = new Set(['leaseGrant', 'member', 'space', 'auth'])
 
@@ -90,7 +90,7 @@ function checkEvicted(reader: EngineReader, space: SpaceId, session: ClientSessi
 
 const NOTHING = new Uint8Array(0)
 
-/** The first attempt of a session's write. */
+/** The first execution of a write in a client session, whose result is cached for retries. */
 export type Attempt = {
   readonly session: ClientSession
   /** Fingerprint of the request, to detect reuse of its sequence number. */
@@ -116,7 +116,7 @@ export function cacheResult(
   const { record, dropped } = withResult(before, index, { sequence, print, revision, body: kept })
   if (dropped !== undefined) removeBody(writer, space, session.id, dropped)
   writer.put(key, record)
-  // An entry uses one session, so each log position belongs to at most one.
+  // Update the LRU index. A log entry uses one session, so a log index is a unique key.
   if (before !== undefined) writer.remove(numberKey(space, 'sessionByUse', lastUseOf(before)))
   writer.put(numberKey(space, 'sessionByUse', index), session.id)
   if (before === undefined) evictBeyondLimit(reader, writer, space)
