@@ -42,13 +42,13 @@ export interface Maintenance {
   /** Disarms these alarms (default: all), and resolves with the disarmed ones. */
   disarm(alarms?: readonly AlarmMember[], options?: CallOptions): Promise<readonly AlarmMember[]>
   /**
-   * Raises the cluster feature level, after which older servers cannot join. Rejects with `unimplemented`, naming them,
-   * if any are still members.
+   * Raises the cluster feature level, after which servers of older releases cannot join. If any is still a member,
+   * rejects with `unimplemented` and names it.
    */
   finishUpgrade(options?: CallOptions): Promise<void>
-  /** Sends one step of a live migration from etcd. Used by `skein follow`. */
+  /** Sends one request of a live migration from etcd. Used by `skein follow`. */
   follow(entry: FollowEntry, options?: CallOptions): Promise<FollowState>
-  /** Sends one step of `skein restore` to a strong space. Steps are idempotent, so they are retried like reads. */
+  /** Sends one request of `skein restore` to a strong space. These are idempotent, so they are retried like reads. */
   restore(entry: RestoreEntry, options?: CallOptions): Promise<RestoreProgress>
   /** Defragments this server's database file. The server keeps serving meanwhile. */
   defragment(endpoint: Address, options?: CallOptions): Promise<void>
@@ -73,20 +73,20 @@ export interface Maintenance {
 export type MaintenanceHost = {
   /** Calls `done` with a call's auth metadata, or with the failure. */
   readonly authorize: (done: (metadata: Metadata | Failure) => void) => void
-  /** Whether `authorize` will fetch a new token after this rejection. */
+  /** Whether `authorize` will fetch a new auth token after a server rejected the call with this error. */
   readonly renew: (why: Failure, used: Metadata) => boolean
   readonly call: Call
   readonly callAt: CallAt
-  /** A connection to this server, or to any. Undefined if all have been tried. */
+  /** Borrows a connection to `endpoint`, or to any server if it is undefined. Undefined if all have been tried. */
   connection(endpoint: Address | undefined, tried: ReadonlySet<Address>): Borrowed | undefined
   readonly nowMs: () => number
 }
 
 const PATH = '/etcdserverpb.Maintenance'
-/** Buffered snapshot chunks at which the stream is paused. */
+/** The snapshot stream is paused once this many chunks are buffered (backpressure). */
 const MAX_PARTS = 16
 const OPEN_LIMIT_MS = 10_000
-/** The maximum number of token refreshes. */
+/** How often a snapshot request may be retried with a new auth token. */
 const MAX_NEW_TOKENS = 5
 
 export function createMaintenance(host: MaintenanceHost): Maintenance {
@@ -150,7 +150,7 @@ export function openSnapshot(
   let release = (): void => undefined
   let cancel = (): void => undefined
   let hasBegun = false
-  /** The best error so far: a reachable server's rejection is preferred to `unreachable`. */
+  /** The error to report if every server fails: a reachable server's rejection is preferred to `unreachable`. */
   let refusal: Failure | undefined
   let parts: SnapshotPart[] = []
   let isOver = false
@@ -172,7 +172,7 @@ export function openSnapshot(
     release()
     woken()
   }
-  /** Tries the next server. Returns false if none is left. */
+  /** Requests the snapshot from the next untried server. Returns false if none is left. */
   const ask = (): boolean => {
     const connection = host.connection(endpoint, tried)
     if (connection === undefined) return false
@@ -189,7 +189,7 @@ export function openSnapshot(
       else end(metadata as Failure)
     })
   const open = (to: ServerConnection, metadata: Metadata): void => {
-    // Name the format explicitly: a proxy's `user-agent` could make the server mistake this for an etcd client.
+    // Name the snapshot format: a proxy's `user-agent` could make the server mistake Skein's client for etcd's.
     const asked = new Map([...metadata, [FORMAT_METADATA, format]])
     cancel = to.stream(
       { path, metadata: asked, deadlineMs: host.nowMs() + OPEN_LIMIT_MS },
@@ -205,7 +205,7 @@ export function openSnapshot(
             cancel()
             return end(decoded.error)
           }
-          // Copy the chunk, or it would pin the whole receive buffer.
+          // Copy the snapshot chunk: a view of it would keep the whole receive buffer in memory.
           parts.push({ bytes: decoded.value.blob.slice(), remainingBytes: decoded.value.remainingBytes })
           if (parts.length >= MAX_PARTS && !isPaused) {
             isPaused = true

@@ -18,8 +18,9 @@ import type { Call } from './rpc/calls.ts'
 import type { CallOptions } from './types.ts'
 
 /**
- * Each change resolves with the resulting member list. Errors: `member-not-found`, `member-exists`, `peer-url-exists`,
- * `not-a-learner`, `learner-not-ready`, `too-many-learners`, `not-enough-started`, `unhealthy-cluster`.
+ * Cluster membership calls. Each change resolves with the new member list. Errors: `member-not-found`, `member-exists`,
+ * `peer-url-exists`, `not-a-learner`, `learner-not-ready`, `too-many-learners`, `not-enough-started`,
+ * `unhealthy-cluster`.
  */
 export interface MemberCalls {
   /** Lists the cluster's members, running or not. */

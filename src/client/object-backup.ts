@@ -33,11 +33,11 @@ import { openSnapshot } from './maintenance.ts'
 import { maintenanceHost } from './server-calls.ts'
 import type { ClientOptions } from './types.ts'
 
-/** Every method rejects with SkeinError. */
+/** The RPCs that back up and restore S3 objects. Every method rejects with `SkeinError`. */
 export interface ObjectBackupCalls {
   /**
-   * Manages a backup's pin. Resolves with the object metadata space's revision, or 0 if the pin is gone or there are no
-   * objects.
+   * Manages the pin that keeps blobs from deletion during a backup. Resolves with the object metadata space's revision,
+   * or 0 if the pin is gone or there are no objects.
    */
   hold(id: string, act: PinAction): Promise<number>
   /** Streams a snapshot of the object metadata space, like `maintenance.snapshot`. */
@@ -90,7 +90,7 @@ function checkedBytes(answer: Uint8Array): Result<Uint8Array> {
 }
 
 const UPLOAD_TIMEOUT_MS = 86_400_000
-/** The flow-control window: the maximum unacknowledged bytes. */
+/** The flow-control window of a blob upload: the maximum unacknowledged bytes. */
 const MAX_UNACKED_BYTES = 1_048_576
 
 /** Streams a blob to one server. The caller handles retries, since they must re-read the content. */

@@ -237,7 +237,7 @@ const DEAD: Table<JobQueue<unknown>['dead']> = {
 }
 const DONE: Table<JobQueue<unknown>['done']> = { get: [1, CALL], list: [0, CALL] }
 const PUSHES: Table<JobQueue<unknown>['op']> = { push: [1, OUTCOME] }
-/** The options of `with`. */
+/** The valid option names of `client.with`. */
 const PART: OptionNames<ViewOptions<unknown>> = { codec: true, prefix: true }
 const TLS_FILES: OptionNames<NonNullable<TlsOptions['files']>> = { cert: true, key: true, ca: true, crl: true }
 const TLS: OptionNames<TlsOptions> = {

@@ -31,7 +31,7 @@ export type Leader = {
   readonly token: number
   readonly value: Uint8Array
   readonly text: string
-  /** The revision at which the value was written. */
+  /** The revision at which the leader's published value was written. */
   readonly revision: number
 }
 
@@ -102,7 +102,8 @@ export function createElection(host: CoordinationHost, name: Bytes): Election {
         value: bytes,
         options,
         waits: true,
-        // A caller's lease may already have a candidate key, which keeps its position but needs the new value.
+        // A caller-supplied lease may already have a candidate key, which keeps its place in the queue but gets this
+        // value.
         onTurn: async (place, signal) => proclaim(place, options.lease?.id ?? 0n, bytes, { signal }),
       })
       if (held === undefined) throw new SkeinError(failure('internal', 'a candidate that waits was sent away'))

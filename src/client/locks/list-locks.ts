@@ -18,14 +18,14 @@ import type { CallOptions } from '../types.ts'
 export type Contender = {
   readonly key: Uint8Array
   readonly lease: bigint
-  /** The fencing token, if it holds the lock. */
+  /** The contender's fencing token: the create revision of its key. */
   readonly token: number
   readonly isShared: boolean
   /** When the lock was requested, by the contender's clock. Only Skein's client records this. */
   readonly sinceMs: number | undefined
   /** The client name stored in the lock key's value, or an election candidate's value. */
   readonly by: string | undefined
-  /** The client name recorded with the lease, if `by` does not name the client. */
+  /** The client name recorded with the contender's lease, looked up if the lock key's value has no name. */
   readonly holder: string | undefined
 }
 
@@ -36,17 +36,17 @@ export type LockQueue = {
 }
 
 export type LockListing = {
-  /** Sorted by name. */
+  /** The wait queue of each lock, sorted by lock name. */
   readonly lines: readonly LockQueue[]
   /** The number of leases whose keys this user may not read. */
   readonly hidden: number
-  /** The listing was truncated at `most`. */
+  /** True if the lock listing was truncated at the limit on keys or leases to examine. */
   readonly more: boolean
 }
 
 type ContenderKeys = Omit<LockListing, 'lines'> & { readonly keys: readonly Uint8Array[] }
 
-/** Shared holders' keys have this suffix after the lock's name. */
+/** The keys of a lock's shared holders (readers) have this suffix after the lock's name. */
 const SHARED = '/read'
 const SLASH = 0x2f
 const CONCURRENCY = 16
@@ -67,7 +67,7 @@ export async function lockLines(
   for (let i = 0; i < found.keys.length; i += KEYS_PER_TXN) {
     const reads = found.keys.slice(i, i + KEYS_PER_TXN).map(readKey)
     const { results } = await commitUnconditionally(client, reads, options)
-    // Missing keys were released in the meantime.
+    // Skip lock keys that were deleted since they were listed.
     kvs.push(...results.flatMap((kv) => (kv === undefined ? [] : [kv])))
   }
   const lines = new Map<string, Contender[]>()
@@ -130,7 +130,7 @@ function readKey(key: Uint8Array): Operation<KeyValue | undefined> {
   }
 }
 
-/** `lock` is the lock's name in Latin-1. */
+/** Parses a lock key into its contender and the lock's name, decoded as Latin-1. */
 async function contenderOf(
   client: StoreCalls,
   { key, lease, createRevision, value }: KeyValue,
@@ -158,7 +158,7 @@ function readValue(value: string): Pick<Contender, 'sinceMs' | 'by'> {
   return { sinceMs: Number(ms), by: name }
 }
 
-/** Splits contenders into holders and waiters. The holder is the first one, or the leading run of shared ones. */
+/** Splits a lock's contenders into holders (the oldest, or all readers ahead of the first writer) and waiters. */
 function queueOf(name: string, all: readonly Contender[]): LockQueue {
   const line = all.toSorted((a, b) => a.token - b.token)
   const alone = line.findIndex(({ isShared }) => !isShared)

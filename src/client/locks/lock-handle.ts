@@ -10,7 +10,7 @@ import { deletionOf, leave, stillExists } from './wait-queue.ts'
 
 /** A lock or leadership, held until it is released or its lease is lost. */
 export interface Held {
-  /** The holder's own key in the store. */
+  /** The key that represents this holder of the lock or leadership. */
   readonly key: string
   /** The fencing token. It is greater than that of every earlier holder of the same name. */
   readonly token: number
@@ -64,7 +64,7 @@ export function heldOf(
   /** Once the application has read the lease id it may have attached keys, so the lease must be revoked, not pooled. */
   let isLeaseExposed = false
 
-  /** Deletes only the key, so that the next lock can use the lease. */
+  /** Releases the lock by deleting its key and pools the lease, so that the next lock can reuse it. */
   const leaveLease = async (): Promise<void> => {
     try {
       await leave(client, place)
@@ -74,19 +74,19 @@ export function heldOf(
     }
     spares.keep(ttlSeconds, lease)
   }
-  /** `deleting` resolves with whether an in-flight `releaseWith` transaction deleted the key. */
+  /** Releases the lock. `deleting` resolves with whether an in-flight `releaseWith` already deleted the lock's key. */
   const leaveAll = async (deleting?: Promise<boolean>): Promise<void> => {
     off()
     const isSpare =
       isOwn && !isLeaseExposed && place.hadUnknownOutcome !== true && !lease.signal.aborted && spares.wants(ttlSeconds)
     if (!controller.signal.aborted) controller.abort(new SkeinError(failure('cancelled', 'it was released')))
     let attempts = 0
-    // Await that transaction inside the cleanup, so that reacquiring the same key waits for it.
+    // Await the `releaseWith` transaction inside the key cleanup, so that reacquiring the same lock waits for it.
     await leaving.leave(place.key, lease, async () => {
       const isDeleted = deleting !== undefined && (await deleting)
       if (!isOwn) return isDeleted ? undefined : leave(client, place)
       if (isDeleted && isSpare) return spares.keep(ttlSeconds, lease)
-      // If the first deletion fails, revoke the lease to be sure that the key is gone.
+      // If the first deletion of the lock's key fails, revoke the lease to be sure that the key is gone.
       return isSpare && attempts++ === 0 ? leaveLease() : lease.revoke()
     })
   }

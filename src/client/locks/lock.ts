@@ -41,14 +41,14 @@ export async function tryLock(
 
 const SHARED = 'read/'
 
-/** Shared holders use their own key prefix, so that they wait for exclusive holders only. */
+/** Builds a lock request. Shared holders use their own key prefix, so that they wait for exclusive holders only. */
 function contestOf(
   { world }: CoordinationHost,
   { name, isShared }: LockName,
 ): Pick<AcquireRequest, 'what' | 'prefix' | 'before' | 'value'> {
   const nameBytes = toBytes('the name', name)
   if (nameBytes.length === 0 && !isShared) throw new SkeinError(failure('invalid-request', 'a lock needs a name'))
-  // The value (request time and client name) is only informational, for listing locks.
+  // The lock key's value (request time and client name) is only informational, for listing locks.
   const since = String(Math.round(world.clock.wallMs()))
   const value = utf8(world.name === undefined ? since : `${since} ${world.name}`)
   const contest = { what: `waiting for the lock ${text(nameBytes)}`, value }
@@ -60,20 +60,21 @@ function contestOf(
 export type AcquireRequest = {
   /** Names what is waited for in error messages, for instance "waiting for the lock a". */
   readonly what: string
-  /** The holder's key is created under this prefix. */
+  /** The prefix under which the contender's key is created. */
   readonly prefix: Uint8Array
   /** The wait queues whose older keys must be gone before the lock is acquired. */
   readonly before: BlockingPrefixes
-  /** The value of the holder's key. */
   readonly value: Uint8Array
   readonly options: LockOptions
   /** If false, `acquire` resolves with undefined instead of waiting. */
   readonly waits: boolean
-  /** Runs on acquisition if the caller gave the lease, whose key may predate this call. A rejection fails `acquire`. */
+  /**
+   * Runs once the lock is acquired with a caller-supplied lease, whose key may be older. A rejection fails `acquire`.
+   */
   readonly onTurn?: (place: WaiterKey, signal: AbortSignal) => Promise<void>
 }
 
-/** Joins the wait queue and waits until no older key is left. Deletes its key on failure. */
+/** Acquires a lock: joins its wait queue and waits until no older key is left. Leaves the queue on failure. */
 export async function acquire(host: CoordinationHost, wanted: AcquireRequest): Promise<Held | undefined> {
   const { lease, ttlSeconds = DEFAULT_TTL_SECONDS } = wanted.options
   const spare = lease === undefined ? host.spares.take(ttlSeconds) : undefined
@@ -96,7 +97,7 @@ async function acquireWith(
   const { what, options } = wanted
   const { scope, ground } = await startHold(world, client, what, options, spare)
   const key = waiterKey(wanted.prefix, ground.lease.id)
-  /** The revision when this call began, set only with a caller's lease. An older key belongs to another call. */
+  /** With a caller-supplied lease: the revision when this call began. An older lock key belongs to another call. */
   let beganAt: number | undefined
   const giveUp = async (): Promise<void> => {
     const since = beganAt
@@ -108,7 +109,7 @@ async function acquireWith(
     await leaving.awaitDeletion(key, scope.signal)
     if (options.lease !== undefined) beganAt = await scope.retry(() => revisionNow(client, key, scope.signal))
     const place = await enter(client, { key, value: wanted.value, before: wanted.before }, ground, scope.signal)
-    // The caller may have aborted while the key was being created.
+    // The caller may have aborted while its key in the lock's wait queue was being created.
     if (scope.signal.aborted) throw scope.signal.reason
     if (place.isFirst !== true) {
       if (wanted.waits) await awaitTurn(client, place, wanted.before, scope)
@@ -120,7 +121,7 @@ async function acquireWith(
     if (options.lease !== undefined) await wanted.onTurn?.(place, scope.signal)
     return heldOf(host, place, ground, options.ttlSeconds)
   } catch (error) {
-    // Capture the cause first: cleanup revokes the lease, which would mask it.
+    // Determine why acquiring failed before the cleanup, which revokes the lease and would mask the cause.
     const why = withKeyInError(scope.explain(error), key)
     await giveUp()
     throw why

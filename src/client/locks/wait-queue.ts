@@ -36,20 +36,20 @@ const PEEK_KEYS = 8
 export type WaiterKey = {
   readonly key: Uint8Array
   readonly token: number
-  /** The creating transaction saw no older key, so there is no need to wait. */
+  /** True if the transaction that created the waiter's key saw no older waiter, so the lock is acquired at once. */
   readonly isFirst?: boolean
-  /** An attempt to create the key had an unknown outcome. On etcd it may still apply and recreate the key. */
+  /** An attempt to create the waiter's key had an unknown outcome. On etcd it may apply late and recreate the key. */
   readonly hadUnknownOutcome?: boolean
 }
 
-/** A compare that holds while the key exists with create revision `token`. */
+/** A transaction compare that holds while the waiter's key exists with its original create revision. */
 export function stillExists({ key, token }: WaiterKey): Comparison {
   return { compare: createdAt(key, token) }
 }
 
 /**
- * Joins the wait queue: creates the key, or finds this lease's existing one. With a caller's lease, ignores `signal`
- * during the write: a late creation after cleanup would block the queue for as long as that lease lives.
+ * Joins the wait queue: creates the waiter's key, or finds this lease's existing one. With a caller-supplied lease,
+ * ignores `signal`: a key created after the cleanup would block the queue for as long as that lease lives.
  */
 export async function enter(
   client: StoreCalls,
@@ -93,7 +93,7 @@ function rangeOp(range: RangeRequest): RequestOp {
   return { type: 'range', range }
 }
 
-/** Whether the range responses are complete and show no other waiter. Skips the first response, the put's. */
+/** Whether the transaction that joined the wait queue saw no other waiter. Its first response is the put's. */
 function isAlone(key: Uint8Array, before: BlockingPrefixes, [, ...responses]: readonly ResponseOp[]): boolean {
   return before.every((prefix, i) => {
     const response = responses[i]
@@ -131,7 +131,7 @@ export async function readWaiters(
 
 type Read = { readonly found: readonly Pick<RangeResponse, 'kvs' | 'count'>[]; readonly revision: number }
 
-/** Reads these ranges at one revision. Rejects with `lease-lost` if `place` is given and its key is gone. */
+/** Reads key ranges at one revision. Rejects with `lease-lost` if a waiter is given and its key is gone. */
 export async function readRanges(
   client: StoreCalls,
   ranges: readonly RangeRequest[],
@@ -189,7 +189,9 @@ export async function revisionNow(client: StoreCalls, key: Uint8Array, signal: A
   return (await client.range({ key, countOnly: true }, { signal })).header?.revision ?? 0
 }
 
-/** Deletes the key if it was created after `revision`. An older key belongs to another call with the same lease. */
+/**
+ * Deletes a waiter's key if it was created after `revision`. An older key belongs to another call with the same lease.
+ */
 export async function deleteIfCreatedAfter(client: StoreCalls, key: Uint8Array, revision: number): Promise<void> {
   const operand = { type: 'create', revision } as const
   await client.txn({

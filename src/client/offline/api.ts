@@ -19,7 +19,7 @@ import type { EntryKey, RejectedWrite, Store } from './types.ts'
 /** Converts values to and from strings. `JSON` is a valid codec. */
 export type TextCodec<T> = { stringify(value: T): string; parse(text: string): T }
 
-/** A write is visible locally at once. These promises report its durability. */
+/** The handle of an offline write, which is visible locally at once. Its promises report the write's durability. */
 export interface EdgeWrite {
   /** Resolves when the write is in local storage. Rejects if that storage has failed or is full. */
   readonly kept: Promise<void>
@@ -28,9 +28,9 @@ export interface EdgeWrite {
 }
 
 export interface EdgeRegister<T> {
-  /** The value, or undefined if unset. Of concurrent values, the latest. */
+  /** The register's value, or undefined if unset. Among concurrent writes, the latest wins. */
   readonly value: T | undefined
-  /** All concurrent values, latest first. The next `put` replaces them. */
+  /** All concurrently written values of the register (siblings), latest first. The next `put` replaces them. */
   readonly values: readonly T[]
   put(value: T): EdgeWrite
   delete(): EdgeWrite
@@ -53,7 +53,7 @@ export interface EdgeSet {
 export type EdgeRefusal = {
   readonly type: 'register' | 'counter' | 'set'
   readonly name: string
-  /** The value, set element or increment. Undefined for a delete. */
+  /** The register value, set element or counter increment that was rejected. Undefined for a delete. */
   readonly value: string | undefined
   readonly why: string
   dismiss(): void
@@ -96,7 +96,7 @@ export interface Edge {
 const TEXT: TextCodec<string> = { stringify: (value) => value, parse: (value) => value }
 const decoded = (value: string): string => text(fromBase64(value) ?? new Uint8Array(0))
 
-/** UTF-8 turns lone surrogates into U+FFFD, so distinct names would collide. */
+/** Rejects names with lone surrogates: UTF-8 turns those into U+FFFD, so distinct names would collide. */
 function rejectLoneSurrogate(name: string): void {
   if (isWellFormedText(name)) return
   const why = `the name ${JSON.stringify(name)} has a lone surrogate, such as half of an emoji`
@@ -145,7 +145,7 @@ export function createEdge(
       for (const settle of waiting) settle()
     })
     return {
-      // The promises are lazy, so an ignored failure is not an unhandled rejection.
+      // Create a write's `kept` and `sent` promises lazily, so that an ignored failure is not an unhandled rejection.
       get kept() {
         return new Promise<void>((resolve, reject) => {
           const settle = (): void => {

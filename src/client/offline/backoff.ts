@@ -1,4 +1,4 @@
-/** Exponential backoff between retries. */
+/** Exponential backoff between the offline client's retries of a push or pull. */
 import { jitteredBackoffMs } from '../../platform/base/index.ts'
 import type { Timer } from '../../platform/world/index.ts'
 import type { DeviceEnvironment } from './types.ts'
@@ -9,7 +9,6 @@ export interface RetryBackoff {
   readonly isOn: () => boolean
   readonly begin: (over: () => void, longestMs?: number) => void
   readonly end: () => void
-  /** Resets the backoff. */
   readonly reset: () => void
 }
 

@@ -13,7 +13,7 @@ const MAX_BATCH_CHARACTERS = 786_432
 /** The server that sent the latest pull response. */
 export type Target = Pick<PullUpdate, 'life' | 'server' | 'door'>
 
-/** Returns undefined if nothing can be sent. While the store is failed, persisted writes are held back. */
+/** Builds the next batch of writes to push, if any. After a local storage failure it takes only in-memory writes. */
 export function nextBatch(state: DeviceState, { life, server, door }: Target, records: Records): Batch | undefined {
   const ids: number[] = []
   let size = 0
@@ -50,7 +50,10 @@ function toPushWrite(state: DeviceState, write: LocalWrite, ids: readonly number
   return { cell, kind, value, amount, timeMs, seen: names, own }
 }
 
-/** A write's causal context, as dots and ids within its batch. A held-back write is replaced by its own context. */
+/**
+ * A write's causal context: server-assigned dots, and ids of writes in the same batch. An unsent write outside the
+ * batch is replaced by its own context.
+ */
 export function causalContextOf(
   { writes }: Pick<DeviceState, 'writes'>,
   write: LocalWrite,

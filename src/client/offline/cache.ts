@@ -1,7 +1,7 @@
 /** The client's cache of server values, overlaid with its pending writes. It is in memory, so reads are synchronous. */
 import type { EntryKey, EntryUpdate, EntryValue, Name, LocalWrite, WriteDot } from './types.ts'
 
-/** An entry's visible values, named by the writes that a replacement must cover. */
+/** A CRDT entry's values as the application sees them, each with the id of the write that produced it. */
 export type VisibleEntry = { readonly values: readonly EntryValue[]; readonly sum: bigint }
 
 export interface EntryCache {
@@ -10,10 +10,10 @@ export interface EntryCache {
   /** The keys under a prefix that have cached values or pending writes. */
   cellsOf(prefix: EntryKey): readonly EntryKey[]
   shown(cell: EntryKey): VisibleEntry
-  /** An entry's pending writes, in order. */
+  /** The pending local writes to a CRDT entry, oldest first. */
   pendingWrites(cell: EntryKey): Iterable<LocalWrite>
   includes(name: Name): boolean
-  /** Applies a complete update. Returns the keys of deleted entries. */
+  /** Applies a complete update from the pull stream to the cache. Returns the keys of deleted entries. */
   applyUpdate(
     cells: ReadonlyMap<EntryKey, EntryUpdate['values']>,
     seen: readonly WriteDot[],
@@ -35,7 +35,7 @@ export function writeNameOf(name: Name): WriteDot | undefined {
 export function createEntryCache(): EntryCache {
   const cells = new Map<EntryKey, readonly EntryValue[]>()
   const seen = new Map<string, number>()
-  /** Pending writes by entry and id, in order, with each entry's highest id. */
+  /** Pending local writes by CRDT entry and write id, in order, with each entry's highest write id. */
   const own = new Map<EntryKey, { readonly writes: Map<number, LocalWrite>; readonly last: number }>()
   const laid = (cell: EntryKey): Iterable<LocalWrite> => own.get(cell)?.writes.values() ?? []
 

@@ -1,4 +1,4 @@
-/** The client ids and sequence numbers under which batches are sent. */
+/** The client ids and sequence numbers with which servers deduplicate an offline client's write batches. */
 import { fromBase64, toBase64 } from '../../platform/base/index.ts'
 import type { DeviceState } from './state.ts'
 import type { Identity, Sender, DeviceEnvironment } from './types.ts'
@@ -10,8 +10,8 @@ export function newSender({ random }: Pick<DeviceEnvironment, 'random'>): Sender
 }
 
 /**
- * The fallback sender, used after the store fails, since an unpersisted batch number could be reused. Its id is derived
- * from the stored identity, so the next session can query the servers about it.
+ * The fallback client id, used after local storage fails, since an unpersisted batch number could be reused. It is
+ * derived from the stored client id, so after a restart the client can ask the servers what was sent under it.
  */
 export function fallbackSenderOf({ device, substitute }: Pick<Identity, 'device' | 'substitute'>): Sender {
   const bytes = fromBase64(device) ?? new Uint8Array(DEVICE_BYTES)
@@ -19,16 +19,15 @@ export function fallbackSenderOf({ device, substitute }: Pick<Identity, 'device'
 }
 
 /**
- * Whether servers have accepted a batch under the fallback id. If they rejected the id as a clone, an earlier session
- * used it.
+ * Whether servers know the fallback client id: they accepted a batch under it, or rejected it as used before a restart.
  */
 export function isFallbackKnown({ identity, substitute }: Pick<DeviceState, 'identity' | 'substitute'>): boolean {
   return substitute !== undefined && (substitute.number > 0 || substitute.device !== fallbackSenderOf(identity).device)
 }
 
 /**
- * The identity fields for a new client id. A failed commit may leave the old or the new identity, and both must lead to
- * the same fallback id. So that id changes only once servers know it (`isKnown`).
+ * Generates a new client id. A failed commit may leave the old or the new id in storage, and both must yield the same
+ * fallback client id. So the fallback id changes only once servers know it (`isKnown`).
  */
 export function renewedIdentity(
   { identity, surroundings }: Pick<DeviceState, 'identity' | 'surroundings'>,

@@ -1,6 +1,6 @@
 /**
- * Serializes commits to a store. Commits queued meanwhile are merged into one, and fail if their predecessor fails.
- * Otherwise the store could have a gap in its updates, which the next session would never request.
+ * Serializes commits to local storage. Commits queued meanwhile are merged into one, and fail if their predecessor
+ * fails. Otherwise the stored cache could miss an update that the client would never pull again.
  */
 import type { Records } from './records.ts'
 import type { Store } from './types.ts'
@@ -8,7 +8,7 @@ import type { Store } from './types.ts'
 type QueuedCommit = { readonly changes: Parameters<Store['commit']>[0]; readonly done: Parameters<Store['commit']>[1] }
 
 export function withCommitQueue(store: Store): Store {
-  /** The commits in flight. `waiting` has the queued ones. */
+  /** The commits in flight to local storage. */
   let sent: readonly QueuedCommit[] = []
   let waiting: QueuedCommit[] = []
 
@@ -21,12 +21,15 @@ export function withCommitQueue(store: Store): Store {
     const given = sent
     const left = isStored === true ? [] : waiting
     if (isStored !== true) waiting = []
-    // Commits made by these callbacks are queued until every callback has seen the result.
+    // A commit started from a completion callback stays queued until all callbacks of this commit have run.
     for (const { done } of given) done(isStored)
     for (const { done } of left) done(false)
     next()
   }
-  /** Submits the queued commits together with those in flight, so that the former are never stored alone. */
+  /**
+   * Submits the queued commits merged with those in flight, so that a later commit is never stored without an earlier
+   * one.
+   */
   const flush = (): void => {
     const rest = waiting
     waiting = []

@@ -18,13 +18,13 @@ export type WriteRequest = {
   readonly kind: WriteKind
   readonly value?: string
   readonly amount?: bigint
-  /** The originating tab and its sequence number, as `TAB:NUMBER`, if tabs share the client. */
+  /** The browser tab that made the write and its sequence number, as `TAB:NUMBER`, if tabs share the client. */
   readonly from?: string
-  /** The originating tab's causal context. Defaults to the values visible here. */
+  /** The write's causal context in the tab that made it. Defaults to the values visible in this tab. */
   readonly seen?: readonly Name[]
 }
 
-/** The client's interface, the same in leader and follower tabs. */
+/** The offline client's internal interface, the same in the leader browser tab and in follower tabs. */
 export interface SharedDevice {
   readonly state: Pick<DeviceState, 'isOnline' | 'hasFailed' | 'refused'>
   readonly trouble: PullStream['trouble']
@@ -34,22 +34,22 @@ export interface SharedDevice {
   cellsOf(prefix: EntryKey): readonly EntryKey[]
   /** Applies the write locally at once, and calls back when persisting it succeeds or fails. */
   write(asked: WriteRequest, kept: (isStored: boolean) => void): number
-  /** Undefined while the write is pending, then true or the rejection. */
+  /** A write's outcome: undefined while it is pending, true once a server accepted it, or else its rejection. */
   outcomeOf(id: number): true | RejectedWrite | undefined
   /** Discards a rejected write that the application has handled. */
   dismiss(id: number): void
-  /** `isOther`: the network changed, so requests in flight may never complete. */
+  /** Reconnects now. Pass `isOther` if the network changed, so that requests in flight may never complete. */
   connect(isOther?: boolean): void
-  /** Calls back once the store is closed. `isForgotten` clears the store first. */
+  /** Closes the client and calls back once local storage is released. `isForgotten` deletes all local data first. */
   close(done: () => void, isForgotten?: boolean): void
 }
 
-/** A client that talks to the servers itself, unlike a follower tab. */
+/** An offline client that talks to the servers itself, unlike a follower tab, which goes through the leader tab. */
 export interface Device extends SharedDevice {
   readonly state: SharedDevice['state'] & Pick<DeviceState, 'mirror' | 'writes'>
   /**
-   * Unsent writes that exist only in memory, plus those in `ids`, whose commit is pending. Their causal contexts use
-   * tab-scoped names, because the next leader tab assigns new ids.
+   * Unsent writes that exist only in memory, plus those in `ids`, whose commit is pending. Their causal contexts refer
+   * to writes by tab and sequence number, because the next leader tab assigns new write ids.
    */
   memoryOnlyWrites(ids: readonly number[]): readonly LocalWrite[]
 }
@@ -131,7 +131,7 @@ function deviceOf(state: DeviceState): Device {
       pulling.close()
       const { store } = state.surroundings
       const end = (): void => store.close(done)
-      // Push and pull are closed, so nothing is stored after the clear.
+      // The push loop and pull stream are closed by now, so nothing is stored after local storage is cleared.
       if (isForgotten) store.clear(end)
       else end()
     },

@@ -10,9 +10,8 @@ import type { DeviceState } from './state.ts'
 const PROBE_BACKOFF = { firstMs: 3_000, longestMs: 600_000 } as const
 
 export interface DurabilityProbes {
-  /** Schedules the next probe if any write is at risk. */
+  /** Schedules the next durability probe if any write may exist on only one server's disk. */
   schedule(): void
-  /** Resets the probe backoff. */
   reset(): void
   close(): void
 }

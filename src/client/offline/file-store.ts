@@ -9,7 +9,7 @@ import type { Store } from './types.ts'
 
 const FILE = 'records'
 const MAX_FILE_BYTES = 536_870_912
-/** Compact once the file has this many bytes and is four times the size of the live data. */
+/** The record file is compacted once it has this many bytes and is four times the size of the live records. */
 const MIN_COMPACTION_BYTES = 262_144
 const COMPACTION_RATIO = 4
 
@@ -21,14 +21,16 @@ type RecordFile = Place & {
   readonly path: string
   /** The records known to be durable. */
   readonly records: Map<string, string>
-  /** Undefined before the first commit, and while the contents are uncertain, which forces a rewrite. */
+  /**
+   * The open record file. Undefined before the first commit, and while its contents are uncertain and need a rewrite.
+   */
   file: DiskFile | undefined
   isUncertain: boolean
-  /** The offset of the next line. */
+  /** The file offset at which the next commit is appended. */
   endBytes: number
 }
 
-/** Fails with `data-in-use` if another process has locked the directory, or with a disk error. */
+/** Opens the file-backed store. Fails with `data-in-use` if another process has locked the directory. */
 export function openRecordFile(place: Place, done: (opened: Result<Store>) => void): void {
   const { disk, directory } = place
   disk.makeDirectory(directory, (made) => {
@@ -40,7 +42,7 @@ export function openRecordFile(place: Place, done: (opened: Result<Store>) => vo
 function storeIn(place: Place, lock: DirectoryLock): Store {
   const path = `${place.directory}/${FILE}`
   const state: RecordFile = { ...place, path, records: new Map(), file: undefined, isUncertain: false, endBytes: 0 }
-  /** Operations run one at a time. */
+  /** A queue that runs the store's file operations one at a time. */
   const steps: Step[] = []
   const run = (): void =>
     steps[0]?.(() => {
@@ -106,7 +108,7 @@ function load(state: RecordFile, done: (isReadable: boolean) => void): void {
     for (let start = 0; start < read.value.length;) {
       const end = read.value.indexOf(10, start) + 1
       const changes = end === 0 ? undefined : changesIn(state, read.value.subarray(start, end - 1))
-      // A torn write. Nothing after it was acknowledged.
+      // An incomplete line or a bad checksum is a torn write: no commit after it was acknowledged.
       if (changes === undefined) break
       apply(state.records, changes)
       start = end
@@ -127,11 +129,11 @@ function commit(state: RecordFile, changes: Changes, done: (isStored: boolean | 
   const addLine = (): void => append(state, lineOf(state, changes), ended)
   if (state.isUncertain) return rewrite(state, changes, ended)
   if (!isWasteful) return addLine()
-  // The disk may lack space for a second file, but still fit one line.
+  // If the disk has no space for a compacted copy of the file, appending the commit may still succeed.
   return rewrite(state, changes, (error) => (error?.code === 'disk-full' ? addLine() : ended(error)))
 }
 
-/** On a full disk the partial line is truncated. After any other error the file's contents are unknown. */
+/** Handles a failed commit: on a full disk, truncates the partial line; otherwise the file's contents are unknown. */
 function fail(state: RecordFile, { code }: Failure, done: (isStored: boolean | undefined) => void): void {
   const { file, endBytes } = state
   if (code !== 'disk-full') {

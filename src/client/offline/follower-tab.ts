@@ -12,7 +12,7 @@ import type { Name, LocalWrite, RejectedWrite } from './types.ts'
 export type Status = { isOnline: boolean; hasFailed: boolean; trouble: string | undefined }
 
 export type Follower = Pick<Device, 'state' | 'trouble' | 'unsent' | 'dismiss' | 'connect'> & {
-  /** Applies the leader tab's changes. `isStored` is false if the leader's store has failed. */
+  /** Applies the record changes broadcast by the leader tab. `isStored` is false if it could not persist them. */
   take(changes: BroadcastChanges, isStored: boolean): void
   /** Applies a write locally and forwards it to the leader tab. */
   add(write: PendingWrite): void
@@ -31,7 +31,7 @@ export type FollowerOptions = {
   readonly onAccepted: (number: number, id: number, isStored: boolean) => void
 }
 
-/** Id offset that sorts unconfirmed writes after all stored ones. */
+/** Added to the ids of a follower tab's unconfirmed writes, so that they sort after all stored writes. */
 const PENDING_ID_OFFSET = 2 ** 40
 
 export function createFollower({
@@ -75,7 +75,9 @@ export function createFollower({
     rename(sharedName(tab, number), localName(id))
     had(number, id, isStored)
   }
-  /** Updates the causal contexts of later writes, which would otherwise not replace the renamed write. */
+  /**
+   * When a write gets a new id, updates the causal contexts of later writes, which would otherwise not overwrite it.
+   */
   const rename = (from: Name, to: Name): void => {
     for (const write of waiting.values()) {
       if (!write.seen.includes(from)) continue
@@ -107,7 +109,7 @@ export function createFollower({
     },
     take(changes, isStored) {
       for (const [name, text] of changes) store(name, text, isStored)
-      // Resend: a 0.3.0 leader tab ignores a write while earlier ones are pending.
+      // Resend the oldest pending write: a leader tab running 0.3.0 ignores a write while earlier ones are pending.
       const [next] = waiting.values()
       if (next !== undefined) send(messageOf(tab, next, waiting))
     },

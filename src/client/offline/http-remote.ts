@@ -16,7 +16,7 @@ export type RequestLines = (
   },
   heard: {
     readonly onLine: (line: string) => void
-    /** `status` is undefined if the response was incomplete. */
+    /** Called when the request completes. `status` is the HTTP status, or undefined if the response was incomplete. */
     readonly onEnd: (status: number | undefined, why: string) => void
   },
 ) => () => void
@@ -26,7 +26,7 @@ export type HttpRemoteOptions = {
   readonly url: string
   readonly person: string
   readonly ask: RequestLines
-  /** Supplies a server-signed token. `isRefused`: the previous token was rejected. */
+  /** Supplies the offline client's auth token. `isRefused` is true if a server rejected the previous token. */
   readonly token: (isRefused: boolean, done: (token: string | undefined, why?: string) => void) => void
 }
 
@@ -83,7 +83,7 @@ export function createHttpRemote({ url, person, ask, token }: HttpRemoteOptions)
         const said: PullLine | undefined = parse(line)
         if (said?.result !== undefined) heard(decodeUpdate(said.result))
         else {
-          // Refresh the token: it may have expired, or grant less than a new one would.
+          // Refresh the auth token after a pull error: it may have expired, or grant less than a new one would.
           isRefused = true
           end(said?.error?.message ?? 'the answer is not from a server of Skein')
         }
@@ -142,7 +142,7 @@ type PushJson = {
   readonly whole?: boolean
   readonly lacking?: readonly NameJson[]
   readonly alone?: boolean
-  /** Set only in error responses. */
+  /** The gRPC status code, set only in error responses. */
   readonly code?: number
 }
 

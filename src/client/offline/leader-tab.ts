@@ -12,31 +12,33 @@ import { sharedName } from './tab-messages.ts'
 import type { TabsOptions } from './tabs-platform.ts'
 import type { Name, Store } from './types.ts'
 
-/** How many write names to remember for other tabs' causal contexts. */
+/** How many write ids the leader tab remembers, to resolve the causal contexts of other tabs' writes. */
 const MAX_NAMES = 1_000
 
 export type Leadership = {
-  /** Releases the lock. */
+  /** Releases the browser lock that makes this tab the leader. */
   readonly release: () => void
-  /** Incremented by each new leader tab. */
+  /** The leadership term, incremented by each new leader tab. */
   term: number
-  /** Undefined until the store is open. */
+  /** The leader tab's offline client. Undefined until local storage is open. */
   device: Device | undefined
   isOver: boolean
-  /** Per tab, the sequence number of the last accepted write; `stored` has the last persisted one. */
+  /** The sequence number of each tab's last write that the leader tab accepted (`taken`) and persisted (`stored`). */
   readonly taken: Map<string, number>
   readonly stored: Map<string, number>
-  /** Maps tab-scoped write names to the client's own. */
+  /** Maps a write's temporary id (tab and sequence number) to the id that the leader tab assigned. */
   readonly names: Map<Name, Name>
-  /** The store's contents, including failed commits. The tab starts from these when it becomes a follower. */
+  /**
+   * An in-memory copy of the stored records, including failed commits. The tab starts from it if it becomes a follower.
+   */
   readonly records: Map<string, string>
 }
 
 export type LeaderEvents = {
-  /** `device` is undefined if the browser could not open the storage. */
+  /** Called once the leader tab's client is open, or with undefined if the browser could not open local storage. */
   readonly opened: (device: Device | undefined) => void
   readonly onCommit: (changes: ReadonlyMap<string, string | undefined>, isStored: boolean) => void
-  /** Another tab started a new term although this tab holds the lock. */
+  /** Called if another tab starts a new leadership term although this tab holds the leader lock. */
   readonly overtaken: () => void
 }
 
@@ -57,7 +59,7 @@ export function startLeadership(
     records: new Map(),
   }
   const { store } = sharing
-  // Keep the store open: this tab still reads it as a follower.
+  // Closing the leader tab's client must not close local storage: the tab still reads it as a follower.
   const kept: Store = { ...store, close: (ended) => ended() }
   const told = (changes: ReadonlyMap<string, string | undefined>, isStored: boolean): void => {
     if (lead.isOver) return
@@ -100,14 +102,14 @@ function recordChanges(
   }
 }
 
-/** Steps down. The store rejects outstanding commits once another tab starts a term. */
+/** Ends this tab's leadership. Local storage rejects its outstanding commits once another tab starts a term. */
 export function endLeadership(lead: Leadership): void {
   lead.isOver = true
   lead.device?.close(() => undefined)
   lead.release()
 }
 
-/** Returns the new write's id, or undefined for a duplicate or an out-of-order write. */
+/** Applies a tab's write in the leader tab. Returns its id, or undefined if it is a duplicate or out of order. */
 export function acceptWrite(
   { device, taken, names }: Leadership,
   { type, tab, number, write }: SharedWrite,

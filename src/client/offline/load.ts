@@ -7,10 +7,10 @@ import type { DeviceSettings, DeviceState } from './state.ts'
 import { commit } from './persistence.ts'
 import type { DeviceEnvironment } from './types.ts'
 
-/** Retention limit for writes. Servers forget a client after a year, and can then no longer deduplicate its writes. */
+/** How long acknowledged writes are kept for resending. After a year, servers can no longer deduplicate them. */
 const MAX_RETENTION_MS = 180 * 86_400_000
 
-/** Rejects a store that belongs to another user, because its pending writes are that user's. */
+/** Loads the client's state. Rejects local data of another user, whose pending writes must not be sent as this one. */
 export function openState(
   surroundings: DeviceEnvironment,
   { person, keep, changed }: DeviceSettings,
@@ -52,7 +52,7 @@ export function openState(
       stage.notKept(fresh, id)
     }
     if (!isSame) {
-      // The prefixes changed: drop the cache, and pull everything again.
+      // The subscribed name prefixes changed: drop the cache, and pull everything again.
       for (const cell of stored.cells.keys()) stage.cell(fresh, cell, [])
       stage.seen(fresh, new Map())
     }

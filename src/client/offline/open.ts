@@ -19,23 +19,23 @@ export type DeviceOptions = {
   readonly person: string
   /** Name prefixes of the values to sync. */
   readonly keep: readonly string[]
-  /** Returns a token made by the space's `deviceToken`. Called again when the token expires. */
+  /** Returns an auth token issued by `AvailableSpace.deviceToken`. Called again when the token expires. */
   readonly token: () => string | Promise<string>
 }
 
 export type Platform = Pick<DeviceEnvironment, 'clock' | 'random' | 'store' | 'watchNetwork'> & {
   readonly ask: RequestLines
-  /** Poll instead of streaming, because tabs cannot share one connection. */
+  /** Poll for changes instead of streaming them, because the browser's tabs cannot share one connection. */
   readonly isBrief?: boolean
-  /** Resolves when the store's `kept` has changed. */
+  /** Resolves when the durability of local storage (`Store.kept`) has changed. */
   readonly keptLater?: Promise<unknown>
   /** Set if other tabs may use the same store. */
   readonly sharing?: Sharing
-  /** Reports API misuse where no call can throw. */
+  /** Emits a warning about API misuse that cannot be reported by throwing. */
   readonly warn: Warn
 }
 
-/** Throws `invalid-request`. Call it before opening the storage, which would otherwise leak. */
+/** Throws `invalid-request` for invalid options. Call it before opening local storage, which would otherwise leak. */
 export function validateDeviceOptions({ url, person, keep }: DeviceOptions): void {
   const areTexts = [url, person, ...(Array.isArray(keep) ? keep : [undefined])].every((one) => typeof one === 'string')
   if (areTexts && keep.length > 0) return
@@ -70,7 +70,7 @@ export async function openOn(platform: Platform, { url, person, keep, token }: D
   })
 }
 
-/** Describes a token of the wrong type: untyped callers may return a whole HTTP response. */
+/** Describes a non-string result of the `token` callback: untyped callers may return a whole HTTP response. */
 const nameOf = (value: unknown): string =>
   value === undefined || value === null ? String(value) : `another ${typeof value}`
 

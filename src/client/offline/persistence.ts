@@ -1,6 +1,6 @@
 /**
- * Persists the client's changes, and falls back to memory if the store fails. Stored writes are then held back, and new
- * ones are sent under a fallback id, since an unpersisted batch number could be reused.
+ * Persists the offline client's changes, and falls back to memory if local storage fails. Stored writes are then held
+ * back, and new ones are sent under a fallback client id, since an unpersisted batch number could be reused.
  */
 import { dropRetained } from './retained-writes.ts'
 import { markUnstored, withoutBatch } from './push-responses.ts'
@@ -9,7 +9,7 @@ import { stage } from './records.ts'
 import { isFallbackKnown, renewedIdentity, fallbackSenderOf } from './client-ids.ts'
 import type { DeviceState } from './state.ts'
 
-/** `done` gets true if stored, false if not, and undefined if the outcome is unknown. */
+/** Commits records to local storage. `done` gets true if stored, false if not, undefined if the outcome is unknown. */
 export function commit(
   state: DeviceState,
   records: Records,
@@ -34,7 +34,7 @@ function markFailed(state: DeviceState, records: Records, isUncertain: boolean):
   state.changed()
 }
 
-/** Retries the unpersisted changes, in case a full disk has space again. Requires that no batch is in flight. */
+/** Retries writing to failed local storage, in case a full disk has space again. No push may be in flight. */
 export function recover(state: DeviceState, done: () => void): void {
   const { lacking, unstored } = state
   if (lacking === undefined) return done()
@@ -55,8 +55,8 @@ export function recover(state: DeviceState, done: () => void): void {
 }
 
 /**
- * Switches to a new client id once the store has caught up, or the next session would mistake the fallback id for an
- * unknown session's. `lacking` collects the changes made during the commit.
+ * Switches from the fallback client id to a new id once local storage has recovered. Otherwise, after a restart, the
+ * client would see that the fallback id was used and assume that it had sent writes that it never stored.
  */
 function leaveFallback(state: DeviceState, done: () => void): void {
   const isKnown = isFallbackKnown(state)
@@ -76,21 +76,21 @@ function leaveFallback(state: DeviceState, done: () => void): void {
     else {
       state.lacking = undefined
       for (const id of tried) markUnstored(state, id, true)
-      // The next session will query this fallback id or the previous one, which servers know.
+      // Change the fallback client id. After a restart the client queries the new or the old one, which servers know.
       if (isKnown) state.substitute = fallbackSenderOf(next)
     }
     return done()
   })
 }
 
-/** Resumes normal persistence, starting with the changes made during recovery. */
+/** Resumes writing to local storage after a failure, starting with the changes made during its recovery. */
 function resumePersistence(state: DeviceState, next: ReturnType<typeof renewedIdentity>): void {
   const records = new Map(state.lacking)
   const tried = Array.from(state.unstored)
   Object.assign(state, { hasFailed: false, substitute: undefined, lacking: new Map() })
   state.identity = { ...state.identity, ...next }
   stage.identity(records, state.identity)
-  // Batch numbers assigned meanwhile are invalid under the new client id.
+  // Discard the writes' batch numbers: they are invalid under the new client id.
   dropRetained(state, records)
   for (const write of Array.from(state.writes.values())) {
     const now = withoutBatch(write)

@@ -13,28 +13,30 @@ import type { EntryKey, EntryValue, PullUpdate, WriteDot } from './types.ts'
 
 /** Idle timeout of the pull stream. Servers send something at least every 15 s. */
 const IDLE_TIMEOUT_MS = 40_000
-/** Timeout for the first message, which servers send at once. Doubled on each attempt. */
+/** Timeout for the pull stream's first message, which servers send at once. Doubled on each attempt. */
 const FIRST_MESSAGE_TIMEOUT_MS = 10_000
 /** `connect()` does not restart a connection attempt younger than this. */
 const MIN_ATTEMPT_MS = 3_000
 /** A timer this late means that the program was suspended, not that the server is silent. */
 const SUSPEND_THRESHOLD_MS = 5_000
-/** Maximum backoff while writes are pending. */
+/** The maximum backoff between reconnects of the pull stream while local writes are pending. */
 const MAX_PENDING_BACKOFF_MS = 10_000
 
 export interface PullStream {
   /** Reconnects at once. `isOther`: the network changed, so drop the current stream. */
   now(isOther: boolean): void
-  /** Reports a push timeout. If the stream was also silent since `sinceMs`, the connection is dead. */
+  /**
+   * Reports a push timeout. If the pull stream has also been silent since `sinceMs`, the connection is presumed dead.
+   */
   onPushTimeout(sinceMs: number): void
-  /** Restarts the stream, which begins with everything that the cache lacks. */
+  /** Restarts the pull stream, which then delivers all changes that the cache lacks. */
   again(): void
-  /** Why the last stream closed. */
+  /** Why the last pull stream closed. */
   readonly trouble: string | undefined
   close(): void
 }
 
-/** A partially received update. */
+/** An update from the pull stream whose last message has not arrived yet. */
 type PartialUpdate = {
   cells: Map<EntryKey, readonly EntryValue[]>
   seen: readonly WriteDot[]
@@ -43,7 +45,7 @@ type PartialUpdate = {
 
 const emptyUpdate = (): PartialUpdate => ({ cells: new Map(), seen: [], isReset: false })
 
-/** `isBack`: this is the first message after being offline. */
+/** Opens the pull stream. `heard` gets each message, with `isBack` true for the first one after being offline. */
 export function createPullStream(state: DeviceState, heard: (update: PullUpdate, isBack: boolean) => void): PullStream {
   const { clock, remote } = state.surroundings
   let part = emptyUpdate()
@@ -54,7 +56,7 @@ export function createPullStream(state: DeviceState, heard: (update: PullUpdate,
   let trouble: string | undefined
   let openedMs = 0
   let heardMs = 0
-  /** Whether the program was suspended since the last message. */
+  /** Whether the program was suspended since the pull stream's last message. */
   let wasLate = false
 
   const open = (): void => {
@@ -134,7 +136,7 @@ export function createPullStream(state: DeviceState, heard: (update: PullUpdate,
     stage.identity(records, state.identity)
     commit(state, records)
     state.changed()
-    // Restart: the stream used the version vector of the space's previous generation.
+    // Restart the pull stream: it was opened with the version vector of the deleted space of the same name.
     again()
   }
   const again = (): void => {

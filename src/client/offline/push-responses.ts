@@ -8,7 +8,7 @@ import type { DeviceState } from './state.ts'
 import { isFallback, newSender, renewedIdentity, senderOf, setSender, fallbackSenderOf } from './client-ids.ts'
 import type { Batch, FormerName, Name, LocalWrite, PushResponse, PushResult } from './types.ts'
 
-/** How many renamed writes to remember for other tabs' causal contexts. */
+/** How many former ids of writes to remember, since other tabs may still use them in causal contexts. */
 const MAX_FORMER_NAMES = 1_000
 
 /** Rejection reasons shown to the application. */
@@ -19,7 +19,6 @@ export const REJECTION_REASONS = {
   otherLife: 'the space was deleted and recreated',
 } as const
 
-/** Applies a push response to the client's state. */
 export function applyPushResponse(
   state: DeviceState,
   batch: Batch,
@@ -36,15 +35,15 @@ export function applyPushResponse(
       return undefined
     case 'behind':
       if (!answer.isWhole) return undefined
-      // Resent writes get new dots, so only other clients' writes are permanently missing.
+      // Resend the batches that the servers lost. They get new dots, so only other clients' lost writes stay missing.
       if (answer.known < lastAcceptedBatch(batch)) resendLost(state, batch.device, answer.known, records)
       for (const name of answer.lacking) dropLostDependency(state, name, records)
       return undefined
     case 'copied':
-      // The fallback id sends only in-memory writes, which a clone of the store cannot have.
+      // The client id is in use elsewhere. A fallback id just needs replacing: no one else has its in-memory writes.
       if (isFallback(state, batch.device)) return setSender(state, batch.device, newSender(state.surroundings))
       renewClientId(state, records)
-      // The clone may have sent these pending increments too, so their outcome is unknown.
+      // A client with a copy of this local storage may have sent the pending increments too: their outcome is unknown.
       for (const { id, kind, name } of Array.from(state.writes.values()))
         if (kind === 'add' && name === undefined && !state.unstored.has(id))
           rejectWrite(state, id, REJECTION_REASONS.unknown, records)
@@ -56,7 +55,7 @@ export function applyPushResponse(
   }
 }
 
-/** The number of the last accepted batch. A probe has no writes and carries that number itself. */
+/** The number of the last accepted batch. A durability probe (an empty batch) repeats that number. */
 const lastAcceptedBatch = ({ number, ids }: Batch): number => (ids.length === 0 ? number : number - 1)
 
 function applyWriteResult(
@@ -69,7 +68,7 @@ function applyWriteResult(
   const write = state.writes.get(id)
   if (write === undefined) return undefined
   if (refusal !== undefined) return rejectWrite(state, id, refusal, records)
-  // Also drop the held-back writes that this one replaces, even if the servers had nothing to remove.
+  // Also drop the unsent writes that this write overwrites, even if the servers had nothing to remove.
   if (write.kind !== 'add')
     for (const { id: before } of causalContextOf(state, write, ids).waiting) drop(state, before, records)
   if (name === undefined)
@@ -79,7 +78,10 @@ function applyWriteResult(
   return state.mirror.includes(name) ? confirmWrite(state, named, records) : change(state, named, records)
 }
 
-/** Handles a failed commit. An increment that may be stored anyway is rejected: the next session would resend it. */
+/**
+ * Handles a write that failed to persist. An increment that may be stored anyway is rejected: a restart would resend
+ * it.
+ */
 export function markUnstored(state: DeviceState, id: number, isUncertain: boolean): void {
   const write = state.writes.get(id)
   if (write === undefined || write.name !== undefined) return undefined
@@ -102,14 +104,14 @@ function dropLostDependency(state: DeviceState, lost: Name, records: Records): v
   }
 }
 
-/** Replaces a write's name in the causal contexts of later writes: by its dot, or by its own context. */
+/** Replaces a write's id in the causal contexts of later writes: by its dot, or if rejected by its own context. */
 function rename(
   state: DeviceState,
   { id, cell, from }: LocalWrite,
   [before, names]: readonly [Name, readonly Name[]],
   records: Records,
 ): void {
-  // Persist the old name, which other tabs may still use, even after a change of leader tab.
+  // Persist the write's former id, which other tabs may still use, even after a change of leader tab.
   if (from !== undefined) {
     recordRename(state, id, before === localName(id) ? { from, names } : undefined, records)
     recordRename(state, id - MAX_FORMER_NAMES, undefined, records)
@@ -128,11 +130,13 @@ function recordRename({ formerNames }: DeviceState, id: number, now: FormerName 
   stage.renamed(records, name, now)
 }
 
-/** An increment's causal context may contain only counter generations that servers know. */
+/**
+ * Removes unsent writes from an increment's causal context, which may name only counter generations known to servers.
+ */
 export const knownTo = (kind: LocalWrite['kind'], names: readonly Name[]): readonly Name[] =>
   kind === 'add' ? names.filter((name) => writeNameOf(name) !== undefined) : names
 
-/** Resolves a local name, which another tab may still use, to the write's current names. */
+/** Resolves a write's former local id, which another tab may still use, to the ids that have replaced it. */
 export const currentNames = (state: DeviceState, name: Name): readonly Name[] =>
   state.formerNames.get(name)?.names.flatMap((one) => currentNames(state, one)) ?? [name]
 
@@ -151,7 +155,7 @@ function rejectWrite(state: DeviceState, id: number, why: string, records: Recor
   stage.refused(records, refused)
 }
 
-/** Resends the retained writes of batches after `known`, which all replicas lack after a disk loss. */
+/** Resends the acknowledged writes of batches after number `known`, which no replica has after a disk loss. */
 function resendLost(state: DeviceState, device: string, known: number, records: Records): void {
   const isUnstored = isFallback(state, device)
   const isLost = ({ batch = 0 }: LocalWrite): boolean => !isUnstored && batch > known
@@ -167,7 +171,7 @@ function resendLost(state: DeviceState, device: string, known: number, records: 
   else renewClientId(state, records)
 }
 
-/** Assigns a new client id, whose batch numbers start at one. See `renewedIdentity` for `isKnown`. */
+/** Assigns a new client id, whose batch numbers start at one. `isKnown`: servers know the fallback client id. */
 function renewClientId(state: DeviceState, records: Records, isKnown = false): void {
   state.identity = { ...state.identity, ...renewedIdentity(state, isKnown) }
   dropRetained(state, records)
@@ -175,24 +179,26 @@ function renewClientId(state: DeviceState, records: Records, isKnown = false): v
     if (write.batch !== undefined && !state.unstored.has(write.id)) change(state, withoutBatch(write), records)
 }
 
-/** Batch numbers are valid only under the client id that sent them. */
+/** Strips a write's batch number, which is valid only under the client id that sent it. */
 export const withoutBatch = ({ batch: _batch, ...write }: LocalWrite): LocalWrite => write
 
-/** Recovers after an earlier session continued without its store: rejects stored puts that it may have overwritten. */
+/**
+ * If the client kept writing after local storage failed in an earlier run, rejects stored puts it may have overwritten.
+ */
 export function resolveEarlierSession(state: DeviceState, records: Records): void {
   const { before = 0, isWhole = false } = state.recovery ?? {}
   state.recovery = undefined
   renewClientId(state, records, true)
-  // Safe to change: this session sends nothing under its fallback id before recovery.
+  // The fallback client id can safely change: nothing is sent under it until startup recovery is complete.
   if (state.substitute !== undefined) state.substitute = fallbackSenderOf(state.identity)
   stage.identity(records, state.identity)
   for (const write of Array.from(state.writes.values())) {
     if (write.kind !== 'put' || write.name !== undefined || write.id >= before) continue
     const { names } = causalContextOf(state, write, [])
     const held = state.mirror.cells.get(write.cell) ?? []
-    // A match means that the earlier session sent this write, after a commit with unknown outcome.
+    // A server value with the same content and timestamp means that this write was already sent before the restart.
     const same = held.find(({ value, timeMs }) => value === write.value && timeMs === write.timeMs)
-    // An empty entry proves nothing: the write may have been deleted since, which leaves no trace.
+    // An entry without values does not prove that the put was never sent: a later deletion leaves no trace.
     const isUntouched =
       isWhole && held.length > 0 && held.length === names.size && held.every(({ name }) => names.has(name))
     if (same !== undefined) {

@@ -1,4 +1,4 @@
-/** Sends one push at a time, with a timeout. */
+/** Sends one push request (a batch of offline writes) at a time, with a timeout. */
 import type { PushResponse, PushRequest, DeviceEnvironment } from './types.ts'
 
 /** Initial push timeout, doubled on each expiry. Servers respond within 3 s, but the link may be slow. */
@@ -11,7 +11,7 @@ export interface TimedPush {
   readonly giveUp: () => void
 }
 
-/** `onTimeout` is called on a timeout, with the time at which the request started. */
+/** Adds a timeout to push requests. `onTimeout` gets the time at which the timed-out request started. */
 export function createTimedPush(
   { clock, remote }: Pick<DeviceEnvironment, 'clock' | 'remote'>,
   onTimeout: (sinceMs: number) => void,

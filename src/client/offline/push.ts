@@ -15,26 +15,26 @@ import { isFallback, senderOf } from './client-ids.ts'
 import { commit, recover } from './persistence.ts'
 import type { Batch, PullUpdate, PushResponse } from './types.ts'
 
-/** An impossibly high batch number, which makes a replica respond with the last one that it knows. */
+/** An impossibly high batch number, which makes a replica respond with the last batch number it has from the client. */
 const NEVER_REACHED = 2 ** 40
-/** Retries of the query about an earlier session while replicas are unreachable: about 3 s in total. */
+/** How often startup recovery repeats its query while some replicas are unreachable: about 3 s in total. */
 const MAX_INCONCLUSIVE = 4
-/** Retry interval for a full store. */
+/** How often the client retries writing to local storage that is full. */
 const RETRY_MS = 10_000
 
 export interface PushLoop {
-  /** Sends the next batch, if any. */
+  /** Pushes the next batch of local writes, if any. */
   pump(): void
-  /** Makes this server the target of new batches. `isBack`: the client was offline. */
+  /**
+   * Sends new batches to the server that sent this pull update. `isBack` is true if the client was offline until now.
+   */
   heard(from: Target & Pick<PullUpdate, 'whole'>, isBack: boolean): void
   /** Aborts and retries the push in flight, after a network change. */
   again(): void
   close(): void
 }
 
-/** Callbacks into the pull stream. */
 type Link = {
-  /** Restarts the pull stream. */
   readonly refresh: () => void
   /** Reports that a push sent at `sinceMs` timed out. */
   readonly doubt: (sinceMs: number) => void
@@ -45,16 +45,16 @@ export function createPushLoop(state: DeviceState, { refresh, doubt }: Link): Pu
   let target: Target | undefined
   let isBusy = false
   const pause = createBackoff(state.surroundings)
-  /** When to retry a failed store. */
+  /** When to next retry writing to local storage after it failed. */
   let retryMs = 0
-  /** The number of inconclusive responses about an earlier session. */
+  /** How many startup recovery queries were inconclusive because a replica was unreachable. */
   let inconclusive = 0
   const { push, giveUp } = createTimedPush(state.surroundings, doubt)
 
-  /** `isProbe`: send a durability probe if there are no pending writes. */
+  /** Pushes the next batch. With `isProbe`, sends a durability probe if there are no pending writes. */
   const pump = (isProbe = false): void => {
     if (isBusy || pause.isOn() || state.isClosed) return
-    // Store recovery changes the client id, so it waits until the earlier session has been queried.
+    // Recovering local storage changes the client id, so it waits until startup recovery has queried the servers.
     const maySettle = state.hasFailed && state.batch === undefined && state.recovery === undefined
     if (maySettle && clock.monotonicMs() >= retryMs) {
       isBusy = true
@@ -76,7 +76,7 @@ export function createPushLoop(state: DeviceState, { refresh, doubt }: Link): Pu
       isBusy = true
       return commit(state, records, (isStored) => {
         if (isStored === true || isFallback(state, batch.device)) return send()
-        // The store just failed. Rebuild the batch from the in-memory writes.
+        // Local storage failed to persist the batch. Build a new batch from the in-memory writes.
         isBusy = false
         state.batch = undefined
         return pump()
@@ -95,18 +95,18 @@ export function createPushLoop(state: DeviceState, { refresh, doubt }: Link): Pu
       if (answer.type !== 'behind') pause.reset()
       if (answer.type === 'taken') checks.reset()
       if (handleResponse(state, batch, answer)) refresh()
-      // The replica is lagging, so back off.
+      // Back off if the replica is behind, that is, lacks earlier writes that the batch depends on.
       return answer.type === 'behind' ? wait() : pump()
     })
   }
-  /** Sends a durability probe. It blocks nothing: if it fails or is inconclusive, it is repeated later. */
+  /** Asks whether the servers still have this client's writes. A failed or inconclusive probe is repeated later. */
   const probe = (from: Target): void => {
     const { device, attempt, number } = senderOf(state)
     const asked: Batch = { ...from, device, attempt, number, ids: [] }
     const records: Records = new Map()
     stage.identity(records, state.identity)
     isBusy = true
-    // Persist the identity first: the response may change it, and the store may fail before that is saved.
+    // Persist the client id before probing: the response may change it, and storage may fail before that is saved.
     return commit(state, records, (isStored) => {
       isBusy = isStored === true || isFallback(state, device)
       if (!isBusy) return pump()
@@ -118,7 +118,9 @@ export function createPushLoop(state: DeviceState, { refresh, doubt }: Link): Pu
       })
     })
   }
-  /** Queries a client id's last batch number, to learn what an earlier session sent after its store failed. */
+  /**
+   * Queries a client id's last batch number, to learn what was sent before a restart while local storage was failing.
+   */
   const queryEarlierSession = (doubt: SessionRecovery, from: Target): void => {
     const { batch } = state
     const { ids: _ids, ...sent } = batch ?? { ...from, device: '', attempt: 1, ids: [] }
@@ -129,7 +131,7 @@ export function createPushLoop(state: DeviceState, { refresh, doubt }: Link): Pu
       if (state.isClosed || state.recovery !== doubt) return undefined
       if (answer.type === 'failed') return wait()
       const known = answer.type === 'behind' ? answer.known : 0
-      // An unreachable replica may know more about that session. Wait only briefly: it may be down for days.
+      // An unreachable replica may have writes sent before the restart. Wait only briefly: it may be down for days.
       const isWhole = answer.type !== 'behind' || answer.isWhole
       if (doubt.about === 'run' && !isWhole && inconclusive++ < MAX_INCONCLUSIVE) return wait()
       const told = doubt.about === 'run' ? { ...doubt, door: from.door, isWhole } : doubt
@@ -137,7 +139,7 @@ export function createPushLoop(state: DeviceState, { refresh, doubt }: Link): Pu
       else if (doubt.about === 'run' && batch !== undefined) state.recovery = { ...told, about: 'batch' }
       else {
         state.recovery = { ...told, about: 'news' }
-        // The earlier session never sent the stored batch, or learned that it was not accepted.
+        // Discard the stored batch: before the restart it was never sent, or was not accepted.
         if (batch !== undefined && known < batch.number) state.batch = undefined
         refresh()
       }
@@ -145,7 +147,7 @@ export function createPushLoop(state: DeviceState, { refresh, doubt }: Link): Pu
     })
   }
   const wait = (): void => pause.begin(pump)
-  /** Connectivity may have changed, so cancel the backoff. */
+  /** Cancels the backoff and pushes at once, because connectivity may have changed. */
   const pumpNow = (): void => {
     pause.end()
     pause.reset()
@@ -163,7 +165,7 @@ export function createPushLoop(state: DeviceState, { refresh, doubt }: Link): Pu
       const { recovery: doubt, batch } = state
       const isAnswer = from.whole && doubt?.about === 'news' && batch === undefined
       if (isAnswer && doubt.door !== door) {
-        // This replica may lack the earlier session's writes, so query it too.
+        // The pull stream moved to another replica, which may lack the writes sent before the restart: query it too.
         inconclusive = 0
         state.recovery = { ...doubt, about: 'run' }
       } else if (isAnswer) {
@@ -173,7 +175,7 @@ export function createPushLoop(state: DeviceState, { refresh, doubt }: Link): Pu
         commit(state, records)
         state.changed()
       }
-      // A restarted server may have lost writes.
+      // Probe durability soon if the server changed or restarted: it may have lost this client's writes.
       if (isOther) checks.reset()
       return isOther || isBack ? pumpNow() : pump()
     },
@@ -200,9 +202,10 @@ function handleResponse(
   stage.batch(records, state.batch)
   commit(state, records)
   state.changed()
-  // A restarted replica accepts only requests addressed to its new incarnation.
+  // The push may have been addressed to a replica's old incarnation, which it rejects after a restart.
   const isStale = answer.type === 'behind' && answer.isWhole && answer.lacking.length === 0
-  // The servers have writes that the cache lacks. Outside `keep`, only a new stream reports them promptly.
+  // The servers have writes that the cache lacks. For unsubscribed names, only a new pull stream confirms them
+  // promptly.
   const isThere = answer.type === 'taken' && batch.ids.length === 0 && hasUnconfirmedWrites(state)
   return state.recovery !== undefined || isStale || isThere
 }

@@ -24,7 +24,7 @@ export type Stored = {
   readonly formerNames: Map<Name, FormerName>
 }
 
-/** Stages changes for the next commit. `undefined` deletes a record. */
+/** Helpers that stage record changes for the next commit to local storage. `undefined` deletes a record. */
 export const stage = {
   identity: (to: Records, identity: Identity): unknown => to.set('identity', JSON.stringify(identity)),
   batch: (to: Records, batch: Batch | undefined): unknown => to.set('batch', batch && JSON.stringify(batch)),

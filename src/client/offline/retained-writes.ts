@@ -9,13 +9,15 @@ import { stage } from './records.ts'
 import type { DeviceState } from './state.ts'
 import type { EntryKey, Name, LocalWrite } from './types.ts'
 
-/** Bounds the scan on each cache update. Older writes are dropped, and then depend on one replica's disk. */
+/**
+ * Caps the writes retained for resending, which each cache update scans. Older ones then depend on one replica's disk.
+ */
 const MAX_RETAINED_WRITES = 4_096
 
-/** Removes a write from the overlay once the cache has it, and retains it if it may be on one replica only. */
+/** Removes a pending write once the cache has it, and retains it for resending if it may be on one replica only. */
 export function confirmWrite(state: DeviceState, write: LocalWrite, records: Records): void {
   const { id, batch = 0 } = write
-  // Writes that were never persisted locally are not retained.
+  // A write is retained for resending only if it was persisted locally and its batch is not known to be replicated.
   const isAlone = batch > state.identity.safe && !state.unstored.has(id)
   removePending(state, write, records)
   if (isAlone) keep(state, withCounterGeneration(state, write), records)
@@ -33,13 +35,13 @@ export function reconcileWrites(state: DeviceState, records: Records): void {
   requeueRetained(state, lost, records)
 }
 
-/** Drops all retained writes: they are replicated, or can no longer be probed. */
+/** Drops all writes retained for resending: they are replicated, or their durability can no longer be checked. */
 export function dropRetained({ kept }: Pick<DeviceState, 'kept'>, records: Records): void {
   for (const id of kept.keys()) stage.notKept(records, id)
   kept.clear()
 }
 
-/** Moves retained writes back to the pending ones, in their original order. */
+/** Queues acknowledged writes that the servers lost for resending, in their original order. */
 export function requeueRetained(state: DeviceState, some: readonly LocalWrite[], records: Records): void {
   const { writes, kept, mirror } = state
   if (some.length === 0) return
@@ -100,6 +102,6 @@ function residualWrite(write: LocalWrite, held: ReadonlySet<Name>): LocalWrite |
   const { kind, name = '', seen } = write
   if (kind === 'add') return seen.some((life) => held.has(life)) ? write : undefined
   if (kind === 'remove' || held.has(name)) return write
-  // The value was since replaced or removed. Keep only the removal of the values that it replaced.
+  // The put's value was since overwritten or deleted. If it is lost, redo only its removal of the older values.
   return { ...write, kind: 'remove', value: '' }
 }

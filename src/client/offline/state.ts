@@ -12,15 +12,21 @@ import type {
   DeviceEnvironment,
 } from './types.ts'
 
-/** Recovery state: an earlier session may have continued after the store failed, and overwritten stored writes. */
+/**
+ * Startup recovery: in an earlier run, the client may have kept writing after local storage failed, overwriting stored
+ * writes.
+ */
 export type SessionRecovery = {
-  /** The id of this session's first write. */
+  /** The id of the first write made since the client started. */
   readonly before: number
-  /** The fallback id that the earlier session would have used. */
+  /** The fallback client id under which the earlier run would have sent its in-memory writes. */
   readonly fallbackSender: string
-  /** The next query: whether such a session existed, whether the stored batch was accepted, then the current values. */
+  /**
+   * What recovery asks next: whether the fallback id was used, whether the stored batch was accepted, or the current
+   * values.
+   */
   readonly about: 'run' | 'batch' | 'news'
-  /** The replica that reported the earlier session; `isWhole` if it has all of its writes. Other replicas may not. */
+  /** The replica that reported use of the fallback client id; `isWhole` if it has all those writes. Others may not. */
   readonly door?: string
   readonly isWhole?: boolean
 }
@@ -28,25 +34,25 @@ export type SessionRecovery = {
 export type DeviceState = {
   readonly surroundings: DeviceEnvironment
   readonly mirror: EntryCache
-  /** Local writes not yet in the cache, in order. Those with a `name` were accepted. */
+  /** Local writes that the cache does not include yet, in order. Those that a server accepted have a dot in `name`. */
   readonly writes: Map<number, LocalWrite>
   /** Acknowledged writes known to be on one replica only. They are resent if its disk is lost. */
   readonly kept: Map<number, LocalWrite>
   readonly refused: Map<number, RejectedWrite>
-  /** Maps the local names of tabs' writes to their names after acceptance. */
+  /** Maps the former local ids of browser tabs' writes to their ids after a server accepted them. */
   readonly formerNames: Map<Name, FormerName>
   identity: Identity
   batch: Batch | undefined
   isOnline: boolean
-  /** The store has failed, so new writes exist only in memory. */
+  /** True while local storage is failing, so new writes exist only in memory. */
   hasFailed: boolean
   /** Ids of the writes that exist only in memory. */
   readonly unstored: Set<number>
-  /** The fallback sender of in-memory writes. Undefined while the store works. */
+  /** The fallback client id and sequence numbers for sending in-memory writes. Undefined while local storage works. */
   substitute: Sender | undefined
-  /** The changes not persisted since the store failed. Undefined if the store's contents are unknown. */
+  /** The changes not persisted since local storage failed. Undefined if its contents are unknown. */
   lacking: Records | undefined
-  /** Undefined once it is certain that no earlier session continued without the store. */
+  /** Startup recovery. Undefined once it is certain that no earlier run kept writing after local storage failed. */
   recovery: SessionRecovery | undefined
   isClosed: boolean
   /** Notifies the application's subscribers. */

@@ -15,8 +15,8 @@ export type PendingWrite = {
 
 export type SharedWrite = {
   /**
-   * `later`: the preceding write is also pending, and a new leader tab must accept that one first. 0.3.0 tabs ignore
-   * this type, so they receive one write at a time.
+   * `later` means that the tab's preceding write is also pending, and a new leader tab must accept that one first. Tabs
+   * running 0.3.0 ignore `later`, so they receive one write at a time.
    */
   readonly type: 'write' | 'later'
   readonly tab: string
@@ -26,7 +26,7 @@ export type SharedWrite = {
 
 export type BroadcastChanges = readonly (readonly [string, string | undefined])[]
 
-/** The leader tab's term. It exposes stale messages from a tab that was frozen, possibly for hours. */
+/** The leader tab's term, used to detect stale messages from a tab that was frozen, possibly for hours. */
 type Term = { readonly term?: number }
 
 export type Changed = Term & {
@@ -54,7 +54,7 @@ export type TabMessage =
   | Changed
   | LeaderStatus
 
-/** A write's tab-scoped name, used until the leader tab assigns an id. */
+/** A write's temporary id (tab and sequence number), used until the leader tab assigns one. */
 export const sharedName = (tab: string, number: number): Name => `~${tab}:${number}`
 
 export function messageOf(

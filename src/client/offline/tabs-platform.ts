@@ -6,7 +6,7 @@ export type Sharing = {
    * `begin` starts a new term, which fences the previous leader tab: its commits fail and its `overtaken` is called.
    */
   readonly store: Store & { begin(done: (term: number) => void, overtaken: () => void): void }
-  /** Requests the lock, or steals it if `isTaken`. `lost` is called if another tab steals it. */
+  /** Requests the leader lock, or steals it if `isTaken`. `lost` is called if another tab steals it. */
   readonly lock: (isTaken: boolean, held: (release: () => void) => void, lost: () => void) => () => void
   readonly channel: { post(message: unknown): void; listen(heard: (message: unknown) => void): void; close(): void }
   readonly isVisible: () => boolean

@@ -14,20 +14,20 @@ export type Tabs = {
   readonly tab: string
   /** This tab's writes that are not yet confirmed as stored. They survive leader changes. */
   readonly waiting: Map<number, PendingWrite>
-  /** Maps this tab's sequence numbers to stored write ids. */
+  /** Maps the sequence numbers of this tab's writes to the ids that the leader tab assigned. */
   readonly ids: Map<number, number>
   lastNumber: number
-  /** Set once this tab holds the lock. Reads use `follower` until the leader's client is open. */
+  /** Set once this tab holds the leader lock. It keeps reading as a follower until its own client is open. */
   lead: Leadership | undefined
   follower: Follower | undefined
   /** The leader tab's last reported status. */
   readonly status: Status
   heardMs: number
   term: number
-  /** Changes received while the store is being read, to be replayed afterwards. */
+  /** The leader tab's broadcasts received while this tab loads local storage, to be replayed afterwards. */
   missed: Changed[] | undefined
   timer: Timer | undefined
-  /** The browser froze this tab, so it must not request the lock. */
+  /** True while the browser has frozen this tab, which must then not request the leader lock. */
   isAsleep: boolean
   /** Close callbacks, called once all of this tab's writes are stored. */
   closing: (() => void)[]

@@ -69,7 +69,9 @@ function follow(tabs: Tabs, records: ReadonlyMap<string, string>): void {
   })
 }
 
-/** Reloads the store as a follower. The result is dropped if the tab leads or reloads again meanwhile. */
+/**
+ * Reloads local storage in a follower tab. The result is dropped if the tab becomes leader or reloads again meanwhile.
+ */
 function read(tabs: Tabs, done: (isReadable: boolean) => void = () => tabs.options.changed()): void {
   const missed: Changed[] = []
   tabs.missed = missed
@@ -84,7 +86,6 @@ function read(tabs: Tabs, done: (isReadable: boolean) => void = () => tabs.optio
   })
 }
 
-/** Completes a pending write of this tab. */
 function completeWrite(tabs: Tabs, number: number, isStored: boolean): void {
   const write = tabs.waiting.get(number)
   tabs.waiting.delete(number)
@@ -93,7 +94,7 @@ function completeWrite(tabs: Tabs, number: number, isStored: boolean): void {
 }
 
 function lead(tabs: Tabs, release: () => void): Leadership | undefined {
-  // The lock may be granted after this tab was closed or frozen.
+  // The leader lock may be granted after this tab was closed or frozen; release it then.
   if (tabs.isClosed || tabs.isAsleep || tabs.lead !== undefined) {
     release()
     return undefined
@@ -111,7 +112,8 @@ function lead(tabs: Tabs, release: () => void): Leadership | undefined {
       post(tabs, { type: 'changed', term: now.term, changes: Array.from(changes), isStored }),
     overtaken() {
       stepDown(tabs)
-      // Wait first: a `onStoreCleared` message from a tab that cleared the store may be in flight.
+      // Wait before requesting the leader lock again: the other tab may be about to announce that it cleared local
+      // storage.
       context.clock.setTimer(LEADER_TIMEOUT_MS, () => requestLeaderLock(tabs))
     },
   })
@@ -141,14 +143,14 @@ function broadcastStatus(tabs: Tabs, { term, stored, device }: Leadership): void
   post(tabs, { type: 'leads', term, isOnline, hasFailed, trouble, taken: Array.from(stored) })
 }
 
-/** The lock holder cannot open the storage: release the lock and retry later. */
+/** Handles a leader tab that cannot open local storage: releases the leader lock and requests it again later. */
 function unreadable(tabs: Tabs, now: Leadership): void {
   tabs.lead = undefined
   endLeadership(now)
   const trouble = 'the browser does not open the storage of this page. Reload the page if this persists'
   Object.assign(tabs.status, { isOnline: false, trouble })
   tabs.context.clock.setTimer(LEADER_CHECK_INTERVAL_MS, () => requestLeaderLock(tabs))
-  // A closing tab cannot wait for the retry.
+  // A closing tab cannot wait for local storage to open, so its pending writes fail.
   if (tabs.closing.length > 0) for (const number of Array.from(tabs.waiting.keys())) completeWrite(tabs, number, false)
   tabs.options.changed()
 }
@@ -178,13 +180,13 @@ function onMessage(tabs: Tabs, message: TabMessage): void {
 
 function onLeaderMessage(tabs: Tabs, message: Changed | LeaderStatus): void {
   if (tabs.follower === undefined) {
-    // The initial load is still running. The tab sends `who-leads` afterwards.
+    // This tab is still loading local storage. It asks for the leader tab's status afterwards.
     if (message.type === 'changed') tabs.missed?.push(message)
     return
   }
   const { term = tabs.term } = message
   if (term < tabs.term) return
-  // The previous leader tab may have closed before broadcasting all that it stored.
+  // Reload on a new term: the previous leader tab may have closed before broadcasting all that it stored.
   if (term > tabs.term) read(tabs)
   tabs.term = term
   tabs.heardMs = tabs.context.clock.monotonicMs()
@@ -199,7 +201,7 @@ function onLeaderStatus(tabs: Tabs, { isOnline, hasFailed, trouble, taken }: Lea
   Object.assign(status, { isOnline, hasFailed, trouble })
   const last = new Map(taken).get(tab) ?? 0
   const all = Array.from(waiting.values())
-  // This tab missed the broadcast of these writes, and possibly others, so reload.
+  // The leader tab stored writes that are still pending here, so this tab missed a broadcast: reload local storage.
   if (all.some(({ number }) => number <= last)) return read(tabs)
   // Resend pending writes, which a new leader tab has not seen.
   for (const one of all) post(tabs, messageOf(tab, one, waiting))
@@ -219,7 +221,7 @@ function onStoreCleared(tabs: Tabs): void {
   tabs.options.changed()
 }
 
-/** `isTaken`: steal the lock from its holder. */
+/** Requests the lock that makes this tab the leader. With `isTaken`, steals it from the current leader tab. */
 function requestLeaderLock(tabs: Tabs, isTaken = false): void {
   if (tabs.isClosed || tabs.isAsleep || tabs.lead !== undefined) return
   tabs.cancelLock()
@@ -231,7 +233,7 @@ function requestLeaderLock(tabs: Tabs, isTaken = false): void {
   tabs.cancelLock = tabs.context.sharing.lock(isTaken, (release) => (own = lead(tabs, release)), lost)
 }
 
-/** Steps down to follower. Unstored writes are forwarded to the next leader tab. */
+/** Turns the leader tab into a follower. Its unstored writes are forwarded to the next leader tab. */
 function stepDown(tabs: Tabs): void {
   const { lead: own, status } = tabs
   if (own === undefined) return undefined
@@ -263,13 +265,15 @@ function reclaimWrites(tabs: Tabs, device: Device, records: Leadership['records'
     const seen = write.seen.map((name) => names.get(name) ?? name)
     const asked = { ...write, amount: BigInt(amount) }
     waiting.set(number, { asked, number, kept() {}, ...waiting.get(number), seen })
-    // The next leader tab assigns a new id.
+    // Forget the write's id: the next leader tab assigns a new one.
     ids.delete(number)
     records.delete(`write ${id}`)
   }
 }
 
-/** Steps down before the browser freezes this tab, unless its store has failed and data is only in its memory. */
+/**
+ * Gives up leadership before the browser freezes this tab, unless local storage failed and data is only in its memory.
+ */
 function onFreeze(tabs: Tabs): void {
   if (tabs.isClosed || tabs.lead?.device?.state.hasFailed === true) return
   tabs.isAsleep = true
@@ -277,7 +281,7 @@ function onFreeze(tabs: Tabs): void {
   stepDown(tabs)
 }
 
-/** Resumes after a freeze, during which broadcasts may have been missed. */
+/** Catches up after the browser unfreezes this tab, which may have missed the leader tab's broadcasts. */
 function onResume(tabs: Tabs): void {
   if (tabs.isClosed) return
   if (tabs.lead?.device === undefined) catchUp(tabs)
@@ -327,7 +331,7 @@ function end(tabs: Tabs, isForgotten: boolean): void {
   else close()
 }
 
-/** The client's interface, delegating to this tab's current role. */
+/** The offline client's interface, delegating to this tab's current role (leader or follower). */
 function sharedDeviceOf(tabs: Tabs): SharedDevice {
   const { tab, waiting, ids } = tabs
   return {
@@ -360,7 +364,7 @@ function sharedDeviceOf(tabs: Tabs): SharedDevice {
     outcomeOf(number) {
       if (waiting.has(number)) return undefined
       const { state } = roleOf(tabs)
-      // A leader tab may have stored the write and closed before broadcasting its id.
+      // Also search by originating tab: a leader tab may have stored the write and closed before broadcasting its id.
       const all = (): LocalWrite[] => [
         ...state.writes.values(),
         ...Array.from(state.refused.values(), ({ write }) => write),
@@ -376,7 +380,8 @@ function sharedDeviceOf(tabs: Tabs): SharedDevice {
     close(ended, isForgotten = false) {
       tabs.closing.push(ended)
       if (isForgotten) post(tabs, { type: 'forgotten' })
-      // Otherwise the close waits until a leader tab has stored the pending writes.
+      // Close at once only if no write is pending or the data is being deleted; else wait until a leader tab stores
+      // them.
       if (isForgotten || waiting.size === 0 || tabs.isClosed) end(tabs, isForgotten)
     },
   }

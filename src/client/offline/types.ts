@@ -1,7 +1,7 @@
 /** The offline client's types: stored state, protocol messages and platform dependencies. */
 import type { World } from '../../platform/world/index.ts'
 
-/** Identifies a write: `RUN/NUMBER` is a server-assigned dot, and `~ID` a local write without one yet. */
+/** A write's id: `ACTOR/NUMBER` is a server-assigned dot, and `~ID` a local write without one yet. */
 export type Name = string
 
 /** A CRDT entry's key: type, name, map and element in one string. */
@@ -12,13 +12,13 @@ export type EntryValue = {
   readonly name: Name
   readonly value: string
   readonly timeMs: number
-  /** For a counter, the total of this generation. */
+  /** For a counter, the sum of this generation's increments. Deleting a counter ends a generation. */
   readonly sum: bigint
 }
 
 export type WriteKind = 'put' | 'remove' | 'add'
 
-/** A local write that is not yet in the cache. */
+/** A local write that the cache of server values does not include yet. */
 export type LocalWrite = {
   readonly id: number
   readonly cell: EntryKey
@@ -28,17 +28,17 @@ export type LocalWrite = {
   readonly timeMs: number
   /** The causal context: the entry's values at the time of the write. */
   readonly seen: readonly Name[]
-  /** The server-assigned dot. `batch` is the number of the batch that carried the write. */
+  /** The dot that a server assigned to the write. `batch` is the number of the batch that carried it. */
   readonly name?: Name
   readonly batch?: number
-  /** The originating tab and its sequence number: `TAB:NUMBER`. */
+  /** The browser tab that made the write, and the write's sequence number in that tab: `TAB:NUMBER`. */
   readonly from?: string
 }
 
-/** The current names of a renamed write, and its origin as `TAB:NUMBER`. */
+/** The ids that replaced a write's local id, and the tab that made the write, as `TAB:NUMBER`. */
 export type FormerName = { readonly from: string; readonly names: readonly Name[] }
 
-/** The batch in flight. It is persisted with its target server, which alone knows the outcome. */
+/** The batch of writes being pushed. It is persisted with its target server, which alone knows the outcome. */
 export type Batch = {
   /** The sending client's id. */
   readonly device: string
@@ -55,23 +55,23 @@ export type RejectedWrite = { readonly id: number; readonly write: LocalWrite; r
 
 /** A client id with its sequence numbers, as servers track it. */
 export type Sender = {
-  /** 16 random bytes in base64. */
+  /** The client id: 16 random bytes in base64. */
   readonly device: string
-  /** The number of the last accepted batch. */
+  /** The sequence number of the last write batch that a server accepted. */
   readonly number: number
   readonly attempt: number
-  /** The last batch known to be on more than one replica. */
+  /** The sequence number of the last write batch known to be on more than one replica. */
   readonly safe: number
 }
 
 export type Identity = Sender & {
   readonly person: string
-  /** The subscribed name prefixes. */
+  /** The name prefixes of the values that this client syncs. */
   readonly keep: readonly string[]
-  /** The space's generation. Undefined until a server was reached. */
+  /** The space's generation, which changes if it is deleted and recreated. Undefined until a server was reached. */
   readonly life?: string
   readonly nextId: number
-  /** The fallback id, used if the store fails. By default it is derived from the client id. */
+  /** The fallback client id, used if local storage fails. By default it is derived from the client id. */
   readonly substitute?: string | undefined
 }
 
@@ -81,8 +81,8 @@ export interface Store {
   readonly kept: 'kept' | 'may-be-deleted' | 'memory'
   load(done: (records: ReadonlyMap<string, string> | undefined) => void): void
   /**
-   * `undefined` deletes a record. `isStored` is false if nothing was stored, and undefined if the outcome is unknown.
-   * `done` is never called if another tab has taken over the store.
+   * Applies changes atomically; `undefined` deletes a record. `isStored` is false if nothing was stored, and undefined
+   * if the outcome is unknown. `done` is never called if another tab has taken over the store.
    */
   commit(changes: ReadonlyMap<string, string | undefined>, done: (isStored: boolean | undefined) => void): void
   clear(done: () => void): void
@@ -101,7 +101,7 @@ export type PullUpdate = {
   readonly cells: readonly EntryUpdate[]
   readonly seen: readonly WriteDot[]
   readonly reset: boolean
-  /** Marks the end of an update: the entries received so far are consistent with `seen`. */
+  /** True on an update's last message: the entries received so far are consistent with the version vector `seen`. */
   readonly whole: boolean
 }
 
@@ -112,26 +112,26 @@ export type PushWrite = Pick<LocalWrite, 'cell' | 'kind' | 'value' | 'amount' | 
 
 export type PushRequest = Omit<Batch, 'ids'> & { readonly writes: readonly PushWrite[] }
 
-/** One write's result. Neither field is set if there was nothing to remove, or the counter was deleted. */
+/** A pushed write's dot or rejection. Neither is set if there was nothing to remove, or the counter was deleted. */
 export type PushResult = { readonly name?: Name | undefined; readonly refusal?: string | undefined }
 
 export type PushResponse =
-  /** `isAlone`: no second replica is known to have all batches up to this one. */
+  /** The batch was accepted. `isAlone`: no second replica is known to have all batches up to this one. */
   | { readonly type: 'taken'; readonly results: readonly PushResult[]; readonly isAlone?: boolean }
   | { readonly type: 'behind'; readonly known: number; readonly isWhole: boolean; readonly lacking: readonly Name[] }
   | { readonly type: 'copied' | 'other-life' }
-  /** The outcome is unknown, so the batch is retried. */
+  /** The push failed with an unknown outcome, so the batch is retried. */
   | { readonly type: 'failed'; readonly why: string }
 
 /** The client's transport: a pull stream and a push call. */
 export interface Remote {
-  /** Returns a function that cancels the stream. `ended` is not called after that. */
+  /** Opens the stream of server changes. Returns a function that cancels it, after which `ended` is not called. */
   pull(
     ask: { readonly keep: readonly string[]; readonly seen: readonly WriteDot[] },
     heard: (news: PullUpdate) => void,
     ended: (why: string) => void,
   ): () => void
-  /** Returns a function that cancels the request. `done` may still be called. */
+  /** Sends a batch of writes. Returns a function that cancels the request; `done` may still be called after that. */
   push(request: PushRequest, done: (answer: PushResponse) => void): () => void
 }
 
@@ -140,6 +140,6 @@ export type DeviceEnvironment = Pick<World, 'clock' | 'random'> & {
   readonly remote: Remote
   /** Calls back when the machine's network may have changed. Returns a function that unsubscribes. */
   readonly watchNetwork?: ((changed: () => void) => () => void) | undefined
-  /** Called after each commit, whether or not it succeeded. */
+  /** Called after each commit to local storage, whether or not it succeeded. */
   readonly onCommit?: (changes: ReadonlyMap<string, string | undefined>, isStored: boolean) => void
 }

@@ -19,15 +19,18 @@ export type Change<T, Answer> = {
   readonly step: (current: T | undefined) => Step<T, Answer>
   /** The key's TTL, counted from its creation. Undefined means none. */
   readonly ttlSeconds?: number | undefined
-  /** If true, each update restarts the TTL. */
+  /** If true, each update restarts the key's TTL. */
   readonly isRenewed?: boolean
-  /** Compares for creating the key. If they fail, the update rejects with `Displaced`. */
+  /**
+   * Extra transaction compares, checked only when the key is created. If they fail, the update rejects with
+   * `Displaced`.
+   */
   readonly onlyIf?: readonly Comparison[]
-  /** Operations to commit with the write, only if this update changes the value. */
+  /** Operations to commit in the same transaction, only if this update changes the key's value. */
   readonly operations?: readonly Operation<unknown>[]
 }
 
-/** An update's answer, and its operations' results (empty if the value did not change). */
+/** A compare-and-swap update's return value, and the results of its extra operations (empty if nothing changed). */
 export type Changed<Answer> = { readonly answer: Answer; readonly results: readonly unknown[] }
 
 /** Thrown when a rate limit's key is used by another limit, or its state lives under another key. */
@@ -42,11 +45,11 @@ type NewValue = {
 
 export interface CasUpdater {
   /**
-   * Applies an update. Rejects with `contended` after 64 conflicts, with `outcome-unknown` if it may have been applied,
-   * or with whatever `step` throws.
+   * Updates a key by compare-and-swap. Rejects with `contended` after 64 conflicts, with `outcome-unknown` if the
+   * update may have been applied, or with whatever its `step` function throws.
    */
   change<T, Answer>(key: Uint8Array, codec: Codec<T>, change: Change<T, Answer>): Promise<Changed<Answer>>
-  /** Invalidates the cached value after an external write. */
+  /** Invalidates a key's cached value after a write that bypassed this updater. */
   forget(key: Uint8Array, codec: Pick<Codec<unknown>, 'name'>): void
 }
 
@@ -61,11 +64,11 @@ type ChangeOutcome = Changed<unknown> | { readonly error: unknown }
 
 const ATTEMPTS = 64
 const MAX_CHANGES = 10_000
-/** A batch's operations write at most this many keys. The default transaction limit is 128. */
+/** The extra operations of batched updates write at most this many keys. The default transaction limit is 128. */
 const MAX_KEYS = 64
 /** The size of the cache of recently updated values, which saves a read before each write. */
 const MAX_CACHED_KEYS = 10_000
-/** How long a cached value may answer updates that write nothing, without a re-read. */
+/** How long a key's cached value is trusted, without a re-read, for updates that leave it unchanged. */
 const FRESH_MS = 1_000
 
 export type CasDependencies = {
@@ -110,9 +113,9 @@ function createCachedKey(parts: CasDependencies, view: View<unknown>): CachedKey
     try {
       return await changeAll(parts, view, cell, changes)
     } catch (error) {
-      // Drop the cached value: it may be undecodable, and get fixed externally.
+      // Drop the key's cached value after an error: it may be undecodable, and another client may fix it.
       cell.known = undefined
-      // Bisect a rejected batch, so that no update fails because of another's operations.
+      // If the transaction is rejected, bisect the batch, so that no update fails because of another's operations.
       const isShared = changes.length > 1 && changes.some(({ operations = [] }) => operations.length > 0)
       if (!isShared || !isTxnRejection(error)) return changes.map(() => ({ error }))
       const half = changes.length >> 1
@@ -127,7 +130,7 @@ type Changes = readonly Change<unknown, unknown>[]
 /** Splits updates, in order, into batches that each fit one transaction. */
 function splitIntoTransactions(changes: Changes): readonly Changes[] {
   const lists: Change<unknown, unknown>[][] = []
-  /** The keys written by the last batch's operations; undefined if that batch is closed. */
+  /** The keys written by the current batch's extra operations; undefined if no more updates can join that batch. */
   let written: Set<string> | undefined
   for (const change of changes) {
     const keys = keysOf(change.operations ?? [])
@@ -231,13 +234,13 @@ async function write(
     const result = await change.commit()
     return { result, revision: result.revision }
   }
-  // Invalidate the cache first, in case the write's outcome is unknown.
+  // Invalidate the key's cached value before writing, in case the write's outcome is unknown.
   cell.known = undefined
   const isTimed = ttlSeconds !== undefined && (known === undefined || isRenewed === true)
   const { result, revision } = await (isTimed ? ttlLeases.withLease(ttlSeconds, commit) : commit())
   cell.known = result.succeeded ? { value, modRevision: revision } : result.results[0]
   cell.readMs = nowMs()
-  // The key is still missing, so it was `onlyIf` that failed.
+  // The transaction failed although the key is still missing, so one of the caller's `onlyIf` compares failed.
   if (!result.succeeded && known === undefined && cell.known === undefined && onlyIf.length > 0) throw new Displaced()
   return result.succeeded ? result.results.slice(1) : undefined
 }
