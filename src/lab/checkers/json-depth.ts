@@ -7,7 +7,7 @@ export const MAX_DEPTH = 200
 
 export const TOO_DEEP: string = `nested deeper than ${MAX_DEPTH} levels`
 
-/** Path segments shown in the error: enough to identify a fault's parameter in a plan. */
+/** How many JSON path segments the nesting error shows: enough to identify a fault's parameter in a fault plan. */
 const SHOWN_STEPS = 4
 
 /** Returns where in `json` something is nested too deep, as in `.plan[3].params`, or undefined if nothing is. */

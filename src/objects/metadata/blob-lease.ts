@@ -7,7 +7,7 @@ import type { MetadataSpace } from './metadata-space.ts'
 
 const LEASE_MS = 60_000
 const RENEW_MS = 15_000
-/** New uploads get a new lease after this time, so that records leaked by a live server expire eventually. */
+/** A lease takes no new uploads after this time, so that blob records leaked by a live server expire eventually. */
 const MAX_SHARED_MS = 600_000
 
 export type LeaseRef = {

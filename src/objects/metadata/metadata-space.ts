@@ -16,15 +16,17 @@ import type { MetadataStore } from './store.ts'
 import { prefixRange } from './transactions.ts'
 
 export type MetadataSpace = Pick<MetadataStore, 'read' | 'commit'> & {
-  /** Whether this server knows that the space exists. */
+  /** Whether this server knows that the object metadata space exists. */
   readonly exists: () => boolean
-  /** Reads a prefix. `header` holds the revision of the read. The response is undefined on failure. */
+  /**
+   * Reads all keys with a prefix. The response's `header` holds the revision of the read. Calls back with undefined on
+   * failure.
+   */
   readonly range: PrefixWatchContext['read']
   /** Lists a prefix, then watches it. Returns a function that cancels the watch. */
   readonly follow: (follower: PrefixWatcher) => () => void
   /** Calls back with the id of a new lease, or undefined on failure. */
   readonly grantLease: (seconds: number, untilMs: number, done: (id: bigint | undefined) => void) => void
-  /** The lease keep-alive stream. */
   readonly leases: Pick<LeaseStream, 'add' | 'remove'>
   readonly close: () => void
 }
@@ -75,7 +77,9 @@ export function createMetadataSpace(context: MetadataSpaceContext): MetadataSpac
   }
 }
 
-/** Opens streams through this server's own services, which route them to a replica of the space. */
+/**
+ * Opens streams through this server's own gRPC services, which route them to a replica of the object metadata space.
+ */
 const streamsOver = (world: World, calls: InnerCalls, metadata: () => Metadata): StreamServers => ({
   world,
   connections: [
@@ -93,7 +97,7 @@ const streamsOver = (world: World, calls: InnerCalls, metadata: () => Metadata):
     },
   ],
   choose: () => 0,
-  // `hasleader` makes a leaderless replica close the stream instead of silently going stale.
+  // The `hasleader` gRPC metadata makes a leaderless replica close a stream instead of silently going stale.
   authorize: (done) => done(new Map([...metadata(), ['hasleader', 'true']])),
   renew: () => false,
 })

@@ -21,7 +21,7 @@ export type PrefixWatcher = {
   readonly prefix: string
   /** The maximum number of records passed to `onRead`. Default: unlimited. */
   readonly limit?: number
-  /** Called with the initial listing, and again whenever events may have been missed. */
+  /** Called with the prefix's initial listing, and with a new one whenever watch events may have been missed. */
   readonly onRead: (stored: readonly KeyValue[]) => void
   readonly onChange: (change: WatchChange) => void
   /** Reports whether the watch is connected. Events missed while disconnected are delivered later. */
@@ -44,7 +44,7 @@ export type PrefixWatchContext = {
 
 const DELETED = 1
 
-/** Returns a function that cancels the watch. */
+/** Lists a key prefix, then watches it from that revision. Returns a function that cancels the watch. */
 export function watchPrefix(
   { world, tasks, watches, exists, read }: PrefixWatchContext,
   subscriber: PrefixWatcher,
@@ -74,7 +74,7 @@ export function watchPrefix(
       }
     },
     onLost: () => onConnected(false),
-    /** The next revision was compacted, or the space was recreated: list again. */
+    /** The watch's next revision was compacted, or the space was recreated: list the prefix again. */
     onRefused() {
       onConnected(false)
       world.clock.setTimer(BACKOFF.firstMs, reading.wake)

@@ -36,7 +36,7 @@ export type StoredHeader = { readonly name: string; readonly value: string }
 
 export type UnversionedHead = {
   readonly sizeBytes: number
-  /** The MD5 of the content in hex. */
+  /** The MD5 of the object's content, in hex. */
   readonly etag: string
   readonly modifiedMs: number
   readonly fields: readonly StoredHeader[]
@@ -50,7 +50,7 @@ export type VersionFields = {
   readonly version: string
   /** Whether this is S3's `null` version, written while versioning was not enabled. */
   readonly isNull: boolean
-  /** When the version became noncurrent. 0 for the current version. */
+  /** When this object version became noncurrent. 0 for the current version. */
   readonly replacedMs: number
   /** Whether this version is a delete marker. */
   readonly isMarker: boolean
@@ -121,7 +121,9 @@ export const decodeBlobList: MessageCodec<BlobList>['decode'] = BLOB_LIST.decode
 export const encodeBlobList = ({ blobs, checksums = [] }: Pick<BlobList, 'blobs'> & Partial<BlobList>): Uint8Array =>
   BLOB_LIST.encode({ blobs, checksums })
 
-/** Declares that a blob must exist. The size is 0 while the blob is being written. */
+/**
+ * The metadata record that keeps a blob from being deleted as an orphan. The size is 0 while the blob is being written.
+ */
 export type BlobRecord = { readonly sizeBytes: number }
 
 const BLOB_RECORD: MessageCodec<BlobRecord> = message<BlobRecord>('BlobRecord', () => ({ sizeBytes: 0 }), {
@@ -134,7 +136,10 @@ export const encodeBlobRecord: MessageCodec<BlobRecord>['encode'] = BLOB_RECORD.
 /** A blob with bytes that no replica has. */
 export type LostBlob = {
   readonly lostBytes: number
-  /** Servers that have a complete replica again. The record is deleted once there are enough. */
+  /**
+   * Servers that have recovered a complete replica. The loss marker is deleted once enough of them make the blob
+   * durable.
+   */
   readonly wholeOn: readonly bigint[]
 }
 

@@ -23,14 +23,14 @@ import {
 import type { World } from '../../platform/world/index.ts'
 import { rangeOp } from './transactions.ts'
 
-/** The delay between retries. An election takes about ten times as long. */
+/** The delay between retries of a metadata request. A Raft election takes about ten times as long. */
 const RETRY_DELAY_MS = 100
 
-/** S3 clients receive these codes and messages unchanged. */
+/** An error of the object metadata store. S3 clients receive its code and message unchanged. */
 export type StoreError = {
   readonly code: 'InsufficientStorage' | 'InternalError' | 'InvalidAccessKeyId' | 'ServiceUnavailable' | 'SlowDown'
   readonly message: string
-  /** The transaction may have been committed, or may still be. */
+  /** Set if the outcome is unknown: the transaction may have been committed, or may still be. */
   readonly mayHaveEffect?: true
 }
 
@@ -42,14 +42,16 @@ export type Frees = boolean | 'later'
 
 export type CommitOptions = {
   readonly untilMs: number
-  /** Whether the caller has disconnected. Retries then stop, because they could overwrite the client's newer write. */
+  /**
+   * Whether the S3 client has disconnected. Retries then stop, because they could overwrite that client's newer write.
+   */
   readonly isCancelled?: () => boolean
   /** Lets the transaction succeed at a full quota even though it contains puts. */
   readonly frees?: Frees
 }
 
 export type SpaceStore<Trouble = StoreError> = {
-  /** Reads all ranges at one revision. */
+  /** Reads all the given key ranges at one revision. */
   readonly read: (
     ranges: readonly RangeRequest[],
     untilMs: number,
@@ -74,7 +76,7 @@ export type StoreContext = {
 
 export function createStore({ world, calls, token }: StoreContext): MetadataStore {
   const sessions = createSessions(world)
-  /** The space's generation and a log position, from which session ids are derived. */
+  /** The object metadata space's generation and a Raft log position, from which session ids are derived. */
   let server: DescribeResponse | undefined
   let newest = 0
 
@@ -139,7 +141,8 @@ export function createStore({ world, calls, token }: StoreContext): MetadataStor
     const ended: Done<TxnResponse, StoreError> = (result) => {
       sessions.settle(slot)
       if (result.ok) observeRevision(result.value)
-      // A session rejected on the first attempt has written nothing, so retrying under a new one is safe.
+      // If the session was rejected as stale on the first attempt, nothing was written, so retrying under a new session
+      // is safe.
       if (isStale && attempts === 1 && world.clock.monotonicMs() < options.untilMs) store.commit(request, options, done)
       else done(!result.ok && mayHaveEffect ? err({ ...result.error, mayHaveEffect }) : result)
     }
@@ -190,7 +193,7 @@ export function rangesOf({ responses }: TxnResponse): readonly RangeResponse[] {
 
 const codeOf = (status: GrpcStatus): string | undefined => status.metadata?.get('skein-code')
 
-/** Transient errors: they clear after an election, or once the servers learn of the space. */
+/** Transient errors: they clear after an election, or once the servers learn of the object metadata space. */
 const TRANSIENT: ReadonlySet<string | undefined> = new Set([
   'no-leader',
   'not-leader',

@@ -40,7 +40,7 @@ export const FIRST_VERSION_ID: string = 'f'.repeat(NUMBER_DIGITS).padEnd(ID_DIGI
 export const isVersionId = (text: string): boolean => /^[0-9a-f]{24}$/.test(text)
 
 /**
- * Returns the version id that follows `before` (empty if there is none, or it predates versioning). Newer ids sort
+ * Returns the object version id that follows `before`, which is empty if no earlier version has an id. Newer ids sort
  * first. Ids are never reused, even after all versions of an object are deleted.
  */
 export function nextVersionId(before: string, random: string): string {
@@ -59,7 +59,10 @@ export const isNullVersion = ({ version, isNull }: Version): boolean => isNull |
 /** The two keys that can hold a version's content: inline, or as a blob list. */
 export type ContentKeys = { readonly value: string; readonly list: string }
 
-/** Returns the content keys of any version, current or not. `name` is `BUCKET/KEY`. All readers must use this. */
+/**
+ * Returns the metadata keys of an object version's content, current or not. `name` is `BUCKET/KEY`. Readers must not
+ * build these keys themselves.
+ */
 export function contentKeys(name: string, head: Version): ContentKeys {
   if (isNullVersion(head)) return { value: INLINE_CONTENT + name, list: BLOB_LISTS + name }
   const own = versionSortKey(name, head.version)

@@ -11,9 +11,9 @@ import { batchReads } from '../metadata/index.ts'
 
 const MAX_CONCURRENT = 32
 const DAY_MS = 86_400_000
-/** The retry delay for a placement group with incomplete blobs. */
+/** The delay before anti-entropy is retried for a placement group with incomplete blobs. */
 const RETRY_MS = 30_000
-/** The retry delay for lost blobs: the operator may bring an old disk back. */
+/** The delay before repair is retried for lost blobs: the operator may bring an old disk back. */
 const LOST_RETRY_MS = 600_000
 
 export interface AntiEntropyScheduler {
@@ -28,7 +28,10 @@ export type SchedulerContext = AntiEntropyContext & {
   readonly chunks: ChunkStore
   /** Returns all placement groups, for the daily pass. */
   readonly all: () => readonly number[]
-  /** Counts blob deletions in the placement group. A fetch that races a deletion leaves an orphan. */
+  /**
+   * Counts blob deletions in the placement group. A repair that races a deletion leaves an orphaned chunk, and needs
+   * another pass.
+   */
   readonly deletions: (shard: number) => number
   readonly onBegin: (shard: number) => void
   readonly onCompared: (shard: number, compared: AntiEntropyResult) => void
@@ -44,9 +47,9 @@ export function createAntiEntropyScheduler(given: SchedulerContext): AntiEntropy
   /** Placement groups due for anti-entropy, in FIFO order. */
   const due = new Set<number>()
   const comparing = new Set<number>()
-  /** Lost blobs per placement group, as of its last pass. */
+  /** The number of lost blobs per placement group, as of its last anti-entropy pass. */
   const lost = new Map<number, number>()
-  /** The next scheduled pass of each placement group, on the monotonic clock. */
+  /** The time of each placement group's next anti-entropy pass, on the monotonic clock. */
   const planned = new Map<number, number>()
   let isClosed = false
 
@@ -54,7 +57,9 @@ export function createAntiEntropyScheduler(given: SchedulerContext): AntiEntropy
     due.add(shard)
     world.endOfTurn(next)
   }
-  /** Schedules a pass after `delayMs`, unless an earlier one is pending. Otherwise retries would multiply. */
+  /**
+   * Schedules an anti-entropy pass after `delayMs`, unless an earlier one is pending. Otherwise retries would multiply.
+   */
   const later = (shard: number, delayMs: number): void => {
     const atMs = world.clock.monotonicMs() + delayMs
     if ((planned.get(shard) ?? Number.POSITIVE_INFINITY) <= atMs) return
@@ -89,7 +94,7 @@ export function createAntiEntropyScheduler(given: SchedulerContext): AntiEntropy
       lost.set(shard, compared.lost)
       onCompared(shard, compared)
       if (compared.late > 0) later(shard, RETRY_MS)
-      // Recheck a new loss soon: disk errors can be transient.
+      // Recheck a newly lost blob soon: disk errors can be transient.
       else if (compared.lost > 0) later(shard, compared.lost > lostBefore ? RETRY_MS : LOST_RETRY_MS)
       else if (compared.mended > 0 && deletions(shard) !== deleted) later(shard, RETRY_MS)
     })

@@ -1,5 +1,6 @@
 /**
- * Anti-entropy for one placement group: deletes local chunks that have no record, and fetches missing ones.
+ * Anti-entropy for one placement group: deletes local chunks whose blob has no metadata record, and fetches missing
+ * ones.
  *
  * A record is written before its blob's chunks, and is never recreated. So a chunk is safe to delete if a linearizable
  * read that started after it was listed finds no record. No clock is involved.
@@ -24,18 +25,18 @@ type RepairLimit = { readonly inTurn: Semaphore }
 
 /** The result of an anti-entropy pass over one placement group. */
 export type AntiEntropyResult = {
-  /** The replica set at the time of the pass. */
+  /** The placement group's replica set at the time of the anti-entropy pass. */
   readonly copies: PlacementGroupRecord['copies']
   /** The number and total size of the blobs that belong on this disk. */
   readonly blobs: number
   readonly bytes: number
-  /** The revisions at which the blobs were counted. */
+  /** The revision at which each page of blob records was read. */
   readonly pages: ReadPages
   /** Blobs that are still incomplete on this server. */
   readonly late: number
   /** Blobs with bytes that no server has. */
   readonly lost: number
-  /** Blobs repaired in this pass. */
+  /** The number of blobs repaired in this anti-entropy pass. */
   readonly mended: number
 }
 
@@ -70,7 +71,7 @@ export function reconcileGroup(
         const { copies } = read.value.shard
         if (!isHere) return done(ok({ copies, ...EMPTY_GROUP }))
         return repairAll(context, chunks, { shard, read: read.value, listed: listed.value }, (mended) => {
-          // A record of size 0 is a blob still being written.
+          // A blob record of size 0 means that the upload is still in progress.
           const sizes = Array.from(blobs.values(), ({ sizeBytes }) => sizeBytes).filter((sizeBytes) => sizeBytes > 0)
           const bytes = sizes.reduce((sum, sizeBytes) => sum + sizeBytes, 0)
           done(ok({ copies, blobs: sizes.length, bytes, pages, ...mended }))
@@ -96,7 +97,8 @@ function repairAll(
     const missing = missingOf({ blob, sizeBytes: note.sizeBytes }, chunks, here.get(id))
     return { asked: { blob, note, shard: read.shard }, missing }
   }).filter(({ asked, missing }) => missing.length > 0 || asked.note.lost !== undefined)
-  // On a full disk, fetching would fail repeatedly. Lost blobs are still checked: they may be intact here.
+  // On a full disk, fetching chunks would fail repeatedly. Blobs marked lost are still checked: they may be intact on
+  // this server.
   const possible = chunks.hasRoom() ? incomplete : incomplete.filter(({ asked }) => asked.note.lost !== undefined)
   const counts = { whole: 0, late: incomplete.length - possible.length, lost: 0 }
   const report = (): void => done({ late: counts.late, lost: counts.lost, mended: counts.whole })

@@ -1,6 +1,7 @@
 /**
- * Allocates blob ids, and writes each blob's record before its first byte. Records are reserved in batches ahead of
- * demand, which saves each upload a transaction. The pool grows with the upload rate, and is empty when idle.
+ * Allocates blob ids, and writes each blob's metadata record before its first byte. Ids are reserved in batches ahead
+ * of demand, which saves each upload a transaction. The pool of reserved ids grows with the upload rate, and is empty
+ * when idle.
  */
 import { toHex } from '../../platform/base/index.ts'
 import type { BlobName } from '../../storage/blobs/index.ts'
@@ -19,13 +20,16 @@ const MAX_READY = 16
 /** A transaction has at most 128 operations. */
 const MAX_BATCH = 64
 
-/** A reserved blob, whose record lives as long as the lease. The taker must release the lease. */
+/** A reserved blob id, whose metadata record lives as long as the lease. The upload must release the lease. */
 export type ReservedBlob = { readonly blob: BlobName; readonly lease: LeaseRef }
 
 export interface BlobAllocator {
-  /** Calls back with a reserved blob, or undefined if no record can be written now. */
+  /** Calls back with a reserved blob id, or undefined if its metadata record cannot be written now. */
   take(done: NameCallback): void
-  /** Deletes the records of uncommitted blobs, retrying until it succeeds: their shared lease may live on for long. */
+  /**
+   * Deletes the metadata records of abandoned uploads, retrying until it succeeds: other uploads may keep their shared
+   * lease alive for long.
+   */
   giveUp(blobs: readonly BlobName[]): void
 }
 
@@ -52,7 +56,7 @@ export function createBlobAllocator({ world, files, leases, choice }: BlobAlloca
   let ready: readonly ReservedBlob[] = []
   let waiting: readonly NameCallback[] = []
   let isReserving = false
-  /** Blob ids taken since the idle timer was set. */
+  /** The number of blob ids handed out since the idle timer was set. */
   let taken = 0
   let idle: Timer | undefined
   const untilMs = (): number => clock.monotonicMs() + TIMEOUT_MS
@@ -83,7 +87,7 @@ export function createBlobAllocator({ world, files, leases, choice }: BlobAlloca
     })
   }
 
-  /** Hands reserved blobs to waiters, in FIFO order. */
+  /** Hands reserved blob ids to waiting uploads, in FIFO order. */
   const serve = (names: readonly ReservedBlob[]): void => {
     const served = waiting.slice(0, names.length)
     waiting = waiting.slice(names.length)
@@ -91,7 +95,7 @@ export function createBlobAllocator({ world, files, leases, choice }: BlobAlloca
     for (const [at, done] of served.entries()) done(names[at])
   }
 
-  /** Reserves a blob for each waiting upload, plus some ahead if uploads are frequent. */
+  /** Reserves a blob id for each waiting upload, plus spares if uploads are frequent. */
   const reserve = (): void => {
     const ahead = Math.min(taken - 1, MAX_READY)
     if (isReserving || (waiting.length === 0 && ready.length * 2 >= ahead)) return
@@ -117,7 +121,7 @@ export function createBlobAllocator({ world, files, leases, choice }: BlobAlloca
       const success = names.map(({ blob }) => putOp(blobKey(blob), encodeBlobRecord({ sizeBytes: 0 }), lease.id))
       return files.commit({ compare: [], success, failure: [] }, { untilMs: untilMs() }, (result) => {
         if (!result.ok) {
-          // The commit may have succeeded although its response was lost.
+          // Delete the blob records anyway: the commit may have succeeded although its response was lost.
           forget(names)
           return fail()
         }

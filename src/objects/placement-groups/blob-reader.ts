@@ -12,12 +12,12 @@ export type Source = {
 /** Error codes that mean the data is lost on that replica. `disk-failed` is an unreadable sector. */
 const DATA_LOSS_CODES: ReadonlySet<string> = new Set(['not-found', 'data-corrupt', 'disk-failed'])
 
-/** Whether the replica definitely lacks the data. After other failures it may still have it. */
+/** Whether a read error proves that the replica lacks the blob's data. After other errors it may still have it. */
 export const isDataLoss = ({ code }: Failure): boolean => DATA_LOSS_CODES.has(code)
 
 /**
- * A failed replica is retried once another has read past the bad offset, so a blob is readable if each block is intact
- * somewhere. The final error satisfies `isDataLoss` only if every replica's error does.
+ * Reads a byte range of a blob with failover. A failed replica is retried once another has read past the bad offset, so
+ * each block need only be intact somewhere. The final error satisfies `isDataLoss` only if every replica's error does.
  */
 export function readReplicas(blob: BlobName, from: number, to: number, sources: readonly Source[]): BlobReader {
   let at = from

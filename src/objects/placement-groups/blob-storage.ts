@@ -63,11 +63,11 @@ export type BlobStorage = {
   readonly services: ChunkServices
   readonly inspect: InspectBlobs
   readonly metrics: () => BlobMetrics
-  /** Whether the cached placement map has a replica on the server. */
+  /** Whether the cached placement map puts any blob replica on the given server. */
   readonly hasFiles: (server: MemberId) => boolean
-  /** Whether the server may have a replica. True until a fresh read finds none. */
+  /** Whether the given server may hold blob replicas. True until a fresh read of the placement map finds none. */
   readonly mayHaveFiles: (server: MemberId) => boolean
-  /** Starts reconciling the local disk now, if the object metadata space exists. */
+  /** Starts reconciling the local disk with the blob records now, if the object metadata space exists. */
   readonly look: () => void
   readonly close: () => void
 }
@@ -108,7 +108,8 @@ export function createBlobStorage(given: BlobStorageContext): BlobStorage {
   const onMissing = (blob: BlobName): void => reconciler?.miss(blob)
 
   /**
-   * Each generation of the space has its own directory, so that another generation's blobs are not deleted as orphans.
+   * Opens the local chunk store. Each generation of the object metadata space has its own directory, so that another
+   * generation's blobs are not deleted as orphans.
    */
   const open = (done: (chunks: ChunkStore | undefined) => void): void => {
     if (chunks !== undefined || isClosed) return done(chunks)
@@ -125,7 +126,8 @@ export function createBlobStorage(given: BlobStorageContext): BlobStorage {
         ]
         ends.push(reconciler.close, ...working.map(({ end }) => end))
         map.start()
-        // The initial listing is limited to one record, because each anti-entropy pass reads its own.
+        // The watch lists only one blob record at first, because each anti-entropy pass lists its placement group's
+        // records itself.
         const { onBlob, compareAll } = reconciler
         ends.push(files.follow({ prefix: BLOB_RECORDS, limit: 1, onRead: compareAll, onChange: onBlob }))
         ends.push(...followers.map(files.follow))
@@ -136,7 +138,7 @@ export function createBlobStorage(given: BlobStorageContext): BlobStorage {
     })
   }
 
-  /** Poll, because the space may be created later or not be known to this server yet. */
+  /** Poll, because the object metadata space may be created later or not be known to this server yet. */
   const opening = tasks.begin({
     name: 'open-files',
     everyMs: POLL_MS,

@@ -15,7 +15,8 @@ const STALL_MS = 5_000
 const TIMEOUT_MS = 60_000
 
 /**
- * A replica to write to. A server that leaves the placement group and rejoins gets a new `id`: its data was deleted.
+ * A replica to upload a blob to. A server that leaves the placement group and rejoins gets a new replica `id`: its data
+ * was deleted.
  */
 export type Target = {
   readonly id: MemberId
@@ -37,13 +38,13 @@ type ReplicaWrite = { readonly target: Target; writer: BlobWriter | undefined; i
 
 export interface ReplicatedUpload extends Omit<BlobWriter, 'finish'> {
   /**
-   * Ends the input. `done` gets the replicas with the complete blob. `isSafe` is false if the placement group has
+   * Ends the upload. `done` gets the replicas with the complete blob. `isSafe` is false if the placement group has
    * moved, and the caller must then re-replicate the blob.
    */
   finish(done: (copies: readonly MemberId[], isSafe: boolean) => void): void
-  /** Starts writing to the replicas. Earlier writes are buffered until then. */
+  /** Starts sending the blob to the target replicas. Data written earlier is buffered until then. */
   open(blob: BlobName, targets: readonly Target[], isEnough: IsDurable, pieceBytes?: number): void
-  /** Fails an upload that could not be opened. */
+  /** Fails the upload if it cannot start, such as when no placement group is writable. */
   fail(why: Failure): void
 }
 
@@ -63,7 +64,7 @@ export function createBlobUpload(
 
   const active = (): readonly ReplicaWrite[] => copies?.filter(({ writer }) => writer !== undefined) ?? []
   const idsOf = (some: readonly ReplicaWrite[]): readonly MemberId[] => some.map(({ target }) => target.id)
-  /** Whether these replicas alone can make the blob durable. */
+  /** Whether the given replicas alone can make the blob durable. */
   const areEnough = (some: readonly ReplicaWrite[]): boolean => isEnough(idsOf(some), idsOf(some))
 
   const stop = (): void => {

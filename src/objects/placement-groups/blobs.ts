@@ -22,7 +22,7 @@ import type { MetadataSpace, BlobLeases } from '../metadata/index.ts'
 import { blobKey, range, placementGroupKey } from '../metadata/index.ts'
 
 const TIMEOUT_MS = 15_000
-/** The minimum number of messages per chunk. */
+/** Uploads are sent in at least this many network messages per chunk. */
 const MIN_PIECES = 16
 
 export type BlobsContext = {
@@ -54,7 +54,7 @@ function isDurableIn(
 ): boolean {
   return isDurable(shard, having, () => {
     const reached = writableServers(context)
-    // A replica added since the upload began could have taken the blob. One that failed could not.
+    // A replica added since the upload began counts as available for the blob. One whose write failed does not.
     const isNew = ({ id, server }: GroupReplica): boolean => reached.has(server) && !tried.includes(id)
     return [...going, ...shard.copies.filter(isNew).map(({ id }) => id)]
   })
@@ -84,7 +84,7 @@ export function createBlobs(context: BlobsContext): Blobs {
   }
 
   const begin: Blobs['begin'] = ({ onRoom, onFailure }) => {
-    /** Set once the blob's record has been written. */
+    /** The upload's blob id and lease, set once the blob's metadata record has been written. */
     let named: ReservedBlob | undefined
     let isOver = false
     let sizeBytes = 0
@@ -103,7 +103,7 @@ export function createBlobs(context: BlobsContext): Blobs {
         if (isOver) return undefined
         if (!made.ok) return upload.fail(made.error)
         return names.take((taken) => {
-          // The client has disconnected. Delete the record now: other uploads may keep its lease alive for long.
+          // The client has disconnected. Delete the blob's record now: other uploads may keep its lease alive for long.
           if (isOver) return taken === undefined ? undefined : discard(taken)
           named = taken
           const shard = taken === undefined ? undefined : map.get(taken.blob.shard)

@@ -7,13 +7,16 @@ import type { Survey, SurveyContext } from './poll-servers.ts'
 import { pollAll } from './poll-servers.ts'
 import type { Capacity } from '../../cluster/placement/index.ts'
 
-/** How long poll results are cached. */
+/** How long the servers' reported free space is cached. */
 const FRESH_MS = 2_000
-/** The poll timeout. A server that misses it keeps its previous value. */
+/** The timeout for polling free space. A server that misses it keeps its previously reported value. */
 const TIMEOUT_MS = 1_000
 
 export type CapacityTracker = {
-  /** Polls all servers, unless the cached results are fresh. */
+  /**
+   * Calls back with each server's free space and each placement group's size, polling the servers unless the cache is
+   * fresh.
+   */
   readonly ask: (done: (room: Capacity) => void) => void
   /** Calls back with the free space of the fullest server. */
   readonly minFreeBytes: (done: (bytes: number) => void) => void
@@ -43,7 +46,8 @@ export function createCapacityTracker(context: CapacityContext): CapacityTracker
 
   const room = (): Capacity => {
     const left = new Map(rooms)
-    // Subtract replicas that finished joining since the poll. The planner accounts for those still joining.
+    // Subtract from the free space the replicas that finished joining since the poll. The placement planner accounts
+    // for those still joining.
     for (const one of coming)
       if (!isJoining(one)) left.set(one.server, (left.get(one.server) ?? UNLIMITED) - sizeOf(groupId(one.shard)))
     return { sizeOf, of: (server) => left.get(server) ?? UNLIMITED }

@@ -2,10 +2,10 @@
 import { EMPTY } from '../../platform/base/index.ts'
 
 export interface Coalescer {
-  /** Bytes buffered in the incomplete piece. */
+  /** Bytes held back because they do not fill a buffer yet. */
   readonly waitingBytes: number
   push(bytes: Uint8Array): void
-  /** Flushes the final, shorter piece. */
+  /** Emits the last, partly filled buffer. */
   end(): void
   clear(): void
 }

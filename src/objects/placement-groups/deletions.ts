@@ -1,15 +1,18 @@
 /** Removes local blobs whose records were deleted, including blobs that arrive after the deletion. */
 import type { ChunkStore, BlobName } from '../../storage/blobs/index.ts'
 
-/** How many deleted blob ids are remembered, to catch late arrivals. Daily anti-entropy catches the rest. */
+/**
+ * How many deleted blob ids are remembered, to remove blobs whose data arrives after the deletion. Daily anti-entropy
+ * catches the rest.
+ */
 const MAX_REMEMBERED = 20_000
 
 export interface Deletions {
-  /** Queues a blob whose record was deleted. */
+  /** Queues a blob for removal from the local disk, because its metadata record was deleted. */
   note(blob: BlobName): void
   /** Whether the blob is among the recent deletions. */
   has(blob: BlobName): boolean
-  /** Counts blob deletions in the placement group. A fetch that races a deletion leaves an orphan. */
+  /** Counts blob deletions in the placement group. A repair that races a deletion leaves an orphaned chunk. */
   countOf(shard: number): number
   /** Removes the queued blobs from disk. `onFailure` is called for placement groups in which chunks may remain. */
   flush(onFailure: (shard: number) => void): void
@@ -42,7 +45,8 @@ function removeBlobs(chunks: ChunkStore, shard: number, ids: ReadonlySet<string>
   chunks.list(shard, (listed) => {
     if (!listed.ok) return onFailure()
     const counts = new Map<string, number>()
-    // Include blobs with no complete chunk yet, or their writes would leave an orphan.
+    // Include blobs that are still being received and have no complete chunk yet, or their writes would leave orphaned
+    // chunks.
     for (const id of ids) if (chunks.stateOf({ shard, id }) === 'coming') counts.set(id, 0)
     for (const { blob, number } of listed.value)
       if (ids.has(blob.id)) counts.set(blob.id, Math.max(number + 1, counts.get(blob.id) ?? 0))

@@ -10,21 +10,26 @@ import type { MetadataSpace } from '../metadata/index.ts'
 import { GROUP_RECORDS } from '../metadata/index.ts'
 
 const TIMEOUT_MS = 10_000
-/** How long an "empty" result stays valid. A leaving server gets no new replicas. */
+/** How long a read that found no replicas on a server stays valid. A leaving server gets no new replicas. */
 const EMPTY_MS = 5_000
 
 export const hasReplicaOn = ({ copies }: PlacementGroupRecord, server: MemberId): boolean =>
   copies.some((copy) => copy.server === server)
 
-/** `isOn` reports whether the cached placement map has a replica on the server. */
+/**
+ * Returns a test of whether a server may still hold blob replicas. `isOn` answers that from the cached placement map.
+ */
 export function createDrainCheck(
   { clock, endOfTurn }: Pick<World, 'clock' | 'endOfTurn'>,
   files: Pick<MetadataSpace, 'exists' | 'range'>,
   isOn: (server: MemberId) => boolean,
 ): (server: MemberId) => boolean {
-  /** For each server, the start time of the last read that found it empty. */
+  /** For each server, the start time of the last placement map read that found no replicas on it. */
   const emptyMs = new Map<MemberId, number>()
-  /** Reads are tracked per server, so that one that still has replicas cannot block others from leaving. */
+  /**
+   * Servers whose drain check is in flight. Tracked per server, so that one that still has replicas cannot block others
+   * from leaving.
+   */
   const asking = new Set<MemberId>()
 
   const ask = (server: MemberId): void => {
@@ -32,7 +37,7 @@ export function createDrainCheck(
     asking.add(server)
     const askedMs = clock.monotonicMs()
     const untilMs = askedMs + TIMEOUT_MS
-    // The caller may be in the middle of a turn.
+    // Defer the metadata read, because the caller may be in the middle of an event-loop turn.
     endOfTurn(() =>
       files.range(GROUP_RECORDS, untilMs, (answer) => {
         asking.delete(server)

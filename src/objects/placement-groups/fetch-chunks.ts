@@ -19,12 +19,15 @@ export type FetchingContext = {
 }
 
 /**
- * Concurrent chunk fetches. One alone would be latency-bound. More would cost up to 1 MB each, and compete with
- * clients.
+ * The limit on concurrent chunk fetches. One alone would be latency-bound. More would cost up to 1 MB each, and compete
+ * with clients.
  */
 export const MAX_CONCURRENT_FETCHES = 4
 
-/** Returns a blob's chunks that are not in `numbers`. A blob still being written has size 0, and so no chunks. */
+/**
+ * Returns a blob's chunks whose indexes are not in `numbers`, those on disk. A blob still being written has size 0, and
+ * so no chunks.
+ */
 export function missingOf(
   { blob, sizeBytes }: SizedBlob,
   { chunkBytes }: Pick<ChunkStore, 'chunkBytes'>,
@@ -39,7 +42,7 @@ export function missingOf(
   return missing
 }
 
-/** Fetches the chunks, with concurrency limited by `inLine`. */
+/** Fetches missing chunks from other servers, with concurrency limited by the semaphore `inLine`. */
 export function fetchAll(
   context: FetchingContext,
   chunks: ChunkStore,
@@ -71,7 +74,7 @@ function fetchChunk(
   done: (outcome: FetchOutcome) => void,
 ): void {
   const reading = readAnywhere(chunk.blob, from, to)
-  /** The writer is opened only after the first successful read. */
+  /** The local chunk writer, opened only after the first successful read from a replica. */
   let writer: BlobWriter | undefined
   const take = (read: Result<Uint8Array>): void => {
     if (!read.ok) {

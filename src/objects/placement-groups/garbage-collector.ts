@@ -1,7 +1,7 @@
 /**
  * Garbage-collects the blobs of deleted objects, on the leader of the object metadata space. After a grace period for
- * reads in progress it deletes the records, and each server's watch then removes the chunks. Garbage listed after a
- * backup pin was created is kept.
+ * reads in progress it deletes the blob records, and each server's watch then removes the chunks. Blobs of objects
+ * deleted after a backup pin was created are kept.
  */
 import { fromLatin1, latin1, whenAll } from '../../platform/base/index.ts'
 import type { BlobName } from '../../storage/blobs/index.ts'
@@ -41,14 +41,17 @@ export type GarbageContext = Pick<GroupScanContext, 'pageRecords'> & {
 export function collectGarbage(context: GarbageContext): Task {
   const { world, tasks, files, leads, pageRecords = PAGE } = context
   const { clock } = world
-  /** When each garbage entry was first seen, on the local monotonic clock: other clocks may be wrong. */
+  /**
+   * When this leader first saw each deleted object's garbage entry, on its monotonic clock: other servers' clocks may
+   * be wrong.
+   */
   const seenMs = new Map<string, number>()
   const untilMs = (): number => clock.monotonicMs() + TIMEOUT_MS
   const pageFrom = (from: string): RangeRequest =>
     range(fromLatin1(from), fromLatin1(latin1PrefixEnd(GARBAGE)), pageRecords)
 
   const scan = (from: string, seen: Set<string>, ended: StepDone): void =>
-    // Garbage and pins are read at one revision, so a later pin cannot cover these entries.
+    // Garbage entries and backup pins are read at one revision, so a pin created later cannot cover these entries.
     files.read([pageFrom(from), prefixRange(PINS)], untilMs(), (answers) => {
       if (!answers.ok) return ended(answers)
       const [listed, pins] = answers.value
@@ -62,7 +65,7 @@ export function collectGarbage(context: GarbageContext): Task {
         seen.add(name)
         if (clock.monotonicMs() - firstMs >= FREE_AFTER_MS && entry.modRevision < pinnedFrom) old.push(entry)
       }
-      // Free all entries concurrently, because cross-region writes are slow.
+      // Free all garbage entries concurrently, because cross-region writes are slow.
       const freed = whenAll(old.length, (result) => {
         const last = entries.at(-1)
         if (!result.ok) return ended(result)
@@ -76,7 +79,7 @@ export function collectGarbage(context: GarbageContext): Task {
       }
     })
 
-  /** Deletes the blob records in batches, and the garbage entry with the last batch. */
+  /** Deletes a deleted object's blob records in batches, and its garbage entry with the last batch. */
   const free = (entry: KeyValue, blobs: readonly BlobName[], done: StepDone): void => {
     const isLast = blobs.length <= BLOBS_PER_TXN
     const records = blobs.slice(0, BLOBS_PER_TXN).flatMap((blob) => [blobKey(blob), lostKey(blob)])

@@ -10,8 +10,8 @@ import type { PlacementMap } from './placement-map.ts'
 /** How many random placement groups are sampled to find a fully reachable one. */
 const TRIES = 16
 /**
- * How long a server counts as full after rejecting a blob. Servers do not announce reaching the disk reserve, so they
- * are retried.
+ * How long a server counts as full after rejecting a blob with `disk-full`. Servers do not announce their free disk
+ * space to writers, so they are retried.
  */
 const FULL_MS = 60_000
 
@@ -38,19 +38,25 @@ export function writableServers({ self, places }: Pick<GroupChooserContext, 'sel
   return new Set(places().flatMap((place) => (isReached(place) ? [place.server] : [])))
 }
 
-/** Counts the group's replicas that are not on these servers. Infinity if the rest cannot make a blob durable. */
+/**
+ * Counts the placement group's replicas that are not on `servers`. Infinity if those on `servers` cannot make a blob
+ * durable.
+ */
 function missingOn(shard: PlacementGroup | undefined, servers: ReadonlySet<MemberId>): number {
   if (shard === undefined) return Number.POSITIVE_INFINITY
   const able = shard.copies.flatMap(({ id, server }) => (servers.has(server) ? [id] : []))
   return isDurable(shard, able, () => able) ? shard.copies.length - able.length : Number.POSITIVE_INFINITY
 }
 
-/** `missing` is infinity if no sampled placement group can make a blob durable. */
+/**
+ * A sampled placement group. `missing` counts its unwritable replicas, and is infinity if the others cannot make a blob
+ * durable.
+ */
 type Choice = { readonly shard: number; readonly missing: number; readonly servers: ReadonlySet<MemberId> }
 
 export function createGroupChooser(context: GroupChooserContext): GroupChooser {
   const { world, map } = context
-  /** Until when each server counts as full. */
+  /** For each server that rejected a blob with `disk-full`, until when new blobs avoid it. */
   const fullUntilMs = new Map<MemberId, number>()
 
   const chooseFrom = (servers: ReadonlySet<MemberId>): Choice => {

@@ -21,7 +21,7 @@ import {
 } from '../metadata/index.ts'
 
 const TIMEOUT_MS = 15_000
-/** The page size. It is small because dozens of placement groups are read concurrently. */
+/** Blob records per page. Small, because dozens of placement groups are read concurrently. */
 const PAGE = 250
 
 export type GroupScanContext = {
@@ -32,7 +32,10 @@ export type GroupScanContext = {
   readonly pageRecords?: number | undefined
 }
 
-/** The revision at which each page was read. A page covers the blob ids from after `after` up to the next page. */
+/**
+ * The revision at which each page of blob records was read. A page covers the blob ids above `after`, up to the next
+ * page.
+ */
 export type ReadPages = readonly { readonly after: string; readonly revision: number }[]
 
 /** A placement group's blobs, by id. `isHere` is whether this server is a replica. */
@@ -43,9 +46,8 @@ export type GroupBlobs = {
   readonly pages: ReadPages
 }
 
-/** A key prefix to scan, and the handler for its records. */
+/** A metadata key prefix to scan (blob records or loss markers), and the handler for its records. */
 type RecordKind = { readonly prefix: string; readonly take: (id: string, stored: KeyValue) => void }
-/** The start key of the next page. */
 type PageStart = { readonly kind: RecordKind; readonly from: string }
 
 /** Reads all blob records and loss markers of a placement group. */
@@ -57,7 +59,7 @@ export function readGroup(context: GroupScanContext, number: number, done: Done<
   const blobs: RecordKind = { prefix: groupBlobPrefix(number), take: (id, stored) => records.set(id, blobIn(stored)) }
   const losses: RecordKind = { prefix: lostPrefix(number), take: (id, stored) => lost.set(id, lossIn(stored)) }
 
-  /** Reads the next page of each unfinished scan. */
+  /** Reads the next page of blob records and of loss markers, where more remain. */
   const page = (open: readonly PageStart[], revision: number): void => {
     const pages = open.map(({ kind, from }) =>
       range(fromLatin1(from), fromLatin1(latin1PrefixEnd(kind.prefix)), pageRecords),
@@ -67,12 +69,12 @@ export function readGroup(context: GroupScanContext, number: number, done: Done<
       if (!answers.ok) return done(err(failure('no-leader', answers.error.message)))
       const [first, ...others] = answers.value
       const shard = groupIn(first)
-      // Without the placement group's record, ownership is unknown: fail, so that nothing is deleted.
+      // Without the placement group's record its replica set is unknown: fail, so that anti-entropy deletes no chunks.
       if (shard === undefined) return done(err(failure('not-found', `nothing is known of the shard ${number}`)))
-      // The replica set changed during the scan, so start over.
+      // The placement group's replica set changed between pages, so restart the scan.
       if (revision !== 0 && revision !== shard.revision) return readGroup(context, number, done)
       const left = open.flatMap(({ kind, from }, at): readonly PageStart[] => {
-        // A page starts at the previous page's last id plus a zero byte.
+        // A page's start key is the previous page's last blob id plus a zero byte.
         if (kind === blobs)
           read.push({ after: from.slice(kind.prefix.length, -1), revision: others[at]?.header?.revision ?? 0 })
         const stored = others[at]?.kvs ?? []
@@ -91,7 +93,10 @@ export function readGroup(context: GroupScanContext, number: number, done: Done<
   )
 }
 
-/** Reads one blob's records. Calls back with undefined if there are none or the read fails. */
+/**
+ * Reads a blob's record, loss marker and replica set. Calls back with undefined if the blob has no record or the read
+ * fails.
+ */
 export function readBlobState(
   { world, files }: GroupScanContext,
   blob: BlobName,

@@ -7,10 +7,13 @@ import type { AntiEntropyResult } from './anti-entropy.ts'
 import type { ReadPages } from './group-scan.ts'
 import { decodeBlobRecord } from '../metadata/index.ts'
 
-/** `blobs` and `bytes`: what belongs on this disk. `late`: blobs incomplete here. `lost`: blobs complete nowhere. */
+/**
+ * A placement group's blob counts. `blobs` and `bytes`: what belongs on this disk. `late`: incomplete here. `lost`:
+ * complete nowhere.
+ */
 export type GroupStats = Pick<AntiEntropyResult, 'blobs' | 'bytes' | 'late' | 'lost'>
 
-/** A blob record before and after a revision. */
+/** A blob's metadata record before and after one watch event. */
 export type BlobChange = {
   readonly id: string
   readonly revision: number
@@ -19,16 +22,21 @@ export type BlobChange = {
 }
 
 export interface GroupStatsTable {
-  /** Marks the start of an anti-entropy pass. Later changes are buffered, because the pass may miss them. */
+  /**
+   * Marks the start of an anti-entropy pass. Later changes to blob records are buffered, because the pass may miss
+   * them.
+   */
   begin(shard: number): void
-  /** Stores the result of a pass: undefined if this server is not a replica. */
+  /**
+   * Stores the blob counts of an anti-entropy pass: undefined if this server is not a replica of the placement group.
+   */
   set(shard: number, compared: (GroupStats & Pick<AntiEntropyResult, 'pages'>) | undefined): void
   change(shard: number, change: BlobChange): void
-  /** Undefined if the placement group has had no anti-entropy pass since startup. */
+  /** A placement group's blob counts; undefined if it has had no anti-entropy pass since startup. */
   get(shard: number): GroupStats | undefined
 }
 
-/** The effect of one blob change on the counts. */
+/** The effect of one blob record change on a placement group's blob and byte counts. */
 type Difference = Pick<BlobChange, 'id' | 'revision'> & Pick<GroupStats, 'blobs' | 'bytes'>
 
 const sizeOf = (record: KeyValue | undefined): number => {
@@ -64,7 +72,7 @@ export function createGroupStats(): GroupStatsTable {
     change(shard, { id, revision, before, after }) {
       const [had, has] = [sizeOf(before), sizeOf(after)]
       if (had === has) return
-      // A record of size 0 is a blob still being written.
+      // A blob record of size 0 means that the upload is still in progress.
       const difference = { id, revision, blobs: Math.sign(has) - Math.sign(had), bytes: has - had }
       meanwhile.get(shard)?.push(difference)
       add(shard, difference)

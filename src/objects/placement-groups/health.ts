@@ -67,7 +67,7 @@ export function createInspection(context: InspectionContext): InspectBlobs {
 const unreachableOf = ({ places }: Pick<InspectionContext, 'places'>, reported: TalliesByServer): ReadonlySet<bigint> =>
   new Set(places().flatMap(({ server }) => (reported.has(server) ? [] : [server])))
 
-/** Marks full servers, and adds those that are full but hold no blobs. */
+/** Flags the servers with a full disk in the blob statistics, and adds those that are full but hold no blobs. */
 const withFull = (servers: readonly ServerBlobStats[], answers: Survey): readonly ServerBlobStats[] => {
   const isFull = (id: bigint): boolean => answers.get(memberId(id))?.roomAndOne === 1
   const others = Array.from(answers.keys()).filter((id) => servers.every((one) => one.memberId !== id))
@@ -96,8 +96,8 @@ const byShard = ({ shards }: BlobStatsResponse): ReadonlyMap<number, PlacementGr
   new Map(shards.map((tally) => [tally.shard, tally]))
 
 /**
- * A placement group is safe if a replica verified as complete remains. If `without` is empty, any reachable replica
- * suffices, because incomplete replicas may complement each other.
+ * Finds the placement groups that would have no verified complete replica if the servers in `without` were lost. If
+ * `without` is empty, any reachable replica suffices, because incomplete replicas may complement each other.
  */
 export function assessGroups(
   shards: ReadonlyMap<number, PlacementGroupRecord>,
@@ -108,7 +108,7 @@ export function assessGroups(
   const endangered = new Set<number>()
   for (const [shard, record] of shards) {
     const all = record.copies.flatMap(({ server }) => reported.get(server)?.get(shard) ?? [])
-    // Before any anti-entropy pass the blob count is unknown, so assume one.
+    // Before any anti-entropy pass, the placement group's blob count is unknown, so assume one blob.
     const blobs = all.length === 0 ? 1 : Math.max(...all.map((tally) => tally.blobs))
     for (const copy of record.copies) {
       if (copy.state === 'leaving') continue

@@ -25,7 +25,7 @@ export type LossContext = {
   readonly files: Pick<MetadataSpace, 'commit'>
 }
 
-/** The records of a blob and its placement group, as read before asking the servers for the blob. */
+/** The metadata records of a blob and its placement group, as read before repair asks other servers for the blob. */
 export type BlobState = {
   readonly blob: BlobName
   readonly note: BlobInfo

@@ -16,7 +16,10 @@ import type { GroupStats } from './group-stats.ts'
 export type BlobMetrics = {
   readonly stored: GroupStats & { readonly thin: number; readonly uncheckedShards: number }
   readonly damage: Damage
-  /** The placement group with the lowest failure margin. Undefined before the first large object. */
+  /**
+   * The placement group that tolerates the fewest further server failures. Undefined until the first object is stored
+   * as a blob.
+   */
   readonly weakest: { readonly number: number; readonly margin: number } | undefined
 }
 

@@ -12,7 +12,10 @@ import type { Address, World } from '../../platform/world/index.ts'
 /** The write deadline is long enough for a 5 GiB blob. PING detects dead peers much sooner. */
 const WRITE_MS = 86_400_000
 const READ_MS = 10_000
-/** The limit on unacknowledged bytes. With one more message it still fits the stream's flow-control window. */
+/**
+ * The limit on unacknowledged bytes per blob upload to a peer. With one more message it still fits the stream's
+ * flow-control window.
+ */
 const MAX_WAITING_BYTES = 524_288
 
 export type Peers = {
@@ -25,7 +28,7 @@ export type Peers = {
 export type PeersContext = {
   readonly world: World
   readonly token: () => string
-  /** Returns a connection for one call. `release` must be called at its end. */
+  /** Borrows a connection to a peer for one RPC. `release` must be called when the RPC ends. */
   readonly lineTo: (server: Address) => { readonly connection: ServerConnection; readonly release: () => void }
 }
 
@@ -35,7 +38,7 @@ export function createPeers({ world, token, lineTo }: PeersContext): Peers {
     write(server, blob, { onRoom, onFailure }) {
       const { connection, release } = lineTo(server)
       let stream: OpenStream | undefined
-      /** Data written before the stream opened. */
+      /** Blob data buffered until the gRPC stream to the peer opens. */
       let early: Uint8Array[] = []
       /** The sizes of unacknowledged messages. The peer acknowledges each one. */
       let sent: number[] = []
@@ -111,7 +114,7 @@ export function createPeers({ world, token, lineTo }: PeersContext): Peers {
         next(done) {
           if (at >= to) return world.endOfTurn(() => done(ok(EMPTY)))
           const { connection, release } = lineTo(server)
-          /** Settles the call. Returns false if it was already settled. */
+          /** Marks the read RPC as finished and releases its connection. Returns false if it had already finished. */
           const isFirst = (): boolean => {
             if (settle !== own) return false
             settle = undefined
@@ -120,7 +123,7 @@ export function createPeers({ world, token, lineTo }: PeersContext): Peers {
           }
           let abandon = (): unknown => undefined
           const own = (): void => void (isFirst() && abandon())
-          // Set this first: on a closed connection, `call` completes synchronously.
+          // Set `settle` before starting the RPC: on a closed connection, `connection.call` completes synchronously.
           settle = own
           abandon = connection.call(
             {
@@ -151,7 +154,8 @@ export function createPeers({ world, token, lineTo }: PeersContext): Peers {
         const request = { path: BLOB_PATHS.tallies, metadata, message: EMPTY, deadlineMs: untilMs }
         connection.call(request, ({ message, outcome }) => {
           release()
-          // Retry once: after a peer reboots, only the next call reveals that the old connection is dead.
+          // Retry the statistics RPC once: after a peer reboots, only the next call reveals that the old connection is
+          // dead.
           if (isFirst && outcome === 'unknown' && world.clock.monotonicMs() < untilMs) return ask(false)
           const told = message === undefined ? undefined : decodeBlobStatsResponse(message)
           return done(told?.ok === true ? told.value : undefined)

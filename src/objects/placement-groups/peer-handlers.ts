@@ -18,7 +18,7 @@ export type ChunkServices = {
 
 export type ServingContext = {
   readonly world: World
-  /** Whether the token belongs to a server of this cluster. */
+  /** Whether an auth token belongs to a server of this cluster. */
   readonly isServer: (token: string | undefined) => boolean
   /** Calls back with the local chunk store, or undefined if it cannot be opened now. */
   readonly open: (done: (chunks: ChunkStore | undefined) => void) => void
@@ -31,7 +31,7 @@ export type ServingContext = {
 }
 
 const NOT_A_PEER = failure('permission-denied', 'only servers of this cluster may request blobs')
-/** The final response, sent once the blob is on disk. Earlier, empty messages are acks. */
+/** The last message of a blob write stream, sent once the blob is on disk. Earlier, empty messages are acks. */
 const DONE: Readonly<Uint8Array> = Uint8Array.of(1)
 const CLOSED = failure('no-leader', 'this server does not know yet which files it has')
 
@@ -54,7 +54,7 @@ export function chunkServices({ world, isServer, open, ownTallies, ...found }: S
       return reading.next((read) => {
         reading.close()
         if (read.ok) return call.respond([read.value])
-        // Trigger repair now: the peer just fails over, and the next scrub may be a month away.
+        // Repair the local replica now: the reading peer just fails over, and the next scrub may be a month away.
         if (read.error.code === 'not-found') found.onMissing({ shard, id })
         else if (isDataLoss(read.error)) found.onDamage({ shard, id })
         return call.fail(toStatus(read.error))
@@ -71,10 +71,10 @@ export function chunkServices({ world, isServer, open, ownTallies, ...found }: S
     let writer: BlobWriter | undefined
     let isOver = false
     let isWhole = false
-    /** Data received before the chunk store was open. */
+    /** Blob data buffered until the local chunk store is open. */
     let early: Uint8Array[] = []
     let isNamed = false
-    /** The number of unacknowledged messages. */
+    /** The number of data messages from the peer that are not yet acknowledged. */
     let unacked = 0
     const fail = (why: Failure): void => {
       if (isOver) return
@@ -83,9 +83,9 @@ export function chunkServices({ world, isServer, open, ownTallies, ...found }: S
     }
     const isAllowed = isServer(call.metadata.get('token'))
     if (!isAllowed) world.endOfTurn(() => fail(NOT_A_PEER))
-    /** Acknowledges each message, as flow control that paces the sender to the disk. */
+    /** Acknowledges each data message, as flow control that paces the sending peer to this server's disk. */
     const acknowledge = (): void => {
-      // `send` is a no-op once the call has finished.
+      // Safe after the gRPC call has finished: `send` is then a no-op.
       for (; unacked > 0; unacked--) call.send(EMPTY)
     }
     const take = (to: BlobWriter, bytes: Uint8Array): void => {

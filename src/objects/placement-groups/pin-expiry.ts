@@ -10,10 +10,11 @@ import type { GarbageContext } from './garbage-collector.ts'
 
 const POLL_MS = 30_000
 const TIMEOUT_MS = 15_000
-/** A pin expires after this long without renewal. Live pins are renewed several times a minute. */
+/** A backup pin expires after this long without renewal. A running backup renews its pin several times a minute. */
 const ABANDONED_MS = 180_000
 /**
- * All pins are dropped if a server has less free space than this: uploads matter more than a backup, which can restart.
+ * All backup pins are dropped if a server has less free space than this: uploads matter more than a backup, which can
+ * restart.
  */
 const MIN_FREE_BYTES = 1_073_741_824
 
@@ -23,7 +24,7 @@ export type PinExpiryContext = Omit<GarbageContext, 'world'> & {
   readonly leastRoomBytes: (done: (bytes: number) => void) => void
 }
 
-/** A pin's mod revision, and when this server first saw that revision. */
+/** A backup pin's mod revision, and when this server first saw that revision. */
 type SeenPin = { readonly modRevision: number; readonly sinceMs: number }
 
 export function expirePins({ world, tasks, files, leads, leastRoomBytes }: PinExpiryContext): Task {
@@ -53,7 +54,7 @@ export function expirePins({ world, tasks, files, leads, leastRoomBytes }: PinEx
         const done = whenAll(over.length, ended)
         for (const [name, { modRevision }] of over) {
           const key = fromLatin1(name)
-          // The pin may have been renewed concurrently.
+          // Compare the mod revision, because the backup may have renewed its pin concurrently.
           const compare = isFull ? [] : [unchanged(key, modRevision)]
           files.commit({ compare, success: [deleteOp(key)], failure: [] }, { untilMs }, (deleted) =>
             done(deleted.ok ? ok() : deleted),

@@ -22,15 +22,18 @@ const MAX_BATCH = 64
 const TIMEOUT_MS = 10_000
 
 export interface PlacementMap {
-  /** Starts the watch, if the object metadata space exists. */
+  /** Starts watching the placement group records, if the object metadata space exists. */
   start(): void
   get(shard: number): PlacementGroup | undefined
   all(): readonly PlacementGroup[]
-  /** Whether the cached map has a replica on the server. Conservatively true while the watch is down. */
+  /**
+   * Whether the cached placement map has a replica on the given server. Conservatively true while the map's watch is
+   * down.
+   */
   isOn(server: MemberId): boolean
   /**
-   * Whether the server may have a replica. True until a fresh read finds none: the cache may be stale, and a server
-   * with replicas must not leave the cluster.
+   * Whether the given server may hold blob replicas. True until a fresh read finds none: the cached map may be stale,
+   * and a server with replicas must not leave the cluster.
    */
   mayBeOn(server: MemberId): boolean
   /** Calls back once all placement group records exist, creating them if needed. */
@@ -48,7 +51,7 @@ export type PlacementMapContext = {
   readonly onChange: (shard: PlacementGroup, before: PlacementGroupRecord) => void
   /** Called for a placement group created after the initial load. */
   readonly onNew: (shard: PlacementGroup) => void
-  /** Called after the initial load, and after each reload that follows missed watch events. */
+  /** Called after the placement map's initial load, and after each reload that follows missed watch events. */
   readonly onLoad: () => void
 }
 
@@ -62,7 +65,7 @@ export function createPlacementMap({
   onLoad,
 }: PlacementMapContext): PlacementMap {
   const shards = new Map<number, PlacementGroup>()
-  /** Whether the initial load is complete. */
+  /** Whether the placement map's initial load is complete. */
   let isRead = false
   let isWatching = false
   let waiting: ((result: Result<void>) => void)[] = []

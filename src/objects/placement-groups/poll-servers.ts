@@ -9,7 +9,7 @@ export type SurveyContext = {
   readonly self: MemberId
   readonly places: () => readonly AddressedServer[]
   readonly ownTallies: () => BlobStatsResponse
-  /** Calls back with undefined if the server does not respond. */
+  /** Fetches a peer's blob statistics. Calls back with undefined if it does not respond. */
   readonly askTallies: (
     server: Address,
     untilMs: number,
@@ -17,7 +17,7 @@ export type SurveyContext = {
   ) => void
 }
 
-/** Poll results by server. Servers that did not respond are absent. */
+/** Blob statistics and free space by server. Servers that did not respond are absent. */
 export type Survey = ReadonlyMap<MemberId, BlobStatsResponse>
 
 export function pollAll(

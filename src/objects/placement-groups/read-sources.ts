@@ -9,7 +9,10 @@ import type { Peers } from './peer-client.ts'
 import type { GroupReplica } from './records.ts'
 import type { PlacementMap } from './placement-map.ts'
 
-/** Repair does not wait for a leaving replica that has been down this long. A restart takes less. */
+/**
+ * Repair does not wait for a replica that is leaving its placement group and has been down this long. A restart takes
+ * less.
+ */
 const GONE_MS = 60_000
 
 export type SourcesContext = {

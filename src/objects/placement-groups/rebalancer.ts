@@ -1,6 +1,7 @@
 /**
- * Rebalances placement groups with the planner for spaces, on the leader of the object metadata space. Moves are
- * planned in bulk, because a server may be in all 256 groups, and each round replans from the current state.
+ * Rebalances placement groups, on the leader of the object metadata space, using the same placement planner as spaces
+ * do. Moves are planned in bulk, because a server may be in all 256 groups, and each round replans from the current
+ * state.
  */
 import type { MemberId } from '../../platform/base/index.ts'
 import { groupId, ok, whenAll, DEFAULT_REPLICAS } from '../../platform/base/index.ts'
@@ -17,7 +18,10 @@ const POLL_MS = 2_000
 const MOVING_MS = 200
 /** How often free space is polled when nothing is moving. Replicas are moved off full disks. */
 const CAPACITY_POLL_MS = 30_000
-/** The delay after a change, enough for the watch to deliver it before the next round. */
+/**
+ * The delay after changing replica sets, so that the placement map's watch delivers the change before the next
+ * rebalancing round.
+ */
 const WATCH_DELAY_MS = 50
 
 export type RebalancerContext = {
@@ -50,7 +54,7 @@ export function rebalanceGroups({ world, tasks, map, leads, rooms, plan }: Rebal
   }
 
   const noteListed = (shards: readonly PlacementGroup[], now: number): void => {
-    // Fast path: every server runs this every two seconds, and the records rarely change.
+    // Skip an unchanged placement map: every server checks it every two seconds, and it rarely changes.
     if (shards.length === noted.length && shards.every((shard, at) => shard === noted[at])) return
     noted = shards
     const listed = new Set<MemberId>()
@@ -75,7 +79,7 @@ export function rebalanceGroups({ world, tasks, map, leads, rooms, plan }: Rebal
     const done = whenAll(plans.length, (result) => ended(result, WATCH_DELAY_MS))
     for (const { space, copies } of plans) {
       const shard = map.get(space.number)
-      // A new replica set invalidates earlier completeness checks.
+      // A new replica set invalidates the earlier checks that each replica has all blobs.
       if (shard === undefined) done()
       else map.change(shard, copies.map(unchecked), done)
     }

@@ -18,17 +18,20 @@ import { createLinearizedSet } from './linearized-set.ts'
 /** An operation. Its times are positions in the common order of all invocations and completions. */
 export type Timed<Call, Answer> = {
   readonly call: Call
-  /** Undefined if indeterminate: the operation may take effect at any time after its invocation, or never. */
+  /**
+   * The response; undefined if the outcome is unknown, so the operation may take effect at any time after its
+   * invocation, or never.
+   */
   readonly answer: Answer | undefined
   readonly invoked: number
-  /** Infinity if the operation is indeterminate. */
+  /** The completion's position in the history; Infinity if the outcome is unknown. */
   readonly completed: number
 }
 
 type Answered<Call, Answer> = Timed<Call, Answer> & { readonly answer: Answer }
 
 export type SearchLimits = {
-  /** Default 10 million. */
+  /** The maximum number of configurations that the linearizability search visits. Default 10 million. */
   readonly maxSteps?: number
   /** Approximate limit of the search's memoization cache. Default 512 MiB. Entries grow with concurrency. */
   readonly maxMemoryBytes?: number
@@ -42,7 +45,7 @@ export type SearchResult<Call, Answer> =
 const MAX_STEPS = 10_000_000
 const MEBIBYTE = 1024 * 1024
 const MAX_MEMORY = 512 * MEBIBYTE
-/** Measured overhead of a cache entry without its key, and of an empty counts array. */
+/** Measured memory overhead of a memoization cache entry without its key, and of an empty typed array. */
 const PLACE_BYTES = 200
 const COUNTS_BYTES = 200
 
@@ -52,17 +55,19 @@ type Class<Call> = { readonly call: Call; readonly begins: number[] }
 /** A frame of the backtracking search. */
 type SearchFrame = {
   readonly state: string
-  /** Completed operations linearized here without branching. */
+  /** Read-only operations that this search frame linearized without branching. */
   readonly forced: readonly number[]
-  /** The chosen completed operation, or -1 if `chosenClass` names an indeterminate one. */
+  /**
+   * The completed operation that this search frame linearized, or -1 if it chose an indeterminate one (`chosenClass`).
+   */
   chosen: number
   chosenClass: number
-  /** The next candidate to try from here. */
+  /** The index of the next operation that this search frame tries to linearize. */
   candidate: number
   readonly candidates: readonly number[]
 }
 
-/** `rankOf` orders the writes to try, lowest first. The default is completion order. */
+/** Searches for a linearization. It tries writes in ascending order of `rankOf`, by default in order of completion. */
 export function searchLinearization<Call, Answer>(
   operations: readonly Timed<Call, Answer>[],
   model: Model<Call, Answer>,
@@ -98,8 +103,8 @@ export function searchLinearization<Call, Answer>(
   }
 
   /**
-   * Linearizes forced operations and lists the candidates. Returns undefined once all completed operations are
-   * linearized.
+   * Opens a search frame: linearizes matching reads and lists the writes that may come next. Undefined once all
+   * completed operations are linearized.
    */
   const arrive = (): SearchFrame | undefined => {
     const forced: number[] = []
@@ -136,7 +141,7 @@ export function searchLinearization<Call, Answer>(
     ;({ state } = place)
   }
 
-  /** Tries to linearize the frame's current candidate. */
+  /** Tries to linearize the search frame's current candidate operation. */
   const choose = (place: SearchFrame, limit: number): boolean => {
     const id = place.candidates[place.candidate]
     if (id !== undefined) {
@@ -161,7 +166,7 @@ export function searchLinearization<Call, Answer>(
     return true
   }
 
-  /** Advances to the frame's next feasible candidate. Returns false if there is none. */
+  /** Linearizes the search frame's next feasible candidate operation. Returns false if there is none. */
   const advance = (place: SearchFrame): boolean => {
     const limit = progress.limit()
     while (place.candidate < place.candidates.length + classes.length) {
@@ -214,8 +219,8 @@ function classesOf<Call, Answer>(
 }
 
 /**
- * Caches failed configurations with the number of indeterminate operations used per class. Lower counts subsume higher
- * ones.
+ * Caches dead-end search configurations, with how many indeterminate operations of each equivalence class they used.
+ * Lower counts subsume higher ones.
  */
 function createFailureCache(): {
   readonly bytes: number
@@ -232,7 +237,7 @@ function createFailureCache(): {
     add(place, used) {
       const known = seen.get(place)
       const kept = (known ?? []).filter((counts) => !isBelow(used, counts))
-      // Without classes the array has no counts, so all places can share it.
+      // Without indeterminate operations `used` is empty, so all cache entries can share it.
       kept.push(used.length === 0 ? used : used.slice())
       if (known === undefined) bytes += PLACE_BYTES + 2 * place.length
       if (used.length > 0) bytes += (kept.length - (known?.length ?? 0)) * (COUNTS_BYTES + 4 * used.length)

@@ -5,12 +5,12 @@
 import type { Model } from './model.ts'
 import type { Timed } from './search.ts'
 
-/** Total budget of operations examined while shrinking. */
+/** The maximum number of operations examined, in total, while shrinking a counterexample. */
 const MAX_SHRINK_WORK = 3_000_000
 
 /**
- * Returns the witness with the writes it observed, sorted by invocation. `at` is where the search got stuck. `isWrong`
- * says whether operations are certainly non-linearizable.
+ * Returns a small non-linearizable subset with the writes it observed, sorted by invocation. `at` is the operation that
+ * no linearization got past. `isWrong` says whether operations are certainly non-linearizable.
  */
 export function shrinkWitness<Call, Answer, One extends Timed<Call, Answer>>(
   operations: readonly One[],
@@ -45,7 +45,7 @@ function changes<Call, Answer>({ call, answer }: Timed<Call, Answer>, model: Mod
   return model.makes(call) !== undefined && (answer === undefined || !model.isPure(call, answer))
 }
 
-/** Makes a write indeterminate, and drops a read. */
+/** Removes an operation's constraints from a history: a write becomes indeterminate, and a read is dropped. */
 function unanswered<Call, Answer>(
   one: Timed<Call, Answer>,
   model: Model<Call, Answer>,

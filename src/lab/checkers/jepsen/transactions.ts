@@ -13,29 +13,32 @@ export type Version = { readonly key: Key; readonly value: string; writer: Trans
 
 export type Step =
   | { readonly type: 'write'; readonly key: Key; readonly version: Version }
-  /** `seen` is empty if the key had no value. */
+  /** `seen` is what the read returned; empty if the key had no value. */
   | { readonly type: 'read'; readonly key: Key; readonly seen: readonly Version[] }
 
 export type Transaction = {
-  /** Its index among all transactions, which are sorted by invocation. */
+  /** The transaction's index among all transactions, sorted by invocation. */
   readonly at: number
   readonly line: number
   readonly end: Recorded['end']
   /** An indeterminate transaction has only writes, because its reads are unknown. */
   readonly steps: readonly Step[]
-  /** The positions of its events in the file. */
+  /** The positions of the transaction's invocation and completion in the history. */
   readonly invoked: number
   readonly completed: number
 }
 
 export type Transactions = {
   readonly all: readonly Transaction[]
-  /** Set if a value was written to a key twice, which makes reads ambiguous. Such keys are skipped. */
+  /**
+   * Why the check is inconclusive: a value was written to a key twice, which makes reads ambiguous. Such keys are
+   * skipped.
+   */
   readonly undecided: string | undefined
 }
 
 export type Notation = {
-  /** The name of writes: `append` or `w`. */
+  /** The name of the write micro-operation in Elle's notation: `append` or `w`. */
   readonly write: string
   /** The versions in a read's result, or undefined if it is malformed. */
   readonly seen: (value: Edn) => readonly Edn[] | undefined
@@ -43,7 +46,7 @@ export type Notation = {
   readonly read: string
 }
 
-/** `recorded` may have any order. Throws Unreadable. */
+/** Parses recorded operations, in any order, into transactions. Throws `HistoryParseError`. */
 export function transactionsOf(recorded: Iterable<Recorded>, notation: Notation): Transactions {
   const keys = new Map<string, Key>()
   const all: (Omit<Transaction, 'at' | 'steps'> & { at: number; steps: readonly Step[] })[] = []
@@ -113,9 +116,9 @@ function versionOf(key: Key, edn: Edn): Version {
   return version
 }
 
-/** The steps of one transaction on one key. */
+/** What one transaction read from and wrote to one key. */
 export type KeyAccess = {
-  /** The versions that the transaction read before it wrote. Undefined if it did not read then. */
+  /** The key's versions that the transaction read before writing it. Undefined if it wrote the key first. */
   readonly seen: readonly Version[] | undefined
   /** The transaction's last write of the key. */
   readonly written: Version | undefined

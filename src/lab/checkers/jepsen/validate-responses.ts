@@ -1,6 +1,6 @@
 /**
- * Validates that each response matches its invocation. If a recorder mixes up operations the verdict is meaningless, so
- * such a history is rejected with the line number.
+ * Validates that each response in a history matches its invocation. If the recording tool mixed up operations, a
+ * verdict would be meaningless, so the history is rejected with the line number.
  */
 import { type Edn, nameOf, printEdn } from './edn.ts'
 import type { Event } from './events.ts'
@@ -31,20 +31,23 @@ const CHECKS: { readonly [Name in ModelName]: Readonly<Record<string, Check>> } 
   'rw-register': { txn: echoesSteps },
   lock: { write: echoesRequest, release: confirms },
   election: { resign: confirms },
-  // Grants and watches are not validated: they return a new lease id or revision.
+  // Lease grants and watches are not validated: they return a new lease id or revision.
   lease: { renew: confirms, revoke: confirms },
   watch: {},
 }
 
-/** Throws `HistoryParseError` on a mismatch. Only for `ok` completions, since an error may be any value. */
+/**
+ * Throws `HistoryParseError` if a response does not match its invocation. Only for `ok` completions, since an error may
+ * be any value.
+ */
 export function validateResponse(model: ModelName, begun: Event, end: Event): void {
   const checks = CHECKS[model]
-  // Recorders name transactions differently, and transactional models have no other operation.
+  // Tools give transactions different `:f` names, and transactional models have no other operation.
   const f = 'txn' in checks ? 'txn' : end.f
   if (Object.hasOwn(checks, f)) checks[f]?.(begun, end)
 }
 
-/** The response must echo the request, though many recorders give the value on only one of the two events. */
+/** The response must echo the request, though many tools record the value on only the invocation or the completion. */
 function echoesRequest(begun: Event, end: Event): void {
   if (begun.value.kind === 'nil' || end.value.kind === 'nil') return
   const [asked, said] = [printEdn(begun.value), printEdn(end.value)]
@@ -74,12 +77,12 @@ function confirms(begun: Event, end: Event): void {
   throw new HistoryParseError(line, `process ${process} ends :${f} as ok with ${said}: what had no effect ends as fail`)
 }
 
-/** A completion must repeat the transaction's steps. Only read values may differ. */
+/** A transaction's completion must repeat the reads and writes of its invocation. Only the values read may differ. */
 function echoesSteps(begun: Event, end: Event): void {
   if (!('items' in begun.value) || !('items' in end.value)) return
   const { items: asked } = begun.value
   const { items: said } = end.value
-  // Some recorders log an empty list at invocation, and the steps only at completion.
+  // Some tools record an empty transaction at invocation, and its reads and writes only at completion.
   if (asked.length === 0) return
   const refuse = (what: string): never => {
     throw new HistoryParseError(end.line, `process ${end.process} ends ${what}`)
@@ -99,7 +102,7 @@ function isSameStep(asked: Edn, said: Edn): boolean {
   return f === saidF && key === saidKey && (f === 'r' || value === saidValue)
 }
 
-/** A step's operation name, key and value, as strings. */
+/** A transaction micro-operation's name, key and value, as strings. */
 function partsOf(step: Edn): readonly (string | undefined)[] {
   const [f, ...rest] = 'items' in step ? step.items : []
   return [nameOf(f), ...rest.map(printEdn)]

@@ -15,20 +15,23 @@ export class NotLinearizable extends Error {
 
 /** The operations that wrote, read or replaced one value of the register. */
 export type Cluster = {
-  /** The write of the value; undefined for the initial one. */
+  /** The write that produced this register value; undefined for the initial value. */
   readonly writer: ValueOperation | undefined
   /** Whether the register certainly held the value: it was read, or its write was acknowledged. */
   isReal: boolean
   /** Whether the value was written more than once, which makes its reads ambiguous. */
   isAmbiguous: boolean
-  /** The read that completed first, and the one that was invoked last. */
+  /** Of the reads that returned this value, the first to complete and the last to be invoked. */
   firstRead: ValueOperation | undefined
   lastRead: ValueOperation | undefined
   /** The compare-and-set that replaced the value. */
   replacedBy: ValueOperation | undefined
-  /** The successor value's cluster; undefined if that value is ambiguous. */
+  /**
+   * The operations on the value that replaced this one by compare-and-set; undefined if that value was written more
+   * than once.
+   */
   next: Cluster | undefined
-  /** True if the value itself replaced another one by a compare-and-set. */
+  /** True if this register value was written by a compare-and-set. */
   hasPrevious: boolean
 }
 
@@ -38,11 +41,14 @@ export type Clusters = {
   readonly loose: readonly ValueOperation[]
   /** Compare-and-sets whose comparison failed. */
   readonly failed: readonly ValueOperation[]
-  /** True if the clusters hold all operations that matter, so that no search is needed. */
+  /** True if the zone test alone can decide linearizability, so that no search is needed. */
   readonly isWhole: boolean
 }
 
-/** Throws Wrong. */
+/**
+ * Groups a register's operations by value. Throws `NotLinearizable` if one saw an unwritten value, or a unique value
+ * was replaced twice.
+ */
 export function clustersOf(
   operations: readonly ValueOperation[],
   { initial, needs, makes, isPure }: Model<RegisterCall, RegisterAnswer>,

@@ -1,8 +1,8 @@
-/** Infers the order of a register's versions, as far as possible. rw-register.ts says what it is inferred from. */
+/** Infers a partial order of a register's versions, by the rules listed in `rw-register.ts`. */
 import type { Anomaly, AnomalyName } from './anomalies.ts'
 import { type Key, accessesOf, type Transaction, type Version } from './transactions.ts'
 
-/** Each version's immediate successors. A `Key` represents the initial state. */
+/** Each register version's immediate successors. A `Key` stands for that key's initial state. */
 export type VersionOrder = ReadonlyMap<Version | Key, ReadonlySet<Version>>
 
 /** The first and last version of a key that a transaction read or wrote. Undefined is the initial state. */
@@ -10,7 +10,10 @@ type Visit = { readonly by: Transaction; readonly first: Version | undefined; re
 
 type Known = { readonly next: Map<Version | Key, Set<Version>>; readonly visits: Map<Key, Visit[]> }
 
-/** With `timed`, real time also orders versions, and contradictions are reported under that name. */
+/**
+ * Infers each key's version order. With `timed`, real time also orders versions, and `timed` names the anomaly for a
+ * contradiction.
+ */
 export function orderVersions(
   all: readonly Transaction[],
   timed?: 'cyclic-versions' | 'cyclic-versions-realtime',
@@ -27,7 +30,8 @@ export function orderVersions(
       let isOrder = true
       for (const { last, visit } of inRealTime(list)) {
         if (visit.first !== undefined) link(next, last, visit.first)
-        // Under strict serializability this shows up as a transaction cycle, which is more informative.
+        // Under strict serializability, an empty read after a write shows up as a transaction cycle, which is more
+        // informative.
         else if (isOrder && timed === 'cyclic-versions') {
           isOrder = false
           problems.push(emptied(last, visit))
@@ -67,8 +71,8 @@ function link(next: Map<Version | Key, Set<Version>>, earlier: Version, later: V
 }
 
 /**
- * Yields the transitive reduction of real-time order: each final version with the visits that started afterwards.
- * `visits` must be sorted by invocation.
+ * Yields the transitive reduction of real-time order on one key: each transaction's last version, with the transactions
+ * that started after it completed. `visits` must be sorted by invocation.
  */
 function* inRealTime(visits: readonly Visit[]): Generator<{ readonly last: Version; readonly visit: Visit }, void> {
   const ends = visits.filter(({ by }) => by.end === 'ok').sort((a, b) => a.by.completed - b.by.completed)
@@ -125,8 +129,8 @@ function acyclic(
 }
 
 /**
- * Witness lines for a real-time cycle: per edge, a transaction that finished with one version and a later one that saw
- * the next.
+ * The history lines that prove a real-time cycle: per edge, a transaction that finished with one version and a later
+ * one that saw the next.
  */
 function linesInTime(cycle: readonly Version[], visits: readonly Visit[]): readonly number[] {
   return cycle.flatMap((version, i) => {
@@ -139,7 +143,7 @@ function linesInTime(cycle: readonly Version[], visits: readonly Visit[]): reado
   })
 }
 
-/** Finds a cycle by walking predecessors, which every stuck version has. */
+/** Finds a cycle among the versions that a topological sort left over, by walking predecessors. */
 function findCycle(
   stuck: ReadonlySet<Version>,
   next: ReadonlyMap<Version | Key, ReadonlySet<Version>>,
@@ -167,8 +171,8 @@ function firstOf(
 }
 
 /**
- * A transaction that read a key as empty and wrote it precedes all other writers. Two such are a lost update, reported
- * elsewhere.
+ * A transaction that read a key as empty and wrote it precedes all other writers. Two such transactions are a lost
+ * update, which `lost-updates.ts` reports.
  */
 function open(visits: readonly Visit[], versions: ReadonlySet<Version>, next: Map<Version | Key, Set<Version>>): void {
   const openers = new Set(

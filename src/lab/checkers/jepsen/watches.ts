@@ -71,7 +71,7 @@ function checkByKey(
   segments: readonly Segment[],
   acknowledged: readonly AcknowledgedWrite[],
 ): ReturnType<typeof checkWatches> {
-  // Changes before the history began are not recorded, as if they had been compacted away.
+  // Writes before the history began are not recorded, so the checker treats them as compacted.
   const before = { compactAsked: Number.POSITIVE_INFINITY, isEverything: false }
   const isOf = (key: string | undefined, { kv }: WatchEvent): boolean => strictText(kv.key) === key
   const isNarrow = ({ key, events }: Segment): boolean => events.length > 0 && events.every((event) => isOf(key, event))

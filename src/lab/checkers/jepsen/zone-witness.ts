@@ -23,7 +23,8 @@ export function completeWitness(
   )
   for (const one of operations) {
     const { call, answer } = one
-    // Without its response, this no-op could be another writer of the same value.
+    // Keep a failed conditional write in the witness: without its response, it could be another writer of the same
+    // value.
     const isRefused = answer !== undefined && !isRead(call) && isPure(call, answer)
     if (isRefused && values.has(makes(call))) proof.add(one)
   }

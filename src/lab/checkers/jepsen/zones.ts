@@ -15,18 +15,27 @@ import { completeWitness } from './zone-witness.ts'
 
 export type Zoned =
   | { readonly verdict: 'yes' }
-  /** The witness is non-linearizable regardless of the other operations. */
+  /** `witness` is a set of operations that is non-linearizable whatever the rest of the history. */
   | { readonly verdict: 'no'; readonly witness: readonly ValueOperation[] }
-  /** Only a search can decide. It should first try the writing operations with the lowest ranks. */
+  /**
+   * The zone test is inconclusive, so a linearizability search must decide. `rankOf` orders the writes for it to try,
+   * lowest first.
+   */
   | { readonly verdict: 'open'; readonly rankOf: ReadonlyMap<ValueOperation, number> }
 
-/** The operations on `head` and its compare-and-set successors. Without `head`, one operation on a repeated value. */
+/**
+ * The operations on one register value (`head`) and its compare-and-set successors. Without `head`, a single operation
+ * on a value written more than once.
+ */
 type Block = {
   readonly head: Cluster | undefined
-  /** The operation that completed first; undefined if the block begins with the initial value. */
+  /**
+   * The first operation on this chain of values to complete; undefined if the chain begins with the register's initial
+   * value.
+   */
   first: ValueOperation | undefined
   firstCompletion: number
-  /** The operation that was invoked last. */
+  /** The last operation on this chain of values to be invoked. */
   last: ValueOperation | undefined
   lastInvocation: number
 }
@@ -54,7 +63,7 @@ function blocksOf({ byValue, loose }: Clusters): readonly Block[] {
     if (block.last !== undefined) blocks.push(block)
   }
   for (const cluster of byValue.values()) {
-    // These values replace each other in a cycle, so none can be first.
+    // Compare-and-sets replace these register values with each other in a cycle, so none can be first.
     if (cluster.isReal && !cluster.isAmbiguous && cluster.hasPrevious && !seen.has(cluster))
       throw new NotLinearizable(writersFrom(cluster))
   }
@@ -64,8 +73,8 @@ function blocksOf({ byValue, loose }: Clusters): readonly Block[] {
 }
 
 /**
- * A block has one possible order: write, reads, compare-and-set, reads, and so on. Throws `NotLinearizable` if real time
- * contradicts it.
+ * A chain of compare-and-set values has one possible order: write, reads, compare-and-set, reads, and so on. Throws
+ * `NotLinearizable` if real time contradicts it.
  */
 function blockFrom(head: Cluster, seen: Set<Cluster>): Block {
   const firstCompletion = head.writer === undefined ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY
@@ -76,7 +85,10 @@ function blockFrom(head: Cluster, seen: Set<Cluster>): Block {
     last: undefined,
     lastInvocation: Number.NEGATIVE_INFINITY,
   }
-  /** Adds the next operations of the block. Of these `earliest` completed first, and `latest` was invoked last. */
+  /**
+   * Appends a group of operations to the chain of values. `earliest` completed first in the group, and `latest` was
+   * invoked last.
+   */
   const take = (earliest: ValueOperation | undefined, latest: ValueOperation | undefined): void => {
     if (earliest === undefined || latest === undefined) return
     if (earliest.completed < block.lastInvocation)
@@ -99,8 +111,8 @@ function blockFrom(head: Cluster, seen: Set<Cluster>): Block {
 }
 
 /**
- * Returns the writes that connect two operations of a block: those of all values from one operation's to the other's.
- * If `a` is undefined, they begin with the block.
+ * Returns the writes that link operations `a` and `b` in a chain of compare-and-set values. If `a` is undefined, they
+ * start at the chain's head.
  */
 function linksOf(
   head: Cluster,
@@ -127,7 +139,7 @@ function* writersFrom(start: Cluster): Generator<ValueOperation | undefined, voi
   } while (cluster !== undefined && cluster !== start)
 }
 
-/** Throws Wrong if, of two blocks, each would have to come before the other. */
+/** Throws `NotLinearizable` if two chains of values would each have to precede the other. */
 function separate(blocks: readonly Block[]): void {
   const forward = blocks.filter((block) => block.firstCompletion < block.lastInvocation)
   forward.sort((a, b) => a.firstCompletion - b.firstCompletion)
