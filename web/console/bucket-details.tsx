@@ -1,6 +1,7 @@
 /** Bucket details: user permissions, versioning, lifecycle rules and damaged objects. */
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
+import { formatSize } from '../../src/ops/health/index.ts'
 import type { BucketUser, BucketVersions, FilesCheck } from '../../src/client/index.ts'
 import { describeRule } from '../../src/client/index.ts'
 import { Action } from './action.tsx'
@@ -10,7 +11,7 @@ import { Paginated } from './paginated.tsx'
 import { escapeText } from './escape.ts'
 import { usePage } from './page.tsx'
 import { usePolledRequest } from './poll.ts'
-import { count, size, utcDay } from './units.ts'
+import { count, utcDay } from './units.ts'
 
 type About = { readonly users: readonly BucketUser[]; readonly versions: BucketVersions }
 
@@ -83,7 +84,7 @@ function DamagedObjects({ checked: { files, hasMore } }: { readonly checked: Fil
           <ul>
             {shown.map(({ key, version, lostBytes, sizeBytes }) => (
               <li key={`${key} ${version}`}>
-                <bdi>{escapeText(key)}</bdi>: {size(lostBytes)} of {size(sizeBytes)} are missing
+                <bdi>{escapeText(key)}</bdi>: {formatSize(lostBytes)} of {formatSize(sizeBytes)} are missing
               </li>
             ))}
           </ul>

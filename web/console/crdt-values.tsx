@@ -4,6 +4,7 @@
  */
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
+import { formatDuration } from '../../src/ops/health/index.ts'
 import { HOME } from './cluster.ts'
 import { Command } from './command.tsx'
 import { Conflict } from './conflict.tsx'
@@ -14,7 +15,7 @@ import { usePolledRequest } from './poll.ts'
 import { READ_MS } from './stale-reads.ts'
 import { hrefOf } from './route.ts'
 import { PollResult } from './poll-result.tsx'
-import { count, span } from './units.ts'
+import { count } from './units.ts'
 import { listValues, type Value } from './crdt-listing.ts'
 
 const FIRST = 1_000
@@ -49,8 +50,8 @@ export function Values(): JSX.Element {
             <>
               {away.map(({ name, awayMs }) => (
                 <p key={name} class="late">
-                  The replica on {escapeText(name)} has been unreachable for {span(awayMs)}. What was written there
-                  since is missing here.
+                  The replica on {escapeText(name)} has been unreachable for {formatDuration(awayMs)}. What was written
+                  there since is missing here.
                 </p>
               ))}
               {values.length === 0 && <p class="dim">Nothing is here.</p>}

@@ -1,10 +1,10 @@
 /** Shows a value as text, JSON or hex, truncated at first because a megabyte on one line would freeze the browser. */
 import type { JSX } from 'preact'
 import { useMemo, useState } from 'preact/hooks'
+import { formatSize } from '../../src/ops/health/index.ts'
 import { text } from '../../src/platform/base/index.ts'
 import { type Format, formatsOf, hexRows, prettyPrintJson } from './format.ts'
 import { escapeLines } from './escape.ts'
-import { size } from './units.ts'
 
 const FIRST_BYTES = 64 * 1024
 
@@ -33,7 +33,7 @@ export function Formatted({ bytes }: { readonly bytes: Uint8Array }): JSX.Elemen
       </pre>
       {isLong && (
         <button type="button" class="more" onClick={() => setWhole(true)}>
-          Show all {size(bytes.length)}
+          Show all {formatSize(bytes.length)}
         </button>
       )}
     </>

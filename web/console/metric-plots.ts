@@ -1,8 +1,8 @@
 /** The historical metrics that the console plots, with their aggregation and formatting. */
-import { rate, series, formatDuration, type StepRange } from '../../src/ops/health/index.ts'
+import { formatSize, rate, series, formatDuration, type StepRange } from '../../src/ops/health/index.ts'
 import type { EventHistoryResponse, HistoryMetric } from '../../src/protocol/wire/index.ts'
 import type { Plot } from './strip/plot.tsx'
-import { perSecond, size } from './units.ts'
+import { perSecond } from './units.ts'
 
 type Values = readonly (number | null)[]
 type PlotLine = Omit<Plot, 'values'> & {
@@ -11,7 +11,7 @@ type PlotLine = Omit<Plot, 'values'> & {
   readonly as: 'rate' | 'series' | 'busiest'
 }
 
-const bytesPerSecond = (value: number): string => `${size(Math.round(value))}/s`
+const bytesPerSecond = (value: number): string => `${formatSize(Math.round(value))}/s`
 const number = (value: number): string => Math.round(value).toLocaleString('en-US')
 /** Latencies use a log scale: normally milliseconds, but seconds during an incident. */
 const WAIT = { as: 'series', write: formatDuration, powers: [1, 10_000] } as const
@@ -26,9 +26,9 @@ export const MORE_LINES: readonly PlotLine[] = [
   { title: 'Max fsync latency', figures: ['syncMs'], ...WAIT },
   { title: 'Event loop delay', figures: ['lateMs'], ...WAIT },
   { title: 'CPU', figures: ['cpuMs'], as: 'busiest', write: (value) => `${Math.round(value / 10)}\u00a0%` },
-  { title: 'Memory', figures: ['memoryBytes'], as: 'series', write: size },
-  { title: 'Data', figures: ['dataBytes'], as: 'series', write: size },
-  { title: 'Free disk', figures: ['freeBytes'], as: 'series', write: size, isLeast: true },
+  { title: 'Memory', figures: ['memoryBytes'], as: 'series', write: formatSize },
+  { title: 'Data', figures: ['dataBytes'], as: 'series', write: formatSize },
+  { title: 'Free disk', figures: ['freeBytes'], as: 'series', write: formatSize, isLeast: true },
   { title: 'Connections', figures: ['clients'], as: 'series', write: number },
   { title: 'From clients', figures: ['inBytes'], as: 'rate', write: bytesPerSecond },
   { title: 'To clients', figures: ['outBytes'], as: 'rate', write: bytesPerSecond },

@@ -4,6 +4,7 @@
  */
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
+import { formatSize } from '../../src/ops/health/index.ts'
 import { text, utf8 } from '../../src/platform/base/index.ts'
 import type { BucketSize, ListedFileInfo } from '../../src/client/index.ts'
 import { BucketDetails } from './bucket-details.tsx'
@@ -18,7 +19,7 @@ import { usePage } from './page.tsx'
 import { usePolledRequest } from './poll.ts'
 import { hrefOf } from './route.ts'
 import { PollResult } from './poll-result.tsx'
-import { count, formatTimestamp, size } from './units.ts'
+import { count, formatTimestamp } from './units.ts'
 
 const PACE = { everyMs: 10_000 }
 /** Bucket sizes are this view's most expensive request, so they are polled rarely. */
@@ -89,7 +90,7 @@ type Sizes = ReadonlyMap<string, BucketSize>
 function sizeOf(known: BucketSize | undefined): string {
   if (known === undefined) return ''
   const { files, sizeBytes, hasMore } = known
-  return `${hasMore ? 'more than ' : ''}${size(sizeBytes)} in ${count(files, 'object')}`
+  return `${hasMore ? 'more than ' : ''}${formatSize(sizeBytes)} in ${count(files, 'object')}`
 }
 
 function Bucket({ bucket, folder }: FolderPlace): JSX.Element {
@@ -158,7 +159,7 @@ function ObjectRow({ bucket, folder, entry }: FolderPlace & { readonly entry: Li
   return (
     <tr>
       <th scope="row">{short}</th>
-      <td class="number">{size(sizeBytes)}</td>
+      <td class="number">{formatSize(sizeBytes)}</td>
       <td>{modifiedMs !== undefined && formatTimestamp(modifiedMs)}</td>
       <td>
         <Action run={download}>Download</Action>

@@ -1,12 +1,12 @@
 /** Renders a poll's last result. While requests fail, it stays visible but greyed, timestamped and disabled. */
 import type { ComponentChildren, JSX } from 'preact'
 import { useEffect } from 'preact/hooks'
-import { isTimeout } from '../../src/ops/health/index.ts'
+import { formatDuration, isTimeout } from '../../src/ops/health/index.ts'
 import { HOME } from './cluster.ts'
 import { usePage } from './page.tsx'
 import type { PollState } from './poll.ts'
 import { isConnectivityError, needsLogin, ErrorMessage } from './error-message.tsx'
-import { clockTime, span } from './units.ts'
+import { clockTime } from './units.ts'
 
 /** If the poll interval exceeds this, the result is shown with its timestamp. */
 const LONG_MS = 30_000
@@ -46,7 +46,7 @@ export function PollResult<T>({ of, space, children }: Props<T>): JSX.Element {
       )}
       {pauseMs > LONG_MS && problem === undefined && (
         <p class="dim">
-          As of {clockTime(atMs)}. The servers are busy, so this is asked again after {span(pauseMs)}.
+          As of {clockTime(atMs)}. The servers are busy, so this is asked again after {formatDuration(pauseMs)}.
           <button type="button" class="quiet" onClick={refresh}>
             Ask now
           </button>

@@ -1,8 +1,8 @@
 /** Reads the state of one queue, and describes its workers. */
+import { formatDuration } from '../../src/ops/health/index.ts'
 import { type ActiveJob, type Client, codecs, type IdleWorker, type JobCounts } from '../../src/client/index.ts'
 import { escapeText } from './escape.ts'
 import { READ_MS } from './stale-reads.ts'
-import { span } from './units.ts'
 
 /** Workers are listed only up to this many active jobs. */
 const MAX_ACTIVE_JOBS = 1_000
@@ -32,7 +32,7 @@ export async function readQueue(client: Client, name: string, signal: AbortSigna
 }
 
 export function ageOf(sinceMs: number | undefined): string {
-  return sinceMs === undefined ? '' : span(Math.max(0, Date.now() - sinceMs))
+  return sinceMs === undefined ? '' : formatDuration(Math.max(0, Date.now() - sinceMs))
 }
 
 export function nameOf({ worker, lease }: IdleWorker): string {

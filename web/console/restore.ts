@@ -2,11 +2,11 @@
  * Restores keys to an earlier revision: plans the changes, then applies each with compare-and-swap. Transactions are
  * limited in size, so a restore is not atomic, but can be rerun after a failure.
  */
+import { formatSize } from '../../src/ops/health/index.ts'
 import { compareBytes, equalBytes } from '../../src/platform/base/index.ts'
 import { type Client, codecs, type Comparison, type Operation, type When } from '../../src/client/index.ts'
 import type { KeyValue } from '../../src/protocol/etcd/index.ts'
 import { isWaiterKey } from '../../src/protocol/wire/index.ts'
-import { size } from './units.ts'
 
 export type Change = {
   readonly key: Uint8Array
@@ -53,7 +53,7 @@ export async function planRestore(client: Client, { prefix, isKey, revision }: R
           `There are more than ${MAX_KEYS.toLocaleString('en-US')} keys here. Choose a folder with fewer.`,
         )
       if (bytes > MAX_READ_BYTES)
-        throw new Error(`There is more than ${size(MAX_READ_BYTES)} to compare here. Choose a folder with less.`)
+        throw new Error(`There is more than ${formatSize(MAX_READ_BYTES)} to compare here. Choose a folder with less.`)
     }
     return found
   }

@@ -1,11 +1,10 @@
 /** The table of servers: state, version and data size. */
 import type { JSX } from 'preact'
-import { type ServerProbe, slowServersIn } from '../../src/ops/health/index.ts'
+import { formatSize, type ServerProbe, slowServersIn } from '../../src/ops/health/index.ts'
 import { Paginated } from './paginated.tsx'
 import { escapeText } from './escape.ts'
 import { usePage } from './page.tsx'
 import type { Survey } from './survey.ts'
-import { size } from './units.ts'
 
 export function Servers({ survey: { health, servers } }: { readonly survey: Survey }): JSX.Element {
   const { asked, leader, takesPart } = health.standing
@@ -64,7 +63,7 @@ function Row({ server, state, address }: RowProps): JSX.Element {
       </td>
       <td data-title="Version">{status?.skeinVersion ?? status?.version ?? versionSeen}</td>
       <td data-title="Data" class="number">
-        {status && size(status.dbSizeInUse)}
+        {status && formatSize(status.dbSizeInUse)}
       </td>
     </tr>
   )

@@ -1,14 +1,14 @@
 /** The table of spaces: leader, replica placement, replication lag and replica moves. */
 import type { JSX } from 'preact'
 import type { SpaceInfo } from '../../src/client/index.ts'
-import { movesOf, type Uptime } from '../../src/ops/health/index.ts'
+import { formatSize, formatDuration, movesOf, type Uptime } from '../../src/ops/health/index.ts'
 import { columnsFor, ReplicaPlacement, PlacementLegend, type MarkColumns } from './replica-placement.tsx'
 import type { ShardSplits } from './shard-splits.ts'
 import { Paginated } from './paginated.tsx'
 import { byName, escapeText } from './escape.ts'
 import { hrefOf } from './route.ts'
 import type { Survey } from './survey.ts'
-import { perSecond, size, span } from './units.ts'
+import { perSecond } from './units.ts'
 import { Days } from './uptime.tsx'
 
 type SpacesProps = {
@@ -104,7 +104,7 @@ function Row({ space, late, servers, columns, uptimes, cut }: RowProps): JSX.Ele
       </td>
       {uptimes !== undefined && <td data-title="90 days">{uptime && <Days uptime={uptime} />}</td>}
       <td data-title="Data" class="number">
-        {sizeBytes !== undefined && size(sizeBytes)}
+        {sizeBytes !== undefined && formatSize(sizeBytes)}
         {part !== undefined && writesPerSecond !== undefined && <small>{perSecond(writesPerSecond)}</small>}
       </td>
     </tr>
@@ -125,6 +125,6 @@ function placesOf({ copies }: SpaceInfo, servers: number): string {
 function troubleOf({ name, isAway }: SpaceInfo['copies'][number], lateMs = 0): readonly string[] {
   return [
     ...(isAway === true ? [`${name} is away`] : []),
-    ...(lateMs > 0 ? [`${name} has lacked changes for ${span(lateMs)}`] : []),
+    ...(lateMs > 0 ? [`${name} has lacked changes for ${formatDuration(lateMs)}`] : []),
   ]
 }

@@ -1,6 +1,7 @@
 /** Shows one key: its value, when it was last changed, and buttons to change or delete it. */
 import type { JSX } from 'preact'
 import { useRef, useState } from 'preact/hooks'
+import { formatSize } from '../../src/ops/health/index.ts'
 import type { KeyValue } from '../../src/protocol/etcd/index.ts'
 import { Action } from './action.tsx'
 import { Command } from './command.tsx'
@@ -14,7 +15,7 @@ import { isAllowed } from './permissions.ts'
 import { hrefOf } from './route.ts'
 import { StaleWarning, PollResult } from './poll-result.tsx'
 import { deleteUnchanged } from './compare-and-swap.ts'
-import { count, size } from './units.ts'
+import { count } from './units.ts'
 
 export function Value({ name }: { readonly name: Uint8Array }): JSX.Element {
   const { route, rights } = usePage()
@@ -93,7 +94,7 @@ function useKey(name: Uint8Array): ReturnType<typeof usePoll<Read<KeyValue | und
 function Facts({ kv }: { readonly kv: KeyValue }): JSX.Element {
   return (
     <p class="dim">
-      {size(kv.value.length)}, written {count(kv.version, 'time')}, last in revision {kv.modRevision}
+      {formatSize(kv.value.length)}, written {count(kv.version, 'time')}, last in revision {kv.modRevision}
       {kv.lease !== 0n && `, expires with lease ${kv.lease.toString(16)}`}
     </p>
   )

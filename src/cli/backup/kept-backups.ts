@@ -2,13 +2,13 @@
  * `skein backup list`, `check` and `forget`. They read the backup directory or S3 bucket, and contact no Skein server.
  */
 import { hostname } from 'node:os'
+import { formatSize } from '../../ops/health/index.ts'
 import type { BackupContext } from '../../ops/backup/index.ts'
 import { checkTarget, prune, readManifests, requireTarget } from '../../ops/backup/index.ts'
 import { EXIT, usage } from '../exit.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
-import { sizeText } from '../size.ts'
 import { table } from '../table.ts'
 import { count, withDisk } from '../../ops/node/backup-files/index.ts'
 import { targetAt } from './targets.ts'
@@ -59,7 +59,7 @@ async function list(context: BackupContext, output: Output): Promise<number> {
       { text: moment },
       {
         text:
-          problem !== undefined ? 'unreadable' : files === undefined ? 'not saved' : `${files} (${sizeText(bytes)})`,
+          problem !== undefined ? 'unreadable' : files === undefined ? 'not saved' : `${files} (${formatSize(bytes)})`,
       },
       { text: spaces.join(', ') },
     ],
@@ -105,7 +105,7 @@ async function pruneSnapshots(context: BackupContext, parsed: Parsed, output: Ou
   else {
     const { forgotten, kept, removedBytes } = report
     output.print(
-      `${count(forgotten.length, 'snapshot')} forgotten, ${kept.length} kept, ${sizeText(removedBytes)} freed`,
+      `${count(forgotten.length, 'snapshot')} forgotten, ${kept.length} kept, ${formatSize(removedBytes)} freed`,
     )
   }
   if (report.unreadable.length === 0) return EXIT.ok

@@ -3,6 +3,7 @@ import { createWriteStream, openSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
+import { formatSize } from '../../ops/health/index.ts'
 import type { Manifest, RestoreOptions, RestoreReport, SavedObjects } from '../../ops/backup/index.ts'
 import {
   isDamage,
@@ -21,7 +22,6 @@ import { commandLine } from '../command-name.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
-import { sizeText } from '../size.ts'
 import { temporaryDirectory } from '../../ops/node/index.ts'
 import { count, SUFFIX, withDisk } from '../../ops/node/backup-files/index.ts'
 import { claimScratchPrefix, withMetadataSettings } from '../../ops/node/backup/index.ts'
@@ -163,7 +163,7 @@ function printRestored(output: Output, report: RestoreReport, { files: saved, is
   const { files, bytes, kept, lackOldVersions, damaged, buckets, staysClosed, missingUsers, accessKeys } = report
   if (output.json) return output.object(report)
   const where = buckets.length === 0 ? '' : ` in ${buckets.join(', ')}`
-  output.print(`${count(files, 'file')} with ${sizeText(bytes)} ${files === 1 ? 'is' : 'are'} back${where}`)
+  output.print(`${count(files, 'file')} with ${formatSize(bytes)} ${files === 1 ? 'is' : 'are'} back${where}`)
   if (report.wasDeleted)
     output.print('  The object was already deleted when this backup was made. Choose an earlier one with --at.')
   for (const { bucket, rule, isOld, count: number, firstKey, firstMs } of report.expiring) {

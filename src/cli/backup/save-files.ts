@@ -1,5 +1,6 @@
 /** `skein backup TARGET --all-spaces --files`: an incremental backup of all spaces and objects. */
 import { hostname } from 'node:os'
+import { formatSize } from '../../ops/health/index.ts'
 import type { SaveReport } from '../../ops/backup/index.ts'
 import { saveCluster, storedName } from '../../ops/backup/index.ts'
 import { connectObjectBackup } from '../../client/index.ts'
@@ -7,7 +8,6 @@ import { withClient } from '../client-session.ts'
 import { EXIT } from '../exit.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
-import { sizeText } from '../size.ts'
 import { count } from '../../ops/node/backup-files/index.ts'
 import { isBucket, settingsOf } from './s3-settings.ts'
 import { sourcesOf } from './sources.ts'
@@ -63,9 +63,9 @@ function printReport(
       lostChunks,
       ...(lacksFiles !== undefined && { lacksFiles: lacksFiles.message }),
     })
-  const what = files === undefined ? '' : `, and ${count(files.count, 'file')} with ${sizeText(files.bytes)}`
+  const what = files === undefined ? '' : `, and ${count(files.count, 'file')} with ${formatSize(files.bytes)}`
   output.print(`${name}: ${spaces.join(', ')}${what}`)
-  output.print(`  sent ${sentChunks} of ${count(chunks, 'chunk')}, ${sizeText(sentBytes)}`)
+  output.print(`  sent ${sentChunks} of ${count(chunks, 'chunk')}, ${formatSize(sentBytes)}`)
   if (lostChunks > 0)
     output.print(
       `  No server could give ${count(lostChunks, 'chunk')}. skein backup check names the files that need them.`,

@@ -12,8 +12,7 @@ import type { OptionSpecs, Parsed } from '../options.ts'
 import { flag, formerly, option } from '../options.ts'
 import { inOneLine } from '../printable.ts'
 import type { Output } from '../output.ts'
-import { movesOf } from '../../ops/health/index.ts'
-import { sizeText } from '../size.ts'
+import { formatSize, movesOf } from '../../ops/health/index.ts'
 import { managePermissions } from '../permission-commands.ts'
 import { PERMISSION_TYPES } from './users.ts'
 import type { LagBySpace } from './replication-lag.ts'
@@ -244,7 +243,7 @@ function list(spaces: readonly SpaceInfo[], distances: LagBySpace, output: Outpu
     const copies = count === one.wanted ? `${one.wanted}` : `${count} of ${one.wanted}`
     const distance = distances.get(one.name)
     const between = distance === undefined ? '' : describeLag(distance) || 'equal'
-    const size = one.sizeBytes === undefined ? '' : sizeText(one.sizeBytes)
+    const size = one.sizeBytes === undefined ? '' : formatSize(one.sizeBytes)
     const cells = [
       one.name,
       one.kind,

@@ -1,5 +1,6 @@
 /** `skein status`: shows which servers are up, the leader, and each server's log position. */
 import {
+  formatSize,
   aboutFollowing,
   describeGroup,
   followingIn,
@@ -29,7 +30,6 @@ import { EXIT } from '../exit.ts'
 import { commandLine, commandName } from '../command-name.ts'
 import type { Output, Style } from '../output.ts'
 import { paint } from '../output.ts'
-import { sizeText } from '../size.ts'
 import type { ClusterState, Margin, ServerProbe, ServerState } from '../../ops/health/index.ts'
 import { incidentJson, incidentLine, ongoingIncidents } from './status-history.ts'
 import { plainSpace, spaceLines, surveySpaces } from './status-spaces.ts'
@@ -208,7 +208,7 @@ function rowOf(server: ServerProbe, { leads, takesPart, isBusy }: Role, director
     String(status.raftIndex),
     String(status.raftAppliedIndex),
     String(status.header?.revision ?? ''),
-    sizeText(status.dbSize),
+    formatSize(status.dbSize),
     `${server.latencyMs.toFixed(1)} ms`,
   ]
   return { cells: [...who, role, ...rest.map((text) => ({ text }))] }

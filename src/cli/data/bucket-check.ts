@@ -1,4 +1,5 @@
 /** `skein bucket check`: reports under-replicated and lost objects, or what would be lost without given servers. */
+import { formatSize } from '../../ops/health/index.ts'
 import type { Client, FilesCheck, LostFileInfo } from '../../client/index.ts'
 import { withClient } from '../client-session.ts'
 import { findMember } from '../cluster/member.ts'
@@ -7,7 +8,6 @@ import { commandName } from '../command-name.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
-import { sizeText } from '../size.ts'
 import { requireBucket } from './require-bucket.ts'
 
 /** Maps a member id to its server name. */
@@ -139,7 +139,7 @@ const count = ({ files, hasMore }: FilesCheck): string =>
 /** Object keys are untrusted, so terminal control characters are escaped. */
 const lineOf = ({ bucket, key, sizeBytes, lostBytes, version }: LostFileInfo): string =>
   `  ${inOneLine(`${bucket}/${key}`)}${version === undefined ? '' : ` (version ${version})`}  ${
-    lostBytes === 0 ? sizeText(sizeBytes) : `${sizeText(lostBytes)} of ${sizeText(sizeBytes)} lost`
+    lostBytes === 0 ? formatSize(sizeBytes) : `${formatSize(lostBytes)} of ${formatSize(sizeBytes)} lost`
   }`
 
 const rest = ({ hasMore }: FilesCheck): readonly string[] => (hasMore ? ['  and more'] : [])

@@ -6,6 +6,7 @@ import { rename, stat } from 'node:fs/promises'
 import type { IncomingMessage } from 'node:http'
 import { basename, dirname, join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
+import { formatSize } from '../../ops/health/index.ts'
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import { readListPage, type ListPage } from '../../objects/s3/index.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
@@ -13,7 +14,6 @@ import { commandName } from '../command-name.ts'
 import type { Output } from '../output.ts'
 import { paint } from '../output.ts'
 import { inOneLine } from '../printable.ts'
-import { sizeText } from '../size.ts'
 import type { Temporary } from '../../ops/node/index.ts'
 import { temporaryAt, temporaryDirectory } from '../../ops/node/index.ts'
 import type { Servers } from './s3-request.ts'
@@ -84,7 +84,7 @@ export async function listObjects(servers: Servers, text: string, isDeep: boolea
       for (const { key, sizeBytes, modified } of files) {
         const modifiedMs = Date.parse(modified)
         if (output.json) output.object({ key, sizeBytes, modifiedMs })
-        else output.print(lineOf(dateOf(modifiedMs), sizeText(sizeBytes), inOneLine(`${place.bucket}/${key}`)))
+        else output.print(lineOf(dateOf(modifiedMs), formatSize(sizeBytes), inOneLine(`${place.bucket}/${key}`)))
       }
     }
   }
@@ -135,7 +135,7 @@ async function saveFile(servers: Servers, text: string, to: string, output: Outp
     await Promise.race([new Promise<void>((done) => void file.end(done)), failed])
     await rename(half, path)
     if (output.json) output.object({ event: 'saved', path, sizeBytes })
-    else output.print(`${inOneLine(path)} has ${sizeText(sizeBytes)}.`)
+    else output.print(`${inOneLine(path)} has ${formatSize(sizeBytes)}.`)
     return EXIT.ok
   } catch (error) {
     file.destroy()
@@ -206,7 +206,7 @@ export async function putObject(servers: Servers, from: string, text: string, ou
     if (typeof stored !== 'number')
       return refuse('invalid-request', `${inOneLine(from)} was not stored: ${stored.reason}`)
     if (output.json) output.object({ event: 'stored', place, sizeBytes: stored })
-    else output.print(`${inOneLine(place)} has ${sizeText(stored)}.`)
+    else output.print(`${inOneLine(place)} has ${formatSize(stored)}.`)
     return EXIT.ok
   } finally {
     remove()

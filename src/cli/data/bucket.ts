@@ -1,4 +1,5 @@
 /** `skein bucket` and `skein access-key`: manage buckets and S3 credentials. */
+import { formatSize } from '../../ops/health/index.ts'
 import type { Client } from '../../client/index.ts'
 import { connectObjectBackup } from '../../client/index.ts'
 import type { CommandSession } from '../client-session.ts'
@@ -12,7 +13,6 @@ import type { OptionSpecs, Parsed } from '../options.ts'
 import { flag, option } from '../options.ts'
 import type { Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
-import { sizeText } from '../size.ts'
 import { table } from '../table.ts'
 import { managePermissions } from '../permission-commands.ts'
 import { SINCE_HELP } from '../since.ts'
@@ -166,7 +166,7 @@ async function copyTo(
 /** Summarises the upload, and lists every failure because the user may delete the directory next. */
 function describeCopy({ files, bytes, leftOut, failed }: Copied, place: string): readonly string[] {
   return [
-    `${files === 1 ? '1 file' : `${files} files`} with ${sizeText(bytes)} ${files === 1 ? 'is' : 'are'} in ${place}.`,
+    `${files === 1 ? '1 file' : `${files} files`} with ${formatSize(bytes)} ${files === 1 ? 'is' : 'are'} in ${place}.`,
     ...(leftOut > 0 ? [`Links and special files that were not copied: ${leftOut}`] : []),
     ...(failed.length > 0 ? [`Files that could not be copied: ${failed.length}`] : []),
     ...failed.map(({ name, reason }) => `  ${inOneLine(name)}: ${inOneLine(reason)}`),
@@ -179,7 +179,7 @@ async function listBuckets(client: Client, output: Output): Promise<void> {
   const rows = buckets.map(({ name, createdMs, counts }) => {
     const { objects, bytes, oldVersions, oldBytes } = counts ?? {}
     const of = (count: number | undefined, size: number = 0): string =>
-      count === undefined ? '' : count === 0 ? '0' : `${count} (${sizeText(size)})`
+      count === undefined ? '' : count === 0 ? '0' : `${count} (${formatSize(size)})`
     return { cells: [name, dateOf(createdMs), of(objects, bytes), of(oldVersions, oldBytes)].map((text) => ({ text })) }
   })
   const columns = [

@@ -1,4 +1,5 @@
 /** `skein demo wide`: fills a sharded space beyond any one server's quota. Each step is verified before printing. */
+import { formatSize } from '../../ops/health/index.ts'
 import { SkeinError } from '../../platform/base/index.ts'
 import type { Client, SpaceInfo, WideSpace } from '../../client/index.ts'
 import { pause, waitForLeader } from '../cluster/wait-for-leader.ts'
@@ -6,7 +7,6 @@ import type { Connect } from '../client-session.ts'
 import type { DemoServers } from './demo-servers.ts'
 import type { Narrator } from './demo-failover.ts'
 import { expect } from './demo-failover.ts'
-import { sizeText } from '../size.ts'
 import type { ServerView } from '../../ops/node/supervisor/index.ts'
 
 /** Each server's `--quota-bytes`. */
@@ -49,7 +49,7 @@ export async function runShardedDemo(
   const sizeBytes = written.size * VALUE_BYTES
   expect(sizeBytes >= QUOTAS * QUOTA_BYTES, `only ${sizeBytes} bytes were written`)
   tell(
-    `${written.size} users have ${sizeText(sizeBytes)} together, and the servers were started with --quota-bytes ${QUOTA_BYTES}.`,
+    `${written.size} users have ${formatSize(sizeBytes)} together, and the servers were started with --quota-bytes ${QUOTA_BYTES}.`,
     { keys: written.size, sizeBytes, quotaBytes: QUOTA_BYTES },
   )
 

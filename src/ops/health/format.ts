@@ -1,4 +1,4 @@
-/** Formats durations and lists of names. */
+/** Formats durations, sizes and lists of names. */
 
 /** A no-break space, which keeps a number with its unit. */
 const NO_BREAK_SPACE = '\u00a0'
@@ -12,6 +12,13 @@ export function formatDuration(ms: number): string {
   return ms < 47.5 * 3_600_000
     ? `${Math.round(ms / 3_600_000)}${NO_BREAK_SPACE}h`
     : `${Math.round(ms / 86_400_000)}${NO_BREAK_SPACE}days`
+}
+
+/** Formats bytes in binary units, such as `12 KiB`. */
+export function formatSize(bytes: number): string {
+  if (bytes < 1024) return `${bytes} B`
+  if (bytes < 1024 ** 2) return `${(bytes / 1024).toFixed(0)} KiB`
+  return bytes < 1024 ** 3 ? `${(bytes / 1024 ** 2).toFixed(1)} MiB` : `${(bytes / 1024 ** 3).toFixed(1)} GiB`
 }
 
 /** Joins names as in `S1, S2 and 3 more`. */

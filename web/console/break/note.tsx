@@ -1,12 +1,13 @@
 /** Shows one server's value of the demo key in one space, with a button that writes through that server. */
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
+import { formatDuration } from '../../../src/ops/health/index.ts'
 import { SkeinError, text } from '../../../src/platform/base/index.ts'
 import type { Client } from '../../../src/client/index.ts'
 import { BREAK_SPACES } from '../../../src/protocol/wire/index.ts'
 import { usePolledRequest } from '../poll.ts'
 import { needsLogin } from '../error-message.tsx'
-import { clockTime, span } from '../units.ts'
+import { clockTime } from '../units.ts'
 import type { Kind } from './clients.ts'
 
 const KEY = 'note'
@@ -52,7 +53,7 @@ export function Note({ client, server, kind, onClosed }: Props): JSX.Element {
   const [isWriting, setWriting] = useState(false)
   const writeHere = async (): Promise<void> => {
     const beganMs = performance.now()
-    const took = (): string => span(performance.now() - beganMs)
+    const took = (): string => formatDuration(performance.now() - beganMs)
     setWriting(true)
     try {
       await write(client, kind, `${server} at ${clockTime(Date.now())}`)
