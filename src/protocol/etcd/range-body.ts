@@ -1,13 +1,13 @@
 /**
- * Builds a RangeResponse without its header from encoded KeyValues. Each is copied once, into chunks that grow, so that
- * no step of a long range copies what earlier steps have collected.
+ * Builds a RangeResponse without its header from encoded KeyValues. Each is copied once, into chunks of growing size,
+ * so that a long range scan never recopies what it has already collected.
  */
 import { varintSize, writeVarint } from './protobuf-writer.ts'
 
 const KVS_TAG = 0x12
 const MORE_TAG = 0x18
 const COUNT_TAG = 0x20
-/** Maximum encoded size of `more` and `count`. */
+/** Maximum encoded size of a RangeResponse's `more` and `count` fields. */
 const TAIL_BYTES = 2 + 1 + 8
 const MAX_CHUNK_BYTES = 1024 * 1024
 /** Up to this size, a loop copies faster than `TypedArray.set`. */
@@ -23,7 +23,7 @@ export class RangeBody {
     return this.#fullBytes + this.#at
   }
 
-  /** Adds the KeyValue at `[from, end)` of `source` without its part at `[cutFrom, cutEnd)`. */
+  /** Appends the encoded KeyValue `source[from, end)`, omitting the bytes `[cutFrom, cutEnd)`. */
   add(source: Uint8Array, from: number, end: number, cutFrom: number = end, cutEnd: number = end): void {
     const length = end - from - (cutEnd - cutFrom)
     const chunk = this.#room(1 + varintSize(length) + length)
@@ -34,7 +34,7 @@ export class RangeBody {
     this.#at = at + length
   }
 
-  /** Returns the whole body. Nothing may be added after that. */
+  /** Returns the encoded RangeResponse without its header. No KeyValue may be added afterwards. */
   finish(more: boolean, count: number): Uint8Array {
     const chunk = this.#room(TAIL_BYTES)
     let at = this.#at

@@ -39,11 +39,11 @@ function lastDecoded(): (part: Uint8Array) => Result<WatchResponse> {
   }
 }
 
-/** Returns the position of the events if nothing else follows them, and -1 otherwise. */
+/** Returns the offset of an encoded WatchResponse's events if they are its last fields, and -1 otherwise. */
 function findEvents(message: Uint8Array, from: number): number {
   let eventsAt = -1
   for (let at = from; at < message.length; at = fieldEnd(message, at)) {
-    // `fieldEnd` met a field that servers never write here.
+    // The previous protobuf field was truncated, or of a kind that servers never write in a WatchResponse.
     if (at < 0) return -1
     if (message[at] === EVENTS_TAG) {
       if (eventsAt < 0) eventsAt = at
@@ -53,8 +53,8 @@ function findEvents(message: Uint8Array, from: number): number {
 }
 
 /**
- * Returns the position after a field with a tag of one byte that holds a number or bytes. Returns -1 for any other
- * field, and for an incomplete one.
+ * Returns the offset after a varint or length-delimited protobuf field with a one-byte tag. Returns -1 for any other
+ * field, and for a truncated one.
  */
 function fieldEnd(message: Uint8Array, from: number): number {
   const tag = message[from] as number

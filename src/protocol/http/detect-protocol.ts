@@ -10,7 +10,10 @@ const SPACE = 0x20
 const TLS_HANDSHAKE = 0x16
 const TLS_MAJOR_VERSION = 3
 
-/** Returns 'need-more' only if `bytes` may still become the beginning of a protocol. At most 24 bytes are needed. */
+/**
+ * Detects HTTP/2, HTTP/1.1 or TLS from a connection's first bytes, at most 24. 'need-more' means they are still
+ * ambiguous.
+ */
 export function detectProtocol(bytes: Uint8Array): DetectedProtocol {
   if (startsWith(bytes, PREFACE)) return 'http2'
   if (startsWith(PREFACE, bytes)) return 'need-more'

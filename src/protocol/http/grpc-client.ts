@@ -76,7 +76,8 @@ export function createGrpcClient(
       if (stream === undefined) return true
       const size = PREFIX_BYTES + message.length
       if (!sender.maySend(stream, size)) {
-        // Only the first frame of a long message is copied.
+        // Only the first DATA frame of a long message is copied to prepend gRPC's length prefix; the rest is queued as
+        // a view.
         const count = Math.min(message.length, MAX_FRAME_BYTES - PREFIX_BYTES)
         return sender.data(stream, prefixedStart(message, count), isLast, message.subarray(count))
       }

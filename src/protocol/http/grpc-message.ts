@@ -5,12 +5,12 @@ import { MAX_FRAME_BYTES } from './http2-constants.ts'
 
 export const PREFIX_BYTES = 5
 
-/** Puts gRPC's prefix before a message. */
+/** Prepends gRPC's five-byte length prefix to a message. */
 export const prefixed = (message: Uint8Array): Uint8Array => prefixedStart(message, message.length)
 
 /**
- * Returns gRPC's prefix, which is flag u8 (0: not compressed) and length u32, and the first `count` bytes of
- * the message.
+ * Returns gRPC's length prefix (compressed flag u8, always 0, and length u32) and the first `count` bytes of the
+ * message.
  */
 export function prefixedStart(message: Uint8Array, count: number): Uint8Array {
   const bytes = new Uint8Array(PREFIX_BYTES + count)
@@ -23,8 +23,8 @@ export function prefixedStart(message: Uint8Array, count: number): Uint8Array {
 }
 
 /**
- * Initial buffer size for a large message once its first frame has arrived, which avoids regrowing on every frame.
- * Before that, a client gets at most twice what it has sent.
+ * Initial reassembly buffer size for a large gRPC message once a full frame of it has arrived, which avoids regrowing
+ * on every frame. Before that, at most twice the received bytes are allocated.
  */
 const INITIAL_BUFFER_BYTES = 131_072
 
@@ -40,7 +40,7 @@ export type ReassemblyBudget = { held: number; readonly limit: number }
 export class MessageReader {
   private readonly maxBytes: number
   private readonly partial: ReassemblyBudget
-  /** The beginning of an incomplete message with its prefix. `have` bytes of it are filled. */
+  /** The buffer of an incomplete gRPC message, including its length prefix. `have` bytes of it are filled. */
   private part: Uint8Array = EMPTY
   private have = 0
 
@@ -49,7 +49,7 @@ export class MessageReader {
     this.partial = partial
   }
 
-  /** Whether the body may end here, because no message is incomplete. */
+  /** Whether the stream may end here, because no gRPC message is partly received. */
   get isWhole(): boolean {
     return this.have === 0
   }
@@ -130,7 +130,7 @@ export class MessageReader {
   private append(bytes: Uint8Array, from: number, to: number, size: number): void {
     const needed = this.have + to - from
     if (needed > this.part.length) {
-      // Adding the prefix size lets a 256 KiB message fit after one doubling.
+      // Adding the length prefix to the doubled buffer size lets a 256 KiB message fit after one doubling.
       const doubled = 2 * this.part.length + PREFIX_BYTES
       const least = needed < MAX_FRAME_BYTES ? doubled : Math.max(INITIAL_BUFFER_BYTES, doubled)
       const grown = new Uint8Array(Math.min(size, Math.max(needed, least)))
@@ -195,8 +195,8 @@ export function decodeGrpcMessage(encoded: string): string {
 }
 
 /**
- * Whether an application may send this as metadata. Values other than ASCII need a name that ends with `-bin`, and
- * base64.
+ * Whether an application may send this name and value as gRPC metadata. Non-ASCII values need base64 and a name that
+ * ends with `-bin`.
  */
 export function isMetadata(name: string, value: string): boolean {
   return (
@@ -207,7 +207,7 @@ export function isMetadata(name: string, value: string): boolean {
   )
 }
 
-/** Names that HTTP/2 or gRPC use themselves. */
+/** Header names that HTTP/2 or gRPC use themselves, and so are not allowed as metadata. */
 const RESERVED: ReadonlySet<string> = new Set([
   'connection',
   'content-length',

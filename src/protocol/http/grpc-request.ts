@@ -20,7 +20,10 @@ export type RequestKind =
   | { readonly kind: 'refused'; readonly status: GrpcStatus; readonly fields: readonly Header[] }
   | { readonly kind: 'refused-http'; readonly reply: HttpReply }
 
-/** Transport headers, which are not passed on as metadata. `user-agent` is, to tell etcd clients from Skein's. */
+/**
+ * Transport headers, which are not exposed as gRPC metadata. `user-agent` is exposed, to tell etcd clients from
+ * Skein's.
+ */
 const TRANSPORT: ReadonlySet<string> = new Set([
   'te',
   'content-type',
@@ -45,7 +48,7 @@ export function readRequest(head: RequestHead, headers: readonly Header[]): Requ
     else if (name === 'grpc-encoding') encoding = value
     else if (name === 'grpc-timeout') timeout = value
   }
-  // A PUT uploads an S3 object, which may have any content type.
+  // A PUT is never gRPC: it uploads an S3 object, which may have any content type.
   if (!isGrpc(contentType) || head.method === 'PUT')
     return { kind: 'http', request: { method: head.method, path: head.path, fields: fieldsOf(headers) } }
   if (head.method !== 'POST') return { kind: 'refused-http', reply: ONLY_POST }

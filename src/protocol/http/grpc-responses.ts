@@ -46,14 +46,14 @@ export class ServerCall {
   }
 }
 
-/** The connection state that the functions below need to respond. */
+/** The HTTP/2 connection, limits and handlers that a gRPC server needs to send responses. */
 export type ResponseContext = {
   readonly connection: Http2Connection
   readonly limits: GrpcLimits
   readonly handlers: GrpcServerHandlers
 }
 
-/** Returns the call if it can still be answered. */
+/** Looks up a call and its stream by id. Undefined if the call has completed or was cancelled. */
 function openCall({ connection }: ResponseContext, id: number): { stream: Stream; call: ServerCall } | undefined {
   const stream = connection.streams.get(id)
   const call = stream?.state as ServerCall | undefined
@@ -72,7 +72,7 @@ function sendHead({ connection }: ResponseContext, stream: Stream, call: ServerC
   connection.sender.headers(stream, ENCODED_HEAD, false)
 }
 
-/** Ends a call with this status. `fields` are added to the trailers. */
+/** Completes a gRPC call with `status`. `fields` are added to the trailers. */
 export function finish(on: ResponseContext, id: number, status: GrpcStatus, fields: readonly Header[] = []): void {
   const open = openCall(on, id)
   if (open === undefined) return
@@ -116,7 +116,7 @@ function isOverfull(on: ResponseContext, stream: Stream, sizeBytes: number): boo
   return true
 }
 
-/** Writes the message directly if flow control allows it. Returns whether it did. */
+/** Writes a gRPC message straight to the connection's buffer if flow control allows it. Returns whether it did. */
 function writeAtOnce(
   { connection: { sender } }: ResponseContext,
   stream: Stream,

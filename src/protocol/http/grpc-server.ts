@@ -53,7 +53,7 @@ export function createGrpcServer(limits: GrpcLimits, handlers: GrpcServerHandler
   return new GrpcServer(answering, waitingForPong)
 }
 
-/** A class, because V8 is slow with objects that each have their own accessors. */
+/** The server side of a gRPC connection. A class, because V8 is slow with object literals that have accessors. */
 class GrpcServer implements GrpcServerConnection {
   readonly #answering: ResponseContext
   readonly #connection: Http2Connection
@@ -194,15 +194,15 @@ function createHttp2Handlers(
   }
 
   /**
-   * Discards a plain request's body. Some clients treat an early response as a failure, so wait for the body to end, up
-   * to half a flow-control window.
+   * Discards the body of a non-gRPC request. Some clients treat an early response as a failure, so respond only when
+   * the body ends, or after half a flow-control window of it.
    */
   const ignoreBody = (call: ServerCall, sizeBytes: number): void => {
     call.ignoredBytes += sizeBytes
     if (call.ignoredBytes >= limits.callWindowBytes / 2) answerHttp(call)
   }
 
-  /** The client has sent everything, so the last message must be complete. */
+  /** Handles the client's half-close, at which its last gRPC message must be complete. */
   const halfClose = (call: ServerCall): void => {
     if (call.isOver) return
     if (call.kind !== 'call') return answerHttp(call)

@@ -25,7 +25,9 @@ const RESET_TO_GRPC: Readonly<Record<number, number>> = {
   [ERROR.inadequateSecurity]: GRPC_STATUS.permissionDenied,
 }
 
-/** Reads status and message of gRPC. If there is no `grpc-status`, both are made from the HTTP status. */
+/**
+ * Reads `grpc-status` and `grpc-message` from trailers. Without `grpc-status`, both are derived from the HTTP status.
+ */
 export function readStatus(headers: readonly Header[], httpStatus: number): GrpcStatus {
   const metadata = new Map<string, string>()
   let code: number | undefined

@@ -5,7 +5,6 @@
  */
 import type { Failure } from '../../platform/base/index.ts'
 
-/** gRPC's status codes by name. */
 export const GRPC_STATUS = {
   ok: 0,
   cancelled: 1,
@@ -27,7 +26,7 @@ export const GRPC_STATUS = {
 } as const
 
 /**
- * Names are in lower case. Binary values (`-bin`) stay base64 text. Values of the same name are joined with a comma.
+ * gRPC metadata. Names are lower-case, binary values (`-bin`) stay base64, and repeated values are joined with a comma.
  */
 export type Metadata = ReadonlyMap<string, string>
 
@@ -36,21 +35,21 @@ export type GrpcStatus = {
   readonly message: string
   readonly metadata?: Metadata
   /**
-   * Set if the answer had no gRPC status. `code` and `message` were made from this HTTP status then. Only a proxy or a
-   * load balancer answers like this.
+   * The HTTP status of a response without `grpc-status`, from which `code` and `message` were then derived. Only a
+   * proxy or a load balancer responds like this.
    */
   readonly httpStatus?: number
 }
 
 export type GrpcLimits = {
-  /** A call with a larger message is refused with resourceExhausted. */
+  /** Maximum size of a received gRPC message. A larger one fails its call with RESOURCE_EXHAUSTED. */
   readonly maxMessageBytes: number
   readonly maxConcurrentCalls: number
   readonly maxHeaderListBytes: number
-  /** The receive windows of one call and of the whole connection. */
+  /** The HTTP/2 flow-control receive windows of one call and of the whole connection. */
   readonly callWindowBytes: number
   readonly connectionWindowBytes: number
-  /** Unread output, including control frames, at which the connection is closed. */
+  /** Maximum bytes, including control frames, that the peer may leave unread before the connection is closed. */
   readonly maxOutputBytes: number
   /**
    * The most bytes of incomplete messages over all calls of a connection. A call that exceeds it is refused with
@@ -70,9 +69,9 @@ export type GrpcCall = {
 
 export interface GrpcServerHandlers {
   onCall(call: GrpcCall): void
-  /** Called with a whole message. The receiver may keep the array. */
+  /** Called with each complete request message of a call. The handler may keep the array. */
   onMessage(id: number, message: Uint8Array): void
-  /** The client sends no more messages on this call. */
+  /** The client has half-closed the call: it sends no more messages. */
   onHalfClose(id: number): void
   /**
    * The call was aborted, and no further handler runs for it: the client cancelled, violated the protocol or stopped
@@ -92,12 +91,9 @@ export interface GrpcServerHandlers {
 
 /** Methods shared by client and server connections. */
 interface GrpcConnection {
-  /** Takes bytes and calls handlers. If the peer breaks the protocol, it is sent GOAWAY, and `failed` is set. */
+  /** Feeds bytes from the socket and calls the handlers. On a protocol violation, sends GOAWAY and sets `failed`. */
   receive(bytes: Uint8Array, nowMs: number): void
-  /**
-   * Returns bytes that must be written to the byte stream. Call it until it returns undefined, unless `hold` was
-   * called.
-   */
+  /** Returns the next bytes to write to the socket. Call it until it returns undefined, unless `hold` was called. */
   takeOutput(): Uint8Array | undefined
   /** Signals socket backpressure: messages queue and `sendMessage` returns false until `release`. */
   hold(): void
@@ -109,13 +105,13 @@ interface GrpcConnection {
   pause(id: number): void
   resume(id: number): void
   readonly openCalls: number
-  /** Once set, close the connection after flushing the remaining output. */
+  /** A fatal protocol error. Once it is set, the caller must flush the remaining output and close the socket. */
   readonly failed: Failure | undefined
 }
 
 export type HttpReply = {
   readonly status: number
-  /** Empty to omit the header. */
+  /** The response's Content-Type. Empty to omit the header. */
   readonly contentType: string
   readonly body: Uint8Array
   /** The Content-Length to report when it differs from `body`, as in a response to HEAD. */
@@ -138,9 +134,14 @@ export type HttpRequest = {
 
 /** Receives the body of one HTTP request that is answered asynchronously. */
 export interface HttpExchange {
-  /** Whether the request body may stay open during the response. The service then enforces its own timeout. */
+  /**
+   * Whether the request body may stay open during the response. The request's handler then enforces its own timeout.
+   */
   readonly isOpenEnded: boolean
-  /** The service sends `100 Continue` itself, so that it can reject the request first. Default: sent immediately. */
+  /**
+   * The request's handler sends `100 Continue` itself, so that it can reject the request first. Default: sent
+   * immediately.
+   */
   readonly asksForBody?: boolean
   /** How long an HTTP/1.1 client may stall reading the response. Default: the listener's timeout. */
   readonly readTimeoutMs?: number
@@ -154,10 +155,11 @@ export interface HttpExchange {
 
 export interface GrpcServerConnection extends GrpcConnection {
   /**
-   * Returns false if further messages of this call should wait for `onWritable`. The array must not change afterwards.
+   * Sends a response message, which must not be modified afterwards. On false, wait for `onWritable` before sending
+   * more.
    */
   sendMessage(id: number, message: Uint8Array): boolean
-  /** Sends one message that is given in parts. */
+  /** Like `sendMessage`, for a message that is the concatenation of `parts`. */
   sendParts(id: number, parts: readonly Uint8Array[]): boolean
   /** Completes the call with `status`, after any queued messages. Unknown ids are ignored. */
   finish(id: number, status: GrpcStatus): void
@@ -175,17 +177,17 @@ export interface GrpcServerConnection extends GrpcConnection {
   /** Writes response body bytes. Returns false on backpressure. */
   writeHttp(id: number, bytes: Uint8Array): boolean
   endHttp(id: number): void
-  /** Resets the stream of an answer that cannot be completed. */
+  /** Resets the HTTP/2 stream of a streamed HTTP response that cannot be completed. */
   abortHttp(id: number): void
-  /** Checks that the client is still there. `onAlive` is called from `receive` when it answers. */
+  /** Sends an HTTP/2 PING to the client. `onAlive` is called from `receive` when it is acknowledged. */
   ping(onAlive: () => void): void
   /** Starts a graceful shutdown with GOAWAY. Open calls continue. */
   drain(): void
-  /** The bytes of messages that wait for the client to read. */
+  /** Bytes of response messages that are queued because the client has not read earlier ones. */
   readonly queuedBytes: number
-  /** The part of `queuedBytes` that belongs to calls whose answer is complete. */
+  /** The part of `queuedBytes` that belongs to calls whose response is complete, and only waits to be sent. */
   readonly queuedAnswerBytes: number
-  /** True if `drain` was called, every call has ended, and no other one can come. */
+  /** Whether graceful shutdown is complete: after `drain`, all calls have finished and no new one can arrive. */
   readonly isDrained: boolean
   /** The socket has closed. Calls `onCancel` for every open call. */
   closed(): void
@@ -207,8 +209,8 @@ export interface GrpcClientConnection extends GrpcConnection {
    */
   open(path: string, metadata: Metadata, timeoutMs: number | undefined): number | undefined
   /**
-   * Returns false if further messages of this call should wait for `onWritable`. The array must not change afterwards.
-   * `isLast` ends this side of the call in the same frame.
+   * Sends a request message, which must not be modified afterwards. On false, wait for `onWritable` before sending
+   * more. `isLast` half-closes the call in the same frame.
    */
   sendMessage(id: number, message: Uint8Array, isLast?: boolean): boolean
   /** Half-closes the call. The server may keep sending. */

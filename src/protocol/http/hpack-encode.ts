@@ -21,7 +21,10 @@ function knownNames(): Map<string, StaticEntry> {
   return names
 }
 
-/** These headers carry secrets. If a proxy compressed them, an attacker could guess them by the size of the result. */
+/**
+ * Headers with secrets, sent as never-indexed literals: if a proxy compressed them, their size would leak their
+ * content.
+ */
 const NEVER_INDEXED: ReadonlySet<string> = new Set(['authorization', 'cookie', 'proxy-authorization', 'token'])
 
 const INDEXED = 0x80
@@ -35,7 +38,7 @@ export const TABLE_SIZE_ZERO: Uint8Array = Uint8Array.of(TABLE_SIZE_UPDATE)
 /** Maximum encoding overhead per header: one index and two lengths. */
 const MAX_OVERHEAD_BYTES = 2 + 6 + 6
 
-/** Writes an integer at `at`, and returns the position after it. */
+/** Writes an HPACK prefixed integer at `at`, and returns the offset after it. */
 function writeInteger(bytes: Uint8Array, at: number, prefixBits: number, flags: number, value: number): number {
   const mask = (1 << prefixBits) - 1
   if (value < mask) {
@@ -57,10 +60,7 @@ function writeText(bytes: Uint8Array, at: number, text: string): number {
   return begin + length
 }
 
-/**
- * Encodes one block. Names and values have one byte for each character. The caller must make sure that they may be
- * sent.
- */
+/** Encodes an HPACK header block. Names and values are Latin-1, and are not validated: that is up to the caller. */
 export function encodeHeaders(headers: readonly Header[]): Uint8Array {
   let maxBytes = 0
   for (const [name, value] of headers) maxBytes += name.length + value.length + MAX_OVERHEAD_BYTES

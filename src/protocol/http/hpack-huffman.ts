@@ -7,15 +7,18 @@ import { HUFFMAN_LENGTHS } from './hpack-tables.ts'
 const EOS = 256
 const STATES = 256
 /**
- * A table entry is the next state, `EMITS | symbol << 8`, or `FAILS`. Four bits complete at most one symbol, because
- * the shortest code has five.
+ * An entry of the Huffman decoding table is the next state, `EMITS | symbol << 8`, or `FAILS`. Four bits complete at
+ * most one symbol, because the shortest code has five.
  */
 const EMITS = 1 << 16
 const FAILS = 1 << 17
 
 type Machine = { readonly steps: Int32Array; readonly mayEnd: Uint8Array }
 
-/** The code is canonical: codes of one length ascend with the symbol. Values are a node, or -1 - symbol. */
+/**
+ * Builds the canonical Huffman tree (codes of one length ascend with the symbol). A child is a node index, or -1 -
+ * symbol.
+ */
 function buildTree(): Int32Array {
   const symbols = HUFFMAN_LENGTHS.map((length, symbol) => ({ length, symbol })).sort(
     (a, b) => a.length - b.length || a.symbol - b.symbol,
@@ -63,7 +66,7 @@ function buildMachine(): Machine {
   for (let state = 0; state < STATES; state++) {
     for (let nibble = 0; nibble < 16; nibble++) steps[state * 16 + nibble] = step(tree, state, nibble)
   }
-  // A string may end with up to seven bits of EOS, which is all ones.
+  // A Huffman-coded string may be padded with up to seven bits of the EOS symbol, which is all ones.
   const mayEnd = new Uint8Array(STATES)
   let node = 0
   for (let ones = 0; ones <= 7; ones++) {
@@ -75,7 +78,9 @@ function buildMachine(): Machine {
 
 const MACHINE: Machine = buildMachine()
 
-/** Returns the text with one character for each byte, or undefined if the code contains EOS or its padding is wrong. */
+/**
+ * Decodes a Huffman-coded string as Latin-1. Returns undefined if it contains the EOS symbol or its padding is wrong.
+ */
 export function decodeHuffman(bytes: Uint8Array, start: number, end: number): string | undefined {
   const { steps, mayEnd } = MACHINE
   let text = ''

@@ -1,6 +1,6 @@
 /** HPACK's constant tables: RFC 7541, appendices A and B. */
 
-/** The static table. Its first entry has index 1. */
+/** HPACK's static table. Its first entry has index 1. */
 export const STATIC_TABLE: readonly (readonly [name: string, value: string])[] = [
   [':authority', ''],
   [':method', 'GET'],

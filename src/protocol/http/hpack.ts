@@ -9,13 +9,16 @@ import { STATIC_TABLE } from './hpack-tables.ts'
 
 export type Header = readonly [name: string, value: string]
 
-/** Ends the connection, because the decoder's state can no longer be trusted (RFC 7541 section 2.2). */
+/**
+ * An HPACK decoding error. It closes the connection, as the dynamic table can no longer be trusted (RFC 7541 section
+ * 2.2).
+ */
 export class CompressionError extends Error {}
 
 /** A decoded header block. Identical blocks may share one object, which memoizes parse results. */
 export class HeaderBlock {
   readonly headers: readonly Header[]
-  /** The list was larger than the limit and was not kept. */
+  /** The header list exceeded the size limit and was discarded. */
   readonly isTooLarge: boolean
   /** Memoized results of HTTP/2 header validation and gRPC request parsing. */
   headMemo: unknown = undefined
@@ -30,7 +33,7 @@ export class HeaderBlock {
 
 const ENTRY_OVERHEAD_BYTES = 32
 const STATIC_ENTRIES = STATIC_TABLE.length
-/** Allows a prefix and four more bytes. That is far above any size that is allowed here, and safe in 32 bits. */
+/** Limits an HPACK integer to its prefix and four more bytes: far above any allowed size, and safe in 32 bits. */
 const LAST_INTEGER_SHIFT = 21
 
 const CACHE_SLOTS = 64
@@ -60,9 +63,12 @@ function isEqual(bytes: Uint8Array, start: number, end: number, other: Uint8Arra
   return true
 }
 
-/** The entries that the peer has added, newest first, in a ring. */
+/** HPACK's dynamic table: a ring buffer of the headers that the peer has indexed, newest first. */
 class DynamicTable {
-  /** Incremented on every change. A cached block is valid only for the version it was decoded with. */
+  /**
+   * Incremented whenever the dynamic table changes. A cached header block is valid only for the version it was decoded
+   * with.
+   */
   version = 0
   private readonly maxBytes: number
   private readonly ring: (Header | undefined)[]
@@ -79,7 +85,7 @@ class DynamicTable {
     this.ring = Array.from({ length: slots }, () => undefined)
   }
 
-  /** Returns an entry. The newest has index 0. */
+  /** Returns an entry of the dynamic table. The newest has index 0. */
   at(index: number): Header | undefined {
     if (index >= this.count) return undefined
     return this.ring[(this.newest - index) & (this.ring.length - 1)]
@@ -138,7 +144,7 @@ export class HpackDecoder {
     if (cached !== undefined && cached.tableVersion === version && isEqual(input, start, end, cached.bytes))
       return cached.block
     const block = this.decodeBlock(input, start, end)
-    // A block that changes the table must be decoded each time that it comes.
+    // A header block that changes the dynamic table is not cached: it must be decoded every time.
     if (this.table.version === version && !block.isTooLarge)
       this.cache[slot] = { bytes: input.slice(start, end), tableVersion: version, block }
     return block

@@ -17,7 +17,7 @@ export type HttpGet = {
 
 export interface HttpGetConnection {
   receive(bytes: Uint8Array, nowMs: number): void
-  /** Returns bytes that must be written now. Call it until it returns undefined. */
+  /** Returns the next bytes to write to the socket. Call it until it returns undefined. */
   takeOutput(): Uint8Array | undefined
   /** Call when the socket has closed. */
   closed(): void
@@ -26,7 +26,7 @@ export interface HttpGetConnection {
 const WINDOW_BYTES = 1024 * 1024
 const MAX_HEADER_BYTES = 16 * 1024
 
-/** Calls `done` once, with the body if the status is 200. */
+/** Starts an HTTP/2 GET. Calls `done` once: with the body if the status is 200, otherwise with an error. */
 export function createHttpGet(request: HttpGet, done: (answer: Result<Uint8Array>) => void): HttpGetConnection {
   const { path, authority, scheme, maxBytes } = request
   const parts: Uint8Array[] = []

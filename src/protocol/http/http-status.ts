@@ -33,7 +33,9 @@ const REASONS: Readonly<Record<number, string>> = {
   507: 'Insufficient Storage',
 }
 
-/** Whether answers with this status never have a body (RFC 9110 section 6.4.1), nor a length here. */
+/**
+ * Whether responses with this status never have a body (RFC 9110 section 6.4.1). Skein also omits their Content-Length.
+ */
 export function isBodiless(status: number): boolean {
   return status === 101 || status === 204 || status === 304
 }

@@ -10,7 +10,7 @@ export type BodyReader = { onBody(bytes: Uint8Array): void; onBodyEnd(): void }
 
 export class Http1Body {
   readonly #reader: BodyReader
-  /** What comes next: bytes of the body, the size of a chunk, the end of its line, or a trailer. */
+  /** Parser state, named after the expected input: body bytes, a chunk size, the CRLF after a chunk, or a trailer. */
   #next: 'bytes' | 'size' | 'line end' | 'trailer' | 'nothing'
   readonly #isChunked: boolean
   #left: number
@@ -28,7 +28,7 @@ export class Http1Body {
     return this.#next === 'nothing'
   }
 
-  /** Call this once before the first bytes, because an empty body ends at once. */
+  /** Call once before feeding any bytes, so that an empty request body completes immediately. */
   begin(): void {
     if (this.#next === 'bytes' && this.#left === 0) this.#end()
   }

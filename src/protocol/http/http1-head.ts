@@ -9,12 +9,15 @@ export type Head =
       readonly status: undefined
       readonly request: HttpRequest
       /**
-       * The length of the body, or `chunked`. Undefined if the fields contradict each other or name another encoding.
+       * The request's Content-Length, or `chunked`. Undefined if its framing headers conflict or name another transfer
+       * coding.
        */
       readonly body: number | 'chunked' | undefined
-      /** The client wants the connection to end after the answer. */
+      /** The client wants the connection closed after the response. */
       readonly close: boolean
-      /** The client accepts an answer in chunks, whose length need not be known in advance. */
+      /**
+       * The client accepts chunked transfer coding (HTTP/1.1), so the response's length need not be known in advance.
+       */
       readonly takesChunks: boolean
     }
   | { readonly status: number; readonly why: string }
@@ -23,7 +26,7 @@ function rejected(status: number, why: string): Head {
   return { status, why }
 }
 
-/** `text` is everything up to the empty line. */
+/** Parses the request line and headers. `text` is everything before the empty line. */
 export function readHead(text: string): Head {
   const [first = '', ...lines] = text.split('\r\n')
   const match = /^([!#$%&'*+.^_`|~0-9A-Za-z-]+) ([\x21-\x7e]+) HTTP\/(\d)\.(\d)$/.exec(first)
@@ -91,7 +94,7 @@ const LF = 10
 /** Reassembles successive request heads from arbitrarily split input. */
 export class HeadReader {
   /**
-   * The beginning of an incomplete head. Its bytes are `#bytes[0, #used)`, and its end was searched for up to
+   * Buffers an incomplete request head in `#bytes[0, #used)`. The search for its closing empty line has reached
    * `#searched`.
    */
   #bytes: Uint8Array = EMPTY
@@ -102,7 +105,7 @@ export class HeadReader {
     return this.#used === 0
   }
 
-  /** Frees the memory. */
+  /** Discards the buffered request head and frees its memory. */
   clear(): void {
     this.#bytes = EMPTY
     this.#used = 0
@@ -110,12 +113,12 @@ export class HeadReader {
   }
 
   /**
-   * Reads bytes from `from` on. `next` is the position after the last one that was needed, or -1 if the head is too
-   * long. `head` is the text without the empty line at its end, if it is complete.
+   * Consumes input from `from` on. `next` is the offset after the consumed bytes, or -1 if the request head is too
+   * long. `head` is the request line and headers, once they are complete.
    */
   take(bytes: Uint8Array, from: number): { readonly next: number; readonly head?: string } {
     if (this.#used === 0) {
-      // Most heads come in one piece, and need not be copied.
+      // Most request heads arrive in one chunk, and need not be copied.
       const limit = Math.min(bytes.length, from + MAX_HEAD_BYTES + 1)
       const start = skipEmptyLines(bytes, from, limit)
       const end = headEnd(bytes, start, limit)

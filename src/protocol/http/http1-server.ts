@@ -1,7 +1,7 @@
 /**
- * A sans-I/O HTTP/1.1 server with keep-alive and pipelining (RFC 9112). Requests without a body are answered
- * immediately. One claimed by `take` gets its body and an asynchronous, possibly streamed response. A short GET or HEAD
- * body is discarded; any other body is rejected and closes the connection, which prevents request smuggling.
+ * A sans-I/O HTTP/1.1 server with keep-alive and pipelining (RFC 9112). A request claimed by the `take` callback gets
+ * its body and an asynchronous, possibly streamed response. Others are answered immediately: a short GET or HEAD body
+ * is discarded; any other body is rejected and closes the connection, which prevents request smuggling.
  */
 import type { Failure } from '../../platform/base/index.ts'
 import { concatBytes, failure, fromLatin1, utf8 } from '../../platform/base/index.ts'
@@ -16,9 +16,9 @@ import { httpReason, isBodiless } from './http-status.ts'
  * disconnected.
  */
 const MAX_OUTPUT_BYTES = 4 * 1024 * 1024
-/** Buffers of at least this size are sent without being copied together. */
+/** Output buffers of at least this size are sent as they are; smaller ones are concatenated. */
 const LONG_BYTES = 65_536
-/** The longest body of a GET that is ignored. */
+/** Maximum size of a GET or HEAD request body that is discarded instead of rejected. */
 const MAX_IGNORED_BYTES = 16_384
 const SWITCHING = 101
 const CONTINUE = utf8('HTTP/1.1 100 Continue\r\n\r\n')
@@ -37,12 +37,12 @@ type OpenRequest = {
   hasLength: boolean
 }
 
-/** The server's side of one connection. */
+/** The server side of one HTTP/1.1 connection. */
 export class Http1Server {
   /** Close the connection after flushing the output: the request was malformed, or the client asked for it. */
   finished = false
   failed: Failure | undefined
-  /** The last answer had the status 101: what follows belongs to another protocol. */
+  /** The last response was `101 Switching Protocols`, so further input belongs to another protocol. */
   isUpgraded = false
   private readonly answer: (request: HttpRequest) => HttpReply
   private readonly take: (request: HttpRequest) => HttpExchange | undefined
@@ -68,18 +68,18 @@ export class Http1Server {
     return this.held.length > 0
   }
 
-  /** An answer has just been completed, and the next request waits until `proceed` is called. */
+  /** A response has just completed, and the next pipelined request waits until `proceed` is called. */
   get isResting(): boolean {
     return this.mustRest
   }
 
-  /** A request has begun but is not complete. The rest should arrive soon. */
+  /** Whether a request is partly received, so that the rest of it should arrive soon. */
   get isMidRequest(): boolean {
     const { heads, open } = this
     return !heads.isEmpty || (open !== undefined && !open.body.isWhole && !open.exchange.isOpenEnded)
   }
 
-  /** A request that `take` has accepted is not answered yet. */
+  /** Whether an asynchronously handled request still awaits the end of its response. */
   get isAnswering(): boolean {
     return this.open !== undefined
   }
@@ -117,11 +117,12 @@ export class Http1Server {
     return bytes
   }
 
-  /** Answers the request that `take` has accepted. */
+  /** Sends the whole response to the request that is being handled asynchronously. */
   reply(reply: HttpReply): void {
     const { open } = this
     if (open === undefined) return
-    // A client that never got `100 Continue` may mistake the next response for part of this one.
+    // Close the connection if the client never got `100 Continue`: it may mistake the next response for part of this
+    // one.
     const mustClose = open.head.close || !open.body.isWhole || !open.isAsked
     this.respond(reply, open.head.request.method === 'HEAD', mustClose)
     this.complete(open)
@@ -140,7 +141,7 @@ export class Http1Server {
     const { takesChunks, close } = this.open.head
     this.open.hasLength = reply.lengthBytes !== undefined
     if (this.open.hasLength) return this.push(encodeHead(reply, `content-length: ${reply.lengthBytes}`, close))
-    // Without chunks, only the end of the connection can mark the end of the answer.
+    // Without chunked encoding or Content-Length, only closing the connection can mark the end of the response.
     return this.push(encodeHead(reply, takesChunks ? 'transfer-encoding: chunked' : undefined, close || !takesChunks))
   }
 
@@ -261,7 +262,7 @@ export class Http1Server {
   }
 }
 
-/** `length` is the framing header line: Content-Length or Transfer-Encoding. */
+/** Encodes the status line and headers. `length` is the Content-Length or Transfer-Encoding header line. */
 function encodeHead(reply: Omit<HttpReply, 'body'>, length: string | undefined, close: boolean): Uint8Array {
   const lines = [`HTTP/1.1 ${reply.status} ${httpReason(reply.status)}`]
   if (reply.contentType !== '') lines.push(`content-type: ${reply.contentType}`)

@@ -44,8 +44,7 @@ export const ERROR = {
 
 export const FRAME_HEADER_BYTES = 9
 /**
- * The largest payload that this side accepts. It is the initial value of SETTINGS_MAX_FRAME_SIZE, which is never raised
- * here.
+ * The largest HTTP/2 frame payload accepted: the initial value of SETTINGS_MAX_FRAME_SIZE, which Skein never raises.
  */
 export const MAX_FRAME_BYTES = 16_384
 export const DEFAULT_WINDOW_BYTES = 65_535

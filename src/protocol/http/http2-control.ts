@@ -23,14 +23,11 @@ export type Http2Limits = {
 /** The initial size of HPACK's table, which this side never changes. */
 export const TABLE_BYTES = 4096
 /**
- * A client assumes this until the server has said how many streams it allows. Section 6.5.2 recommends at least this
- * many.
+ * The concurrent stream limit that a client assumes until the server's SETTINGS arrive. RFC 9113 section 6.5.2
+ * recommends at least this many.
  */
 const ASSUMED_MAX_STREAMS = 100
-/**
- * The opaque data of the PINGs that this side sends. The first is for `ping`, the second ends the first step of
- * `drain`.
- */
+/** Payloads of outgoing PINGs: a liveness check, and the PING between the two GOAWAYs of a graceful shutdown. */
 const PING_ALIVE = 1
 const PING_DRAIN = 2
 
@@ -39,7 +36,7 @@ export class Http2Control {
   settingsAcknowledged = false
   peerMaxStreams: number = ASSUMED_MAX_STREAMS
   draining: 'no' | 'announced' | 'final' = 'no'
-  /** The highest id of a stream that was reported to the owner. */
+  /** The highest stream id accepted from the peer, which GOAWAY reports as the last stream id. */
   lastAccepted = 0
   private pingsOut = 0
   private readonly role: Role
@@ -88,7 +85,7 @@ export class Http2Control {
       return
     }
     if ((end - start) % 6 !== 0) throw new ConnectionError(ERROR.frameSize, 'SETTINGS is no multiple of 6 bytes')
-    // Each value may change the window of every stream, so a frame with many values costs accordingly.
+    // Each setting may change every stream's window, so flood protection charges by settings times streams.
     if (this.settingsSeen) this.guard.frame(1 + ((end - start) / 6) * (1 + this.streams.size / 8))
     this.settingsSeen = true
     // Send the ACK first, so that it precedes any frame that relies on the new settings.

@@ -6,13 +6,16 @@
  */
 import { ConnectionError, ERROR } from './http2-constants.ts'
 
-/** Burst size and sustained rate of cheap frames. */
+/** Burst size and sustained rate of frames that cost the peer little to send, such as PING, SETTINGS or empty DATA. */
 const FRAME_BURST = 10_000
 const FRAMES_PER_MS = 10
-/** Each answered call allows this many cheap frames, such as window updates, pings and acknowledgements. */
+/**
+ * Each completed request entitles the peer to this many control frames, such as WINDOW_UPDATE, PING and
+ * acknowledgements.
+ */
 const FRAMES_PER_ANSWER = 8
 /**
- * One more cheap frame is allowed each time that the peer has read this much of a body. Clients return windows in steps
+ * The peer may send one more control frame per this many body bytes that it reads. Clients send WINDOW_UPDATE in steps
  * of 8 KiB and more.
  */
 const BODY_BYTES_PER_FRAME = 4096
@@ -38,7 +41,7 @@ export class FloodGuard {
     this.resets = Math.max(0, this.resets - elapsedMs * RESETS_PER_MS)
   }
 
-  /** Counts a cheap frame. `cost` is above 1 if it causes more work than others. */
+  /** Charges a control or empty frame to the flood limit. `cost` is above 1 if it causes more work than others. */
   frame(cost = 1): void {
     this.frames += cost
     if (this.frames > FRAME_BURST) throw new ConnectionError(ERROR.enhanceYourCalm, 'too many frames that buy nothing')

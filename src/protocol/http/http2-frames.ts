@@ -11,7 +11,7 @@ import { ConnectionError, ERROR, FRAME_HEADER_BYTES, MAX_FRAME_BYTES } from './h
 export type FrameSink = (bytes: Uint8Array, at: number, end: number) => boolean
 
 export class FrameReader {
-  /** The beginning of a frame that is not complete. */
+  /** The buffer of a partly received HTTP/2 frame. */
   private part: Uint8Array | undefined
   private partBytes = 0
   private readonly sink: FrameSink
@@ -20,7 +20,10 @@ export class FrameReader {
     this.sink = sink
   }
 
-  /** Throws ConnectionError if a frame is too large, and passes on what the sink throws. */
+  /**
+   * Splits input into frames for the `FrameSink`, whose exceptions propagate. Throws ConnectionError if a frame is too
+   * large.
+   */
   push(input: Uint8Array, from: number): void {
     let at = this.part === undefined ? from : this.complete(this.part, input, from)
     if (at === STOP) return

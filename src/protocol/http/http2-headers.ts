@@ -6,19 +6,19 @@ import type { Header } from './hpack.ts'
 
 export type RequestHead = {
   readonly method: string
-  /** Empty for CONNECT. */
+  /** The request's `:path` pseudo-header. Empty for CONNECT. */
   readonly path: string
-  /** The length that the body must have. Undefined if the peer has not said it. */
+  /** The Content-Length header, which the body must match. Undefined if absent. */
   readonly contentLength: number | undefined
 }
 export type ResponseHead = { readonly status: number; readonly contentLength: number | undefined }
 
 const NAME = /^[!#$%&'*+\-.^_`|~0-9a-z]+$/
-/** Visible ASCII and obs-text. Spaces and tabs are allowed inside, but not at the ends. */
+/** A valid header value: visible ASCII and obs-text, with spaces and tabs allowed inside but not at the ends. */
 const VALUE = /^(?:[\x21-\x7e\x80-\xff](?:[\t\x20-\x7e\x80-\xff]*[\x21-\x7e\x80-\xff])?)?$/
 /**
- * For responses: also allows leading and trailing whitespace, which RFC 9113 forbids. grpc-go leaves a trailing space
- * in status messages unescaped, and rejecting it would lose the response.
+ * A valid response header value. Also allows leading and trailing whitespace, which RFC 9113 forbids: grpc-go leaves a
+ * trailing space in status messages unescaped, and rejecting it would lose the response.
  */
 const RESPONSE_VALUE = /^[\t\x20-\x7e\x80-\xff]*$/
 const TOKEN = /^[!#$%&'*+\-.^_`|~0-9A-Za-z]+$/
@@ -86,7 +86,7 @@ export function checkResponse(headers: readonly Header[]): ResponseHead | string
   if (typeof fields === 'string') return fields
   const status = fields.pseudo.get(':status')
   if (status === undefined || !/^[1-9]\d\d$/.test(status)) return ':status is missing or no status'
-  // 101 has no meaning in HTTP/2 (section 8.6).
+  // Status 101 is not allowed in HTTP/2 (RFC 9113 section 8.6).
   if (status === '101') return 'the status is 101'
   return { status: Number(status), contentLength: fields.contentLength }
 }

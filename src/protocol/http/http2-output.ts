@@ -1,23 +1,23 @@
 /**
- * A growable output buffer that frames are written into directly. `take` returns a view of it, and later writes append
- * after that view. A large buffer is sealed and continued in a new one: growing to a megabyte would cost ten times as
- * much, in zeroing and copying.
+ * A growable output buffer that HTTP/2 frames are written into directly. `take` returns a view of it, and later writes
+ * append after that view. A large full buffer is set aside and a new one begun: growing to a megabyte would cost ten
+ * times as much, in zeroing and copying.
  */
 
 import { EMPTY } from '../../platform/base/index.ts'
 
 const INITIAL_BYTES = 4096
-/** A buffer that has grown larger than this is not used again. */
+/** An output buffer that has grown beyond this size is not reused. */
 const MAX_REUSED_BYTES = 65_536
-/** Size of the buffer that follows a sealed one. */
+/** Size of the new output buffer that is allocated when a large one is full. */
 const NEXT_BYTES = 131_072
 
 export class Output {
   private buffer: Uint8Array = EMPTY
-  /** The part of the buffer that was not taken yet is `buffer[from, used)`. */
+  /** The output not yet handed to the socket is `buffer[from, used)`. */
   private from = 0
   private used = 0
-  /** Sealed buffers in order, and their total size. */
+  /** Full output buffers that wait to be sent, oldest first, and their total size. */
   private earlier: Uint8Array[] = []
   private earlierBytes = 0
 
@@ -77,8 +77,8 @@ export class Output {
   }
 
   /**
-   * Returns the next bytes that were not taken yet, and undefined if there are none. They belong to the caller and are
-   * not written again.
+   * Returns the next output to send, or undefined if there is none. The caller owns the bytes, which are never
+   * overwritten.
    */
   take(): Uint8Array | undefined {
     const first = this.earlierBytes === 0 ? undefined : this.earlier.shift()

@@ -1,7 +1,7 @@
 /**
- * The sending half of an HTTP/2 connection. Bodies queue when a flow-control window is exhausted, the output buffer is
- * full, or the socket is (`hold`). Queued streams are served round-robin, one frame each.
- * Source: RFC 9113 sections 5.2 and 6.9.
+ * The sending half of an HTTP/2 connection. Body data queues when a flow-control window is exhausted, the output buffer
+ * is full, or the socket applies backpressure. Queued streams are served round-robin, one frame each. Source: RFC 9113
+ * sections 5.2 and 6.9.
  */
 import { concatBytes, EMPTY } from '../../platform/base/index.ts'
 import { TABLE_SIZE_ZERO } from './hpack-encode.ts'
@@ -12,13 +12,13 @@ import type { Stream } from './http2-stream.ts'
 
 /** Maximum buffered output. Further body data stays queued, so a large body is sent in pieces. */
 const MAX_READY_BYTES = 1024 * 1024
-/** A larger frame would keep other streams waiting, even if the peer allows it. */
+/** Maximum size of a sent frame, even if the peer allows more: a larger one would keep other streams waiting. */
 const MAX_SENT_FRAME_BYTES = 65_536
 
 export interface SenderEvents {
   /** The local side of the stream has sent END_STREAM. */
   onLocalEnd(stream: Stream): void
-  /** Everything has been sent after `data` had returned false. */
+  /** The stream's send queue has drained, after a write to it returned false. */
   onDrained(stream: Stream): void
 }
 
@@ -28,7 +28,7 @@ export class Http2Sender {
   queuedBytes = 0
   /** The part of `queuedBytes` that belongs to bodies whose end is known, so that nothing will be added to them. */
   queuedWholeBytes = 0
-  /** The bytes of bodies that were sent since the owner set this to 0. */
+  /** Body bytes sent since the connection last reset this counter, to credit the peer in flood protection. */
   sentBytes = 0
   initialWindow: number = DEFAULT_WINDOW_BYTES
   private window: number = DEFAULT_WINDOW_BYTES
@@ -134,8 +134,8 @@ export class Http2Sender {
   }
 
   /**
-   * Begins a DATA frame after `maySend` has returned true. The caller writes the payload to the returned output. With
-   * `isLast` it calls `ended` after that.
+   * Begins a DATA frame after `maySend` has returned true. The caller writes the payload to the returned buffer and
+   * then, if `isLast`, calls `ended`.
    */
   beginData(stream: Stream, sizeBytes: number, isLast = false): Output {
     stream.sendWindow -= sizeBytes
@@ -146,13 +146,13 @@ export class Http2Sender {
   }
 
   /**
-   * Queues bytes of the body, and behind them `rest`. `isLast` marks the end of it. Returns false if they have to wait.
-   * The arrays must not change afterwards.
+   * Queues body data: `bytes`, then `rest`; neither may be modified afterwards. `isLast` ends the body. Returns false
+   * if some of it stays queued.
    */
   data(stream: Stream, bytes: Uint8Array, isLast = false, rest: Uint8Array = EMPTY): boolean {
     if (!stream.isWritable) return true
     this.enqueue(stream, bytes)
-    // Queue both before sending: `onDrained` could otherwise insert another message between them.
+    // Queue `bytes` and `rest` before sending either: `onDrained` could otherwise insert another message between them.
     this.enqueue(stream, rest)
     if (isLast) this.end(stream, null)
     this.pump(stream)

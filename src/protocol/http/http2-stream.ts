@@ -4,15 +4,17 @@ type Queued = { readonly bytes: Uint8Array; offset: number }
 
 export class Stream {
   readonly id: number
-  /** How many bytes this side may send. It is negative if the peer has lowered its initial window. */
+  /**
+   * The stream's flow-control send window in bytes. It can be negative after the peer lowers its initial window size.
+   */
   sendWindow: number
   /** Received bytes not yet acknowledged with WINDOW_UPDATE. */
   unacknowledgedBytes = 0
   remoteEnded = false
   localEnded = false
-  /** The head of the request or of the final response has come, so a body and trailers may follow. */
+  /** The headers of the request or of the final response have arrived, so a body and trailers may follow. */
   hasHead = false
-  /** The announced length of the body. `bodyBytes` is what has come so far. */
+  /** The Content-Length that the peer announced. `bodyBytes` counts the bytes received so far. */
   contentLength: number | undefined = undefined
   bodyBytes = 0
   /** The reader is paused, so no WINDOW_UPDATE is sent. */
@@ -26,7 +28,7 @@ export class Stream {
   after: Uint8Array | null | undefined = undefined
   /** Reset the stream once the local side ends: the rest of the peer's body is not needed. */
   isAbandoned = false
-  /** Per-stream state of the layer above. */
+  /** Opaque per-stream state of the connection's user, such as its gRPC call. */
   state: unknown = undefined
 
   constructor(id: number, sendWindow: number) {

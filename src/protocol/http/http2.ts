@@ -23,7 +23,10 @@ import { Http2Sender } from './http2-sender.ts'
 import { Stream } from './http2-stream.ts'
 
 export interface Http2Handlers {
-  /** The head of a new request or of a final response has come. `block.headMemo` is its RequestHead or ResponseHead. */
+  /**
+   * The headers of a new request or of a final response have arrived. `block.headMemo` is their RequestHead or
+   * ResponseHead.
+   */
   onHead(stream: Stream, block: HeaderBlock, endStream: boolean): void
   /** The stream has ended with trailers. */
   onTrailers(stream: Stream, block: HeaderBlock): void
@@ -37,7 +40,7 @@ export interface Http2Handlers {
   onReset(stream: Stream, code: number, notProcessed: boolean): void
   /** The stream's send queue has drained. */
   onDrained(stream: Stream): void
-  /** No stream can be opened on this connection any more. Open ones may still end normally. */
+  /** The peer sent GOAWAY, or stream ids ran out: no new stream can be opened. Open ones may still complete. */
   onGoaway(): void
   onPong(): void
 }
@@ -51,7 +54,7 @@ type PartialBlock = { readonly stream: number; readonly flags: number; readonly 
 export class Http2Connection {
   readonly streams: Map<number, Stream> = new Map()
   readonly sender: Http2Sender
-  /** Once set, close the connection after flushing the remaining output. */
+  /** A fatal protocol error. Once it is set, the caller must flush the remaining output and close the socket. */
   failed: Failure | undefined
   private readonly role: Role
   private readonly limits: Http2Limits
@@ -64,9 +67,9 @@ export class Http2Connection {
   private block: PartialBlock | undefined
   /** Received bytes not yet acknowledged with a connection-level WINDOW_UPDATE. */
   private unacknowledgedBytes = 0
-  /** The highest id that the peer has opened. */
+  /** The highest stream id that the peer has opened. */
   private lastRemote = 0
-  /** The ids that the peer skipped last. They can never be opened any more. */
+  /** The latest range of stream ids that the peer skipped. They can never be opened. */
   private skippedFrom = 0
   private skippedTo = 0
   private nextLocal = 1
@@ -97,7 +100,7 @@ export class Http2Connection {
     this.control.sendPreface(limits)
   }
 
-  /** Returns bytes that must be written now. Call it until it returns undefined. */
+  /** Returns the next bytes to write to the socket. Call it until it returns undefined. */
   takeOutput(): Uint8Array | undefined {
     return this.sender.take()
   }
@@ -155,12 +158,12 @@ export class Http2Connection {
       case FRAME.windowUpdate:
         return this.onWindowUpdate(id, bytes, start, end)
       default:
-        // Frames of unknown types are ignored (section 4.1).
+        // Frames of unknown types are ignored (RFC 9113 section 4.1).
         return this.guard.frame()
     }
   }
 
-  /** Whether a stream was never opened. Even ids are for pushes, which both sides do without. */
+  /** Whether a stream is idle, i.e. was never opened. Even ids always are, because server push is disabled. */
   private isIdle(id: number): boolean {
     if (id % 2 === 0) return true
     return this.role === 'server' ? id > this.lastRemote || this.isSkipped(id) : id >= this.nextLocal
@@ -170,7 +173,7 @@ export class Http2Connection {
     return id >= this.skippedFrom && id <= this.skippedTo
   }
 
-  /** Returns the position of the padding. The first byte of the payload is its length. */
+  /** Returns the offset of a padded frame's padding, whose length is the first byte of the payload. */
   private paddingStart(bytes: Uint8Array, start: number, end: number): number {
     const padding = start < end ? (bytes[start] as number) : end
     if (start + 1 + padding > end)
@@ -206,7 +209,9 @@ export class Http2Connection {
     this.closeIfDone(stream)
   }
 
-  /** Padding and dropped data count as well (section 6.9). */
+  /**
+   * Charges a DATA frame to the connection's receive window, including padding and dropped data (RFC 9113 section 6.9).
+   */
   private countData(sizeBytes: number): void {
     const limit = Math.max(this.limits.connectionWindowBytes, DEFAULT_WINDOW_BYTES)
     this.unacknowledgedBytes += sizeBytes
@@ -218,7 +223,7 @@ export class Http2Connection {
   }
 
   private countStreamData(stream: Stream, sizeBytes: number): boolean {
-    // The peer may still use the initial window until it has acknowledged our settings.
+    // The peer may still use the default stream window until it has acknowledged our SETTINGS.
     const { streamWindowBytes } = this.limits
     const limit = this.control.settingsAcknowledged
       ? streamWindowBytes
@@ -238,7 +243,10 @@ export class Http2Connection {
     stream.unacknowledgedBytes = 0
   }
 
-  /** Handles DATA or HEADERS on a closed stream: in flight during our reset, or else a violation (section 5.1). */
+  /**
+   * Handles DATA or HEADERS on a closed stream: ignored if they crossed our RST_STREAM, else an error (RFC 9113 section
+   * 5.1).
+   */
   private onStray(id: number, ends: boolean, what: string): void {
     if (!this.lingering.has(id)) throw new ConnectionError(ERROR.streamClosed, `${what} on closed stream ${id}`)
     this.guard.frame()
@@ -267,7 +275,7 @@ export class Http2Connection {
     if (block === undefined) throw new ConnectionError(ERROR.protocol, `CONTINUATION on stream ${id} without HEADERS`)
     block.parts.push(bytes.slice(start, end))
     block.bytes += end - start
-    // An encoded header is no larger than its accounted size, so this rejects no list within the limit.
+    // An encoded header is no larger than its decoded size, so this cap rejects no block within `maxHeaderListBytes`.
     const limit = Math.max(this.limits.maxHeaderListBytes, MAX_FRAME_BYTES)
     if (block.bytes > limit || block.parts.length > MAX_CONTINUATIONS)
       throw new ConnectionError(ERROR.enhanceYourCalm, 'a header block is too large')
@@ -278,7 +286,7 @@ export class Http2Connection {
   }
 
   private onBlock(id: number, flags: number, bytes: Uint8Array, start: number, end: number): void {
-    // Decode even for a rejected stream, to keep the HPACK table in sync.
+    // Decode the header block even for a rejected stream, to keep the HPACK table in sync.
     const block = this.decoder.decode(bytes, start, end)
     const ends = (flags & FLAG.endStream) !== 0
     const stream = this.streams.get(id)
@@ -323,7 +331,7 @@ export class Http2Connection {
     const head = (block.headMemo ??= checkResponse(block.headers)) as ResponseHead | string
     if (typeof head === 'string') return this.resetStream(stream, ERROR.protocol)
     if (head.status < 200) {
-      // This is an interim response, and the final one follows (section 8.1).
+      // A 1xx response is interim, and the final one follows (RFC 9113 section 8.1).
       if (ends) this.resetStream(stream, ERROR.protocol)
       else this.guard.frame()
       return
@@ -349,14 +357,14 @@ export class Http2Connection {
 
   private onPriority(id: number, bytes: Uint8Array, start: number, end: number): void {
     if (id === 0) throw new ConnectionError(ERROR.protocol, 'PRIORITY on stream 0')
-    // Section 6.3 demands a stream error, which cannot be sent on an idle stream. Section 5.4.1 allows to end the
-    // connection instead.
+    // For a PRIORITY frame of the wrong size, RFC 9113 section 6.3 demands a stream error, which cannot be sent on an
+    // idle stream. Section 5.4.1 allows a connection error instead.
     if (end - start !== 5) throw new ConnectionError(ERROR.frameSize, 'PRIORITY has 5 bytes')
     this.checkDependency(id, bytes, start)
     this.guard.frame()
   }
 
-  /** Priorities are ignored, except for a dependency that RFC 7540 (section 5.3.1) forbids. */
+  /** Stream priorities are ignored, but a stream that depends on itself is an error (RFC 7540 section 5.3.1). */
   private checkDependency(id: number, bytes: Uint8Array, at: number): void {
     if ((u32(bytes, at) & MAX_31_BIT) === id)
       throw new ConnectionError(ERROR.protocol, `stream ${id} depends on itself`)
@@ -412,7 +420,9 @@ export class Http2Connection {
     this.sender.streamWindowGrew(stream)
   }
 
-  /** Opens a stream of this side. Returns undefined if the peer allows no more now, or none at all after `onGoaway`. */
+  /**
+   * Opens a stream by sending its headers. Returns undefined at the peer's concurrent stream limit, or after GOAWAY.
+   */
   open(head: Uint8Array): Stream | undefined {
     if (this.peerGoesAway || this.failed !== undefined || this.streams.size >= this.control.peerMaxStreams)
       return undefined
@@ -447,7 +457,9 @@ export class Http2Connection {
     this.refuse(stream.id, code, stream.remoteEnded)
   }
 
-  /** The answer is complete, or will be when it is sent. The rest of the request is not wanted (section 8.1). */
+  /**
+   * Resets the stream once its response is sent, because the rest of the request is not needed (RFC 9113 section 8.1).
+   */
   abandon(stream: Stream): void {
     if (!stream.localEnded) stream.isAbandoned = true
     else if (!stream.remoteEnded) this.cancel(stream, ERROR.none)
@@ -457,12 +469,12 @@ export class Http2Connection {
     this.control.ping()
   }
 
-  /** Asks the client to open no more streams. `isDrained` says when the last one has ended. */
+  /** Starts a graceful shutdown with GOAWAY. `isDrained` becomes true when the last stream has closed. */
   drain(): void {
     if (this.failed === undefined) this.control.drain()
   }
 
-  /** True if `drain` was called, every stream has ended, and no other one can come. */
+  /** Whether graceful shutdown is complete: after `drain`, all streams have closed and no new one can arrive. */
   get isDrained(): boolean {
     return this.control.draining === 'final' && this.streams.size === 0
   }

@@ -26,7 +26,7 @@ const FIN = 0x80
 const RESERVED = 0x70
 const MASKED = 0x80
 const MAX_CONTROL_BYTES = 125
-/** The largest frame. No client of this protocol sends larger ones. */
+/** The largest WebSocket frame accepted. Skein's clients never send larger ones. */
 const MAX_FRAME_BYTES = 64 * 1024 * 1024
 const MAX_HEADER_BYTES = 14
 const ACCEPT_SUFFIX = '258EAFA5-E914-47DA-95CA-C5AB0DC85B11'
@@ -75,7 +75,7 @@ export class WebSocketReader {
   #left = 0
   #read = 0
   #opcode: number = OPCODE.binary
-  /** Whether the last part of a message has still to come. */
+  /** Whether a fragmented WebSocket message still awaits its final frame. */
   #isMidMessage = false
   #control: Uint8Array = EMPTY
   #hasEnded = false
@@ -84,7 +84,7 @@ export class WebSocketReader {
     this.#handlers = handlers
   }
 
-  /** Unmasks in place, so the caller must own `bytes`. */
+  /** Parses WebSocket frames from socket input. Payloads are unmasked in place, so the caller must own `bytes`. */
   receive(bytes: Uint8Array): void {
     let at = 0
     while (at < bytes.length && !this.#hasEnded) {
@@ -99,7 +99,7 @@ export class WebSocketReader {
     }
   }
 
-  /** The two bytes at the beginning say how many follow. */
+  /** The length of the current frame's header, which its first two bytes determine. */
   #headerLength(): number {
     if (this.#headerUsed < 2) return 2
     const second = this.#header[1] as number

@@ -17,7 +17,7 @@ import {
   uint64Field,
 } from '../etcd/index.ts'
 
-/** Tags are never reused. */
+/** The on-disk tags of auth commands. A tag is never reused. */
 const TYPE = {
   enable: 1,
   disable: 2,
@@ -39,12 +39,12 @@ const TYPES: ReadonlyMap<number, AuthChangeType> = new Map<number, AuthChangeTyp
 
 export type AuthChangeType = keyof typeof TYPE
 
-/** Fields that `type` does not need are omitted. */
+/** A change to users, roles or the auth setting. Fields that its `type` does not need are omitted. */
 export type AuthChange = {
   readonly type: AuthChangeType
   readonly user?: string
   readonly role?: string
-  /** Empty for a user without a password. */
+  /** The bcrypt hash of the user's password. Empty for a user without a password. */
   readonly passwordHash?: string
   readonly permission?: Permission
 }
@@ -77,11 +77,11 @@ export type UserRecord = {
   /** A bcrypt hash. Empty for a user who authenticates by client certificate instead of a password. */
   readonly passwordHash: string
   readonly passwordRevision: number
-  /** Sorted by name. */
+  /** The user's roles, sorted by name. */
   readonly roles: readonly string[]
 }
 export type RoleRecord = { readonly name: string; readonly permissions: readonly Permission[] }
-/** `revision` increases with every change to users or roles. */
+/** Whether authentication is enabled, and the auth revision, which increases with every change to users or roles. */
 export type AuthRecord = { readonly isEnabled: boolean; readonly revision: number }
 
 const USER: MessageCodec<UserRecord> = message<UserRecord>(

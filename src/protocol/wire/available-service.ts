@@ -21,7 +21,7 @@ export const AVAILABLE_PATHS = {
   write: '/skein.v1.Available/Write',
   read: '/skein.v1.Available/Read',
   watch: '/skein.v1.Available/Watch',
-  /** The request has no fields. */
+  /** Returns the replication lag of the space's replicas. The request has no fields. */
   distance: '/skein.v1.Available/Distance',
 } as const
 
@@ -30,34 +30,37 @@ export const WRITE_ACTION = { put: 0, remove: 1 } as const
 
 /** Identifies a CRDT in an available space. */
 export type ValueAddress = {
-  /** One of VALUE_TYPE. */
+  /** The CRDT's type: register, counter or set (`VALUE_TYPE`). */
   readonly type: number
   readonly name: Uint8Array
-  /** The containing map. Empty for a top-level value. */
+  /** The name of the map that contains this CRDT. Empty for a top-level one. */
   readonly map: Uint8Array
 }
 
 export type AvailableOperation = ValueAddress & {
-  /** One of WRITE_ACTION. */
+  /** Put or remove (`WRITE_ACTION`). */
   readonly action: number
   /** The new value of a register, or the element that is added to a set or removed from it. */
   readonly value: Uint8Array
   /** The counter increment. */
   readonly amount: bigint
-  /** The value expires after this time, never earlier. 0 means no expiry. */
+  /** TTL of the written value, which never expires earlier. 0 means no expiry. */
   readonly ttlMs: number
 }
 
 type OwnWrites = {
-  /** The client's earlier writes (read-your-writes). A replica that lacks one waits briefly for it. */
+  /**
+   * The dots (write ids) of the client's earlier writes, for read-your-writes. A replica that lacks one waits briefly
+   * for it.
+   */
   readonly own?: readonly Dot[]
 }
 type MissingWrites = {
-  /** The writes in `own` that did not reach the replica in time. */
+  /** The client's earlier writes (the request's `own`) that did not reach the replica in time for read-your-writes. */
   readonly lacking?: readonly Dot[]
 }
 
-/** The operations are applied atomically, in order. */
+/** A write to an available space. Its operations are applied atomically, in order. */
 export type AvailableWriteRequest = {
   readonly operations: readonly AvailableOperation[]
   /** The server waits briefly for this many replicas to have the write before it responds. */
@@ -75,7 +78,7 @@ export type AvailableReadRequest = ValueAddress &
   OwnWrites & {
     /** Reads only this element of a set. */
     readonly element: Uint8Array
-    /** Pagination: the response starts after this element, in byte order. */
+    /** Pagination of a set: the response starts after this element, in byte order. */
     readonly after: Uint8Array
     /** Bounded staleness: the response must include every write acknowledged up to `staleMs` ago. */
     readonly bounded: boolean
@@ -92,31 +95,31 @@ export type AvailableReadResponse = {
   /** For a register, all concurrently written values, latest first. */
   readonly values: readonly AvailableValue[]
   readonly sum: bigint
-  /** True if there are more elements after the last one. */
+  /** True if the set has more elements after the last one in this response. */
   readonly more: boolean
 } & MissingWrites
 
 /** Opens a watch. The server responds with a stream of `AvailableWatchResponse`. */
 export type AvailableWatchRequest = {
-  /** The name to watch. If `map` is empty, it also matches whole maps by name. */
+  /** The name of the CRDT to watch. If `map` is empty, it also matches whole maps by name. */
   readonly name: Uint8Array
   readonly map: Uint8Array
   /** Watches every name that begins with `name`. */
   readonly prefix: boolean
-  /** Resume token from an earlier response. */
+  /** The watch's resume token, from an earlier watch response. */
   readonly token: Uint8Array
-  /** Without a resume token, sends all existing values first. */
+  /** If the watch has no resume token, it sends all existing values first. */
   readonly existing: boolean
 } & OwnWrites
 
-/** The state of a value after a change. */
+/** A watch event: the state of a CRDT after a change. */
 export type AvailableChange = ValueAddress & {
   /** For a set, the element that was added or removed. */
   readonly element: Uint8Array
   readonly removed: boolean
   /** The remaining TTL of a register or set element, if it expires. */
   readonly leftMs: number
-  /** For a register, the same values as in `AvailableReadResponse`. */
+  /** For a register, all concurrently written values, latest first. */
   readonly values: readonly AvailableValue[]
   /** For a counter, its total, and how much of the total will expire. */
   readonly sum: bigint
@@ -125,9 +128,11 @@ export type AvailableChange = ValueAddress & {
 
 export type AvailableWatchResponse = {
   readonly changes: readonly AvailableChange[]
-  /** Resume token, valid at any replica. Empty if further responses belong to the same state. */
+  /**
+   * The watch's resume token, valid at any replica. Empty if the changes of this batch continue in the next response.
+   */
   readonly token: Uint8Array
-  /** The client must discard everything it has received; all existing values follow. */
+  /** The watch starts over: the client must discard everything it has received, and all existing values follow. */
   readonly reset: boolean
 }
 
@@ -140,11 +145,11 @@ export type ReplicaLagView = {
   readonly behindMs: number
   /** How long the responding replica has been disconnected from this one. 0 if connected. */
   readonly awayMs: number
-  /** The responding replica has never heard from this one, so `lacks` is meaningless. */
+  /** The responding replica has never heard from the described replica, so its lag (`lacks`) is meaningless. */
   readonly unknown: boolean
 }
 
-/** The responding replica comes first. */
+/** The replication lag of each replica of an available space, starting with the responding one. */
 export type AvailableLagResponse = { readonly copies: readonly ReplicaLagView[] }
 
 const NONE = new Uint8Array(0)

@@ -63,7 +63,7 @@ const PAIR_HEAD_BYTES = 6
 const TRAILER_HEAD_BYTES = 20
 const DIGEST_BYTES = 32
 const PAGE_BYTES = 512
-/** Leaves room for the largest pair: a 1.5 MiB value and its key. */
+/** Maximum size of a block in a backup file. It leaves room for the largest record: a 1.5 MiB value and its key. */
 const MAX_BLOCK_BYTES = 16 * 1024 * 1024
 
 const ETCD_SNAPSHOT_FAILURE: Failure = {
@@ -73,7 +73,7 @@ const ETCD_SNAPSHOT_FAILURE: Failure = {
 
 export interface BackupEncoder {
   header(header: BackupHeader): Uint8Array
-  /** Needs at least one pair. All keys must be greater than those of earlier blocks. */
+  /** Encodes a block of at least one key-value pair. All keys must be greater than those of earlier blocks. */
   block(pairs: readonly BackupPair[]): Uint8Array
   end(): Uint8Array
 }
@@ -144,12 +144,12 @@ export function createBackupEncoder(sums: HashFunctions): BackupEncoder {
 
 export type BackupHandlers = {
   readonly onHeader?: (header: BackupHeader) => void
-  /** Receives pairs in key order, as views of the pushed bytes. */
+  /** Receives the backup's key-value pairs in key order, as views of the decoder's input. */
   readonly onPairs?: (pairs: readonly BackupPair[]) => void
 }
 
 export interface BackupDecoder {
-  /** Feeds the next chunk, split at any byte. Fails with backup-damaged or data-newer. */
+  /** Feeds the next chunk of the backup file, split at any byte. Fails with backup-damaged or data-newer. */
   push(bytes: Uint8Array): Failure | undefined
   /** Call after the last chunk. Fails like `push`, and with backup-damaged if the file is truncated. */
   finish(): Result<BackupTrailer>
@@ -160,7 +160,7 @@ export function createBackupDecoder(sums: HashFunctions, handlers: BackupHandler
   const digest = beginSha256(sums)
   /** Buffered input that is not parsed yet. */
   let rest: Uint8Array = EMPTY
-  /** The file offset of `rest`. */
+  /** The offset in the backup file of the first unparsed byte. */
   let offset = 0
   let section: 'header' | 'blocks' | 'over' = 'header'
   let pairCount = 0
@@ -279,7 +279,7 @@ export function createBackupDecoder(sums: HashFunctions, handlers: BackupHandler
     push(bytes) {
       if (problem !== undefined) return problem
       rest = rest.length === 0 ? bytes : concatBytes([rest, bytes])
-      // A step returns false on corruption, which stops the loop.
+      // Parsing stops when the next section of the backup is incomplete or corrupt.
       while (rest.length > 0 && step());
       return problem
     },

@@ -16,9 +16,9 @@ import {
 import type { BackupPair } from './backup-file.ts'
 
 export type BoltSource = {
-  /** Excludes the SHA-256 that etcd appends to a snapshot. */
+  /** The size of the bbolt file, excluding the SHA-256 that etcd appends to a snapshot. */
   readonly sizeBytes: number
-  /** Returns exactly this byte range. The reader retains the returned array. */
+  /** Reads exactly `length` bytes of the bbolt file at `offset`. The caller retains the returned array. */
   read(offset: number, length: number): Uint8Array
 }
 
@@ -37,7 +37,7 @@ const META_BYTES = 64
 
 type Element = BackupPair & { readonly isBucket: boolean }
 
-/** Throws SkeinError with backup-damaged or data-newer, as do the returned generators. */
+/** Opens a bbolt file. Throws SkeinError with backup-damaged or data-newer, as does iterating over its buckets. */
 export function openBolt(source: BoltSource): BoltFile {
   const metas = META_OFFSETS.flatMap((at) => {
     if (at + PAGE_HEAD + META_BYTES > source.sizeBytes) return []
