@@ -123,7 +123,10 @@ export async function verifyRun(
   return why && `deterministic: ${why}`
 }
 
-/** Like `verifyRun`, for any run that `again` can repeat. */
+/**
+ * Determinism check for any run that `again` can repeat. Returns where the traces diverge, or undefined if the hash
+ * equals `traceHash`.
+ */
 export async function differenceOf(
   traceHash: string,
   again: (onEvent?: (event: TraceEvent) => void) => Promise<{ readonly traceHash: string }>,

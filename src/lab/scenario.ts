@@ -41,7 +41,7 @@ export type ScenarioRun = {
   readonly faults: FaultCounts
   /** Number of client operations that got a response. */
   readonly answered: number
-  /** Scenario-specific counters. */
+  /** Scenario-specific statistics of the run, by name. */
   readonly tally: Readonly<Record<string, number>>
   /** The client history, and the operations that prove each problem, if the scenario records them. */
   readonly history?: readonly Operation[]
@@ -64,7 +64,10 @@ export interface Scenario {
   readonly summary: string
   /** For scenarios that violate guarantees on purpose: one of these checks must fail. Otherwise none may. */
   readonly expects?: readonly string[]
-  /** Classifies a run's data loss, which an edited or shrunk plan may reduce. Default: `acknowledged`. */
+  /**
+   * Classifies a run's undetected data loss, which editing or shrinking the fault plan may reduce. Default: an
+   * acknowledged write was lost.
+   */
   lossOf?(given: Case, run: ScenarioRun): Loss
   /** Minimum cluster size for which the scenario's checks hold. Default: 1. */
   readonly leastServers?: number
@@ -73,7 +76,7 @@ export interface Scenario {
   run(given: Case, doors: ScenarioDoors): Promise<ScenarioRun>
 }
 
-/** No faults before this time, so that the first election is undisturbed. */
+/** No faults are injected before this time, so that the first leader election is undisturbed. */
 const FIRST_FAULT_MS = 1_500
 /** Fraction of seeds with membership changes. `CHANGES_MS` is the range of intervals between them. */
 const MEMBERSHIP_CHANGE_FRACTION = 0.3
@@ -102,7 +105,10 @@ function changesOf(seed: number, { planet = 'lan' }: Workload): readonly [number
   return drawsOf(seed, 'swarm', 'members').fraction(0) < MEMBERSHIP_CHANGE_FRACTION ? CHANGES_MS : undefined
 }
 
-/** Sets `mayJoin`, so that clients keep the same endpoints if shrinking removes the membership changes. */
+/**
+ * Sets `mayJoin` if the fault plan changes membership, so that clients keep the same endpoints if shrinking removes
+ * those changes.
+ */
 export function withMembers(drawn: Case): Case {
   return changesMembers(drawn.plan) ? { ...drawn, workload: { ...drawn.workload, mayJoin: true } } : drawn
 }

@@ -67,7 +67,7 @@ export async function simulate<Result, Told extends Simulated | void = Simulated
     for (let seed = first; seed < first + seeds; seed++) {
       const run = await runSeed(redirect, scenario, seed, options)
       if (run.problem !== undefined) {
-        // A rerun that lasts much longer than the original is past the failure point.
+        // Limit reruns to twice the failed run's simulated time: by then they are past the failure point.
         const { limitMs } = run.problem.check === 'ends' ? options : { limitMs: LONGER * run.simulatedMs }
         const shorter = limitMs === undefined ? options : { ...options, limitMs }
         const again: Rerun = (faults, isLate) => runSeed(redirect, scenario, seed, { ...shorter, faults }, { isLate })
@@ -88,6 +88,6 @@ export async function simulate<Result, Told extends Simulated | void = Simulated
         if (run.faults[kind] !== undefined) faults[kind] = (faults[kind] ?? 0) + run.faults[kind]
     }
   })
-  // Safe: a `void` caller ignores the value.
+  // The cast is safe: `Told` is `Simulated`, or `void` for a caller that ignores the result.
   return total as Told
 }

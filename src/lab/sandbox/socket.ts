@@ -34,7 +34,7 @@ export class SimulatedSocket extends Duplex {
    * `AsyncLocalStorage` works.
    */
   readonly #scope = new AsyncResource('SIMULATED')
-  /** Resumes a write that is waiting for the connection or for buffer space. */
+  /** Resumes a socket write that is waiting for the connection or for buffer space. */
   #goOn: (() => void) | undefined
   #idle: Timer | undefined
   #idleMs = 0
@@ -44,7 +44,7 @@ export class SimulatedSocket extends Duplex {
     this.#world = world
   }
 
-  /** Takes an open connection, and returns its handlers. */
+  /** Attaches this socket to an open simulated connection, and returns the connection's event handlers. */
   adopt(connection: Connection): ConnectionHandlers {
     this.#connection = connection
     this.connecting = false
@@ -64,7 +64,7 @@ export class SimulatedSocket extends Duplex {
     }
   }
 
-  /** Emits `end` even without a reader, if the buffer is empty. */
+  /** Ends the socket's readable side. If the buffer is empty, `end` is emitted even without a reader. */
   #hearNoMore(): void {
     this.push(null)
     this.read(0)
@@ -128,7 +128,7 @@ export class SimulatedSocket extends Duplex {
     return this.destroy()
   }
 
-  /** Emits `timeout` once nothing was received or sent for this long. 0 means never. */
+  /** Emits `timeout` after `ms` without any data received or sent, like `net.Socket`. 0 disables it. */
   setTimeout(ms: number, callback?: () => void): this {
     this.#idleMs = ms
     if (callback !== undefined) this.once('timeout', callback)

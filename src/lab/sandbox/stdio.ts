@@ -11,8 +11,8 @@ import type { Replacer } from './monkey-patch.ts'
 type Written = string | ArrayBufferView
 type Encoding = BufferEncoding | undefined
 /**
- * The arguments in the forms that Node.js takes: bytes with an offset and a length, one by one or in an object, or a
- * text with a position and an encoding.
+ * The arguments of `fs.write`: a buffer with offset and length, positional or in an object, or a string with position
+ * and encoding.
  */
 type Writing = readonly [descriptor: unknown, data: Written, ...more: readonly unknown[]]
 type Part = { readonly offset?: number; readonly length?: number }
@@ -22,7 +22,7 @@ const STREAMS: ReadonlyMap<unknown, 'stdout' | 'stderr'> = new Map([
   [2, 'stderr'],
 ])
 
-/** `leave` runs a function as if it were outside of the simulation. */
+/** Patches `fs.write` and related functions for stdout and stderr. `leave` runs a function outside the sandbox. */
 export function replaceWrites({ replace }: Replacer, leave: <T>(body: () => T) => T): void {
   const print = (guest: Guest, name: string, descriptor: unknown, bytes: Uint8Array): number => {
     const stream = STREAMS.get(descriptor)
@@ -50,7 +50,7 @@ export function replaceWrites({ replace }: Replacer, leave: <T>(body: () => T) =
     ),
   )
   replace(fs, 'writev', (guest, args) => answerWith(callbackOf(args), writeAll(guest, 'writev', args), args[1]))
-  // Everything was printed at once, so a sync has nothing to wait for.
+  // Writes to stdout and stderr are forwarded synchronously, so fsync on them is a no-op.
   for (const name of ['fsync', 'fdatasync']) {
     replace(fs, `${name}Sync`, (guest, [descriptor]) => void print(guest, `${name}Sync`, descriptor, Buffer.alloc(0)))
     replace(fs, name, (guest, args) => {

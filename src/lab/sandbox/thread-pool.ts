@@ -22,7 +22,7 @@ export function replaceThreadPool({ replace }: Replacer): void {
     const compute = Reflect.get(module, `${name}Sync`) as Compute
     replace(module, name, (_guest, args) => {
       const callback = args.at(-1)
-      // Without a callback the call is wrong, and the function itself throws the right error.
+      // Without a callback the call is invalid, so let the synchronous variant throw the appropriate error.
       if (typeof callback !== 'function') return compute(...args)
       let answer: readonly [error: unknown, result?: unknown]
       try {

@@ -8,7 +8,7 @@ export const IMMEDIATE_MS = 0.001
 /** A process's timers by numeric id, for `clearTimeout(id)`. */
 export type Numbered = { last: number; readonly timers: Map<number, SimulatedTimeout> }
 
-/** Returns the current guest's clock. */
+/** Returns the simulated clock of the currently running sandboxed process. */
 export type PresentClock = () => Pick<Clock, 'setTimer'>
 
 type Timeout = {
@@ -46,7 +46,7 @@ export class SimulatedTimeout {
     const { clock, delayMs, repeats, run } = this.#what
     const present = clock()
     if (present !== this.#clock) {
-      // A library has kept the timer from another simulation, which has ended.
+      // A library kept this timer from an earlier simulation, so move it to the current clock and async context.
       this.#clock = present
       this.#scope = new AsyncResource('SIMULATED')
     }
@@ -66,7 +66,9 @@ export class SimulatedTimeout {
     return this
   }
 
-  /** Returns the timer's number. Programs use it as a key, or because their types are those of browsers. */
+  /**
+   * Returns the timer's numeric id. Programs use it as a map key, or because they are written against browser types.
+   */
   [Symbol.toPrimitive](): number {
     const { numbered } = this.#what
     if (numbered === undefined) return Number.NaN
@@ -75,7 +77,7 @@ export class SimulatedTimeout {
     return this.#number
   }
 
-  /** Changes only what `hasRef` says: a simulation ends with its scenario, whatever timers are left. */
+  /** Affects only `hasRef`: a simulation finishes when its scenario does, even if timers are pending. */
   ref(): this {
     this.#referenced = true
     return this

@@ -12,9 +12,7 @@ import type { Replacer } from './monkey-patch.ts'
 import type { RealTimeout, CapturedTimers } from './captured-timers.ts'
 import { IMMEDIATE_MS, type Numbered, type PresentClock, SimulatedTimeout } from './timeout.ts'
 
-/**
- * In Node.js, a delay that is shorter, that needs more than 31 bits, or that is not a number becomes one millisecond.
- */
+/** As in Node.js, a timer delay that is below 1 ms, exceeds 31 bits or is not a number becomes 1 ms. */
 const MIN_DELAY_MS = 1
 const MAX_DELAY_MS = 2 ** 31 - 1
 
@@ -34,8 +32,8 @@ function abortError(signal: AbortSignal | undefined): Error {
 }
 
 /**
- * Resolves with `value` after this time. If the signal is aborted earlier, it rejects with an AbortError, as in
- * Node.js.
+ * The simulated `setTimeout` of `timers/promises`: resolves with `value` after `delayMs`, or rejects with an AbortError
+ * if the signal aborts first.
  */
 function sleep({ clock }: World, delayMs: number, value?: unknown, { signal }: SleepOptions = {}): Promise<unknown> {
   return new Promise((resolve, reject) => {
@@ -53,8 +51,8 @@ function sleep({ clock }: World, delayMs: number, value?: unknown, { signal }: S
 }
 
 /**
- * Yields `value` at every interval, counted from the first request. If the caller is busy for several intervals, the
- * values wait.
+ * The simulated `setInterval` of `timers/promises`: yields `value` every `delayMs` from the first `next()`. Ticks queue
+ * up while the caller is busy.
  */
 async function* ticks({ clock }: World, delayMs: number, value?: unknown, options?: SleepOptions): AsyncGenerator {
   const signal = options?.signal
@@ -91,7 +89,7 @@ export function replaceTimers({ replace }: Replacer, clock: PresentClock, earlie
     return new SimulatedTimeout({ clock, delayMs, repeats: name === 'setInterval', run, numbered })
   }
   for (const holder of [globalThis, timers]) {
-    // If the callback is not a function, the original throws the right error.
+    // If the callback is not a function, call the real timer function, which throws Node.js's own error.
     for (const name of ['setTimeout', 'setInterval'])
       replace(holder, name, (guest, [callback, delay, ...args]: Scheduled, { real }) =>
         typeof callback === 'function' ? start(guest, name, delayOf(delay), [callback, ...args]) : real(),
@@ -102,8 +100,8 @@ export function replaceTimers({ replace }: Replacer, clock: PresentClock, earlie
     for (const clear of ['clearTimeout', 'clearInterval', 'clearImmediate'])
       replace(holder, clear, (guest, [timer]: readonly unknown[], { real }) => {
         if (timer instanceof SimulatedTimeout) return void timer.close()
-        // A number is looked up only among the simulated timers, because it could also mean a timer outside of the
-        // simulation.
+        // Look up a numeric timer id only among simulated timers: the same id could also belong to a real timer outside
+        // the simulation.
         if (typeof timer === 'object') {
           if (timer !== null) earlier?.clear(timer)
           return real()
@@ -136,7 +134,7 @@ export function replaceTimers({ replace }: Replacer, clock: PresentClock, earlie
     guest.worldFor('AbortSignal.timeout()').clock.setTimer(delayOf(delay), abort)
     return aborter.signal
   })
-  // If the callback throws, its simulated process ends, and not the test.
+  // If a microtask's callback throws, crash its simulated process, not the test.
   replace(globalThis, 'queueMicrotask', (guest, [callback]: Scheduled, { real }) => {
     if (typeof callback !== 'function') return real()
     const world = guest.worldFor('queueMicrotask()')

@@ -17,7 +17,10 @@ const SHAPE = { clients: 3, durationMs: 6_000 } as const
 const FIRST_FAULT_MS = 1_500
 const GAPS_MS = [400, 1_500] as const
 const MAX_DOWNTIME_MS = 1_500
-/** No server replacements: a new server must stay at the address announced to the cluster. */
+/**
+ * Fault kinds excluded here because they add or replace servers: a new server must stay at the address announced to the
+ * cluster.
+ */
 const WITHOUT: ReadonlySet<FaultKind> = new Set(
   FAULT_KINDS.filter((kind) => kind in LOSS_KINDS || kind in MEMBER_KINDS),
 )

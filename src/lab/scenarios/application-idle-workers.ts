@@ -10,7 +10,7 @@ import type { Stage } from '../run-case.ts'
 
 const WORKERS = 5
 const VANISHED = 4
-/** Time for all workers to become idle and wait for a job. */
+/** Time allowed for all queue workers to become idle and wait for a job. */
 const IDLE_MS = 1_500
 const BEGUN_MS = 1_000
 const TIMEOUT_MS = 10_000
@@ -19,7 +19,7 @@ export async function checkIdleWorkers(
   { simulation }: Stage,
   servers: readonly SimServer[],
 ): Promise<readonly string[]> {
-  // All workers wait on one server, which wakes them in FIFO order.
+  // All workers wait for jobs on the same server, which wakes them in FIFO order.
   const endpoints = servers.slice(0, 1).map(({ address }) => address)
   const connect = (name: string): ReturnType<typeof connectClient> =>
     connectClient(simulation.process(name).world, { endpoints, timeoutMs: TIMEOUT_MS })

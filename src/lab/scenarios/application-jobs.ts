@@ -11,7 +11,10 @@ import { drawsOf } from '../sim/keyed-random.ts'
 
 const WORKERS = 2
 const JOBS = 60
-/** Maximum job duration. All jobs are pushed up front, so there is always a response to lose. */
+/**
+ * Maximum job duration. All jobs are pushed up front, so workers are always busy and there is always a response to
+ * drop.
+ */
 const MAX_JOB_MS = 60
 /** Length of each window in which responses to a worker are blocked; `HEARD_MS` is the gap after it. */
 const SILENT_MS = 700
@@ -19,9 +22,12 @@ const HEARD_MS = 300
 /** Timeout of a worker's calls. */
 const TIMEOUT_MS = 400
 const TTL_SECONDS = 600
-/** Duration of the phase with lost responses. */
+/** How long the check keeps dropping the servers' responses to queue workers. */
 const TROUBLE_MS = 3_000
-/** Time limit for the last job. A failed job is retried after one second, then after two. */
+/**
+ * Time limit for all jobs to complete once responses flow again. A failed job is retried after one second, then after
+ * two.
+ */
 const DONE_MS = 10_000
 const POLL_MS = 100
 

@@ -10,11 +10,14 @@ import { drawsOf } from '../sim/keyed-random.ts'
 
 const LOCKS = 2
 const TTL_SECONDS = 20
-/** Short, so that a release often races with the other client starting to wait. */
+/** Maximum lock hold time. Short, so that a release often races with the other client starting to wait. */
 const MAX_HOLD_MS = 3
-/** Longer than two elections plus every other client's hold, and shorter than the lease TTL. */
+/**
+ * Time limit to acquire a lock: longer than two elections plus every other client's hold time, and shorter than the
+ * lease TTL.
+ */
 const WAIT_MS = 8_000
-/** Delay between starting one server and stopping the next. */
+/** Delay in the rolling restart between starting one server and stopping the next. */
 const BETWEEN_MS = 400
 const POLL_MS = 20
 

@@ -22,7 +22,10 @@ const NEVER: ReadonlySet<FaultKind> = new Set([
   ...(['wall-jump', 'wall-offset', 'wall-freeze', 'wall-strobe'] as const),
 ])
 const KINDS = ['fixed', 'sliding', 'bucket'] as const
-/** Limits to test. Small sliding windows record each call's time; larger ones do not. */
+/**
+ * Rate limits to test, in calls per window. A sliding window with a small limit records each call's time; one with a
+ * larger limit does not.
+ */
 const SIZES = [4, 1, 16, 17, 40] as const
 const WINDOW_MS = 1_000
 
@@ -45,7 +48,7 @@ const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
   async act(turn, { calls }) {
     const [limit, seen] = Array.from(calls)[turn.integer(0, calls.size)] ?? []
     if (limit === undefined || seen === undefined) return
-    // Burst the calls, since one at a time would never exhaust a large limit.
+    // Call the rate limiter in bursts, since one call at a time would never exhaust a large limit.
     const count = 1 + turn.integer(1, Math.ceil(limit.limit / 2))
     await Promise.all(Array.from({ length: count }, async () => take(turn, limit, seen)))
   },

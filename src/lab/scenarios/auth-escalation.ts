@@ -6,13 +6,13 @@ import type { Client } from '../../client/index.ts'
 import type { OperationContext } from './scenario-template.ts'
 import { callerAt, drawServer, outcomeOf, processOf, type AuthState, SPACE_ROOT, TEAM } from './auth-fixtures.ts'
 
-/** A member that is never started. */
+/** The arguments of the attempted `memberAdd` and `memberUpdate` calls. No server is ever started at this address. */
 const STRANGER = { peerUrls: ['https://nobody:2379'], isLearner: true } as const
 const KEY = 'of default'
 
 type Escalation = {
   readonly what: string
-  /** True if the call is cluster-wide even when addressed to the space. */
+  /** True if the attempted call acts on the whole cluster even when it is addressed to a space. */
   readonly isForCluster: boolean
   call(client: Client, server: { readonly address: string; readonly id: bigint }): Promise<unknown>
 }

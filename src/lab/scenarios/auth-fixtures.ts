@@ -1,15 +1,15 @@
-/** Users of the `users` scenario, and helpers to call a single server as one of them. */
+/** User names and credentials for the auth scenario, and helpers to call a single server as one of those users. */
 import { SkeinError } from '../../platform/base/index.ts'
 import { type Client, connectClient } from '../../client/index.ts'
 import type { SimServer } from '../cluster.ts'
 import type { Stage } from '../run-case.ts'
 import type { OperationContext } from './scenario-template.ts'
 
-/** The strong space that has users of its own. */
+/** Name of the auth scenario's strong space, which has its own users and roles. */
 export const TEAM = 'team'
-/** Common name in all servers' certificates. The space has a user of this name with the root role. */
+/** Common name in all servers' TLS certificates. The `team` space has a user of this name with the root role. */
 export const MACHINES = 'machine'
-/** The space's root user. Root of `default` has a different password. */
+/** Credentials of the `team` space's root user. The root user of the `default` space has a different password. */
 export const SPACE_ROOT = { name: 'root', password: 'of the team' } as const
 /** Role with read-write permission on the prefix `KEPT`. */
 export const KEEPER = 'keeper'
@@ -27,11 +27,14 @@ export type CallerCredentials = { readonly certificate?: string; readonly token?
 
 const TIMEOUT_MS = 2_000
 
-/** Draws a server. Those without a replica of the space forward the call. */
+/** Picks a random server to call. One without a replica of the space forwards the call. */
 export const drawServer = ({ cluster }: Stage, turn: Pick<OperationContext, 'integer'>, item: number): SimServer =>
   cluster.servers[turn.integer(item, cluster.servers.length)] as SimServer
 
-/** Connects to one server. By default the certificate has no common name, like many that list only hosts. */
+/**
+ * Connects a client to one server with the given credentials. By default its certificate has no common name, like many
+ * that list only hosts.
+ */
 export function callerAt(
   { simulation }: Stage,
   process: string,
@@ -58,7 +61,7 @@ export async function outcomeOf(call: Promise<unknown>): Promise<CallOutcome> {
     return 'done'
   } catch (error) {
     if (!(error instanceof SkeinError)) throw error
-    // A concurrent change of the auth revision is inconclusive.
+    // A rejection caused by a concurrent change of the auth revision says nothing about the caller's permissions.
     if (/revision/.test(error.message)) return 'open'
     return error.code === 'permission-denied' || error.code === 'authentication-failed' ? 'refused' : 'open'
   }

@@ -8,7 +8,7 @@ import type { Client, Right } from '../../client/index.ts'
 import type { OperationContext } from './scenario-template.ts'
 import { callerAt, drawServer, outcomeOf, processOf, type AuthState, TEAM } from './auth-fixtures.ts'
 
-/** Number of distinct keys, each ending in one digit; ranges start and end at them. */
+/** Number of distinct keys, each ending in one digit. The permissions' key ranges start and end at these keys. */
 const PLACES = 8
 const CHANGES = 5
 const CALLS = 3

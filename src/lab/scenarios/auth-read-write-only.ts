@@ -112,11 +112,11 @@ export async function callAsRestrictedUser(turn: OperationContext, rights: AuthS
   const attempt = kind.attempts[turn.integer(3, kind.attempts.length)] as TriedCall<Client>
   const token = await loginOf(turn.client, kind, may)
   const visit = { process: processOf(turn), server: drawServer(rights.stage, turn, 4), token, may }
-  // A lagging server may not know a permission yet, so rejections are tolerated here.
+  // A lagging server may not have applied a permission grant yet, so tolerate the rejection of an allowed call.
   await checkCall(rights, visit, kind, attempt, false)
 }
 
-/** Tries every call as both users on each server after healing. */
+/** After faults heal, tries every call as the read-only and the write-only user on each server. */
 export async function checkRestrictedUsers(rights: AuthState, servers: readonly SimServer[]): Promise<void> {
   const root = callerAt(rights.stage, 'settle', servers[0] as SimServer, { certificate: 'root' })
   for (const kind of KINDS)

@@ -16,10 +16,11 @@ type Application = {
 }
 
 export interface SavedBucket {
-  /** Runs the workload until `untilMs`. */
+  /** Randomly puts, overwrites and deletes objects in the bucket until `untilMs`. */
   use(untilMs: number): Promise<void>
   /**
-   * Checks a restored bucket for every object that existed from the backup's pin (`heldMs`) to its start (`beganMs`).
+   * Checks that a restored bucket has every object that existed throughout, from when the backup pinned objects
+   * (`heldMs`) to its start (`beganMs`).
    */
   compare(bucket: string, heldMs: number, beganMs: number): Promise<readonly string[]>
   /** Number of puts and deletes. */
@@ -38,7 +39,7 @@ export function savedBucket(name: string, { simulation, cluster, signer, draw }:
   const stays = new Map<string, ObjectLifetime[]>()
   let changes = 0
 
-  /** Retries across servers until one responds. */
+  /** Sends an S3 request, retrying across servers until one responds. */
   const surely = async (who: string, id: string, request: SimS3Request): Promise<SimS3Response> => {
     const { world } = simulation.process(who)
     const fields = { ...request.fields, 'amz-sdk-invocation-id': id }

@@ -8,9 +8,9 @@ import type { World } from '../../platform/world/index.ts'
 import type { Simulation } from '../sim/simulation.ts'
 
 export type CallerLife = {
-  /** When the caller is killed. */
+  /** The simulated time at which the process using the backup target is killed. */
   readonly killedMs: number
-  /** The interval in which the caller is paused. */
+  /** The simulated time interval in which the process using the backup target is paused. */
   readonly pausedMs: readonly [from: number, to: number]
 }
 
@@ -18,7 +18,7 @@ export const WELL: CallerLife = { killedMs: Number.POSITIVE_INFINITY, pausedMs: 
 
 const NEVER = new Promise<never>(() => {})
 
-/** Resolves when the caller may proceed: after its pause, and never once it is killed. */
+/** Resolves when a backup command's process may proceed: after its pause, and never once it is killed. */
 export async function untilRunnable(
   simulation: Simulation,
   { killedMs, pausedMs: [from, to] }: CallerLife,

@@ -74,7 +74,10 @@ function machine({ simulation, cluster, store, draw, heldMs }: State, name: stri
   }
 }
 
-/** Backup source for `default`, slowed like a large space so that objects change between the backup's two listings. */
+/**
+ * A backup source for the `default` space, slowed like a large space so that objects change between the backup's two
+ * object listings.
+ */
 function slowly({ simulation, draw }: State, kind: string, client: Client): ReadonlyMap<string, SpaceSource> {
   const source: SpaceSource = {
     async least() {
@@ -89,7 +92,10 @@ function slowly({ simulation, draw }: State, kind: string, client: Client): Read
   return new Map([['default', source]])
 }
 
-/** Runs commands of one kind in sequence, each on its own machine so that nothing of a killed one keeps running. */
+/**
+ * Repeatedly runs a backup or prune command, each time on a new machine so that nothing of a killed command keeps
+ * running.
+ */
 async function repeat(state: State, kind: 'one' | 'two' | 'forget'): Promise<void> {
   const { simulation, draw, tally } = state
   for (let run = 0; simulation.nowMs < DURATION_MS; run++) {
@@ -136,7 +142,7 @@ async function checkRestore(state: State, snapshot: string, name: string): Promi
     if (!(error instanceof SkeinError)) throw error
     found.push(`${error.code}: ${error.message}`)
   }
-  // The snapshot may have been pruned meanwhile.
+  // Report restore problems only if the backup snapshot is still listed: it may have been pruned meanwhile.
   if ((await listSnapshots(context)).includes(snapshot)) {
     tally.restored++
     problems.push(...found.map((problem) => `restored: ${snapshot}: ${problem}`))

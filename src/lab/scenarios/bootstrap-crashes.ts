@@ -10,7 +10,7 @@ import { type RunSettings, runKv } from './kv.ts'
 
 const SHAPE = { servers: 3, clients: 2, durationMs: 3_500 } as const
 const CRASHES = 8
-/** Time window of the crashes; half of them fall in its first quarter. */
+/** Crashes are injected within this time from the start of the run; half of them fall in its first quarter. */
 const YOUNG_MS = 1_500
 const MAX_DOWNTIME_MS = 100
 const REPLACED_AFTER_MS = 700
@@ -26,7 +26,7 @@ export const BOOTSTRAP_CRASHES: Scenario = {
     const draws = drawsOf(seed, 'young', 'plan')
     const crashes = Array.from({ length: CRASHES }, (_, i): Fault => {
       const item = i * ITEMS
-      // Sub-millisecond precision, because bootstrap state is persisted within milliseconds.
+      // Crash times have sub-millisecond precision, because bootstrap state is persisted within milliseconds.
       const atMs = Number((draws.fraction(item) ** 2 * YOUNG_MS).toFixed(3))
       const params = {
         targets: [draws.integer(item + 1, workload.servers)],
@@ -51,7 +51,7 @@ export const BOOTSTRAP_CRASHES: Scenario = {
 
 function settingsOf(seed: Seed): RunSettings {
   const draws = drawsOf(seed, 'character', 'young')
-  // With rare checkpoints, the database cannot reveal that the WAL lost its tail.
+  // With rare checkpoints, the storage engine lags so far behind that it cannot reveal that the WAL lost its tail.
   const isSeldom = draws.integer(1, 2) === 1
   return {
     electionTimeoutMs: 150,
@@ -59,7 +59,7 @@ function settingsOf(seed: Seed): RunSettings {
     longestPadding: 0,
     mendedMs: 500,
     tuning: {
-      // With no retained log entries, a server cannot recover without its database.
+      // With no retained Raft log entries, a server cannot recover from losing its storage engine's files.
       keepEntries: draws.integer(0, 2) * 64,
       checkpointBytes: isSeldom ? 65_536 : 2_048,
       checkpointDelayMs: isSeldom ? 2_000 : 50,

@@ -12,7 +12,7 @@ import { drawCase, type Scenario } from '../scenario.ts'
 const TTL_SECONDS = 2
 const SHAPE = { servers: 3, clients: 4, durationMs: 8_000 } as const
 const AFTER_HEAL_MS = 1_000
-/** A client that waits longer than this is killed while waiting. */
+/** A client that waits longer than this for a lock, leadership or job is killed while waiting. */
 const MAX_WAIT_MS = 3_000
 const MAX_CRASH_DELAY_MS = 40
 /** Time limit, after healing, to acquire each resource that dead clients held. */
@@ -20,7 +20,7 @@ const SETTLE_MS = 20_000
 
 type State = { readonly stage: Stage; readonly held: Hold[]; readonly pushed: Set<string>; deaths: number }
 
-/** Acquires a resource, passes its fencing token to `hold`, and calls one of its methods. */
+/** Acquires a lock, leadership or job, passes its fencing token to `hold`, and calls one of its methods. */
 type Action = (client: Client, id: string, hold: (token: number) => void) => Promise<unknown>
 
 const options = { ttlSeconds: TTL_SECONDS, timeoutMs: MAX_WAIT_MS } as const

@@ -19,21 +19,21 @@ const TIMES = 3
 /** Time limit for a restarted server to accept writes. */
 const SERVES_MS = 10_000
 const POLL_MS = 50
-/** Maximum delay before a rollback, so that peers have received some of the writes. */
+/** Maximum random delay between writing and rolling the disk back, so that peers have received some of the writes. */
 const MAX_UPTIME_MS = 400
 const ITEMS = 8
 
 export type RollbackResult = {
   readonly problems: readonly string[]
-  /** Number of rollbacks performed. */
+  /** Number of times the server's disk was rolled back to the image. */
   readonly setBack: number
 }
 
-/** `strong` names a strong space that may have a replica on the server. */
+/** Runs the disk rollback check. `strong` names a strong space that may have a replica on the rolled-back server. */
 export async function checkDiskRollbacks(cuts: PartitionContext, strong: string): Promise<RollbackResult> {
   const { stage, client } = cuts
   const draws = drawsOf(stage.seed, 'images', 'all')
-  // There may be no leader yet right after a partition.
+  // Wait for the cluster to settle: there may be no leader yet right after a partition.
   const problems = [...(await awaitNoMoves(cuts))]
   const server = problems.length === 0 ? await chooseServer(cuts, draws) : undefined
   if (server === undefined) return { problems, setBack: 0 }
@@ -54,7 +54,8 @@ export async function checkDiskRollbacks(cuts: PartitionContext, strong: string)
     const item = setBack * ITEMS
     problems.push(...(await use(cuts, server, `image-${setBack}`, (one) => draws.fraction(item + one))))
     await stage.simulation.sleep(draws.fraction(item + ITEMS - 1) * MAX_UPTIME_MS)
-    // Try twice: the first call after a crash may hit a broken connection.
+    // Stop if the Raft state changed since the disk image. Ask twice: the first call after a crash may hit a broken
+    // connection.
     if ((await raftState()) !== before && (await raftState()) !== before) break
     server.crash({ keepWrites: false, silent: draws.fraction(item + ITEMS - 2) < 0.5 })
     restore()

@@ -11,7 +11,7 @@ export type Value = {
   readonly space: string
   readonly type: 'register' | 'counter' | 'set'
   readonly name: string
-  /** The enclosing map, if any. */
+  /** The name of the CRDT map that contains this value, if any. */
   readonly map?: string
   /** The set element to add, remove or test. */
   readonly element?: string
@@ -29,9 +29,12 @@ export type Route = {
 export type Shown = readonly string[] | number
 
 export interface Ledger {
-  /** Performs and records a write. Client errors are rethrown. */
+  /** Performs a CRDT write and records it in the history. Client errors are rethrown. */
   write(line: Route, value: Value, effect: Effect): Promise<void>
-  /** With `isFresh`, the read must reflect every write acknowledged before it. */
+  /**
+   * Reads a CRDT value and records it in the history. With `isFresh`, the read must reflect every write acknowledged
+   * before it.
+   */
   read(line: Route, value: Value, isFresh?: boolean): Promise<Shown>
   /** Reads every CRDT entry ever written to the space from one server, keyed by entry name. */
   readAll(line: Route, space: string): Promise<ReadonlyMap<string, Shown>>
@@ -62,7 +65,7 @@ export function createLedger({ simulation, cluster }: Pick<Stage, 'simulation' |
   const reads: Saw[] = []
   const values = new Map<string, Value>()
   let order = 0
-  /** Value of `losses` when a space's replicas last converged. */
+  /** The count of disk losses and departed servers at the time a space's replicas last converged. */
   let lostBefore = 0
 
   const spaceAt = ({ process, server }: Route, space: string): AvailableSpace => {

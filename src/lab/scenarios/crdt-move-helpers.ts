@@ -65,7 +65,9 @@ export function slow({ stage: { simulation }, servers }: Trial, server: SimServe
 
 const knownIn = (space: string, element: string): Value => ({ space, type: 'set', name: 'known', element })
 
-/** Writes the elements that new replicas must serve, and waits for convergence. Returns the problems found. */
+/**
+ * Writes the set elements that new replicas must later serve, and waits for convergence. Returns the problems found.
+ */
 export async function writeKnown(trial: Trial, server: SimServer): Promise<readonly string[]> {
   for (const element of KNOWN)
     await trial.ledger.write({ process: 'known', server }, knownIn(trial.space, element), {
@@ -96,8 +98,8 @@ export function writeContinuously(
 }
 
 /**
- * Reads the `KNOWN` elements from a new replica as soon as it serves, until the returned function is called. The ledger
- * checks the results.
+ * Reads the pre-written set elements from a new replica as soon as it serves, until the returned function is called.
+ * The reads are recorded for the checker.
  */
 export function readContinuously(
   { stage: { simulation }, ledger, space }: Trial,

@@ -8,9 +8,11 @@ import type { OperationContext } from './scenario-template.ts'
 const ERA = 12
 /** Fraction of calls sent to the client's local server. */
 const AT_HOME = 0.6
-/** Draws below 0.3 or 0.4 are reads; those below this threshold allow no staleness. */
+/**
+ * Threshold on the random draw that selects an operation: below it, the operation is a read that allows no staleness.
+ */
 const FRESH = 0.1
-/** Removals pick among this many most recently added elements. */
+/** A set removal picks one of this many most recently added elements. */
 const LATEST = 16
 const FEW = ['a', 'b', 'c'] as const
 
@@ -89,7 +91,7 @@ const onFewElements: Act = async ({ line, space, era, fraction, integer }, ledge
   return ledger.write(line, value, drawn < 0.7 ? { type: 'put', value: PRESENT } : { type: 'remove' })
 }
 
-/** This counter is never deleted, so every increment must survive. */
+/** Reads or adds to a CRDT counter that is never deleted, so every increment must survive. */
 const onCounter: Act = async ({ line, space, fraction, integer }, ledger) => {
   const value = { space, type: 'counter', name: 'visits' } as const
   if (fraction(4) < 0.3) return ledger.read(line, value, fraction(4) < FRESH)

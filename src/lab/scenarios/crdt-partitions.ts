@@ -40,11 +40,14 @@ export type PartitionContext = {
   readonly spaces: readonly string[]
   /** A client with all servers as endpoints. */
   readonly client: Client
-  /** True if replicas on partitioned servers are re-created elsewhere. */
+  /** True if the cluster re-creates a partitioned server's replicas on other servers. */
   readonly doMove: boolean
 }
 
-/** Runs the partition rounds and returns the problems found. */
+/**
+ * Partitions the cluster several times, writes on each side, and checks convergence after healing. Returns the problems
+ * found.
+ */
 export async function checkPartitions(cuts: PartitionContext): Promise<readonly string[]> {
   const { stage, spaces } = cuts
   const problems = [...(await awaitNoMoves(cuts)), ...(await awaitConvergence(cuts, 'the end of all faults'))]
@@ -77,7 +80,7 @@ export async function awaitNoMoves({ stage: { simulation }, client }: PartitionC
   const endMs = simulation.nowMs + LEADER_MS
   for (;;) {
     try {
-      // Every server applies this write, which shows the observers its current replicas.
+      // Every server applies this write, which lets the lab's observers see each server's current replicas.
       await client.put('all', 'mended')
       return await awaitStablePlacement(client, async (ms) => simulation.sleep(ms))
     } catch (error) {
@@ -88,7 +91,7 @@ export async function awaitNoMoves({ stage: { simulation }, client }: PartitionC
   }
 }
 
-/** Assigns each server to one of at least two sides. */
+/** Randomly assigns each server to one of at least two sides of a network partition. */
 function drawSides(servers: readonly SimServer[], draws: Draws): readonly number[] {
   const count = 2 + draws.integer(0, MAX_SIDES - 1)
   const parts = servers.map((_, place) => draws.integer(1 + place, count))
@@ -144,7 +147,7 @@ async function writeAlone(
       if (!(error instanceof SkeinError)) throw error
       // Retry: the forwarding connection may predate the target server's power loss.
       if (!hasReplica && simulation.nowMs < endMs) return must(call)
-      // The server's replica may have been scheduled for removal meanwhile.
+      // A failed write is no violation if the server's replica was meanwhile scheduled for removal.
       if (hasReplica && ledger.replicaAt(server, space) === undefined) return
       const what = hasReplica ? `has a copy of ${space}` : `reaches a copy of ${space}`
       problems.push(`writable: ${server.name} ${what} and does not take a write: ${error.code}: ${error.message}`)

@@ -21,16 +21,16 @@ import {
 } from './crdt-move-helpers.ts'
 import type { SimServer } from '../cluster.ts'
 
-/** Duration of the partition between replicas. */
+/** How long the new replica's server stays partitioned from the existing replicas. */
 const APART_MS = 1_200
 /** Time for servers to detect unreachable peers. */
 const FAILURE_DETECTION_MS = 4_500
 /** Number of replicas added at once. */
 const NEW_REPLICAS = 2
-/** More data than fits in one anti-entropy message. */
+/** Filler values that total more data than fits in one anti-entropy message. */
 const BALLAST = { count: 40, bytes: 40_000 } as const
 
-/** Runs the scripted moves and returns the problems found. */
+/** Runs the scripted replica moves (move one, shrink to one, add several) and returns the problems found. */
 export async function checkReplicaMoves(cuts: PartitionContext): Promise<readonly string[]> {
   const [space = ''] = cuts.spaces
   const ballast = cuts.client.space(space, { kind: 'available' })
@@ -56,7 +56,7 @@ async function moveOne(trial: Trial): Promise<readonly string[]> {
   const from = having[draws.integer(0, having.length)]
   const to = servers.find((server) => !having.includes(server) && server !== cluster.leader())
   const [old, member] = [from?.running?.memberId, to?.running?.memberId]
-  // Some clusters are too small for a move.
+  // Skip the check if the cluster is too small to move a replica.
   if (from === undefined || to === undefined || old === undefined || member === undefined || having.length < 2)
     return []
   const problems = await writeKnown(trial, from)

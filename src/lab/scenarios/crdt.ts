@@ -97,9 +97,9 @@ const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
 const drawn = scenarioFrom(TEMPLATE)
 
 const FIRST_MS = 3_000
-/** A year's downtime is mostly one clock leap; the other servers keep writing for up to this long. */
+/** A year's downtime is simulated mostly by one clock jump; the other servers keep writing for up to this long. */
 const LONGEST_YEAR_MS = 3_000
-/** Fraction of seeds with a year's downtime, and with a wall clock a year ahead. */
+/** Fractions of seeds in which a server is down for a year, and in which a server's wall clock is a year ahead. */
 const WITH_YEAR = 0.25
 const WITH_FUTURE = 0.25
 /** Minimum and maximum one-way Earth-Mars latency. */
@@ -118,7 +118,8 @@ function drawLongFaults({ seed, workload: { servers, durationMs } }: Case): Faul
   if (draws.fraction(2) < WITH_YEAR) {
     const [away, fromMs] = [draws.integer(3, servers), atMs(4)]
     const everybody = Array.from({ length: servers }, (_, place) => place)
-    // A powered-off machine's clock may stop.
+    // In half of the runs the crashed server's clock skips the one-year jump, since a powered-off machine's clock may
+    // stop.
     const targets = draws.fraction(8) < 0.5 ? everybody : everybody.filter((place) => place !== away)
     const untilMs = fromMs + 1_000 + Math.round(draws.fraction(9) * LONGEST_YEAR_MS)
     faults.push(

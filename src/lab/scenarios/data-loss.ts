@@ -13,7 +13,7 @@ import type { Case, Loss, Scenario, ScenarioRun } from '../scenario.ts'
 
 const SHAPE = { servers: 3, clients: 4, durationMs: 5_000 } as const
 const EVERYBODY: readonly number[] = [0, 1, 2, 3, 4, 5, 6]
-/** At least one of these checkers, which see only the client history, must detect the loss. */
+/** At least one of these checkers, which see only the client history, must detect the injected data loss. */
 const SEEN_BY: readonly string[] = ['linearizable', 'revisions']
 const NOTICED: ReadonlySet<string> = new Set(['flipped-bits', 'misdirected-writes'])
 const FIRST_FAULT_MS = 1_500
@@ -59,7 +59,8 @@ function broken(name: string, summary: string, planOf: (fromMs: number, untilMs:
     draw(seed, changes) {
       const { workload } = KV.draw(seed, { ...SHAPE, ...changes })
       const draws = drawsOf(seed, name, 'plan')
-      // Leave time for acknowledged writes between the two; the first election may take two seconds.
+      // Leave time for acknowledged writes between the fault's start and the data loss; the first election may take two
+      // seconds.
       const fromMs = Math.round(2_000 + draws.fraction(0) * 500)
       const untilMs = Math.round(workload.durationMs - 500 - draws.fraction(1) * 500)
       return { seed, plan: planOf(fromMs, untilMs), workload }

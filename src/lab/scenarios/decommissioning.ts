@@ -22,7 +22,7 @@ const CHANGES_MS = [150, 900] as const
 const REPLACE_AFTER_MS = 1_000
 const SHARDED = 'users'
 const SPLIT_KEYS: readonly string[] = ['h/', 'q/']
-/** The permanent spaces and their replication factors. */
+/** The spaces that exist throughout the run, and their replication factors. */
 const STAYING: ReadonlyMap<string, number> = new Map([
   ['pair', 2],
   ['three', 3],

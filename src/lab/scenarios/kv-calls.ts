@@ -5,12 +5,12 @@ import { COMPARE_RESULT, COMPARE_TARGET, PUT_DEFAULTS } from '../../protocol/etc
 import type { Draws } from '../sim/keyed-random.ts'
 import type { Answer, Call, HistoryRecorder } from '../checkers/index.ts'
 
-/** Pads a value with dots; their number derives from the value. */
+/** Pads a value with dots to vary its size. The number of dots is derived from the value's checksum. */
 function padded(value: string, longestPadding: number): string {
   return value + '.'.repeat(crc32(utf8(value)) % (longestPadding + 1))
 }
 
-/** Strips the padding. Corrupt text is returned unchanged, so that the checker rejects it. */
+/** Strips a stored value's padding. A corrupt value is returned unchanged, so that the checker rejects it. */
 function unpadded(stored: string, longestPadding: number): string {
   const value = stored.replace(/\.+$/, '')
   return padded(value, longestPadding) === stored ? value : stored

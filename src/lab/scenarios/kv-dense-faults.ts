@@ -12,7 +12,7 @@ import { maybeUseLeaseReads } from './lease-read-cases.ts'
 
 const SHAPE = { clients: 3, durationMs: 3_000 } as const
 const SIZES = [3, 3, 5, 3, 4] as const
-/** By then the cluster has a leader. */
+/** The earliest time for a fault, by which the cluster has elected a leader. */
 const FIRST_FAULT_MS = 500
 const GAPS_MS = [50, 180] as const
 /**

@@ -23,11 +23,16 @@ import type { SimServer } from '../cluster.ts'
 import type { ServerOptions } from '../../cluster/member/index.ts'
 import { maybeUseLeaseReads } from './lease-read-cases.ts'
 
-/** Small bounds, so that a short run compacts its log, rotates segments and sends snapshots. */
+/**
+ * Small checkpoint and WAL segment limits, so that a short run compacts its log, rotates segments and sends snapshots.
+ */
 const SMALL = { checkpointBytes: 8_192, checkpointDelayMs: 300, segmentBytes: 65_536 } as const
 const ELECTION_TIMEOUTS_MS = [1000, 300, 150] as const
 const KEPT_ENTRIES = [64, 8] as const
-/** With 800 ms the server times out before its client does, and must report the outcome correctly. */
+/**
+ * Server-side request timeouts to draw from. With 800 ms the server times out before its client does, and must report
+ * the outcome correctly.
+ */
 const REQUEST_TIMEOUTS_MS = [7_000, 800] as const
 /** Maximum value padding in bytes. Large values make multi-sector writes that a crash can tear. */
 const MAX_PADDINGS = [0, 6_000] as const
@@ -83,7 +88,10 @@ function oneOf(sizes: readonly number[], seed: number): number {
   return sizes[seed % sizes.length] as number
 }
 
-/** `atEnd` is an optional final check on the healed servers, which returns its problems. */
+/**
+ * Builds the key-value scenario's run function. `atEnd` is an optional final check on the healed servers, which returns
+ * its problems.
+ */
 export function runKv(
   settingsOf: (seed: Seed) => RunSettings = drawRunSettings,
   atEnd?: (stage: Stage, members: readonly SimServer[]) => Promise<readonly string[]>,
@@ -197,7 +205,7 @@ async function work(table: ClientContext, endpoints: readonly string[], name: st
   client.close()
 }
 
-/** Creates the space, retrying through early faults. */
+/** Creates the space under test, retrying until it exists, since early faults may fail the call. */
 async function found(stage: Stage, space: string): Promise<void> {
   const { simulation, cluster } = stage
   const client = connectClient(simulation.process('founder').world, { endpoints: cluster.endpoints })
@@ -212,7 +220,7 @@ async function found(stage: Stage, space: string): Promise<void> {
   client.close()
 }
 
-/** Writes the large filler keys, then overwrites one periodically. */
+/** Writes the large filler keys that inflate checkpoints and snapshots, then keeps overwriting random ones. */
 async function load(stage: Stage, count: number): Promise<void> {
   const { seed, simulation, cluster } = stage
   const draws = drawsOf(seed, 'ballast', 'keys')
@@ -253,13 +261,13 @@ async function readFrom(table: ClientContext, server: SimServer): Promise<void> 
   client.close()
 }
 
-/** Settings that vary per seed. */
+/** Server and workload settings of the key-value scenario that vary per seed. */
 export type RunSettings = {
   readonly electionTimeoutMs: number
   readonly requestTimeoutMs: number
   /** Maximum padding per value, in bytes. */
   readonly longestPadding: number
-  /** Number of large filler keys. */
+  /** Number of large filler keys written to inflate checkpoints and snapshots. */
   readonly ballast?: number
   /** The space under test. Default: `default`. */
   readonly space?: string
@@ -314,8 +322,8 @@ async function settle(table: ClientContext, servers: readonly SimServer[]): Prom
         )
         .join('\n')
       const revision = range.header?.revision ?? 0
-      // The hash covers all versions since the last compaction, which may advance between calls, so record its
-      // revision.
+      // The key-value hash covers all versions since the last compaction, which may advance between calls, so record
+      // the compact revision too.
       const { hash, compactRevision } = await keys.maintenance.hashKv(server.address, revision)
       replicas.push({ name: server.name, revision, contents, hash, compactRevision })
       for (const { memberId, alarm } of await client.maintenance.alarms())

@@ -32,7 +32,7 @@ export const LEADER: Scenario = {
   name: 'leader',
   summary:
     'nobody writes: a leader that is cut off steps down, a server that comes back deposes nobody, and reads go on',
-  // With two servers, neither has a quorum alone.
+  // At least three servers: with two, partitioning one away leaves no quorum.
   leastServers: 3,
   draw(seed, changes) {
     const servers = SIZES[drawsOf(seed, 'leader', 'stages').integer(0, SIZES.length)] as number

@@ -8,7 +8,7 @@ import { drawsOf } from '../sim/keyed-random.ts'
 
 /** Every seventh seed uses lease reads; the rest cover ReadIndex reads. */
 const EVERY = 7
-/** Clock rates. The fastest is 22% above the slowest; `LIMITS.raft.maxDriftPpm` allows 25%. */
+/** Clock drift rates to draw from. The fastest is 22% above the slowest; `LIMITS.raft.maxDriftPpm` allows 25%. */
 const RATES = [0.9, 1, 1.1] as const
 
 export function maybeUseLeaseReads(drawn: Case): Case {
@@ -27,7 +27,10 @@ function drifts({ seed, workload }: Case): FaultPlan {
   })
 }
 
-/** Removes clock leaps and freezes. Faults that combine one with a partition keep only the partition. */
+/**
+ * Removes clock jumps and freezes from a fault plan, as they would break leader leases. Faults that combine one with a
+ * partition keep only the partition.
+ */
 function withinLimit(plan: FaultPlan): FaultPlan {
   return plan.flatMap((fault): readonly Fault[] => {
     if (fault.kind === 'clock-leap' || fault.kind === 'clock-freeze') return []
