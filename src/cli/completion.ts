@@ -1,5 +1,6 @@
 /**
- * `skein completion SHELL` prints a script that completes commands and options. It is made from the table of commands.
+ * `skein completion SHELL` prints a script that completes commands and options, generated from the table in
+ * `commands.ts`.
  */
 import { FAILURES } from '../platform/base/index.ts'
 import { ALARM_FORMS } from './cluster/alarm.ts'
@@ -24,7 +25,7 @@ export function completion(commands: readonly Command[], parsed: Parsed, output:
 
 type CompletedCommand = Pick<Command, 'name' | 'summary' | 'options' | 'subcommands'>
 
-/** `help` is not in the table of commands, because it has no options. */
+/** `skein help` is added by hand: the dispatcher handles it, so it is not in the command table. */
 const HELP: CompletedCommand = { name: 'help', summary: 'show all commands, or the options of one', options: {} }
 
 export function scriptFor(shell: Shell, commands: readonly CompletedCommand[]): string {
@@ -67,7 +68,6 @@ function wordsOf(command: CompletedCommand, commands: readonly CompletedCommand[
   }
 }
 
-/** Returns whether the arguments of a command are files or directories. */
 function takesPath(command: CompletedCommand): boolean {
   return command.name === 'keygen' || command.name === 'doctor'
 }

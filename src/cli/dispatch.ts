@@ -17,7 +17,7 @@ export async function runCommandLine(
   args: readonly string[],
   outputFor: (json: boolean) => Output = createOutput,
 ): Promise<number> {
-  // `--json` is looked for first, because an error about the other options must have its format too.
+  // Detect `--json` before parsing the options, so that a parse error is printed as JSON too.
   const end = args.indexOf('--')
   const output = outputFor((end === -1 ? args : args.slice(0, end)).includes('--json'))
   try {
@@ -36,7 +36,7 @@ export async function runCommandLine(
 async function run(args: readonly string[], output: Output): Promise<number> {
   const [name = 'help', ...rest] = args
   if (name === '--version' || name === '-v' || name === '-V') return run(['version', ...rest], output)
-  // Node.js decodes invalid UTF-8 in arguments to U+FFFD, so the original bytes are lost.
+  // Reject arguments with U+FFFD: Node.js substitutes it for invalid UTF-8, so the original bytes are lost.
   if (args.some((word) => word.includes('\uFFFD')))
     usage('an argument is not valid UTF-8: give a key as hex digits with --hex, and a value on standard input')
   if (name === 'help' || name === '--help' || name === '-h') {
@@ -64,7 +64,7 @@ async function run(args: readonly string[], output: Output): Promise<number> {
 const foreign = (words: readonly string[]): readonly string[] =>
   words.some((word) => /^--?h(?:elp)?$/.test(word)) ? ['--help'] : ['--', ...words.filter((word) => word !== '--json')]
 
-/** `next` is the word after the command, which may name one of its subcommands. */
+/** Looks up a command by name, or its subcommand if `next`, the following argument, names one. */
 async function find(name: string, next?: string): Promise<Omit<Command, 'group'>> {
   const command = COMMANDS.find((one) => one.name === name)
   if (command === undefined) {

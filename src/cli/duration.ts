@@ -2,7 +2,7 @@
 const UNITS_MS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 }
 const HOUR_MS = 3_600_000
 
-/** Reads `1h30m`, or a number of hours without a unit. Returns undefined if it is neither. */
+/** Parses a duration such as `1h30m`, or a bare number of hours, into milliseconds. Undefined if it is malformed. */
 export function durationMs(text: string): number | undefined {
   if (/^\d+$/.test(text)) return Number(text) * HOUR_MS
   if (!/^(\d+(\.\d+)?(ms|h|m|s))+$/.test(text)) return undefined

@@ -10,7 +10,6 @@ import type { Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
 import { requireBucket } from './require-bucket.ts'
 
-/** Maps a member id to its server name. */
 type Names = (id: bigint) => string
 
 export function checkBucket(parsed: Parsed, output: Output): Promise<number> {
@@ -49,7 +48,7 @@ const lacksMetadataQuorum = ({ nameCopies, nameCopiesLeft }: FilesCheck): boolea
 
 const wouldLose = (check: FilesCheck): boolean => check.files.length > 0 || lacksMetadataQuorum(check)
 
-/** Formats the result: a one-sentence summary, then the affected objects. */
+/** Formats the output of `skein bucket check`: a one-sentence summary, then the affected objects. */
 export function describeCheck(check: FilesCheck, without: readonly bigint[], nameOf: Names): readonly string[] {
   if (without.length > 0) {
     const unchecked = check.servers.filter((one) => !one.isAway && one.unchecked > 0 && !without.includes(one.memberId))
@@ -67,7 +66,7 @@ export function describeCheck(check: FilesCheck, without: readonly bigint[], nam
   return [present(check, nameOf), ...check.files.map(lineOf), ...rest(check)]
 }
 
-/** Server names for `--without`: those assumed lost, those with unfinished anti-entropy, and those that are down. */
+/** Server names for `skein bucket check --without`: assumed lost, not yet done verifying their objects, and down. */
 type WhatIfServers = { readonly servers: string; readonly unchecked: string; readonly away: string }
 
 function describeWhatIf(check: FilesCheck, { servers, unchecked, away }: WhatIfServers): string {
@@ -109,7 +108,7 @@ function present(check: FilesCheck, nameOf: Names): string {
   return reasons.length === 0 ? `${whole}:` : `${whole}, and ${listed(reasons)}:`
 }
 
-/** Describes missing replicas that are not being repaired, and the fix. */
+/** Describes missing object replicas that are not being repaired. If full disks are the cause, says how to fix that. */
 function lacking({ servers, missing }: FilesCheck, nameOf: Names): readonly string[] {
   const full = servers.filter(({ isAway, isFull }) => !isAway && isFull)
   const copies = full.reduce((sum, { late }) => sum + late, missing)
@@ -119,7 +118,7 @@ function lacking({ servers, missing }: FilesCheck, nameOf: Names): readonly stri
   return [`${what} because ${describeFullDisks(full.map(({ memberId }) => nameOf(memberId)))}`]
 }
 
-/** Reports that these servers' disks are too full for more objects, and the fix. */
+/** Formats the message that the given servers' disks are too full for more objects, with advice. */
 export const describeFullDisks = (servers: readonly string[]): string =>
   `the ${servers.length === 1 ? 'disk' : 'disks'} of ${listed(servers)} ${
     servers.length === 1 ? 'takes' : 'take'

@@ -13,10 +13,10 @@ import { mediaTypeOf } from './media-types.ts'
 
 const CONCURRENCY = 4
 
-/** `place` is `BUCKET/PREFIX`. */
+/** The upload's destination. `place` is `BUCKET/PREFIX`. */
 export type Target = Servers & { readonly place: string }
 
-/** `leftOut` counts links and special files, such as sockets. */
+/** The result of uploading a directory. `leftOut` counts skipped symlinks and special files, such as sockets. */
 export type Copied = {
   readonly files: number
   readonly bytes: number
@@ -80,10 +80,10 @@ export async function putFile(
 }
 
 type Destination = { readonly path: string; readonly type: string | undefined; readonly address: string }
-/** An upload error: `passes` if it is transient, and `of` for whether it affects this file or all. */
+/** An upload error. `of` says whether it affects only the file being uploaded, or all files. */
 type SendProblem = { readonly message: string; readonly isTransient: boolean; readonly of: 'file' | 'all' }
 
-/** Returns the number of bytes sent. The file is held open, so deleting it meanwhile is harmless. */
+/** Makes one upload attempt and returns the bytes sent. The file is held open, so deleting it meanwhile is harmless. */
 async function sendOnce(
   file: Pick<FolderFile, 'path'>,
   way: Destination,
@@ -101,7 +101,7 @@ async function sendOnce(
   }
 }
 
-/** Rejects with the system's error if the file cannot be read. */
+/** Sends one PutObject request. Rejects with the file system's error if the local file cannot be read. */
 function send(
   file: FileHandle,
   size: number,
@@ -139,7 +139,7 @@ function send(
       })
       content.on('end', () => {
         if (content.bytesRead === size) return
-        // The file shrank: abort, or the server would wait for the rest of `Content-Length`.
+        // The file shrank during the upload: abort, or the server would wait for the rest of `Content-Length`.
         resolve({ message: 'it became shorter while it was copied', isTransient: true, of: 'file' })
         request.destroy()
       })
@@ -149,7 +149,7 @@ function send(
   })
 }
 
-/** Classifies an error response: 403, 404 and transient 5xx affect all files, anything else only this one. */
+/** Classifies an S3 error response: 403, 404 and transient 5xx abort the whole upload, anything else fails one file. */
 function classifyError(status: number, body: string): SendProblem {
   const [, message = `the server answered ${status}`] = /<Message>([^<]*)/.exec(body) ?? []
   const passes = status >= 500 && status !== 501

@@ -64,13 +64,16 @@ async function whole(answer: IncomingMessage): Promise<Uint8Array> {
   return bytesOf(answer)
 }
 
-/** Lists one folder, or recursively with `isDeep`. Names are printed as `get` and `rm` accept them. */
+/**
+ * `skein bucket ls`: lists one folder, or all below it with `isDeep`. Prints names as `bucket get` and `rm` accept
+ * them.
+ */
 export async function listObjects(servers: Servers, text: string, isDeep: boolean, output: Output): Promise<number> {
   const place = parseObjectPath(text)
   let found = 0
   const show = async (from: ObjectPath): Promise<void> => {
     for await (const { files, folders, next } of pagesOf(servers, from, !isDeep)) {
-      // Accept a folder name without its trailing slash.
+      // If the prefix matches exactly one folder, list that folder: its name may be given without the trailing slash.
       const inner = `${from.key}/`
       const isFolder = from.key !== '' && files.length === 0 && folders.length === 1 && folders[0] === inner
       if (found === 0 && isFolder && next === undefined) return show({ bucket: place.bucket, key: inner })
@@ -98,7 +101,7 @@ const lineOf = (date: string, size: string, name: string): string =>
 const dateOf = (ms: number): string => new Date(ms).toISOString().replace(/\.\d+Z$/, 'Z')
 const seeAll = ({ bucket }: ObjectPath): string => `See what is there: ${commandName()} bucket ls ${inOneLine(bucket)}`
 
-/** The object does not exist. This has its own exit code, for scripts. */
+/** Thrown for a missing S3 object, which has its own exit code so that scripts can detect it. */
 class ObjectNotFound extends SkeinError {}
 
 /** Maps a missing object to `EXIT.notFound`, as `skein get` does for a missing key. */
@@ -145,7 +148,7 @@ async function saveFile(servers: Servers, text: string, to: string, output: Outp
   }
 }
 
-/** Resolves the download path. If the user gave none, an existing file is never overwritten. */
+/** Chooses the local path of a download. If the user named no path, an existing file is never overwritten. */
 async function pathFor(to: string, name: string): Promise<string> {
   const found = await stat(to === '' ? name : to).catch(() => undefined)
   if (to !== '') return found?.isDirectory() === true ? join(to, name) : to

@@ -10,7 +10,10 @@ import { sinceOf } from '../since.ts'
 
 const utcDay = (ms: number): string => new Date(ms).toISOString().slice(0, 10)
 
-/** `word` is a retention such as `30d`, or `off`. If it is empty, prints the current setting. */
+/**
+ * Sets how long a bucket keeps noncurrent versions. `word` is such as `30d`, or `off`; empty prints the current
+ * setting.
+ */
 export async function changeVersions(client: Client, bucket: string, word: string, output: Output): Promise<void> {
   const [, days] = /^(\d{1,5})d$/.exec(word) ?? []
   if (word !== '' && word !== 'off' && days === undefined)

@@ -73,7 +73,8 @@ export function bucket(parsed: Parsed, output: Output): Promise<number> {
   const [form, name, place = '', right = ''] = formOf('bucket', BUCKET_FORMS, parsed)
   const isDeep = parsed.flag('recursive')
   if (isDeep && form !== 'ls' && form !== 'rm') usage('--recursive can only be used with skein bucket ls and rm')
-  // An ignored --dry-run or --since would make `rm` delete what the operator meant to keep.
+  // Reject the options of `undelete` elsewhere: `bucket rm` would ignore --dry-run or --since and really delete
+  // objects.
   const misplaced = ['dry-run', 'expired', 'since'].find((one) => parsed.flag(one) || parsed.text(one) !== undefined)
   if (misplaced !== undefined && !['undelete', 'list', 'ls', 'users'].includes(form))
     usage(`--${misplaced} can only be used with skein bucket undelete`)
@@ -110,7 +111,7 @@ export function bucket(parsed: Parsed, output: Output): Promise<number> {
   })
 }
 
-/** Unlocks a bucket whose restore was interrupted and cannot be repeated. */
+/** `skein bucket open`: allows access to a bucket that an interrupted restore left locked, if it cannot be resumed. */
 async function openRestored(
   name: string,
   { world, endpoints, options }: CommandSession,
@@ -163,7 +164,9 @@ async function copyTo(
   })
 }
 
-/** Summarises the upload, and lists every failure because the user may delete the directory next. */
+/**
+ * Summarises a directory upload. Lists every file that failed, because the user may delete the source directory next.
+ */
 function describeCopy({ files, bytes, leftOut, failed }: Copied, place: string): readonly string[] {
   return [
     `${files === 1 ? '1 file' : `${files} files`} with ${formatSize(bytes)} ${files === 1 ? 'is' : 'are'} in ${place}.`,
@@ -229,7 +232,7 @@ export function accessKey(parsed: Parsed, output: Output): Promise<number> {
 
 const dateOf = (ms: number): string => new Date(ms).toISOString().replace(/\.\d+Z$/, 'Z')
 
-/** Prints the credentials as the environment variables of the AWS CLI and SDKs. */
+/** Formats an access key as the environment variables of the AWS CLI and SDKs, and as an rclone command. */
 function howToUse({ id, secret }: { readonly id: string; readonly secret: string }, urls: readonly string[]): string[] {
   const [url = ''] = urls
   return [

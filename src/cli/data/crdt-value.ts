@@ -1,5 +1,5 @@
 /**
- * Reads and changes values of available spaces: `skein get | put | del` for registers, and `skein value` for all types.
+ * Reads and updates the CRDTs of available spaces: `skein get | put | del` for registers, `skein value` for all types.
  */
 import { strictText, text, toHex, utf8 } from '../../platform/base/index.ts'
 import type {
@@ -37,7 +37,7 @@ export const VALUE_OPTIONS: OptionSpecs = {
   ...WRITTEN_OPTIONS,
 }
 
-/** These options need revisions, ranges or leases, which available spaces do not have. */
+/** Options rejected in available (eventually consistent) spaces, which have no revisions, key ranges or leases. */
 const ONLY_STRONG = {
   flags: ['prefix', 'from-key', 'hex', 'keys-only', 'count-only', 'prev'],
   texts: ['limit', 'rev', 'order', 'sort-by', 'lease'],
@@ -84,13 +84,13 @@ export async function deleteRegister(space: AvailableSpace, parsed: Parsed, outp
   return printWritten(written, parsed, output)
 }
 
-/** If the bytes are not UTF-8, the text has replacement characters, so the exact bytes are added. */
+/** The JSON form of a value: its text, plus its exact bytes in hex if it is not valid UTF-8. */
 const plainBytes = (bytes: Uint8Array): Readonly<Record<string, string>> =>
   strictText(bytes) === undefined ? { value: text(bytes), valueHex: toHex(bytes) } : { value: text(bytes) }
 
 const FORMS = 'counter NAME [add N | delete] | set NAME [add | delete ELEMENT] | register NAME [put VALUE | delete]'
 
-/** `skein value TYPE NAME` prints a value. With a further word, such as `add`, it changes the value. */
+/** `skein value TYPE NAME` prints a counter, set or register. With a verb, such as `add`, it updates that CRDT. */
 export async function value(space: AvailableSpace, parsed: Parsed, output: Output): Promise<number> {
   const [type = '', name = '', verb, word, ...rest] = parsed.positionals
   const map = parsed.text('map')

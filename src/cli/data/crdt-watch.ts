@@ -1,4 +1,7 @@
-/** `skein watch` in an available space prints one line for each changed value, of every type. */
+/**
+ * `skein watch` in an available (eventually consistent) space: prints one line per change of a counter, set or
+ * register.
+ */
 import { strictText, text, toHex, utf8 } from '../../platform/base/index.ts'
 import type { AvailableChange, AvailableSpace } from '../../client/index.ts'
 import { codecs } from '../../client/index.ts'
@@ -44,7 +47,7 @@ export async function watchValues(space: AvailableSpace, parsed: Parsed, output:
   }
 }
 
-/** Returns a line such as `set ann + book`, `counter views = 12` or `register theme deleted`. */
+/** Formats a CRDT change as one line, such as `set ann + book`, `counter views = 12` or `register theme deleted`. */
 function line(change: AvailableChange<Uint8Array>, output: Output): string {
   if (change.type === 'reset') return 'reset: some changes were missed, so all existing values follow'
   const { type, name, map } = change
@@ -56,7 +59,7 @@ function line(change: AvailableChange<Uint8Array>, output: Output): string {
   return values.length === 0 ? `${what} deleted` : `${what} = ${values.join(' | ')}`
 }
 
-/** If the bytes are not UTF-8, the text has replacement characters, so the exact bytes are added as hex digits. */
+/** The JSON form of a CRDT change. Values that are not valid UTF-8 are also given in hex, since their text is lossy. */
 function plain(change: AvailableChange<Uint8Array>): Record<string, unknown> {
   if (change.type === 'set') {
     const { element } = change

@@ -1,4 +1,4 @@
-/** `skein get | put | del | txn`: the key-value calls, through any server. */
+/** `skein get | put | del | txn`: etcd's key-value API on the command line. */
 import { EMPTY, fromHex, strictText, text, toHex, utf8 } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
 import type { KeyValue, ResponseOp, TxnResponse } from '../../protocol/etcd/index.ts'
@@ -15,7 +15,9 @@ import { printable } from '../printable.ts'
 import { parseTxn } from './txn-input.ts'
 
 const HEX_OPTION: OptionSpecs = { hex: flag('KEY and END are hexadecimal, for binary keys') }
-/** For available spaces only: reads in strong spaces are linearizable unless `--serializable` is given. */
+/**
+ * The bounded-staleness option of available spaces. Strong spaces read linearizably unless `--serializable` is given.
+ */
 export const STALE_OPTION: OptionSpecs = {
   'at-most-stale-ms': option(
     'MS',
@@ -132,7 +134,7 @@ export async function del(client: Client, parsed: Parsed, output: Output): Promi
   return EXIT.ok
 }
 
-/** The transaction comes on standard input, in etcdctl's grammar. */
+/** `skein txn`: reads a transaction from standard input, in the format of `etcdctl txn`, and runs it. */
 export async function txn(client: Client, parsed: Parsed, output: Output): Promise<number> {
   if (parsed.positionals.length > 0) usage('skein txn reads the transaction from standard input: see skein help txn')
   const input = await readInputText('a transaction from standard input: see skein help txn')
@@ -163,10 +165,10 @@ export function rangeOf(command: string, parsed: Parsed): { key: Uint8Array; ran
   return { key: bytes, rangeEnd: end === undefined ? EMPTY : keyOf(end, parsed) }
 }
 
-/** Rejects typing errors that would make `del` delete other keys than were meant. */
+/** Rejects typos that would make `skein del` delete the wrong keys. */
 function checkDeletion(parsed: Parsed): void {
   const { positionals, literals } = parsed
-  // `del --from_key a` would delete the range from "--from_key" to "a".
+  // Without this check, the misspelt `skein del --from_key a` would delete the key range from "--from_key" to "a".
   const misspelt = positionals.slice(0, positionals.length - literals).find((word) => /^(?:--|[–—])\p{L}/u.test(word))
   if (positionals.length > 1 && misspelt !== undefined)
     usage(`skein del has no option ${misspelt}; write -- before a KEY or END that looks like one`)
@@ -201,7 +203,7 @@ export function plain(kv: KeyValue): Record<string, unknown> {
     modRevision: kv.modRevision,
     version: kv.version,
     ...(kv.lease !== 0n && { lease: kv.lease }),
-    // If the bytes are not UTF-8, the text above has replacement characters, so the exact bytes are added.
+    // A key or value that is not valid UTF-8 is also given in hex, because its text has replacement characters.
     ...(strictText(kv.value) === undefined && { valueHex: toHex(kv.value) }),
     ...(strictText(kv.key) === undefined && { keyHex: toHex(kv.key) }),
   }
@@ -237,7 +239,7 @@ function showOp(op: ResponseOp, output: Output): string[] {
     kvs.flatMap((kv) => [show(kv.key, output), show(kv.value, output)])
   switch (op.type) {
     case 'range':
-      // Only --count-only counts keys without returning any.
+      // A range response with a count but no keys comes from `--count-only`: print the count.
       return op.range.kvs.length === 0 && op.range.count > 0
         ? ['', String(op.range.count)]
         : ['', ...pairs(op.range.kvs)]

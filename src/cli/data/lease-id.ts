@@ -1,7 +1,7 @@
 /** Parses a lease id on the command line. */
 import { usage } from '../exit.ts'
 
-/** The id is hex digits, with or without 0x. Throws a usage error otherwise. */
+/** A lease id is up to 16 hex digits, with or without 0x. Anything else throws a usage error. */
 export function leaseIdOf(word: string): bigint {
   const [, digits] = /^(?:0x)?([0-9a-f]{1,16})$/i.exec(word) ?? []
   if (digits === undefined) usage(`a lease's id is up to 16 hex digits, not ${JSON.stringify(word)}`)

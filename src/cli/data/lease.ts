@@ -1,4 +1,4 @@
-/** `skein lease grant | revoke | keep-alive | timetolive | list`. Ids are hex, as etcdctl writes and reads them. */
+/** `skein lease grant | revoke | keep-alive | timetolive | list`. Lease ids are hexadecimal, as in etcdctl. */
 import { SkeinError } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
 import { EXIT, usage } from '../exit.ts'
@@ -123,7 +123,7 @@ async function list(client: Client, output: Output): Promise<number> {
   }
   output.print(`found ${ids.length} leases`)
   for (const [id, name] of holders) {
-    // Keep piped output compatible with etcdctl: ids only.
+    // Print lease holders' names only on a terminal: piped output has only lease ids, like etcdctl's.
     output.print(name !== undefined && output.terminal ? `${shown(id)}  ${inOneLine(name)}` : shown(id))
   }
   return EXIT.ok

@@ -31,11 +31,11 @@ const WHY_NOT_RUN: Readonly<Record<string, string>> = {
   EACCES: 'it is not executable for this user',
 }
 
-/** Holds the lock until Ctrl-C, or while a command runs. In that case the exit code is that of the command. */
+/** `skein lock`: holds a lock until Ctrl-C, or while a child command runs, whose exit code it then returns. */
 export async function lock(client: Client, parsed: Parsed, output: Output): Promise<number> {
   const [name, ...command] = parsed.positionals
   if (name === undefined) usage(`usage: ${commandName()} lock NAME [-- COMMAND ARGUMENT…] | lock list [NAME]`)
-  // `lock list -- COMMAND` and `lock -- list` still hold a lock that is called "list".
+  // `skein lock list` lists locks. With `--` (`lock -- list`, `lock list -- COMMAND`), it acquires a lock named "list".
   if (name === 'list' && parsed.literals === 0) return listLocks(client, command, output)
   rejectEmptyName(name, 'lock')
   return holding(
@@ -50,7 +50,9 @@ export async function lock(client: Client, parsed: Parsed, output: Output): Prom
   )
 }
 
-/** Takes part in the election and leads until Ctrl-C, or only prints each leader. */
+/**
+ * `skein elect`: campaigns in an election and stays leader until Ctrl-C. With `--listen`, only prints each new leader.
+ */
 export async function elect(client: Client, parsed: Parsed, output: Output): Promise<number> {
   const [name, proposal, ...rest] = parsed.positionals
   const isListening = parsed.flag('listen')
@@ -70,7 +72,7 @@ export async function elect(client: Client, parsed: Parsed, output: Output): Pro
   )
 }
 
-/** Rejects an empty name, which usually comes from an unset shell variable. */
+/** Rejects an empty lock or election name, which usually comes from an unset shell variable. */
 function rejectEmptyName(name: string, what: string): void {
   if (name === '')
     refuse('invalid-request', `the name of the ${what} is empty`, 'Give it a name that all participants use.')
@@ -138,14 +140,14 @@ async function untilOver(held: Held, signals: StopSignals): Promise<number> {
 }
 
 /**
- * Runs the command while holding the lock, and sends it SIGTERM if the lock is lost. It may still write before it
- * exits, so the protected resource should check the fencing token.
+ * Runs a child process while holding the lock, and sends it SIGTERM if the lock is lost. The child may still write
+ * before it exits, so the protected resource should check the fencing token.
  */
 async function runHolding(held: Held, command: readonly string[], signals: StopSignals): Promise<number> {
   const [program = '', ...words] = command
   const token = String(held.token)
   const own = { SKEIN_LOCK_KEY: held.key, SKEIN_LOCK_TOKEN: token }
-  // Scripts that were written for `etcdctl lock` read these names.
+  // Also set the environment variables of `etcdctl lock`, so that scripts written for it keep working.
   const etcds = { ETCD_LOCK_KEY: held.key, ETCD_LOCK_REV: token }
   const child = spawn(program, words, { stdio: 'inherit', env: { ...process.env, ...own, ...etcds } })
   let isLost = false

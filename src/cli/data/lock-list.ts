@@ -54,6 +54,6 @@ function listed(places: readonly Contender[], say: (place: Contender) => string)
 function whoIs({ by, sinceMs, holder, lease }: Contender): string {
   if (by === undefined) return holder ?? `lease ${BigInt.asUintN(64, lease).toString(16)}`
   const said = by.length > MAX_NAME_LENGTH ? `${by.slice(0, MAX_NAME_LENGTH)}…` : by
-  // An election candidate's value is its proposal, which need not identify the candidate.
+  // In an election, `by` is the candidate's proposed value, which may not identify it: add the lease holder's name.
   return sinceMs === undefined && holder !== undefined ? `${said} from ${holder}` : said
 }

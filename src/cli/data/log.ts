@@ -1,4 +1,6 @@
-/** `skein log`: prints the change history with timestamps and, if authentication is enabled, user names. */
+/**
+ * `skein log`: prints the history of puts and deletes, with timestamps and, if authentication is enabled, user names.
+ */
 import { strictText, toHex } from '../../platform/base/index.ts'
 import type { Client, PastChange } from '../../client/index.ts'
 import { EXIT } from '../exit.ts'

@@ -4,7 +4,10 @@
  */
 import { mimes } from 'mrmime'
 
-/** mrmime omits vendor types, and maps `.ts` to video. The other entries keep what released versions stored. */
+/**
+ * Corrections to the `mrmime` package, which omits vendor types and maps `.ts` to video. The rest match earlier
+ * releases.
+ */
 const OVERRIDES: Readonly<Record<string, string | undefined>> = {
   ts: undefined,
   mts: undefined,
@@ -38,7 +41,7 @@ const OVERRIDES: Readonly<Record<string, string | undefined>> = {
 
 const TYPES: ReadonlyMap<string, string | undefined> = new Map(Object.entries({ ...mimes, ...OVERRIDES }))
 
-/** Looks the extension up case-insensitively. Undefined if it is unknown. */
+/** Returns the MIME type for a file name's extension, ignoring case, or undefined if it is unknown. */
 export function mediaTypeOf(name: string): string | undefined {
   const [, end] = /[^/]\.([^./]+)$/.exec(name) ?? []
   return end === undefined ? undefined : TYPES.get(end.toLowerCase())

@@ -21,7 +21,7 @@ export const QUEUE_OPTIONS: OptionSpecs = {
 }
 
 const LISTED = 20
-/** How long the history is searched for a queue that has no keys. */
+/** How long to search the key history for past jobs, to tell an empty queue from a mistyped name. */
 const HISTORY_MS = 1_000
 const ACTIVE: readonly Column[] = [
   { title: 'AT WORK', leaveOut: 0 },
@@ -88,7 +88,7 @@ export async function queue(client: Client, parsed: Parsed, output: Output): Pro
 }
 
 /**
- * Rejects an unknown queue name. A drained queue may have no keys, so the history is searched too. If that was
+ * Rejects an unknown queue name. An empty queue may have no keys, so the key history is searched too. If the history is
  * compacted, only warns.
  */
 async function checkName(client: Client, name: string, output: Output): Promise<void> {
@@ -117,7 +117,6 @@ async function cancel(jobs: JobQueue<Uint8Array>, id: string, output: Output): P
   return EXIT.ok
 }
 
-/** Prints one line for each queue. */
 async function list(client: Client, output: Output): Promise<number> {
   const rows: { cells: { text: string }[] }[] = []
   for (const name of await client.queues()) {
@@ -134,7 +133,7 @@ async function list(client: Client, output: Output): Promise<number> {
   return EXIT.ok
 }
 
-/** Formats an age in the largest unit that gives at least 2. */
+/** Formats the time since `sinceMs` in the largest unit (s, min, h, days) in which it is at least 2. */
 function ageOf(sinceMs: number): string {
   const seconds = Math.max(0, Math.round((Date.now() - sinceMs) / 1_000))
   if (seconds < 120) return `${seconds} s`

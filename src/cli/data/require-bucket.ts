@@ -3,7 +3,6 @@ import type { Client } from '../../client/index.ts'
 import { refuse } from '../exit.ts'
 import { commandName } from '../command-name.ts'
 
-/** Throws `not-found` if the bucket does not exist. */
 export async function requireBucket(client: Client, name: string): Promise<void> {
   const buckets = await client.buckets.list()
   if (buckets.some((one) => one.name === name)) return

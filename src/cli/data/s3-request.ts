@@ -6,7 +6,7 @@ import { failure, SkeinError, utf8 } from '../../platform/base/index.ts'
 import { percentEncoded, readXml, signedFields, type Signer } from '../../objects/s3/index.ts'
 import type { TlsOptions } from '../../platform/world/index.ts'
 
-/** Enough retries to outlast a leader election. */
+/** Attempts per S3 request: enough to outlast a leader election. */
 export const ATTEMPTS = 10
 export const PAUSE_MS = 500
 /** Socket timeout, because a paused or partitioned server never responds. */
@@ -29,10 +29,11 @@ export type BucketRequest = {
   readonly body?: Uint8Array
 }
 
-/** A transient failure, after which the request is retried. */
 export class TransientError extends Error {}
 
-/** Retries across the servers until `take` has consumed a whole response. `take` may throw `TransientError` to retry. */
+/**
+ * Sends an S3 request, failing over between servers, until `take` has read a whole response without a `TransientError`.
+ */
 export async function requestWithRetry<T>(
   servers: Servers,
   request: () => BucketRequest,
@@ -57,7 +58,7 @@ type SignedRequest = {
   readonly fields: ReadonlyMap<string, string>
 }
 
-/** Opens a signed request to one server. The caller sends the body, and listens for errors. */
+/** Opens a SigV4-signed S3 request to one server. The caller sends the body and listens for errors. */
 export function openRequest(
   { tls, signer, patienceMs = SOCKET_TIMEOUT_MS }: Servers,
   address: string,

@@ -1,6 +1,6 @@
 /**
- * Reads a transaction in the format of etcdctl: the conditions, an empty line, the operations if all conditions are
- * true, an empty line, and the operations if not.
+ * Parses a transaction in the format of `etcdctl txn`: comparisons, an empty line, the success operations, an empty
+ * line, and the failure operations.
  *
  *   value("key") = "text"      mod("key") > "5"      create("key") = "0"      version("key") < "3"      lease("key") = "0"
  *   put key value      get key [end]      del key [end]      each with etcdctl's flags
@@ -13,7 +13,10 @@ import { leaseIdOf } from './lease-id.ts'
 import { parseOperation } from './txn-operation.ts'
 import { QUOTED, unquote } from './txn-tokenizer.ts'
 
-/** etcdctl wants the key and the operand in quotes. Here they may be bare, unless that would hide a sign such as `>=`. */
+/**
+ * Matches a comparison. Unlike in etcdctl, quotes are optional, but `>= 5` is not misread as `>` with the operand `=
+ * 5`.
+ */
 const CONDITION = new RegExp(
   String.raw`^(\w+)\(\s*(${QUOTED}|\x60[^\x60]*\x60|.+?)\)\s*(=|!=|>|<)\s*([^\s=<>].*)$`,
   's',
@@ -73,7 +76,7 @@ function parseCompare(line: string): Compare {
   }
 }
 
-/** Conditions also take Go's raw strings. */
+/** As in etcdctl, a comparison's key and operand may also be Go raw strings, in backquotes. */
 function unquoteOperand(word: string): Uint8Array {
   return /^`[^`]*`$/.test(word) ? utf8(word.slice(1, -1)) : unquote(word)
 }

@@ -83,7 +83,7 @@ function splitLine(source: string): OperationLine {
     const [, name = '', inline] = /^--([^=]*)(?:=(.*))?$/s.exec(text(bytes)) ?? []
     if (word === '--') args.push(...words.splice(0).map(unquote))
     else if (!word.startsWith('--')) {
-      // A quoted flag is ambiguous: a key here, but a flag to etcdctl, which would select other keys.
+      // Reject a quoted flag such as "--prefix": this parser would read it as a key, but etcdctl as a flag.
       if (verb !== 'put' && args.length > 0 && known.includes(name))
         reject(`write the flag ${word} without quotes, or a key after --`)
       args.push(bytes)
@@ -118,7 +118,7 @@ function choice<T>(
     : reject(`--${name} is one of ${Object.keys(choices).join(', ')}`)
 }
 
-/** Rejects leading zeros, which etcdctl (Go) would read as octal. */
+/** Parses a numeric flag's value. Rejects leading zeros, which etcdctl (Go) would read as octal. */
 function wholeNumber({ flags, reject }: OperationLine, name: string): number {
   const given = flags.get(name) ?? '0'
   return /^(?:0|[1-9]\d{0,14})$/.test(given) ? Number(given) : reject(`--${name} takes a whole number`)

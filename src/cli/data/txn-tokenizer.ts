@@ -11,7 +11,10 @@ export const QUOTED: string = String.raw`"(?:[^"\\]|\\.)*"|'[^']*'`
 const WORD = new RegExp(String.raw`${QUOTED}|[^\t\n\f\r ]+`, 'gs')
 const IS_QUOTED = new RegExp(`^(?:${QUOTED})$`, 's')
 
-/** Runs of \u escapes stay together, so that a surrogate pair from JSON gives one character. */
+/**
+ * Matches one escape or run of plain text. Consecutive \u escapes match together, so a surrogate pair decodes
+ * correctly.
+ */
 const PIECE = /(?:\\u[\da-fA-F]{4})+|\\U[\da-fA-F]{8}|\\x[\da-fA-F]{2}|\\[0-3][0-7]{2}|\\.|[^\\]+/gs
 const ESCAPES: Readonly<Record<string, string>> = {
   a: '\u0007',
@@ -26,7 +29,7 @@ const ESCAPES: Readonly<Record<string, string>> = {
   '/': '/',
 }
 
-/** Returns the words with their quotes. */
+/** Splits a line into words. Quoted words keep their quotes. */
 export function wordsOf(line: string): readonly string[] {
   return line.match(WORD) ?? []
 }

@@ -6,7 +6,7 @@ import type { Dirent } from 'node:fs'
 import { readdir } from 'node:fs/promises'
 import { strictText } from '../../platform/base/index.ts'
 
-/** `name` is relative and uses `/` as separator on every platform. */
+/** A file found by the walk. `name` is relative to the root directory, with `/` as separator on every platform. */
 export type FolderFile = { readonly path: Buffer; readonly name: Buffer }
 /** A skipped file or directory: its printable name and the reason. */
 export type Failed = { readonly name: string; readonly reason: string }
@@ -20,7 +20,7 @@ export type Listed = {
 
 const SLASH = Buffer.from('/')
 
-/** Rejects with the system's error if the folder itself cannot be read. */
+/** Lists all regular files under a directory. Rejects with the file system's error only if the root cannot be read. */
 export async function filesBelow(folder: string): Promise<Listed> {
   const files: FolderFile[] = []
   const failed: Failed[] = []
@@ -68,6 +68,6 @@ export function readable(name: Uint8Array): string {
 export function reasonOf(error: unknown): string {
   const { code, message } = error as NodeJS.ErrnoException
   if (code === 'ENOENT') return 'it is not there any more'
-  // Drop the rest of the message, which repeats the path.
+  // Keep Node.js's error message only up to its first comma: the rest repeats the path.
   return `it cannot be read: ${message.split(',', 1)[0]}`
 }

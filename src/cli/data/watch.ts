@@ -43,7 +43,7 @@ export async function watch(client: Client, parsed: Parsed, output: Output): Pro
   void signals.asked.then(() => watched.close())
   onStdoutClosed(() => watched.close())
   try {
-    // An error is ignored here, because the loop below throws it as well.
+    // A failure to establish the watch is ignored here, because iterating over its events throws the same error.
     watched.started
       .then((revision) =>
         output.progress(`skein: watching from revision ${startRevision ?? revision + 1}; Ctrl-C stops it`),

@@ -1,6 +1,6 @@
 /**
- * `skein demo cap`: partitions five servers 2 | 3, and compares a strong with an available space on each side. Each
- * step is verified before it is printed.
+ * `skein demo cap`: partitions five servers into two and three, and compares a linearizable with an eventually
+ * consistent space on each side. Each claim is verified before it is printed.
  */
 import { SkeinError, text } from '../../platform/base/index.ts'
 import type { AvailableSpace, Client } from '../../client/index.ts'
@@ -27,7 +27,7 @@ type DemoServer = {
 }
 type CapServers = readonly [DemoServer, DemoServer, DemoServer, DemoServer, DemoServer]
 
-/** Passes the deployment to `opened`. The caller must close it, even if the demo is interrupted. */
+/** Starts five servers and hands them to `opened`. The caller must stop them, even if the demo is interrupted. */
 export async function runPartitionDemo(
   directory: string,
   connect: Connect,
@@ -97,7 +97,8 @@ async function writeOnBothSides(places: CapServers, { say: tell, show }: Narrato
     await place.carts.set('ann').add(item)
     await place.carts.register('note').put(`ring at ${place.name}`)
     await place.carts.counter('views').add(1)
-    // Give the two sides' writes different timestamps, so that the order of concurrent values is predictable.
+    // Give the writes on the two sides of the partition different timestamps, so that concurrent values sort
+    // predictably.
     await pause(POLL_MS)
   }
   await s3.carts.set('ann').delete('book')

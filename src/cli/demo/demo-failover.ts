@@ -1,4 +1,6 @@
-/** The default `skein demo`: kills three of five servers and restarts them. Each step is verified before printing. */
+/**
+ * The default `skein demo`: kills three of five servers and restarts them. Each claim is verified before it is printed.
+ */
 import { FAILURES, SkeinError, text, utf8 } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
 import { countCaughtUp, fetchStatuses, pause, waitForLeader } from '../cluster/wait-for-leader.ts'
@@ -31,7 +33,7 @@ export async function runFailoverDemo(
   const to = (server: ServerView): Client => connect({ endpoints: [server.address], timeoutMs: LIMIT_MS })
   const server = (i: number): ServerView => servers[i % servers.length] as ServerView
   const quorum = majorityOf(servers.length)
-  /** Every acknowledged write. None of them may ever be missing. */
+  /** The key and value of every acknowledged write, to check at the end that none was lost. */
   const acknowledged = new Map<string, string>()
   const save = async (client: Client, key: Uint8Array, value: string): Promise<number> => {
     const began = performance.now()

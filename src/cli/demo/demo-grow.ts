@@ -1,4 +1,6 @@
-/** `skein demo grow`: adds servers to a cluster, then loses one permanently. Each step is verified before printing. */
+/**
+ * `skein demo grow`: adds servers to a cluster, then kills one for good. Each claim is verified before it is printed.
+ */
 import type { Client, SpaceInfo } from '../../client/index.ts'
 import { pause } from '../cluster/wait-for-leader.ts'
 import type { Connect } from '../client-session.ts'

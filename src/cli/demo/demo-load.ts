@@ -8,7 +8,6 @@ const PREFIX = 'payment/'
 const PAUSE_MS = 10
 
 export interface Load {
-  /** Writes that were acknowledged so far, in all spaces. */
   readonly acknowledged: number
   /** The number of failed writes. They may or may not have taken effect, so the demo does not check them. */
   readonly failed: number
@@ -42,7 +41,7 @@ export function startLoad(client: Client, spaces: readonly string[]): Load {
     }
   }
   const writers = Promise.all(Array.from(written, async ([space, acknowledged]) => write(space, acknowledged)))
-  // An error of the demo itself is reported by `stop`.
+  // Avoid an unhandled rejection: `stop` rethrows any unexpected error of the writers.
   writers.catch(() => undefined)
 
   return {

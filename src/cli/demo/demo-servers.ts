@@ -6,7 +6,7 @@ import { createSupervisor, serverName } from '../../ops/node/supervisor/index.ts
 import type { Output } from '../output.ts'
 import { SCRIPT } from '../up/up.ts'
 
-/** Retries, because another process may take a free port before a server binds it. */
+/** Attempts to start the cluster: another process may take a free port before a server binds it. */
 const MAX_ATTEMPTS = 3
 
 export interface DemoServers {

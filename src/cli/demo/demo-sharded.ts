@@ -1,4 +1,6 @@
-/** `skein demo wide`: fills a sharded space beyond any one server's quota. Each step is verified before printing. */
+/**
+ * `skein demo wide`: fills a sharded space beyond any one server's quota. Each claim is verified before it is printed.
+ */
 import { formatSize } from '../../ops/health/index.ts'
 import { SkeinError } from '../../platform/base/index.ts'
 import type { Client, SpaceInfo, WideSpace } from '../../client/index.ts'
@@ -11,12 +13,11 @@ import type { ServerView } from '../../ops/node/supervisor/index.ts'
 
 /** Each server's `--quota-bytes`. */
 export const QUOTA_BYTES = 4_000_000
-/** The final size of the space, as a multiple of the quota. */
+/** How much data the demo writes, as a multiple of one server's quota. */
 const QUOTAS = 4
 const SERVERS = 6
 const SPLIT_KEYS = Array.from('cegikmoqsuwy', (letter) => `${letter}/`)
 const VALUE_BYTES = 100_000
-/** The number of concurrent writers. */
 const WRITERS = 8
 const LIMIT_MS = 60_000
 const POLL_MS = 100
@@ -74,7 +75,7 @@ export async function runShardedDemo(
   tell(`One scan reads all ${found.size} of them, in the order of their keys, from every shard.`, { found: found.size })
 }
 
-/** Retries during a failover, which takes seconds on a busy machine. */
+/** Retries `act` on retryable errors, to outlast a leader failover, which takes seconds on a busy machine. */
 async function withRetries(act: () => Promise<unknown>): Promise<void> {
   const end = performance.now() + LIMIT_MS
   for (;;) {
@@ -96,7 +97,7 @@ async function fill(users: WideSpace): Promise<ReadonlySet<string>> {
   return new Set(keys)
 }
 
-/** Runs `act` for all keys, `WRITERS` at a time. */
+/** Runs `act` for every key, with at most `WRITERS` calls in flight. */
 async function together(keys: readonly string[], act: (key: string) => Promise<unknown>): Promise<void> {
   const left = [...keys]
   const work = async (): Promise<void> => {

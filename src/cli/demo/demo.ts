@@ -50,7 +50,8 @@ const PARTITION: Demo = {
   servers: 5,
   more: [],
   async run(_servers, connect, narrator, { directory, ends }) {
-    // Imported lazily: only this demo needs the lab's partition proxies, and loading them would slow other commands.
+    // Imported lazily: only this demo needs the test lab's network partition proxies, which would slow other commands'
+    // start.
     const { runPartitionDemo } = await import('./demo-cap.ts')
     await runPartitionDemo(
       join(directory, 'servers'),
@@ -78,7 +79,7 @@ const DEMOS: ReadonlyMap<string, Demo> = new Map([
   ['train', TRAIN],
 ])
 const INTERRUPTED = 130
-/** Maximum line width. */
+/** The maximum line width of the demo's output, in columns. */
 const WIDTH = 80
 
 export async function demo(parsed: Parsed, output: Output): Promise<number> {
@@ -107,8 +108,8 @@ export async function demo(parsed: Parsed, output: Output): Promise<number> {
       output.progress(`skein: stopping (${why})`)
       return stage.isOpen ? EXIT.ok : INTERRUPTED
     })
-    // Ctrl-C also kills the servers, so the demo may fail before this process sees the signal. Stopping the servers
-    // first lets the signal win the race.
+    // Ctrl-C also kills the child servers, so the demo may fail before this process sees SIGINT. Waiting for the
+    // servers to stop gives SIGINT time to arrive, so that the exit counts as an interrupt.
     const failed = finished.catch(async (error: unknown) => {
       await running.servers?.stop()
       throw error

@@ -1,6 +1,6 @@
 /**
- * Serves the page of `skein demo train` and proxies its two phones to the cluster, dropping the traffic of a phone that
- * is offline. Binds to loopback and checks `Host`, against DNS rebinding.
+ * Serves the web page of `skein demo train`, and proxies its two simulated phones to the cluster, dropping an offline
+ * phone's traffic. Binds to loopback and checks `Host`, against DNS rebinding.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { createServer, request as ask } from 'node:http'
@@ -14,19 +14,22 @@ export type PhoneName = 'phone-1' | 'phone-2'
 
 export interface TrainPage {
   readonly url: string
-  /** A phone's sync URL. */
+  /** The URL through which a simulated phone syncs with the cluster. */
   urlOf(phone: PhoneName): string
   setTunnel(phone: PhoneName, isInside: boolean): void
   close(): void
 }
 
 export type TrainPageOptions = {
-  /** The server that gets the requests of both phones. */
+  /** The address of the Skein server to which both simulated phones' requests are proxied. */
   readonly server: string
   readonly token: () => Promise<string>
 }
 
-/** A phone's open responses, which are destroyed when it goes offline. */
+/**
+ * A simulated phone: whether it is offline (in the tunnel), and its open HTTP responses, destroyed when it goes
+ * offline.
+ */
 type Phone = { isInside: boolean; readonly open: Set<ServerResponse> }
 
 export async function openTrainPage({ server, token }: TrainPageOptions): Promise<TrainPage> {
@@ -53,7 +56,8 @@ export async function openTrainPage({ server, token }: TrainPageOptions): Promis
     if (name === undefined) return sendFile(path, response, end)
     const phone = phones[name as PhoneName]
     if (rest === '/tunnel') {
-      // PUT and DELETE need a CORS preflight, which is never granted, so other origins cannot do this.
+      // Other origins cannot take a phone offline or online: PUT and DELETE need a CORS preflight, which is never
+      // granted.
       if (request.method === 'PUT' || request.method === 'DELETE')
         setTunnel(name as PhoneName, request.method === 'PUT')
       return end(200, phone.isInside ? 'inside' : 'outside')

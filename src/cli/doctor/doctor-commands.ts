@@ -1,10 +1,13 @@
-/** Gives the health checks what they need to phrase fixes: the command's name and the endpoints that were probed. */
+/** Lets the health checks of `skein doctor` suggest command lines that address the examined cluster. */
 import type { Commands } from '../../ops/health/index.ts'
 import { howToReach, describeEndpoints, tlsHint } from '../client-session.ts'
 import type { Endpoints } from '../endpoints.ts'
 import { commandLine, commandName } from '../command-name.ts'
 
-/** `connection` has the options that reached the cluster. A local cluster needs only its directory. */
+/**
+ * `connection` holds the connection options to append to each suggested command. A local cluster needs only its
+ * directory.
+ */
 export function commandsFor(endpoints: Endpoints, speaksTls: boolean, connection = ''): Commands {
   return {
     name: commandName(),

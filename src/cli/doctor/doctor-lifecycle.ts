@@ -1,4 +1,6 @@
-/** Finds lifecycle rules, stored by an older version, that do not behave as written. */
+/**
+ * The `skein doctor` check for S3 lifecycle rules that an older Skein version accepted but that do not work as written.
+ */
 import { SkeinError } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
 import type { Finding } from '../../ops/health/index.ts'
@@ -28,7 +30,10 @@ export async function examineLifecycle({ buckets }: Pick<Client, 'buckets'>): Pr
   return findings
 }
 
-/** Ignores API errors: etcd has no buckets, only root may read rules, and other findings cover unreachable groups. */
+/**
+ * Ignores a failed bucket request: etcd has no buckets, only root may read lifecycle rules, and other checks report
+ * outages.
+ */
 function skip(error: unknown): undefined {
   if (error instanceof SkeinError) return undefined
   throw error

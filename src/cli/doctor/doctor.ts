@@ -54,14 +54,14 @@ const SCRAPE_MS = 2_000
 const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS
 const DAY_MS = 24 * HOUR_MS
-/** Only slow writes within this window are reported. */
+/** How far back `skein doctor` looks for slow writes. */
 const RECENT_MS = 15 * MINUTE_MS
 
 export async function doctor(parsed: Parsed, output: Output): Promise<number> {
   const [directory, ...rest] = parsed.positionals
   if (rest.length > 0) usage('skein doctor takes one directory, of a cluster or of a server')
   if (directory !== undefined && !isDirectory(directory)) usage(`there is no directory ${directory}`)
-  // The directory of one server does not say where the others are, so only its log and disk can be examined.
+  // One server's data directory does not list the cluster's endpoints, so only that server's log and disk are examined.
   if (directory !== undefined && readClusterFile(directory) === undefined && parsed.text('endpoints') === undefined) {
     const logs = readLogs(directory)
     if (logs.length === 0) usage('there is nothing to examine: no server to ask, and no server.log in that directory')
@@ -92,7 +92,7 @@ export async function doctor(parsed: Parsed, output: Output): Promise<number> {
   })
 }
 
-/** Fetches the servers' history, and finds trends: slow writes and disk growth. */
+/** Fetches the servers' event history and past metrics, and checks them for slow writes and disk growth. */
 async function examineHistory(
   session: CommandSession,
   { standing: { asked }, scrapes }: LiveState,
@@ -140,7 +140,7 @@ async function liveOf(session: CommandSession, connection: string): Promise<Live
   }
 }
 
-/** Diagnoses a server's log, without the findings that its live metrics supersede. */
+/** Diagnoses a server's log file. Drops findings for which the server's current metrics give newer information. */
 function examineLogOf(log: ServerLog, { standing, scrapes }: LiveState): readonly Finding[] {
   const metrics = scrapes[standing.asked.findIndex(({ name }) => name === log.server)]
   if (metrics === undefined) return examineLog(log)
@@ -152,9 +152,10 @@ async function examineSpacesOf(
   { standing, commands }: LiveState,
 ): Promise<readonly Finding[]> {
   const endpoints = standing.asked.flatMap(({ address, status }) => (status === undefined ? [] : [address]))
-  // With no reachable server, other findings already report the problem.
+  // If no server is reachable, skip the spaces: the cluster check already reports the outage.
   if (endpoints.length === 0) return []
-  // Each space has its own quorum, so examine them even while `default` has no leader.
+  // If the space `default` has no leader, list the spaces with a serializable read: each has its own quorum and may be
+  // up.
   const serializable = standing.leader === undefined
   try {
     const client = connect({ ...options, endpoints })
@@ -165,13 +166,16 @@ async function examineSpacesOf(
       ...(serializable ? [] : await examineLifecycle(client)),
     ]
   } catch (error) {
-    // etcd has no spaces.
+    // `unimplemented` is not a finding: the server may be etcd, which has no spaces.
     if (error instanceof SkeinError && error.code === 'unimplemented') return []
     return [unreadSpaces(error instanceof Error ? error.message : String(error))]
   }
 }
 
-/** Checks the file system type, and free space only if no server's metrics (which report it) could be read. */
+/**
+ * Checks the data directory's file system type. Checks free space too if no server's metrics, which report it, were
+ * read.
+ */
 async function examineDisk(directory: string, areSilent: boolean): Promise<readonly Finding[]> {
   const stats = await statfs(directory)
   const space = areSilent ? await diskSpaceOf(directory) : undefined
