@@ -6,7 +6,10 @@
  * host must be configured.
  */
 
-/** `hosts` are names without a port. A request without a host is accepted, because every browser sends one. */
+/**
+ * Whether a Host header is safe from DNS rebinding. `hosts` returns the configured names, without ports. A missing
+ * header is accepted, because browsers always send one.
+ */
 export function isOwnHost(host: string | undefined, hosts: () => readonly string[]): boolean {
   if (host === undefined || host === '') return true
   const [, address, name] = /^(?:\[([\da-f:.]+)\]|([\w.-]+))(?::\d{0,5})?$/i.exec(host) ?? []
@@ -31,11 +34,11 @@ function normalizeHost(name: string): string {
 
 /** Origins allowed to open a WebSocket, besides the request's own host and port. */
 export type KnownOrigins = {
-  /** The addresses of the members, `HOST:PORT`. */
+  /** The cluster members' addresses, as `HOST:PORT`. */
   readonly addresses: readonly string[]
-  /** Further host names of the servers, allowed on members' ports and on 80 and 443. */
+  /** Further host names of the servers, accepted as origins on the members' ports and on ports 80 and 443. */
   readonly names: readonly string[]
-  /** Exact origins. `*` is not a wildcard here. */
+  /** Origins from `--cors`, matched exactly. `*` is not a wildcard here. */
   readonly listed: readonly string[]
   /** Whether the origin must be HTTPS, since a man in the middle can forge a plaintext page. */
   readonly needsTls?: boolean

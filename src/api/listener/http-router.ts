@@ -23,7 +23,9 @@ const WRONG_METHOD: HttpReply = {
   body: utf8('plain HTTP is for GET and HEAD here\n'),
   allow: 'GET, HEAD',
 }
-/** gRPC demands this answer to a POST with another content type (PROTOCOL-HTTP2.md, "Requests"). */
+/**
+ * The gRPC specification requires HTTP 415 for a POST whose content type is not gRPC's (PROTOCOL-HTTP2.md, "Requests").
+ */
 const WRONG_TYPE: HttpReply = {
   status: 415,
   contentType: 'text/plain',
@@ -71,7 +73,7 @@ function corsFields({ cors = [] }: Services, { fields }: HttpRequest): NonNullab
 /** Disables MIME sniffing, so that browsers never treat user data as HTML. */
 export const NO_SNIFFING = ['x-content-type-options', 'nosniff'] as const
 
-/** Answers a request without a body. */
+/** Answers a plain HTTP request whose body is not needed: health probes, metrics and the web console. */
 export function answerHttp(context: HttpContext, version: 1 | 2, request: HttpRequest): HttpReply {
   return encodedFor(context, request, findReply(context, version, request))
 }
@@ -98,13 +100,14 @@ function findAnswer(services: Services, version: 1 | 2, { method, path: target }
   return version === 2 && method === 'POST' ? WRONG_TYPE : WRONG_METHOD
 }
 
-/** Claims S3 and JSON gateway requests. Returns undefined for all others. */
+/** Starts handling an S3 or JSON gateway request. Returns undefined for any other HTTP request. */
 export function takeRequest(context: SessionContext, request: HttpRequest, out: HttpOutput): HttpExchange | undefined {
   const { services, commonName } = context
   if (!isWhitelisted(request.fields.get('host'), services.hostWhitelist)) return replyAfterBody(out, NOT_WHITELISTED)
-  // A signed request cannot be forged by a web page, so Host and Origin are not checked.
+  // A web page cannot forge a signed S3 request, so the Host and Origin checks are skipped for it.
   if (services.objects?.isFor(request) === true) return services.objects.open(request, out)
-  // Skip the common name check for a rejected certificate: the call itself reports the reason.
+  // If the client certificate was rejected, skip the gateway's common name check: the gRPC call itself reports why it
+  // was rejected.
   const route = services.gateway?.(split(request.path).path, services.refusal === undefined ? commonName : undefined)
   const isForPages = typeof route === 'object' && 'isForPages' in route && route.isForPages
   if (route === undefined || (request.method === 'OPTIONS' && services.cors !== undefined && !isForPages))

@@ -21,14 +21,14 @@ export class Http1Session implements Flushable, BacklogConnection, PortSession {
   private isEnded = false
   /** True while the socket applies backpressure. */
   private isFull = false
-  /** A service's `write` returned false, so `onWritable` is due. */
+  /** True if writing a response chunk returned false, so `onWritable` must be called once the socket drains. */
   private owesWritable = false
   private isPausedByCall = false
   private isPaused = false
   private isDraining = false
   private timer: Timer | undefined
   private waitsFor: Wait | undefined
-  /** The request that was accepted last. */
+  /** The handlers of the most recent S3 or JSON gateway request on this connection. */
   private exchange: HttpExchange | undefined
   /** After a WebSocket upgrade, these handlers receive all connection events. */
   private successor: ConnectionHandlers | undefined
@@ -59,7 +59,8 @@ export class Http1Session implements Flushable, BacklogConnection, PortSession {
     this.writeOut()
     context.backlog.holds(this, connection.bufferedBytes() + machine.waitingBytes)
     const isLast = machine.finished || (this.isDraining && !machine.isMidRequest && !machine.isAnswering)
-    // Under backpressure, the end of the response may still be buffered here.
+    // Do not close the connection under backpressure: the end of the response may not have been written to the socket
+    // yet.
     if (isLast && !this.isFull) {
       connection.close()
       this.finish()
@@ -92,7 +93,7 @@ export class Http1Session implements Flushable, BacklogConnection, PortSession {
     this.context.flusher.mark(this)
   }
 
-  /** Creates the output through which a service responds. */
+  /** Creates the `HttpOutput` through which a request handler writes its response. */
   private outputTo(machine: Http1Server): HttpOutput {
     return {
       reply: (reply) => {
@@ -128,7 +129,7 @@ export class Http1Session implements Flushable, BacklogConnection, PortSession {
     this.mark()
   }
 
-  /** Resumes once the socket has drained. */
+  /** Resumes writing the response once the socket has drained. */
   private onDrained(): void {
     if (this.isEnded) return
     const { owesWritable } = this
@@ -154,7 +155,7 @@ export class Http1Session implements Flushable, BacklogConnection, PortSession {
     }
   }
 
-  /** Clears any pause left by the service, so that the next request is read. */
+  /** After a response, clears any read pause left by its handler, so that the next request is read. */
   private endResponse(): void {
     this.isPausedByCall = false
     this.owesWritable = false
@@ -176,8 +177,8 @@ export class Http1Session implements Flushable, BacklogConnection, PortSession {
   }
 
   /**
-   * Arms the timeout. It is not reset within one phase, so a client cannot hold a request open by trickling bytes
-   * (Slowloris). There is no timeout while a request is being served.
+   * Arms the timeout for the connection's current phase. It is not reset within a phase, so a client cannot hold a
+   * request open by trickling bytes (Slowloris). There is no timeout while a request is being served.
    */
   private wait(): void {
     const { machine, context } = this

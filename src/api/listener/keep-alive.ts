@@ -30,7 +30,7 @@ export class KeepAlive {
     if (this.timer === undefined && !this.isStopped) this.arm(this.times.keepAliveMs)
   }
 
-  /** Records that the socket is full, so reading is paused. */
+  /** Records that the socket's send buffer is full, and starts the timeout for the client to read. */
   blocked(): void {
     this.blockedTimer = this.clock.setTimer(this.times.patienceMs, () => this.owner.giveUp('it does not read'))
   }
@@ -38,7 +38,7 @@ export class KeepAlive {
   unblocked(): void {
     this.blockedTimer?.cancel()
     this.blockedTimer = undefined
-    // Reading was paused, so the client's silence does not count.
+    // Restart the idle timeout: the server had paused reading, so it could not have heard the client.
     this.heard()
   }
 

@@ -30,14 +30,17 @@ const DEFAULT_CLIENT_TIMEOUT_MS = 20_000
 
 type Protocol = Exclude<DetectedProtocol, 'need-more' | 'tls' | 'unknown'>
 
-/** The session of each protocol that `detectProtocol` can name. A protocol without an entry does not compile. */
+/** The session class for each protocol that `detectProtocol` can return. A missing entry is a compile error. */
 const SESSIONS: Readonly<Record<Protocol, new (context: SessionContext) => PortSession>> = {
   http1: Http1Session,
   http2: GrpcSession,
 }
 
 const NO_TLS: Uint8Array = utf8('HTTP/1.1 400 Bad Request\r\nconnection: close\r\ncontent-length: 0\r\n\r\n')
-/** Delay before the reset, which would drop the unsent response. */
+/**
+ * Delay between telling a TLS client that the port is plaintext and resetting the connection. An immediate reset would
+ * drop the response.
+ */
 const NO_TLS_MS = 20
 const NOOP_HANDLERS: ConnectionHandlers = { onData() {}, onDrain() {}, onClose() {} }
 
@@ -46,7 +49,7 @@ type PortState = {
   readonly options: PortOptions
   readonly services: Services
   readonly recognisePeer: (bytes: Uint8Array) => 'yes' | 'no' | 'need-more'
-  /** What all sessions share. */
+  /** The part of `SessionContext` that is the same for all sessions of this listener. */
   readonly shared: Pick<SessionContext, 'world' | 'limits' | 'times' | 'checksHost' | 'demandsCertificates'> &
     Pick<SessionContext, 'methods' | 'flusher' | 'backlog' | 'tellRefusal' | 'compressed'>
   readonly counters: Readonly<Record<Protocol, SessionCounters>>
@@ -60,7 +63,7 @@ type PortState = {
   accepted: number
   refused: number
   isDraining: boolean
-  /** Called when the last session has ended. */
+  /** Set during a drain: called when the last client session has closed. */
   onIdle: (() => void) | undefined
 }
 
@@ -136,7 +139,7 @@ function accept(port: PortState, connection: Connection): ConnectionHandlers {
         handlers.onData(bytes)
         return
       }
-      // The connection was evicted.
+      // Ignore data from a connection that was evicted before its protocol was detected.
       if (!undetected.has(connection)) return
       prefix = prefix.length === 0 ? bytes : concatBytes([prefix, bytes])
       handlers = dispatchByProtocol(port, connection, prefix)
@@ -156,7 +159,7 @@ function accept(port: PortState, connection: Connection): ConnectionHandlers {
   }
 }
 
-/** At the limit of undetected connections, evicts the oldest, so that peers can always connect. */
+/** When too many connections await protocol detection, evicts the oldest, so that peer servers can always connect. */
 function evictOldestUndetected(port: PortState): void {
   const { undetected, options } = port
   if (undetected.size < options.maxConnections) return
@@ -183,7 +186,10 @@ function rejectTls(port: PortState, connection: Connection): ConnectionHandlers 
   return NOOP_HANDLERS
 }
 
-/** Returns the handlers of a connection that begins with `bytes`, or undefined if more bytes are needed. */
+/**
+ * Detects the protocol from a connection's first bytes and starts its session. Returns undefined if more bytes are
+ * needed.
+ */
 function dispatchByProtocol(
   port: PortState,
   connection: Connection,
@@ -224,7 +230,6 @@ function beginChecksummed(port: PortState, connection: Connection, bytes: Uint8A
   return handlers
 }
 
-/** The services that a session offers, and the session set it joins. */
 type SessionKind = { readonly served: Services; readonly among: Set<PortSession> }
 
 function begin(
@@ -239,7 +244,8 @@ function begin(
   const session: PortSession = new SESSIONS[protocol]({
     ...shared,
     connection,
-    // A certificate is verified only if the listener requires one.
+    // Trust the client certificate's common name only if the listener requires certificates; otherwise it is
+    // unverified.
     commonName: namesUser ? connection.tlsIdentity?.commonName : undefined,
     services: kind.served,
     counters: counters[protocol],
@@ -316,7 +322,7 @@ function createPortHandle(port: PortState, { writes, reads }: CallStatsByKind, l
         drained()
       }
       for (const session of [...sessions, ...untrustedSessions]) session.drain()
-      // Never call back synchronously.
+      // Even with no open sessions, report the end of the drain asynchronously.
       if (isIdle(port)) world.endOfTurn(() => port.onIdle?.())
     },
     close(closed) {

@@ -5,7 +5,7 @@ import type { MethodStats } from './types.ts'
 /** There is one counter for each gRPC status code. Any other code counts as unknown. */
 const CODES = 17
 const UNKNOWN = 2
-/** From 0.25 ms (an in-memory read) to 8 s (near the default deadline). */
+/** Latency histogram buckets in seconds, from 0.25 ms (an in-memory read) to 8 s (near the default deadline). */
 const BOUNDS = exponentialBounds(0.00025, 2, 16)
 
 export class MethodCounters implements MethodStats {

@@ -9,7 +9,7 @@ export type Method =
       readonly type: 'unary'
       readonly handler: UnaryHandler
       readonly counters: MethodCounters
-      /** The read or write statistics that its calls count towards, if any. */
+      /** The read or write statistics in which this method's calls are counted, if any. */
       readonly work: CallStats | undefined
     }
   | { readonly type: 'streaming'; readonly handler: StreamHandler; readonly counters: MethodCounters }

@@ -1,4 +1,7 @@
-/** Calls in progress, unary and streaming. They connect the protocol's state machine with the service that answers. */
+/**
+ * Unary and streaming gRPC calls in progress. Each connects the gRPC connection's state machine to the method's
+ * handler.
+ */
 import { EMPTY } from '../../platform/base/index.ts'
 import type { Span, Tracing } from '../../platform/world/index.ts'
 import type { GrpcCall, GrpcServerConnection, GrpcStatus, Metadata } from '../../protocol/http/index.ts'
@@ -9,10 +12,10 @@ import type { MethodCounters } from './method-counters.ts'
 import type { Method } from './methods.ts'
 import type { Call, StreamCall, StreamHandler, StreamHandlers, UnaryHandler } from './types.ts'
 
-/** Where the answer to a call goes. */
+/** The part of a gRPC connection through which a call sends its response. */
 export type CallOutput = Pick<GrpcServerConnection, 'respond' | 'sendParts' | 'finish' | 'pause' | 'resume'>
 
-/** What a call needs of its session. */
+/** What a gRPC call needs from the client session that carries it. */
 export interface CallHost {
   readonly machine: CallOutput
   nowMs(): number

@@ -14,7 +14,9 @@ export interface BacklogConnection {
 
 type Held = { bytes: number; takenMs: number }
 
-/** A client with less than this is not disconnected, because that would free nothing. */
+/**
+ * A client with fewer unread response bytes than this is never disconnected, because that would free almost no memory.
+ */
 const SMALL_BYTES = 65_536
 
 export class Backlog {
@@ -32,7 +34,10 @@ export class Backlog {
     return this.#totalBytes
   }
 
-  /** Reports a connection's unread bytes; call after each of its turns. May close this or other connections. */
+  /**
+   * Records a connection's unread response bytes; call after each flush. May close this or other connections to enforce
+   * the total limit.
+   */
   holds(holder: BacklogConnection, bytes: number): void {
     const held = this.#holders.get(holder)
     if (bytes < SMALL_BYTES) {

@@ -18,7 +18,10 @@ export class OutputGate {
     return false
   }
 
-  /** Wakes the waiters if there is capacity. Call when output has drained or the client is gone. */
+  /**
+   * Resumes delayed responses if the client's unread output is below the limit. Call when output has drained or the
+   * client is gone.
+   */
   notify(): void {
     if (this.waiting.length === 0 || !this.hasCapacity()) return
     const { waiting } = this

@@ -6,13 +6,13 @@ const REPEAT_MS = 60_000
 /** Maximum distinct log lines per `REPEAT_MS`, so that clients cannot fill the disk. */
 const MAX_LOGGED = 64
 
-/** Logs a rejection. `client` is an address, and `reason` a clause without a full stop. */
+/** Logs that a client was rejected. `client` is its address, and `reason` a clause without a full stop. */
 export type LogRejection = (client: string, reason: string) => void
 
 export function createRejectionLog({ clock, diagnostics }: Pick<World, 'clock' | 'diagnostics'>): LogRejection {
   const loggedMs = new Map<string, number>()
   return (client, reason) => {
-    // Strip the ephemeral port.
+    // Deduplicate log lines by client host and reason, ignoring the client's ephemeral port.
     const key = `${client.replace(/:\d+$/, '')} ${reason}`
     const nowMs = clock.monotonicMs()
     for (const [old, atMs] of loggedMs) if (nowMs - atMs >= REPEAT_MS) loggedMs.delete(old)

@@ -32,14 +32,14 @@ export type SessionContext = {
   readonly demandsCertificates: boolean
   readonly methods: ReadonlyMap<string, Method>
   readonly flusher: Flusher
-  /** Cache of gzipped static files, keyed by the uncompressed array and shared by all sessions. */
+  /** Cache of gzipped static files, keyed by the uncompressed body and shared by all sessions. */
   readonly compressed: WeakMap<Uint8Array, Uint8Array>
   readonly backlog: Backlog
   readonly counters: SessionCounters
   readonly tellRefusal: LogRejection
   /**
-   * Starts a session over an upgraded WebSocket. `bytes` followed the upgrade request. Returns the handlers for all
-   * further connection events.
+   * Starts a gRPC session over an upgraded WebSocket. `bytes` is the data received after the upgrade request. Returns
+   * the handlers for all further connection events.
    */
   readonly openWebSocket: (bytes: Uint8Array) => ConnectionHandlers
   readonly onEnd: () => void

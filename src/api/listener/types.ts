@@ -12,12 +12,12 @@ import type {
 import type { JsonWriter } from '../../protocol/etcd/index.ts'
 import type { CallStatsSample, CallKind } from './call-stats.ts'
 
-/** What a service knows of a call and its client. */
+/** The properties of a gRPC call and its client that a handler can read. */
 interface CallContext {
   readonly metadata: Metadata
   /** The common name of the client certificate, if the listener requires one. */
   readonly commonName?: string | undefined
-  /** Monotonic deadline, or Infinity. Calls that arrive expired never reach a service. */
+  /** The call's deadline on the monotonic clock, or Infinity. Calls that arrive expired never reach a handler. */
   readonly deadlineMs: number
   /** True once the client is gone or the deadline has passed; the work may be abandoned. */
   readonly cancelled: boolean
@@ -25,42 +25,43 @@ interface CallContext {
 
 /** A unary call in progress. Only the first `respond` or `fail` counts. At the deadline the listener fails it. */
 export interface Call extends CallContext {
-  /** An identity shared by all calls of one connection. */
+  /** An opaque object that identifies the client connection, shared by all its calls. */
   readonly client: object
-  /** Answers with a message, whose parts are joined. */
+  /** Sends the response message, given as byte arrays that are concatenated. */
   respond(parts: readonly Uint8Array[]): void
   fail(status: GrpcStatus): void
   /**
-   * Whether the client has read enough for a large response to be built. If not, `callback` runs once it has or is
-   * gone; then ask again.
+   * Whether the client has read enough earlier output for a large response to be built. If not, `callback` runs once it
+   * has or is gone; then call `hasRoom` again.
    */
   hasRoom(callback: () => void): boolean
 }
 
 /**
- * Decodes the message, acts, and answers through `call`, now or in a later turn. If it throws, that is a bug in the
- * server.
+ * Handles a unary gRPC request and responds through `call`, now or in a later turn. A thrown exception is a server bug.
  */
 export type UnaryHandler = (message: Uint8Array, call: Call) => void
 
 /** A bidirectional streaming call, such as a watch. After it completes, all methods are no-ops. */
 export interface StreamCall extends CallContext {
   /**
-   * Returns false if the client reads too slowly. Send no more until `onWritable` is called. The array must not change
-   * afterwards.
+   * Sends a message on the stream; its bytes must not change afterwards. Returns false under backpressure: then wait
+   * for `onWritable`.
    */
   send(message: Uint8Array): boolean
-  /** Sends a message in parts, which are copied if it leaves in this turn. */
+  /**
+   * Like `send`, for a message given as several byte arrays. They are copied if the message is written in this turn.
+   */
   sendParts(parts: readonly Uint8Array[]): boolean
   /** Completes the call after any queued messages. */
   finish(status: GrpcStatus): void
-  /** Back-pressure: at most one window of messages still comes until `resume` is called. */
+  /** Backpressure: until `resume` is called, at most one more HTTP/2 flow-control window of messages arrives. */
   pause(): void
   resume(): void
 }
 
 export interface StreamHandlers {
-  /** Called for each message of the client. The receiver may keep the array. */
+  /** Called for each message from the client. The handler may retain the byte array. */
   onMessage(message: Uint8Array): void
   /** The client has half-closed. The call continues until `finish`. */
   onHalfClose(): void
@@ -71,8 +72,8 @@ export interface StreamHandlers {
 }
 
 /**
- * Called when the call begins. It must not finish the call before it has returned, but `onMessage` and `onHalfClose`
- * may.
+ * Called when a streaming gRPC call begins. It must not finish the call before returning, but `onMessage` and
+ * `onHalfClose` may.
  */
 export type StreamHandler = (call: StreamCall) => StreamHandlers
 
@@ -80,26 +81,30 @@ export type HttpResponse = HttpReply
 
 /** Maps a JSON gateway path to a gRPC method. */
 export type GatewayRoute = {
-  /** The method, `/package.Service/Method`. */
+  /** The gRPC method's path, `/package.Service/Method`. */
   readonly path: string
-  /** Whether the client may send any number of messages. */
   readonly isClientStreaming: boolean
-  /** Whether the answer is a stream of messages. */
   readonly isServerStreaming: boolean
   /** gRPC metadata implied by the URL path. */
   readonly metadata?: Metadata
-  /** Allow any CORS origin. Safe because the call needs a token, which browsers never add automatically. */
+  /**
+   * Whether the route allows any CORS origin. Safe because its calls need a bearer token, which browsers never add
+   * automatically.
+   */
   readonly isForPages?: boolean
-  /** Encodes the JSON text of a request. */
+  /** Converts a JSON request body to its protobuf encoding. */
   readonly toMessage: (json: string) => Result<Uint8Array>
   readonly toJson: (message: Uint8Array) => Pick<JsonWriter, 'next'>
 }
 
 /** The web console, an ordinary client that connects by WebSocket. Its requests always get the Host check. */
 export type ConsolePage = {
-  /** Answers requests for `/` and for what is below `/console/`. Undefined if nothing is there. */
+  /** Answers HTTP requests for `/` and for paths under `/console/`. Returns undefined if there is no such file. */
   readonly answer: (method: string, path: string, fields: HttpRequest['fields']) => HttpResponse | undefined
-  /** Why the console may not connect now, if so. Evaluated per request, because auth can be enabled at any time. */
+  /**
+   * The reason to reject the console's WebSocket, if any. Evaluated per request, because auth can be enabled at any
+   * time.
+   */
   readonly refusal: () => string | undefined
   /** Member addresses, which are allowed as WebSocket origins. */
   readonly addresses: () => readonly Address[]
@@ -110,16 +115,19 @@ export type ConsolePage = {
 /** The response writer for one HTTP request. */
 export type HttpOutput = {
   reply(reply: HttpReply): void
-  /** Sends `100 Continue`, for exchanges that set `asksForBody`. */
+  /** Sends `100 Continue`. Needed only by request handlers that set `asksForBody`. */
   sendContinue(): void
   /** Starts a streamed response. `lengthBytes`, if given, sets Content-Length. */
   begin(head: Omit<HttpReply, 'body'>): void
-  /** Returns false if the client reads too slowly. `onWritable` of the exchange follows then. */
+  /**
+   * Writes a chunk of the response body. Returns false under backpressure: then wait for the request handler's
+   * `onWritable`.
+   */
   write(bytes: Uint8Array): boolean
   end(): void
   /** Aborts an incomplete response in a way that the client detects. */
   abort(): void
-  /** Back-pressure on the body of the request. */
+  /** Backpressure: pauses reading the request body until `resume`. */
   pause(): void
   resume(): void
   hasRoom(callback: () => void): boolean
@@ -128,20 +136,18 @@ export type HttpOutput = {
 export type ObjectService = {
   /** Whether the request is signed for S3. */
   readonly isFor: (request: HttpRequest) => boolean
-  /**
-   * Begins a request and returns the handlers for its body. The answer must not come before this function has returned.
-   */
+  /** Starts an S3 request and returns the handlers for its body. It must not respond before returning. */
   readonly open: (request: HttpRequest, out: HttpOutput) => HttpExchange
 }
 
 /** Everything that the listener serves. */
 export type Services = {
-  /** The handlers by path, `/package.Service/Method`. */
+  /** The unary gRPC handlers by path, `/package.Service/Method`. */
   readonly unary: ReadonlyMap<string, UnaryHandler>
   readonly streaming?: ReadonlyMap<string, StreamHandler>
   /**
-   * Answers plain HTTP, which is version 1.1, or 2 without gRPC. `path` has no query. If it returns undefined, the port
-   * answers 404, or 405 to other methods.
+   * Answers plain (non-gRPC) HTTP/1.1 and HTTP/2 requests. `path` has no query. If it returns undefined, the listener
+   * responds 404 to GET and HEAD, and 405 to other methods.
    */
   readonly http: (method: string, path: string, query: string) => HttpResponse | undefined
   /** Allowed CORS origins, or `*`. If undefined, no CORS headers are sent. */
@@ -151,11 +157,13 @@ export type Services = {
    * addresses and non-public names.
    */
   readonly hosts?: () => readonly string[]
-  /** If set, plain HTTP is served only for these hosts, on any address. */
+  /**
+   * etcd's `--host-whitelist`: if set, plain HTTP is served only for these Host values, whatever the listen address.
+   */
   readonly hostWhitelist?: readonly string[]
   /**
-   * Routes a JSON gateway path: returns its method, `unknown`, or a response that rejects this common name. Returns
-   * undefined for paths outside the gateway.
+   * Routes a JSON gateway path: returns its gRPC method, `unknown`, or an HTTP error if the client certificate has a
+   * common name that is not allowed. Returns undefined for paths outside the gateway.
    */
   readonly gateway?: (
     path: string,
@@ -169,7 +177,7 @@ export type Services = {
   readonly inner?: ((request: HttpRequest, out: HttpOutput) => HttpExchange | undefined) | undefined
   /** Whether this path is a health probe, which is served without a client certificate even under mTLS. */
   readonly isProbe?: (path: string) => boolean
-  /** For a rejected client: the status with which every gRPC call fails. */
+  /** Set only for a client whose certificate was rejected: returns the status with which all its gRPC calls fail. */
   readonly refusal?: () => GrpcStatus
   /** Takes over a peer connection, with the bytes already read from it. */
   readonly peer: ((connection: Connection, firstBytes: Uint8Array) => ConnectionHandlers) | undefined
@@ -187,7 +195,7 @@ export type PortOptions = {
   readonly maxUnreadBytes: number
   /** Timeout for detecting a new connection's protocol. */
   readonly recogniseTimeoutMs: number
-  /** A client that was silent for this long is sent a PING. The default is 60,000. */
+  /** Idle time after which a client is sent an HTTP/2 PING. The default is 60,000 ms. */
   readonly keepAliveMs?: number
   /**
    * A client that does not answer the PING, does not read, or sends a request too slowly is disconnected after this
@@ -198,13 +206,13 @@ export type PortOptions = {
 
 /** Metrics of one gRPC method since the listener started. */
 export type MethodStats = {
-  /** The path, `/package.Service/Method`. */
+  /** The gRPC method's path, `/package.Service/Method`. */
   readonly path: string
   readonly type: 'unary' | 'bidi_stream'
   readonly started: number
   /** Completed calls by gRPC status code. */
   readonly handled: ArrayLike<number>
-  /** Message counts. */
+  /** Numbers of gRPC messages received and sent. */
   readonly received: number
   readonly sent: number
   /** Latency of unary calls. */
@@ -217,11 +225,11 @@ export type PortStats = {
   readonly refused: number
   readonly openCalls: number
   readonly calls: number
-  /** The bytes of answers that clients have not read yet. */
+  /** Total response bytes that clients have not read yet. */
   readonly unreadBytes: number
   readonly receivedBytes: number
   readonly sentBytes: number
-  /** The bytes of all gRPC connections, with the framing. */
+  /** Bytes received and sent on all gRPC connections, including HTTP/2 framing. */
   readonly grpcReceivedBytes: number
   readonly grpcSentBytes: number
   readonly methods: readonly MethodStats[]

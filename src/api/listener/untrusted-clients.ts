@@ -10,7 +10,10 @@ import type { LogRejection } from './rejection-log.ts'
 import type { Services } from './types.ts'
 
 export type UntrustedClients = {
-  /** `problem` completes the sentence "the client …". */
+  /**
+   * Returns the services for a client with a rejected certificate. `problem` is the reason, and completes the sentence
+   * "the client …".
+   */
   servicesFor(client: string, problem: string): Services
 }
 

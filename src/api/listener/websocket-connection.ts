@@ -7,11 +7,15 @@ import { CLOSE, closeFrame, messageHeader, pongFrame, WebSocketReader } from '..
 import type { Connection, ConnectionHandlers, World } from '../../platform/world/index.ts'
 
 /**
- * Messages up to this size are copied behind their header, because a separate packet for the header would cost more.
+ * Messages up to this size are copied into one buffer with their WebSocket frame header, which is cheaper than a
+ * separate packet for the header.
  */
 const SMALL_BYTES = 16_384
 
-/** Passes the tunnelled connection to `open`, and returns the handlers for `outer`, which it takes over. */
+/**
+ * Wraps the WebSocket connection `outer` in a byte-stream connection, which is passed to `open`. Returns the handlers
+ * for `outer`.
+ */
 export function tunnelOverWebSocket(
   { diagnostics }: Pick<World, 'diagnostics'>,
   outer: Connection,

@@ -1,4 +1,4 @@
-/** Assembles the `Requests` interface of one space from the parts in `requests/`. */
+/** Assembles one space's `Requests` interface, which the client APIs call, from the modules in `requests/`. */
 import type { ClusterId, Failure } from '../../platform/base/index.ts'
 import { EMPTY, err, failure, latin1 } from '../../platform/base/index.ts'
 import { proveKey } from '../../replication/transport/index.ts'
@@ -64,8 +64,8 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Rep
     write: (write, done) =>
       checkSession(write.session, write.deadlineMs, (stale) => {
         if (stale !== undefined) return done(err(stale))
-        // A misrouted write bypasses the quota, so that a client with a stale shard map is redirected even by a full
-        // shard.
+        // A write sent to the wrong shard skips the quota check, so that even a full shard redirects a client with a
+        // stale shard map.
         const admitted = (refusal: Failure | undefined): void =>
           refusal === undefined || isMisplacedWrite(replica, write) ? keys.write(write, done) : done(err(refusal))
         return quota.admit(write.costBytes ?? 0, admitted, {
@@ -171,7 +171,10 @@ function statusOf({ settings, self, levels }: MemberState, { replica, serverOf }
   }
 }
 
-/** Extra size of an empty lmdb store over bbolt. Excluded from the quota, or a small quota would allow no write. */
+/**
+ * Bytes by which an empty LMDB store exceeds etcd's empty bbolt file. Excluded from the quota, or a small quota would
+ * allow no write.
+ */
 const EMPTY_LMDB_BYTES = 53_248
 
 /** Tracks the space's stored bytes, excluding keys that a shard has split off but not yet deleted. */
@@ -184,7 +187,8 @@ function storedOf({ world, storage }: MemberState, { space, replica }: ServedSpa
     },
     era() {
       const { store, bounds, cuts } = replica
-      // While compaction removes old versions, no earlier measurement stays valid. A shard split pauses the removal.
+      // While compaction is removing old versions, earlier size measurements are invalid. A shard split pauses that
+      // removal.
       const isRemoving = store.hasOldVersions() && !holdsOldVersions(cuts)
       return `${store.oldVersionsRemovedTo()} ${isRemoving ? world.clock.monotonicMs() : ''} ${latin1(bounds?.end ?? EMPTY)}`
     },
@@ -225,8 +229,8 @@ function openQuota(
     own,
     alarms: () => replica.alarms(),
     raise(bytes, done) {
-      // The object metadata space raises no NOSPACE alarm, as it could not be disarmed. Each write is checked on its
-      // own.
+      // The space that holds object metadata raises no NOSPACE alarm, as it could not be disarmed. Each write is
+      // checked against the quota instead.
       if (name === OBJECT_METADATA_SPACE) return done()
       const deadlineMs = world.clock.monotonicMs() + settings.requestTimeoutMs
       return replica.propose({ kind: 'alarm', bytes, session: undefined, deadlineMs }, (result) => {

@@ -26,7 +26,10 @@ import { createStopper } from './groups/graceful-shutdown.ts'
 import { createTransport } from './groups/transport.ts'
 import type { ServerOptions } from './types.ts'
 
-/** Constructs the components in dependency order. Their callbacks run in later turns, after `member` is assigned. */
+/**
+ * Constructs a member's components in dependency order. Their callbacks may use the variable `member`, as they run only
+ * in later turns.
+ */
 export function createMember(context: MemberContext, first: Identity): MemberState {
   const { world, options, settings, storage } = context
   const { member: self, cluster } = first
@@ -92,7 +95,8 @@ export function createMember(context: MemberContext, first: Identity): MemberSta
 }
 
 /**
- * Returns 0 for the same machine, 1 for the same zone, otherwise 2. Undefined disables lazy replication to that server.
+ * Network distance to a server: 0 for the same machine, 1 for the same zone, otherwise 2. Undefined disables lazy
+ * replication to it.
  */
 function distanceTo(context: MemberContext, level: number, server: MemberId): number | undefined {
   // Servers below this feature level would fail over more slowly from a leader that replicates lazily.
@@ -112,7 +116,7 @@ const dialling = ({ options, settings }: MemberContext) => ({
   given: options.cluster ?? [],
 })
 
-/** Leader features gated on the cluster feature level. */
+/** Leader features that need a minimum cluster feature level: timestamps of changes, and leader leases. */
 const allowedBy = (levels: MemberState['levels']) => ({
   mayNoteTime: () => levels.current >= LEVELS.times,
   mayAskPromises: () => levels.current >= LEVELS.promises,
@@ -171,7 +175,7 @@ function memberAttributesOf(
 export function closeMember(member: MemberState): void {
   const { leaderless, directory, groups, links, listener, tasks } = member
   member.isClosed = true
-  // Stop tasks before groups, or they would retry the proposals that a closing group rejects.
+  // Stop background tasks before the Raft groups, or the tasks would retry the proposals that a closing group rejects.
   tasks.close()
   leaderless.close()
   directory.close()
@@ -180,7 +184,10 @@ export function closeMember(member: MemberState): void {
   links.close()
 }
 
-/** Flushes and closes the history files. Call it after the last event. */
+/**
+ * Flushes and closes the files of the event, metrics, downtime and job histories. Call it after the last event is
+ * recorded.
+ */
 export function closeHistory({ past, figures, days, jobs }: MemberState, done: () => void): void {
   past.close(() => figures.close(() => days.close(() => jobs.close(done))))
 }

@@ -1,16 +1,18 @@
 /** All limits of a server, and the behaviour at each (ARCHITECTURE.md, architecture rule 7). Sizes are in bytes. */
 
 export const LIMITS = {
-  /** The engine checkpoints at this many dirty bytes, or when the oldest has waited `checkpointDelayMs`. */
+  /**
+   * The storage engine checkpoints at this many dirty bytes, or when the oldest change has waited `checkpointDelayMs`.
+   */
   checkpointBytes: 16_777_216,
   checkpointDelayMs: 2_000,
-  /** Applying stalls at this many dirty bytes until the checkpoint catches up. */
+  /** Applying log entries stalls at this many dirty bytes until the storage engine's checkpoint catches up. */
   maxOverlayBytes: 134_217_728,
   segmentBytes: 67_108_864,
   markerDelayMs: 50,
   fullRetryMs: 500,
   links: {
-    /** This is twice the size of the largest request, with room for its envelope. */
+    /** Maximum size of a peer frame: twice the largest request, with room for its envelope. */
     maxFrameBytes: 16_777_216,
     /** Send queue per peer connection. Beyond it, control frames are dropped (Raft retries) and bulk frames wait. */
     maxQueuedBytes: 33_554_432,
@@ -41,19 +43,22 @@ export const LIMITS = {
   /** The largest request of a client. This is the default of etcd's `--max-request-bytes`. */
   maxRequestBytes: 1_572_864,
   grpc: {
-    /** As in etcd: 1.5 MiB for the request and 512 KiB of overhead. */
+    /** Maximum gRPC message size. As in etcd: 1.5 MiB for the request and 512 KiB of overhead. */
     maxMessageBytes: 2_097_152,
     maxConcurrentCalls: 4_096,
     maxHeaderListBytes: 65_536,
     callWindowBytes: 1_048_576,
     connectionWindowBytes: 4_194_304,
-    /** Partially received requests. Equals `replica.maxPendingBytes`, beyond which writes are rejected anyway. */
+    /**
+     * Maximum buffered bytes of partially received requests. Equals `replica.maxPendingBytes`, beyond which writes are
+     * rejected anyway.
+     */
     maxPartialBytes: 67_108_864,
     maxOutputBytes: 67_108_864,
   },
   /** Total unread response bytes. Beyond this, the client that has stalled longest is disconnected. */
   maxUnreadBytes: 268_435_456,
-  /** Further client connections are reset on accept. */
+  /** Maximum client connections. Further ones are reset. */
   maxConnections: 16_384,
   recogniseTimeoutMs: 10_000,
   /** Grace period for in-flight calls at shutdown. */

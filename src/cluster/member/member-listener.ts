@@ -4,7 +4,7 @@ import type { Lane } from '../../replication/transport/index.ts'
 import type { ReplicaEnvironment } from '../../replication/replica/index.ts'
 import type { PeerFrame, ServerSite } from '../../protocol/wire/index.ts'
 
-/** None of these is called before `createMember` has returned. */
+/** Callbacks for a member's events. None is called before `createMember` has returned. */
 export interface MemberListener {
   onFrame(from: MemberId, frame: Extract<PeerFrame, { type: 'spaces' | 'causal' }>): void
   onUp(peer: MemberId, lane: Lane): void
@@ -16,9 +16,9 @@ export interface MemberListener {
   /** The membership or the cluster feature level changed. */
   onMembers(): void
   onSpaces(): void
-  /** Whether the server is known to store blobs. True if it has not reported. */
+  /** Whether a server stores blobs according to its last report. True if it has not reported yet. */
   hasFiles(server: MemberId): boolean
-  /** Whether the server may store blobs. True until a fresh check says otherwise. */
+  /** Whether a server may still store blobs. True until a fresh check shows that it has none. */
   readonly mayHaveFiles: NonNullable<ReplicaEnvironment['mayHaveFiles']>
   /** A server's zone and machine, if it has reported them. */
   siteOf(server: MemberId): ServerSite | undefined

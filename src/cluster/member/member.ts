@@ -31,7 +31,7 @@ export type MemberContext = {
   readonly onEvent: (event: ServerEvent) => void
   /** The password hasher, shared by all spaces. */
   readonly passwords: Passwords
-  /** Set if auth tokens are JWTs. */
+  /** Signs auth tokens, if the server is configured to issue JWTs. */
   readonly jwt: JwtSigner | undefined
   /** Returns the receiver of the member's events. Valid from the turn after `createMember`. */
   readonly listener: () => MemberListener
@@ -48,12 +48,9 @@ export type MemberState = MemberContext & {
   /** The feature levels of the cluster and its members. */
   readonly levels: Levels
   readonly clocks: MemberClocks
-  /** Background tasks. */
   readonly tasks: Tasks
-  /** The event history. */
   readonly past: EventHistory
   readonly pastExchange: EventExchange
-  /** The metrics history. */
   readonly figures: MetricsHistory
   /** Daily write downtime per space. */
   readonly days: DailyDowntime
@@ -64,7 +61,7 @@ export type MemberState = MemberContext & {
   readonly publishing: Task
   readonly stopper: Stopper
   readonly leaderless: Leaderless
-  /** Peer handshakes rejected by either side. */
+  /** Number of peer handshakes that this server or the peer rejected. */
   refusals: number
   /** Peers that are disconnected after a rejected handshake, with the reason. */
   readonly refused: Map<MemberId, FailureCode>

@@ -52,15 +52,15 @@ export type ServingReplica = {
 export interface Groups {
   /** All serving replicas, the home group's first. */
   all(): readonly ServingReplica[]
-  /** The local replica, or undefined if it is absent or not serving yet. */
+  /** This server's replica of a Raft group, or undefined if it has none or the replica is not serving yet. */
   get(group: GroupId): Replica | undefined
   /** Whether the WAL has records of this group. */
   has(group: GroupId): boolean
   /** The group's state as recovered from the WAL. */
   recovered(group: GroupId): RecoveredGroup | undefined
   /**
-   * Recovers or creates a replica. It gets peer frames only after `serve`, so the caller can persist its existence
-   * before it votes or acknowledges.
+   * Recovers or creates a replica. It gets peer messages only after `serve`, so the caller can first persist that it
+   * exists, before it votes or acknowledges.
    */
   open(options: ReplicaOptions, environment: GroupEnvironment, done: (result: Result<Replica>) => void): void
   serve(replica: Replica): void
@@ -75,9 +75,9 @@ export interface Groups {
   onBulkDrain(peer: MemberId): void
 }
 
-/** The environment shared by all replicas. */
+/** The part of `ReplicaEnvironment` that is the same for all replicas on this server. */
 type SharedEnvironment = Pick<ReplicaEnvironment, 'clocks' | 'mayNoteTime' | 'mayAskPromises' | 'tasks'> & {
-  /** Network distance to another server, on the scale of `ReplicaEnvironment`. */
+  /** Network distance to another server: 0 for the same machine, 1 for the same zone, otherwise 2. */
   readonly distanceTo: (server: MemberId) => number | undefined
   /** Reports changes in the write availability of a group that this server leads. */
   readonly onWrites: (group: GroupId, told: WriteAvailabilityEvent) => void
@@ -85,7 +85,7 @@ type SharedEnvironment = Pick<ReplicaEnvironment, 'clocks' | 'mayNoteTime' | 'ma
   readonly onJobEnds: (group: GroupId, ends: readonly JobOutcomes[]) => void
 }
 
-/** An open replica, possibly not serving yet. */
+/** A replica that is open on this server, but may not be serving yet. */
 type LocalReplica = {
   readonly replica: Replica
   readonly self: MemberId
@@ -115,7 +115,7 @@ export function createGroups(
     copy?.replica.close()
   }
 
-  /** Calls `tell` for each local replica, with the id of its peer replica on `server`. */
+  /** Calls `tell` for each serving local replica whose group also has a replica on `server`, with that replica's id. */
   const notifyReplicas = (server: MemberId, tell: (replica: Replica, peer: MemberId) => void): void => {
     for (const { replica, addresses } of serving.values()) {
       const peer = addresses === undefined ? server : addresses.copyAt(server)
@@ -168,9 +168,9 @@ export function createGroups(
     erase(group, space, done) {
       invariant(!opened.has(group), 'erased-group-is-closed', () => `group ${group}`)
       const { start, end } = restoredInterval(space)
-      // Erase the WAL records last: their presence shows that engine data may remain.
+      // Erase the group's WAL records last: after a crash, they show that its data may remain in the storage engine.
       engine.erase(group, start, end, () => {
-        // The WAL may be closed by now. The next start finds the group and erases it again.
+        // The server may have closed the WAL meanwhile. The next start then finds the group and erases it again.
         if (isClosed) return
         log.removeGroup(group, () => {
           recovered.delete(group)

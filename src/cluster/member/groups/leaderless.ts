@@ -40,7 +40,7 @@ export function createLeaderless(world: World, electionTimeoutMs: number): Leade
       })
     },
     on(lost) {
-      // Wrapped, so that the same listener can be added twice.
+      // Wrap the callback, so that the same function can be subscribed twice.
       const listener = (): void => lost()
       listeners.add(listener)
       return () => listeners.delete(listener)

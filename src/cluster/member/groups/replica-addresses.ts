@@ -14,7 +14,10 @@ export interface ReplicaAddresses {
   /** The server hosting the replica, if known. */
   serverOf(copy: MemberId): MemberId | undefined
   copyAt(server: MemberId): MemberId | undefined
-  /** Whether to accept a message from `server` for this replica. Learns the location of an unlisted replica. */
+  /**
+   * Whether to accept a message that `server` sends on behalf of the given replica. Records the server of a replica
+   * missing from the catalogue.
+   */
   accepts(server: MemberId, copy: MemberId): boolean
   /** Servers that may host a replica missing from the catalogue. */
   others(): readonly MemberId[]
@@ -38,14 +41,15 @@ export function createReplicaAddresses({ group, spaces, removed, peers }: Replic
     const now = spaces()
     if (now !== known) {
       const next = now.find(({ number }) => number === group)
-      // The new record may list newer replicas on the same servers. Live unlisted replicas will be learned again.
+      // The space's new catalogue record may list newer replicas on the same servers, so forget the learned locations.
+      // Live replicas are learned again.
       if (next !== record) unlisted.clear()
       record = next
     }
     known = now
     return record?.copies ?? []
   }
-  // A server's newest replica is listed last.
+  // The id of the replica that the catalogue lists on a server. If there are several, the last is the newest.
   const listedAt = (server: MemberId): MemberId | undefined => listed().findLast((copy) => copy.server === server)?.id
 
   return {
@@ -71,7 +75,8 @@ export function createReplicaAddresses({ group, spaces, removed, peers }: Replic
 }
 
 /**
- * Message types broadcast for an unlisted replica: small, and they need a reply. Others follow a reply or are retried.
+ * Raft messages that are broadcast if the recipient's server is unknown: they are small and need a reply. Other types
+ * follow a reply or are retried.
  */
 const BROADCAST_TYPES: ReadonlySet<RaftMessage['type']> = new Set(['vote', 'heartbeat'])
 

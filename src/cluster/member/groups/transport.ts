@@ -15,7 +15,7 @@ import { HOME_GROUP } from './home-group.ts'
 export interface ServerTransport {
   of(group: GroupId): Transport
   broadcast(frame: PeerFrame): void
-  /** Sends a frame that belongs to no group. */
+  /** Sends a server-level frame, which belongs to no Raft group, to a peer. */
   send(to: MemberId, frame: PeerFrame): 'sent' | 'full' | 'down'
   /** Decodes a peer's frame. Returns undefined if it must be dropped. */
   decode(from: MemberId, frame: Uint8Array): PeerFrame | undefined
@@ -36,7 +36,7 @@ function entryBytes({ message }: GroupMessage): number {
   return sizeBytes
 }
 
-/** Splits messages into frames, nearly always one. */
+/** Splits a batch of Raft messages into frames of about `FRAME_BYTES`. Nearly always one frame suffices. */
 function inFrames(messages: readonly GroupMessage[], send: (frame: readonly GroupMessage[]) => void): void {
   let begin = 0
   let sizeBytes = 0
@@ -53,8 +53,8 @@ function inFrames(messages: readonly GroupMessage[], send: (frame: readonly Grou
 }
 
 /**
- * Whether a home group frame claims another sender. `groups.ts` checks other groups per message, so that an unknown
- * replica does not cause home group messages in the same frame to be dropped.
+ * Whether a frame for the home group names a sender other than the peer it came from. `groups.ts` checks other groups
+ * per message, so that one unknown replica does not get the whole frame dropped.
  */
 function hasWrongSender(frame: PeerFrame, from: MemberId): boolean {
   if (frame.type === 'raft')

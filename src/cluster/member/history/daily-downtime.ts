@@ -11,23 +11,26 @@ const DAY_MS = 86_400_000
 const DAYS = 90
 /** A cluster has at most 500 spaces, 500 shards, and `default`. */
 const ROWS = 1_024
-/** Row layout: checksum, space number, first day, newest day, time counted up to, then the daily totals. */
+/**
+ * Layout of one space's row in the file: checksum, space number, first day, newest day, end of the last counted outage,
+ * then the daily downtime totals.
+ */
 const [SPACE, SINCE, NEWEST, COUNTED, FIRST] = [1, 2, 3, 4, 6] as const
 const CELLS = FIRST + DAYS
 const CELL_BYTES = 4
 const PIECE = 50
 
 export interface DailyDowntime {
-  /** Whether the file is loaded. Add nothing before. */
+  /** Whether the downtime file has been loaded. No outage may be added before that. */
   isReady(): boolean
   has(space: number): boolean
-  /** Starts tracking a space from the given time. */
+  /** Starts tracking a space's downtime from the given time. */
   begin(space: number, sinceMs: number): void
   /** Adds a finished outage. Overlap with earlier ones is skipped, so outages must be added in order of end time. */
   add(space: number, fromMs: number, toMs: number): void
-  /** Drops the rows of deleted spaces. */
+  /** Drops the downtime totals of deleted spaces. */
   keepOnly(spaces: ReadonlySet<number>): void
-  /** Yields the totals as JSON chunks, keyed by space number. */
+  /** Yields each space's daily downtime as JSON chunks, keyed by space number. */
   tell(): Generator<string, void, void>
   close(done: () => void): void
 }
@@ -35,7 +38,7 @@ export interface DailyDowntime {
 type DaysContext = {
   readonly world: Pick<World, 'clock' | 'disk' | 'checksum' | 'diagnostics' | 'endOfTurn'>
   readonly directory: string
-  /** Permanent id of this server. Rows written by another are ignored. */
+  /** This server's permanent id. Rows of the file that another server wrote are ignored. */
   readonly owner: string
   /** The cluster's median wall time. */
   readonly wallMs: () => number
@@ -60,7 +63,7 @@ export function createDailyDowntime({ world, directory, owner, wallMs }: DaysCon
   const countedAt = (at: number): number => (at + COUNTED) / 2
 
   const dayAt = (at: number, day: number): number => at + FIRST + (day % DAYS)
-  /** Advances the ring buffer to `day`, clearing the oldest days. */
+  /** Advances a space's ring buffer of daily totals to `day`, clearing the oldest days. */
   const reach = (at: number, day: number): void => {
     const newest = cells[at + NEWEST] as number
     for (let next = Math.max(newest, day - DAYS) + 1; next <= day; next++) cells[dayAt(at, next)] = 0
@@ -113,8 +116,8 @@ export function createDailyDowntime({ world, directory, owner, wallMs }: DaysCon
     keepOnly(spaces) {
       const highest = Math.max(...spaces)
       for (const [space, row] of rowOf) {
-        // A lagging server may not know the newest spaces. Numbers only increase, so only a missing lower one was
-        // deleted.
+        // A lagging server may not know the newest spaces. Space numbers only increase, so a missing space was deleted
+        // only if a higher number exists.
         if (spaces.has(space) || space > highest) continue
         cells.fill(0, row * CELLS, (row + 1) * CELLS)
         rowOf.delete(space)

@@ -10,9 +10,9 @@ const MAX_EVENTS = 2_000
 const MAX_CONNECTION_EVENTS = 1_000
 
 export type EventSummary = {
-  /** The history is full, and events older than this are not wanted. */
+  /** If the event buffer is full, the time of its oldest event: peers need not send older ones. Otherwise 0. */
   readonly sinceMs: number
-  /** The highest event number of each incarnation. */
+  /** Version vector: the highest known event number of each server incarnation. */
   readonly runs: readonly { readonly run: string; readonly number: number }[]
 }
 
@@ -29,18 +29,21 @@ export interface EventBuffer {
   missing(than: EventSummary): readonly HistoryEvent[]
 }
 
-/** An event and its local arrival index. */
+/** An event and its position in the order of arrival at this server. */
 type Known = { readonly event: HistoryEvent; readonly place: number }
 
 const keyOf = ({ run, number }: HistoryEvent): string => `${run} ${number}`
 
-/** `run` identifies this incarnation. Cursors ("marks") are valid only within it. */
+/**
+ * Creates the event buffer. `run` identifies this server's incarnation; cursors returned by `since` are valid only
+ * within it.
+ */
 export function createEventBuffer(run: string): EventBuffer {
   const known: Known[] = []
   let places = 0
   /** The highest event number per incarnation, including evicted events. */
   const newest = new Map<string, number>()
-  /** Events salvaged from a damaged file, to deduplicate when peers resend everything. */
+  /** Events salvaged from a damaged history file, kept to detect duplicates when peers resend all events. */
   let saved: ReadonlyMap<string, HistoryEvent> = new Map()
 
   const note = ({ run: one, number }: HistoryEvent): void => {
@@ -62,11 +65,11 @@ export function createEventBuffer(run: string): EventBuffer {
   return {
     add,
     restore({ events, isDamaged }) {
-      // After a crash the file may have an event twice.
+      // Deduplicate: after a crash the history file may contain an event twice.
       const once = new Map(events.map((event) => [keyOf(event), event]))
       for (const event of once.values()) add(event)
       if (!isDamaged) return
-      // Reset the version vector, so that peers resend the events of the damaged lines.
+      // The history file was damaged: reset the version vector, so that peers resend the lost events.
       newest.clear()
       saved = once
     },

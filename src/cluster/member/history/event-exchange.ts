@@ -11,7 +11,7 @@ import type { ServerTransport } from '../groups/transport.ts'
 import type { EventHistory } from './event-history.ts'
 
 const COMPARE_EVERY_MS = 60_000
-/** Bounds the work per frame. */
+/** Maximum events per peer frame, which bounds the work of handling one frame. */
 const EVENTS_PER_FRAME = 200
 
 export interface EventExchange {
@@ -31,7 +31,10 @@ type ExchangeContext = {
 export function createEventExchange({ tasks, transport, past }: ExchangeContext): EventExchange {
   /** Connected peers whose version supports the event exchange. */
   const peers = new Set<MemberId>()
-  /** Peers that have all events so far. Others get no pushes until they report what they lack, which avoids gaps. */
+  /**
+   * Peers known to have all events so far. Other peers are pushed no new events until they send their version vector,
+   * which avoids gaps.
+   */
   const current = new Set<MemberId>()
   const compare = (peer: MemberId): void =>
     past().whenRead(() => void transport.send(peer, { type: 'pastKnown', ...past().known() }))

@@ -18,12 +18,21 @@ import { createEventBuffer } from './event-buffer.ts'
 
 /** Batching window for events: a server may become leader of hundreds of spaces at once. */
 const GATHER_MS = 50
-/** How long after startup events wait for the peers' clocks, since the local one may be wrong. */
+/**
+ * How long after startup events wait to be timestamped until the peers have reported their clocks, since the local
+ * clock may be wrong.
+ */
 const CLOCKS_MS = 3_000
-/** Interval of the on-disk heartbeat, the only record of when all servers were killed at once. */
+/**
+ * Interval of the heartbeat written to the history file. If all servers are killed at once, it is the only record of
+ * when.
+ */
 const HEARTBEAT_MS = 250
 
-/** An event about a space, from its leader, a follower of an older leader, or a replica of an available space. */
+/**
+ * An event about a space, reported by its leader, by a follower if the leader's version keeps no history, or by a
+ * replica of an available space.
+ */
 type SpaceEvent =
   | WriteAvailabilityEvent
   | { readonly type: 'serves' | 'leaves' }
@@ -31,7 +40,7 @@ type SpaceEvent =
   | { readonly type: 'follows'; readonly term: Term; readonly server: string }
 
 export interface EventHistory {
-  /** Records an event. Times in `news` are monotonic. */
+  /** Records an event. Times in `news` are on the local monotonic clock. */
   record(news: HistoryEventBody): void
   tellOfSpace(space: GroupId, told: SpaceEvent): void
   /** The known events, oldest first. With the `mark` of an earlier result, only those added since. */
@@ -43,7 +52,7 @@ export interface EventHistory {
   /** Calls back once persisted events are loaded. Until then `known` and `missing` are incomplete. */
   whenRead(then: () => void): void
   missing(than: EventSummary): readonly HistoryEvent[]
-  /** Flushes pending events. Record none afterwards. */
+  /** Writes pending events to disk. No event may be recorded afterwards. */
   close(done: () => void): void
 }
 
@@ -51,7 +60,7 @@ export type EventHistoryContext = {
   readonly world: Pick<World, 'clock' | 'disk' | 'checksum' | 'diagnostics'>
   readonly directory: string
   readonly name: string
-  /** Unique id of this incarnation. */
+  /** Unique id of this server's current incarnation. */
   readonly run: string
   /** The cluster's median wall time, or undefined until a majority has reported. */
   readonly agreedMs: () => number | undefined
@@ -73,14 +82,14 @@ export function createEventHistory({
   const beganMs = clock.monotonicMs()
   const memory = createEventBuffer(run)
   let waiting: Waiting[] = []
-  /** Per space, the index of its last event in `waiting`. */
+  /** For each space, the index of its last event in the pending batch `waiting`. */
   const lastPlaces = new Map<GroupId, number>()
   let count = 0
   let isLoaded = false
   const afterReading: (() => void)[] = []
   /** Whether this incarnation has recorded its `started` event. */
   let hasStarted = false
-  /** How the previous incarnation ended. */
+  /** When this server's previous incarnation was last alive, and whether it shut down cleanly. */
   let before: { readonly aliveMs: number; readonly wasStopped: boolean } | undefined
   let isStopping = false
   let closing: (() => void) | undefined
@@ -129,7 +138,10 @@ export function createEventHistory({
     for (const then of afterReading.splice(0)) then()
     if (closing !== undefined) finish(closing)
   })
-  /** Keep the previous incarnation's last heartbeat until the `started` event has recorded it. */
+  /**
+   * Writes the liveness heartbeat to disk, but not before the `started` event has recorded the previous incarnation's
+   * last one.
+   */
   const writeHeartbeat = (hasStopped: boolean): void => {
     if (hasStarted) file.sign({ atMs: Math.round(wallMs()), hasStopped })
   }
@@ -151,7 +163,8 @@ export function createEventHistory({
       add({ atMs: clock.monotonicMs(), news })
     },
     tellOfSpace(space, told) {
-      // Merge only into an event after this space's last one, to preserve the order of its events.
+      // Equal events of several spaces are merged, but only into one queued after this space's last event, to preserve
+      // its event order.
       const after = lastPlaces.get(space) ?? -1
       const same = waiting.findIndex(
         ({ news, spaces }, place) =>
@@ -186,7 +199,7 @@ export function createEventHistory({
 
 const termOf = (told: HistoryEventBody | SpaceEvent): number | undefined => ('term' in told ? told.term : undefined)
 
-/** The stall reason or leader name. Events that differ in it are not merged. */
+/** An event's stall reason or leader name, if it has one. Events that differ in this value are not merged. */
 function aboutOf(told: HistoryEventBody | SpaceEvent): string | undefined {
   return told.type === 'stalled' ? told.why : told.type === 'follows' ? told.server : undefined
 }

@@ -11,7 +11,7 @@ import type { DiskFile, World } from '../../../platform/world/index.ts'
 
 const FILE = 'past.events'
 const MAX_BYTES = 256 * 1024
-/** A full file is rewritten with the newest events, up to this size. */
+/** When the history file is full, it is rewritten with the newest events, up to this size. */
 const KEPT_BYTES = MAX_BYTES / 2
 /** The first line holds the liveness heartbeat and is overwritten in place, so its size is fixed. */
 const FIRST_LINE_BYTES = 128
@@ -22,7 +22,7 @@ const SUM_CHARS = 8
 export type LastHeartbeat = { readonly atMs: number; readonly hasStopped: boolean }
 export type StoredEvents = {
   readonly events: readonly HistoryEvent[]
-  /** Some events were unreadable. */
+  /** True if some lines of the history file were unreadable. */
   readonly isDamaged: boolean
   readonly lastSign: LastHeartbeat | undefined
 }
@@ -67,7 +67,7 @@ export function openEventsFile(context: EventsFileContext, done: (kept: StoredEv
   }
 
   const failed = (message: string): void => {
-    // The retry rewrites the whole file, so pending events need not be queued.
+    // After a write error the retry rewrites the whole history file, so unsaved events need not stay queued.
     needsRewrite = true
     unsaved = []
     againMs = clock.monotonicMs() + RETRY_MS
@@ -95,14 +95,14 @@ export function openEventsFile(context: EventsFileContext, done: (kept: StoredEv
       lines.unshift(line)
     }
     unsaved = []
-    // Events that arrive during the rewrite are appended afterwards.
+    // Clear the flag before writing, so that events arriving during the rewrite are queued and appended afterwards.
     needsRewrite = false
-    // Always write the first line, or the first event would be parsed as the heartbeat.
+    // Always write the heartbeat line, even if blank, or the first event would be parsed as the heartbeat.
     write(0, [firstLine(), ...lines], () => {
       hasFailed = false
       sizeBytes = FIRST_LINE_BYTES + bytes
       isBusy = true
-      // A crash before the truncate leaves old lines after the new ones, which is harmless.
+      // A crash before this truncation leaves old event lines after the rewritten ones, which is harmless.
       file?.truncate(sizeBytes, () => {
         isBusy = false
         next()
@@ -179,7 +179,7 @@ function linesIn(bytes: Uint8Array): readonly string[] {
 }
 
 function asSign(text: string): LastHeartbeat | undefined {
-  // A newer version may have written another format.
+  // Ignore a heartbeat line in any other format: a newer version may have written it.
   const found = /^\{"atMs":(\d{1,15}),"hasStopped":(true|false)\}$/.exec(text)
   return found === null ? undefined : { atMs: Number(found[1]), hasStopped: found[2] === 'true' }
 }

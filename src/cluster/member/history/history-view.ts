@@ -7,7 +7,7 @@ export type HistoryView = {
   readonly mark: string
   readonly nowMs: number
   readonly servers: readonly string[]
-  /** The servers to which this one has no connection. */
+  /** Names of the members to which this server has no connection. */
   readonly silent: readonly string[]
   /** The spaces that exist now, by their numbers. */
   readonly spaces: ReadonlyMap<number, HistorySpace>

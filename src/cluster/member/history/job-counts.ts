@@ -13,22 +13,25 @@ const FILE = 'past.jobs'
 const HOUR_MS = 3_600_000
 const HOURS = 168
 const ROWS = 50
-/** Queues with longer names are not tracked. */
+/** Job counts are not tracked for queues whose names exceed this length. */
 const NAME_BYTES = 256
-/** Row layout: checksum, space number, first hour, newest hour, name length, name, then the hourly counts. */
+/**
+ * Layout of one queue's row in the file: checksum, space number, first hour, newest hour, name length, name, then the
+ * hourly job counts.
+ */
 const [SPACE, SINCE, NEWEST, LENGTH, NAME] = [1, 2, 3, 4, 5] as const
 const CELL_BYTES = 4
 const DONE = NAME + NAME_BYTES / CELL_BYTES
 const FAILED = DONE + HOURS
 const CELLS = FAILED + HOURS
-/** Limit on queues that are counted as candidates for a row. */
+/** Maximum untracked queues whose jobs are counted in memory, as candidates to replace a less busy tracked queue. */
 const MAX_CANDIDATES = 1_000
 
 /** One queue's hourly job counts on this server. Hours before tracking began are null. */
 export type CountedJobs = {
   readonly space: number
   readonly queue: string
-  /** The first hour, counted from 1970. */
+  /** The hour of the first count, in hours since the Unix epoch. */
   readonly from: number
   readonly done: readonly (number | null)[]
   readonly failed: readonly (number | null)[]
@@ -39,9 +42,9 @@ export interface JobCounts {
   ended(space: GroupId, ends: readonly JobOutcomes[]): void
   /** Drops the queues of deleted spaces. */
   keepOnly(spaces: ReadonlySet<number>): void
-  /** Each queue's counts for the last week, up to the current hour. */
+  /** Each tracked queue's hourly job counts for the last week, up to the current hour. */
   told(): readonly CountedJobs[]
-  /** All-null counts, for an untracked queue. */
+  /** A week of null job counts, reported for a queue that is not tracked. */
   unknown(): Pick<CountedJobs, 'from' | 'done' | 'failed'>
   close(done: () => void): void
 }
@@ -49,7 +52,7 @@ export interface JobCounts {
 type JobsContext = {
   readonly world: Pick<World, 'clock' | 'disk' | 'checksum' | 'diagnostics' | 'endOfTurn'>
   readonly directory: string
-  /** Permanent id of this server. Rows written by another are ignored. */
+  /** This server's permanent id. Rows of the file that another server wrote are ignored. */
   readonly owner: string
   /** The cluster's median wall time. */
   readonly wallMs: () => number
@@ -57,9 +60,9 @@ type JobsContext = {
 
 export function createJobCounts({ world, directory, owner, wallMs }: JobsContext): JobCounts {
   const rowOf = new Map<string, number>()
-  /** Job counts of queues without a row, since each was first seen. */
+  /** Total jobs of each queue that has no row in the file, since the queue was first seen. */
   const others = new Map<string, number>()
-  /** The smallest row total at the last failed search for a row to evict. */
+  /** The hour of the last failed search for a queue to evict, and the smallest job total that it found. */
   let searched = { hour: 0, least: 0 }
   let isLoaded = false
   const rowBytes = CELLS * CELL_BYTES
@@ -80,7 +83,7 @@ export function createJobCounts({ world, directory, owner, wallMs }: JobsContext
     return strictText(file.bytes.subarray(from, from + (cells[row * CELLS + LENGTH] as number))) ?? ''
   }
 
-  /** Advances the ring buffer to `hour`, clearing the oldest hours. */
+  /** Advances a queue's ring buffer of job counts to `hour`, clearing the oldest hours. */
   const reach = (row: number, hour: number): void => {
     const at = row * CELLS
     const newest = cells[at + NEWEST] as number
@@ -91,10 +94,10 @@ export function createJobCounts({ world, directory, owner, wallMs }: JobsContext
   const sumOf = (row: number): number =>
     cells.subarray(row * CELLS + DONE, (row + 1) * CELLS).reduce((sum, count) => sum + count, 0)
 
-  /** Returns a free row, or evicts a queue with fewer than `count` jobs. */
+  /** Returns a free row of the file, evicting a queue with fewer than `count` jobs if necessary. */
   const rowFor = (count: number): number | undefined => {
     const hour = hourNow()
-    // Totals only grow within an hour, so the last failed search still holds.
+    // Skip the search for a queue to evict if it already failed this hour: job totals only grow within an hour.
     if (searched.hour === hour && count <= searched.least) return undefined
     const taken = new Map(Array.from(rowOf, ([key, row]) => [row, key]))
     let least: { readonly row: number; readonly sum: number } | undefined

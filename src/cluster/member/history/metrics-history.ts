@@ -11,7 +11,10 @@ import type { RowsFile } from './rows-file.ts'
 import { openRowsFile } from './rows-file.ts'
 
 const FILE = 'past.figures'
-/** Row layout: checksum, bucket number, incarnation of the last writer, then the values. */
+/**
+ * Layout of one time bucket's row in the file: checksum, bucket number, incarnation of the last writer, then the metric
+ * values.
+ */
 const STEP = 1
 const RUN = 2
 const FIRST = 3
@@ -20,13 +23,16 @@ const CELL_BYTES = 4
 const ROWS = HISTORY_STEPS.reduce((sum, { rows }) => sum + rows, 0)
 const RAN = FIRST + HISTORY_METRIC_NAMES.indexOf('ranMs')
 const FOLDS = Object.values(HISTORY_METRICS)
-/** A smaller backward clock step is treated as a correction: time holds still until the clock catches up. */
+/**
+ * If the wall clock steps back by less than this, samples stay in the current time bucket until the clock catches up.
+ */
 const CORRECTION_MS = 10_000
 /**
- * Tolerance for a row covering more time than its bucket has elapsed: a sample across a boundary counts for one bucket.
+ * How far a row's recorded duration may exceed its time bucket's elapsed time, since a sample that spans two buckets
+ * counts toward one.
  */
 const ACROSS_MS = 1_000
-/** Values serialized per chunk. */
+/** Metric values per chunk of JSON output. */
 const PIECE = 500
 
 export type MetricsQuery = {
@@ -36,9 +42,12 @@ export type MetricsQuery = {
 }
 
 export interface MetricsHistory {
-  /** Adds a sample covering the time since the last one. Values are in `HISTORY_METRICS` order; NaN means unknown. */
+  /**
+   * Adds a sample of all metrics, covering the time since the previous one. Values are in `HISTORY_METRICS` order; NaN
+   * means unknown.
+   */
   add(values: ArrayLike<number>): void
-  /** Yields the buckets since a time as JSON chunks, without the enclosing braces. */
+  /** Yields the requested metrics since `fromMs` as JSON chunks, without the enclosing braces. */
   tell(asked: MetricsQuery): Generator<string, void, void>
   close(done: () => void): void
 }
@@ -46,7 +55,7 @@ export interface MetricsHistory {
 type MetricsHistoryContext = {
   readonly world: Pick<World, 'clock' | 'disk' | 'checksum' | 'diagnostics' | 'endOfTurn'>
   readonly directory: string
-  /** Permanent id of this server. Rows written by another are ignored. */
+  /** This server's permanent id. Rows of the file that another server wrote are ignored. */
   readonly owner: string
   /** This server's incarnation. */
   readonly run: number
@@ -65,7 +74,8 @@ export function createMetricsHistory({ world, directory, owner, run, wallMs }: M
       owner: `figures 1 of ${owner}`,
     },
     () => {
-      // Rows from this or a later incarnation come from a copy of the directory that ran elsewhere.
+      // Discard rows written by this or a later incarnation: they come from a copy of the data directory that ran
+      // elsewhere.
       for (let at = 0; at < whole.length; at += CELLS)
         if ((whole[at + RUN] as number) >= run) whole.fill(0, at, at + CELLS)
       isLoaded = true
@@ -73,12 +83,13 @@ export function createMetricsHistory({ world, directory, owner, run, wallMs }: M
   )
   const whole = new Uint32Array(file.bytes.buffer)
   const cells = new Float32Array(file.bytes.buffer)
-  /** The last bucket written, per resolution. */
+  /** The number of the last time bucket written, for each resolution. */
   const present: (number | undefined)[] = []
   let lastMs = Number.NEGATIVE_INFINITY
 
   /**
-   * Whether the row holds an earlier part of this bucket. If it covers more than has elapsed, the clock was set back.
+   * Whether a stored row holds earlier samples of this time bucket. If it covers more time than has elapsed, the clock
+   * was set back.
    */
   const goesOn = (at: number, step: number, passedMs: number): boolean =>
     whole[at + STEP] === step && (cells[at + RAN] as number) <= passedMs + ACROSS_MS

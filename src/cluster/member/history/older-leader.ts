@@ -7,7 +7,10 @@ import { LEVELS } from '../../../platform/base/index.ts'
 import { HOME_GROUP } from '../groups/home-group.ts'
 import type { MemberState } from '../member.ts'
 
-/** Call whenever a local replica learns of a leader. */
+/**
+ * Records a group's leader if it runs a version without event history. Call whenever a local replica learns of a
+ * leader.
+ */
 export function recordOlderLeader(
   { past, levels, directory, self }: Pick<MemberState, 'past' | 'levels' | 'directory' | 'self'>,
   group: GroupId,

@@ -32,7 +32,7 @@ function* queuesIn(
   const names = new Set([...known.keys(), ...waits.keys()])
   if (names.size === 0) yield undefined
   for (const queue of names) {
-    // The database may have closed since the last yield.
+    // The server may have closed its storage engine since this generator last yielded.
     if (member.isClosed) return
     const { from, done, failed } = known.get(queue) ?? nobody
     const waitsSinceMs = waits.get(queue)

@@ -8,7 +8,7 @@ import type { MemberState } from '../member.ts'
 import { queuesOf } from './queues.ts'
 import type { HistoryView } from './history-view.ts'
 
-/** Events or spaces serialized per chunk. */
+/** Events or spaces per chunk of the JSON response. */
 const PIECE = 100
 
 export function historyViewOf(member: MemberState): HistoryView {
@@ -24,7 +24,7 @@ export function historyViewOf(member: MemberState): HistoryView {
   }
 }
 
-/** Yields the JSON of a `EventHistoryResponse` in chunks that are each cheap to produce. */
+/** Yields the JSON of an `EventHistoryResponse` in chunks that are each cheap to produce. */
 export function* historyOf(
   member: MemberState,
   { after, figures, also }: EventHistoryQuery,

@@ -8,17 +8,20 @@
 import { utf8 } from '../../../platform/base/index.ts'
 import type { DiskFile, World } from '../../../platform/world/index.ts'
 
-/** Save interval. Samples are up to 5 s old on arrival, so a crash loses less than a minute. */
+/**
+ * Interval for writing dirty rows to disk. Metric samples are up to 5 s old on arrival, so a crash loses less than a
+ * minute.
+ */
 export const SAVE_MS = 50_000
 /** Each row begins with its checksum. */
 export const CHECKSUM_BYTES = 4
-/** Row checksums verified per turn. */
+/** Row checksums verified per event loop turn while the file is loaded. */
 const CHECKED_ROWS = 500
 
 export interface RowsFile {
   /** All rows. The first `CHECKSUM_BYTES` of each are reserved for the checksum. An empty row is all zeros. */
   readonly bytes: Uint8Array
-  /** Marks a row dirty. */
+  /** Marks a row as modified, so that the next save writes it to disk. */
   changed(row: number): void
   /** Flushes dirty rows and calls back, even if that fails. */
   close(done: () => void): void
@@ -29,11 +32,14 @@ type RowsFileContext = {
   readonly path: string
   readonly rowBytes: number
   readonly rows: number
-  /** Server and format id that seeds the checksums. Rows of another owner read as empty. */
+  /**
+   * A string that identifies the server and the file format. It seeds the checksums, so rows written under another one
+   * read as empty.
+   */
   readonly owner: string
 }
 
-/** Calls `loaded` once the rows are read. Change none before. */
+/** Opens the file and calls `loaded` once its rows are in memory. No row may be modified before that. */
 export function openRowsFile(context: RowsFileContext, loaded: () => void): RowsFile {
   const { world, path, rowBytes, rows, owner } = context
   const { clock, disk, diagnostics } = world
@@ -78,7 +84,7 @@ export function openRowsFile(context: RowsFileContext, loaded: () => void): Rows
         hasFailed = false
         return save()
       }
-      // Mark the rows dirty again for the next save.
+      // The write failed: mark its rows dirty again, so that the next save retries them.
       for (let row = from; row < end; row++) changed.add(row)
       failed(written.error.message)
       return finish()

@@ -12,7 +12,7 @@ import type { Levels } from './feature-levels.ts'
 import type { ServerTransport } from '../groups/transport.ts'
 
 const SEND_EVERY_MS = 10_000
-/** Polls for the feature level at which members start exchanging clocks. */
+/** Interval for checking whether the cluster has reached the feature level at which members exchange their clocks. */
 const POLL_MS = 1_000
 
 export interface MemberClocks {

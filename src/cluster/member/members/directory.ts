@@ -16,15 +16,18 @@ import { addressOfUrl } from '../../../platform/world/index.ts'
 import type { BootstrapMember, InitialMember, Identity } from './identity.ts'
 import { replaceMemberHint } from './identity.ts'
 
-/** A further guest evicts the oldest. */
+/** Maximum guests (authenticated peers missing from the local membership). Admitting another evicts the oldest. */
 const MAX_GUESTS = 8
 /** How long a removed member stays connected, so that it learns of its removal. */
 const REMOVED_LINGER_MS = 1_000
 
 export interface Directory {
-  /** Call with each newly applied membership. */
+  /** Updates the directory. Call with each newly applied membership. */
   changed(membership: Membership): void
-  /** The ids of the members and guests to which this server keeps connections. */
+  /**
+   * The ids of the servers that this one stays connected to: members, and admitted peers missing from the local
+   * membership.
+   */
   readonly peers: readonly MemberId[]
   readonly names: ReadonlyMap<MemberId, string>
   nameOf(id: MemberId): string
@@ -32,15 +35,15 @@ export interface Directory {
   addressOf(id: MemberId): Address | undefined
   /** The member list for clients. */
   list(): readonly Member[]
-  /** The entry of this server. It is undefined until the membership that contains it is applied here. */
+  /** This server's own membership entry. Undefined until a membership that contains it is applied locally. */
   readonly own: MemberView | undefined
-  /** Whether this member could be at this address. If not, an address is misconfigured. */
+  /** Whether the member with this id could be at this address. If not, a peer address is misconfigured. */
   mayBeAt(address: Address, id: bigint | undefined): boolean
   /** Whether the applied membership has this id, as a current or removed member. */
   knows(id: MemberId): boolean
   /** Admits an unknown peer that has proved the cluster key. Returns false if it must be rejected. */
   admitGuest(id: MemberId): boolean
-  /** Updates the connections after another instance id has become known. See `Identity.peers`. */
+  /** Refreshes the peer connections after a peer's instance id was learned (see `Identity.peers`). */
   setPeers(): void
   close(): void
 }
@@ -92,7 +95,10 @@ export function createDirectory({
     return { id, address, alternatives, instance: identity().peers.get(id) ?? agreed }
   }
 
-  /** A replacement may reuse a leaving member's name and address, which then refer to the replacement. */
+  /**
+   * The members as peers to dial. A replacement may reuse a leaving member's name and address, which then refer to the
+   * replacement.
+   */
   const membersAsPeers = (): readonly Peer[] => {
     const known = membership.members.map(({ id, name, peerUrls }) => addressesOf(id, name, peerUrls))
     const taken = new Set(known.filter((_, at) => membership.members[at]?.leaves === false).flat())
@@ -152,7 +158,7 @@ export function createDirectory({
     get names() {
       return names
     },
-    // A leader may be known before any membership is applied here.
+    // Falls back to the bootstrap list, because the leader may be known before any membership is applied locally.
     nameOf: (id) => names.get(id) ?? identity().bootstrap.find((first) => first.id === id)?.name ?? id.toString(16),
     addressOf: (id) => peers.find((peer) => peer.id === id)?.address,
     get own() {
@@ -168,7 +174,7 @@ export function createDirectory({
           peerUrls: [url(address)],
           clientUrls: [url(address)],
           isLearner: false,
-          // A joining server is a future voter before its membership entry says so.
+          // A server that joined is listed as a future voter even before its membership entry is applied locally.
           joining: id === self && identity().joined,
         }))
       }
@@ -184,7 +190,7 @@ export function createDirectory({
     mayBeAt(address, id) {
       const view = membership.members.find((member) => member.id === id)
       const first = identity().bootstrap.filter((member) => member.id === id)
-      // The member joined after the last change that was applied here.
+      // Accept any address for an unknown member: it may have joined after the last membership change applied locally.
       if (view === undefined && first.length === 0) return true
       const urls = view?.peerUrls ?? []
       return urls.some((url) => addressOfUrl(url) === address) || first.some((member) => member.address === address)

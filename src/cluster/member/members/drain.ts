@@ -9,9 +9,9 @@ import { isRemovalRejected } from '../../../replication/replica/index.ts'
 import { encodeSpaceChange, OBJECT_METADATA_SPACE } from '../../../protocol/wire/index.ts'
 import type { MemberState } from '../member.ts'
 
-/** Catalogue polling interval during a drain. */
+/** Interval for checking whether a draining member still has replicas. */
 const POLL_MS = 50
-/** Maximum number of spaces named in the error. */
+/** Maximum number of spaces named in the error for an unfinished drain. */
 const MAX_NAMES = 5
 
 /** `undo` cancels the drain. Call it if the member is not removed after all. */
@@ -36,12 +36,12 @@ export function drainMember(
     const names = home
       .spaces()
       .flatMap(({ name, copies }) => (copies.some(({ server }) => server === id) ? [name] : []))
-    // Blobs are spread over more servers than the object metadata space.
+    // Check for blobs separately: they are also stored on servers without a replica of the object metadata space.
     return names.includes(OBJECT_METADATA_SPACE) || !listener().mayHaveFiles(id)
       ? names
       : [...names, OBJECT_METADATA_SPACE]
   }
-  /** An unreachable server may hold unreplicated writes of an available space. */
+  /** Whether the member being drained is unreachable and may hold unreplicated writes of an available space. */
   const isWaitedFor = (): boolean =>
     id !== self &&
     !links.isUp(id, 'control') &&
@@ -53,7 +53,7 @@ export function drainMember(
   const wait = (undo: () => void): void => {
     const names = spacesThere()
     if (names.length === 0) return done(ok({ undo }))
-    // Give up early enough for the error to reach the client before its deadline.
+    // Stop polling early enough for the "still draining" error to reach the client before its deadline.
     if (world.clock.monotonicMs() + 2 * POLL_MS < untilMs) return void world.clock.setTimer(POLL_MS, () => wait(undo))
     const member = directory.nameOf(id)
     const more = names.length > MAX_NAMES ? ` and ${names.length - MAX_NAMES} more` : ''
@@ -68,7 +68,7 @@ export function drainMember(
     if (!fresh.ok) return done(fresh)
     const { config, membership } = home.status()
     const isActive = (member: MemberId): boolean => member === self || links.isUp(member, 'control')
-    // Skip the drain: the leader will reject the removal.
+    // Do not drain the member if the leader is going to reject its removal anyway.
     if (isRemovalRejected(id, membership.members, { config, isActive })) return done(ok({ undo: () => undefined }))
     if (home.drained().has(id)) return wait(() => undefined)
     // Drain even a member without replicas, so that a concurrently created space places none there.

@@ -64,7 +64,7 @@ export function createLevels({ self, links, identity, home, requestTimeoutMs, no
   const heard = new Map<MemberId, number>()
   const versions = new Map<MemberId, string>()
   const inForce = new Map<GroupId, number>()
-  /** Callbacks waiting for an in-flight raise, by level. */
+  /** Callbacks waiting for an in-flight proposal to raise the cluster feature level, keyed by target level. */
   const raising = new Map<number, (() => void)[]>()
 
   /** The members that reported a feature level below `level`. */
@@ -79,8 +79,8 @@ export function createLevels({ self, links, identity, home, requestTimeoutMs, no
       }))
 
   /**
-   * A peer's last reported level, also from before a restart, so that a member that is down does not block every
-   * feature.
+   * A peer's last reported feature level. It is persisted, so that after a restart a member that is down does not block
+   * every feature.
    */
   const lastReportedLevel = (member: MemberId): number | undefined =>
     heard.get(member) ?? identity.current.peerLevels.get(member)
@@ -104,7 +104,8 @@ export function createLevels({ self, links, identity, home, requestTimeoutMs, no
       const old = behind(replica.status().membership, level)
       if (old.length > 0) return done(err(needsUpgrade(level, old)))
       const others = raising.get(level)
-      // Raft allows one configuration change at a time, so concurrent requests for a level wait for the first.
+      // Raft allows one configuration change at a time, so concurrent requests for the same feature level wait for the
+      // first.
       if (others !== undefined) return void others.push(() => levels.need(name, deadlineMs, done))
       const waiting: (() => void)[] = []
       raising.set(level, waiting)
@@ -115,7 +116,8 @@ export function createLevels({ self, links, identity, home, requestTimeoutMs, no
       return replica.propose(request, (result) => {
         raising.delete(level)
         if (result.ok) done(ok())
-        // A server of an older version has become leader meanwhile.
+        // The leader did not understand the proposal to raise the feature level: a server of an older version has
+        // become leader meanwhile.
         else if (result.error.code === 'protocol-error')
           done(err(needsUpgrade(level, behind(replica.status().membership, level))))
         else done(result)
@@ -136,10 +138,11 @@ export function createLevels({ self, links, identity, home, requestTimeoutMs, no
     heard(member, protocol) {
       const level = levelOf(protocol)
       heard.set(member, level)
-      // The peer may have been downgraded to a release that does not report its version.
+      // Forget the peer's version on each handshake: it may have been downgraded to a release that does not report one.
       versions.delete(member)
       if (identity.current.peerLevels.get(member) === level) return
-      // Best effort: a failed save is logged, and the peer must report again after a restart.
+      // Persist the peer's feature level, best effort: if the save fails (logged), the peer must report it again after
+      // a restart.
       identity.change({ peerLevels: new Map([...identity.current.peerLevels, [member, level]]) }, () => undefined)
     },
     heardVersion: (member, version) => void versions.set(member, version),
@@ -154,7 +157,8 @@ export function createLevels({ self, links, identity, home, requestTimeoutMs, no
         inForce.set(group, level)
         const highest = Math.max(...inForce.values())
         links.requireProtocol(protocolOf(highest))
-        // Best effort: after a failed save (logged), an older version fails on the WAL instead of the identity file.
+        // Persist the feature level, best effort: if the save fails (logged), an older version rejects the WAL instead
+        // of the identity file.
         if (highest !== identity.current.level) identity.change({ level: highest }, () => undefined)
       },
     }),

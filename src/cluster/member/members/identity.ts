@@ -39,18 +39,21 @@ export type BootstrapInfo = {
 
 export type Identity = Omit<BootstrapInfo, 'members'> & {
   readonly name: string
-  /** 16 random bytes. */
+  /** The instance id: 16 random bytes that identify this data directory. */
   readonly instance: Uint8Array
   readonly incarnation: bigint
   /** Whether the home group has ever been initialized in the WAL. */
   readonly founded: boolean
-  /** The address at the last start. It is empty if an older version wrote this file. */
+  /** This server's address at its last start. Empty if an older version wrote the identity file. */
   readonly address: Address
-  /** The address changed, and the cluster may not know yet. */
+  /** True if this server's address has changed and the membership may still have the old one. */
   readonly hasMoved: boolean
   /** The server was removed from its cluster and never starts again. */
   readonly removed: boolean
-  /** The server bootstrapped alone, lost its disk after others joined, and bootstrapped again. It may never restart. */
+  /**
+   * True if this server bootstrapped a cluster alone, lost its disk after others joined, and bootstrapped a second one.
+   * It is then never allowed to start again.
+   */
   readonly lostDisk: boolean
   /**
    * The cluster feature level (platform/base/feature-levels.ts), including uncommitted raises. Older versions must reject this
@@ -70,7 +73,10 @@ const FILE = 'identity.json'
 /** The identity file's content until a restore completes. */
 const RESTORING = 'an unfinished restore'
 const FORMAT = 2
-/** Versions that predate feature levels reject this format as too new. */
+/**
+ * The identity file's format once the feature level is above 0. Versions that predate feature levels reject it as too
+ * new.
+ */
 const FORMAT_WITH_LEVEL = 3
 const MAX_FILE_BYTES = 1024 * 1024
 
@@ -207,14 +213,14 @@ export function saveIdentity(
     joined: identity.joined,
     ...(identity.token !== undefined && { token: identity.token }),
     address: identity.address,
-    // Earlier versions ignore this field.
+    // Older Skein versions ignore `hasMoved`.
     ...(identity.hasMoved && { hasMoved: true }),
     removed: identity.removed,
     lostDisk: identity.lostDisk,
     ...(identity.level > 0 && { level: identity.level }),
     bootstrap: identity.bootstrap.map(({ id, name, address }) => ({ id: id.toString(16), name, address })),
     peers: Object.fromEntries([...identity.peers].map(([id, instance]) => [id.toString(16), toHex(instance)])),
-    // Earlier versions ignore this field, and drop it when they write the file.
+    // Older Skein versions ignore `peerLevels`, and drop it when they rewrite the identity file.
     peerLevels: Object.fromEntries([...identity.peerLevels].map(([id, known]) => [id.toString(16), known])),
   }
   const json = JSON.stringify({ ...fields, checksum: checksumOf(world, fields) }, undefined, 2)
@@ -226,7 +232,7 @@ export function reserveIdentity(world: World, directory: string, done: (result: 
   world.disk.replace(`${directory}/${FILE}`, [utf8(`${RESTORING}\n`)], done)
 }
 
-/** Checksums the fields in their written order, which detects manual edits. */
+/** Checksums the identity file's fields in their written order, to detect manual edits. */
 function checksumOf(world: World, fields: object): number {
   return world.checksum(utf8(JSON.stringify(fields)))
 }
@@ -258,7 +264,7 @@ function parse(world: World, bytes: Uint8Array, path: string): Result<Identity> 
   const incarnation = fields.get('incarnation')
   const founded = fields.get('founded')
   const peers = fields.get('peers')
-  // Files of format 1 lack these fields.
+  // Identity files of format 1 lack the following fields, so they get defaults.
   const joined = fields.get('joined') ?? false
   const token = fields.get('token')
   const address = fields.get('address') ?? ''

@@ -17,7 +17,10 @@ export function isNewCluster({ options, identity, groups }: MemberState): boolea
   return groups.get(HOME_GROUP)?.status().revision === 1
 }
 
-/** Call on becoming leader. Waits for unstarted members, and keeps the level if one runs an older version. */
+/**
+ * Raises a new cluster's feature level; call on becoming leader. Waits for members that have not started, and gives up
+ * if one runs an older version.
+ */
 export function raiseInitialLevel(member: MemberState): void {
   const { world, levels, settings, groups, tasks } = member
   const home = groups.get(HOME_GROUP)

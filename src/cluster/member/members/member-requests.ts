@@ -40,7 +40,8 @@ export function createMemberRequests(
           else home.propose({ kind: 'member', bytes, session, deadlineMs: limit(deadlineMs) }, told)
         })
       }
-      // Fail fast: the leader would reject this only at the deadline, as most membership rejections are transient.
+      // Reject the promotion of a replaced member at once: the leader would do so only at the deadline, as most
+      // membership rejections are transient.
       if (
         ask.type === 'promote' &&
         home.status().membership.members.some(({ id, leaves }) => id === ask.id && leaves)
@@ -53,7 +54,8 @@ export function createMemberRequests(
       return drainMember(member, home, ask.id, deadlineMs, (cleared) => {
         if (!cleared.ok) return done(cleared)
         return change((result) => {
-          // A replaced member removes itself, possibly concurrently: treat that as success.
+          // A replaced member removes itself, possibly concurrently with this request. If it is already removed, report
+          // success.
           if (
             wasMember &&
             !result.ok &&
