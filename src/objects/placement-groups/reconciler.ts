@@ -2,8 +2,8 @@
  * Reconciles the local chunks with the blob records. It runs anti-entropy at startup, on replica set changes, after a
  * watch gap and daily, and applies watch events in between.
  *
- * A joining replica becomes `stays` after a pass that finds nothing missing. A leaving one is removed once enough
- * remaining replicas have passed again. Blobs lost on all servers do not block either step.
+ * A joining replica becomes a full one after an anti-entropy pass that finds nothing missing. A leaving replica is
+ * removed once enough remaining ones have completed another such pass. Blobs lost on all servers block neither step.
  */
 import { latin1 } from '../../platform/base/index.ts'
 import type { ChunkStore, BlobName } from '../../storage/blobs/index.ts'
@@ -28,7 +28,10 @@ import { createGroupStats } from './group-stats.ts'
 import type { WatchChange } from '../metadata/index.ts'
 import { decodeBlobRecord, BLOB_RECORDS } from '../metadata/index.ts'
 
-/** Watch events are batched for this long, which lets a slightly slow upload arrive without a fetch. */
+/**
+ * Watch events for blob records are batched for this long, so that a slightly slow upload can arrive before its blob is
+ * fetched from peers.
+ */
 const COLLECT_MS = 5_000
 
 /** Counts of corrupt chunks found and repaired. */
@@ -49,7 +52,7 @@ export interface Reconciler {
   compareAll(): void
   /** Verifies a local blob that is suspected to be corrupt, and repairs its bad chunks. */
   check(blob: BlobName): void
-  /** Schedules anti-entropy after a peer failed to find this blob here. */
+  /** Schedules anti-entropy after a peer failed to find a blob on this server. */
   miss(blob: BlobName): void
   close(): void
 }
@@ -68,9 +71,9 @@ export function createReconciler(given: ReconcilerContext): Reconciler {
   const damage = { found: 0, mended: 0 }
   let written = new Map<string, SizedBlob>()
   const deletions = createDeletions(chunks)
-  /** Placement groups for which a blob event arrived before the group's own record. */
+  /** Placement groups for which a blob record's watch event arrived before the placement map knew the group. */
   const early = new Set<number>()
-  /** Blobs being verified. */
+  /** The ids of blobs being verified or repaired. */
   const checking = new Set<string>()
   /** For each placement group, the replica set under which the local replica was last found complete. */
   const whole = new Map<number, string>()
@@ -80,7 +83,10 @@ export function createReconciler(given: ReconcilerContext): Reconciler {
   const isHere = (shard: PlacementGroupRecord | undefined): boolean =>
     shard?.copies.some(({ server }) => server === self) === true
 
-  /** Reports the local replica as complete, if a move is waiting for that. Returns false if it is not known to be. */
+  /**
+   * Records in the placement group that the local replica has all blobs, if a replica move is waiting for that. Returns
+   * false if it is not known to have them.
+   */
   const reportComplete = (number: number): boolean => {
     const shard = map.get(number)
     if (shard === undefined || !isHere(shard) || whole.get(number) !== fingerprintOf(shard)) return false
@@ -98,7 +104,7 @@ export function createReconciler(given: ReconcilerContext): Reconciler {
     deletions: deletions.countOf,
     onBegin: tallies.begin,
     onCompared(number, compared) {
-      // If this server became a replica during the pass, the pass checked nothing.
+      // If this server became a replica during the anti-entropy pass, that pass checked nothing, so discard its counts.
       tallies.set(number, isHere(compared) && isHere(map.get(number)) ? compared : undefined)
       whole.delete(number)
       if (compared.late > 0) return
@@ -172,10 +178,11 @@ export function createReconciler(given: ReconcilerContext): Reconciler {
       return collect()
     },
     onWritten(blob) {
-      // The blob may have been deleted, or its placement group moved away, during the write. That leaves an orphan.
+      // A blob that was deleted, or whose placement group moved away, while being written leaves orphaned chunks.
+      // Anti-entropy removes them.
       const now = map.get(blob.shard)
       if (deletions.has(blob)) compare(blob.shard)
-      // Delay the cleanup: the sender may still copy the blob from here to its new placement group.
+      // Delay removing the orphaned blob: the uploading server may still copy it from here to another placement group.
       else if (now !== undefined && !isHere(now)) antiEntropy.beginLater(blob.shard)
     },
     begin(shard) {
@@ -183,7 +190,8 @@ export function createReconciler(given: ReconcilerContext): Reconciler {
       else if (isHere(map.get(shard))) tallies.set(shard, EMPTY_GROUP)
     },
     onShard(shard, before) {
-      // Skip anti-entropy if the change needs nothing from this server, or its replica is already known complete.
+      // Skip anti-entropy if the replica set change needs nothing from this server, or its replica is already known to
+      // be complete.
       if (needsAntiEntropy(shard, before, self) && !reportComplete(shard.number)) compare(shard.number)
     },
     compareAll() {
@@ -195,11 +203,12 @@ export function createReconciler(given: ReconcilerContext): Reconciler {
         if (asked !== undefined && asked.note.lost === undefined) repair(asked, () => {})
       }),
     miss(blob) {
-      // Anti-entropy asks peers for lost blobs. If that triggered their anti-entropy, the servers would loop forever.
+      // Anti-entropy asks peers for lost blobs. If each miss triggered the peer's own anti-entropy, the servers would
+      // loop forever.
       const isLost = (tallies.get(blob.shard)?.lost ?? 0) > 0
-      // Blobs are often read while the slowest replica is still being written.
+      // Ignore a miss on a blob that is still arriving: clients often read while the slowest replica is being written.
       if (isLost || chunks.stateOf(blob) === 'coming') return
-      // The blob may just have been deleted. The delayed pass is debounced, so repeated misses add no work.
+      // Delay anti-entropy, since the blob may just have been deleted. It is debounced, so repeated misses add no work.
       if (isHere(map.get(blob.shard))) antiEntropy.beginLater(blob.shard)
     },
     close() {

@@ -12,7 +12,7 @@ import type { ReplicaReason, ReplicaPhase, SpaceReplica } from '../../protocol/w
 /** `isChecked`: anti-entropy found this replica complete since the last replica joined. */
 export type GroupReplica = SpaceReplica & { readonly isChecked?: boolean }
 export type PlacementGroupRecord = { readonly copies: readonly GroupReplica[] }
-/** `revision` is the record's mod revision. */
+/** A placement group's replica set, with its number and its record's mod revision. */
 export type PlacementGroup = PlacementGroupRecord & { readonly number: number; readonly revision: number }
 
 type StoredReplica = {
@@ -62,7 +62,7 @@ export function writableReplicas({ copies }: PlacementGroupRecord): readonly Gro
   return copies.filter(({ state }) => state !== 'leaving' || isMoving)
 }
 
-/** The replicas that should have every blob. */
+/** The replicas that should have every blob of the placement group. */
 export const completeReplicas = (record: PlacementGroupRecord): readonly GroupReplica[] =>
   writableReplicas(record).filter(({ state }) => state !== 'joining')
 
@@ -74,8 +74,8 @@ export const requiredReplicas = (record: PlacementGroupRecord): number =>
  * Whether a new blob on the replicas in `having` is durable: two must have it. A joining replica counts, because no
  * replica is removed before others have all its blobs.
  *
- * While a single-server cluster grows, one is enough if `able` offers no second, so that an unresponsive joiner does
- * not block writes.
+ * While a single-server cluster grows, one replica is enough unless `able` lists a second that can take the blob, so
+ * that an unresponsive joining server does not block writes.
  */
 export function isDurable(
   record: PlacementGroupRecord,
@@ -97,7 +97,7 @@ export const fingerprintOf = ({ copies }: PlacementGroupRecord): string =>
 /**
  * Returns the replica set after this server has found its replica complete, or undefined if unchanged.
  *
- * A joining replica becomes `markCaughtUp`. It may still lack blobs written just before, so leaving replicas are removed only
+ * A joining replica is promoted. It may still lack blobs written just before, so leaving replicas are removed only
  * after enough others have passed anti-entropy again.
  */
 export function afterVerified({ copies }: PlacementGroupRecord, self: MemberId): readonly GroupReplica[] | undefined {
@@ -113,8 +113,8 @@ export function afterVerified({ copies }: PlacementGroupRecord, self: MemberId):
 }
 
 /**
- * Whether a replica set change requires anti-entropy on this server. An unchanged replica follows the watch, so it
- * needs a pass only if a leaving replica waits for one.
+ * Whether a replica set change requires anti-entropy on this server. A replica that stays is kept current by the watch
+ * on blob records, so it needs a pass only if a leaving replica waits for one.
  */
 export function needsAntiEntropy(
   { copies }: PlacementGroupRecord,
@@ -126,5 +126,4 @@ export function needsAntiEntropy(
   return own.state === 'joining' || afterVerified({ copies }, self) !== undefined
 }
 
-/** Clears a replica's `isChecked` flag. */
 export const unchecked = (replica: GroupReplica): GroupReplica => ({ ...replica, isChecked: false })

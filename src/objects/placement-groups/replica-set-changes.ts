@@ -10,7 +10,7 @@ import { encodePlacementGroup } from './records.ts'
 import type { MetadataSpace } from '../metadata/index.ts'
 import { putOp, placementGroupKey, unchanged } from '../metadata/index.ts'
 
-/** Changes per transaction: the limit is 128 operations, and each change is a nested txn with a put. */
+/** Replica set changes per transaction: the limit is 128 operations, and each change is a nested txn with a put. */
 const MAX_BATCH = 64
 const TIMEOUT_MS = 10_000
 
@@ -34,7 +34,8 @@ export function createChanges(
   let waiting: readonly Change[] = []
 
   const send = (): void => {
-    // A transaction cannot write a key twice, so a second change to a group is deferred. Its compare will then fail.
+    // A transaction cannot write a key twice, so a second change to the same placement group is deferred. Its
+    // compare-and-swap will then fail.
     const first = new Map<number, Change>()
     for (const change of waiting)
       if (first.size < MAX_BATCH && !first.has(change.shard.number)) first.set(change.shard.number, change)
@@ -53,7 +54,7 @@ export function createChanges(
   }
 }
 
-/** Each change is a nested txn, so that a conflict on one placement group does not fail the batch. */
+/** Each replica set change is a nested txn, so that a conflict on one placement group does not fail the batch. */
 function changeOp({ shard: { number, revision }, copies }: Change): RequestOp {
   const key = placementGroupKey(number)
   const txn = {

@@ -15,8 +15,8 @@ const SLEEP_FACTOR = 9
 const SCRUB_MS = 30 * 86_400_000
 
 /**
- * Verifies every chunk of a blob. `done` gets the corrupt or absent chunks, and the number of corrupt ones. An absent
- * chunk may never have been fetched, so it does not count against the disk.
+ * Verifies every local chunk of a blob. `done` gets the corrupt or absent chunks, and the number of corrupt ones. An
+ * absent chunk may never have been fetched, so it is not counted as disk corruption.
  */
 export function verifyBlob(
   { clock }: Pick<World, 'clock'>,
@@ -40,7 +40,7 @@ export function verifyBlob(
   next(0)
 }
 
-/** `done` gets undefined if the chunk is intact. */
+/** Reads a whole chunk to verify its checksums. `done` gets the read error, or undefined if the chunk is intact. */
 function readThrough(
   chunks: ChunkStore,
   { chunk, from, to }: MissingChunk,

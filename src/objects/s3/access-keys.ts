@@ -74,7 +74,7 @@ export function addKey(
   store.commit(request, { untilMs }, (result) => done(result.ok ? ok(key) : result))
 }
 
-/** Deletes an access key. This takes effect at once, because every S3 request reads the key's record. */
+/** Deletes an access key. This takes effect at once, because every S3 request reads the access key's record. */
 export function revokeKey(
   { store }: Pick<OperationContext, 'store'>,
   id: string,

@@ -38,7 +38,7 @@ export type HandlersContext = {
 type FilesCall = FilesRequest & {
   readonly untilMs: number
   readonly call: Call
-  /** Undefined if auth is disabled. */
+  /** The authenticated user who made the RPC; undefined if auth is disabled. */
   readonly caller: ReturnType<S3Users['callerOf']>
 }
 type AdminOperation = (context: HandlersContext, asked: FilesCall, done: Done<readonly FilesEntry[]>) => void
@@ -89,8 +89,8 @@ const listBuckets: AdminOperation = ({ store, users }, { untilMs, caller }, done
       return done(
         listed(buckets, ({ name, createdMs }) => {
           const own = counts.get(name)
-          // Ignore counts that predate the bucket: older servers leave them behind when they delete one of the same
-          // name.
+          // Ignore usage counts that predate the bucket: older servers leave them behind when they delete a bucket of
+          // the same name.
           return [{ ...ENTRY, ...(own !== undefined && own.countedMs >= createdMs && own), name, createdMs }]
         }),
       )
@@ -99,7 +99,7 @@ const listBuckets: AdminOperation = ({ store, users }, { untilMs, caller }, done
   readBuckets(store, { untilMs }, (buckets) => {
     if (!buckets.ok || caller === undefined || caller.isRoot) return respond(buckets)
     const user = users.numberOf(caller.name)
-    // A user without a number has never had a grant.
+    // A user who was never assigned a user number has never been granted access to a bucket.
     if (user === undefined) return respond(ok([]))
     return readableBy(store, { user, buckets: buckets.value, untilMs }, respond)
   })
@@ -124,7 +124,7 @@ function findOwner(
   done: Done<KeyOwner>,
 ): void {
   if (caller === undefined) {
-    // While auth is disabled, anyone could request a key in another user's name.
+    // Reject access keys for named users while auth is disabled: anyone could request one in another user's name.
     const early = failure('invalid-request', 'users can have access keys only after skein auth enable')
     return done(asked === '' ? ok('open') : err(early))
   }
@@ -146,7 +146,7 @@ const deleteKey: AdminOperation = ({ store, users }, { name: id, caller, untilMs
   else done(err(failure('permission-denied', `the user ${caller.name} may not revoke this access key`)))
 }
 
-/** Omits the access keys of deleted users, which no longer work. */
+/** Lists the access keys that the caller may see. Those of deleted users are omitted, since they no longer work. */
 const listAllKeys: AdminOperation = ({ store, users }, { caller, untilMs }, done) =>
   listKeys({ store }, untilMs, (keys) =>
     done(
@@ -209,8 +209,8 @@ function listed<T>(
 }
 
 /**
- * Returns the random part of a new access key. Clients before 0.5.0 resend the call under the same session and number,
- * and get the same key instead of a second one.
+ * Returns the random part of a new access key id. Clients before 0.5.0 retry the RPC with the same session id and
+ * sequence number, and get the same access key instead of a second one.
  */
 function randomFor({ random }: World, { metadata }: Call): Uint8Array {
   const session = metadata.get('skein-session')
@@ -220,7 +220,8 @@ function randomFor({ random }: World, { metadata }: Call): Uint8Array {
 
 /** Converts an S3 error to a Skein failure, for gRPC callers. */
 export function failureOf({ code, message, mayHaveEffect }: S3Error): ReturnType<typeof failure> {
-  // Any other code would tell the client that nothing happened, and it would retry on another server.
+  // Any code but `outcome-unknown` would tell the client that the write did not happen, and it would retry on another
+  // server.
   if (mayHaveEffect === true) return failure('outcome-unknown', message)
   if (code === 'ServiceUnavailable') return failure('no-leader', message)
   if (code === 'SlowDown') return failure('too-many-requests', message)

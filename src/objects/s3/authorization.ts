@@ -10,22 +10,21 @@ import type { S3Error } from './errors.ts'
 import { s3Error } from './errors.ts'
 import type { Store } from './store.ts'
 
-/** The cluster's users. Records refer to them by number, because a name can be reused. */
+/** The cluster's users. Access keys and bucket grants refer to them by user number, because a name can be reused. */
 export type S3Users = {
   /**
    * Waits until this server has applied all user changes made before it started. Until then it may accept a deleted
    * user, or believe that auth is disabled.
    */
   readonly learn: (untilMs: number, done: (known: Result<void>) => void) => void
-  /** Whether auth is enabled. */
   readonly isAuthEnabled: () => boolean
   /** Returns the authenticated caller, or undefined if auth is disabled. */
   readonly callerOf: (call: Call) => { readonly name: string; readonly isRoot: boolean } | undefined
-  /** `root` has all permissions, `gone` was deleted, and `later` is not yet known to this server. */
+  /** A user's status: `root` has all permissions, `gone` was deleted, and `later` is not yet known to this server. */
   readonly statusOf: (number: number) => 'root' | 'user' | 'gone' | 'later'
   readonly nameOf: (number: number) => string | undefined
   readonly numberOf: (name: string) => number | undefined
-  /** Calls back with the user's number, assigning one if needed. */
+  /** Calls back with the user's numeric id, assigning one if needed. */
   readonly number: (name: string, deadlineMs: number, done: (result: Result<number>) => void) => void
 }
 

@@ -36,7 +36,7 @@ export function isAwsChunked(payload: string): boolean {
 /** A chunk's data is emitted before its signature is verified: do not commit it until `end` succeeds. */
 export interface BodyDecoder {
   push(bytes: Uint8Array): Result<void, S3Error>
-  /** Returns the trailers. */
+  /** Finishes decoding the body, and returns its trailing headers. */
   end(): Result<ReadonlyMap<string, string>, S3Error>
 }
 
@@ -46,7 +46,10 @@ export function checkFraming(payload: string): Result<void, S3Error> {
   return s3Error('NotImplemented', `Bodies of the kind ${payload} are not served here.`)
 }
 
-/** The signature must have passed `checkFraming`. `sha256` creates a hasher. */
+/**
+ * Creates a decoder for an `aws-chunked` body. `signature.payload` must have passed `checkFraming`. `sha256` creates a
+ * hasher.
+ */
 export function createChunkedDecoder(
   signature: Signature,
   secret: string,
@@ -70,7 +73,7 @@ class ChunkedDecoder implements BodyDecoder {
   #signed = ''
   #hash: Hasher | undefined
   readonly #trailers = new Map<string, string>()
-  /** The number of empty lines since the last chunk. */
+  /** The number of empty lines since the body's final, zero-length chunk. */
   #emptyLines = 0
 
   constructor(kind: Framing, chain: SignatureChain, sha256: () => Hasher, onContent: (bytes: Uint8Array) => void) {
@@ -109,7 +112,7 @@ class ChunkedDecoder implements BodyDecoder {
   }
 
   end(): Result<ReadonlyMap<string, string>, S3Error> {
-    // Some clients omit the final empty line, and most send only one.
+    // Some clients omit the empty line that ends an `aws-chunked` body, and most send only one.
     if (this.#next === 'trailer' && this.#line === '') this.#next = 'nothing'
     if (this.#next === 'trailer') return malformed('the fields after the last chunk are malformed')
     if (this.#next !== 'nothing') return s3Error('IncompleteBody', 'The body ends before its last chunk.')
@@ -137,7 +140,7 @@ class ChunkedDecoder implements BodyDecoder {
       else this.#trailers.set(line.slice(0, at).trim().toLowerCase(), line.slice(at + 1).trim())
       return ok()
     }
-    // One chunk may exceed 4 GiB. 13 hex digits is the most that a number holds exactly.
+    // One chunk may exceed 4 GiB. 13 hex digits is the longest size that a JavaScript number holds exactly.
     const [, size, , signed = ''] = /^([0-9a-f]{1,13})(;chunk-signature=([0-9a-f]{64}))?$/i.exec(line) ?? []
     if (size === undefined) return malformed('a chunk does not begin with its size')
     this.#left = Number.parseInt(size, 16)

@@ -114,7 +114,7 @@ const withoutFraming = (onContent: (bytes: Uint8Array) => void): BodyDecoder => 
   end: () => ok(new Map()),
 })
 
-/** Returns the MD5 in hex. */
+/** Verifies the body's MD5 against the `Content-MD5` header, if any, and returns it in hex. */
 function compareMd5(hasher: Hasher, stated: string | undefined): Result<string, S3Error> {
   const md5 = hasher.digest()
   if (stated === undefined) return ok(toHex(md5))

@@ -28,7 +28,7 @@ import { presignedPath } from './signer.ts'
 const TIMEOUT_MS = 10_000
 const MAX_ENTRIES = 1_000
 const VALID_S = 60
-/** The time budget for one page of a size query. The caller paginates. */
+/** The time budget for one RPC that sums the object sizes under a prefix. The caller paginates. */
 const MEASURE_BUDGET_MS = 300
 
 type BrowseContext = Pick<OperationContext, 'clock' | 'random' | 'store'> & {
@@ -40,7 +40,10 @@ export function browseHandlers(context: BrowseContext): ReadonlyMap<string, Unar
   const { clock, random, users, secretOf } = context
   const untilOf = ({ deadlineMs }: Call): number => Math.min(deadlineMs, clock.monotonicMs() + TIMEOUT_MS)
 
-  /** Returns undefined if the caller has never had a grant. */
+  /**
+   * Builds an internal S3 read request for the gRPC caller. Undefined if a non-root caller has never been granted
+   * access to a bucket.
+   */
   const requestFor = (bucket: string, call: Call): S3Request | undefined => {
     const caller = users.callerOf(call)
     const user = caller === undefined || caller.isRoot ? undefined : users.numberOf(caller.name)

@@ -102,10 +102,10 @@ export function removeBucket(
   { bucket, untilMs }: Pick<S3Request, 'bucket' | 'untilMs'>,
   done: Done<void, S3Error>,
 ): void {
-  // A name with a slash would match another bucket's key prefix, and delete its uploads or grants.
+  // A bucket name with a slash would match another bucket's key prefix, and delete its uploads or grants.
   if (bucket.includes('/')) return done(NO_BUCKET)
   const prefixes = [headPrefix(bucket), markerPrefix(bucket), noncurrentPrefix(bucket)]
-  // Check for emptiness first: the transaction's range compares would scan every key of a non-empty bucket.
+  // Check first that the bucket is empty: the transaction's range compares would scan every key of a non-empty bucket.
   const first = prefixes.map((prefix) => prefixRange(prefix, 1))
   store.read(first, untilMs, (answers) => {
     if (!answers.ok) return done(answers)
@@ -210,7 +210,10 @@ export const createBucket: BodyOperation = (context, req, { bytes }, reply) => {
   )
 }
 
-/** Returns an operation with a fixed response, which checks only the bucket and the caller's access. */
+/**
+ * Builds an S3 operation that checks only that the bucket exists and the caller may access it, then sends a fixed
+ * response.
+ */
 function fixedResponse(answer: Parameters<Parameters<Operation>[2]>[0]): Operation {
   return ({ store }, req, reply) =>
     store.read(guardRanges(req), req.untilMs, (answers) => {
@@ -230,7 +233,10 @@ export const deleteBucket: Operation = (context, req, reply) =>
 /** An empty location means us-east-1, a region for which every client can sign. */
 export const bucketLocation: Operation = fixedResponse(ok(xmlResponse('LocationConstraint', [])))
 
-/** Clients probe these settings before using a bucket, and read the error code as "not configured". */
+/**
+ * Clients probe replication, encryption, object lock and tagging before using a bucket, and read these error codes as
+ * "not configured".
+ */
 export const noReplication: Operation = fixedResponse(
   s3Error('ReplicationConfigurationNotFoundError', 'The bucket is not copied to another one.'),
 )
@@ -250,7 +256,7 @@ const ACL: Readonly<Tree> = [
       [
         'Grant',
         [
-          // s3cmd fails if `xsi:type` is missing.
+          // s3cmd fails if an ACL's `Grantee` lacks `xsi:type`.
           ['Grantee xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:type="CanonicalUser"', OWNER],
           ['Permission', 'FULL_CONTROL'],
         ],

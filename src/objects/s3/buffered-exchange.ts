@@ -20,14 +20,14 @@ export function bufferExchange(out: Pick<HttpOutput, 'pause' | 'resume'>): Buffe
     attach(next) {
       handler = next
       if (isGone) return next.onCancel()
-      // Resume before replaying, because the handler may pause the client again.
+      // Resume reading before replaying the buffered body, because the handler may pause it again.
       if (held.length > 0) out.resume()
       for (const bytes of held.splice(0)) next.onBody(bytes)
       return isWhole ? next.onBodyEnd() : undefined
     },
     onBody(bytes) {
       if (handler !== undefined) return handler.onBody(bytes)
-      // Data in flight still arrives after the pause, at most one flow-control window.
+      // Body data in flight still arrives after reading is paused, at most one flow-control window.
       if (held.length === 0) out.pause()
       held.push(bytes)
       return undefined

@@ -27,7 +27,7 @@ export type CheckObjectsContext = Pick<OperationContext, 'pageRecords'> & {
   readonly world: Pick<World, 'clock'>
   readonly store: Pick<Store, 'read'>
   readonly inspect: InspectBlobs
-  /** The members with a replica of the object metadata space, which includes inline objects. */
+  /** The servers with a replica of the object metadata space, which also holds inline objects. */
   readonly nameCopies: () => readonly bigint[]
   /** How many replicas the object metadata space is missing. */
   readonly missingNameCopies: () => number
@@ -38,7 +38,7 @@ export type CheckObjectsContext = Pick<OperationContext, 'pageRecords'> & {
 const TIMEOUT_MS = 10_000
 const PAGE = 100
 const LOST_PAGE = 1_000
-/** Limits on the size and duration of one response. The caller paginates. */
+/** Limits on the size and duration of one response listing damaged objects. The caller paginates. */
 const MAX_PAGES = 10
 const MAX_SCAN_MS = 2_000
 
@@ -65,13 +65,13 @@ function checkObjects(
   done: Done<CheckFilesResponse, S3Error>,
 ): void {
   const names = context.nameCopies()
-  // No bucket has been created yet.
+  // The object metadata space does not exist yet, so there are no objects to check.
   if (names.length === 0)
     return done(ok({ files: [], next: EMPTY, servers: [], nameCopies: 0, nameCopiesLeft: 0, missing: 0 }))
   return context.inspect(without, untilMs, (health) => {
     if (health === undefined) return done(METADATA_UNAVAILABLE)
     const { endangered, away } = health
-    // An unreachable member may never return, so its replica does not count.
+    // An unreachable server may never return, so its metadata replica does not count as remaining.
     const left = names.filter((id) => !without.includes(id) && !away.has(id))
     const named = { nameCopies: names.length, nameCopiesLeft: left.length }
     // Missing metadata replicas count in addition to missing blob replicas.
@@ -90,7 +90,10 @@ function checkObjects(
   })
 }
 
-/** Unreachable members that hold only metadata. They are reported too: inline objects are under-replicated. */
+/**
+ * Unreachable servers that hold object metadata but no blobs. They are reported too, because inline objects are then
+ * under-replicated.
+ */
 const unreachableMetadataServers = (
   names: readonly bigint[],
   { servers, away }: BlobHealth,
@@ -166,7 +169,7 @@ function findAffectedObjects(
         return done(ok({ files, next: fromLatin1(next) }))
       return page(following, next)
     })
-  // The caller's cursor is used only if it points into the blob lists.
+  // The caller's pagination cursor is used only if it lies under a blob list prefix.
   const [first = BLOB_LISTS] = prefixes
   const begun = prefixes.find((prefix) => after.startsWith(prefix))
   page(begun ?? first, begun === undefined ? first : after)

@@ -2,7 +2,10 @@
 import type { S3Request } from './request.ts'
 import type { StoredHeader } from '../metadata/index.ts'
 
-/** Suffixes of `x-amz-checksum-`. Append only: upload ids encode the index. */
+/**
+ * S3's checksum algorithms, as suffixes of `x-amz-checksum-`. Append only: multipart upload ids encode an index into
+ * this list.
+ */
 export const CHECKSUMS = ['crc32', 'crc32c', 'crc64nvme', 'sha1', 'sha256'] as const
 export type ChecksumName = (typeof CHECKSUMS)[number]
 export const CHECKSUM_PREFIX = 'x-amz-checksum-'

@@ -29,6 +29,6 @@ export type OperationContext = {
   readonly needVersions: (untilMs: number, done: (known: Result<void, S3Error>) => void) => void
 }
 
-/** An operation that needs no body. */
+/** The handler of an S3 operation that needs no request body. */
 export type Operation = (context: OperationContext, req: S3Request, reply: Reply) => void
 export type BodyOperation = (context: OperationContext, req: S3Request, content: ReceivedBody, reply: Reply) => void

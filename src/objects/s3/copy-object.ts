@@ -80,7 +80,8 @@ export const copyObject: Operation = (context, req, reply) =>
     const own = headersToStore(req)
     if (own === undefined) return reply(s3Error('MetadataTooLarge', 'The metadata of an object has at most 8 KiB.'))
     const metadata = replaces ? own : old.fields.filter(({ name }) => !name.startsWith(CHECKSUM_PREFIX))
-    // Versions never share content, because each can be deleted independently.
+    // Only an unversioned self-copy reuses the stored content. Versions never share content, because each can be
+    // deleted independently.
     const keepsContent = isSelf && version === undefined && algorithm === undefined
     const copying = keepsContent ? inheritedChecksums(old) : createCopyHasher(context.digests, old, algorithm)
     // A copy of the current version onto itself is atomic: it must not undo a concurrent write or deletion.
@@ -103,7 +104,7 @@ export const copyObject: Operation = (context, req, reply) =>
           ...context.rules.expirationHeaders(req, { ...head, ...written }),
         ],
       })
-      // Copying large content may have used up the timeout.
+      // Renew the request's deadline: copying a large object may have used it up.
       const now = withFreshDeadline(context, req)
       return writeObject(context, { ask: now, head, isDone: isOwnWrite(head), ...basis, ...copied.value }, (done) => {
         // Do not retry after the client has disconnected: the copy could overwrite a newer write.

@@ -8,12 +8,12 @@ import type { S3Error } from './errors.ts'
 import { s3Error } from './errors.ts'
 
 export type CopySource = {
-  /** The objects that the header can mean. The first that exists is the source. */
+  /** The objects that an ambiguously encoded `x-amz-copy-source` can mean. The first that exists is the source. */
   readonly places: readonly Pick<S3Request, 'bucket' | 'key'>[]
   readonly version: string | undefined
 }
 
-/** Clients that encode the whole path in one piece also encode its slashes. */
+/** Matches `BUCKET/KEY?versionId=ID`. Accepts `%2F` for a slash, because some clients percent-encode the whole path. */
 const SOURCE = /^(?:\/|%2[Ff])*([^/?%]+)(\/|%2[Ff])([^?]+)(?:\?versionId=([^&]*))?$/
 
 export function parseCopySource(header: string): Result<CopySource, S3Error> {
@@ -23,8 +23,9 @@ export function parseCopySource(header: string): Result<CopySource, S3Error> {
       'InvalidArgument',
       'x-amz-copy-source must be a URL-encoded BUCKET/KEY, with ?versionId=ID or without.',
     )
-  // AWS decodes a plus sign as a space, which is what Go's and Java's form encoders need. Skein up to 0.4.0 read it
-  // literally, so that meaning comes first in the form that those versions accepted.
+  // AWS decodes `+` in the source key as a space, as Go's and Java's form encoders need. Skein up to 0.4.0 read it
+  // literally, so the literal key is tried first if the slash after the bucket is unencoded, as those releases
+  // required.
   const spaced = key.replaceAll('+', ' ')
   const places: CopySource['places'][number][] = []
   for (const one of new Set(separator === '/' ? [key, spaced] : [spaced])) {

@@ -22,7 +22,7 @@ export const isCrc = (name: string): name is CrcName => name in POLYNOMIALS
 
 export function combineCrcs(name: CrcName, parts: readonly PartCrc[]): Uint8Array {
   const polynomial = POLYNOMIALS[name]
-  // Cache the shift by size: nearly all parts of an upload have the same length.
+  // Cache the CRC shift factor by part size: nearly all parts of a multipart upload have the same length.
   const known = new Map<number, Halves>()
   let sum: Halves = { high: 0, low: 0 }
   for (const { crc, sizeBytes } of parts) {
@@ -46,7 +46,7 @@ function halvesOf(crc: Uint8Array, { bits }: Polynomial): Halves {
 function shiftBy(sizeBytes: number, polynomial: Polynomial): Halves {
   let result = powerOf(0, polynomial)
   let square = powerOf(8, polynomial)
-  // No bit shifts here: the length may exceed 32 bits.
+  // Divide instead of shifting bits: a part's length may exceed 32 bits.
   for (let left = sizeBytes; left > 0; left = Math.floor(left / 2)) {
     if (left % 2 === 1) result = multiply(result, square, polynomial)
     square = multiply(square, square, polynomial)
@@ -54,7 +54,7 @@ function shiftBy(sizeBytes: number, polynomial: Polynomial): Halves {
   return result
 }
 
-/** Returns x^power, for powers small enough to need no reduction. */
+/** Returns the CRC polynomial x^power, for powers small enough to need no reduction. */
 function powerOf(power: number, { bits }: Polynomial): Halves {
   const bit = 2 ** (31 - power)
   return bits === 64 ? { high: bit, low: 0 } : { high: 0, low: bit }

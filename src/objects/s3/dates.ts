@@ -29,7 +29,10 @@ function partsOf(ms: number): Parts {
   return { year: month <= 2 ? year + 1 : year, month, day, ofDayMs: ms - Math.floor(ms / DAY_MS) * DAY_MS }
 }
 
-/** Returns undefined if the date or time does not exist. */
+/**
+ * Converts UTC year, month, day, hour, minute and second to Unix milliseconds. Undefined if that date or time does not
+ * exist.
+ */
 function toEpochMs(fields: readonly (string | undefined)[]): number | undefined {
   const [year = 0, month = 0, day = 0, hour = 0, minute = 0, second = 0] = fields.map(Number)
   if (month < 1 || month > 12 || day < 1 || hour > 23 || minute > 59 || second > 60) return undefined

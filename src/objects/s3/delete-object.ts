@@ -17,11 +17,14 @@ const CONDITION_ON_VERSION = s3Error(
   'A deletion can name a version or have a condition, but not both: a version never changes.',
 )
 
-/** An empty id is usually an unset variable. Reading it as no id would delete the current version. */
+/**
+ * An empty version id is usually an unset variable in the client. Treating it as absent would delete the current
+ * version.
+ */
 export const EMPTY_VERSION: Result<never, S3Error> = s3Error('InvalidArgument', 'A version id must not be empty.')
 const CONDITION_ON_TIME = s3Error('NotImplemented', 'A deletion takes no If-Unmodified-Since: use If-Match.')
 
-/** Without a version id, a versioned bucket gets a delete marker. */
+/** Deletes an object or one version of it. Without a version id, a versioned bucket gets a delete marker. */
 export function deleteOne(
   context: OperationContext,
   req: S3Request,
@@ -36,7 +39,8 @@ export function deleteOne(
     if (removed !== UNVERSIONED) return done(removed)
     // In an unversioned bucket, an object's only version is `null`.
     if (version !== NULL_VERSION) return done(ok({ isNew: false }))
-    // If versioning was enabled concurrently, start over: a delete marker would keep this version and hide newer ones.
+    // If versioning was enabled concurrently, start over: a delete marker would keep the `null` version and hide newer
+    // ones.
     return writeUnversioned(context, { ask: req, isDone: () => false }, (deleted) =>
       deleted === VERSIONED ? deleteOne(context, req, version, done) : done(deleted),
     )

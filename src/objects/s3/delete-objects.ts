@@ -35,12 +35,18 @@ import {
 const MAX_OBJECTS = 1000
 /** Objects per transaction: the limit is 128 operations, and each object needs up to four. */
 const OBJECTS_PER_TXN = 30
-/** The concurrency limit when each deletion is its own transaction. */
+/** The limit on concurrent deletions of one DeleteObjects request, when each is its own transaction. */
 const MAX_CONCURRENT = 50
-/** A transaction is limited to 1.5 MiB and includes the deleted objects' blob lists, of up to 450 kB each. */
+/**
+ * The limit on blob lists per transaction. A transaction has at most 1.5 MiB, and a deleted object's blob list up to
+ * 450 kB.
+ */
 const MAX_LIST_BYTES = 1_048_576
 
-/** Conditions such as `ETag` are rejected: ignoring one would delete an object that the client wants to keep. */
+/**
+ * The XML schema of DeleteObjects. Conditions such as `ETag` are rejected: ignoring one would delete an object that the
+ * client wants to keep.
+ */
 const SHAPE: XmlSchema = {
   children: { Delete: ['Object', 'Quiet'], Object: ['Key', 'VersionId'] },
   repeated: ['Object'],
@@ -74,7 +80,7 @@ export const deleteObjects: BodyOperation = (context, req, content, reply) => {
     reply(ok(xmlResponse('DeleteResult', isQuiet ? elements.filter(([kind]) => kind === 'Error') : elements)))
   const isPlain = deletions.every(({ version }) => version === undefined || version === NULL_VERSION)
   if (context.kept.has(req.bucket) || !isPlain) return deleteEach(context, req, deletions, answer, reply)
-  // A transaction must not change the same key twice.
+  // Deduplicate the object keys: a transaction must not change the same key twice.
   const different = Array.from(new Set(deletions.map(({ key }) => key)))
   return deleteFrom(context, req, different, (done) => {
     if (done === VERSIONED) return deleteEach(context, req, deletions, answer, reply)
@@ -127,7 +133,10 @@ function elementOf({ key, version }: Deletion, deleted: Result<WriteResult, S3Er
 
 type Attempt = {
   readonly tries: number
-  /** The blob lists read for the first objects. Empty on the first attempt, which assumes that they are inline. */
+  /**
+   * The blob lists of the next objects to delete. Empty on the first attempt, which assumes that the objects are stored
+   * inline.
+   */
   readonly lists: readonly RangeResponse[]
 }
 
@@ -165,7 +174,7 @@ function deleteFrom(
   })
 }
 
-/** Returns how many of these objects fit in one transaction, at least one. */
+/** Returns how many objects with these blob lists can be deleted in one transaction, at least one. */
 function countThatFit(lists: readonly RangeResponse[]): number {
   let [count, sizeBytes] = [0, 0]
   for (const { kvs } of lists) {

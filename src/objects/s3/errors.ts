@@ -48,7 +48,7 @@ export const STATUS_OF = {
 export type S3Error = {
   readonly code: keyof typeof STATUS_OF
   readonly message: string
-  /** The write may have been committed, or may still be. */
+  /** Set if the outcome is unknown: the request's write may have been committed, or may still be. */
   readonly mayHaveEffect?: true
   /** Extra response headers. */
   readonly fields?: readonly (readonly [name: string, value: string])[]

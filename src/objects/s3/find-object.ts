@@ -1,6 +1,6 @@
 /**
- * Looks up an object and its content: the current version, or a given one. Only this file, `objects/metadata/versions.ts` and
- * `ops/backup/saved-objects.ts` know the content keys.
+ * Looks up an object and its content: the current version, or a given one. Only this file,
+ * `objects/metadata/versions.ts` and `ops/backup/saved-objects.ts` know under which metadata keys content is stored.
  */
 import type { Done, Result } from '../../platform/base/index.ts'
 import { EMPTY, fromLatin1, latin1, ok } from '../../platform/base/index.ts'
@@ -33,7 +33,7 @@ import { idOf, NULL_VERSION } from './versioning/version-ids.ts'
 export type FoundObject = {
   readonly head: ObjectHead
   readonly seen: ObjectState
-  /** The inline content, if any and if requested. */
+  /** The object's content, if it is stored inline and was requested. */
   readonly bytes: Uint8Array
   /** The S3 version id. Undefined if versioning was never enabled. */
   readonly version: string | undefined
@@ -45,7 +45,7 @@ type FindOptions = {
   readonly withBytes: boolean
 }
 const NO_VERSION: Result<never, S3Error> = s3Error('NoSuchVersion', 'There is no such version of the object.')
-/** The lookup is retried if the version is deleted between reading its head and its content. */
+/** An object lookup is retried if the version is deleted between reading its metadata and its content. */
 const ATTEMPTS = 3
 
 export function findObject(
@@ -79,7 +79,10 @@ export function findObject(
   })
 }
 
-/** Reads at the highest revision seen, from any replica that has it. Falls back to a linearizable read. */
+/**
+ * Reads metadata at the highest revision this server has seen, from any replica that has it. Falls back to a
+ * linearizable read.
+ */
 function readAtSeenRevision(
   { store }: Pick<OperationContext, 'store'>,
   ranges: readonly RangeRequest[],
@@ -135,7 +138,7 @@ function chosenIn(stored: KeyValue | undefined): Result<Chosen | undefined, S3Er
 const GONE = 'The object does not exist.'
 const MARKED = 'The version is a delete marker, which has no content.'
 
-/** The headers tell the client that it hit a delete marker, and the marker's version id. */
+/** The error for reading a delete marker. Its headers tell the client so, with the marker's version id. */
 function markerProblem(code: 'NoSuchKey' | 'MethodNotAllowed', head: ObjectHead): Result<never, S3Error> {
   const fields: HeaderList = [
     ['x-amz-delete-marker', 'true'],

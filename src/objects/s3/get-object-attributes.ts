@@ -57,7 +57,7 @@ function pageOf({ fields }: S3Request): Result<PartsPage, S3Error> {
   return ok({ most: Math.min(MAX_PARTS_LISTED, Number(most)), after: Number(after) })
 }
 
-/** Returns undefined unless the object came from a multipart upload. */
+/** Builds the `ObjectParts` element. Undefined unless the object came from a multipart upload. */
 function partsTree(head: ObjectHead, seen: ObjectState, { most, after }: PartsPage): Tree | undefined {
   const pieces = partRangesOf(head, seen)
   if (pieces === undefined) return undefined

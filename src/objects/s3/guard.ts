@@ -30,7 +30,9 @@ type Principal = Pick<S3Request, 'accessKey' | 'bucket' | 'user' | 'right'>
 const hasRecord = ({ accessKey }: Principal): boolean =>
   accessKey !== INTERNAL_ACCESS_KEY && !isDownloadKeyId(accessKey)
 
-/** Returns the ranges to put first in a read, for `checkGuards`. */
+/**
+ * The reads of the access key, bucket and grant records that `checkGuards` verifies. They must come first in a request.
+ */
 export const guardRanges = (principal: Principal): readonly RangeRequest[] => {
   const { accessKey, bucket, user, right } = principal
   return [
@@ -75,18 +77,18 @@ export const NO_KEY: Result<never, S3Error> = s3Error(
   'There is no such access key, or it was revoked.',
 )
 
-/** An object as it was read. `modRevision` is 0 if it does not exist. */
+/** An object's metadata and blob list, as last read. `modRevision` is 0 if the object does not exist. */
 export type ObjectState = {
   readonly head: ObjectHead | undefined
   readonly modRevision: number
-  /** Empty for an inline object. */
+  /** The blobs that hold the object's content; empty if it is stored inline. */
   readonly blobs: readonly StoredBlob[]
   readonly partChecksums: readonly string[]
-  /** The mod revision of the blob list, or 0. */
+  /** The mod revision of the object's blob list, or 0 if it has none. */
   readonly listRevision: number
 }
 
-/** The ranges whose responses `parseObjectState` parses. */
+/** The reads of an object's metadata and blob list, for `parseObjectState`. */
 export const objectRanges = ({ bucket, key }: Pick<S3Request, 'bucket' | 'key'>): readonly RangeRequest[] => [
   range(headKey(bucket, key)),
   range(listKey(bucket, key)),

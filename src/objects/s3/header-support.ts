@@ -11,7 +11,10 @@ import { CHECKSUMS, CHECKSUM_PREFIX, trailersIn } from './checksum-headers.ts'
 import type { S3Error } from './errors.ts'
 import { s3Error } from './errors.ts'
 
-/** `set` is the hint in the error. Values in `fits` match Skein's behaviour and are accepted, as is an empty value. */
+/**
+ * An unsupported header or parameter. `set` is the hint in the error message. Values in `fits` match Skein's behaviour
+ * and are accepted, as is an empty value.
+ */
 type Unsupported = { readonly set: string; readonly fits?: readonly string[] }
 export type Support = 'served' | 'taken' | Unsupported
 
@@ -23,7 +26,10 @@ const LOCKS: Unsupported = { set: 'set no lock, retention or hold' }
 const OWNER: Unsupported = { set: 'set the expected owner to skein, or to none', fits: ['skein'] }
 const TAG: Unsupported = { set: 'set a condition on the ETag instead (if-match), or none' }
 
-/** A trailing `*` matches any name with that prefix that has no entry of its own. */
+/**
+ * The support level of each S3 header and query parameter. A trailing `*` matches any name with that prefix that has no
+ * entry of its own.
+ */
 const SUPPORT: Readonly<Record<string, Support>> = {
   'cache-control': 'served',
   'content-disposition': 'served',
@@ -58,7 +64,8 @@ const SUPPORT: Readonly<Record<string, Support>> = {
   'x-amz-copy-source-range': 'served',
   'x-amz-copy-source-server-side-encryption-customer-*': KEYS,
   'x-amz-expected-bucket-owner': OWNER,
-  // Ignoring grants never widens access. Clients send them to give the bucket owner access that it already has.
+  // Ignoring ACL grant headers never widens access. Clients send them to give the bucket owner access that it already
+  // has.
   'x-amz-grant-*': 'taken',
   'x-amz-if-match-initiated-time': TAG,
   'x-amz-if-match-last-modified-time': TAG,

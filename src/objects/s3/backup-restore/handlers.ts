@@ -72,7 +72,7 @@ export function backupHandlers(context: BackupRpcContext): ReadonlyMap<string, U
           : call.fail(toStatus(found.error)),
       )
     }
-    // A dry run for a noncurrent version needs the object's full state, so it takes the normal path.
+    // A dry-run restore of a noncurrent version needs the object's version history, so it goes through `restoreObject`.
     if (file.asks && !file.isOld) return dryRunRestore(store, file, untilMs, end)
     return restoreViewOf(store, file.bucket, untilMs, (inside) =>
       inside.ok ? restoreObject({ ...context, store: inside.value }, file, untilMs, end) : end(inside),

@@ -12,7 +12,10 @@ import { failureOf } from '../admin-handlers.ts'
 import type { Store } from '../store.ts'
 
 const POLL_MS = 60_000
-/** Poll soon after startup: without the value, an alert would resolve and fire again a minute later. */
+/**
+ * Read the last backup's time soon after startup: while it is unknown, a backup alert would resolve and fire again a
+ * minute later.
+ */
 const FIRST_POLL_MS = 5_000
 const TIMEOUT_MS = 15_000
 

@@ -1,7 +1,7 @@
 /**
  * Backup pins keep the blobs of deleted or overwritten objects from garbage collection while a backup reads them. The
- * backup renews its pin, and stale pins are expired (`shards/holds.ts`). So a crashed backup pins nothing for long, and
- * a paused one learns that it lost its pin.
+ * backup renews its pin, and stale pins are expired (`placement-groups/pin-expiry.ts`). So a crashed backup pins
+ * nothing for long, and a paused one learns that it lost its pin.
  */
 import type { Done, Failure } from '../../../platform/base/index.ts'
 import { EMPTY, err, failure, ok } from '../../../platform/base/index.ts'
@@ -31,7 +31,7 @@ export function changePin(
         const [found] = rangesOf(made.value).flatMap(({ kvs }) => kvs)
         return done(ok({ revision: found?.createRevision ?? made.value.header?.revision ?? 0 }))
       }
-      // The object metadata space does not exist yet.
+      // `InvalidAccessKeyId` here means that the object metadata space does not exist yet, so there is nothing to pin.
       return done(made.error.code === 'InvalidAccessKeyId' ? ok(NONE) : err(failureOf(made.error)))
     })
   }

@@ -25,7 +25,7 @@ export const restoreBlobHandler =
     let name: ObjectBlob | undefined
     let upload: BlobUpload | undefined
     let isOver = false
-    /** The number of unacknowledged messages. */
+    /** The number of data messages from the restoring client that are not yet acknowledged. */
     let unacked = 0
     const fail = (why: Failure): void => {
       if (isOver) return

@@ -90,7 +90,8 @@ export function restoreBucket(
     wasClosed = answers.value[0]?.kvs.length !== 0
     hadSameRules = equalBytes(answers.value[1]?.kvs[0]?.value ?? EMPTY, rules)
     if (!isKept) return findNext()
-    // Older servers would not see a versioned bucket, so require the feature level first.
+    // Older servers would not see a versioned bucket, so first require a cluster feature level that supports
+    // versioning.
     return needVersions(untilMs, (known) => (known.ok ? findNext() : done(known)))
   })
 }

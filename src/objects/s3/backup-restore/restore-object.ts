@@ -1,6 +1,6 @@
 /**
- * Restores an object with its original head: date, ETag and headers. Its blobs were uploaded earlier as pinned garbage,
- * so an interrupted restore leaks nothing.
+ * Restores an object with its original date, ETag and headers. Its blobs were uploaded earlier and listed as garbage
+ * under a backup pin, so an interrupted restore leaks nothing.
  */
 import type { Done } from '../../../platform/base/index.ts'
 import { equalBytes, err, failure, ok } from '../../../platform/base/index.ts'
@@ -33,7 +33,7 @@ import { PIN_EXPIRED, isRandomId } from './pins.ts'
 import type { RestoreOutcome } from './restore-version.ts'
 import { restoreVersion } from './restore-version.ts'
 
-/** The garbage prefix that lists the blobs uploaded for a restored object. */
+/** The key prefix, in the garbage collection queue, that lists the blobs uploaded for a restored object. */
 export const writtenPrefix = ({ hold, file }: ObjectBlob): string => `${GARBAGE}${hold}/${file}/`
 
 type RestoredObject = Omit<RestoreObjectRequest, 'key'> & { readonly key: string }
@@ -51,7 +51,10 @@ export function restoreObject(
   if (list?.ok === false) return done(list)
   if (!isRandomId(hold) || !isRandomId(file.file)) return done(err(failure('invalid-request', 'no hold was named')))
   const content = list === undefined ? { bytes: file.content } : list.value
-  /** An unversioned bucket uses other content keys, so drop the version fields from the head. */
+  /**
+   * In an unversioned bucket content is stored under keys without a version id, so drop the version fields from the
+   * object's metadata.
+   */
   const plain = { ...head.value, ...NO_VERSION }
   const version = { ...file, head: head.value, content, writtenUnder: writtenPrefix(file) }
   const attempt = (seen: Parameters<typeof operationsOf>[1], conditions: readonly [number, number]): void => {
@@ -78,15 +81,15 @@ export function restoreObject(
       if (!now.ok) return done(err(failureOf(now.error)))
       const there = object[0]?.kvs[0]
       const pinRevision = holds.kvs[0]?.createRevision ?? 0
-      // Already restored by an attempt whose response was lost. An object older than the pin does not count: it may
-      // have lost its content.
+      // An earlier attempt, whose response was lost, already restored the object. An object older than the restore's
+      // pin does not count: it may have lost its content.
       if (there !== undefined && there.modRevision > pinRevision && equalBytes(there.value, encodeObjectHead(plain)))
         return done(ok('new'))
       if (there !== undefined && !replaces) return done(ok('kept'))
       return attempt(now.value.blobs, [now.value.modRevision, now.value.listRevision])
     })
   }
-  // An unversioned bucket takes only the current version of each object.
+  // Only an object's current version can be restored into an unversioned bucket.
   if (!file.isOld && !head.value.isMarker) return attempt([], [0, 0])
   return store.read([bucketRange(bucket)], untilMs, (answers) => {
     if (!answers.ok) return done(err(failureOf(answers.error)))

@@ -1,6 +1,6 @@
 /**
- * Restores a version into a versioned bucket, under its original id. If the object has other versions by now, a deleted
- * or replaced one is added as the newest, so that none is lost.
+ * Restores an object version into a versioned bucket, under its original id. If the object has since been deleted or
+ * overwritten, the restored version is added as the newest, so that no version is lost.
  */
 import type { Done, Result } from '../../../platform/base/index.ts'
 import { err, failure, fromLatin1, ok, toHex } from '../../../platform/base/index.ts'
@@ -33,16 +33,19 @@ import type { ObjectContent } from '../write-unversioned.ts'
 import { PIN_EXPIRED } from './pins.ts'
 
 export type RestoredVersion = ObjectName & {
-  /** The id of this object within the restore. */
+  /** The random id that the restoring client gave this object. */
   readonly file: string
   readonly hold: string
   readonly head: ObjectHead
   readonly content: ObjectContent
   readonly isOld: boolean
   readonly replaces: boolean
-  /** Dry run: report the outcome before the content is uploaded. */
+  /** Dry run: reports whether the version would be restored, before its content is uploaded. */
   readonly asks: boolean
-  /** The garbage prefix that lists the uploaded blobs until the version references them. */
+  /**
+   * The key prefix, in the garbage collection queue, that lists the uploaded blobs until the restored version
+   * references them.
+   */
   readonly writtenUnder: string
 }
 
@@ -67,7 +70,7 @@ export function restoreVersion(
     const seen = seenIn(file, answers)
     if (!seen.ok) return done(err(failureOf(seen.error)))
     const { state, still, modRevision } = seen.value
-    // Already restored by an attempt whose response was lost.
+    // An earlier attempt, whose response was lost, already restored the version.
     if (modRevision > pinRevision || state.current?.invocation === file.file) return done(ok('new'))
     const success = plan(file, seen.value, toHex(random.bytes(RANDOM_BYTES)))
     if (typeof success === 'string') return done(ok(success))
@@ -104,7 +107,7 @@ type SeenVersion = {
   readonly state: VersionState
   readonly modRevision: number
   readonly isCurrent: boolean
-  /** Whether a noncurrent version already has this id. */
+  /** Whether a noncurrent version already has the restored version's id. */
   readonly isTaken: boolean
   readonly blobs: readonly StoredBlob[]
   readonly still: readonly Compare[]
@@ -142,7 +145,7 @@ const isSame = (one: ObjectHead, other: ObjectHead): boolean =>
 
 const NEVER = { isOn: false, revision: 0, createdMs: 0 } as const
 
-/** Returns the operations to commit, or the outcome if there is nothing to write. */
+/** Returns the transaction operations that restore a version, or the outcome if there is nothing to write. */
 function plan(file: RestoredVersion, seen: SeenVersion, random: string): readonly RequestOp[] | RestoreOutcome {
   const { isOld, replaces } = file
   const head = isOld ? file.head : { ...file.head, replacedMs: 0 }

@@ -24,7 +24,10 @@ import type { BackupRpcContext } from './context.ts'
 type Version = { readonly bucket: string; readonly key: string; readonly head: Uint8Array; readonly isOld: boolean }
 type Expiration = Pick<RestoreResponse, 'expiresMs' | 'ruleId'>
 
-/** A rule retains at most 100 noncurrent versions. The rest leaves room for delete markers among them. */
+/**
+ * How many newer versions are read to evaluate `NewerNoncurrentVersions`. That is at most 100; the rest leaves room for
+ * delete markers.
+ */
 const MAX_NEWER_VERSIONS = 300
 
 const headsIn = (stored: readonly Pick<KeyValue, 'value'>[] = []): readonly ObjectHead[] =>
@@ -42,7 +45,7 @@ export function expirationFinder({
   untilMs: number,
   done: Done<Expiration>,
 ) => void {
-  // A restore goes bucket by bucket, so one entry saves parsing the rules for each object.
+  // Caches one bucket's parsed lifecycle rules, which suffices because a restore goes bucket by bucket.
   let cached = { id: '', rules: [] as readonly LifecycleRule[] }
   const rulesIn = (bucket: string, { modRevision, value }: KeyValue): readonly LifecycleRule[] => {
     const id = `${bucket}/${modRevision}`

@@ -1,6 +1,6 @@
 /**
  * Hides a bucket during a restore by storing its record under another key. Otherwise clients would take objects not yet
- * restored for deleted ones. One transaction opens the bucket when the restore completes.
+ * restored for deleted ones. One transaction makes the bucket visible when the restore completes.
  */
 import type { Done, Result } from '../../../platform/base/index.ts'
 import { err, ok } from '../../../platform/base/index.ts'
@@ -73,7 +73,10 @@ const redirect = <T extends Keyed>(one: T): T =>
       }
     : one
 
-/** Redirects reads and compares of bucket records to the under-restore keys. Object restores never write them. */
+/**
+ * Redirects reads and compares of bucket records to the keys of buckets under restore. Restoring an object never writes
+ * a bucket record.
+ */
 function restoringStore(store: Store): Store {
   const reading = (one: RequestOp): RequestOp => (one.type === 'range' ? { ...one, range: redirect(one.range) } : one)
   return {
@@ -84,7 +87,10 @@ function restoringStore(store: Store): Store {
   }
 }
 
-/** Dry run for restoring a current version, so that content is not uploaded needlessly. */
+/**
+ * Reports whether an object's current version would be restored or already exists, so that its content is not uploaded
+ * needlessly.
+ */
 export function dryRunRestore(
   store: Store,
   { bucket, key }: { readonly bucket: string; readonly key: string },

@@ -23,7 +23,7 @@ import { hasExpired, hasMarkerExpired, hasNoncurrentExpired } from './rules.ts'
 const PAGE = 500
 const TIMEOUT_MS = 15_000
 const MAX_CONCURRENT = 20
-/** Throttle: after each page, the scan sleeps this many times as long as the page took. */
+/** Throttle: after each page of versions, the lifecycle scan sleeps this many times as long as the page took. */
 const SLEEP_FACTOR = 9
 
 export type BucketScan = {
@@ -31,16 +31,16 @@ export type BucketScan = {
   readonly bucket: string
   readonly rules: readonly LifecycleRule[]
   readonly moment: LifecycleTime
-  /** Whether to continue the scan. False after losing leadership, or if the rules changed. */
+  /** Whether the lifecycle scan may continue. False after losing leadership, or if the bucket's rules changed. */
   readonly goesOn: () => boolean
   readonly pause: (ms: number, then: () => void) => void
 }
 
-/** The scan cursor. `newer` counts the object's noncurrent versions seen so far. */
+/** The lifecycle scan's position. `newer` counts the current object's noncurrent versions seen so far. */
 type Cursor = { readonly after: string; readonly id: string; readonly newer: number; readonly counts: BucketCounts }
 const BEGINNING: Cursor = { after: '', id: '', newer: 0, counts: NO_COUNTS }
 
-/** Calls back with the bucket's usage after expiration. */
+/** Expires a bucket's objects and versions by its lifecycle rules, and calls back with the remaining usage. */
 export function scanBucket(walk: BucketScan, done: Done<BucketCounts, S3Error>, at: Cursor = BEGINNING): void {
   const { context, pause, goesOn } = walk
   if (!goesOn()) return done(ok(at.counts))
@@ -48,7 +48,7 @@ export function scanBucket(walk: BucketScan, done: Done<BucketCounts, S3Error>, 
   const afterVersion = at.after === '' ? '' : versionSortKey(at.after, at.id)
   const wanted = { prefix: '', delimiter: '', after: at.after, afterVersion, most: context.pageRecords ?? PAGE }
   return listVersions(context, requestFor(walk, ''), wanted, (page) => {
-    // The bucket may have been deleted.
+    // `NoSuchBucket` is no error: the bucket may have been deleted during the lifecycle scan.
     if (!page.ok) return done(page.error.code === 'NoSuchBucket' ? ok(at.counts) : page)
     const { ended, next, isOver } = evaluatePage(walk, page.value, at)
     return expireAll(walk, ended, (result) => {
@@ -76,7 +76,8 @@ function evaluatePage(
   for (const [i, version] of versions.entries()) {
     const { key, head, isLatest } = version
     const following = versions[i + 1]
-    // Only the next page shows whether this delete marker has versions left.
+    // A delete marker at the end of a page is deferred: only the next page shows whether its object has noncurrent
+    // versions.
     if (isLatest && head.isMarker && following === undefined && isTruncated) return { ended, next, isOver: false }
     if (isLatest) newer = 0
     const isAlone = isLatest && following?.key !== key
@@ -111,7 +112,7 @@ function expireOne(
 ): void {
   const { context, bucket } = walk
   const req = requestFor(walk, key)
-  // An object overwritten since the scan read it is skipped until the next run.
+  // An object overwritten since the lifecycle scan read it is skipped until the next daily run.
   const onResult: Done<unknown, S3Error> = (result) => done(result === OUTDATED || result === CHANGED ? ok() : result)
   if (!isLatest || head.isMarker)
     return removeVersion(context, req, { version: head.version || FIRST_VERSION_ID, isOld: !isLatest }, onResult)

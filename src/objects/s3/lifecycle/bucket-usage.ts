@@ -29,7 +29,7 @@ export const countsIn = (stored: readonly KeyValue[]): ReadonlyMap<string, Bucke
     }),
   )
 
-/** Adds a version to the counts. Delete markers are not counted. */
+/** Adds an object version to a bucket's usage counts. Delete markers are not counted. */
 export function withVersion(counts: BucketCounts, { head, isLatest }: ListedVersion): BucketCounts {
   if (head.isMarker) return counts
   const { objects, bytes, oldVersions, oldBytes } = counts

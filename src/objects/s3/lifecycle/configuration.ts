@@ -59,7 +59,7 @@ const withId = (rule: Element, id: string): Element => ({
   children: [{ name: 'ID', text: id, children: [] }, ...rule.children.filter(({ name }) => name !== 'ID')],
 })
 
-/** White space is significant in a prefix, and nowhere else. */
+/** Converts a rule's XML for storage, trimming text: white space is significant only in `Prefix`. */
 const treeOf = ({ name, text, children }: Element): Tree[number] => [
   name,
   children.length > 0 ? children.map(treeOf) : name === 'Prefix' ? text : text.trim(),

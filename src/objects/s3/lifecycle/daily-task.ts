@@ -29,9 +29,12 @@ import { abortDaysOf, expiryMs, storedRules } from './rules.ts'
 import { scanBucket } from './bucket-scan.ts'
 
 const TIMEOUT_MS = 15_000
-/** How many times per day the task checks for due buckets. */
+/** How many times per day the lifecycle task checks for buckets that are due for a scan. */
 const POLLS_PER_DAY = 1_440
-/** After a jump of the cluster clock, nothing expires until it has been steady for this fraction of a day. */
+/**
+ * After a jump of the cluster clock, lifecycle rules expire nothing until it has been steady for this fraction of a
+ * day.
+ */
 const STEADY = 1 / 24
 const JUMP_MS = 60_000
 
@@ -86,7 +89,7 @@ export function runLifecycle({ world: { clock }, tasks, context, leads }: Lifecy
       return abortUploadsBy(bucket, rules, time, (ended) => {
         if (!ended.ok) return done(ended)
         const counts = putOp(countsKey(bucket), encodeCounts({ ...walked.value, countedMs: time.nowMs }))
-        // The bucket may have been deleted during the scan.
+        // Record the lifecycle run only if the bucket still exists: it may have been deleted during the scan.
         const request = {
           compare: [bucketExists(bucket)],
           success: [recordRunDayOp(bucket, time), counts],
@@ -118,7 +121,7 @@ export function runLifecycle({ world: { clock }, tasks, context, leads }: Lifecy
     return removeUploads(store, which, (ended) => (ended.ok ? abortUploadsBy(bucket, others, time, done) : done(ended)))
   }
 
-  /** Scans the buckets sequentially. */
+  /** Applies the lifecycle rules of the due buckets, one bucket at a time. */
   const walkAll = (
     [bucket, ...others]: readonly string[],
     rules: ReadonlyMap<string, KeyValue>,

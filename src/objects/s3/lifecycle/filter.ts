@@ -8,23 +8,26 @@ import { childOf } from '../xml.ts'
 export const CONDITIONS = ['Prefix', 'ObjectSizeGreaterThan', 'ObjectSizeLessThan'] as const
 const CONTAINERS: ReadonlySet<string> = new Set(['Filter', 'And'])
 
-/** The rule, its `Filter` and the filter's `And`, outermost first. */
+/**
+ * The XML elements that can hold a lifecycle rule's conditions: the rule, its `Filter` and the filter's `And`,
+ * outermost first.
+ */
 const containersOf = (element: Element): readonly Element[] => [
   element,
   ...element.children.filter(({ name }) => CONTAINERS.has(name)).flatMap(containersOf),
 ]
 
-/** Every occurrence of a condition in a rule. */
+/** Every occurrence of one filter condition, such as `Prefix`, in a lifecycle rule. */
 export const conditionsOf = (rule: Element, name: (typeof CONDITIONS)[number]): readonly Element[] =>
   containersOf(rule).flatMap(({ children }) => children.filter((child) => child.name === name))
 
-/** The only filter element that Skein up to 0.4.0 reads. */
+/** A lifecycle rule's innermost filter element, the only one that Skein up to 0.4.0 reads. */
 function innermostOf(rule: Element): Element {
   const filter = childOf(rule, 'Filter')
   return filter === undefined ? rule : (childOf(filter, 'And') ?? filter)
 }
 
-/** Whether a rule has conditions that versions up to 0.4.0 ignore. */
+/** Whether a lifecycle rule has conditions outside its innermost filter element, which Skein up to 0.4.0 ignores. */
 export const hasOuterConditions = (rule: Element): boolean =>
   CONDITIONS.some((name) => conditionsOf(rule, name).some((one) => one !== childOf(innermostOf(rule), name)))
 
@@ -39,7 +42,9 @@ export const isUnreadable = (rule: Element): boolean =>
   containersOf(rule).some(({ text }) => text.trim() !== '') ||
   conditionsOf(rule, 'Prefix').some(({ children }) => children.length > 0)
 
-/** The same rule with all conditions in one container, so that an older server that applies it selects the same objects. */
+/**
+ * Moves all of a lifecycle rule's conditions into one filter element, so that older servers select the same objects.
+ */
 export function withOneFilter(rule: Element): Element {
   if (!hasOuterConditions(rule)) return rule
   const conditions = CONDITIONS.flatMap((name) => conditionsOf(rule, name).find(({ text }) => text !== '') ?? [])

@@ -26,7 +26,8 @@ const summaryOf = (rule: LifecycleRule): RuleSummary => ({
   prefix: text(fromLatin1(rule.prefix)),
   hasSizeFilter: hasSizeFilter(rule),
   days: rule.days ?? 0,
-  // 0 means no date, so dates up to 1970 are clamped to 1, which has the same effect.
+  // `dateMs` 0 means that the rule has no expiration date, so dates up to 1970 are clamped to 1, which has the same
+  // effect.
   dateMs: rule.dateMs === undefined ? 0 : Math.max(1, rule.dateMs),
   noncurrentDays: rule.noncurrentDays ?? 0,
   newerNoncurrentVersions: rule.newerNoncurrentVersions,

@@ -11,7 +11,9 @@ import { expiryOf, storedRules } from './rules.ts'
 
 export type RuleCache = {
   readonly follower: PrefixWatcher
-  /** Updates the cache after a local write. `rules` is undefined if they were deleted. */
+  /**
+   * Updates a bucket's cached lifecycle rules after this server wrote them. `rules` is undefined if they were deleted.
+   */
   readonly note: (bucket: string, rules: Uint8Array | undefined) => void
   /** Returns the `x-amz-expiration` header for an object's current version. */
   readonly expirationHeaders: (
